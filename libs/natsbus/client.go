@@ -303,18 +303,19 @@ func At(server string) string { return fmt.Sprintf("%s%x.", subjectAt, server) }
 // subject and flushed that before, and must still answer what arrives there afterwards: a
 // request that the server is just looking at may follow.
 func (b *ClientBus) AnswerAt(subjects []string, server string) error {
+	return b.mapRequests(subjects, atOrAny(server), atOrAny(server))
+}
+
+// mapRequests puts one prefix before the requests of anonymous clients, and another before those of principals.
+func (b *ClientBus) mapRequests(subjects []string, ofAnonymous, ofPrincipals string) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	acc, err := b.server.NATS.LookupAccount(accountKV)
 	if err != nil {
 		return fmt.Errorf("client bus: %w", err)
 	}
-	at := ""
-	if server != "" {
-		at = At(server)
-	}
 	for _, subject := range subjects {
-		for _, source := range []string{subject, anyone + subject} {
+		for source, at := range map[string]string{subject: ofAnonymous, anyone + subject: ofPrincipals} {
 			// A mapping that is there already is exchanged in its place.
 			if err := acc.AddMapping(source, at+mapped(source)); err != nil {
 				return fmt.Errorf("client bus: map %s: %w", source, err)

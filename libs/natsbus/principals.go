@@ -5,10 +5,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kvorum/kvorum/libs/api"
-	"github.com/kvorum/kvorum/libs/natsbus/internal/localroute"
 	"github.com/nats-io/jwt/v2"
 	"github.com/nats-io/nats-server/v2/server"
+
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/localroute"
 )
 
 // Each principal has an account of its own, with its name. What its clients ask on kv.x
@@ -25,7 +26,7 @@ var events = []string{api.SubjectWatch + ">", "kvtail.>", api.SubjectProgress}
 var requestSubjects = append([]string{"kv.>", subjectDiscovery}, keyValueSubjects...)
 
 // forPrincipals are the subjects on which principals' requests travel.
-var forPrincipals = []string{subjectAs + ">", subjectAt + "*." + subjectAs + ">", SubjectUnknown + subjectAs + ">"}
+var forPrincipals = []string{subjectAs + ">", subjectAt + "*." + subjectAs + ">", subjectAt + "*." + tokenStamp + "*." + subjectAs + ">", SubjectUnknown + subjectAs + ">"}
 
 // export lets the accounts of principals import what they need from the clients' account.
 func export(kv *server.Account) error {

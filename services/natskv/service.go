@@ -12,6 +12,7 @@ import (
 	"github.com/kvorum/kvorum/internal/flow/fair"
 	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/internal/protocol/natskv/jsapi"
+	"github.com/kvorum/kvorum/internal/protocol/stamp"
 	"github.com/kvorum/kvorum/internal/protocol/timing"
 	"github.com/kvorum/kvorum/libs/core/auth"
 	"github.com/kvorum/kvorum/libs/natsbus"
@@ -88,6 +89,9 @@ func Start(ctx context.Context, cfg Config) (wait func(), err error) {
 	}
 	if err != nil {
 		return nil, err
+	}
+	if node, ok := cfg.Node.(interface{ Stamp() stamp.Stamp }); ok { // optional for a Node
+		s.store.StampWith(node.Stamp)
 	}
 	s.members = members.NewSurveyor(cfg.Name, members.OverBus(delegate), s.timing.Survey())
 	first, err := s.open(ctx)

@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/spf13/pflag"
 
+	"github.com/kvorum/kvorum/internal/protocol/stamp"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/core/auth"
 	"github.com/kvorum/kvorum/libs/core/roster"
@@ -100,6 +101,9 @@ func (h KeyValueHost) AllowsTTL(bucket string) bool {
 
 // Term is that of the leader, or 0 while the node has none to send writes to.
 func (h KeyValueHost) Term() uint64 { return h.node.server.WriteTerm() }
+
+// Stamp returns the stamp of a request that arrives now.
+func (h KeyValueHost) Stamp() stamp.Stamp { return h.node.server.Stamp() }
 
 // Current reports whether the node follows a leader, and keeps up with it.
 func (h KeyValueHost) Current() bool {

@@ -33,6 +33,8 @@ type Node struct {
 	clients     *natsbus.ClientBus
 	raft        *raftnode.Node
 	members     *membership.Manager
+	internal    *nats.Conn // for questions to the leader
+	users       *authn.Users
 	enforcer    *authn.Enforcer
 	maintenance *maintenance.Tasks
 	audit       *requestlog.Audit // nil: none
@@ -64,7 +66,8 @@ func (n *Node) connect(starting context.Context, admitted <-chan struct{}, m *me
 	if tokens.JWT != nil {
 		cfg.Logger.Info("accepting JSON Web Tokens", tokens.JWT.LogAttrs()...)
 	}
-	authenticator := authn.NewAuthenticator(n.ctx, n.raft, &data.AuthEnabled, n.audit, tokens)
+	n.users = authn.NewUsers(n.raft)
+	authenticator := authn.NewAuthenticator(n.ctx, n.users, &data.AuthEnabled, n.audit, tokens)
 	login := func(c natsbus.Credentials) (natsbus.Client, error) {
 		<-admitted
 		return authenticator.Connect(c)
@@ -72,7 +75,10 @@ func (n *Node) connect(starting context.Context, admitted <-chan struct{}, m *me
 	if n.clients, err = data.StartClients(login); err != nil {
 		return err
 	}
-	n.enforcer = authn.NewEnforcer(n.raft, data.View, n.peers, n.clients)
+	if n.internal, err = n.clients.Internal(); err != nil {
+		return err
+	}
+	n.enforcer = authn.NewEnforcer(n.users, data.View, n.peers, n.clients)
 	n.usage = clients.Members{Ledger: clients.New(data.Name, n.raft.State, n.clients), View: data.View, Peers: n.peers}
 	n.clients.LimitConnections(n.usage.AdmitConnection)
 	n.clients.OnConnectionLimit(n.usage.RefusedConnection)
@@ -87,7 +93,7 @@ func (n *Node) connect(starting context.Context, admitted <-chan struct{}, m *me
 		IssuersDigest: cfg.issuers.Digest,
 
 		Raft: n.raft, Data: data, Peers: n.peers, Clients: n.clients,
-		Auth: authenticator, Enforcer: n.enforcer, Members: n.members, Maintenance: n.maintenance, Usage: n.usage,
+		Auth: authenticator, Users: n.users, Enforcer: n.enforcer, Members: n.members, Maintenance: n.maintenance, Usage: n.usage,
 		Requests: m.requests, Audit: n.audit, Slow: requestlog.NewSlow(cfg.SlowRequest, users, cfg.Logger),
 	})
 	if err != nil {
@@ -129,7 +135,9 @@ func (n *Node) startWorkers(wg *sync.WaitGroup) {
 		bootstrap.Locate(n.ctx, n.data.View, n.cfg.Join, func() bool { return n.raft.Role().Leader != 0 })
 	})
 	wg.Go(func() { n.members.Run(n.ctx, n.clients, n.server.Refresh) })
-	wg.Go(func() { n.enforcer.Run(n.ctx, n.server.Revoked) })
+	wg.Go(func() { n.enforcer.Run(n.ctx, n.server) })
+	wg.Go(func() { n.users.Run(n.ctx, n.internal) })
+	wg.Go(func() { n.server.KeepStamp(n.internal) })
 	wg.Go(func() { n.cfg.issuers.Run(n.ctx) })
 	wg.Go(func() { n.usage.Run(n.ctx) })
 	wg.Go(func() { n.maintenance.Run(n.ctx) })

@@ -34,6 +34,9 @@ func Run(ctx context.Context, cfg Config) error {
 		return err
 	}
 	defer bus.Close()
+	if err := relayToLeader(bus); err != nil {
+		return err
+	}
 	go bus.ExplainRoutes(ctx)
 	members := &memberNames{}
 	go followMembers(ctx, cfg, bus, members)

@@ -247,3 +247,14 @@ func (c *Call) Inconclusive(now time.Duration, attempt int) {
 
 // MayHaveTakenEffect reports whether an attempt is open, or has ended with an unknown outcome.
 func (c *Call) MayHaveTakenEffect() bool { return len(c.open) > 0 || c.unknown != Never }
+
+// UncertainSince returns when the oldest attempt before the newest one was sent that may have taken effect, or Never.
+func (c *Call) UncertainSince() time.Duration {
+	oldest := c.unknown
+	for attempt, at := range c.open {
+		if attempt != c.newest {
+			oldest = min(oldest, at)
+		}
+	}
+	return oldest
+}

@@ -82,6 +82,9 @@ func (s Scale) PartitionTick() time.Duration { return s.patient() / 4 }
 // AuthBarrier is how long an unreachable member delays events after authentication is enabled.
 func (s Scale) AuthBarrier() time.Duration { return 3 * s.patient() }
 
+// Pause is how long a node must have stood still to distrust the requests in its sockets, and how long it then does.
+func (s Scale) Pause() time.Duration { return 3 * s.patient() }
+
 // Survey is how long a gateway waits for the status of one node.
 func (s Scale) Survey() time.Duration { return s.patient() * 3 / 2 }
 

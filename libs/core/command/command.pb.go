@@ -973,6 +973,67 @@ func (x *AuthRole) GetPermissions() []*kvpb.Permission {
 	return nil
 }
 
+// AuthState is all users and roles, as a leader sends them to a node that lags. It is not stored.
+type AuthState struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Settings      *AuthSettings          `protobuf:"bytes,1,opt,name=settings,proto3" json:"settings,omitempty"`
+	Users         map[string]*AuthUser   `protobuf:"bytes,2,rep,name=users,proto3" json:"users,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by name
+	Roles         map[string]*AuthRole   `protobuf:"bytes,3,rep,name=roles,proto3" json:"roles,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AuthState) Reset() {
+	*x = AuthState{}
+	mi := &file_libs_core_command_command_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AuthState) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AuthState) ProtoMessage() {}
+
+func (x *AuthState) ProtoReflect() protoreflect.Message {
+	mi := &file_libs_core_command_command_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AuthState.ProtoReflect.Descriptor instead.
+func (*AuthState) Descriptor() ([]byte, []int) {
+	return file_libs_core_command_command_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *AuthState) GetSettings() *AuthSettings {
+	if x != nil {
+		return x.Settings
+	}
+	return nil
+}
+
+func (x *AuthState) GetUsers() map[string]*AuthUser {
+	if x != nil {
+		return x.Users
+	}
+	return nil
+}
+
+func (x *AuthState) GetRoles() map[string]*AuthRole {
+	if x != nil {
+		return x.Roles
+	}
+	return nil
+}
+
 type Command struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Types that are valid to be assigned to Op:
@@ -1011,14 +1072,20 @@ type Command struct {
 	// of the credentials that the leader verified, or 0 if it verified none.
 	VerifiedSince uint64 `protobuf:"varint,14,opt,name=verified_since,json=verifiedSince,proto3" json:"verified_since,omitempty"`
 	// From cluster version 3 on: the sender's note, stored with the revision.
-	Note          string `protobuf:"bytes,15,opt,name=note,proto3" json:"note,omitempty"`
+	Note string `protobuf:"bytes,15,opt,name=note,proto3" json:"note,omitempty"`
+	// From cluster version 8 on, for a command with a message id: no earlier copy of it has got a
+	// lower number in the window of ids, counted from 1. 0: unknown.
+	IdFloor uint64 `protobuf:"varint,16,opt,name=id_floor,json=idFloor,proto3" json:"id_floor,omitempty"`
+	// From cluster version 8 on: the auth revision at which the principal's credentials were
+	// last known to be valid. 0: unknown.
+	LoginRevision uint64 `protobuf:"varint,17,opt,name=login_revision,json=loginRevision,proto3" json:"login_revision,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Command) Reset() {
 	*x = Command{}
-	mi := &file_libs_core_command_command_proto_msgTypes[12]
+	mi := &file_libs_core_command_command_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1030,7 +1097,7 @@ func (x *Command) String() string {
 func (*Command) ProtoMessage() {}
 
 func (x *Command) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_core_command_command_proto_msgTypes[12]
+	mi := &file_libs_core_command_command_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1043,7 +1110,7 @@ func (x *Command) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Command.ProtoReflect.Descriptor instead.
 func (*Command) Descriptor() ([]byte, []int) {
-	return file_libs_core_command_command_proto_rawDescGZIP(), []int{12}
+	return file_libs_core_command_command_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Command) GetOp() isCommand_Op {
@@ -1266,6 +1333,20 @@ func (x *Command) GetNote() string {
 	return ""
 }
 
+func (x *Command) GetIdFloor() uint64 {
+	if x != nil {
+		return x.IdFloor
+	}
+	return 0
+}
+
+func (x *Command) GetLoginRevision() uint64 {
+	if x != nil {
+		return x.LoginRevision
+	}
+	return 0
+}
+
 type isCommand_Op interface {
 	isCommand_Op()
 }
@@ -1461,7 +1542,19 @@ const file_libs_core_command_command_proto_rawDesc = "" +
 	"\x06limits\x18- \x01(\v2\x11.kvorum.v1.LimitsR\x06limits\"W\n" +
 	"\bAuthRole\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x127\n" +
-	"\vpermissions\x18\x02 \x03(\v2\x15.kvorum.v1.PermissionR\vpermissions\"\x99\n" +
+	"\vpermissions\x18\x02 \x03(\v2\x15.kvorum.v1.PermissionR\vpermissions\"\xf4\x02\n" +
+	"\tAuthState\x12;\n" +
+	"\bsettings\x18\x01 \x01(\v2\x1f.kvorum.command.v1.AuthSettingsR\bsettings\x12=\n" +
+	"\x05users\x18\x02 \x03(\v2'.kvorum.command.v1.AuthState.UsersEntryR\x05users\x12=\n" +
+	"\x05roles\x18\x03 \x03(\v2'.kvorum.command.v1.AuthState.RolesEntryR\x05roles\x1aU\n" +
+	"\n" +
+	"UsersEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x121\n" +
+	"\x05value\x18\x02 \x01(\v2\x1b.kvorum.command.v1.AuthUserR\x05value:\x028\x01\x1aU\n" +
+	"\n" +
+	"RolesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x121\n" +
+	"\x05value\x18\x02 \x01(\v2\x1b.kvorum.command.v1.AuthRoleR\x05value:\x028\x01\"\xdb\n" +
 	"\n" +
 	"\aCommand\x12)\n" +
 	"\x03put\x18\x01 \x01(\v2\x15.kvorum.v1.PutRequestH\x00R\x03put\x12B\n" +
@@ -1493,7 +1586,9 @@ const file_libs_core_command_command_proto_rawDesc = "" +
 	"\tprincipal\x18\f \x01(\tR\tprincipal\x12!\n" +
 	"\frequest_hash\x18\r \x01(\fR\vrequestHash\x12%\n" +
 	"\x0everified_since\x18\x0e \x01(\x04R\rverifiedSince\x12\x12\n" +
-	"\x04note\x18\x0f \x01(\tR\x04noteB\x04\n" +
+	"\x04note\x18\x0f \x01(\tR\x04note\x12\x19\n" +
+	"\bid_floor\x18\x10 \x01(\x04R\aidFloor\x12%\n" +
+	"\x0elogin_revision\x18\x11 \x01(\x04R\rloginRevisionB\x04\n" +
 	"\x02opB\x0e\n" +
 	"\f_if_revisionB,Z*github.com/kvorum/kvorum/libs/core/commandb\x06proto3"
 
@@ -1509,7 +1604,7 @@ func file_libs_core_command_command_proto_rawDescGZIP() []byte {
 	return file_libs_core_command_command_proto_rawDescData
 }
 
-var file_libs_core_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
+var file_libs_core_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
 var file_libs_core_command_command_proto_goTypes = []any{
 	(*Expire)(nil),                   // 0: kvorum.command.v1.Expire
 	(*ExpireKey)(nil),                // 1: kvorum.command.v1.ExpireKey
@@ -1523,58 +1618,66 @@ var file_libs_core_command_command_proto_goTypes = []any{
 	(*AuthSettings)(nil),             // 9: kvorum.command.v1.AuthSettings
 	(*AuthUser)(nil),                 // 10: kvorum.command.v1.AuthUser
 	(*AuthRole)(nil),                 // 11: kvorum.command.v1.AuthRole
-	(*Command)(nil),                  // 12: kvorum.command.v1.Command
-	(*kvpb.BucketSetRequest)(nil),    // 13: kvorum.v1.BucketSetRequest
-	(*kvpb.Limits)(nil),              // 14: kvorum.v1.Limits
-	(*kvpb.Permission)(nil),          // 15: kvorum.v1.Permission
-	(*kvpb.PutRequest)(nil),          // 16: kvorum.v1.PutRequest
-	(*kvpb.DeleteRangeRequest)(nil),  // 17: kvorum.v1.DeleteRangeRequest
-	(*kvpb.TxnRequest)(nil),          // 18: kvorum.v1.TxnRequest
-	(*kvpb.CompactRequest)(nil),      // 19: kvorum.v1.CompactRequest
-	(*kvpb.LeaseGrantRequest)(nil),   // 20: kvorum.v1.LeaseGrantRequest
-	(*kvpb.LeaseRevokeRequest)(nil),  // 21: kvorum.v1.LeaseRevokeRequest
-	(*kvpb.AuthChangeRequest)(nil),   // 22: kvorum.v1.AuthChangeRequest
-	(*kvpb.RetainRequest)(nil),       // 23: kvorum.v1.RetainRequest
-	(*kvpb.PurgeRequest)(nil),        // 24: kvorum.v1.PurgeRequest
-	(*kvpb.BucketWriteRequest)(nil),  // 25: kvorum.v1.BucketWriteRequest
-	(*kvpb.BucketPurgeRequest)(nil),  // 26: kvorum.v1.BucketPurgeRequest
-	(*kvpb.BucketDeleteRequest)(nil), // 27: kvorum.v1.BucketDeleteRequest
-	(*kvpb.QuotaSetRequest)(nil),     // 28: kvorum.v1.QuotaSetRequest
+	(*AuthState)(nil),                // 12: kvorum.command.v1.AuthState
+	(*Command)(nil),                  // 13: kvorum.command.v1.Command
+	nil,                              // 14: kvorum.command.v1.AuthState.UsersEntry
+	nil,                              // 15: kvorum.command.v1.AuthState.RolesEntry
+	(*kvpb.BucketSetRequest)(nil),    // 16: kvorum.v1.BucketSetRequest
+	(*kvpb.Limits)(nil),              // 17: kvorum.v1.Limits
+	(*kvpb.Permission)(nil),          // 18: kvorum.v1.Permission
+	(*kvpb.PutRequest)(nil),          // 19: kvorum.v1.PutRequest
+	(*kvpb.DeleteRangeRequest)(nil),  // 20: kvorum.v1.DeleteRangeRequest
+	(*kvpb.TxnRequest)(nil),          // 21: kvorum.v1.TxnRequest
+	(*kvpb.CompactRequest)(nil),      // 22: kvorum.v1.CompactRequest
+	(*kvpb.LeaseGrantRequest)(nil),   // 23: kvorum.v1.LeaseGrantRequest
+	(*kvpb.LeaseRevokeRequest)(nil),  // 24: kvorum.v1.LeaseRevokeRequest
+	(*kvpb.AuthChangeRequest)(nil),   // 25: kvorum.v1.AuthChangeRequest
+	(*kvpb.RetainRequest)(nil),       // 26: kvorum.v1.RetainRequest
+	(*kvpb.PurgeRequest)(nil),        // 27: kvorum.v1.PurgeRequest
+	(*kvpb.BucketWriteRequest)(nil),  // 28: kvorum.v1.BucketWriteRequest
+	(*kvpb.BucketPurgeRequest)(nil),  // 29: kvorum.v1.BucketPurgeRequest
+	(*kvpb.BucketDeleteRequest)(nil), // 30: kvorum.v1.BucketDeleteRequest
+	(*kvpb.QuotaSetRequest)(nil),     // 31: kvorum.v1.QuotaSetRequest
 }
 var file_libs_core_command_command_proto_depIdxs = []int32{
 	1,  // 0: kvorum.command.v1.Expire.keys:type_name -> kvorum.command.v1.ExpireKey
-	13, // 1: kvorum.command.v1.QuotaStep.bucket:type_name -> kvorum.v1.BucketSetRequest
+	16, // 1: kvorum.command.v1.QuotaStep.bucket:type_name -> kvorum.v1.BucketSetRequest
 	5,  // 2: kvorum.command.v1.Roster.members:type_name -> kvorum.command.v1.Member
 	6,  // 3: kvorum.command.v1.Change.found:type_name -> kvorum.command.v1.Roster
 	5,  // 4: kvorum.command.v1.Change.add:type_name -> kvorum.command.v1.Member
 	5,  // 5: kvorum.command.v1.Change.update:type_name -> kvorum.command.v1.Member
 	7,  // 6: kvorum.command.v1.Change.raise:type_name -> kvorum.command.v1.Raise
-	14, // 7: kvorum.command.v1.AuthUser.limits:type_name -> kvorum.v1.Limits
-	15, // 8: kvorum.command.v1.AuthRole.permissions:type_name -> kvorum.v1.Permission
-	16, // 9: kvorum.command.v1.Command.put:type_name -> kvorum.v1.PutRequest
-	17, // 10: kvorum.command.v1.Command.delete_range:type_name -> kvorum.v1.DeleteRangeRequest
-	18, // 11: kvorum.command.v1.Command.txn:type_name -> kvorum.v1.TxnRequest
-	19, // 12: kvorum.command.v1.Command.compact:type_name -> kvorum.v1.CompactRequest
-	20, // 13: kvorum.command.v1.Command.lease_grant:type_name -> kvorum.v1.LeaseGrantRequest
-	21, // 14: kvorum.command.v1.Command.lease_revoke:type_name -> kvorum.v1.LeaseRevokeRequest
-	0,  // 15: kvorum.command.v1.Command.expire:type_name -> kvorum.command.v1.Expire
-	8,  // 16: kvorum.command.v1.Command.change:type_name -> kvorum.command.v1.Change
-	22, // 17: kvorum.command.v1.Command.auth:type_name -> kvorum.v1.AuthChangeRequest
-	23, // 18: kvorum.command.v1.Command.retain:type_name -> kvorum.v1.RetainRequest
-	24, // 19: kvorum.command.v1.Command.purge:type_name -> kvorum.v1.PurgeRequest
-	2,  // 20: kvorum.command.v1.Command.sweep:type_name -> kvorum.command.v1.Sweep
-	25, // 21: kvorum.command.v1.Command.bucket_write:type_name -> kvorum.v1.BucketWriteRequest
-	13, // 22: kvorum.command.v1.Command.bucket_set:type_name -> kvorum.v1.BucketSetRequest
-	26, // 23: kvorum.command.v1.Command.bucket_purge:type_name -> kvorum.v1.BucketPurgeRequest
-	27, // 24: kvorum.command.v1.Command.bucket_delete:type_name -> kvorum.v1.BucketDeleteRequest
-	3,  // 25: kvorum.command.v1.Command.tick:type_name -> kvorum.command.v1.Tick
-	28, // 26: kvorum.command.v1.Command.quota_set:type_name -> kvorum.v1.QuotaSetRequest
-	4,  // 27: kvorum.command.v1.Command.quota_step:type_name -> kvorum.command.v1.QuotaStep
-	28, // [28:28] is the sub-list for method output_type
-	28, // [28:28] is the sub-list for method input_type
-	28, // [28:28] is the sub-list for extension type_name
-	28, // [28:28] is the sub-list for extension extendee
-	0,  // [0:28] is the sub-list for field type_name
+	17, // 7: kvorum.command.v1.AuthUser.limits:type_name -> kvorum.v1.Limits
+	18, // 8: kvorum.command.v1.AuthRole.permissions:type_name -> kvorum.v1.Permission
+	9,  // 9: kvorum.command.v1.AuthState.settings:type_name -> kvorum.command.v1.AuthSettings
+	14, // 10: kvorum.command.v1.AuthState.users:type_name -> kvorum.command.v1.AuthState.UsersEntry
+	15, // 11: kvorum.command.v1.AuthState.roles:type_name -> kvorum.command.v1.AuthState.RolesEntry
+	19, // 12: kvorum.command.v1.Command.put:type_name -> kvorum.v1.PutRequest
+	20, // 13: kvorum.command.v1.Command.delete_range:type_name -> kvorum.v1.DeleteRangeRequest
+	21, // 14: kvorum.command.v1.Command.txn:type_name -> kvorum.v1.TxnRequest
+	22, // 15: kvorum.command.v1.Command.compact:type_name -> kvorum.v1.CompactRequest
+	23, // 16: kvorum.command.v1.Command.lease_grant:type_name -> kvorum.v1.LeaseGrantRequest
+	24, // 17: kvorum.command.v1.Command.lease_revoke:type_name -> kvorum.v1.LeaseRevokeRequest
+	0,  // 18: kvorum.command.v1.Command.expire:type_name -> kvorum.command.v1.Expire
+	8,  // 19: kvorum.command.v1.Command.change:type_name -> kvorum.command.v1.Change
+	25, // 20: kvorum.command.v1.Command.auth:type_name -> kvorum.v1.AuthChangeRequest
+	26, // 21: kvorum.command.v1.Command.retain:type_name -> kvorum.v1.RetainRequest
+	27, // 22: kvorum.command.v1.Command.purge:type_name -> kvorum.v1.PurgeRequest
+	2,  // 23: kvorum.command.v1.Command.sweep:type_name -> kvorum.command.v1.Sweep
+	28, // 24: kvorum.command.v1.Command.bucket_write:type_name -> kvorum.v1.BucketWriteRequest
+	16, // 25: kvorum.command.v1.Command.bucket_set:type_name -> kvorum.v1.BucketSetRequest
+	29, // 26: kvorum.command.v1.Command.bucket_purge:type_name -> kvorum.v1.BucketPurgeRequest
+	30, // 27: kvorum.command.v1.Command.bucket_delete:type_name -> kvorum.v1.BucketDeleteRequest
+	3,  // 28: kvorum.command.v1.Command.tick:type_name -> kvorum.command.v1.Tick
+	31, // 29: kvorum.command.v1.Command.quota_set:type_name -> kvorum.v1.QuotaSetRequest
+	4,  // 30: kvorum.command.v1.Command.quota_step:type_name -> kvorum.command.v1.QuotaStep
+	10, // 31: kvorum.command.v1.AuthState.UsersEntry.value:type_name -> kvorum.command.v1.AuthUser
+	11, // 32: kvorum.command.v1.AuthState.RolesEntry.value:type_name -> kvorum.command.v1.AuthRole
+	33, // [33:33] is the sub-list for method output_type
+	33, // [33:33] is the sub-list for method input_type
+	33, // [33:33] is the sub-list for extension type_name
+	33, // [33:33] is the sub-list for extension extendee
+	0,  // [0:33] is the sub-list for field type_name
 }
 
 func init() { file_libs_core_command_command_proto_init() }
@@ -1592,7 +1695,7 @@ func file_libs_core_command_command_proto_init() {
 		(*Change_RaiseAlarm)(nil),
 		(*Change_ClearAlarm)(nil),
 	}
-	file_libs_core_command_command_proto_msgTypes[12].OneofWrappers = []any{
+	file_libs_core_command_command_proto_msgTypes[13].OneofWrappers = []any{
 		(*Command_Put)(nil),
 		(*Command_DeleteRange)(nil),
 		(*Command_Txn)(nil),
@@ -1619,7 +1722,7 @@ func file_libs_core_command_command_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_libs_core_command_command_proto_rawDesc), len(file_libs_core_command_command_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   13,
+			NumMessages:   16,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

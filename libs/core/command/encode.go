@@ -16,7 +16,7 @@ const requestHashBytes = 16
 // effect once, it adds the id and a hash that distinguishes requests that share an id by mistake. Other
 // versions compute the same hash, so the encoding of a command without an id and a principal must not change.
 func Encode(c *Command, msgID, principal string) ([]byte, error) {
-	data := make([]byte, 0, proto.Size(c)+len(msgID)+len(principal)+requestHashBytes+8)
+	data := make([]byte, 0, proto.Size(c)+len(msgID)+len(principal)+requestHashBytes+8+stampBytes)
 	data, err := proto.MarshalOptions{Deterministic: true, UseCachedSize: true}.MarshalAppend(data, c)
 	if err != nil || msgID+principal == "" {
 		return data, err
@@ -30,6 +30,23 @@ func Encode(c *Command, msgID, principal string) ([]byte, error) {
 		return nil, errors.New("command: the message id or the principal is not valid UTF-8")
 	}
 	return appendField(appendField(appendField(data, 11, msgID), 12, principal), 13, c.RequestHash), nil
+}
+
+// stampBytes is what AppendStamp usually adds at most.
+const stampBytes = 16
+
+// AppendStamp adds IdFloor and LoginRevision to the result of Encode. They differ between the copies of a request,
+// so they are no part of its hash. Values other than 0 need cluster version 8.
+func AppendStamp(encoded []byte, idFloor, loginRevision uint64) []byte {
+	return appendNumber(appendNumber(encoded, 16, idFloor), 17, loginRevision)
+}
+
+// appendNumber appends a field that is a varint, unless it is 0.
+func appendNumber(b []byte, number protowire.Number, value uint64) []byte {
+	if value == 0 {
+		return b
+	}
+	return protowire.AppendVarint(protowire.AppendTag(b, number, protowire.VarintType), value)
 }
 
 // appendField appends a field of bytes or text, unless it is empty.

@@ -54,6 +54,8 @@ func (c *Command) sent(b []byte) bool {
 	id, b := cut(b, 11)
 	principal, b := cut(b, 12)
 	c.RequestHash, b = cut(b, 13)
+	c.IdFloor, b = cutNumber(b, 16)
+	c.LoginRevision, b = cutNumber(b, 17)
 	c.Note, c.MsgId, c.Principal = string(note), string(id), string(principal)
 	return len(b) == 0 && utf8.Valid(id) && utf8.Valid(principal) && (note == nil || utf8.Valid(note))
 }
@@ -70,4 +72,17 @@ func cut(message []byte, number protowire.Number) (field, rest []byte) {
 		return nil, message
 	}
 	return field[:len(field):len(field)], message[n+m:]
+}
+
+// cutNumber is cut for a varint. It returns 0 where another field is there.
+func cutNumber(message []byte, number protowire.Number) (value uint64, rest []byte) {
+	got, kind, n := protowire.ConsumeTag(message)
+	if n < 0 || got != number || kind != protowire.VarintType {
+		return 0, message
+	}
+	value, m := protowire.ConsumeVarint(message[n:])
+	if m < 0 {
+		return 0, message
+	}
+	return value, message[n+m:]
 }

@@ -70,6 +70,8 @@ type holder struct {
 	bytes int
 	// passed and waits count what was passed on and has no outcome.
 	passed, waits int
+	// passFrom is the time before which nothing is passed on: see notePause.
+	passFrom int64
 }
 
 // ErrNoLeader is the error of a request that no leader took. Clients also quote it as the cause of a
@@ -147,9 +149,17 @@ func (m *Member) release() {
 	}
 }
 
+// notePause keeps a node that was paused from passing on the requests that waited in its sockets: their clients have
+// long repeated them elsewhere. It also covers writes without a message id, and clusters below version 8.
+func (m *Member) notePause(now int64) {
+	if now-m.now > int64(m.timing.Pause()) {
+		m.holder.passFrom = now + int64(m.timing.Pause())
+	}
+}
+
 // pass has a request sent to the leader.
 func (m *Member) pass(r Request) {
-	if r.Passed {
+	if r.Passed || m.now < m.holder.passFrom {
 		m.refused(r.Tag, ErrNoLeader("request"))
 		return
 	}

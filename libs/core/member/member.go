@@ -134,6 +134,7 @@ func New(cfg replica.Config, opened Applied, now int64) (*Member, error) {
 // Step takes inputs at a time of the owner's monotonic clock, in nanoseconds.
 func (m *Member) Step(now int64, in Inputs) {
 	r := m.Replica
+	m.notePause(now)
 	m.now = now
 	r.Advance(now)
 	m.Leases.advance(now)

@@ -7,7 +7,7 @@ var All = []Bug{
 	AckBeforeSync, VoteNotSynced, LogNotSynced, ReadWithoutQuorum, ReadBeforeOwnTerm, QuestionIsQuorum,
 	ReadFromOldRound, LateRoundIgnored,
 	ReadBeforeApplied, AppendPasses, PassedAgain, ConfOfTheLog, LostDiskVotes, TermOfOthers, TruncateBeyondCheckpoint,
-	CheckpointBeforeSync, DiscardBeforeCheckpoint, ApplyTwice, DedupForgotten,
+	CheckpointBeforeSync, DiscardBeforeCheckpoint, ApplyTwice, DedupForgotten, FloorIgnored, OldLoginServed,
 	RevisionFromKeys, PublishEarly, PrevFromEntry, ReadCompactedInTxn, TrimCompacted,
 	SkipCompactedDeletes, ExpireAnyGeneration, FenceIgnored, HotKeepsDeleted, LeaseClockRuns, LeaseClockLeaps,
 	RenewExpiring, ExpiryForgotten, RenewWithoutQuorum, RenewWithoutLook, RenewalNotRecorded, LockForAll,

@@ -52,6 +52,10 @@ const (
 	ApplyTwice Bug = "apply-twice"
 	// DedupForgotten: a restart forgets the ids of the writes before it.
 	DedupForgotten Bug = "dedup-forgotten"
+	// FloorIgnored applies a late copy of a write although its message id may have been evicted.
+	FloorIgnored Bug = "floor-ignored"
+	// OldLoginServed serves a connection that logged in before its user's credentials changed.
+	OldLoginServed Bug = "old-login-served"
 	// RevisionFromKeys: a restart takes the revision from the newest key, and
 	// misses that one was deleted since.
 	RevisionFromKeys Bug = "revision-from-keys"

@@ -168,10 +168,10 @@ func (b *batch) command(c *command.Command, res *Result) error {
 			}
 			return nil
 		}
-		if b.ids.Full(b.roster) {
-			res.fail(dedup.ErrFull, b.meta.Revision)
-			return nil
-		}
+	}
+	if e := b.refuseCopy(c); e != nil {
+		res.fail(e, b.meta.Revision)
+		return nil
 	}
 	err := b.permit(c)
 	if err == nil {
@@ -204,6 +204,20 @@ func (b *batch) command(c *command.Command, res *Result) error {
 	}
 	b.m.purged = b.meta.Revision
 	return b.ids.PurgeReplies(&keys)
+}
+
+// refuseCopy returns an error that concerns only this copy of a command whose id is not in the window. It is not
+// remembered, because another copy may succeed.
+func (b *batch) refuseCopy(c *command.Command) *api.Error {
+	switch {
+	case c.MsgId != "" && !b.ids.Extent().Covers(c.IdFloor):
+		return ErrFloorExpired
+	case c.MsgId != "" && b.ids.Full(b.roster):
+		return dedup.ErrFull
+	case b.judge.LoginOutdated(c.Principal, c.LoginRevision):
+		return auth.ErrLoginOutdated
+	}
+	return nil
 }
 
 // expect makes room for so many deletions of keys by the current command, beside which it

@@ -1,6 +1,7 @@
 package mvcc
 
 import (
+	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/core/command"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/dedup"
 	"github.com/kvorum/kvorum/libs/core/store"
@@ -12,6 +13,16 @@ const (
 	IDRoomMax  = dedup.RoomMax
 	IDBytesMin = dedup.IDBytesMin
 )
+
+// ErrFloorExpired refuses a write whose message id may have been evicted. Its kind tells clients of every release
+// that the outcome is unknown: this copy has no effect, but another may have had one.
+var ErrFloorExpired = api.Errorf(api.KindTimeout, "the write arrived so late that the store cannot tell whether it has applied it before: read the keys that it writes before you send it again")
+
+// OldestFloor returns the lowest id floor that the window covers.
+func (p *Published) OldestFloor() uint64 { return p.ids.Tail + 1 }
+
+// CoversFloor reports whether the window has every message id from a floor on.
+func (p *Published) CoversFloor(floor uint64) bool { return p.ids.Covers(floor) }
 
 // NextID returns the number that the next message id will have.
 func (p *Published) NextID() uint64 { return p.ids.Head }

@@ -38,6 +38,9 @@ type call struct {
 
 	mu      sync.Mutex           // also guards changes of request.Header
 	cancels []context.CancelFunc // of the attempts on the connection
+	floor   []string             // of a write's next attempt
+	// uncertainSince is when the oldest attempt was sent that may have taken effect. It is zero if only the newest may.
+	uncertainSince time.Time
 }
 
 // outcome is how an attempt or a call has ended.
@@ -67,6 +70,10 @@ func (c *Conn) Do(ctx context.Context, r Request) (*nats.Msg, error) {
 	}
 	k := c.calls.Get().(*call)
 	k.conn, k.ctx, k.request, k.policy, k.began, k.deadline = c, ctx, r, r.policy(&lane.pace), began, end
+	if r.Write {
+		k.floor = c.currentFloor()
+		r.Header[api.HeaderRequestFloor] = k.floor
+	}
 	result := k.run()
 	if held.upload && result.err == nil {
 		c.interrupted.Store(0)
@@ -93,7 +100,7 @@ func (k *call) run() outcome {
 	}
 	k.late.Reset(min(k.policy.FirstPing(), left))
 	first := outcome{attempt: 1}
-	first.reply, first.err = k.send(&k.request, min(k.policy.Timeout(), left), true)
+	first.reply, first.err = k.attempt(&k.request, min(k.policy.Timeout(), left), true)
 	if k.late.Stop() {
 		if f := k.conn.failureOf(&k.request, first); f == nil || !f.again {
 			if f != nil {
@@ -211,7 +218,7 @@ func (s *supervisor) repeat(step retry.Step, decided time.Duration) {
 	r := s.copyRequest()
 	s.pong = nil
 	go func() {
-		reply, err := s.send(r, step.Timeout, false)
+		reply, err := s.attempt(r, step.Timeout, false)
 		s.report(outcome{reply, err, step.Attempt})
 	}()
 }
@@ -224,6 +231,12 @@ func (s *supervisor) copyRequest() *Request {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	r.Header, r.Body = maps.Clone(r.Header), s.body
+	if r.Write {
+		r.Header[api.HeaderRequestFloor], s.uncertainSince = s.floor, time.Time{}
+		if at := s.rules.UncertainSince(); at != retry.Never {
+			s.uncertainSince = s.began.Add(at)
+		}
+	}
 	return &r
 }
 

@@ -46,6 +46,7 @@ type Conn struct {
 	reads, writes *lane
 	large, values *fair.Gate // see admit
 	pageBytes     atomic.Int64
+	floor         atomic.Pointer[[]string] // the last api.HeaderFloor
 	second        secondConn
 	sender        func() []string // the value of api.HeaderSender
 	// calls are those that needed no supervisor. A timer and channels for each request would cost a

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kvorum/kvorum/internal/flow/fair"
+	"github.com/kvorum/kvorum/internal/protocol/stamp"
 	"github.com/kvorum/kvorum/internal/protocol/timing"
 	"github.com/kvorum/kvorum/libs/api"
 )
@@ -53,6 +54,9 @@ func New(submit Submit, term func() uint64, conn *nats.Conn, scale timing.Scale)
 	return b, err
 }
 
+// StampWith gives every request the node's stamp, which its repeats keep. It must precede the first request.
+func (b *Backend) StampWith(now func() stamp.Stamp) { b.forwarder.stamp = now }
+
 // Run forwards requests until ctx ends.
 func (b *Backend) Run(ctx context.Context) { b.forwarder.run(ctx) }
 
@@ -62,8 +66,9 @@ type call struct {
 	body     []byte
 	done     func(*nats.Msg, error)
 	deadline time.Time
-	retried  bool // after a refusal
-	unknown  bool // an earlier attempt may have taken effect
+	stamp    stamp.Stamp // the node's when the call began
+	retried  bool        // after a refusal
+	unknown  bool        // an earlier attempt may have taken effect
 	// refusal is why the last attempt has failed, if the call is to be repeated.
 	refusal *api.Error
 	// stream is nil for a call that keeps no order and was submitted to this node at once.
@@ -91,12 +96,16 @@ func (c *call) header() nats.Header {
 	if c.ordered() {
 		h = protobufOrdered
 	}
-	if c.MsgID == "" && c.Note == "" {
+	stamped := c.stamp != stamp.Stamp{} && (c.MsgID != "" || c.Principal != "")
+	if c.MsgID == "" && c.Note == "" && !stamped {
 		return h
 	}
 	h = maps.Clone(h)
 	if c.MsgID != "" {
 		h[api.HeaderMsgID] = []string{c.MsgID}
+	}
+	if stamped {
+		h[stamp.Header] = []string{c.stamp.String()}
 	}
 	if c.Note != "" {
 		h[api.HeaderNote] = []string{c.Note}
@@ -112,7 +121,7 @@ func (b *Backend) Go(r Request, ask proto.Message, done func(*nats.Msg, error)) 
 		done(nil, api.Errorf(api.KindBadRequest, "%v", err))
 		return
 	}
-	c := &call{Request: r, body: body, done: done, deadline: time.Now().Add(b.forwarder.patience)}
+	c := &call{Request: r, body: body, done: done, stamp: b.forwarder.stamp(), deadline: time.Now().Add(b.forwarder.patience)}
 	if c.ordered() || !b.local(c) {
 		b.forwarder.add(c)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/flow/fair"
 	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/internal/protocol/stamp"
 	"github.com/kvorum/kvorum/internal/protocol/timing"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -42,6 +43,7 @@ type forwarder struct {
 	// local submits a call to this node, which may answer before local returns. So mu must not be locked.
 	local func(*call) bool
 	term  func() uint64
+	stamp func() stamp.Stamp
 	inbox string
 	wake  wait.Signal
 	bytes *fair.Pool // of the calls in streams
@@ -71,6 +73,7 @@ func newForwarder(conn *nats.Conn, local func(*call) bool, term func() uint64, s
 	f := &forwarder{
 		conn: conn, local: local, term: term, inbox: nats.NewInbox() + ".", wake: wait.NewSignal(), bytes: fair.NewPool(max(forwardedBytesMax, fair.BurstBytes())),
 		patience: 2 * scale.LeaderWait(), silence: 2 * scale.Request(), repeatAfter: 2 * scale.Election(),
+		stamp:   func() stamp.Stamp { return stamp.Stamp{} },
 		streams: map[streamKey]*stream{}, outboxes: map[string]*outbox{}, sent: map[uint64]*message{},
 	}
 	_, err := conn.Subscribe(f.inbox+"*", f.receive)

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/core/auth"
 	"github.com/kvorum/kvorum/libs/core/command"
@@ -36,6 +37,7 @@ var ErrNotCaughtUp = api.Errorf(api.KindUnavailable, "this node has no leader, o
 type Authenticator struct {
 	ctx       context.Context
 	raft      State
+	users     *Users
 	enabled   *atomic.Bool
 	audit     Audit
 	tokens    Tokens
@@ -44,34 +46,54 @@ type Authenticator struct {
 
 // NewAuthenticator returns one that works until ctx ends. enabled says whether authentication
 // is enabled while the state is behind.
-func NewAuthenticator(ctx context.Context, raft State, enabled *atomic.Bool, audit Audit, tokens Tokens) *Authenticator {
-	return &Authenticator{ctx, raft, enabled, audit, tokens, newPasswords(max(1, runtime.GOMAXPROCS(0)/2))}
+func NewAuthenticator(ctx context.Context, users *Users, enabled *atomic.Bool, audit Audit, tokens Tokens) *Authenticator {
+	return &Authenticator{ctx, users.raft, users, enabled, audit, tokens, newPasswords(max(1, runtime.GOMAXPROCS(0)/2))}
 }
 
 // Connect authenticates a new connection to the client bus.
 func (a *Authenticator) Connect(c natsbus.Credentials) (natsbus.Client, error) {
-	p := a.raft.State()
+	if c.Proven == "" && !a.knowsUsers() {
+		return natsbus.Client{}, ErrNotCaughtUp
+	}
+	judge := a.users.current().judge
 	switch {
 	case c.Proven != "":
-		client := clientOf(p, c.Proven)
-		if p.Judge != nil {
+		client := clientOf(judge, c.Proven)
+		if judge != nil {
 			client.Admitted = func(refusal error) { a.audit.Connected(c, c.Proven, refusal) }
 		}
 		return client, nil
-	case a.raft.Behind() && (p.Judge != nil || a.enabled.Load()):
+	case judge != nil && a.raft.State().Judge == nil: // its own state would permit the user everything
 		return natsbus.Client{}, ErrNotCaughtUp
-	case p.Judge == nil:
+	case judge == nil:
 		return natsbus.Client{}, nil
 	}
-	u, expiry, err := a.userUntil(p.Judge, c)
+	u, expiry, err := a.userUntil(judge, c)
 	if err != nil {
 		a.audit.Connected(c, cmp.Or(c.User, c.Certificate, c.Nkey), err)
 		return natsbus.Client{}, err
 	}
-	client := clientOf(p, auth.ID(u))
+	a.awaitStamp(u)
+	client := clientOf(judge, auth.ID(u))
 	client.Expiry = expiry
 	client.Admitted = func(refusal error) { a.audit.Connected(c, u.Name, refusal) }
 	return client, nil
+}
+
+// knowsUsers reports whether the node may decide about a login. One that lags asks the leader first.
+func (a *Authenticator) knowsUsers() bool {
+	if !a.raft.Behind() || a.raft.State().Judge == nil && !a.enabled.Load() {
+		return true
+	}
+	return a.users.refresh(a.ctx, connectTimeout) == nil
+}
+
+// awaitStamp delays a login with new credentials until the connections with the old ones are closed. Until then, its
+// requests would be refused like theirs.
+func (a *Authenticator) awaitStamp(u *command.AuthUser) {
+	ctx, cancel := context.WithTimeout(a.ctx, connectTimeout)
+	defer cancel()
+	wait.Until(ctx, func() bool { return a.users.stamped.Load() >= u.Since })
 }
 
 // userUntil is user, and also returns when the connection must end; zero if never.
@@ -127,12 +149,12 @@ func byCertificate(users *auth.View, name string) (*command.AuthUser, error) {
 }
 
 // clientOf returns a principal's permissions on the bus.
-func clientOf(p *mvcc.Published, principal string) natsbus.Client {
-	if p.Judge == nil {
+func clientOf(judge *auth.View, principal string) natsbus.Client {
+	if judge == nil {
 		return natsbus.Client{}
 	}
-	s := p.Judge.Subjects(principal)
-	user := p.Judge.User(principal)
+	s := judge.Subjects(principal)
+	user := judge.User(principal)
 	client := natsbus.Client{Principal: principal, Since: user.GetSince(), Allow: s.Allow, Deny: s.Deny}
 	client.Name, client.Administrator = user.GetName(), slices.Contains(user.GetRoles(), auth.Root)
 	// With NATS, a custom inbox prefix is usually named after its user.

@@ -25,20 +25,20 @@ type Connections interface {
 // Enforcer closes connections whose principals have lost rights.
 type Enforcer struct {
 	raft    State
+	users   *Users
 	view    *cluster.View
 	peers   *cluster.Peers
 	clients Connections
 
-	due      wait.Signal                // users or roles may have changed
 	revised  atomic.Pointer[auth.State] // the state that the connections comply with
 	enforced atomic.Uint64              // its authEpoch, stored once they are closed
 	waiting  atomic.Int32               // for other members; raised before enforced
 }
 
 // NewEnforcer assumes that there are no connections from before the current state.
-func NewEnforcer(raft State, view *cluster.View, peers *cluster.Peers, clients Connections) *Enforcer {
-	e := &Enforcer{raft: raft, view: view, peers: peers, clients: clients, due: wait.NewSignal()}
-	e.revised.Store(raft.State().Auth)
+func NewEnforcer(users *Users, view *cluster.View, peers *cluster.Peers, clients Connections) *Enforcer {
+	e := &Enforcer{raft: users.raft, users: users, view: view, peers: peers, clients: clients}
+	e.revised.Store(users.current().state)
 	e.enforced.Store(authEpoch(e.revised.Load()))
 	return e
 }
@@ -48,41 +48,50 @@ func NewEnforcer(raft State, view *cluster.View, peers *cluster.Peers, clients C
 func (e *Enforcer) Check() (changed bool) {
 	changed = !e.current()
 	if changed {
-		e.due.Notify()
+		e.users.changed.Notify()
 	}
 	return changed
 }
 
-func (e *Enforcer) current() bool { return e.raft.State().Auth == e.revised.Load() }
+func (e *Enforcer) current() bool { return e.users.current().state == e.revised.Load() }
 
-// Run enforces changes until ctx ends. It calls revoked first whenever rights may have been lost.
-func (e *Enforcer) Run(ctx context.Context, revoked func()) {
+// Observer is told of the steps in which a change is enforced.
+type Observer interface {
+	// Revoked comes first, whenever rights may have been lost.
+	Revoked()
+	// Enforced says that no connection of a user is left whose credentials have changed up to an auth revision.
+	Enforced(revision uint64)
+}
+
+// Run enforces changes until ctx ends.
+func (e *Enforcer) Run(ctx context.Context, o Observer) {
 	if e.raft.State().Judge != nil {
 		e.reviseConnections() // makes the bus ask for credentials
 	}
+	e.complies(e.revised.Load(), o)
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-e.due:
-			e.enforce(ctx, revoked)
+		case <-e.users.changed:
+			e.enforce(ctx, o)
 		}
 	}
 }
 
-func (e *Enforcer) enforce(ctx context.Context, revoked func()) {
-	users := e.raft.State().Auth
+func (e *Enforcer) enforce(ctx context.Context, o Observer) {
+	users := e.users.current().state
 	defer e.enforced.Store(authEpoch(users))
 	if users.Settings.Enabled {
-		revoked()
+		o.Revoked()
 	}
 	if users.Settings.Enabled == e.revised.Load().Settings.Enabled {
 		e.reviseConnections()
-		e.revised.Store(users)
+		e.complies(users, o)
 		return
 	}
 	// All connections will close, including the one that waits for the reply: release that first.
-	e.revised.Store(users)
+	e.complies(users, o)
 	if users.Settings.Enabled {
 		e.waiting.Add(1)
 		go func() {
@@ -92,6 +101,13 @@ func (e *Enforcer) enforce(ctx context.Context, revoked func()) {
 	}
 	wait.Sleep(ctx, switchGrace)
 	e.reviseConnections()
+}
+
+// complies records a state as enforced. The stamp comes first, since the reply to the change waits only for revised.
+func (e *Enforcer) complies(users *auth.State, o Observer) {
+	o.Enforced(users.Settings.Revision)
+	e.users.stamped.Store(users.Settings.Revision)
+	e.revised.Store(users)
 }
 
 // RecordEnabled copies the state's setting to the cluster view, which still has it when the node
@@ -105,18 +121,18 @@ func (e *Enforcer) RecordEnabled() {
 
 func (e *Enforcer) reviseConnections() {
 	e.RecordEnabled()
-	p := e.raft.State()
+	judge := e.users.current().judge
 	exists := func(principal string) bool {
-		return principal == auth.System || principal == auth.Gateway || p.Judge.User(principal) != nil
+		return principal == auth.System || principal == auth.Gateway || judge.User(principal) != nil
 	}
 	e.clients.Revise(func(principal string) (natsbus.Client, bool) {
 		known := exists(principal)
-		if principal == auth.Anonymous || p.Judge == nil {
-			known = (principal == auth.Anonymous) == (p.Judge == nil)
+		if principal == auth.Anonymous || judge == nil {
+			known = (principal == auth.Anonymous) == (judge == nil)
 		}
-		return clientOf(p, principal), known
+		return clientOf(judge, principal), known
 	})
-	if p.Judge != nil {
+	if judge != nil {
 		e.clients.ReleaseAccounts(exists)
 	}
 }

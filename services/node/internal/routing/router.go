@@ -13,6 +13,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/internal/protocol/stamp"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/core/replica"
 	follower "github.com/kvorum/kvorum/libs/feed"
@@ -40,15 +41,19 @@ type Standing struct {
 	Reads   bool // this node answers reads
 	// Standby keeps the node out of the queue group, so that it answers only its own server's clients.
 	Standby bool
+	// Stamp goes into the subjects of its clients' requests. It is zero while a member may not subscribe to those.
+	Stamp stamp.Stamp
 }
 
-// Handler answers the messages that arrive. Its methods must not block.
+// Handler answers the messages that arrive, with the subjects on which they arrive. Its methods must not block.
 type Handler interface {
 	Standing() Standing
 	ServeRequest(*wire.Operation, *nats.Msg)
 	ServeStatus(*nats.Msg)
 	ServeFanout(*nats.Msg)
 	ServeGrant(*nats.Msg)
+	ServeFloor(*nats.Msg)
+	ServeUsers(*nats.Msg)
 }
 
 // Router holds the subscriptions of a node. Interest is leadership: the
@@ -74,14 +79,20 @@ type Router struct {
 	follows *Standing            // what the subscriptions below are for; nil before the first
 	shared  []*nats.Subscription // unless it is a standby
 	reads   []*nats.Subscription // while its state keeps up
-	// readsAt and writesAt are where its own server's clients are answered, the
-	// name of a node or empty for any.
-	readsAt, writesAt     string
-	readsHere, writesHere atomic.Bool   // it is this node
-	writeTerm             atomic.Uint64 // see WriteTerm
-	leaving               bool
-	writes                []*nats.Subscription // while this node takes writes
-	leads                 []*nats.Subscription // while it serves as leader
+	// readsAt and writesAt are where its own server's clients are answered. separateAt
+	// is for the operations with subscriptions of their own.
+	readsAt, writesAt, separateAt destination
+	readsHere, writesHere         atomic.Bool   // it is this node
+	writeTerm                     atomic.Uint64 // see WriteTerm
+	leaving                       bool
+	writes                        []*nats.Subscription // while this node takes writes
+	leads                         []*nats.Subscription // while it serves as leader
+}
+
+// destination is where a server sends some of its own clients' requests.
+type destination struct {
+	node  string      // empty for any
+	stamp stamp.Stamp // zero for none
 }
 
 // New connects to the bus. It subscribes to nothing before Start.
@@ -173,8 +184,8 @@ func (s *Router) listen(nc *nats.Conn, subject, queue string, h nats.MsgHandler)
 }
 
 // take subscribes a handler to a request, from clients that have not logged in and from
-// principals. at is what stands before the subject of those that are sent to this node.
-func (s *Router) take(op *wire.Operation, at, subject, queue string, h nats.MsgHandler) (subs []*nats.Subscription, err error) {
+// principals, with and without a stamp. node is this node's name for those that are sent to it alone.
+func (s *Router) take(op *wire.Operation, node, subject, queue string, h nats.MsgHandler) (subs []*nats.Subscription, err error) {
 	conn := s.conn
 	if op.Reserved {
 		conn = s.reserved
@@ -183,8 +194,19 @@ func (s *Router) take(op *wire.Operation, at, subject, queue string, h nats.MsgH
 	if op.Ordered {
 		conn, listen = s.writeConn, s.ordered.subscribe
 	}
-	for _, from := range []string{"", natsbus.As("*")} {
-		sub, err := listen(conn, at+from+subject, queue, h)
+	at, stamped := "", natsbus.Stamped(node, "*")
+	if node != "" {
+		at = natsbus.At(node)
+	}
+	prefixes := []string{at, at + natsbus.As("*")}
+	switch {
+	case op.Leader && node != "":
+		prefixes = append(prefixes, stamped, stamped+natsbus.As("*"))
+	case !op.Leader && op != wire.Status, op == wire.FeedLeader:
+		prefixes = append(prefixes, stamped+natsbus.As("*"))
+	}
+	for _, prefix := range prefixes {
+		sub, err := listen(conn, prefix+subject, queue, h)
 		if err != nil {
 			return subs, err
 		}
@@ -207,41 +229,45 @@ func (s *Router) subscribe(op *wire.Operation) (subs []*nats.Subscription, err e
 // listenHere subscribes to what servers send to this node alone. The
 // subscriptions stay: answerAt sends requests to them or not.
 func (s *Router) listenHere() error {
-	here := natsbus.At(s.name)
 	for _, op := range wire.Operations() {
 		for _, subject := range op.Subjects {
-			_, err := s.take(op, here, subject, "", func(m *nats.Msg) {
-				m.Subject = m.Subject[len(here):]
-				s.handler.ServeRequest(op, m)
-			})
+			_, err := s.take(op, s.name, subject, "", func(m *nats.Msg) { s.handler.ServeRequest(op, m) })
 			if err != nil {
 				return err
 			}
 		}
 	}
-	_, err := s.take(wire.Status, here, api.SubjectStatus, "", func(m *nats.Msg) {
-		m.Subject = m.Subject[len(here):]
-		s.handler.ServeStatus(m)
-	})
+	_, err := s.take(wire.Status, s.name, api.SubjectStatus, "", s.handler.ServeStatus)
 	return errors.Join(err, s.conn.Flush(), s.reserved.Flush(), s.writeConn.Flush()) // the server knows of them before it sends anything there
 }
 
 // answerAt has this server's own clients answered by one node, or by any: their
 // writes, or their reads. at is what holds now.
-func (s *Router) answerAt(at *string, node string, leader bool) error {
-	if *at == node {
-		return nil
+func (s *Router) answerAt(at *destination, to destination, leader bool) error {
+	if leader {
+		s.writesHere.Store(to.node == s.name)
+	} else {
+		s.readsHere.Store(to.node == s.name)
 	}
-	*at = node
-	s.readsHere.Store(s.readsAt == s.name)
-	s.writesHere.Store(s.writesAt == s.name)
 	var subjects []string
 	for _, op := range wire.Operations() {
 		if op.Leader == leader {
 			subjects = append(subjects, op.Subjects...)
 		}
 	}
-	return s.clients.AnswerAt(subjects, node)
+	return s.remap(at, to, subjects, leader)
+}
+
+// remap changes the destination of subjects. Of anonymous clients' requests, only writes need a stamp.
+func (s *Router) remap(at *destination, to destination, subjects []string, writes bool) error {
+	if *at == to {
+		return nil
+	}
+	*at = to
+	if to.stamp == (stamp.Stamp{}) {
+		return s.clients.AnswerAt(subjects, to.node)
+	}
+	return s.clients.StampAt(subjects, to.node, to.stamp.String(), writes)
 }
 
 // direct decides where this server's own clients are answered. A node that knows of no leader takes
@@ -253,7 +279,11 @@ func (s *Router) direct(now Standing) error {
 	if now.Reads && (now.Role.Leader != 0 || now.Standby) && !s.leaving {
 		reads = s.name
 	}
-	err := errors.Join(s.answerAt(&s.readsAt, reads, false), s.answerAt(&s.writesAt, cmp.Or(leader, s.name), true))
+	err := errors.Join(
+		s.answerAt(&s.readsAt, destination{reads, now.Stamp}, false),
+		s.answerAt(&s.writesAt, destination{cmp.Or(leader, s.name), now.Stamp}, true),
+		s.remap(&s.separateAt, destination{"", now.Stamp}, []string{api.SubjectFeedLeader, api.SubjectDefragment + ">"}, false),
+	)
 	if leader == "" {
 		s.writeTerm.Store(0)
 	} else {
@@ -358,6 +388,8 @@ func (s *Router) subscribeLeader() (subs []*nats.Subscription, err error) {
 		{follower.SubjectLeader, s.handler.ServeFanout},
 		{follower.SubjectHeeded, s.handler.ServeFanout},
 		{follower.SubjectGrant, s.handler.ServeGrant},
+		{stamp.SubjectFloor, s.handler.ServeFloor},
+		{stamp.SubjectUsers, s.handler.ServeUsers},
 	} {
 		sub, err := s.listen(s.inner, l.subject, "", l.handle)
 		if err != nil {
@@ -369,13 +401,24 @@ func (s *Router) subscribeLeader() (subs []*nats.Subscription, err error) {
 	return append(subs, feeds...), err
 }
 
+// Restamp returns when requests get the stamp of the handler's Standing. It does nothing before Start.
+func (s *Router) Restamp() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.follows == nil {
+		return nil
+	}
+	s.follows.Stamp = s.handler.Standing().Stamp
+	return s.direct(*s.follows)
+}
+
 // Leave has the requests of this server's own clients answered elsewhere, as far
 // as that is possible.
 func (s *Router) Leave() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.leaving = true
-	return s.answerAt(&s.readsAt, "", false)
+	return s.answerAt(&s.readsAt, destination{"", s.readsAt.stamp}, false)
 }
 
 // Drain unsubscribes and waits until the requests that had arrived are handled.

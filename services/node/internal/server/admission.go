@@ -201,5 +201,5 @@ func (r *request) Priority() replica.Priority { return r.admitted.priority }
 
 // proposal returns a proposal that is scheduled as the request was admitted.
 func (r *request) proposal(entry []byte, deadline int64, tag any) replica.Proposal {
-	return replica.Proposal{Command: entry, Deadline: deadline, Sender: r.sender.Name, Priority: r.Priority(), Passed: r.forwarded, Tag: tag}
+	return replica.Proposal{Command: r.stamped(entry), Deadline: deadline, Sender: r.sender.Name, Priority: r.Priority(), Passed: r.forwarded, Tag: tag}
 }

@@ -105,6 +105,9 @@ func (r *request) permitted(p *mvcc.Published) error {
 }
 
 func (r *request) permit(users *auth.View, check func(principal string, needs []auth.Need) error) error {
+	if users.LoginOutdated(r.Parsed.Principal, r.stamp.AuthRevision) {
+		return auth.ErrLoginOutdated
+	}
 	switch ask := r.Parsed.Ask.(type) {
 	case *kvpb.AuthListRequest:
 		return users.MayList(r.Parsed.Principal, ask.User, ask.Role)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/kvorum/kvorum/internal/protocol/stamp"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/core/auth"
 	"github.com/kvorum/kvorum/libs/natsbus"
@@ -20,6 +21,7 @@ func (s *Server) newRequest(m *nats.Msg, endpoint string) *request {
 	timeout := cmp.Or(timeoutOf(m.Header), s.Timing.SlowReply(s.Raft.QuorumLatency()))
 	return &request{
 		Request: requestlog.Request{Msg: m, ReplyTo: m.Reply, Endpoint: endpoint, Began: time.Now()},
+		stamp:   s.Stamp(),
 		out:     &s.out, largeLimit: api.PayloadBytesCeiling, timeout: timeout, deadline: s.Raft.Now() + int64(min(timeout, s.Timing.Request())),
 	}
 }
@@ -47,14 +49,18 @@ func (s *Server) ServeForwarded(m *nats.Msg) {
 		return
 	}
 	r := s.fromBus(op, m)
-	r.forwarded = true
+	r.forwarded, r.stamp = true, stamp.Stamp{} // its stamp is in a header
 	s.receive(op, r)
 }
 
-// fromBus makes a request of a message whose subject starts with its sender.
+// fromBus makes a request of a message whose subject starts with its destination, its stamp and its sender.
 func (s *Server) fromBus(op *wire.Operation, m *nats.Msg) *request {
 	r := s.newRequest(m, op.Name)
-	r.From, m.Subject = natsbus.Sender(m.Subject)
+	stamped, subject := natsbus.CutStamp(m.Subject)
+	if stamped != "" {
+		r.stamp = stamp.Parse(stamped)
+	}
+	r.From, m.Subject = natsbus.Sender(subject)
 	r.replyLimit, r.largeLimit = s.Clients.ReplyLimit(r.From, m.Header), s.Clients.LargeReplyLimit(r.From, m.Header)
 	return r
 }
@@ -90,8 +96,9 @@ func (s *Server) ServeLocal(ctx context.Context, m *nats.Msg, timeout <-chan tim
 
 // dispatch authenticates, admits and parses a request, and passes it to screen.
 func (s *Server) dispatch(op *wire.Operation, r *request) {
+	p := s.Raft.State()
 	if s.Audit != nil {
-		r.Users = s.Raft.State().Judge
+		r.Users = p.Judge
 	}
 	principal, err := s.Auth.Principal(r.From, r.Msg.Header, r.Msg.Subject == api.SubjectLogin)
 	r.leave() // if this is the second call, the sender may have changed
@@ -115,6 +122,9 @@ func (s *Server) dispatch(op *wire.Operation, r *request) {
 		err = s.checkReplyPrivate(r)
 	}
 	if err == nil {
+		if s.completeStamp(r, p); s.asksForFloor(r) {
+			return
+		}
 		err = s.admitParsed(r)
 	}
 	if err != nil {

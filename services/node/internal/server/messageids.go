@@ -8,6 +8,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/flow/fair"
 	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/internal/protocol/stamp"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/core/command"
 	"github.com/kvorum/kvorum/libs/core/mvcc"
@@ -23,37 +24,20 @@ const (
 	idSharedBelow = mvcc.IDRoomMax / 4 * 3
 )
 
-// idAges knows which message ids are old enough to be forgotten. Every node measures from when it
-// applied them, by its monotonic clock, so a restart or a new leader can only make that later.
-type idAges struct{ samples []idSample }
+func newSchedule() *stamp.Schedule { return &stamp.Schedule{Retention: idRetention} }
 
-// idSample says that all ids below next had been applied at a time.
-type idSample struct {
-	at   int64
-	next uint64
-}
-
-// sample adds a sample, and returns the number below which all ids have reached idRetention.
-func (a *idAges) sample(now int64, next uint64) (before uint64) {
-	a.samples = append(a.samples, idSample{now, next})
-	old := func(i int) bool { return now-a.samples[i].at >= int64(idRetention) }
-	for len(a.samples) > 1 && old(1) {
-		a.samples = a.samples[1:]
-	}
-	if old(0) {
-		return a.samples[0].next
-	}
-	return 0
-}
-
-// forgetIDs has the leader evict the message ids that exceed the window, once they are old enough.
+// forgetIDs advances the id floor, and has the leader evict the message ids that exceed the window, once they are old enough.
 func (s *Server) forgetIDs(ctx context.Context) {
-	var ages idAges
+	schedule := newSchedule()
 	var halved int64
 	for range wait.Every(ctx, wait.Tick) {
 		p := s.Raft.State()
 		now := s.Raft.Now() // after the state
-		if c := p.ForgetIDs(ages.sample(now, p.NextID())); c != nil && s.Raft.Role().Serving {
+		floor, evictable := schedule.Observe(stamp.Observation{
+			Now: time.Duration(now), IDs: p.NextID(), Serving: s.Raft.Role().Serving, Crowded: p.IDRoom() < mvcc.IDRoomMax/2,
+		})
+		s.floor.Store(floor)
+		if c := p.ForgetIDs(evictable); c != nil {
 			entry, err := command.Encode(c, "", "")
 			if err != nil {
 				s.Fail(err)

@@ -2,7 +2,6 @@ package server
 
 import (
 	"testing"
-	"time"
 
 	"github.com/kvorum/kvorum/internal/flow/fair"
 	"github.com/kvorum/kvorum/libs/api"
@@ -11,23 +10,6 @@ import (
 	"github.com/kvorum/kvorum/libs/core/replica"
 	"github.com/kvorum/kvorum/services/node/wire"
 )
-
-func TestIDAges(t *testing.T) {
-	var ages idAges
-	const retained = uint64(idRetention / time.Second)
-	for second := range 3 * retained { // the ids that the node started with count as new
-		want := uint64(0)
-		if second >= retained {
-			want = 1000 + second - retained
-		}
-		if got := ages.sample(int64(second)*int64(time.Second), 1000+second); got != want {
-			t.Fatalf("after %d s, the ids below %d are old, want %d", second, got, want)
-		}
-	}
-	if len(ages.samples) > int(retained)+1 {
-		t.Errorf("%d samples are kept", len(ages.samples))
-	}
-}
 
 // A flood of large replies is refused while the window still has room for others.
 func TestIDsAreShared(t *testing.T) {

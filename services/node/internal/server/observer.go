@@ -4,6 +4,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/mvcc"
 	"github.com/kvorum/kvorum/libs/core/replica"
+	"github.com/kvorum/kvorum/libs/core/roster"
 	"github.com/kvorum/kvorum/services/node/internal/routing"
 )
 
@@ -54,6 +55,9 @@ func (s *Server) Standing() routing.Standing {
 	now := routing.Standing{Role: role, Reads: answersReads(role, p.Index, s.Data.Rebuilding(), s.Raft.Behind()), Standby: s.Data.Standby()}
 	if role.Leader != 0 && p.Term == role.Term {
 		now.Leader = s.Data.NameOf(role.Leader)
+	}
+	if max(p.Roster.GetVersion(), s.Data.Roster().GetVersion()) >= roster.Version8 {
+		now.Stamp = s.Stamp()
 	}
 	leader := s.Data.Find(role.Leader)
 	if leader != nil && !role.Leading {

@@ -7,8 +7,8 @@ import (
 	"github.com/kvorum/kvorum/services/node/wire"
 )
 
-// nodeHeaderBytes bounds the headers Kv-Node, Kv-Term and Kv-Cluster-Uid, apart from the node's name.
-const nodeHeaderBytes = 128
+// nodeHeaderBytes bounds the headers Kv-Node, Kv-Term, Kv-Cluster-Uid and those of the id floor, apart from the node's name.
+const nodeHeaderBytes = 224
 
 // fit returns an answer that the reply's path carries: a larger one would close a leaf link.
 // Handlers shorten what they can, so this is for errors, and for the answers of older nodes.

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kvorum/kvorum/internal/flow/fair"
+	"github.com/kvorum/kvorum/internal/protocol/stamp"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/core/mvcc"
 	"github.com/kvorum/kvorum/libs/core/store"
@@ -31,6 +32,10 @@ type request struct {
 	forwarded    bool          // by another node, so it is not forwarded again
 	current      bool          // the node has caught up since it arrived, so a refusal is final
 	sender       fair.Sender   // set once it is authenticated
+	stamp        stamp.Stamp   // see stamps.go
+	logsStamp    bool          // the cluster version allows the stamp in its commands
+	ownFloor     bool          // its client has sent the floor
+	uncounted    bool          // it appears in no metric and no log
 	admitted     admission
 	largeBytes   int64                   // what it counts among the large writes in progress
 	penaltyBytes int64                   // what counts against its sender while its reply is delayed; 0 without a penalty
@@ -67,6 +72,8 @@ type responder struct {
 	slow            *requestlog.Slow // nil: nobody wants to know
 	// gathered is what is kept in memory for answers: gather.
 	gathered *fair.Pool
+	// tellFloor is Server.tellFloor.
+	tellFloor func(*request, wire.Answer, error) wire.Answer
 	// damaged is called for every reply that found the node's data damaged.
 	damaged func(error)
 }
@@ -94,6 +101,13 @@ func (r *request) finish(a wire.Answer, err error) {
 		r.out.release(r.reservation, err == nil)
 	}
 	a, err = r.fit(a, err)
+	if r.ownFloor {
+		a = r.out.tellFloor(r, a, err)
+	}
+	if r.uncounted {
+		r.send(a)
+		return
+	}
 	took := time.Since(r.Began)
 	r.out.stats.Observe(r.Endpoint, took, err)
 	r.out.requests.Observe(r.Endpoint, took, err)
@@ -174,6 +188,7 @@ func (r *request) settle(a wire.Answer, err error) {
 func (r *request) Message() *nats.Msg {
 	header := nats.Header{api.HeaderSender: {api.HeaderText(r.sender.Name)}}
 	maps.Copy(header, r.Msg.Header)
+	header[stamp.Header] = []string{r.stamp.String()}
 	return &nats.Msg{Subject: natsbus.As(r.From) + r.Msg.Subject, Header: header, Data: r.Msg.Data}
 }
 

@@ -27,6 +27,7 @@ import (
 	"github.com/kvorum/kvorum/services/node/internal/raftnode"
 	"github.com/kvorum/kvorum/services/node/internal/requestlog"
 	"github.com/kvorum/kvorum/services/node/internal/routing"
+	"github.com/kvorum/kvorum/services/node/internal/stamper"
 )
 
 // Options are the settings of a Server, and the components that it calls.
@@ -52,6 +53,7 @@ type Options struct {
 	Peers       *cluster.Peers
 	Clients     *natsbus.ClientBus
 	Auth        *authn.Authenticator
+	Users       *authn.Users
 	Enforcer    *authn.Enforcer
 	Members     *membership.Manager
 	Maintenance *maintenance.Tasks
@@ -69,6 +71,8 @@ type Server struct {
 	router   *routing.Router
 	handlers map[string]handler // by the name of the operation
 	out      responder
+	stamper  stamper.Stamper
+	floor    atomic.Uint64 // see floorOf
 
 	recent  *recent
 	feed    *feed
@@ -102,6 +106,8 @@ func New(ctx context.Context, o Options) (s *Server, err error) {
 		pools: newPools(), gathered: fair.NewPool(gatheredShare), audit: o.Audit, requests: o.Requests, slow: o.Slow,
 	}
 	s.out.bursts = newBurstQueue(fair.BurstBytes())
+	s.out.tellFloor = s.tellFloor
+	s.stamper = stamper.Stamper{Clients: o.Clients, Log: o.Log, Changed: s.restamp, LeaderHas: o.Users.LeaderHas}
 	s.out.usage = o.Usage.Ledger
 	s.router, err = routing.New(o.Data.Name, o.Clients, s)
 	return s, err

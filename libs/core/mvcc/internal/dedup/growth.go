@@ -3,6 +3,7 @@ package dedup
 import (
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/core/command"
+	"github.com/kvorum/kvorum/libs/core/mutant"
 	"github.com/kvorum/kvorum/libs/core/roster"
 )
 
@@ -52,6 +53,12 @@ func (d *Window) Extent() Extent { return Extent{d.tail, d.head, d.bytes, d.limi
 
 // Len returns the number of ids in the window.
 func (w Extent) Len() int { return int(w.Head - w.Tail) }
+
+// Covers reports whether the window has every id from a floor on: see command.Command.IdFloor. A floor beyond the
+// next id is not from this store.
+func (w Extent) Covers(floor uint64) bool {
+	return floor == 0 || w.Tail < floor && floor <= w.Head+1 || mutant.Is(mutant.FloorIgnored)
+}
 
 // retainsIDs reports whether the window grows in this cluster, so that only ticks evict ids.
 func (l *Limits) retainsIDs(r *command.Roster) bool {

@@ -1,0 +1,65 @@
+package transport
+
+import (
+	"maps"
+	"strconv"
+	"time"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/kvorum/kvorum/internal/protocol/retry"
+	"github.com/kvorum/kvorum/libs/api"
+)
+
+// All attempts of a write carry the id floor that the client had before the first one: see RETRIES.md.
+
+var noFloor = []string{api.NoIDFloor}
+
+// currentFloor returns the value of api.HeaderRequestFloor for a new call.
+func (c *Conn) currentFloor() []string {
+	if floor := c.floor.Load(); floor != nil {
+		return *floor
+	}
+	return noFloor
+}
+
+// attempt is send. If the leader refuses a write for its floor, it sends it again with a newer one where that is safe.
+// A write that outlasts that floor too, such as an upload on a slow line, relies on the floor of its node.
+func (k *call) attempt(r *Request, timeout time.Duration, first bool) (*nats.Msg, error) {
+	for refusals := 0; ; refusals++ {
+		reply, err := k.send(r, timeout, first && refusals == 0)
+		if err != nil || !r.Write || reply.Header[api.HeaderFloor] == nil {
+			return reply, err
+		}
+		floor := reply.Header[api.HeaderFloor]
+		k.conn.floor.Store(&floor)
+		leaderMillis := reply.Header.Get(api.HeaderFloorExpired)
+		if leaderMillis == "" || refusals > 1 {
+			return reply, nil
+		}
+		if r = k.withFloor(r, floor, leaderMillis, refusals > 0); r == nil {
+			return reply, nil
+		}
+	}
+}
+
+// withFloor gives the call a newer floor, and returns a copy of the request that has it, or none if omit is set. It
+// returns nil if another attempt may have taken effect below that floor.
+func (k *call) withFloor(r *Request, floor []string, leaderMillis string, omit bool) *Request {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if !k.uncertainSince.IsZero() {
+		// The leader's clock also shows the time for which this machine was frozen.
+		millis, err := strconv.ParseInt(leaderMillis, 10, 64)
+		if omit || err != nil || max(time.Since(k.uncertainSince), time.UnixMilli(millis).Sub(k.uncertainSince)) > retry.Window {
+			return nil
+		}
+	}
+	k.floor = floor
+	again := *r
+	again.Header = maps.Clone(r.Header)
+	if again.Header[api.HeaderRequestFloor] = floor; omit {
+		delete(again.Header, api.HeaderRequestFloor)
+	}
+	return &again
+}

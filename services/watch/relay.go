@@ -1,0 +1,49 @@
+package watch
+
+import (
+	"errors"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/kvorum/kvorum/internal/protocol/stamp"
+	"github.com/kvorum/kvorum/libs/natsbus"
+)
+
+// relayedMax bounds the questions of each kind that wait for the leader's answer.
+const relayedMax = 64
+
+// relayToLeader passes on the questions of nodes that have no route to the leader, until the bus closes. Such a node's
+// clients still get events and history from the fan-out, so it must learn whose credentials have changed.
+func relayToLeader(bus *natsbus.ClientBus) error {
+	nc, err := bus.Internal()
+	if err != nil {
+		return err
+	}
+	for _, subject := range []string{stamp.SubjectFloor, stamp.SubjectUsers} {
+		slots := make(chan struct{}, relayedMax)
+		_, err := nc.QueueSubscribe(stamp.ViaFanOut+subject, "fanouts", func(m *nats.Msg) {
+			select {
+			case slots <- struct{}{}:
+				go func() {
+					defer func() { <-slots }()
+					relay(nc, subject, m)
+				}()
+			default: // the node asks again
+			}
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// relay answers a question with the leader's reply, or with "no responders". If that fails, the node asks again.
+func relay(nc *nats.Conn, subject string, m *nats.Msg) {
+	switch reply, err := nc.Request(subject, m.Data, storeTimeout); {
+	case err == nil:
+		_ = m.Respond(reply.Data)
+	case errors.Is(err, nats.ErrNoResponders):
+		_ = m.RespondMsg(&nats.Msg{Header: nats.Header{"Status": {"503"}}})
+	}
+}
