@@ -14,6 +14,7 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
 
+	"github.com/kvorum/kvorum/internal/protocol/identity"
 	"github.com/kvorum/kvorum/internal/protocol/timing"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/embedded"
@@ -78,6 +79,8 @@ type ClientConfig struct {
 	Login func(Credentials) (Client, error)
 	// ElectionTimeout scales the timers of routes and handshakes; 0 is the default.
 	ElectionTimeout time.Duration
+	// Cluster, if not nil, keeps the servers of other clusters off the bus. SetRoutes announces its changes.
+	Cluster identity.Source
 }
 
 // ClientBus is one server of the client bus. All methods may be called from
@@ -113,7 +116,7 @@ func StartClient(cfg ClientConfig) (*ClientBus, error) {
 		err = cfg.Doors.check()
 	}
 	if err == nil {
-		b.server, err = embedded.Start(opts, cfg.Routes, embedded.NewLog(cfg.Logger, nil), password)
+		b.server, err = embedded.Start(opts, cfg.Routes, embedded.NewLog(cfg.Logger, nil), password, &embedded.Guard{Source: cfg.Cluster})
 	}
 	if err == nil {
 		err = b.prepareForClients()
@@ -142,9 +145,6 @@ func (b *ClientBus) prepareForClients() error {
 	if b.cfg.Listen == "" {
 		return nil
 	}
-	srv := b.server.NATS
-	b.logins.leafs.Logger, b.logins.leafs.srv = srv.Logger(), srv
-	srv.SetLoggerV2(&inboxGuard{&b.logins.leafs, b.logins}, false, false, false)
 	if err := b.primeReplies(); err != nil {
 		return fmt.Errorf("make the first imported request: %w", err)
 	}
@@ -334,6 +334,11 @@ func (b *ClientBus) mapRequests(subjects []string, ofAnonymous, ofPrincipals str
 func (b *ClientBus) SetRoutes(addresses []string) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	return b.setRoutes(addresses)
+}
+
+// setRoutes is SetRoutes while b.mu is locked.
+func (b *ClientBus) setRoutes(addresses []string) error {
 	if b.done {
 		return fmt.Errorf("client bus: closed")
 	}
@@ -344,6 +349,7 @@ func (b *ClientBus) SetRoutes(addresses []string) error {
 	if err == nil {
 		b.cfg.Routes = slices.Clone(addresses)
 		err = b.logins.reload(opts)
+		b.server.Guard.CheckRoutes()
 	}
 	if err != nil {
 		return fmt.Errorf("set the routes of the client bus: %w", err)

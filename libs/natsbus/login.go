@@ -33,6 +33,7 @@ type logins struct {
 	srv      *server.Server
 	reloader natsx.Reloader
 	leafs    leafGuard
+	refusals refusalLog
 	gateways openGateways
 	owners   flowcontrol.Owners
 	uploads  *flowcontrol.Uploads
@@ -294,4 +295,9 @@ func (l *logins) admitInternal(c server.ClientAuthentication) bool {
 var _ embedded.Authenticator = (*logins)(nil)
 
 // SetServer implements embedded.Authenticator.
-func (l *logins) SetServer(srv *server.Server) { l.srv = srv }
+func (l *logins) SetServer(srv *server.Server) {
+	l.srv = srv
+	l.leafs.Logger, l.leafs.srv = srv.Logger(), srv
+	l.refusals.Logger, l.refusals.srv = &inboxGuard{&l.leafs, l}, srv
+	natsx.SetLogger(srv, &l.refusals)
+}

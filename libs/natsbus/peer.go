@@ -2,7 +2,9 @@ package natsbus
 
 import (
 	"context"
+	"iter"
 
+	"github.com/kvorum/kvorum/internal/protocol/identity"
 	"github.com/kvorum/kvorum/libs/core/bus"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/peer"
 )
@@ -54,4 +56,10 @@ func StartPeer(ctx context.Context, cfg PeerConfig, h bus.Handler) (*PeerBus, er
 // It is called before this node listens, so whatever answers is another process.
 func Twin(ctx context.Context, cfg PeerConfig, address string) bool {
 	return peer.Twin(ctx, cfg, address)
+}
+
+// SurveyPeers yields the identities of the peer buses with cfg's secret at some addresses. If cfg has a ClusterID, it
+// leaves out those with another.
+func SurveyPeers(ctx context.Context, cfg PeerConfig, addresses []string) iter.Seq2[string, identity.Identity] {
+	return peer.Survey(ctx, cfg, addresses)
 }

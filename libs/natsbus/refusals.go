@@ -2,6 +2,7 @@ package natsbus
 
 import (
 	"sync"
+	"sync/atomic"
 
 	"github.com/nats-io/nats-server/v2/server"
 
@@ -18,27 +19,25 @@ type Refusal struct {
 
 // OnRefusal has the server report every refusal to f, which must not block. Call it at most
 // once. Leaf nodes enforce permissions on their own side and report nothing.
-func (b *ClientBus) OnRefusal(f func(Refusal)) {
-	srv := b.server.NATS
-	srv.SetLoggerV2(&refusalLog{Logger: srv.Logger(), srv: srv, report: f}, false, false, false)
-}
+func (b *ClientBus) OnRefusal(f func(Refusal)) { b.logins.refusals.report.Store(&f) }
 
 // refusalLog finds refusals in the server's log, the only place where it reports them.
 type refusalLog struct {
 	server.Logger
 	srv    *server.Server
-	report func(Refusal)
-	lookup sync.Mutex // Connz copies the list of connections: limit that to one CPU
+	report atomic.Pointer[func(Refusal)] // nil before OnRefusal
+	lookup sync.Mutex                    // Connz copies the list of connections: limit that to one CPU
 }
 
 // Errorf implements server.Logger.
 func (l *refusalLog) Errorf(format string, v ...any) {
-	if found, ok := natsx.ParseViolation(format, v); ok {
+	report := l.report.Load()
+	if found, ok := natsx.ParseViolation(format, v); ok && report != nil {
 		r := Refusal{Operation: "subscribe", Subject: found.Subject, Address: found.Address, Principal: l.principal(found.Connection)}
 		if found.Publish {
 			r.Operation = "publish"
 		}
-		l.report(r)
+		(*report)(r)
 	}
 	l.Logger.Errorf(format, v...)
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/nats-io/nuid"
 
+	"github.com/kvorum/kvorum/internal/protocol/identity"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/embedded"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/localroute"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
@@ -64,8 +65,8 @@ func (b *ClientBus) OpenRoute(ctx context.Context, subjects []string, start func
 func (b *ClientBus) routeGreeting(id string) []byte {
 	// The gossip mode keeps the server from telling the others, which would dial this route.
 	return fmt.Appendf(nil, `CONNECT {"verbose":false,"user":%q,"pass":%q,"name":%[3]q,"cluster":%[4]q,"headers":true}`+"\r\n"+
-		`INFO {"server_id":%[3]q,"server_name":%[3]q,"host":"127.0.0.1","headers":true,"proto":1,"gossip_mode":1}`+"\r\n",
-		embedded.RouteUser, embedded.RoutePassword("client", b.cfg.Secret), id, b.server.NATS.ClusterName())
+		`INFO {"server_id":%[3]q,"server_name":%[3]q,"host":"127.0.0.1","headers":true,"proto":1,"gossip_mode":1,"export":{"deny":[%[5]q]}}`+"\r\n",
+		embedded.RouteUser, embedded.RoutePassword("client", b.cfg.Secret), id, b.server.NATS.ClusterName(), identity.Identity{Kind: identity.Local}.Subject())
 }
 
 func (b *ClientBus) dialSelf(ctx context.Context) (net.Conn, error) {

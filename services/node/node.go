@@ -40,6 +40,7 @@ type Node struct {
 	audit       *requestlog.Audit // nil: none
 	usage       clients.Members
 	server      *server.Server
+	successor   sync.WaitGroup // for YieldToSuccessor, which starts before the other workers
 }
 
 // connect opens the state, makes the node a member and puts its parts together. It gives up
@@ -50,6 +51,9 @@ func (n *Node) connect(starting context.Context, admitted <-chan struct{}, m *me
 	if err != nil {
 		return err
 	}
+	n.successor.Go(func() {
+		data.YieldToSuccessor(n.ctx, func() bool { return n.raft.Started() && n.raft.Role().Leader != 0 }, n.fail)
+	})
 	gate := membership.NewGate(n.raft.Inbox())
 	if n.peers, err = data.StartPeers(starting, gate); err != nil {
 		return err

@@ -90,12 +90,25 @@ func Run(ctx context.Context, cfg Config) error {
 			rebuilds = rebuilds[1:]
 		}
 		m.damaged.Store(true)
-		err = bootstrap.Rebuild(ctx, view, cfg.Version, err)
+		err = rebuild(ctx, view, cfg.Version, err)
 		m.damaged.Store(false)
 		if err != nil {
 			return unlessStopped(ctx, err)
 		}
 	}
+}
+
+// rebuild is bootstrap.Rebuild, which also ends if another cluster has taken the place of this node's.
+func rebuild(ctx context.Context, view *cluster.View, version string, damage error) error {
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	ctx, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	wg.Go(func() { view.YieldToSuccessor(ctx, func() bool { return false }, stop) })
+	if err := bootstrap.Rebuild(ctx, view, version, damage); err != nil {
+		return cmp.Or(context.Cause(ctx), err)
+	}
+	return nil
 }
 
 // unlessStopped is nil for a node that was told to stop before it had begun.
@@ -122,8 +135,9 @@ func serve(ctx context.Context, cfg *Config, view *cluster.View, m *metrics) (er
 		fail(context.Cause(work)) // whoever found damage may not have come to noting it
 		err = errors.Join(err, data.Store.Close())
 	}()
-	defer stop(nil)
 	n := &Node{cfg: cfg, ctx: work, fail: fail, data: data}
+	defer n.successor.Wait()
+	defer stop(nil)
 	defer n.closeBuses()
 	starting, started := context.WithCancel(work)
 	defer started()
@@ -132,7 +146,7 @@ func serve(ctx context.Context, cfg *Config, view *cluster.View, m *metrics) (er
 	logins, admit := context.WithCancel(starting)
 	defer admit()
 	if err := n.connect(starting, logins.Done(), m); err != nil {
-		return unlessStopped(ctx, err)
+		return unlessStopped(ctx, cmp.Or(context.Cause(work), err))
 	}
 	hard, _, err := data.Store.Log().InitialState()
 	if err != nil {

@@ -33,11 +33,15 @@ func (n *memberNames) set(members []*kvpb.Member) {
 	}
 }
 
-// routed returns the number of members to which this replica has a route.
-func (n *memberNames) routed(interest func(subject string) bool) (count uint32) {
+func (n *memberNames) list() []string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	for _, name := range n.names {
+	return slices.Clone(n.names)
+}
+
+// routed returns the number of members to which this replica has a route.
+func (n *memberNames) routed(interest func(subject string) bool) (count uint32) {
+	for _, name := range n.list() {
 		if interest(api.SubjectStatus + "." + name) {
 			count++
 		}

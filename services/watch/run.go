@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/internal/protocol/identity"
 	"github.com/kvorum/kvorum/libs/core/fanout"
 	"github.com/kvorum/kvorum/libs/natsbus"
 	"github.com/kvorum/kvorum/libs/svc"
@@ -26,8 +27,10 @@ func Run(ctx context.Context, cfg Config) error {
 			return err
 		}
 	}
+	members := &memberNames{}
+	cluster := &affiliation{members: members, changed: wait.NewSignal()}
 	bus, err := natsbus.StartClient(natsbus.ClientConfig{
-		Name: cfg.Name, RouteListen: cfg.RouteListen, Routes: cfg.Routes,
+		Name: cfg.Name, RouteListen: cfg.RouteListen, Routes: cfg.Routes, Cluster: cluster,
 		ClusterName: cfg.ClusterName, Secret: cfg.Secret, SecondarySecret: cfg.SecondarySecret, Logger: cfg.Logger, RouteTLS: routeTLS,
 	})
 	if err != nil {
@@ -38,7 +41,6 @@ func Run(ctx context.Context, cfg Config) error {
 		return err
 	}
 	go bus.ExplainRoutes(ctx)
-	members := &memberNames{}
 	go followMembers(ctx, cfg, bus, members)
 	m := newMetrics(cfg, bus)
 	stop, err := m.monitor.Serve(cfg.MetricsListen, cfg.Logger)
@@ -48,9 +50,24 @@ func Run(ctx context.Context, cfg Config) error {
 	defer stop()
 	go svc.TellReady(ctx, m.ready)
 	for {
-		err := runReplica(ctx, cfg, bus, members, m)
+		serving, leave := context.WithCancel(ctx)
+		next := make(chan *identity.Identity)
+		go func() {
+			other := cluster.awaitOther(serving, cfg, bus)
+			leave()
+			next <- other
+		}()
+		err := runReplica(serving, cfg, bus, members, m)
+		leave()
+		other := <-next
 		if ctx.Err() != nil {
 			return nil
+		}
+		if other != nil {
+			cfg.Logger.Warn("another cluster has taken the addresses in --routes: serving that one from now on", "before", cluster.Announced().UID, "now", other.UID)
+			cluster.moveTo(*other)
+			bus.Routed() // closes the old routes before the next replica starts
+			continue
 		}
 		cfg.Logger.Error("the replica failed; restarting it", "error", err)
 		if !wait.Sleep(ctx, restartAfter) {

@@ -64,6 +64,11 @@ func (f fields) status(m proto.Message) bool {
 		f.uint64("fanout_age_millis", &m.FanoutAgeMillis, filled)
 		f.bool("native_watchers", &m.NativeWatchers, filled)
 		f.bool("other_apis", &m.OtherApis, filled)
+		messages(f, "foreign_servers", &m.ForeignServers, filled)
+	case *kvpb.ForeignServer:
+		f.string("name", &m.Name, always)
+		f.string("host", &m.Host, always)
+		f.string("cluster_uid", &m.ClusterUid, filled)
 	case *kvpb.RoundTrip:
 		f.string("member", &m.Member, always)
 		f.uint64("median_micros", &m.MedianMicros, always)

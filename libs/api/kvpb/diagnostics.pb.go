@@ -39,6 +39,7 @@ type Diagnostics struct {
 	FanoutAgeMillis           uint64                 `protobuf:"varint,8,opt,name=fanout_age_millis,json=fanoutAgeMillis,proto3" json:"fanout_age_millis,omitempty"`                                 // since it had a route to a fan-out
 	NativeWatchers            bool                   `protobuf:"varint,9,opt,name=native_watchers,json=nativeWatchers,proto3" json:"native_watchers,omitempty"`                                      // it knows of a client whose watch needs a fan-out
 	OtherApis                 bool                   `protobuf:"varint,10,opt,name=other_apis,json=otherApis,proto3" json:"other_apis,omitempty"`                                                    // it serves etcd's or the KeyValue API, or an etcd gateway reports to it
+	ForeignServers            []*ForeignServer       `protobuf:"bytes,11,rep,name=foreign_servers,json=foreignServers,proto3" json:"foreign_servers,omitempty"`
 	unknownFields             protoimpl.UnknownFields
 	sizeCache                 protoimpl.SizeCache
 }
@@ -143,6 +144,74 @@ func (x *Diagnostics) GetOtherApis() bool {
 	return false
 }
 
+func (x *Diagnostics) GetForeignServers() []*ForeignServer {
+	if x != nil {
+		return x.ForeignServers
+	}
+	return nil
+}
+
+// ForeignServer is a server of another cluster whose routes a node has refused in the last ten seconds.
+type ForeignServer struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Host          string                 `protobuf:"bytes,2,opt,name=host,proto3" json:"host,omitempty"`
+	ClusterUid    string                 `protobuf:"bytes,3,opt,name=cluster_uid,json=clusterUid,proto3" json:"cluster_uid,omitempty"` // empty for a node of an earlier release
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ForeignServer) Reset() {
+	*x = ForeignServer{}
+	mi := &file_libs_api_kvpb_diagnostics_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ForeignServer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ForeignServer) ProtoMessage() {}
+
+func (x *ForeignServer) ProtoReflect() protoreflect.Message {
+	mi := &file_libs_api_kvpb_diagnostics_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ForeignServer.ProtoReflect.Descriptor instead.
+func (*ForeignServer) Descriptor() ([]byte, []int) {
+	return file_libs_api_kvpb_diagnostics_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *ForeignServer) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *ForeignServer) GetHost() string {
+	if x != nil {
+		return x.Host
+	}
+	return ""
+}
+
+func (x *ForeignServer) GetClusterUid() string {
+	if x != nil {
+		return x.ClusterUid
+	}
+	return ""
+}
+
 // RoundTrip has a voter's round trips to another voter in the last seconds.
 type RoundTrip struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
@@ -155,7 +224,7 @@ type RoundTrip struct {
 
 func (x *RoundTrip) Reset() {
 	*x = RoundTrip{}
-	mi := &file_libs_api_kvpb_diagnostics_proto_msgTypes[1]
+	mi := &file_libs_api_kvpb_diagnostics_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -167,7 +236,7 @@ func (x *RoundTrip) String() string {
 func (*RoundTrip) ProtoMessage() {}
 
 func (x *RoundTrip) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_diagnostics_proto_msgTypes[1]
+	mi := &file_libs_api_kvpb_diagnostics_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -180,7 +249,7 @@ func (x *RoundTrip) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoundTrip.ProtoReflect.Descriptor instead.
 func (*RoundTrip) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_diagnostics_proto_rawDescGZIP(), []int{1}
+	return file_libs_api_kvpb_diagnostics_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *RoundTrip) GetMember() string {
@@ -217,7 +286,7 @@ type AddressProbe struct {
 
 func (x *AddressProbe) Reset() {
 	*x = AddressProbe{}
-	mi := &file_libs_api_kvpb_diagnostics_proto_msgTypes[2]
+	mi := &file_libs_api_kvpb_diagnostics_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -229,7 +298,7 @@ func (x *AddressProbe) String() string {
 func (*AddressProbe) ProtoMessage() {}
 
 func (x *AddressProbe) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_diagnostics_proto_msgTypes[2]
+	mi := &file_libs_api_kvpb_diagnostics_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -242,7 +311,7 @@ func (x *AddressProbe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddressProbe.ProtoReflect.Descriptor instead.
 func (*AddressProbe) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_diagnostics_proto_rawDescGZIP(), []int{2}
+	return file_libs_api_kvpb_diagnostics_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *AddressProbe) GetMember() string {
@@ -285,7 +354,7 @@ type CertificateExpiry struct {
 
 func (x *CertificateExpiry) Reset() {
 	*x = CertificateExpiry{}
-	mi := &file_libs_api_kvpb_diagnostics_proto_msgTypes[3]
+	mi := &file_libs_api_kvpb_diagnostics_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -297,7 +366,7 @@ func (x *CertificateExpiry) String() string {
 func (*CertificateExpiry) ProtoMessage() {}
 
 func (x *CertificateExpiry) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_diagnostics_proto_msgTypes[3]
+	mi := &file_libs_api_kvpb_diagnostics_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -310,7 +379,7 @@ func (x *CertificateExpiry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateExpiry.ProtoReflect.Descriptor instead.
 func (*CertificateExpiry) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_diagnostics_proto_rawDescGZIP(), []int{3}
+	return file_libs_api_kvpb_diagnostics_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *CertificateExpiry) GetTimeMillis() int64 {
@@ -338,7 +407,7 @@ var File_libs_api_kvpb_diagnostics_proto protoreflect.FileDescriptor
 
 const file_libs_api_kvpb_diagnostics_proto_rawDesc = "" +
 	"\n" +
-	"\x1flibs/api/kvpb/diagnostics.proto\x12\tkvorum.v1\"\xe5\x03\n" +
+	"\x1flibs/api/kvpb/diagnostics.proto\x12\tkvorum.v1\"\xa8\x04\n" +
 	"\vDiagnostics\x12\x1f\n" +
 	"\vsync_micros\x18\x01 \x01(\x04R\n" +
 	"syncMicros\x12&\n" +
@@ -353,7 +422,13 @@ const file_libs_api_kvpb_diagnostics_proto_rawDesc = "" +
 	"\x0fnative_watchers\x18\t \x01(\bR\x0enativeWatchers\x12\x1d\n" +
 	"\n" +
 	"other_apis\x18\n" +
-	" \x01(\bR\totherApis\"q\n" +
+	" \x01(\bR\totherApis\x12A\n" +
+	"\x0fforeign_servers\x18\v \x03(\v2\x18.kvorum.v1.ForeignServerR\x0eforeignServers\"X\n" +
+	"\rForeignServer\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
+	"\x04host\x18\x02 \x01(\tR\x04host\x12\x1f\n" +
+	"\vcluster_uid\x18\x03 \x01(\tR\n" +
+	"clusterUid\"q\n" +
 	"\tRoundTrip\x12\x16\n" +
 	"\x06member\x18\x01 \x01(\tR\x06member\x12#\n" +
 	"\rmedian_micros\x18\x02 \x01(\x04R\fmedianMicros\x12'\n" +
@@ -381,22 +456,24 @@ func file_libs_api_kvpb_diagnostics_proto_rawDescGZIP() []byte {
 	return file_libs_api_kvpb_diagnostics_proto_rawDescData
 }
 
-var file_libs_api_kvpb_diagnostics_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
+var file_libs_api_kvpb_diagnostics_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
 var file_libs_api_kvpb_diagnostics_proto_goTypes = []any{
 	(*Diagnostics)(nil),       // 0: kvorum.v1.Diagnostics
-	(*RoundTrip)(nil),         // 1: kvorum.v1.RoundTrip
-	(*AddressProbe)(nil),      // 2: kvorum.v1.AddressProbe
-	(*CertificateExpiry)(nil), // 3: kvorum.v1.CertificateExpiry
+	(*ForeignServer)(nil),     // 1: kvorum.v1.ForeignServer
+	(*RoundTrip)(nil),         // 2: kvorum.v1.RoundTrip
+	(*AddressProbe)(nil),      // 3: kvorum.v1.AddressProbe
+	(*CertificateExpiry)(nil), // 4: kvorum.v1.CertificateExpiry
 }
 var file_libs_api_kvpb_diagnostics_proto_depIdxs = []int32{
-	1, // 0: kvorum.v1.Diagnostics.round_trips:type_name -> kvorum.v1.RoundTrip
-	2, // 1: kvorum.v1.Diagnostics.addresses:type_name -> kvorum.v1.AddressProbe
-	3, // 2: kvorum.v1.Diagnostics.certificate:type_name -> kvorum.v1.CertificateExpiry
-	3, // [3:3] is the sub-list for method output_type
-	3, // [3:3] is the sub-list for method input_type
-	3, // [3:3] is the sub-list for extension type_name
-	3, // [3:3] is the sub-list for extension extendee
-	0, // [0:3] is the sub-list for field type_name
+	2, // 0: kvorum.v1.Diagnostics.round_trips:type_name -> kvorum.v1.RoundTrip
+	3, // 1: kvorum.v1.Diagnostics.addresses:type_name -> kvorum.v1.AddressProbe
+	4, // 2: kvorum.v1.Diagnostics.certificate:type_name -> kvorum.v1.CertificateExpiry
+	1, // 3: kvorum.v1.Diagnostics.foreign_servers:type_name -> kvorum.v1.ForeignServer
+	4, // [4:4] is the sub-list for method output_type
+	4, // [4:4] is the sub-list for method input_type
+	4, // [4:4] is the sub-list for extension type_name
+	4, // [4:4] is the sub-list for extension extendee
+	0, // [0:4] is the sub-list for field type_name
 }
 
 func init() { file_libs_api_kvpb_diagnostics_proto_init() }
@@ -410,7 +487,7 @@ func file_libs_api_kvpb_diagnostics_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_libs_api_kvpb_diagnostics_proto_rawDesc), len(file_libs_api_kvpb_diagnostics_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   4,
+			NumMessages:   5,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -14,6 +14,8 @@ import (
 	"os"
 	"strings"
 	"time"
+
+	"github.com/kvorum/kvorum/internal/protocol/identity"
 )
 
 // The server retries a route forever, and at most logs that it failed, not why. So this process diagnoses it:
@@ -45,6 +47,8 @@ type Route struct {
 	Secret  string // the password made from the cluster's
 	From    string // id of the server that asks
 	TLS     *tls.Config
+	// Own is the identity of the server that asks.
+	Own identity.Identity
 }
 
 // greeting is the INFO that a server sends on a new connection.
@@ -52,10 +56,16 @@ type greeting struct {
 	ID      string `json:"server_id"`
 	Name    string `json:"server_name"`
 	Cluster string `json:"cluster"`
+	Export  struct {
+		Deny []string `json:"deny"`
+	} `json:"export"`
 }
 
 // Examine says what stands in the way of a route, for people; empty: nothing.
-func (r Route) Examine(parent context.Context) string {
+func (r Route) Examine(ctx context.Context) string { return r.greet(ctx, r.judge) }
+
+// greet connects and reads the other server's INFO. It returns what went wrong, or else the result of next.
+func (r Route) greet(parent context.Context, next func(greeting, net.Conn, *bufio.Reader) string) string {
 	ctx, cancel := context.WithTimeout(parent, examineTimeout)
 	defer cancel()
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", r.Address)
@@ -85,14 +95,23 @@ func (r Route) Examine(parent context.Context) string {
 		return r.handshakeTrouble(err)
 	case !isServer || json.Unmarshal([]byte(info), &other) != nil:
 		return fmt.Sprintf("the server at %s is not a Kvorum server", r.Address)
+	}
+	return next(other, conn, in)
+}
+
+func (r Route) judge(other greeting, conn net.Conn, in *bufio.Reader) string {
+	switch announced := identity.Parse(other.Export.Deny); {
 	case other.ID == r.From:
 		return LeadsBack
 	case other.Cluster != r.Cluster:
 		return fmt.Sprintf("the server at %s belongs to another cluster, or this is the port of another bus: --cluster-token and the names in --peers must be the same everywhere", r.Address)
+	case r.Own.Differs(announced):
+		return fmt.Sprintf("the server at %s belongs to another cluster, whose UID is %s", r.Address, announced.UID)
 	case r.Server != "" && other.Name != r.Server:
 		return fmt.Sprintf("the server at %s is %s: the configured address is wrong", r.Address, other.Name)
 	}
-	return r.authenticate(conn, in)
+	trouble, _ := r.authenticate(conn, in)
+	return trouble
 }
 
 const allOrNone = "TLS must be enabled on all servers or none"
@@ -150,21 +169,21 @@ func causeOf(err error) error {
 }
 
 // authenticate logs in at the other server, and returns why that fails.
-func (r Route) authenticate(conn net.Conn, in *bufio.Reader) string {
+func (r Route) authenticate(conn net.Conn, in *bufio.Reader) (trouble string, accepted bool) {
 	hello, err := json.Marshal(map[string]any{"user": RouteUser, "pass": r.Secret, "name": "examination", "cluster": r.Cluster})
 	if err != nil {
 		panic("natsbus: encode a greeting: " + err.Error()) // only strings
 	}
 	if _, err := fmt.Fprintf(conn, "CONNECT %s\r\nPING\r\n", hello); err != nil {
-		return ""
+		return "", false
 	}
 	for {
 		line, err := in.ReadSlice('\n')
 		switch {
 		case strings.HasPrefix(string(line), "-ERR 'Authorization"):
-			return "it has a different cluster secret: --secret-file must have the same contents everywhere"
+			return "it has a different cluster secret: --secret-file must have the same contents everywhere", false
 		case err != nil || strings.HasPrefix(string(line), "PONG"):
-			return "" // no problem, or none that can be diagnosed
+			return "", err == nil // no problem, or none that can be diagnosed
 		}
 	}
 }

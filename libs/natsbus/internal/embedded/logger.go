@@ -18,6 +18,10 @@ type Log struct {
 	// "" where the log does not give it. It must return at once: the server
 	// holds locks.
 	routeClosed func(remote string)
+	// routeRegistered, where set, is called with the id of a new route connection.
+	routeRegistered func(id uint64)
+	// refused has the ids of the route connections that the Guard has refused, until the server has logged that.
+	refused sync.Map
 
 	handshakes handshakeLogs
 
@@ -73,6 +77,11 @@ func (l *Log) Fatalf(format string, v ...any) {
 // Errorf implements server.Logger. What the server calls an error is, for the
 // process around it, another server or client that cannot be reached.
 func (l *Log) Errorf(format string, v ...any) {
+	if id, ok := natsx.RouteOf(format); ok {
+		if _, explained := l.refused.LoadAndDelete(id); explained {
+			return
+		}
+	}
 	if !natsx.UnknownAccount(format) {
 		l.warn(fmt.Sprintf(format, v...))
 	}
@@ -127,8 +136,12 @@ func (l *Log) again(text string, now time.Time) (times int, log bool) {
 	return times, true
 }
 
-// Debugf implements server.Logger; the server calls it only where debugging is on.
-func (l *Log) Debugf(string, ...any) {}
+// Debugf implements server.Logger. Debug messages are not logged.
+func (l *Log) Debugf(format string, _ ...any) {
+	if id, ok := natsx.RouteRegistered(format); ok && l.routeRegistered != nil {
+		l.routeRegistered(id)
+	}
+}
 
 // Tracef implements server.Logger; tracing is never on.
 func (l *Log) Tracef(string, ...any) {}

@@ -46,6 +46,7 @@ func (e *Server) Prepare(opts *server.Options, addresses []string) error {
 // Complete does the same with the routes that there are.
 func (e *Server) Complete(opts *server.Options) {
 	opts.NoSigs = true
+	opts.Cluster.Permissions = e.Guard.permissions()
 	opts.ConnectErrorReports, opts.ReconnectErrorReports = reportEvery, reportEvery
 	// ReloadOptions sorts the routes in use in their place, while others read them.
 	opts.Routes = slices.SortedFunc(maps.Values(e.routes), func(a, b *url.URL) int { return strings.Compare(a.String(), b.String()) })

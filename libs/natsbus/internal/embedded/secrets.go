@@ -23,8 +23,10 @@ func (s Secrets) Accept(credential string, derive func(secret string) string) bo
 // RouteAuth authenticates incoming routes, for which the server's own options have room for only
 // one password. The server also calls it for existing routes when its options are reloaded.
 type RouteAuth struct {
-	Bus string
-	srv *server.Server
+	Bus   string
+	srv   *server.Server
+	guard *Guard
+	log   *Log
 	Secrets
 }
 
@@ -32,6 +34,11 @@ type RouteAuth struct {
 func (a *RouteAuth) Check(c server.ClientAuthentication) bool {
 	opts := c.GetOpts()
 	if opts.Username != RouteUser || !a.Accept(opts.Password, func(secret string) string { return RoutePassword(a.Bus, secret) }) {
+		return false
+	}
+	if a.guard.refuses(opts.Name) { // neither end must blame the secret
+		a.log.refused.Store(c.GetID(), true)
+		closeSocket(c)
 		return false
 	}
 	time.Sleep(collisionDelay(a.srv, opts.Name, c.GetID(), shortestRoundTrip(natsx.Socket(c))))

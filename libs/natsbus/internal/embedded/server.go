@@ -76,6 +76,7 @@ type Server struct {
 	NATS     *server.Server
 	Log      *slog.Logger
 	Password string // of the users that only this process may be
+	Guard    *Guard
 	routes   routes
 }
 
@@ -87,11 +88,15 @@ type Authenticator interface {
 }
 
 // Start runs a server with routes to the addresses and returns when it listens.
-func Start(opts *server.Options, addresses []string, log *Log, password string) (*Server, error) {
+func Start(opts *server.Options, addresses []string, log *Log, password string, guard *Guard) (*Server, error) {
 	if err := natsx.Verify(); err != nil {
 		return nil, err
 	}
-	e := &Server{Log: log.log, Password: password}
+	e := &Server{Log: log.log, Password: password, Guard: guard}
+	guard.server = e
+	if guard.Source != nil {
+		log.routeRegistered = guard.registered
+	}
 	if err := e.Prepare(opts, addresses); err != nil {
 		return nil, err
 	}
@@ -99,13 +104,13 @@ func Start(opts *server.Options, addresses []string, log *Log, password string) 
 	if err != nil {
 		return nil, fmt.Errorf("embedded NATS server %s: %w", opts.ServerName, err)
 	}
-	srv.SetLoggerV2(log, false, false, false)
+	natsx.SetLogger(srv, log)
 	e.NATS = srv
 	if l, ok := opts.CustomClientAuthentication.(Authenticator); ok {
 		l.SetServer(srv) // it is asked as soon as the server listens
 	}
 	if a, ok := opts.CustomRouterAuthentication.(*RouteAuth); ok {
-		a.srv = srv // a reload keeps this RouteAuth
+		a.srv, a.guard, a.log = srv, guard, log // a reload keeps this RouteAuth
 	}
 	started := make(chan struct{})
 	go func() {
@@ -118,6 +123,9 @@ func Start(opts *server.Options, addresses []string, log *Log, password string) 
 			opts.ServerName, opts.Host, opts.Port, opts.Cluster.Host, opts.Cluster.Port, err)
 	}
 	go e.keepBusyRoutes()
+	if guard.Source != nil {
+		go guard.run()
+	}
 	if c := opts.Cluster.TLSConfig; c != nil && c.VerifyConnection != nil {
 		go e.reverifyRoutes(c.VerifyConnection)
 	}

@@ -45,6 +45,12 @@
 //     connection's goroutine, without a lock, before it reads the next message.
 //   - WithoutInput, WithoutConnection, UnknownAccount, OwnSlowConsumer, Expected and Meaning shape the node's log.
 //
+// # The identity of routes (routes.go)
+//
+//   - client.route.remoteID and remoteName: Routes.
+//   - A server sends its route permissions in every INFO, also after a reload, and the other keeps them in its options.
+//   - The debug message of RouteRegistered is logged on the connection's goroutine, with no lock but that of the log.
+//
 // # Reloading options (reload.go)
 //
 //   - ReloadOptions authenticates every client again, on its caller's goroutine: Reloader.

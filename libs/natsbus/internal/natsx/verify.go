@@ -65,6 +65,8 @@ var privateFields = []privateField{
 	fieldOf[[]byte]("routes.subs.subject"),
 	fieldOf[string]("routes.leaf.remoteCluster"),
 	fieldOf[*time.Timer]("routes.ping.tmr"),
+	fieldOf[string]("routes.route.remoteID"),
+	fieldOf[string]("routes.route.remoteName"),
 	fieldOf[int]("routes.ping.out"),
 	fieldOf[int64]("routes.stats.inMsgs"),
 	fieldOf[int64]("routes.stats.outMsgs"),

@@ -12,7 +12,7 @@ func (b *Bus) examinePeer(p *peer) {
 	if at.Address == "" {
 		return
 	}
-	r := embedded.Route{Address: at.Address, Server: at.Name, Cluster: peerClusterName(b.cfg.ClusterID), Secret: embedded.RoutePassword("peer", b.cfg.Secret), From: b.server.NATS.ID(), TLS: b.cfg.RouteTLS}
+	r := embedded.Route{Address: at.Address, Server: at.Name, Cluster: peerClusterName(b.cfg.ClusterID), Secret: embedded.RoutePassword("peer", b.cfg.Secret), From: b.server.NATS.ID(), TLS: b.cfg.RouteTLS, Own: b.cfg.announced()}
 	trouble := r.Examine(p.ctx)
 	if before := p.diagnosis.Swap(&trouble); trouble != "" && (before == nil || *before != trouble) && p.ctx.Err() == nil {
 		b.server.Explain("no connection to "+at.Name, trouble, at.Address)

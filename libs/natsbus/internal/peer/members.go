@@ -59,6 +59,7 @@ func (b *Bus) SetMembers(members map[uint64]Peer, removed []uint64) error {
 	if err == nil {
 		b.tellRemoval(b.adopt(members, removed)) // first, so that a removed node is not reported as lost
 		err = b.server.NATS.ReloadOptions(opts)
+		b.server.Guard.CheckRoutes()
 	}
 	if err != nil {
 		return fmt.Errorf("set the members of the peer bus: %w", err)

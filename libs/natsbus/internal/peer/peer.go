@@ -13,6 +13,7 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
 
+	"github.com/kvorum/kvorum/internal/protocol/identity"
 	"github.com/kvorum/kvorum/internal/protocol/timing"
 	"github.com/kvorum/kvorum/libs/core/bus"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/embedded"
@@ -47,6 +48,8 @@ type Config struct {
 	Logger            *slog.Logger    `json:"-"` // nil discards
 	// ElectionTimeout scales the timers that judge a peer; 0 is the default.
 	ElectionTimeout time.Duration
+	// Cluster, if not nil, keeps the nodes of other clusters off the bus. SetMembers announces its changes.
+	Cluster identity.Source `json:"-"`
 }
 
 func (c *Config) timing() timing.Scale { return timing.Scale(c.ElectionTimeout) }
@@ -101,7 +104,7 @@ func Start(ctx context.Context, cfg Config, h bus.Handler) (*Bus, error) {
 		err = embedded.CheckFree("peer bus", cfg.Listen)
 	}
 	if err == nil {
-		b.server, err = embedded.Start(opts, b.addresses(cfg.Peers), embedded.NewLog(cfg.Logger, b.routeClosed), password)
+		b.server, err = embedded.Start(opts, b.addresses(cfg.Peers), embedded.NewLog(cfg.Logger, b.routeClosed), password, &embedded.Guard{Source: cfg.Cluster, OnlyNodes: true})
 	}
 	if err != nil {
 		b.cancel()

@@ -163,7 +163,7 @@ func (b *Bus) probe(p *peer, timeout time.Duration) probeResult {
 
 // hearRemoval notes what a message from a peer says of this node.
 func (b *Bus) hearRemoval(m *nats.Msg, p *peer) {
-	if m.Header.Get(headerRemoved) != "" {
+	if by := m.Header.Get(headerRemoved); by == removedByAny || by != "" && by == b.cfg.announced().UID {
 		b.expel.Do(func() {
 			// Whoever owns the bus decides what that means: an empty node may be about to join with a new id.
 			b.server.Log.Debug("a peer lists this node's id as removed", "peer", p.name())
@@ -176,7 +176,7 @@ func (b *Bus) hearRemoval(m *nats.Msg, p *peer) {
 // One that does not get the message hears it when it asks.
 func (b *Bus) tellRemoval(of []uint64) {
 	for _, id := range of {
-		_ = b.raft.PublishMsg(&nats.Msg{Subject: subjectProbe + fmt.Sprint(id), Data: b.probePayload(), Header: nats.Header{headerRemoved: {"true"}}})
+		_ = b.raft.PublishMsg(&nats.Msg{Subject: subjectProbe + fmt.Sprint(id), Data: b.probePayload(), Header: nats.Header{headerRemoved: {b.remover()}}})
 	}
 	if len(of) > 0 {
 		_ = b.raft.FlushTimeout(probeTimeout)
@@ -211,7 +211,7 @@ func (b *Bus) answerProbe(m *nats.Msg) {
 	}
 	answer := &nats.Msg{Data: b.probePayload(), Header: nats.Header{headerTime: {fmt.Sprint(time.Now().UnixNano())}}}
 	if b.wasRemoved(from) {
-		answer.Header.Set(headerRemoved, "true")
+		answer.Header.Set(headerRemoved, b.remover())
 	}
 	_ = m.RespondMsg(answer) // the other side asks again
 }

@@ -37,6 +37,11 @@ type Options struct {
 
 // Prepare returns when the node may open its data directory as a member, or as an initial member.
 func Prepare(ctx context.Context, v *cluster.View, o Options) error {
+	if _, m := badgerstore.Inspect(v.Options.DataDir); m.State == "" && o.Join == "" {
+		if err := v.AwaitOneCluster(ctx); err != nil {
+			return err
+		}
+	}
 	if !v.Admitted {
 		if err := join(ctx, v, o); err != nil {
 			return err
@@ -112,7 +117,7 @@ func discover(ctx context.Context, v *cluster.View, urls string) error {
 		return fmt.Errorf("--join %s belongs to the cluster %q, but --cluster-token is %q", redacted, token, v.Options.Token)
 	}
 	v.Token, v.ClusterID = token, status.ClusterId
-	known := &command.Roster{}
+	known := &command.Roster{Uid: status.ClusterUid}
 	for _, m := range status.Members {
 		known.Members = append(known.Members, &command.Member{Id: m.Id, Name: m.Name, PeerAddress: m.PeerAddress})
 		if !m.Learner {

@@ -41,7 +41,7 @@ func (v *View) StartPeers(ctx context.Context, h bus.Handler) (*Peers, error) {
 	b, err := natsbus.StartPeer(ctx, natsbus.PeerConfig{
 		NodeID: v.NodeID, ClusterID: v.ClusterID, Name: name,
 		Listen: o.PeerListen, Peers: v.PeerAddresses(), Secret: o.Secret, SecondarySecret: o.SecondarySecret, Logger: o.Log, RouteTLS: routeTLS,
-		ElectionTimeout: o.Timing.Election(),
+		ElectionTimeout: o.Timing.Election(), Cluster: v,
 	}, h)
 	if err != nil {
 		return nil, fmt.Errorf("starting the peer bus: %w", err)
@@ -61,7 +61,7 @@ func (v *View) StartClients(login func(natsbus.Credentials) (natsbus.Client, err
 		Name: o.Name, Listen: o.Listen, Doors: o.Doors, RouteListen: o.RouteListen, Routes: v.Routes(),
 		ClusterName: v.Token, Secret: o.Secret, SecondarySecret: o.SecondarySecret, Logger: o.Log, Login: login,
 		TLS: clientTLS, AllowPlain: o.AllowPlain, RouteTLS: routeTLS, MaxSubscriptions: o.MaxSubscriptions, InboxPrefixes: o.InboxPrefixes,
-		MaxRequestBytes: o.MaxRequestBytes, ElectionTimeout: o.Timing.Election(),
+		MaxRequestBytes: o.MaxRequestBytes, ElectionTimeout: o.Timing.Election(), Cluster: v,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("starting the client bus: %w", err)
@@ -79,7 +79,7 @@ func (v *View) CheckDuplicate(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, v.Options.Timing.PeerCall()) // after a move, the old address may not answer
 	defer cancel()
-	as := natsbus.PeerConfig{Name: v.Name, ClusterID: v.ClusterID, Secret: v.Options.Secret, RouteTLS: routeTLS}
+	as := natsbus.PeerConfig{Name: v.Name, ClusterID: v.ClusterID, Secret: v.Options.Secret, RouteTLS: routeTLS, Cluster: v}
 	for _, address := range []string{me.Address, me.Also} {
 		if address != "" && natsbus.Twin(ctx, as, address) {
 			return fmt.Errorf("another process is running as %s, at %s: stop it first, or start this one with another --name and an empty --data-dir", v.Name, address)

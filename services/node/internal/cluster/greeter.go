@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -55,8 +56,10 @@ func (p *Peers) Decide(ctx context.Context, self rules.Self, waiting func(d rule
 func (p *Peers) Hello(ctx context.Context, h rules.Hello) map[uint64]rules.Reply {
 	h.Version = roster.Version
 	replies := Broadcast[rules.Reply](ctx, p, SubjectHello, h)
+	// A node without a UID may have routes to two clusters. It takes that of the newest roster, and the bus refuses the other.
+	uid := cmp.Or(p.view.Roster().GetUid(), rules.Newest(nil, replies).GetUid())
 	for id, r := range replies {
-		if r.Incarnation == 0 {
+		if r.Incarnation == 0 || (rules.Hello{UID: uid}).OtherCluster(r) {
 			delete(replies, id)
 		} else if r.Users {
 			p.view.AuthEnabled.Store(true)

@@ -14,6 +14,10 @@ import (
 // DefaultToken is the cluster token of nodes that are given none.
 const DefaultToken = "kvorum"
 
+// RestoredTokenPrefix begins the cluster token that the guides give a restored cluster. Nodes with such a token never
+// found a cluster: it would be empty and without users, at the addresses of the restored one.
+const RestoredTokenPrefix = "restored-"
+
 // RestoredIndex is where the log of a restored cluster starts. Loading the backup uses indexes below it.
 const RestoredIndex = 1 << 32
 

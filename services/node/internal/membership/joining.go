@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -59,6 +60,9 @@ func (j *Manager) Join(ctx context.Context) error {
 	case rules.Join:
 		return ErrOutsider
 	case rules.Found:
+		if strings.HasPrefix(j.data.Token, cluster.RestoredTokenPrefix) {
+			return fmt.Errorf("the data directory is empty, and the cluster token %q is that of a restored cluster: set --join instead of --peers if it has other members, or restore a backup; a new cluster needs a token that does not begin with %q", j.data.Token, cluster.RestoredTokenPrefix)
+		}
 		j.Log.Info("bootstrapping the cluster", "members", len(j.data.Roster().Members))
 	case rules.Begin:
 		d.Membership.Reason = cluster.ReasonEmpty

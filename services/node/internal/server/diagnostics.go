@@ -1,6 +1,7 @@
 package server
 
 import (
+	"slices"
 	"time"
 
 	"github.com/kvorum/kvorum/libs/api"
@@ -40,6 +41,12 @@ func (s *Server) gatherDiagnostics() (*kvpb.StatusResponse, error) {
 	if s.Certs != nil {
 		if first := s.Certs.FirstExpiry(); !first.Time.IsZero() {
 			d.Certificate = &kvpb.CertificateExpiry{TimeMillis: first.Time.UnixMilli(), File: first.File, Ca: first.CA}
+		}
+	}
+	contacts := append(s.Peers.Contacts(), s.Clients.Contacts()...)
+	for i, c := range contacts {
+		if !slices.Contains(contacts[:i], c) {
+			d.ForeignServers = append(d.ForeignServers, &kvpb.ForeignServer{Name: c.Name, Host: c.Host, ClusterUid: c.UID})
 		}
 	}
 	resp.Diagnostics = d

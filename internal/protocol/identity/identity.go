@@ -1,0 +1,87 @@
+// Package identity says which servers may share a bus. A restored cluster can have the secret, the token and the node
+// names of its origin, so only the UID tells them apart. Every server announces an Identity on each route, and closes
+// those of other clusters before it takes a message from them. Decision 48 explains the design.
+package identity
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+)
+
+// Kind is the role of a server.
+type Kind string
+
+// The kinds of servers.
+const (
+	Unannounced Kind = "" // of release 0.6.0 or earlier
+	Node        Kind = "node"
+	FanOut      Kind = "fanout"
+	Local       Kind = "local" // a route inside a node's process
+)
+
+// announcedFrom is the cluster version from which every member announces itself.
+const announcedFrom = 8
+
+// Identity is what a server knows of its cluster.
+type Identity struct {
+	Kind    Kind
+	UID     string // empty while it is unknown
+	Version uint32 // the cluster version
+	// RestoredAt is the revision at which the cluster began if it was restored from a backup, and otherwise 0.
+	RestoredAt int64
+}
+
+const subjectPrefix = "kvcluster"
+
+// Subject encodes the identity as kvcluster.KIND.UID.VERSION.RESTORED_AT, with a dash before the UID, which may be empty.
+func (i Identity) Subject() string {
+	return fmt.Sprintf("%s.%s.-%s.%d.%d", subjectPrefix, i.Kind, i.UID, i.Version, i.RestoredAt)
+}
+
+// Parse finds an identity among subjects. It ignores further tokens, which a later release may add.
+func Parse(subjects []string) Identity {
+	for _, subject := range subjects {
+		t := strings.Split(subject, ".")
+		if len(t) < 5 || t[0] != subjectPrefix {
+			continue
+		}
+		version, versionErr := strconv.ParseUint(t[3], 10, 32)
+		restoredAt, err := strconv.ParseInt(t[4], 10, 64)
+		if versionErr == nil && err == nil {
+			return Identity{Kind(t[1]), strings.TrimPrefix(t[2], "-"), uint32(version), restoredAt}
+		}
+	}
+	return Identity{}
+}
+
+// Differs reports whether both servers know their cluster, and those are not the same.
+func (i Identity) Differs(other Identity) bool {
+	return i.UID != "" && other.UID != "" && i.UID != other.UID
+}
+
+// AllAnnounce reports whether no node of an earlier release can be a member of the cluster.
+func (i Identity) AllAnnounce() bool { return i.Version >= announcedFrom }
+
+// Excludes reports whether another node cannot belong to this server's cluster.
+func (i Identity) Excludes(node Identity) bool {
+	return i.Differs(node) || i.AllAnnounce() && node.Kind == Unannounced
+}
+
+// Source tells a bus which cluster its server belongs to. Its methods must not block, and must not call the bus.
+type Source interface {
+	// Announced returns the server's identity. A change takes effect at once, and other servers learn of it with the
+	// next change of the routes.
+	Announced() Identity
+	// Met is told of another server before its route is checked, so that a server without a cluster can adopt one.
+	Met(other Identity)
+	// HasMember reports whether a node of the cluster has this name.
+	HasMember(name string) bool
+}
+
+// Contact is a server of another cluster that has a valid secret, and whose route was closed.
+type Contact struct {
+	Identity
+	Name string
+	Host string // its IP address
+}

@@ -1,0 +1,28 @@
+package natsbus
+
+import (
+	"context"
+	"iter"
+
+	"github.com/kvorum/kvorum/internal/protocol/identity"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/embedded"
+)
+
+// Contacts returns the servers of other clusters that were refused in the last seconds.
+func (b *ClientBus) Contacts() []identity.Contact { return b.server.Guard.Contacts() }
+
+// Routed returns the identities at the other end of this server's route connections.
+func (b *ClientBus) Routed() []identity.Identity { return b.server.Guard.CheckRoutes() }
+
+// Survey yields the identities of the servers at some route addresses that have this bus's secret and cluster name.
+func (b *ClientBus) Survey(ctx context.Context, addresses []string) iter.Seq2[string, identity.Identity] {
+	r := embedded.Route{Cluster: b.cfg.ClusterName, Secret: embedded.RoutePassword("client", b.cfg.Secret), TLS: b.cfg.RouteTLS}
+	return r.Survey(ctx, addresses)
+}
+
+// AnnounceCluster tells the other servers of a change of ClientConfig.Cluster, and closes the routes that it excludes.
+func (b *ClientBus) AnnounceCluster() error {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.setRoutes(b.cfg.Routes)
+}

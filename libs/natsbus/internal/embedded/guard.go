@@ -1,0 +1,186 @@
+package embedded
+
+import (
+	"bytes"
+	"cmp"
+	"maps"
+	"net"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/nats-io/nats-server/v2/server"
+
+	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/internal/protocol/identity"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
+)
+
+const (
+	// contactLasts is how long a server of another cluster is remembered after its last route.
+	contactLasts = 10 * time.Second
+	// contactsMax bounds the remembered servers. The routes of further ones are closed all the same.
+	contactsMax = 64
+)
+
+// Guard keeps the servers of other clusters off a bus: see package identity. A server announces its identity as a subject
+// that it does not export. Earlier releases ignore that, whereas they compare a route's password and cluster name.
+type Guard struct {
+	// Source is nil for a server that announces nothing, and accepts every route.
+	Source identity.Source
+	// OnlyNodes is set for the peer bus.
+	OnlyNodes bool
+
+	server   *Server
+	mu       sync.Mutex
+	uid      string              // this server's when the contacts were made
+	contacts map[string]*contact // by the other server's id, which is new in each process
+}
+
+type contact struct {
+	identity.Contact
+	checked, seen time.Time // its last route, and its last attempt at one
+}
+
+// permissions returns the route permissions that announce the server's identity.
+func (g *Guard) permissions() *server.RoutePermissions {
+	if g.Source == nil {
+		return nil
+	}
+	return &server.RoutePermissions{Export: &server.SubjectPermission{Deny: []string{g.Source.Announced().Subject()}}}
+}
+
+// registered checks a new route connection, on its own goroutine.
+func (g *Guard) registered(id uint64) {
+	for _, r := range natsx.Routes(g.server.NATS) {
+		if r.GetID() == id {
+			g.check(r, true)
+		}
+	}
+}
+
+// run repeats CheckRoutes until the server stops, because either end may learn its cluster later.
+func (g *Guard) run() {
+	for g.server.NATS.Running() {
+		pause := time.Second
+		if slices.Contains(g.CheckRoutes(), identity.Identity{}) { // see isNode
+			pause = wait.Tick
+		}
+		time.Sleep(pause)
+	}
+}
+
+// CheckRoutes closes the routes to other clusters, and returns the identities of the remaining connections.
+func (g *Guard) CheckRoutes() (kept []identity.Identity) {
+	for _, r := range natsx.Routes(g.server.NATS) {
+		if g.Source == nil || g.check(r, false) {
+			kept = append(kept, identity.Parse(r.NotExported))
+		}
+	}
+	return kept
+}
+
+// check closes a route if it leads to another cluster, and reports whether it stays.
+func (g *Guard) check(r natsx.Route, isNew bool) bool {
+	other := identity.Parse(r.NotExported)
+	g.Source.Met(other)
+	own := g.Source.Announced()
+	switch {
+	case own.Differs(other), own.Excludes(other) && g.isNode(r):
+		g.note(r, other)
+	case isNew && !g.OnlyNodes && own.AllAnnounce() && other.Kind == identity.Node && other.UID == "":
+		// It has just founded another cluster, or is a founder of this one that lags. It dials again, and has a UID by then.
+	default:
+		return true
+	}
+	closeSocket(r.ClientAuthentication)
+	return false
+}
+
+// isNode tells a node of an earlier release from a fan-out, which may stay. Unless it has a member's name, only its
+// subscriptions show that.
+func (g *Guard) isNode(r natsx.Route) bool {
+	if g.OnlyNodes || g.Source.HasMember(r.RemoteName) || g.knows(r.RemoteID) {
+		return true
+	}
+	status := []byte(api.SubjectStatus + "." + r.RemoteName)
+	for subject := range natsx.Subjects(r.ClientAuthentication) {
+		if bytes.Equal(subject, status) {
+			return true
+		}
+	}
+	return false
+}
+
+func closeSocket(c server.ClientAuthentication) {
+	if conn := natsx.Socket(c); conn != nil {
+		_ = conn.Close() // fails if the other end was first
+	}
+}
+
+// lock locks mu, and forgets the contacts that have ended.
+func (g *Guard) lock() {
+	g.mu.Lock()
+	if g.Source == nil {
+		return
+	}
+	if uid := g.Source.Announced().UID; uid != g.uid || g.contacts == nil {
+		g.uid, g.contacts = uid, map[string]*contact{}
+	}
+	maps.DeleteFunc(g.contacts, func(_ string, c *contact) bool { return time.Since(c.seen) > contactLasts })
+}
+
+func (g *Guard) knows(serverID string) bool {
+	g.lock()
+	defer g.mu.Unlock()
+	return g.contacts[serverID] != nil
+}
+
+// note records a contact, and logs a new one.
+func (g *Guard) note(r natsx.Route, other identity.Identity) {
+	c := &contact{identity.Contact{Identity: other, Name: r.RemoteName}, time.Now(), time.Now()}
+	if address := r.RemoteAddress(); address != nil {
+		c.Host, _, _ = net.SplitHostPort(address.String())
+	}
+	g.lock()
+	defer g.mu.Unlock()
+	switch {
+	case g.contacts[r.RemoteID] != nil:
+	case len(g.contacts) >= contactsMax:
+		return
+	case other.Kind == identity.Unannounced:
+		g.server.Log.Warn("refusing a node that runs an earlier release: upgrade it if it is a member, or stop it if it belongs to another cluster", "server", c.Name, "host", c.Host)
+	default:
+		g.server.Log.Warn("refusing a server of another cluster that has the same secret and token, such as a restored copy: remove each cluster's addresses from the other's settings",
+			"server", c.Name, "host", c.Host, "its_cluster", other.UID, "this_cluster", g.uid)
+	}
+	g.contacts[r.RemoteID] = c
+}
+
+// refuses reports whether the login of a server is refused, because its last route has shown it to be another cluster's
+// node. Servers tell each other of every route that gets further, so two clusters would dial each other without a pause.
+// A fan-out is checked each time, because it may change its cluster.
+func (g *Guard) refuses(serverID string) bool {
+	g.lock()
+	defer g.mu.Unlock()
+	c := g.contacts[serverID]
+	if c == nil || c.Kind == identity.FanOut {
+		return false
+	}
+	c.seen = time.Now()
+	return time.Since(c.checked) < contactLasts
+}
+
+// Contacts returns the servers of other clusters that were refused in the last seconds, by name.
+func (g *Guard) Contacts() (all []identity.Contact) {
+	g.lock()
+	defer g.mu.Unlock()
+	for _, c := range g.contacts {
+		all = append(all, c.Contact)
+	}
+	slices.SortFunc(all, func(a, b identity.Contact) int {
+		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Host, b.Host))
+	})
+	return all
+}

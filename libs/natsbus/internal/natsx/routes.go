@@ -1,0 +1,55 @@
+package natsx
+
+import (
+	"reflect"
+	"strconv"
+	"strings"
+
+	"github.com/nats-io/nats-server/v2/server"
+)
+
+// SetLogger installs a server's logger, with the debug messages that RouteRegistered needs. It must precede the start:
+// it locks the log, and a logger that calls the server would deadlock with it.
+func SetLogger(srv *server.Server, log server.Logger) { srv.SetLoggerV2(log, true, false, false) }
+
+// RouteRegistered reports whether the format of a debug message is the one that follows a route's first INFO, and returns
+// the id of the connection. The server logs it at both ends, before it reads a subscription or a message from the route.
+func RouteRegistered(format string) (id uint64, ok bool) {
+	if !strings.Contains(format, " - Registering remote route %q") {
+		return 0, false
+	}
+	return RouteOf(format)
+}
+
+// RouteOf returns the id of the route connection that a message of the log is about.
+func RouteOf(text string) (id uint64, ok bool) {
+	_, labels, _ := strings.Cut(text, " - ")
+	label, _, _ := strings.Cut(labels, " ")
+	number, isRoute := strings.CutPrefix(label, "rid:")
+	id, err := strconv.ParseUint(number, 10, 64)
+	return id, isRoute && err == nil
+}
+
+// Route is an established route connection.
+type Route struct {
+	server.ClientAuthentication
+	RemoteID, RemoteName string
+	// NotExported are the subjects that the other server has said it does not export.
+	NotExported []string
+}
+
+// Routes returns a server's established route connections.
+func Routes(srv *server.Server) (all []Route) {
+	for _, v := range allRoutes(srv) {
+		r := Route{ClientAuthentication: reflect.NewAt(v.Type(), v.Addr().UnsafePointer()).Interface().(server.ClientAuthentication)}
+		locked(r.ClientAuthentication, func(client reflect.Value) {
+			route := client.FieldByName("route").Elem()
+			r.RemoteID, r.RemoteName = *field[string](route, "remoteID"), *field[string](route, "remoteName")
+			if export := r.GetOpts().Export; export != nil {
+				r.NotExported = export.Deny
+			}
+		})
+		all = append(all, r)
+	}
+	return all
+}

@@ -1,0 +1,36 @@
+package peer
+
+import (
+	"cmp"
+	"context"
+	"iter"
+
+	"github.com/kvorum/kvorum/internal/protocol/identity"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/embedded"
+)
+
+// removedByAny is the value of headerRemoved from a node that has no UID, or runs release 0.6.0 or earlier.
+const removedByAny = "true"
+
+func (c *Config) announced() identity.Identity {
+	if c.Cluster == nil {
+		return identity.Identity{}
+	}
+	return c.Cluster.Announced()
+}
+
+// remover returns the value of headerRemoved: a node accepts its removal only from its own cluster.
+func (b *Bus) remover() string { return cmp.Or(b.cfg.announced().UID, removedByAny) }
+
+// Contacts returns the nodes of other clusters that were refused in the last seconds.
+func (b *Bus) Contacts() []identity.Contact { return b.server.Guard.Contacts() }
+
+// Survey yields the identities of the peer buses with cfg's secret at some addresses. If cfg has a ClusterID, it
+// leaves out those with another.
+func Survey(ctx context.Context, cfg Config, addresses []string) iter.Seq2[string, identity.Identity] {
+	r := embedded.Route{Secret: embedded.RoutePassword("peer", cfg.Secret), TLS: cfg.RouteTLS}
+	if cfg.ClusterID != 0 {
+		r.Cluster = peerClusterName(cfg.ClusterID)
+	}
+	return r.Survey(ctx, addresses)
+}

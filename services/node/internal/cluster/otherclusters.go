@@ -1,0 +1,113 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/internal/protocol/identity"
+	"github.com/kvorum/kvorum/libs/core/roster"
+	"github.com/kvorum/kvorum/libs/natsbus"
+)
+
+// ErrOtherCluster means that another cluster runs where this node expects its own. Nothing is recorded in the data
+// directory, so the node starts again once the other cluster is gone.
+var ErrOtherCluster = errors.New("the data directory belongs to another cluster with the same node names, or predates a restore")
+
+// Announced implements identity.Source.
+func (v *View) Announced() identity.Identity {
+	r := v.Roster()
+	return identity.Identity{Kind: identity.Node, UID: r.GetUid(), Version: r.GetVersion(), RestoredAt: r.GetLostBefore()}
+}
+
+// Met implements identity.Source. A node learns its cluster only from a roster.
+func (*View) Met(identity.Identity) {}
+
+// HasMember implements identity.Source.
+func (v *View) HasMember(name string) bool { return roster.Named(v.Roster(), name) != nil }
+
+// survey yields who answers at some peer addresses with this node's secret, and with a cluster id unless that is 0.
+func (v *View) survey(ctx context.Context, clusterID uint64, addresses []string) iter.Seq2[string, identity.Identity] {
+	routeTLS, err := v.Options.routeTLS()
+	if err != nil {
+		addresses = nil // the start of the peer bus reports it
+	}
+	return natsbus.SurveyPeers(ctx, natsbus.PeerConfig{ClusterID: clusterID, Secret: v.Options.Secret, RouteTLS: routeTLS}, addresses)
+}
+
+// AwaitOneCluster keeps a node without data off the bus while --peers names nodes of two clusters: it could take a
+// member's place in the wrong one. It fails only when ctx ends.
+func (v *View) AwaitOneCluster(ctx context.Context) error {
+	var logged time.Time
+	wait.Poll(ctx, time.Second, func() bool {
+		one, other := v.conflictingPeers(ctx)
+		if one != "" && time.Since(logged) >= WaitingNotice {
+			logged = time.Now()
+			v.Options.Log.Warn("waiting, because --peers names nodes of two clusters, such as a restored copy and its origin: correct --peers, or use --join", "one", one, "other", other)
+		}
+		return one == ""
+	})
+	return ctx.Err()
+}
+
+func (v *View) conflictingPeers(ctx context.Context) (one, other string) {
+	var addresses []string
+	for _, p := range v.Options.Peers {
+		addresses = append(addresses, p.Address)
+	}
+	seen := map[string]identity.Identity{}
+	for address, found := range v.survey(ctx, v.ClusterID, addresses) {
+		for earlier, before := range seen {
+			if found.Excludes(before) || before.Excludes(found) {
+				return earlier, address
+			}
+		}
+		seen[address] = found
+	}
+	return "", ""
+}
+
+// YieldToSuccessor stops this node with fail if another cluster has taken the place of its own. That ends the old quorum
+// when machines return after a restore. It checks at once, and then only while there has been no leader for some seconds,
+// so no other cluster can stop one that works. It returns when ctx ends.
+func (v *View) YieldToSuccessor(ctx context.Context, hasLeader func() bool, fail func(error)) {
+	const leaderlessChecks = 5
+	err := v.findSuccessor(ctx)
+	for leaderless := 0; err == nil; {
+		if !wait.Sleep(ctx, v.Options.Timing.LeaderCheck()) {
+			return
+		}
+		if leaderless++; hasLeader() {
+			leaderless = 0
+		} else if leaderless%leaderlessChecks == 0 {
+			err = v.findSuccessor(ctx)
+		}
+	}
+	fail(err)
+}
+
+// findSuccessor returns an error if a cluster that was restored later than this one runs at a voter's address, or any
+// other cluster at those of a majority.
+func (v *View) findSuccessor(ctx context.Context) error {
+	own, r := v.Announced(), v.Roster()
+	var addresses []string
+	for _, m := range v.Others() {
+		if own.UID != "" && IsVoter(r, m.Id) {
+			addresses = append(addresses, m.PeerAddress)
+		}
+	}
+	taken := 0
+	for address, other := range v.survey(ctx, 0, addresses) {
+		if !own.Differs(other) {
+			continue
+		}
+		if taken++; other.RestoredAt > own.RestoredAt || 2*taken > len(r.Voters) {
+			return fmt.Errorf("%w: its UID is %s, but the cluster %s runs at %s, the address of one of its voters; to join that cluster, start this node with an empty data directory; if that is only a copy, stop it, and start this node again",
+				ErrOtherCluster, own.UID, other.UID, address)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,128 @@
+package watch
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/internal/protocol/identity"
+	"github.com/kvorum/kvorum/libs/natsbus"
+)
+
+const (
+	// surveyEvery is how often the configured addresses are asked for their cluster while that is in doubt.
+	surveyEvery = time.Second
+	// absentSurveys is how many of them in a row must miss the fan-out's cluster before it takes another.
+	absentSurveys = 3
+	// quietSurveys is how many are skipped while no other cluster is in contact.
+	quietSurveys = 30
+)
+
+// affiliation is the cluster that a fan-out serves; its bus refuses all others. A fan-out has no data that would say which.
+// So it takes the first that it meets, and changes to another one at its configured addresses only if
+//
+//   - no node of its own is left, as after a restore, or
+//   - its own has never had a majority of those addresses, and the other has more of them.
+//
+// It is the bus's identity.Source.
+type affiliation struct {
+	members *memberNames
+	changed wait.Signal
+
+	mu      sync.Mutex
+	cluster identity.Identity
+
+	// These belong to awaitOther.
+	support int // the most configured addresses at which the cluster has answered
+	absent  int // surveys in a row without it
+}
+
+// Announced implements identity.Source.
+func (a *affiliation) Announced() identity.Identity {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	own := a.cluster
+	own.Kind = identity.FanOut
+	return own
+}
+
+// Met implements identity.Source.
+func (a *affiliation) Met(other identity.Identity) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if other.Kind == identity.Node && other.UID != "" && !a.cluster.Differs(other) && other.Version > a.cluster.Version {
+		a.cluster = other
+		a.changed.Notify()
+	}
+}
+
+// HasMember implements identity.Source.
+func (a *affiliation) HasMember(name string) bool { return slices.Contains(a.members.list(), name) }
+
+// moveTo changes the cluster. No replica may run meanwhile, or it would publish one cluster's events in the other.
+func (a *affiliation) moveTo(other identity.Identity) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.cluster, a.support, a.absent = other, 0, 0
+	a.changed.Notify()
+}
+
+// awaitOther announces the fan-out's cluster, and returns another one that it must serve instead, or nil when ctx ends.
+func (a *affiliation) awaitOther(ctx context.Context, cfg Config, bus *natsbus.ClientBus) *identity.Identity {
+	ticker := time.NewTicker(surveyEvery)
+	defer ticker.Stop()
+	for skipped := 0; ; skipped++ {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-a.changed:
+			if err := bus.AnnounceCluster(); err != nil {
+				cfg.Logger.Warn("cannot announce the fan-out's cluster", "error", err)
+			}
+			skipped = quietSurveys
+			continue
+		case <-ticker.C:
+		}
+		own := a.Announced()
+		if len(bus.Contacts()) == 0 && (own.UID == "" || skipped < quietSurveys || 2*a.support > len(cfg.Routes)) {
+			a.absent = 0
+			continue
+		}
+		skipped = 0
+		var found []identity.Identity
+		for _, server := range bus.Survey(ctx, cfg.Routes) {
+			found = append(found, server)
+		}
+		routed := slices.ContainsFunc(bus.Routed(), func(i identity.Identity) bool { return i.Kind != identity.FanOut && !own.Excludes(i) })
+		if other := a.choose(found, len(cfg.Routes), routed); other != nil && ctx.Err() == nil {
+			return other
+		}
+	}
+}
+
+// choose takes what a survey of the configured addresses has found, and whether there is a route to a node of the fan-out's
+// cluster. It returns the cluster to change to, or nil.
+func (a *affiliation) choose(found []identity.Identity, configured int, routed bool) (best *identity.Identity) {
+	own, ours, others := a.Announced(), 0, map[string]int{}
+	for _, server := range found {
+		switch {
+		case server.Kind == identity.FanOut:
+		case !own.Excludes(server):
+			ours++
+		default:
+			if others[server.UID]++; best == nil || others[server.UID] > others[best.UID] {
+				best = &server
+			}
+		}
+	}
+	a.support = max(a.support, ours)
+	if a.absent++; routed || ours > 0 {
+		a.absent = 0
+	}
+	if best != nil && (a.absent >= absentSurveys || 2*a.support <= configured && others[best.UID] > a.support) {
+		return best
+	}
+	return nil
+}
