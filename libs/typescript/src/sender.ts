@@ -19,6 +19,8 @@ const PATIENCE_PER_BYTE = 2000 / (1 << 20);
 const FIRST_PING = 250;
 // The store remembers the id of a write for at least 15 seconds. A later attempt could be applied a second time.
 const REPEAT_WINDOW = 12_000;
+// The id floor of writes until a reply has named one.
+const NO_FLOOR = "none";
 // When authentication is enabled or a password changes, a node refuses requests just before it closes their connection.
 // This many repeats take about two seconds.
 const UNAUTHENTICATED_REPEATS = 8;
@@ -74,6 +76,8 @@ class Call {
   cause?: KvorumError;
   failures = 0;
   unauthenticated = 0;
+  /** An attempt was refused because its id floor was too old. */
+  floorRenewed = false;
   /** The connection of the latest attempt. */
   connection?: Connection;
   /** Its reply subject. */
@@ -99,6 +103,20 @@ class Call {
     return !this.options.write || moment <= Math.min(this.unknown, ...this.unanswered.values()) + REPEAT_WINDOW;
   }
 
+  /** Takes the floor of a refusal, unless another attempt may have taken effect below it. */
+  renewFloor(reply: Reply): boolean {
+    const leaderTime = Number(reply.header("Kv-Id-Floor-Expired"));
+    if (!leaderTime || !this.headers["Request-Id-Floor"]) return false;
+    // The leader's clock also shows the time for which this machine was frozen.
+    const frozen = Math.max(0, leaderTime - Date.now());
+    if (this.inDoubt && (this.floorRenewed || !this.mayRepeat(now() + frozen))) return false;
+    // An upload that outlasts every floor relies on that of its node.
+    if (this.floorRenewed) delete this.headers["Request-Id-Floor"];
+    else this.headers["Request-Id-Floor"] = reply.header("Kv-Id-Floor") ?? NO_FLOOR;
+    this.floorRenewed = true;
+    return true;
+  }
+
   startInterval(moment: number): void {
     this.arrived = false;
     this.due = moment + (this.options.wait ?? 0) + Math.min(this.patience / 2, FIRST_PING);
@@ -117,6 +135,10 @@ class Call {
         this.startInterval(now());
       }
       if (error === undefined || this.partial) continue;
+      if (this.renewFloor(reply)) {
+        if (message.subject === this.latest) this.due = now();
+        continue;
+      }
       if (!NOT_APPLIED.includes(error.kind)) this.unknown = Math.min(this.unknown, reply.sent);
       if (error.kind === "unauthenticated" && this.unauthenticated++ < UNAUTHENTICATED_REPEATS) error = new KvorumError("unavailable", error.message);
       if (!isTemporary(error)) throw error;
@@ -135,6 +157,7 @@ export class Sender {
   readonly link: Link;
   #closed = false;
   #number = 0;
+  #floor = NO_FLOOR;
   /** One free place admits a call of any size, so this can be negative. */
   #free = WINDOW;
   /** The calls that wait for the window, with the number of places that each takes. */
@@ -147,6 +170,7 @@ export class Sender {
     this.link = new Link(settings, dial, (message) => {
       const call = this.#attempts.get(message.subject);
       this.#attempts.delete(message.subject);
+      if (call?.options.write && message.headers?.has("Kv-Id-Floor")) this.#floor = message.headers.get("Kv-Id-Floor");
       call?.replies.push(message);
       call?.wakeup.raise();
     });
@@ -270,6 +294,7 @@ export class Sender {
   #send(call: Call, connection: Connection, moment: number): string {
     const limit = connection.nats.info?.max_payload ?? NODE_MAX_PAYLOAD;
     if (limit < Number(call.headers["Reply-Max-Bytes"] ?? NODE_MAX_PAYLOAD)) call.headers["Reply-Max-Bytes"] = String(limit);
+    if (call.options.write && !call.latest) call.headers["Request-Id-Floor"] = this.#floor;
     const reply = this.link.inbox + this.#number++;
     try {
       connection.nats.publish(call.subject, call.body, { reply, headers: MsgHdrsImpl.fromRecord(call.headers as never) });

@@ -9,6 +9,7 @@ import contextlib
 import itertools
 import json
 import math
+import time
 from collections import deque
 from typing import NamedTuple
 
@@ -31,6 +32,8 @@ SLOW_PATIENCE = 2.5
 FIRST_PING = 0.25
 # The store remembers the id of a write for at least 15 seconds. A later attempt could be applied a second time.
 REPEAT_WINDOW = 12.0
+# The id floor of writes until a reply has named one.
+NO_FLOOR = "none"
 # When authentication is enabled or a password changes, a node refuses requests just before it closes their connection.
 # This many repeats take about two seconds.
 UNAUTHENTICATED_REPEATS = 8
@@ -76,6 +79,7 @@ class Call:
     cause: Error | None = None  # The last temporary error.
     failures = 0
     unauthenticated = 0
+    floor_renewed = False  # An attempt was refused because its id floor was too old.
     connection: Connection | None = None  # The connection of the latest attempt.
     latest = ""  # Its reply subject.
     arrived = False  # A ping has shown that the server has read it.
@@ -112,6 +116,22 @@ class Call:
     def may_repeat(self, moment: float) -> bool:
         return not self.write or moment <= min([self.unknown, *self.unanswered.values()]) + REPEAT_WINDOW
 
+    def renew_floor(self, reply: Reply) -> bool:
+        """Takes the floor of a refusal, unless another attempt may have taken effect below it."""
+        leader_millis = reply.headers.get("Kv-Id-Floor-Expired", "")
+        if not leader_millis.isdecimal() or "Request-Id-Floor" not in self.headers:
+            return False
+        # The leader's clock also shows the time for which this machine was frozen.
+        frozen = max(0.0, int(leader_millis) / 1000 - time.time())
+        if self.in_doubt and (self.floor_renewed or not self.may_repeat(now() + frozen)):
+            return False
+        if self.floor_renewed:  # An upload that outlasts every floor relies on that of its node.
+            del self.headers["Request-Id-Floor"]
+        else:
+            self.headers["Request-Id-Floor"] = reply.headers.get("Kv-Id-Floor", NO_FLOOR)
+        self.floor_renewed = True
+        return True
+
     def start_interval(self, moment: float) -> None:
         self.arrived = False
         self.due = moment + self.wait + min(self.patience / 2, FIRST_PING)
@@ -137,6 +157,7 @@ class Sender:
         self._next_scan = math.inf
         self._wake = asyncio.Event()
         self._numbers = itertools.count()
+        self._floor = NO_FLOOR
 
     def start(self) -> None:
         self.link.start()
@@ -266,6 +287,8 @@ class Sender:
 
     async def _send(self, call: Call, connection: Connection, moment: float) -> None:
         headers = call.headers
+        if call.write and not call.latest:
+            headers["Request-Id-Floor"] = self._floor
         # Each header costs time, so an ordinary first attempt has none for its timeout.
         if call.latest or call.wait or call.patience >= SLOW_PATIENCE or call.deadline - moment < NODE_TIMEOUT:
             headers["Request-Timeout"] = duration_text(min(call.deadline - moment, 60))
@@ -303,6 +326,7 @@ class Sender:
         reply = Reply(message.data, message.headers or {}, call.unanswered.pop(message.subject))
         if call.connection is not None:
             call.connection.acknowledge(reply.sent)
+        self._floor = reply.headers.get("Kv-Id-Floor", self._floor)
         error = _error_in(reply, call.subject)
         if error is None:
             if "Kv-Omitted" in reply.headers and "Kv-Duplicate" in reply.headers:
@@ -314,6 +338,10 @@ class Sender:
             return
         if call.partial is not None:
             self._rescan()
+            return
+        if call.renew_floor(reply):
+            if message.subject == call.latest:
+                self._repeat_after(call, 0)
             return
         if error.maybe_applied:
             call.unknown = min(call.unknown, reply.sent)
@@ -327,9 +355,12 @@ class Sender:
         call.failures += 1
         if message.subject == call.latest:
             pause = backoff(call.failures, min(call.patience, 1.0))
-            call.due = now() + max(pause, parse_duration(reply.headers.get("Kv-Retry-After", "")))
-            self._ready.append(call)
-            self._wake.set()
+            self._repeat_after(call, max(pause, parse_duration(reply.headers.get("Kv-Retry-After", ""))))
+
+    def _repeat_after(self, call: Call, pause: float) -> None:
+        call.due = now() + pause
+        self._ready.append(call)
+        self._wake.set()
 
     def _rescan(self) -> None:
         self._next_scan = 0

@@ -2,6 +2,7 @@ package membership
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -23,6 +24,8 @@ const (
 	// handshakeRetry is the delay after a failed handshake.
 	handshakeRetry = 20 * time.Millisecond
 )
+
+var errOtherCluster = errors.New("the data directory belongs to another cluster with the same node names, or predates a restore")
 
 // runHandshakes extends the chain and keeps all peers informed of it, until ctx ends.
 func (j *Manager) runHandshakes(ctx context.Context) {
@@ -81,7 +84,7 @@ func (j *Manager) keepVerified(ctx context.Context, id uint64) {
 }
 
 // handshake sends the chain to a peer. It stops this node if the reply shows that its data was
-// rolled back, or has entries that the cluster lost.
+// rolled back, has entries that the cluster lost, or is of another cluster.
 func (j *Manager) handshake(ctx context.Context, id uint64) (r rules.Reply, err error) {
 	st, applied := j.data.Store, j.raft.State().Index
 	hard, _, err := st.Log().InitialState()
@@ -97,7 +100,12 @@ func (j *Manager) handshake(ctx context.Context, id uint64) (r rules.Reply, err 
 	case err != nil:
 		return r, err
 	case hello.OtherCluster(r):
-		return r, cluster.ErrOtherCluster // it runs an earlier release, or the bus would have refused it
+		// Only the side without a leader gives way. A removed node is stopped by the peer bus.
+		if !r.Leading || j.raft.Role().Leader != 0 || slices.Contains(r.Roster.Removed, j.data.NodeID) {
+			return r, errOtherCluster
+		}
+		err = fmt.Errorf("%w: its UID is %s, but %s leads the cluster %s; start this node with its own data directory, or with an empty one",
+			errOtherCluster, hello.UID, j.data.NameOf(id), r.Roster.Uid)
 	case st.Lineage().Chain.Outdated(r.Heard):
 		err = fmt.Errorf("%w: %s has heard of newer data; if all nodes were put back together, from copies that were made while they ran, stop them and remove the files LINEAGE and DAMAGED of each", cluster.ErrRolledBack, j.data.NameOf(id))
 	case r.Forgotten(applied, term):
