@@ -77,6 +77,10 @@ func Run(ctx context.Context, cfg Config) error {
 			cfg.Logger.Info(membership.ErrAlone.Error())
 			view = cluster.NewView(cfg.clusterOptions()) // without the members and users of the lost cluster
 			continue
+		case errors.Is(err, cluster.ErrOtherCluster) && !hasData(cfg.DataDir):
+			cfg.Logger.Info("another cluster has replaced the one that this empty node has met first: starting over")
+			view = cluster.NewView(cfg.clusterOptions())
+			continue
 		case !cluster.IsDamage(err) && (!cluster.IsDiskError(err) || view.Alone()):
 			return err
 		case errors.Is(err, badgerstore.ErrNotClosed):
@@ -96,6 +100,11 @@ func Run(ctx context.Context, cfg Config) error {
 			return unlessStopped(ctx, err)
 		}
 	}
+}
+
+func hasData(dir string) bool {
+	_, m := badgerstore.Inspect(dir)
+	return m.State != ""
 }
 
 // rebuild is bootstrap.Rebuild, which also ends if another cluster has taken the place of this node's.

@@ -26,6 +26,6 @@ func foreignServers(e *Evidence) []Finding {
 		Summary: "another cluster is in contact with this one",
 		Detail: "The nodes refuse the routes of " + list(slices.Compact(servers)) + ". Both clusters have the same secret and token. " +
 			"Stop the other cluster, or remove each cluster's addresses from the other's `peers` and `routes`.",
-		Runbook: "troubleshooting.md#another-cluster-is-in-contact",
+		Runbook: "status.md#another-cluster-is-in-contact",
 	}}
 }

@@ -146,3 +146,9 @@ const (
 	// HalfRevision: a watch delivers a revision before it has all of it.
 	HalfRevision Bug = "half-revision"
 )
+
+// The buses: libs/natsbus.
+const (
+	// ForeignRouteKept leaves a route to another cluster open.
+	ForeignRouteKept Bug = "foreign-route-kept"
+)

@@ -14,12 +14,15 @@ import (
 	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/internal/protocol/identity"
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/core/mutant"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
 )
 
 const (
 	// contactLasts is how long a server of another cluster is remembered after its last route.
 	contactLasts = 10 * time.Second
+	// refusalDelay is how long the login of such a server waits for its refusal.
+	refusalDelay = 3 * time.Second
 	// contactsMax bounds the remembered servers. The routes of further ones are closed all the same.
 	contactsMax = 64
 )
@@ -40,7 +43,7 @@ type Guard struct {
 
 type contact struct {
 	identity.Contact
-	checked, seen time.Time // its last route, and its last attempt at one
+	seen time.Time // its last attempt at a route
 }
 
 // permissions returns the route permissions that announce the server's identity.
@@ -87,8 +90,11 @@ func (g *Guard) check(r natsx.Route, isNew bool) bool {
 	g.Source.Met(other)
 	own := g.Source.Announced()
 	switch {
+	case mutant.Is(mutant.ForeignRouteKept):
+		return true
 	case own.Differs(other), own.Excludes(other) && g.isNode(r):
 		g.note(r, other)
+		r.StopRedialing()
 	case isNew && !g.OnlyNodes && own.AllAnnounce() && other.Kind == identity.Node && other.UID == "":
 		// It has just founded another cluster, or is a founder of this one that lags. It dials again, and has a UID by then.
 	default:
@@ -139,7 +145,7 @@ func (g *Guard) knows(serverID string) bool {
 
 // note records a contact, and logs a new one.
 func (g *Guard) note(r natsx.Route, other identity.Identity) {
-	c := &contact{identity.Contact{Identity: other, Name: r.RemoteName}, time.Now(), time.Now()}
+	c := &contact{identity.Contact{Identity: other, Name: r.RemoteName}, time.Now()}
 	if address := r.RemoteAddress(); address != nil {
 		c.Host, _, _ = net.SplitHostPort(address.String())
 	}
@@ -169,7 +175,16 @@ func (g *Guard) refuses(serverID string) bool {
 		return false
 	}
 	c.seen = time.Now()
-	return time.Since(c.checked) < contactLasts
+	return true
+}
+
+// refuse ends a login after a delay, in which the connection carries nothing. An earlier release dials again at once, and
+// starts another such loop whenever it hears of this server while it has no connection to it.
+func (g *Guard) refuse(c server.ClientAuthentication) {
+	for end := time.Now().Add(refusalDelay); time.Now().Before(end) && g.server.NATS.Running(); {
+		time.Sleep(wait.Tick)
+	}
+	closeSocket(c)
 }
 
 // Contacts returns the servers of other clusters that were refused in the last seconds, by name.

@@ -37,8 +37,8 @@ func (a *RouteAuth) Check(c server.ClientAuthentication) bool {
 		return false
 	}
 	if a.guard.refuses(opts.Name) { // neither end must blame the secret
+		a.guard.refuse(c)
 		a.log.refused.Store(c.GetID(), true)
-		closeSocket(c)
 		return false
 	}
 	time.Sleep(collisionDelay(a.srv, opts.Name, c.GetID(), shortestRoundTrip(natsx.Socket(c))))

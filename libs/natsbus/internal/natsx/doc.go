@@ -48,6 +48,7 @@
 // # The identity of routes (routes.go)
 //
 //   - client.route.remoteID and remoteName: Routes.
+//   - client.route.routeType, didSolicit and retry, which decide whether a closed route is dialed again: StopRedialing.
 //   - A server sends its route permissions in every INFO, also after a reload, and the other keeps them in its options.
 //   - The debug message of RouteRegistered is logged on the connection's goroutine, with no lock but that of the log.
 //

@@ -107,6 +107,7 @@ var expected = []string{
 	"Error trying to connect to route (attempt 1)", // the other server may be starting
 	"Unknown account",                              // a principal has one only where it has logged in
 	"Websocket not configured with TLS",            // it is as open as the client port
+	"use of closed network connection",             // this process has closed a route, and has said why
 	"Producer was stalled",                         // see ThrottleProducers
 	// The configuration's VerifyConnection verifies them.
 	"TLS certificate chain and hostname of solicited routes will not be verified",

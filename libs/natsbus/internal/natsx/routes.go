@@ -53,3 +53,14 @@ func Routes(srv *server.Server) (all []Route) {
 	}
 	return all
 }
+
+// StopRedialing keeps the server from opening a route again that is not among its configured ones. It would do so
+// without a pause, for as long as the other server accepts connections.
+func (r Route) StopRedialing() {
+	locked(r.ClientAuthentication, func(client reflect.Value) {
+		route := client.FieldByName("route").Elem()
+		if *field[server.RouteType](route, "routeType") == server.Implicit {
+			*field[bool](route, "didSolicit"), *field[bool](route, "retry") = false, false
+		}
+	})
+}

@@ -71,27 +71,39 @@ func (v *View) conflictingPeers(ctx context.Context) (one, other string) {
 }
 
 // YieldToSuccessor stops this node with fail if another cluster has taken the place of its own. That ends the old quorum
-// when machines return after a restore. It checks at once, and then only while there has been no leader for some seconds,
-// so no other cluster can stop one that works. It returns when ctx ends.
+// when machines return after a restore. It checks only in the first seconds after a start or a pause, and when there has
+// been no leader for as long, so no other cluster can stop one that works. It returns when ctx ends.
 func (v *View) YieldToSuccessor(ctx context.Context, hasLeader func() bool, fail func(error)) {
-	const leaderlessChecks = 5
-	err := v.findSuccessor(ctx)
-	for leaderless := 0; err == nil; {
+	const checks = 5
+	for due, leaderless := checks, 0; ; {
+		if leaderless++; hasLeader() {
+			leaderless = 0
+		} else if leaderless%checks == 0 {
+			due = max(due, 1)
+		}
+		if due > 0 {
+			complete, err := v.findSuccessor(ctx)
+			if err != nil {
+				fail(err)
+				return
+			}
+			if due--; complete {
+				due = 0
+			}
+		}
+		slept := time.Now().Round(0) // the wall clock also counts a suspension
 		if !wait.Sleep(ctx, v.Options.Timing.LeaderCheck()) {
 			return
 		}
-		if leaderless++; hasLeader() {
-			leaderless = 0
-		} else if leaderless%leaderlessChecks == 0 {
-			err = v.findSuccessor(ctx)
+		if time.Since(slept) > v.Options.Timing.Outage() {
+			due = checks
 		}
 	}
-	fail(err)
 }
 
 // findSuccessor returns an error if a cluster that was restored later than this one runs at a voter's address, or any
-// other cluster at those of a majority.
-func (v *View) findSuccessor(ctx context.Context) error {
+// other cluster at those of a majority. complete says that all addresses have answered.
+func (v *View) findSuccessor(ctx context.Context) (complete bool, err error) {
 	own, r := v.Announced(), v.Roster()
 	var addresses []string
 	for _, m := range v.Others() {
@@ -99,15 +111,15 @@ func (v *View) findSuccessor(ctx context.Context) error {
 			addresses = append(addresses, m.PeerAddress)
 		}
 	}
-	taken := 0
+	answered, taken := 0, 0
 	for address, other := range v.survey(ctx, 0, addresses) {
-		if !own.Differs(other) {
+		if answered++; !own.Differs(other) {
 			continue
 		}
 		if taken++; other.RestoredAt > own.RestoredAt || 2*taken > len(r.Voters) {
-			return fmt.Errorf("%w: its UID is %s, but the cluster %s runs at %s, the address of one of its voters; to join that cluster, start this node with an empty data directory; if that is only a copy, stop it, and start this node again",
+			return false, fmt.Errorf("%w: its UID is %s, but the cluster %s runs at %s, the address of one of its voters; to join that cluster, start this node with an empty data directory; if that is only a copy, stop it, and start this node again",
 				ErrOtherCluster, own.UID, other.UID, address)
 		}
 	}
-	return nil
+	return answered == len(addresses), nil
 }

@@ -2,7 +2,6 @@ package membership
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -24,8 +23,6 @@ const (
 	// handshakeRetry is the delay after a failed handshake.
 	handshakeRetry = 20 * time.Millisecond
 )
-
-var errOtherCluster = errors.New("the data directory belongs to another cluster with the same node names, or predates a restore")
 
 // runHandshakes extends the chain and keeps all peers informed of it, until ctx ends.
 func (j *Manager) runHandshakes(ctx context.Context) {
@@ -100,12 +97,13 @@ func (j *Manager) handshake(ctx context.Context, id uint64) (r rules.Reply, err 
 	case err != nil:
 		return r, err
 	case hello.OtherCluster(r):
+		// The peer runs an earlier release, or the bus would have refused it.
 		// Only the side without a leader gives way. A removed node is stopped by the peer bus.
 		if !r.Leading || j.raft.Role().Leader != 0 || slices.Contains(r.Roster.Removed, j.data.NodeID) {
-			return r, errOtherCluster
+			return r, cluster.ErrOtherCluster
 		}
 		err = fmt.Errorf("%w: its UID is %s, but %s leads the cluster %s; start this node with its own data directory, or with an empty one",
-			errOtherCluster, hello.UID, j.data.NameOf(id), r.Roster.Uid)
+			cluster.ErrOtherCluster, hello.UID, j.data.NameOf(id), r.Roster.Uid)
 	case st.Lineage().Chain.Outdated(r.Heard):
 		err = fmt.Errorf("%w: %s has heard of newer data; if all nodes were put back together, from copies that were made while they ran, stop them and remove the files LINEAGE and DAMAGED of each", cluster.ErrRolledBack, j.data.NameOf(id))
 	case r.Forgotten(applied, term):

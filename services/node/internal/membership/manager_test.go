@@ -115,8 +115,8 @@ func TestHandshake(t *testing.T) {
 		"the leader has all entries":       {rules.Reply{Leading: true, Term: 5, Committed: 100}, nil, false},
 		"the leader lacks applied entries": {rules.Reply{Leading: true, Term: 5, Committed: 99}, cluster.ErrForgotten, true},
 		"a deposed leader lacks them":      {rules.Reply{Leading: true, Term: 4, Committed: 99}, nil, false},
-		"a leader of another cluster":      {rules.Reply{Membership: foreign, Leading: true}, errOtherCluster, true},
-		"a follower of another cluster":    {rules.Reply{Membership: foreign}, errOtherCluster, false},
+		"a leader of another cluster":      {rules.Reply{Membership: foreign, Leading: true}, cluster.ErrOtherCluster, true},
+		"a follower of another cluster":    {rules.Reply{Membership: foreign}, cluster.ErrOtherCluster, false},
 	} {
 		p.replyWith(t, c.reply)
 		p.failed = nil

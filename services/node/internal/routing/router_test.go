@@ -29,6 +29,8 @@ func (n *node) Standing() Standing                    { return *n.standing.Load(
 func (*node) ServeRequest(*wire.Operation, *nats.Msg) {}
 func (*node) ServeStatus(*nats.Msg)                   {}
 func (*node) ServeFanout(*nats.Msg)                   {}
+func (*node) ServeFloor(*nats.Msg)                    {}
+func (*node) ServeUsers(*nats.Msg)                    {}
 func (*node) ServeGrant(*nats.Msg)                    {}
 
 func startClients(t *testing.T) *natsbus.ClientBus {
