@@ -75,6 +75,12 @@ func TestRestore(t *testing.T) {
 	l.do("kvorum put /after yes; kvorum watch /after --from 1000000003 --limit 1", "admin")
 }
 
+func TestRestoreDrill(t *testing.T) {
+	l := installSecure(t)
+	l.do("kvorum snapshot save monday.backup", "admin")
+	l.open("docs/operate/restore-drill.md").followRest()
+}
+
 // The machines are new, so they have no data directory yet.
 func TestRestoreFromObjectStorage(t *testing.T) {
 	l := installSecure(t)
