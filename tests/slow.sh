@@ -1,6 +1,6 @@
 #!/bin/sh
 # Runs the slow faults of docs/internals/torture.md, and checks that they find the planted bugs of read
-# rounds. The argument is the seed; 0 draws one. It needs root.
+# rounds and of routes. The argument is the seed; 0 draws one. It needs root.
 set -eu
 cd "$(dirname "$0")/.."
 torture="go run ./tools/torture --seed ${1:-0} --time 0 --rate 100"
@@ -25,3 +25,4 @@ finds() {
 }
 finds read-from-old-round delay-follower,delay-all 'FAILED: (reads and writes|KeyValue calls): stale'
 finds late-round-ignored delay-all 'serves no read'
+finds foreign-route-kept twin 'FAILED'

@@ -24,6 +24,8 @@
 //     that fence is the holder's.
 //   - Retention rules keep the versions that they promise, and a read of the past is
 //     exact or refused.
+//   - A write applies once, however late its copies arrive, and only while the
+//     password with which it was sent is valid.
 //   - Damaged data is not served: the node stops, and begins anew. So does one that
 //     has lost its disk, if it is still a member.
 //   - Within a bounded time after healing there is a leader, writes are

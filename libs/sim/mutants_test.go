@@ -49,6 +49,8 @@ var catches = []catch{
 
 	{mutant.ApplyTwice, consensus, `another state|not deterministic|dedup (slot|record)`, 5},
 	{mutant.DedupForgotten, consensus, `another state|not deterministic`, 5},
+	{mutant.FloorIgnored, lateRequests, `was applied twice`, 20},
+	{mutant.OldLoginServed, lateRequests, `after its password had changed`, 5},
 	{mutant.RevisionFromKeys, compactions, `another state|not deterministic`, 10},
 	{mutant.PublishEarly, reads, `keys: wrong answer|keeps \d+ timers`, 5},
 	{mutant.PrevFromEntry, batches, `tells `, 20},

@@ -6,6 +6,7 @@ import (
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/kvorum/kvorum/internal/protocol/stamp"
 	"github.com/kvorum/kvorum/libs/core/bus/membus"
 	"github.com/kvorum/kvorum/libs/core/joining"
 	"github.com/kvorum/kvorum/libs/core/lease"
@@ -20,22 +21,23 @@ import (
 // virtual time. What the real one has goroutines for are queues here, and
 // agenda items that work them off.
 type node struct {
-	w       *world
-	id      uint64
-	store   *memstore.Store
-	up      bool
-	life    int // counts its starts: what was under way in an earlier one is gone
-	member  *member.Member
-	replica *replica.Replica // the member's
-	clock   *member.Leases   // the member's
-	machine *mvcc.Machine
-	net     *membus.Node
-	role    replica.Role
-	waiting member.Waiting
-	locks   *lock.Waits
-	passed  []*forwardedRequest // that may wait for long at the leader
-	time    clockwork
-	disk    disk
+	w        *world
+	id       uint64
+	store    *memstore.Store
+	up       bool
+	life     int // counts its starts: what was under way in an earlier one is gone
+	member   *member.Member
+	replica  *replica.Replica // the member's
+	clock    *member.Leases   // the member's
+	machine  *mvcc.Machine
+	net      *membus.Node
+	role     replica.Role
+	waiting  member.Waiting
+	locks    *lock.Waits
+	passed   []*forwardedRequest // that may wait for long at the leader
+	time     clockwork
+	schedule stamp.Schedule
+	disk     disk
 
 	in      member.Inputs // what came in since the last step
 	stepped int64
@@ -76,7 +78,8 @@ func (n *node) start() {
 		Tuning: n.w.o.tuning(), Replaced: n.membership.State == joining.StateReplaced, MinTerm: n.membership.MinTerm, Priority: n.priority(),
 	}, opened, n.now())
 	n.must(err)
-	n.replica, n.clock, n.machine = n.member.Replica, n.member.Leases, machine
+	n.replica, n.clock, n.machine = n.member.Replica, n.member.Leases, n.w.scaled(machine)
+	n.schedule = stamp.Schedule{Retention: idRetention}
 	n.replica.SetFitness(len(n.w.nodes))                                                                     // whatever it reaches, so that transfers also fail
 	n.clock.SetTiming(lease.Timing{TickMillis: 60, SlackMillis: 90, GraceMillis: 100, LongLeaseMillis: 700}) // the TTLs are about a second
 	n.up, n.paused, n.role = true, false, replica.Role{}

@@ -44,6 +44,9 @@ type Options struct {
 
 	// Load of each group of clients, 0 for none.
 	KV, Watchers, Leases, Locks int64
+	// Late is the load of clients whose requests outlast the window of message ids, and whose password changes.
+	// They run only without the other clients, and need Upgrade.
+	Late int64
 	// Members says how nodes are added and removed, by one of the constants; 0: not.
 	Members int64
 	// Upgrade says whether the cluster version is raised, and how wall clocks jump, by one
@@ -142,6 +145,9 @@ func Draw(seed uint64, millis int64) Options {
 	o.Priority = pick(0, 0, 0, 0, PriorityByID, PriorityCrashing)
 	o.Slow = pick(0, 0, 0, 0, SlowLeader, SlowAny, SlowAll, SlowAll)
 	o.SlowRoundTripMillis, o.SlowSyncMillis = pick(0, 260, 500, 800), pick(0, 400, 1100, 2000)
+	if pick(0, 0, 0, 0, 0, 1) != 0 && o.Upgrade != 0 && o.Members == 0 {
+		o.Late, o.KV, o.Watchers, o.Leases, o.Locks = 1, 0, 0, 0, 0
+	}
 	return o
 }
 

@@ -40,7 +40,7 @@ func (r *request) never() {
 func (n *node) write(c *command.Command, msgID string, r *request) { n.propose(c, msgID, true, r) }
 
 func (n *node) propose(c *command.Command, msgID string, client bool, r *request) {
-	data, err := command.Encode(proto.CloneOf(c), msgID, auth.Anonymous)
+	data, err := command.Encode(proto.CloneOf(c), msgID, n.w.principal())
 	n.must(err)
 	n.replica.Propose(replica.Proposal{Command: data, MsgID: msgID, Deadline: n.now() + n.w.patience, Client: client, Tag: r})
 }

@@ -32,6 +32,9 @@ func TestSeeds(t *testing.T) {
 		o := sim.Draw(s.seed, s.millis)
 		if s.found != "" {
 			o.Upgrade, o.Priority = 0, 0 // as when it was found
+			if o.Late != 0 {
+				t.Errorf("seed %d no longer has the clients with which it was found", s.seed)
+			}
 		}
 		r, err := sim.Run(o)
 		if err != nil {
@@ -39,6 +42,13 @@ func TestSeeds(t *testing.T) {
 		}
 		all.Add(r)
 	}
+	late := sim.Draw(1, 0)
+	lateRequests(&late)
+	r, err := sim.Run(late)
+	if err != nil {
+		t.Error(err)
+	}
+	all.Add(r)
 	t.Logf("%+v", all)
 	// A judge that sees nothing finds nothing.
 	v := reflect.ValueOf(all)

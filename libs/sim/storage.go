@@ -64,7 +64,7 @@ func (a appender) Install(b store.Batch) error {
 	}
 	a.w.tell("node %d installs the state of entry %d", a.id, b.Install.Snapshot.GetIndex())
 	a.w.report.Snapshots++
-	a.receiving, a.machine = false, m
+	a.receiving, a.machine = false, a.w.scaled(m)
 	a.in.Applied = append(a.in.Applied, opened)
 	a.w.judge.agrees(a.node)
 	a.published(m.Published(), nil)

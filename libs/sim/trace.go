@@ -27,7 +27,9 @@ type Report struct {
 	// confirmations that sent a watch to the history.
 	Dropped, Missed int
 	// CaughtUp counts the questions that kv.sync answered, Backfills those that were completed.
-	CaughtUp, Backfills             int
+	CaughtUp, Backfills int
+	// Commands that the state machine has refused for their id floor, and for their login.
+	ExpiredFloors, OutdatedLogins   int
 	Leaders, Snapshots, Checkpoints int
 	// PreferredCrashes counts the kills of PriorityCrashing, and Handovers the grants that went to a nearer fan-out.
 	PreferredCrashes, Handovers int

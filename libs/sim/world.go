@@ -29,9 +29,10 @@ type world struct {
 	nodes    []*node
 	judge    *judge
 	nemesis  *nemesis
-	watching *watching // nil: nobody watches
-	kv       *kv       // nil: nobody puts and reads
-	operator *operator // nil: the members stay
+	watching *watching     // nil: nobody watches
+	kv       *kv           // nil: nobody puts and reads
+	operator *operator     // nil: the members stay
+	delayed  *lateRequests // nil: no request outlasts the window of message ids
 	pending  []*pendingChange
 	report   Report
 	ids      int64 // the last id given to anything
@@ -60,6 +61,7 @@ var groups = []group{
 	{"locks", func(o *Options) int64 { return o.Locks }, (*world).startLocks, nil, nil},
 	{"members", func(o *Options) int64 { return o.Members }, (*world).startMembers, (*world).endMembers, nil},
 	{"watches", func(o *Options) int64 { return o.Watchers }, (*world).startWatchers, (*world).endWatches, (*world).checkWatches},
+	{"late requests", (*Options).lateLoad, (*world).startLate, nil, nil},
 }
 
 // Run simulates a cluster as o says: first under faults, then healed, until
@@ -80,6 +82,7 @@ func Trace(o Options, print func(string)) (report Report, err error) {
 
 	w := &world{o: o, rng: rand.New(rand.NewPCG(o.Seed, uint64(o.Salt)+1)), net: membus.New(o.Seed ^ uint64(o.Salt)<<32), now: 1, patience: 1000 * ms, print: print}
 	w.judge = newJudge(w)
+	w.scaled(w.judge.ref.machine)
 	defer func() {
 		if v := recover(); v != nil {
 			err = fmt.Errorf("seed %d, at %d ms: %s", o.Seed, w.now/ms, describe(v))

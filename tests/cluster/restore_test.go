@@ -52,7 +52,7 @@ func TestRestore(t *testing.T) {
 	c.Nodes[0].Restore(file)
 	harness.StartAll(c.Nodes)
 	for _, p := range c.Nodes[2:] {
-		if code := p.Wait(); code == 0 || !strings.Contains(p.Log(), "was removed from the cluster") {
+		if code := p.Wait(); code == 0 || !strings.Contains(p.Log(), "predates a restore") {
 			t.Errorf("%s, with the lost cluster's data, ended with code %d", p.Name, code)
 		}
 		p.LoseDisk()

@@ -2,48 +2,98 @@ package cluster
 
 import (
 	"context"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/kvorum/kvorum/internal/programs/diagnosis"
+	"github.com/kvorum/kvorum/internal/testkit/must/connect"
+	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tests/harness"
 )
 
-// A second process with a node's name, or a copy of its data, ends at once: together they
-// would confirm more than either has.
-func TestTwin(t *testing.T) {
+func saveBackupOf(t *testing.T, c *harness.Cluster) string {
+	file := filepath.Join(t.TempDir(), "backup")
+	harness.Run(t, "kvorum", "snapshot", "save", file, "--server", c.URLs[0], "--timeout", "1m")
+	return file
+}
+
+// A restored copy has the secret, the token and the names of its origin, and some of its addresses in its settings.
+func TestTwinClusters(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, harness.Options{})
-	node := c.Nodes[2]
-	node.Kill()
-	dir := filepath.Join(t.TempDir(), "copied")
-	harness.Output(t, exec.Command("cp", "-r", node.Flag("--data-dir"), dir))
-	node.Start()
-	cl := c.ClientOf(0)
-	c.Until("the node to be ready", func(ctx context.Context) bool { return c.Status(ctx, cl, 2).GetReady() })
-	args := node.Args()
-	for _, flag := range []string{"--listen", "--peer-listen", "--route-listen"} {
-		args = with(args, flag, "127.0.0.1:0")
+	for name, programs := range map[string]func(testing.TB) string{"this release": func(testing.TB) string { return harness.Bin() }, "0.6.0": harness.SixthRelease} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			testTwinClusters(t, programs(t))
+		})
 	}
-	for name, dir := range map[string]string{"copied data": dir, "no data": t.TempDir()} {
-		if code, says := start(t, with(args, "--data-dir", dir)...); code != 1 || !strings.Contains(says, "another process is running as node-3") {
-			t.Errorf("%s: exit code %d:\n%s", name, code, says)
+}
+
+func testTwinClusters(t *testing.T, programs string) {
+	c := harness.StartFrom(t, programs, harness.Options{OwnUsers: true})
+	origin, ports := c.Client(), harness.FreePorts(t, 6)
+	c.Until("node-1 to lead", func(ctx context.Context) bool { return origin.MoveLeader(ctx, "node-1") == nil })
+	peers := "node-1=" + ports[0] + ",node-2=" + ports[3] + ",node-3=" + c.Nodes[2].Flag("--peer-listen")
+	copyOf := func(p *harness.Process, at []string) *harness.Process { // it keeps the origin's --routes
+		twin := harness.NewProcess(t, p.Name, filepath.Join(harness.Bin(), "kvorum-node"), p.Args()...)
+		twin.With("--data-dir", t.TempDir(), "--peers", peers, "--peer-listen", at[0], "--route-listen", at[1], "--listen", at[2])
+		return twin
+	}
+	first, second := copyOf(c.Nodes[0], ports), copyOf(c.Nodes[1], ports[3:])
+	first.Restore(saveBackupOf(t, c))
+	first.Start()
+	first.AwaitLog("another cluster")
+	second.Start()
+	second.AwaitLog("--peers names nodes of two clusters")
+
+	twin := connect.Client(t, ports[2])
+	c.AwaitPut("a write to the twin", twin, "/twin", nil)
+	c.AwaitPut("a write to the origin", origin, "/origin", nil)
+	for key, cl := range map[string]*client.Client{"/twin": origin, "/origin": twin} {
+		if _, err := cl.Get(bounded(t), key); api.KindOf(err) != api.KindNotFound {
+			t.Errorf("%s in the other cluster: %v", key, err)
 		}
 	}
-	// Where it has moved to with its data, only the others know.
-	node.Kill()
-	left, to := node.Args(), harness.FreePorts(t, 3)
-	peers := strings.ReplaceAll(node.Flag("--peers"), node.Flag("--peer-listen"), to[0])
-	node.With("--peers", peers, "--peer-listen", to[0], "--route-listen", to[1], "--listen", to[2], "--data-dir", dir)
-	node.Start()
-	c.Until("the members to know where it is", func(ctx context.Context) bool {
-		resp, err := cl.Members(ctx)
-		return err == nil && slices.ContainsFunc(resp.Members, func(m *client.Member) bool { return m.PeerAddress == to[0] && m.Reachable })
-	})
-	if code, says := start(t, left...); code != 1 || !strings.Contains(says, "another process is running as node-3") {
-		t.Errorf("where it was before: exit code %d:\n%s", code, says)
+	reporting := []*client.Client{twin}
+	if programs == harness.Bin() {
+		reporting = append(reporting, origin)
 	}
+	for _, cl := range reporting {
+		c.Until("the status to report the contact", func(ctx context.Context) bool {
+			all, err := cl.StatusAll(ctx)
+			return err == nil && slices.ContainsFunc(diagnosis.Judge(diagnosis.Observe(ctx, cl, all)).Findings, func(f diagnosis.Finding) bool {
+				return strings.Contains(f.Summary, "another cluster is in contact")
+			})
+		})
+	}
+	awaitVoters(t, c, origin, 3)
+}
+
+// The old majority returns after a restore under a new token. It must not serve, and its data stays usable.
+func TestOldMajorityYields(t *testing.T) {
+	t.Parallel()
+	c := harness.Start(t, harness.Options{OwnUsers: true})
+	file, restored, old := saveBackupOf(t, c), c.Nodes[0], c.Nodes[1:]
+	harness.KillAll(c.Nodes)
+	restored.With("--cluster-token", "restored-1", "--peers", "node-1="+restored.Flag("--peer-listen"))
+	restored.Restore(file, "--cluster-token", "restored-1")
+	restored.Start()
+	c.AwaitPut("a write to the restored cluster", c.ClientOf(0), "/new", nil)
+	harness.StartAll(old)
+	for _, p := range old {
+		if p.Wait() == 0 || !strings.Contains(p.Log(), "predates a restore") {
+			t.Errorf("%s has not refused to start", p.Name)
+		}
+	}
+
+	// Without its disk, the restored node founds no empty cluster.
+	harness.Wipe(restored)
+	restored.Start()
+	if restored.Wait() == 0 || !strings.Contains(restored.Log(), "is that of a restored cluster") {
+		t.Error("the restored node has not refused an empty directory")
+	}
+	harness.StartAll(old)
+	c.AwaitPut("a write to the old cluster", c.ClientOf(1), "/old", nil)
 }

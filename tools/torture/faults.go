@@ -20,6 +20,7 @@ const (
 	needsStack               // containers
 	needsFiles               // the files and processes of the members
 	needsHub                 // --hub
+	needsUsers               // authentication
 	needsRelay               // networks whose packets can be delayed
 )
 
@@ -96,6 +97,9 @@ var kinds = append([]kind{
 	{name: "noisy-polls", needs: needsFiles, alone: true, strike: misbehave((*noisy).abandonPolls)},
 	{name: "noisy-leak", needs: needsFiles, alone: true, strike: misbehave((*noisy).leak)},
 	{name: "noisy-quota", needs: needsFiles, alone: true, strike: misbehave((*noisy).exceedQuota)},
+	{name: "late-write", needs: needsFiles, alone: true, strike: (*fault).lateWrite},
+	{name: "twin", needs: needsFiles, alone: true, strike: (*fault).twin},
+	{name: "old-password", needs: needsNetwork | needsPower | needsUsers, alone: true, strike: (*fault).oldPassword},
 	{name: "combined", alone: true, strike: (*fault).combined},
 }, slowKinds()...)
 
@@ -221,6 +225,7 @@ func (f *fault) combined() error {
 func (c *cluster) can(k kind) bool {
 	_, plain := c.present()[0].disk.(plainDisk)
 	able := map[int]bool{needsNetwork: c.net != nil, needsPower: !plain, needsStack: c.stack != nil, needsFiles: c.stack == nil, needsHub: c.hub != nil}
+	able[needsUsers] = c.login != nil
 	able[needsRelay] = c.net != nil && network.CanShape()
 	for need, met := range able {
 		if k.needs&need != 0 && !met {

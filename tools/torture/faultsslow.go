@@ -35,10 +35,7 @@ func slowKinds() (all []kind) {
 					return err
 				}
 				f.hold(3*time.Second, 12*time.Second) // what was granted or confirmed before the fault runs out
-				if cause.name == "slow-sync" && target.name != "all" {
-					return f.requireService(slow)
-				}
-				return f.requireService(nil)
+				return f.requireService()
 			}
 			all = append(all, kind{name: cause.name + "-" + target.name, needs: cause.needs, alone: true, strike: strike})
 		}

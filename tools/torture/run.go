@@ -148,7 +148,7 @@ func (t *torture) choose(kinds []kind) error {
 	for _, k := range kinds {
 		switch {
 		case len(t.faults) > 0 && !slices.Contains(t.faults, k.name):
-		case !t.c.can(k) && k.needs&(needsStack|needsHub) != 0 && len(t.faults) == 0:
+		case !t.c.can(k) && k.needs&(needsStack|needsHub|needsUsers) != 0 && len(t.faults) == 0:
 		case !t.c.can(k):
 			not = append(not, k.name)
 		default:

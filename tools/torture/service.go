@@ -6,16 +6,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strconv"
 	"sync"
 	"time"
 
-	"github.com/nats-io/nats.go"
-
 	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/internal/testkit/probe"
-	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
 )
 
@@ -29,21 +25,14 @@ const (
 
 // requireService fails unless new clients of each node and each gateway get writes, events, reads and
 // lease renewals. They may repeat requests, so this checks progress and not speed.
-//
-// The nodes in behind may be unable to keep up with the quorum. They then refuse users' logins, because they
-// may not know the current users, so their clients log in with the cluster secret.
-func (f *fault) requireService(behind []*node) error {
+func (f *fault) requireService() error {
 	began := time.Now()
 	ctx, cancel := context.WithTimeout(f.ctx, serviceTimeout)
 	defer cancel()
 	var checks []func() error
 	for _, n := range f.c.present() {
 		checks = append(checks, func() error {
-			login := f.c.login
-			if slices.Contains(behind, n) {
-				login = append(slices.Clone(login), nats.UserInfo("", ""), nats.Token(api.SecretToken("system", clusterSecret)))
-			}
-			c, err := client.Connect(ctx, n.url(), client.GivenServersOnly(), client.NATS(login...))
+			c, err := client.Connect(ctx, n.url(), client.GivenServersOnly(), client.NATS(f.c.login...))
 			if err != nil {
 				return fmt.Errorf("%s accepts no client: %w", n.Name(), err)
 			}

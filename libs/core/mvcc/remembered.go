@@ -24,6 +24,10 @@ func (p *Published) OldestFloor() uint64 { return p.ids.Tail + 1 }
 // CoversFloor reports whether the window has every message id from a floor on.
 func (p *Published) CoversFloor(floor uint64) bool { return p.ids.Covers(floor) }
 
+// ScaleWindow gives the window of message ids a small size, for simulations. It changes what entries do, so every
+// machine of the cluster needs the same size, each time it is opened and before it applies anything.
+func (m *Machine) ScaleWindow(ids int) { m.dedup.SetSize(ids) }
+
 // NextID returns the number that the next message id will have.
 func (p *Published) NextID() uint64 { return p.ids.Head }
 
