@@ -84,7 +84,6 @@ const mega = 1e6
 
 func errorsOf(r result) float64      { return float64(r.Errors) }
 func nodeMemory(r result) float64    { return float64(r.NodeAnonymous) / mega }
-func allMemory(r result) float64     { return float64(r.Anonymous) / mega }
 func nodeResident(r result) float64  { return float64(r.NodeResident) / mega }
 func writtenPerOp(r result) float64  { return over(float64(r.Written), float64(r.Ops)) }
 func switchesPerOp(r result) float64 { return over(float64(r.Switches), float64(r.Ops)) }

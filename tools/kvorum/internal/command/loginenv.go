@@ -24,14 +24,13 @@ const (
 // EnvironmentHelp follows the global flags in the help.
 const EnvironmentHelp = "The other connection flags default to $" + variablePrefix + "FLAG, such as $" + variablePrefix + "CA_FILE.\n"
 
-// ApplyVariables sets the flags that select no credentials from the environment, unless one of the
-// flag sets has them from the command line.
 // VariableOf returns the environment variable of a connection flag.
 func VariableOf(flag string) string {
 	return variablePrefix + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
 }
 
-// ApplyVariables takes the global flags that were not given from the environment.
+// ApplyVariables sets the flags that select no credentials from the environment, unless one of the
+// flag sets has them from the command line.
 func ApplyVariables(s *Session, root, fs *pflag.FlagSet) error {
 	given := func(name string) bool { return root.Changed(name) || fs.Changed(name) }
 	s.Login.serverGiven = given("server")
