@@ -26,6 +26,8 @@ type testCase struct {
 	replay   string       // the command that does a random case again
 	differs  []difference // what Kvorum answers otherwise on purpose
 	ends     bool         // with the last of these, for the rest needs what Kvorum does not have
+
+	keysHaveLeases bool // see exchangeWithLeases
 }
 
 // step is one thing that a case did, and what came of it.
@@ -49,13 +51,14 @@ type run struct {
 	watches        *stream // the case's, once it has one
 	waiting        []background
 	observes       chan proto.Message // of an election
+	keysHaveLeases bool
 }
 
 // runCase does a case on one server. An error is the suite's.
 func runCase(ctx context.Context, s *server, c testCase) (r *run, err error) {
 	ctx, cancel := context.WithTimeout(ctx, caseMax)
 	defer cancel()
-	r = &run{server: s, ctx: ctx, anonymous: ctx, normal: normal{ids: map[uint64]int{}, order: map[int64]int{}}}
+	r = &run{server: s, ctx: ctx, anonymous: ctx, keysHaveLeases: c.keysHaveLeases, normal: normal{ids: map[uint64]int{}, order: map[int64]int{}}}
 	defer func() {
 		switch e := recover().(type) {
 		case nil:

@@ -107,7 +107,7 @@ func (r *run) call(line, name, args string) proto.Message {
 	ctx, cancel := context.WithTimeout(r.ctx, patience)
 	defer cancel()
 	method, req := parse(line, name, args)
-	resp, err := r.exchange(ctx, method, req)
+	resp, err := r.exchangeWithLeases(ctx, method, req)
 	r.record(line, r.text(ctx, resp, err))
 	if err != nil {
 		return nil

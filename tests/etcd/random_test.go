@@ -26,6 +26,8 @@ func randomTable(rng *rand.Rand) (cases []testCase) {
 			name:   fmt.Sprint(s),
 			replay: fmt.Sprintf("go test ./tests/etcd -run TestConformance/random -seed %d", s),
 			do:     func(r *run) { newGenerator(r, s).all() },
+
+			keysHaveLeases: true,
 		})
 	}
 	return cases

@@ -101,7 +101,12 @@ var rangeCases = slices.Concat(rangeTable(), []testCase{
 		LeaseGrant TTL:600 ID:7
 		Put key:"a" value:"1" lease:7
 		Range key:"a"
-		Range key:"a" keys_only:true
+		Range key:"a" keys_only:true`, differs: []difference{{`Range key:"a" keys_only:true`, "etcd has the lease before 3.7, and programs rely on it",
+		`@1 kvs:{key:"a" create_revision:@1 mod_revision:@1 version:1} count:1`, `@1 kvs:{key:"a" create_revision:@1 mod_revision:@1 version:1 lease:7} count:1`}}},
+	{name: "keys-only ranges have leases", keysHaveLeases: true, script: `
+		LeaseGrant TTL:600 ID:7
+		Put key:"a" value:"1" lease:7
+		Txn success:{request_txn:{success:{request_range:{key:"a" keys_only:true}}}}
 		Range key:"a" keys_only:true sort_target:VALUE
 		Range key:"a" keys_only:true sort_order:DESCEND
 		Range key:"a" keys_only:true min_mod_revision:@1

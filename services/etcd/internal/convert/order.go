@@ -50,10 +50,7 @@ func Finish(r *pb.RangeRequest, resp *pb.RangeResponse, sorts bool) *pb.RangeRes
 	}
 	if r.KeysOnly {
 		for _, kv := range resp.Kvs {
-			kv.Value = nil
-			if r.SortTarget != pb.RangeRequest_VALUE {
-				kv.Lease = 0 // etcd's index of keys has none
-			}
+			kv.Value = nil // the lease stays, as before etcd 3.7: programs tell locks from data by it
 		}
 	}
 	return resp
