@@ -50,7 +50,10 @@ func (r *request) accountInfo([]byte) (any, error) {
 
 func (r *request) infoOf(b *kvpb.Bucket) jsapi.StreamInfo {
 	info := jsapi.InfoOf(b)
-	info.Domain, info.State.Consumers = r.Domain, r.consumers.Count(b.GetName())
+	info.State.Consumers = r.consumers.Count(b.GetName())
+	if r.byDomain { // JetStream has no domain by default, and strict clients reject the field
+		info.Domain = r.Domain
+	}
 	if info.Config.Replicas > 1 { // checks ignore the replicas of other buckets
 		if nodes, err := r.members.Survey(r.ctx); err == nil { // without them, checks fail
 			info.Cluster = nodes.Cluster(info.Config.Replicas)

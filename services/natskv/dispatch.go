@@ -70,6 +70,7 @@ type request struct {
 	sender         fair.Sender
 	bucket         string
 	rest           string // of the subject, after the stream
+	byDomain       bool   // the subject names the JetStream domain
 }
 
 // Interest implements natsbus.RouteHandler.
@@ -100,7 +101,7 @@ func (s *session) receive(m *natsbus.RouteMsg, withinShare bool) {
 		s.Metrics.dropped.Inc()
 		return
 	}
-	r := &request{session: s, op: opWrite, account: m.Account, reply: m.Reply, sender: m.Sender}
+	r := &request{session: s, op: opWrite, account: m.Account, reply: m.Reply, sender: m.Sender, byDomain: !ok && subject != m.Subject}
 	if ack {
 		r.acknowledge(delivery, m.Data)
 		return

@@ -45,7 +45,7 @@ func TestSameAsJetStream(t *testing.T) {
 		"durable": (*differential).durable, "subject-pages": (*differential).subjectPages, "clients": (*differential).otherClients,
 		"concurrent": (*differential).concurrently, "backlog": (*differential).backlog, "overwritten": (*differential).overwrittenUnacknowledged,
 		"purged-backlog": (*differential).purgedBacklog, "removed-no-wait": (*differential).removedWithoutWaiting,
-		"wildcard-purge": (*differential).wildcardPurge,
+		"wildcard-purge": (*differential).wildcardPurge, "headers": (*differential).informativeHeaders, "info-fields": (*differential).infoFields,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -2,6 +2,7 @@ package jsapi
 
 import (
 	"bytes"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -53,6 +54,10 @@ func InvalidKey(subject string) *Error {
 	return BadRequest.Errorf("invalid key: want $KV.BUCKET.KEY, where no token of the key is empty, but got %q", subject)
 }
 
+// unsupportedHeaders are the prefixes of headers that change the meaning of a write in JetStream. Other
+// headers are ignored, such as those that a message has kept from a get or from another stream.
+var unsupportedHeaders = []string{"Nats-Expected-", "Nats-Rollup", "Nats-Incr", "Nats-Batch-", "Nats-Schedule", "Nats-Marker-Reason"}
+
 func (w *Write) header(name, value string) (err error) {
 	is := func(want string) bool { return strings.EqualFold(name, want) }
 	switch {
@@ -87,8 +92,7 @@ func (w *Write) header(name, value string) (err error) {
 		if err = api.CheckNote(note); err == nil {
 			w.Note = api.EscapeText(note)
 		}
-	case is("Nats-Request-Info"), is("Nats-Required-Api-Level"), strings.HasPrefix(name, "Nats-Trace-"):
-	case len(name) > 5 && strings.EqualFold(name[:5], "Nats-"):
+	case slices.ContainsFunc(unsupportedHeaders, func(prefix string) bool { return strings.EqualFold(name[:min(len(name), len(prefix))], prefix) }):
 		return BadRequest.Unsupported("the header %s: %s", name, value)
 	}
 	return err
