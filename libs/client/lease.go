@@ -92,6 +92,19 @@ func (c *Client) LeaseInfo(ctx context.Context, id int64, keys bool) (Lease, err
 	return l, nil
 }
 
+// TimeLeft returns when a key expires, by its lease or by its own time to live. The result's ID is 0 for
+// a key without a lease, and its TTL is 0 for a key that does not expire. A missing key is ErrNotFound.
+func (c *Client) TimeLeft(ctx context.Context, key string) (Lease, error) {
+	if key == "" {
+		return Lease{}, api.Errorf(api.KindBadKey, "the key is empty")
+	}
+	var resp kvpb.LeaseInfoResponse
+	if err := c.Call(ctx, api.SubjectLeaseInfo, &kvpb.LeaseInfoRequest{Key: []byte(key)}, &resp); err != nil {
+		return Lease{}, err
+	}
+	return Lease{ID: resp.GetId(), TTL: millis(resp.GetTtlMillis()), Left: millis(resp.GetLeftMillis())}, nil
+}
+
 // Leases iterates over the ids of all leases, ascending as unsigned numbers. It
 // ends after the first error. Pages are read as they are needed: what is granted
 // or ends meanwhile may be there or not.

@@ -36,11 +36,14 @@ func (f fields) lease(m proto.Message) bool {
 		f.bool("paged", &m.Paged, filled)
 		f.bytes("after", &m.After, filled)
 		f.int64("revision", &m.Revision, filled)
+		f.bytes("key", &m.Key, filled)
+		list(f, "ids", &m.Ids, filled, (*reader).leaseID, (*writer).leaseID)
 	case *kvpb.LeaseInfoResponse:
 		f.leaseID("id", &m.Id, always)
 		f.millis("ttl", &m.TtlMillis, always)
 		f.millis("left", &m.LeftMillis, always)
 		list(f, "keys", &m.Keys, filled, (*reader).keyObject, (*writer).keyObject)
+		messages(f, "leases", &m.Leases, filled)
 		f.bool("more", &m.More, filled)
 		f.int64("revision", &m.Revision, always)
 	case *kvpb.LeaseListRequest:

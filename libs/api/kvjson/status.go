@@ -39,6 +39,7 @@ func (f fields) status(m proto.Message) bool {
 		f.bool("ready", &m.Ready, always)
 		f.string("state", &m.State, always)
 		f.string("state_reason", &m.StateReason, always)
+		f.uint64("reclaimable_bytes", &m.ReclaimableBytes, filled)
 		f.uint64("quota_bytes", &m.QuotaBytes, filled)
 		f.uint64("min_free_bytes", &m.MinFreeBytes, filled)
 		f.uint64("leader_priority", &m.LeaderPriority, filled)

@@ -2631,9 +2631,12 @@ type LeaseInfoRequest struct {
 	Id    int64                  `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
 	Keys  bool                   `protobuf:"varint,2,opt,name=keys,proto3" json:"keys,omitempty"`
 	// With keys: the answer is a page of them, and not too_large if they are too many for one answer.
-	Paged         bool   `protobuf:"varint,3,opt,name=paged,proto3" json:"paged,omitempty"`
-	After         []byte `protobuf:"bytes,4,opt,name=after,proto3" json:"after,omitempty"`        // with paged: the last key of the previous page
-	Revision      int64  `protobuf:"varint,5,opt,name=revision,proto3" json:"revision,omitempty"` // with paged: that of the first page; 0: the newest
+	Paged    bool   `protobuf:"varint,3,opt,name=paged,proto3" json:"paged,omitempty"`
+	After    []byte `protobuf:"bytes,4,opt,name=after,proto3" json:"after,omitempty"`        // with paged: the last key of the previous page
+	Revision int64  `protobuf:"varint,5,opt,name=revision,proto3" json:"revision,omitempty"` // with paged: that of the first page; 0: the newest
+	// Each of these replaces all other fields.
+	Key           []byte  `protobuf:"bytes,6,opt,name=key,proto3" json:"key,omitempty"`         // asks for the time that a key has left, by its lease or its own time to live
+	Ids           []int64 `protobuf:"varint,7,rep,packed,name=ids,proto3" json:"ids,omitempty"` // asks for the time that up to 1000 leases have left
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2703,14 +2706,29 @@ func (x *LeaseInfoRequest) GetRevision() int64 {
 	return 0
 }
 
+func (x *LeaseInfoRequest) GetKey() []byte {
+	if x != nil {
+		return x.Key
+	}
+	return nil
+}
+
+func (x *LeaseInfoRequest) GetIds() []int64 {
+	if x != nil {
+		return x.Ids
+	}
+	return nil
+}
+
 type LeaseInfoResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Revision      int64                  `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
 	Id            int64                  `protobuf:"varint,2,opt,name=id,proto3" json:"id,omitempty"`
 	TtlMillis     int64                  `protobuf:"varint,3,opt,name=ttl_millis,json=ttlMillis,proto3" json:"ttl_millis,omitempty"`
 	LeftMillis    int64                  `protobuf:"varint,4,opt,name=left_millis,json=leftMillis,proto3" json:"left_millis,omitempty"`
-	Keys          [][]byte               `protobuf:"bytes,5,rep,name=keys,proto3" json:"keys,omitempty"`  // in order, where asked for
-	More          bool                   `protobuf:"varint,6,opt,name=more,proto3" json:"more,omitempty"` // another page of keys follows
+	Keys          [][]byte               `protobuf:"bytes,5,rep,name=keys,proto3" json:"keys,omitempty"`     // in order, where asked for
+	More          bool                   `protobuf:"varint,6,opt,name=more,proto3" json:"more,omitempty"`    // another page of keys follows
+	Leases        []*LeaseState          `protobuf:"bytes,7,rep,name=leases,proto3" json:"leases,omitempty"` // those of ids that exist, the first to expire first
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2785,6 +2803,13 @@ func (x *LeaseInfoResponse) GetMore() bool {
 		return x.More
 	}
 	return false
+}
+
+func (x *LeaseInfoResponse) GetLeases() []*LeaseState {
+	if x != nil {
+		return x.Leases
+	}
+	return nil
 }
 
 type LeaseListRequest struct {
@@ -3615,10 +3640,11 @@ type StatusResponse struct {
 	PeerAddress string `protobuf:"bytes,50,opt,name=peer_address,json=peerAddress,proto3" json:"peer_address,omitempty"`
 	// On a standby: the time since it last heard a leader, or since it started if it has heard none.
 	LeaderSilenceMillis uint64        `protobuf:"varint,51,opt,name=leader_silence_millis,json=leaderSilenceMillis,proto3" json:"leader_silence_millis,omitempty"`
-	IssuersDigest       string        `protobuf:"bytes,40,opt,name=issuers_digest,json=issuersDigest,proto3" json:"issuers_digest,omitempty"` // of the settings in --issuers-file, hex; empty without issuers
-	Tasks               []*Task       `protobuf:"bytes,60,rep,name=tasks,proto3" json:"tasks,omitempty"`                                      // in progress
-	Diagnostics         *Diagnostics  `protobuf:"bytes,61,opt,name=diagnostics,proto3" json:"diagnostics,omitempty"`                          // only on request
-	Measurements        *Measurements `protobuf:"bytes,62,opt,name=measurements,proto3" json:"measurements,omitempty"`                        // only on request
+	IssuersDigest       string        `protobuf:"bytes,40,opt,name=issuers_digest,json=issuersDigest,proto3" json:"issuers_digest,omitempty"`           // of the settings in --issuers-file, hex; empty without issuers
+	Tasks               []*Task       `protobuf:"bytes,60,rep,name=tasks,proto3" json:"tasks,omitempty"`                                                // in progress
+	Diagnostics         *Diagnostics  `protobuf:"bytes,61,opt,name=diagnostics,proto3" json:"diagnostics,omitempty"`                                    // only on request
+	Measurements        *Measurements `protobuf:"bytes,62,opt,name=measurements,proto3" json:"measurements,omitempty"`                                  // only on request
+	ReclaimableBytes    uint64        `protobuf:"varint,80,opt,name=reclaimable_bytes,json=reclaimableBytes,proto3" json:"reclaimable_bytes,omitempty"` // an estimate of the part of state_bytes that a defragmentation would free
 	unknownFields       protoimpl.UnknownFields
 	sizeCache           protoimpl.SizeCache
 }
@@ -3924,6 +3950,13 @@ func (x *StatusResponse) GetMeasurements() *Measurements {
 		return x.Measurements
 	}
 	return nil
+}
+
+func (x *StatusResponse) GetReclaimableBytes() uint64 {
+	if x != nil {
+		return x.ReclaimableBytes
+	}
+	return 0
 }
 
 type MemberListRequest struct {
@@ -4726,13 +4759,15 @@ const file_libs_api_kvpb_kv_proto_rawDesc = "" +
 	"leftMillis\x12\x14\n" +
 	"\x05error\x18\x04 \x01(\tR\x05error\"G\n" +
 	"\x16LeaseKeepAliveResponse\x12-\n" +
-	"\x06leases\x18\x01 \x03(\v2\x15.kvorum.v1.LeaseStateR\x06leases\"~\n" +
+	"\x06leases\x18\x01 \x03(\v2\x15.kvorum.v1.LeaseStateR\x06leases\"\xa2\x01\n" +
 	"\x10LeaseInfoRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x03R\x02id\x12\x12\n" +
 	"\x04keys\x18\x02 \x01(\bR\x04keys\x12\x14\n" +
 	"\x05paged\x18\x03 \x01(\bR\x05paged\x12\x14\n" +
 	"\x05after\x18\x04 \x01(\fR\x05after\x12\x1a\n" +
-	"\brevision\x18\x05 \x01(\x03R\brevision\"\xa7\x01\n" +
+	"\brevision\x18\x05 \x01(\x03R\brevision\x12\x10\n" +
+	"\x03key\x18\x06 \x01(\fR\x03key\x12\x10\n" +
+	"\x03ids\x18\a \x03(\x03R\x03ids\"\xd6\x01\n" +
 	"\x11LeaseInfoResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x03R\x02id\x12\x1d\n" +
@@ -4741,7 +4776,8 @@ const file_libs_api_kvpb_kv_proto_rawDesc = "" +
 	"\vleft_millis\x18\x04 \x01(\x03R\n" +
 	"leftMillis\x12\x12\n" +
 	"\x04keys\x18\x05 \x03(\fR\x04keys\x12\x12\n" +
-	"\x04more\x18\x06 \x01(\bR\x04more\">\n" +
+	"\x04more\x18\x06 \x01(\bR\x04more\x12-\n" +
+	"\x06leases\x18\a \x03(\v2\x15.kvorum.v1.LeaseStateR\x06leases\">\n" +
 	"\x10LeaseListRequest\x12\x14\n" +
 	"\x05after\x18\x01 \x01(\x03R\x05after\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\x03R\x05limit\"U\n" +
@@ -4798,8 +4834,7 @@ const file_libs_api_kvpb_kv_proto_rawDesc = "" +
 	"\astandby\x18\x14 \x01(\bR\astandby\"U\n" +
 	"\rStatusRequest\x12 \n" +
 	"\vdiagnostics\x18\x01 \x01(\bR\vdiagnostics\x12\"\n" +
-	"\fmeasurements\x18\x02 \x01(\bR\fmeasurements\"\xd7\n" +
-	"\n" +
+	"\fmeasurements\x18\x02 \x01(\bR\fmeasurements\"\x84\v\n" +
 	"\x0eStatusResponse\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x17\n" +
 	"\anode_id\x18\x02 \x01(\x04R\x06nodeId\x12\x1d\n" +
@@ -4847,7 +4882,8 @@ const file_libs_api_kvpb_kv_proto_rawDesc = "" +
 	"\x0eissuers_digest\x18( \x01(\tR\rissuersDigest\x12%\n" +
 	"\x05tasks\x18< \x03(\v2\x0f.kvorum.v1.TaskR\x05tasks\x128\n" +
 	"\vdiagnostics\x18= \x01(\v2\x16.kvorum.v1.DiagnosticsR\vdiagnostics\x12;\n" +
-	"\fmeasurements\x18> \x01(\v2\x17.kvorum.v1.MeasurementsR\fmeasurements\"\x13\n" +
+	"\fmeasurements\x18> \x01(\v2\x17.kvorum.v1.MeasurementsR\fmeasurements\x12+\n" +
+	"\x11reclaimable_bytes\x18P \x01(\x04R\x10reclaimableBytes\"\x13\n" +
 	"\x11MemberListRequest\"\xdc\x01\n" +
 	"\x10MemberAddRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12 \n" +
@@ -5007,18 +5043,19 @@ var file_libs_api_kvpb_kv_proto_depIdxs = []int32{
 	6,  // 34: kvorum.v1.FeedResponse.events:type_name -> kvorum.v1.Event
 	7,  // 35: kvorum.v1.FeedResponse.through:type_name -> kvorum.v1.Position
 	34, // 36: kvorum.v1.LeaseKeepAliveResponse.leases:type_name -> kvorum.v1.LeaseState
-	5,  // 37: kvorum.v1.LeaderResponse.leader:type_name -> kvorum.v1.KeyValue
-	48, // 38: kvorum.v1.StatusResponse.members:type_name -> kvorum.v1.Member
-	60, // 39: kvorum.v1.StatusResponse.tasks:type_name -> kvorum.v1.Task
-	61, // 40: kvorum.v1.StatusResponse.diagnostics:type_name -> kvorum.v1.Diagnostics
-	62, // 41: kvorum.v1.StatusResponse.measurements:type_name -> kvorum.v1.Measurements
-	48, // 42: kvorum.v1.MembersResponse.members:type_name -> kvorum.v1.Member
-	59, // 43: kvorum.v1.Batch.parts:type_name -> kvorum.v1.BatchPart
-	44, // [44:44] is the sub-list for method output_type
-	44, // [44:44] is the sub-list for method input_type
-	44, // [44:44] is the sub-list for extension type_name
-	44, // [44:44] is the sub-list for extension extendee
-	0,  // [0:44] is the sub-list for field type_name
+	34, // 37: kvorum.v1.LeaseInfoResponse.leases:type_name -> kvorum.v1.LeaseState
+	5,  // 38: kvorum.v1.LeaderResponse.leader:type_name -> kvorum.v1.KeyValue
+	48, // 39: kvorum.v1.StatusResponse.members:type_name -> kvorum.v1.Member
+	60, // 40: kvorum.v1.StatusResponse.tasks:type_name -> kvorum.v1.Task
+	61, // 41: kvorum.v1.StatusResponse.diagnostics:type_name -> kvorum.v1.Diagnostics
+	62, // 42: kvorum.v1.StatusResponse.measurements:type_name -> kvorum.v1.Measurements
+	48, // 43: kvorum.v1.MembersResponse.members:type_name -> kvorum.v1.Member
+	59, // 44: kvorum.v1.Batch.parts:type_name -> kvorum.v1.BatchPart
+	45, // [45:45] is the sub-list for method output_type
+	45, // [45:45] is the sub-list for method input_type
+	45, // [45:45] is the sub-list for extension type_name
+	45, // [45:45] is the sub-list for extension extendee
+	0,  // [0:45] is the sub-list for field type_name
 }
 
 func init() { file_libs_api_kvpb_kv_proto_init() }

@@ -107,6 +107,9 @@ func Needs(ask proto.Message, conditional bool) []Need {
 	case *kvpb.BackupRequest:
 		return append([]Need{{Backup: true}}, ofRange(nil, nil)...)
 	case *kvpb.LeaseInfoRequest:
+		if len(ask.Key) > 0 {
+			return []Need{{Key: ask.Key}}
+		}
 		if ask.Keys {
 			return []Need{{Lease: ask.Id}}
 		}

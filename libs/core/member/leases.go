@@ -155,6 +155,12 @@ func (l *Leases) Renew(id, now int64) (ttlMillis int64, err error) { return l.cl
 // Left is as lease.Clock.Left.
 func (l *Leases) Left(id int64) (ttlMillis, leftMillis int64, ok bool) { return l.clock.Left(id) }
 
+// KeyLeft is as lease.Clock.KeyLeft.
+func (l *Leases) KeyLeft(key string) (leftMillis, modRevision int64) { return l.clock.KeyLeft(key) }
+
+// ByExpiry is as lease.Clock.ByExpiry.
+func (l *Leases) ByExpiry(ids []int64) []int64 { return l.clock.ByExpiry(ids) }
+
 // SetTiming is lease.Clock.SetTiming. It outlasts a snapshot.
 func (l *Leases) SetTiming(t lease.Timing) { l.clock.SetTiming(t) }
 

@@ -63,6 +63,19 @@ func checkKeepAlive(ask *kvpb.LeaseKeepAliveRequest) error {
 	return nil
 }
 
+func checkLeaseInfo(ask *kvpb.LeaseInfoRequest) error {
+	oneLease := ask.Id != 0 || ask.Keys || ask.Paged || len(ask.After) > 0 || ask.Revision != 0
+	switch key, ids := len(ask.Key), len(ask.Ids); {
+	case key > 0 && ids > 0, oneLease && key+ids > 0:
+		return api.Errorf(api.KindBadRequest, "key and ids cannot be combined with other fields")
+	case key > api.MaxKeyBytes:
+		return api.Errorf(api.KindBadKey, "the key has %d bytes, more than %d", key, api.MaxKeyBytes)
+	case ids > api.MaxKeepAliveIDs:
+		return api.Errorf(api.KindTooLarge, "%d leases in one request, more than %d", ids, api.MaxKeepAliveIDs)
+	}
+	return nil
+}
+
 func checkLeaseList(ask *kvpb.LeaseListRequest) error {
 	if ask.Limit < 0 {
 		return api.Errorf(api.KindBadRequest, "limit %d is negative", ask.Limit)

@@ -129,7 +129,9 @@ func (r *Request) complete(m *nats.Msg, h headers) (err error) {
 		return mvcc.CheckSizes(ask)
 	case *kvpb.Batch:
 		return checkBatch(ask)
-	case *kvpb.LeaseInfoRequest, *kvpb.MoveLeaderRequest, *kvpb.DefragmentRequest, *kvpb.StatusRequest, *kvpb.MemberListRequest,
+	case *kvpb.LeaseInfoRequest:
+		return checkLeaseInfo(ask)
+	case *kvpb.MoveLeaderRequest, *kvpb.DefragmentRequest, *kvpb.StatusRequest, *kvpb.MemberListRequest,
 		*kvpb.AuthStatusRequest, *kvpb.AuthListRequest, *kvpb.RetentionListRequest, *kvpb.QuotaListRequest:
 		return nil
 	case *kvpb.BucketGetRequest, *kvpb.BucketEntriesRequest, *kvpb.BucketInfoRequest, *kvpb.BucketListRequest:

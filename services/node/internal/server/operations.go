@@ -33,7 +33,7 @@ func operations() map[string]handler {
 
 		"lease-grant": write, "lease-revoke": write,
 		"lease-keepalive": onLeader((*Server).renewLeases),
-		"lease-info":      onLeader((*Server).leaseInfo),
+		"lease-info":      (*Server).timeLeft,
 		"lease-list":      read(listLeases),
 
 		"lock": onLeader((*Server).contend), "campaign": onLeader((*Server).contend),

@@ -1,0 +1,70 @@
+package server
+
+import (
+	"google.golang.org/protobuf/proto"
+
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/core/mvcc"
+)
+
+// timeLeft serves the three forms of kv.lease.info: about a key, several leases, or one lease.
+func (s *Server) timeLeft(r *request) {
+	switch ask := r.Parsed.Ask.(*kvpb.LeaseInfoRequest); {
+	case len(ask.Key) > 0:
+		// The timers belong to the consensus goroutine, which must not read the disk. So the key's lease is
+		// looked up first. The read that answers checks it again, and reports any error.
+		go func() {
+			kv, _ := keyWithoutValue(s.Raft.State(), ask.Key)
+			onLeader(func(s *Server, r leading) { s.keyLeft(r, ask.Key, kv.GetLease()) })(s, r)
+		}()
+	case len(ask.Ids) > 0:
+		onLeader((*Server).leasesLeft)(s, r)
+	default:
+		onLeader((*Server).leaseInfo)(s, r)
+	}
+}
+
+func keyWithoutValue(p *mvcc.Published, key []byte) (*kvpb.KeyValue, error) {
+	found, err := p.Range(&kvpb.RangeRequest{Key: key, KeysOnly: true})
+	if err != nil {
+		return nil, err
+	}
+	if len(found.Kvs) == 0 {
+		return nil, &api.Error{Kind: api.KindNotFound, Message: "the key does not exist", Revision: p.Revision}
+	}
+	return found.Kvs[0], nil
+}
+
+func (s *Server) keyLeft(r leading, key []byte, lease int64) {
+	ownLeft, modRevision := r.member.Leases.KeyLeft(string(key))
+	leaseTTL, leaseLeft, timed := r.member.Leases.Left(lease)
+	r.member.ReadInTerm(s.confirmed(r, func(p *mvcc.Published) (proto.Message, error) {
+		kv, err := keyWithoutValue(p, key)
+		if err != nil {
+			return nil, err
+		}
+		// A key that was put after its timer was read has all of its time left.
+		resp := &kvpb.LeaseInfoResponse{Revision: p.Revision, Id: kv.Lease, TtlMillis: kv.TtlMillis, LeftMillis: kv.TtlMillis}
+		switch {
+		case kv.Lease != 0 && (kv.Lease != lease || !timed):
+			return nil, api.Errorf(api.KindUnavailable, "the key got another lease during the request: try again")
+		case kv.Lease != 0:
+			resp.TtlMillis, resp.LeftMillis = leaseTTL, leaseLeft
+		case kv.TtlMillis != 0 && kv.ModRevision == modRevision:
+			resp.LeftMillis = ownLeft
+		}
+		return resp, nil
+	}))
+}
+
+func (s *Server) leasesLeft(r leading) {
+	var leases []*kvpb.LeaseState
+	for _, id := range r.member.Leases.ByExpiry(r.Parsed.Ask.(*kvpb.LeaseInfoRequest).Ids) {
+		ttl, left, _ := r.member.Leases.Left(id)
+		leases = append(leases, &kvpb.LeaseState{Id: id, TtlMillis: ttl, LeftMillis: left})
+	}
+	r.member.ReadInTerm(s.confirmed(r, func(p *mvcc.Published) (proto.Message, error) {
+		return &kvpb.LeaseInfoResponse{Revision: p.Revision, Leases: leases}, nil
+	}))
+}
