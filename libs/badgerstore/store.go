@@ -324,6 +324,9 @@ func (s *Store) Reclaim(pause Pause) error { return s.current().Reclaim(pause) }
 // Reclaimed returns up to which timestamp Reclaim has freed space, and up to which it can now.
 func (s *Store) Reclaimed() (done, possible store.TS) { return s.current().Reclaimed() }
 
+// Reclaimable estimates the bytes that Reclaim frees once the versions up to floor are discarded.
+func (s *Store) Reclaimable(floor store.TS) (uint64, error) { return s.current().Reclaimable(floor) }
+
 // ReclaimProgress returns how many bytes of tables a running Reclaim has rewritten, and how many it
 // began with.
 func (s *Store) ReclaimProgress() (done, total uint64) { return s.current().ReclaimProgress() }

@@ -30,6 +30,11 @@ func (s *maintenanceServer) Alarm(ctx context.Context, r *pb.AlarmRequest) (*pb.
 	switch {
 	case r.Action == pb.AlarmRequest_GET:
 		resp.Alarms = slices.DeleteFunc(v.alarms(v.nodes...), func(a *pb.AlarmMember) bool { return r.Alarm != pb.AlarmType_NONE && r.Alarm != a.Alarm })
+		for _, n := range v.nodes {
+			if lacksSpace(n) {
+				s.listed.Store(n.NodeId, nil)
+			}
+		}
 	case r.Action != pb.AlarmRequest_ACTIVATE && r.Action != pb.AlarmRequest_DEACTIVATE:
 		err = status.Errorf(codes.Unimplemented, "kvorum: unknown alarm action %d", r.Action)
 	case r.Alarm == pb.AlarmType_NOSPACE:
@@ -45,14 +50,33 @@ func (s *maintenanceServer) Alarm(ctx context.Context, r *pb.AlarmRequest) (*pb.
 
 // setNoSpace raises or clears an alarm, and returns it unless there was none to clear.
 func (s *maintenanceServer) setNoSpace(ctx context.Context, v *survey, id uint64, raise bool) ([]*pb.AlarmMember, error) {
+	alarm := []*pb.AlarmMember{{MemberID: id, Alarm: pb.AlarmType_NOSPACE}}
+	ended := !raise && s.disarmEnded(v, id)
 	if !raise && v.leader != nil && !slices.Contains(v.leader.RaisedAlarms, id) {
+		if ended {
+			return alarm, nil
+		}
 		return nil, nil
 	}
 	ask := &kvpb.MemberUpdateRequest{Id: id, RaiseAlarm: raise, ClearAlarm: !raise}
 	if _, err := s.store.call(ctx, api.SubjectMemberUpdate, ask, new(kvpb.MembersResponse)); err != nil {
 		return nil, err
 	}
-	return []*pb.AlarmMember{{MemberID: id, Alarm: pb.AlarmType_NOSPACE}}, nil
+	return alarm, nil
+}
+
+// disarmEnded reports, once, that a listed alarm has ended by itself. In etcd it would have lasted, so
+// clients expect to get it back when they disarm it.
+func (s *maintenanceServer) disarmEnded(v *survey, id uint64) bool {
+	if !slices.ContainsFunc(v.nodes, func(n *kvpb.StatusResponse) bool { return n.NodeId == id && !lacksSpace(n) }) {
+		return false
+	}
+	_, listed := s.listed.LoadAndDelete(id)
+	return listed
+}
+
+func lacksSpace(n *kvpb.StatusResponse) bool {
+	return slices.Contains(n.Alarms, string(api.KindNoSpace))
 }
 
 // alarms are those that some nodes report of themselves, and all that were raised by hand.

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -82,6 +84,7 @@ func (s *leaseServer) LeaseTimeToLive(ctx context.Context, r *pb.LeaseTimeToLive
 // LeaseLeases gives all pages of the store's list.
 func (s *leaseServer) LeaseLeases(ctx context.Context, _ *pb.LeaseLeasesRequest) (*pb.LeaseLeasesResponse, error) {
 	all := &pb.LeaseLeasesResponse{}
+	var ids []int64
 	for req, more := new(kvpb.LeaseListRequest), true; more; {
 		page := new(kvpb.LeaseListResponse)
 		var err error
@@ -89,12 +92,39 @@ func (s *leaseServer) LeaseLeases(ctx context.Context, _ *pb.LeaseLeasesRequest)
 			return nil, err
 		}
 		for _, id := range page.Ids {
-			all.Leases = append(all.Leases, &pb.LeaseStatus{ID: id})
+			ids = append(ids, id)
 			req.After = id
 		}
 		more = page.More
 	}
+	for _, id := range s.byExpiry(ctx, ids) {
+		all.Leases = append(all.Leases, &pb.LeaseStatus{ID: id})
+	}
 	return all, nil
+}
+
+// byExpiry sorts leases as etcd does. If the leader does not tell their times, as one of an earlier
+// release does not, they keep their order.
+func (s *leaseServer) byExpiry(ctx context.Context, ids []int64) []int64 {
+	if len(ids) < 2 {
+		return ids
+	}
+	type expiry struct{ millis, rank int64 }
+	began, ends := time.Now(), make(map[int64]expiry, len(ids))
+	for some := range slices.Chunk(ids, api.MaxKeepAliveIDs) {
+		var resp kvpb.LeaseInfoResponse
+		if _, err := s.store.exchange(ctx, api.SubjectLeaseInfo, &kvpb.LeaseInfoRequest{Ids: some}, &resp); err != nil {
+			return ids
+		}
+		elapsed := time.Since(began).Milliseconds()
+		for _, l := range resp.Leases {
+			ends[l.Id] = expiry{elapsed + l.LeftMillis, int64(len(ends))}
+		}
+	}
+	slices.SortFunc(ids, func(a, b int64) int {
+		return cmp.Or(cmp.Compare(ends[a].millis, ends[b].millis), cmp.Compare(ends[a].rank, ends[b].rank))
+	})
+	return ids
 }
 
 // wholeSeconds is a time to live of a lease that exists. It may have been granted

@@ -5,6 +5,7 @@ import (
 	"context"
 	"log/slog"
 	"slices"
+	"sync"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -29,6 +30,7 @@ type maintenanceServer struct {
 	store     *store
 	log       *slog.Logger
 	snapshots chan struct{} // room for those that are written at the same time
+	listed    sync.Map      // the ids of nodes whose own NOSPACE alarm was listed, and not disarmed since
 	pb.UnsafeMaintenanceServer
 }
 
@@ -43,7 +45,7 @@ func (s *maintenanceServer) Status(ctx context.Context, _ *pb.StatusRequest) (*p
 	n := s.store.member(v)
 	resp := &pb.StatusResponse{
 		Header: s.store.statusHeader(n), Version: version.Version, StorageVersion: clusterVersion.String(),
-		DbSize: etcdstatus.Size(n), DbSizeInUse: etcdstatus.Size(n), DbSizeQuota: etcdstatus.Quota(n),
+		DbSize: etcdstatus.Size(n), DbSizeInUse: etcdstatus.SizeInUse(n), DbSizeQuota: etcdstatus.Quota(n),
 		RaftIndex: n.CommitIndex, RaftAppliedIndex: n.AppliedIndex, RaftTerm: n.Term,
 		DowngradeInfo: &pb.DowngradeInfo{},
 		IsLearner:     slices.ContainsFunc(n.Members, func(m *kvpb.Member) bool { return m.Name == n.Node && m.Learner }),

@@ -6,8 +6,6 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-const leaseOrder = "etcd's order is that of their ends, which only the leader knows"
-
 var leaseCases = []testCase{
 	{name: "grant", script: `
 		LeaseGrant TTL:600 ID:7
@@ -70,10 +68,12 @@ var leaseCases = []testCase{
 		LeaseGrant TTL:800 ID:8
 		LeaseLeases
 		LeaseRevoke ID:7
-		LeaseLeases`, differs: []difference{
-		{"LeaseLeases", leaseOrder, "@0 leases:{ID:9} leases:{ID:7} leases:{ID:8}", "@0 leases:{ID:7} leases:{ID:8} leases:{ID:9}"},
-		{"LeaseLeases", leaseOrder, "@0 leases:{ID:9} leases:{ID:8}", "@0 leases:{ID:8} leases:{ID:9}"},
-	}},
+		LeaseLeases
+		LeaseGrant TTL:600 ID:5
+		LeaseGrant TTL:600 ID:4
+		LeaseLeases
+		LeaseKeepAlive ID:9
+		LeaseLeases`},
 	{name: "a key moves to another lease", script: `
 		LeaseGrant TTL:600 ID:7
 		LeaseGrant TTL:600 ID:8

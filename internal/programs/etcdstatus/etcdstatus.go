@@ -13,6 +13,11 @@ const emptyBytes = 4096
 // Size is the disk space of a node's state.
 func Size(n *kvpb.StatusResponse) int64 { return int64(max(n.StateBytes, emptyBytes)) }
 
+// SizeInUse is about the Size after a defragmentation.
+func SizeInUse(n *kvpb.StatusResponse) int64 {
+	return max(Size(n)-int64(n.ReclaimableBytes), emptyBytes)
+}
+
 // Quota is the Size at which a node refuses writes: where the disk has only its reserve left, or
 // at --quota-bytes if that comes first.
 func Quota(n *kvpb.StatusResponse) int64 {

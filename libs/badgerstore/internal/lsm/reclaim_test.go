@@ -36,6 +36,11 @@ func TestReclaim(t *testing.T) {
 		merge(t, s)
 	}
 	before := tableBytes(s)
+	for floor, want := range map[store.TS]int64{store.At(2, 0): 0, store.At(3, 0): before - before/every} {
+		if got, err := s.Reclaimable(floor); err != nil || max(int64(got)-want, want-int64(got)) > want/5 {
+			t.Errorf("%d of %d bytes are reclaimable at %d, want about %d: %v", got, before, floor, want, err)
+		}
+	}
 	s.Discard(store.At(3, 0))
 
 	// An interrupted Reclaim can be resumed.

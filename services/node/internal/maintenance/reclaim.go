@@ -36,6 +36,7 @@ type reclaimer struct {
 	preparing atomic.Int32 // defragmentations that wait for their checkpoint
 	retries   reclaimRetries
 	tasks     progress.Tracker
+	estimator estimator
 }
 
 // reclaimRetries counts the failures for lack of space that clients were told to retry.

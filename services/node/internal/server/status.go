@@ -61,6 +61,7 @@ func (s *Server) gatherStatus() (*kvpb.StatusResponse, error) {
 	case resp := <-done:
 		resp.StateBytes = s.Data.Store.State().Bytes() // reads a directory
 		resp.OpenListeners = s.openListeners()         // takes the NATS server's lock
+		resp.ReclaimableBytes = s.Maintenance.Reclaimable(resp.StateBytes)
 		resp.Tasks = append(s.Raft.Transfers(), s.Maintenance.Running()...)
 		return resp, nil
 	case <-s.ctx.Done():

@@ -1,0 +1,79 @@
+package lsm
+
+import (
+	"errors"
+
+	"github.com/dgraph-io/badger/v4"
+	"github.com/dgraph-io/badger/v4/table"
+	"github.com/dgraph-io/badger/v4/y"
+
+	"github.com/kvorum/kvorum/libs/badgerstore/internal/sstable"
+	"github.com/kvorum/kvorum/libs/core/store"
+)
+
+// reclaimableSamples gives a standard error of at most 3% of the tables' size.
+const reclaimableSamples = 256
+
+// Reclaimable estimates the bytes of tables that Reclaim frees once the versions up to floor are discarded.
+// It looks up the versions at evenly spaced offsets, so its cost does not grow with the state.
+func (s *State) Reclaimable(floor store.TS) (bytes uint64, err error) {
+	keys, each, err := s.sampleKeys()
+	if err != nil {
+		return 0, err
+	}
+	for _, key := range keys {
+		garbage, err := s.superseded(y.ParseKey(key), store.TS(y.ParseTs(key)), floor)
+		if err != nil {
+			return 0, err
+		}
+		if garbage {
+			bytes += each
+		}
+	}
+	return bytes, nil
+}
+
+// sampleKeys returns keys with their versions, and the bytes that each stands for.
+func (s *State) sampleKeys() (keys [][]byte, each uint64, err error) {
+	s.open.RLock()
+	defer s.open.RUnlock()
+	if s.closed {
+		return nil, 0, store.ErrClosed
+	}
+	defer s.guardRead(&err)
+	tables, total := allTables(s.db), uint64(0)
+	for _, t := range tables {
+		total += sstable.DataBytes(t)
+	}
+	each = max(total/reclaimableSamples, 1)
+	offset := each / 2
+	for _, t := range tables {
+		size := sstable.DataBytes(t)
+		for ; offset < size; offset += each {
+			ifOpen(s.db, t, func(t *table.Table) { keys = append(keys, sstable.KeyAt(t, offset)) })
+		}
+		offset -= size
+	}
+	return keys, each, nil
+}
+
+// superseded reports whether no read at floor or later needs a version of a stored key.
+func (s *State) superseded(key []byte, version, floor store.TS) (_ bool, err error) {
+	if version > floor || len(key) < 2 || key[0] != statePrefix {
+		return false, nil
+	}
+	s.open.RLock()
+	defer s.open.RUnlock()
+	if s.closed {
+		return false, store.ErrClosed
+	}
+	defer s.guardRead(&err)
+	if m, ok := s.pending.find(key[1:], floor); ok {
+		return m.Delete || m.TS > version, nil
+	}
+	newest, err := s.at(floor).Get(key)
+	if errors.Is(err, badger.ErrKeyNotFound) {
+		return true, nil
+	}
+	return err == nil && store.TS(newest.Version()) > version, err
+}
