@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kvorum/kvorum/internal/testkit/must"
+	"github.com/kvorum/kvorum/internal/testkit/waittest"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
@@ -304,6 +305,34 @@ func TestCloseClient(t *testing.T) {
 	case <-time.After(patience):
 		t.Fatal("it is still connected")
 	}
+}
+
+func TestHoldersOfSemaphore(t *testing.T) {
+	s := start(t)
+	b := s.browser()
+	s.contend("/job/slots", "limit=2 first")
+	second, _ := s.contend("/job/slots", "limit=2 second")
+	third, _ := s.contend("/job/slots", "limit=2 third")
+	page := b.open(http.StatusOK, "/locks")
+	for text, want := range map[string]int{">holder<": 2, ">Release<": 2, ">waiter<": 1, ">Remove<": 1} {
+		if got := strings.Count(page, text); got != want {
+			t.Errorf("%d times %s, want %d", got, text, want)
+		}
+	}
+	waiter := b.open(http.StatusOK, href("/release", "key", third))
+	has(t, waiter, "Remove this waiter?")
+	s.remove(second)
+	has(t, b.read(http.StatusConflict, b.submit(waiter)), "Release this lock?")
+}
+
+func TestCountdownContinues(t *testing.T) {
+	s := start(t)
+	b := s.browser()
+	s.put("/beat", "up", client.WithTTL(time.Hour))
+	waittest.Until(t, "less than the whole time to live", func() bool {
+		page := b.open(http.StatusOK, href("/key", "key", "/beat"))
+		return strings.Contains(page, `data-left="3`) && !strings.Contains(page, `data-left="3600000"`)
+	})
 }
 
 func TestRevoke(t *testing.T) {

@@ -121,7 +121,8 @@ type keyView struct {
 	Name   string
 	Shown  display.View
 	May    *rights
-	Left   time.Duration // of the lease, or at most of the time to live
+	Left   time.Duration // of the lease, or of the time to live
+	AtMost bool          // Left is the whole time to live, because the leader has not told what is left
 	Gone   bool          // the key does not exist
 }
 
@@ -151,6 +152,12 @@ func keyPage(v *visit) error {
 			return err
 		}
 		view.Left = lease.Left
+	} else if kv.TTL != 0 {
+		timer, err := v.TimeLeft(v.ctx, key)
+		view.AtMost = err != nil || timer.TTL != kv.TTL
+		if !view.AtMost {
+			view.Left = timer.Left
+		}
 	}
 	return v.ok("key", display.Flat(key), view)
 }

@@ -10,13 +10,15 @@ import (
 	"sync"
 
 	"github.com/kvorum/kvorum/internal/keys/keyspace"
+	"github.com/kvorum/kvorum/internal/protocol/slots"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/services/console/internal/display"
 )
 
 // lockView is a lock or an election: both are a queue of keys below a name, each attached to
-// the lease that it is named after. The one that was created first holds the name.
+// the lease that it is named after. The one that was created first holds the name; in the queue of a
+// semaphore, as many as its limit do.
 type lockView struct {
 	Name  string
 	Queue []contender
@@ -27,6 +29,7 @@ type contender struct {
 	client.KeyValue
 	Lasting client.Lease
 	Shown   display.Preview
+	Holds   bool
 }
 
 type locksView struct {
@@ -140,7 +143,7 @@ func (l *lockView) read(ctx context.Context, c *client.Client, leases map[int64]
 	l.More = page.More
 	for _, kv := range page.KVs {
 		if name, ok := contended(kv.Key, kv.Lease); ok && name == l.Name {
-			l.Queue = append(l.Queue, contender{kv, leases[kv.Lease], display.PreviewOf(kv.Value)})
+			l.Queue = append(l.Queue, contender{kv, leases[kv.Lease], display.PreviewOf(kv.Value), len(l.Queue) < slots.Limit(name, kv.Value)})
 		}
 	}
 	return nil

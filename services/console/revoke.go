@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/kvorum/kvorum/internal/protocol/slots"
+	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/services/console/internal/display"
 )
@@ -52,8 +54,10 @@ var releaseForm = form{
 		if i < 0 {
 			return notFound("This session no longer holds the lock or waits for it.")
 		}
-		holder, c := lock.Queue[0], lock.Queue[i]
-		if i > 0 {
+		c := lock.Queue[i]
+		var holders []contender
+		if !c.Holds {
+			holders = lock.Queue[:min(slots.Limit(lock.Name, c.Value), api.MaxTxnOps-1)]
 			f.Title, f.Text, f.Button = "Remove this waiter?", "It loses its place in the queue. Its lease stays.", "Remove waiter"
 		}
 		f.Subject = lock.Name
@@ -61,14 +65,17 @@ var releaseForm = form{
 		f.fact("Lease", display.LeaseName(c.Lease))
 		f.figure("Fence", display.Count(c.CreateRevision))
 		f.confirm(func() error {
-			// While the holder's key exists, a waiter has not become the holder.
-			r, err := v.Txn().If(client.CreateRevision(c.Key).Equal(c.CreateRevision), client.CreateRevision(holder.Key).Equal(holder.CreateRevision)).
-				Then(client.Delete(c.Key)).Commit(v.ctx)
+			// While the holders' keys exist, a waiter has not become one of them.
+			txn := v.Txn().If(client.CreateRevision(c.Key).Equal(c.CreateRevision))
+			for _, holder := range holders {
+				txn.If(client.CreateRevision(holder.Key).Equal(holder.CreateRevision))
+			}
+			r, err := txn.Then(client.Delete(c.Key)).Commit(v.ctx)
 			if err == nil && !r.Succeeded {
 				return errChanged
 			}
 			return err
-		}, c.CreateRevision, i == 0)
+		}, c.CreateRevision, c.Holds)
 		return nil
 	},
 }

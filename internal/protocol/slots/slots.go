@@ -23,3 +23,11 @@ func Parse(value []byte) (limit int, holder string) {
 	}
 	return 0, string(value)
 }
+
+// Limit returns how many may hold a queue, according to a contender's value. It is 1 for a lock.
+func Limit(queue string, value []byte) int {
+	if limit, _ := Parse(value); strings.HasSuffix(queue, Queue("")) {
+		return max(limit, 1)
+	}
+	return 1
+}
