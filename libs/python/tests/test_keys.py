@@ -191,3 +191,11 @@ def test_a_scan_reads_pages_of_one_revision(kvorum_client: kvorum.Client, kvorum
         command("--server", kvorum_url, "compact", str(kvorum_client.put("/k", "")))
         with pytest.raises(kvorum.Compacted):
             list(late)
+
+
+def test_time_left(kv: Any) -> None:
+    assert kv.time_left("/k") is None
+    kv.put("/k", "")
+    assert kv.time_left("/k") == float("inf")
+    kv.put("/k", "", ttl=3600)
+    until(lambda: 0 < kv.time_left("/k") < 3600)

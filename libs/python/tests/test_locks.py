@@ -41,6 +41,19 @@ def test_fenced_transaction_tells_a_failed_condition_from_a_loss(kv: Any) -> Non
     assert lock.delete("/k") is True
 
 
+def test_fenced_writes_take_conditions(kv: Any) -> None:
+    lock = kv.lock("/l", ttl=TTL)
+    revision = lock.put("/k", "1", if_unchanged=None)
+    for write in (lambda: lock.put("/k", "2", if_revision=0), lambda: lock.delete("/k", if_unchanged=None)):
+        with pytest.raises(kvorum.CompareFailed) as failed:
+            write()
+        assert failed.value.mod_revision == revision
+    assert lock.delete("/k", if_revision=lock.put("/k", "2", if_unchanged=kv.get("/k"))) is True
+    kv.delete_prefix("/l/")
+    with pytest.raises(kvorum.LockLost):
+        lock.put("/k", "3", if_revision=0)
+
+
 @pytest.mark.parametrize("use", ["put", "txn", "proclaim", "release"])
 def test_the_store_refuses_a_holder_that_has_not_noticed(kv: Any, monkeypatch: pytest.MonkeyPatch, use: str) -> None:
     async def unaware(*_: object) -> None:

@@ -33,6 +33,11 @@ export class Kvorum {
     return store.get(this.#session, key, options);
   }
 
+  /** Returns the milliseconds until a key expires: Infinity without a TTL or lease, and undefined for a missing key. */
+  timeLeft(key: Data, options: CallOptions = {}): Promise<number | undefined> {
+    return store.timeLeft(this.#session, key, options);
+  }
+
   /** Returns the keys that start with a prefix, all as of one revision. */
   async list(prefix: Data, options: ListOptions = {}): Promise<Listing> {
     only(options, "after", "limit", "keysOnly", "revision", "signal");

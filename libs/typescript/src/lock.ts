@@ -2,7 +2,8 @@
 
 import { type Data, keyText, only } from "./encoding.js";
 import type { Hold } from "./hold.js";
-import { type Lifetime, Txn, type WriteOptions } from "./txn.js";
+import { type DeleteOptions, type PutOptions, writeInBody } from "./store.js";
+import { Txn, type WriteOptions } from "./txn.js";
 
 /** What leases and locks have in common: they are renewed in the background until they are released or lost. */
 export class Held {
@@ -66,14 +67,15 @@ export class Lock extends Held {
   }
 
   /** Writes a key and returns the revision, or rejects with lock_lost. */
-  async put(key: Data, value: Data, options: WriteOptions & Lifetime = {}): Promise<number> {
-    const { ttl, lease, note, signal } = only(options, "ttl", "lease", "note", "signal");
-    return (await this.txn().put(key, value, { ttl, lease }).commit({ note, signal })).revision;
+  async put(key: Data, value: Data, options: PutOptions = {}): Promise<number> {
+    const { ttl, lease } = only(options, "ifUnchanged", "ifRevision", "ttl", "lease", "note", "signal");
+    return (await writeInBody(this.txn().put(key, value, { ttl, lease }), key, options)).revision;
   }
 
   /** Deletes a key and returns whether it existed, or rejects with lock_lost. */
-  async delete(key: Data, options: WriteOptions = {}): Promise<boolean> {
-    return (await this.txn().delete(key).commit(options)).results[0] === 1;
+  async delete(key: Data, options: DeleteOptions = {}): Promise<boolean> {
+    only(options, "ifUnchanged", "ifRevision", "note", "signal");
+    return (await writeInBody(this.txn().delete(key), key, options)).results[0] === 1;
   }
 
   /** Starts a transaction whose commit rejects with lock_lost, and runs neither branch, without the lock. */

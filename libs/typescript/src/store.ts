@@ -1,6 +1,6 @@
 // Reads and writes of keys. A key that does not fit on a subject goes into the body of a request.
 
-import { type Data, binaryKey, integer, keyField, keyText, only, readNumber, tokens, valueBytes } from "./encoding.js";
+import { type Data, binaryKey, integer, keyField, keyText, only, parseDuration, readNumber, tokens, valueBytes } from "./encoding.js";
 import { KvorumError, hasKind } from "./errors.js";
 import { Entry, type WireEntry } from "./model.js";
 import type { Session } from "./session.js";
@@ -64,6 +64,17 @@ export async function get(session: Session, data: Data, options: GetOptions): Pr
   }
 }
 
+export async function timeLeft(session: Session, key: Data, options: CallOptions): Promise<number | undefined> {
+  try {
+    const reply = await session.request("kv.lease.info", keyField("key", binaryKey(key)), only(options, "signal"));
+    const { ttl, left } = reply.json<{ ttl: string; left: string }>();
+    return parseDuration(ttl) === 0 ? Infinity : parseDuration(left);
+  } catch (error) {
+    if (hasKind(error, "not_found")) return undefined;
+    throw error;
+  }
+}
+
 export async function put(session: Session, key: Data, value: Data, options: PutOptions): Promise<number> {
   const { ttl, lease, note, signal } = only(options, "ifUnchanged", "ifRevision", "ttl", "lease", "note", "signal");
   const subject = tokens(binaryKey(key));
@@ -97,7 +108,8 @@ function condition(key: Data, options: DeleteOptions): Record<string, string> {
   return expected === undefined ? {} : { "Kv-If-Revision": String(expected) };
 }
 
-async function writeInBody(write: Txn, key: Data, options: DeleteOptions): Promise<TxnResult> {
+/** Commits a transaction of one write, with the condition in the options. */
+export async function writeInBody(write: Txn, key: Data, options: DeleteOptions): Promise<TxnResult> {
   const expected = expectedRevision(key, options);
   if (expected !== undefined) write.compare(key, "==", { modRevision: expected }).otherwise().get(key);
   const result = await write.commit({ note: options.note, signal: options.signal });

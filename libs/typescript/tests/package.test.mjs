@@ -191,11 +191,24 @@ withClient("signals abort waits", async (kv) => {
   holder.check();
 });
 
+withClient("the time that a key has left", async (kv) => {
+  assert.equal(await kv.timeLeft("/timed"), undefined);
+  await kv.put("/timed", "");
+  assert.equal(await kv.timeLeft("/timed"), Infinity);
+  await kv.put("/timed", "", { ttl: 3_600_000 });
+  const left = await kv.timeLeft("/timed");
+  assert.ok(left > 0 && left <= 3_600_000);
+});
+
 withClient("a loss aborts the work", async (kv) => {
   const work = async (lock) => {
     const result = await lock.txn().exists("/k").put("/k", "").otherwise().get("/k").commit();
     assert.deepEqual([result.ok, result.results], [false, [undefined]]);
-    await assert.rejects(lock.put("/k", "", { ifRevision: 1 }), { kind: "bad_request" });
+    await assert.rejects(lock.put("/k", "", { revision: 1 }), { kind: "bad_request" });
+    const modRevision = await lock.put("/k", "", { ifUnchanged: undefined });
+    await assert.rejects(lock.put("/k", "", { ifRevision: 0 }), { kind: "compare_failed", modRevision });
+    await assert.rejects(lock.delete("/k", { ifRevision: 0 }), { kind: "compare_failed", modRevision });
+    assert.equal(await lock.delete("/k", { ifRevision: modRevision }), true);
     await lock.put("/k", "", { ttl, note: "fenced" });
     await Promise.all([sleep(PATIENCE, undefined, { signal: lock.signal }), kv.deletePrefix("/l/")]);
   };

@@ -77,14 +77,26 @@ class Lock(_Hold, LockHandle):
         *,
         ttl: Duration | None = None,
         lease: LeaseRef | None = None,
+        if_revision: int | None = None,
+        if_unchanged: Entry | Unset | None = Unset.UNSET,
         note: str | None = None,
     ) -> int:
-        """Writes a key and returns the revision, or raises LockLost."""
-        return self.txn(then=[Put(key, value, ttl=ttl, lease=lease)], note=note).revision
+        """Writes a key and returns the revision, or raises LockLost. The conditions are those of the client's `put`."""
+        expected = _store.expected_revision(key, if_revision, if_unchanged)
+        write = self._write(key, Put(key, value, ttl=ttl, lease=lease), expected, note)
+        return self._runtime.run(write).revision
 
-    def delete(self, key: Data, *, note: str | None = None) -> bool:
-        """Deletes a key and returns whether it existed, or raises LockLost."""
-        return bool(self.txn(then=[Delete(key)], note=note).results[0])
+    def delete(
+        self,
+        key: Data,
+        *,
+        if_revision: int | None = None,
+        if_unchanged: Entry | Unset | None = Unset.UNSET,
+        note: str | None = None,
+    ) -> bool:
+        """Deletes a key and returns whether it existed, or raises LockLost. The conditions are those of `put`."""
+        expected = _store.expected_revision(key, if_revision, if_unchanged)
+        return bool(self._runtime.run(self._write(key, Delete(key), expected, note)).results[0])
 
     def txn(
         self,
@@ -181,6 +193,10 @@ class Client:
     def get(self, key: Data, *, revision: int | None = None) -> Entry | None:
         """Returns a key, now or at an earlier revision. Returns None if the key does not exist."""
         return self._run(lambda session: _store.get(session, key, revision))
+
+    def time_left(self, key: Data) -> float | None:
+        """Returns the seconds until a key expires: `math.inf` without a TTL or lease, and None for a missing key."""
+        return self._run(lambda session: _store.time_left(session, key))
 
     def list(
         self,

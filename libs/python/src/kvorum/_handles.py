@@ -15,6 +15,7 @@ from ._register import Registrar
 from ._replica import Replica
 from ._runtime import Runtime, Work
 from ._session import Session
+from ._store import write_in_body
 from ._txn import Condition, Operation, TxnResult, txn_message
 
 
@@ -97,6 +98,10 @@ class LockHandle(HoldHandle):
         message = txn_message(when, then, otherwise)
         self.check()
         return lambda _: self._hold.txn(message, note)
+
+    def _write(self, key: Data, operation: Operation, if_revision: int | None, note: str | None) -> Work[TxnResult]:
+        self.check()
+        return lambda _: write_in_body(self._hold.txn, key, operation, if_revision, note)
 
 
 class RegistrationHandle:

@@ -1,8 +1,23 @@
 """Reads and writes of keys. A key that does not fit on a subject goes into the body of a transaction."""
 
 import enum
+import math
+from collections.abc import Awaitable, Callable
+from functools import partial
 
-from ._encoding import Data, Duration, Json, Span, field, integer, key_bytes, key_text, tokens, value_bytes
+from ._encoding import (
+    Data,
+    Duration,
+    Json,
+    Span,
+    field,
+    integer,
+    key_bytes,
+    key_text,
+    parse_duration,
+    tokens,
+    value_bytes,
+)
 from ._errors import BadRequest, CompareFailed, Error
 from ._model import Entry, entry_from_headers, parse_entry
 from ._session import Session
@@ -53,6 +68,16 @@ async def get(session: Session, key: Data, revision: int | None) -> Entry | None
     return entry_from_headers(raw, reply.data, reply.headers)
 
 
+async def time_left(session: Session, key: Data) -> float | None:
+    try:
+        timer = (await session.request("kv.lease.info", field("key", key_bytes(key)))).json()
+    except Error as error:
+        if error.kind == "not_found":
+            return None
+        raise
+    return parse_duration(timer["left"]) if parse_duration(timer["ttl"]) else math.inf
+
+
 async def put(
     session: Session,
     key: Data,
@@ -64,7 +89,8 @@ async def put(
 ) -> int:
     subject = tokens(key_bytes(key))
     if subject is None:
-        return (await _write_in_body(session, key, Put(key, value, ttl=ttl, lease=lease), if_revision, note)).revision
+        operation = Put(key, value, ttl=ttl, lease=lease)
+        return (await write_in_body(partial(txn, session), key, operation, if_revision, note)).revision
     headers = _condition(if_revision)
     for name, text in lifetime(ttl, lease).items():
         headers["Kv-" + name.title()] = text
@@ -75,7 +101,7 @@ async def put(
 async def delete(session: Session, key: Data, if_revision: int | None, note: str | None) -> bool:
     subject = tokens(key_bytes(key))
     if subject is None:
-        return bool((await _write_in_body(session, key, Delete(key), if_revision, note)).results[0])
+        return bool((await write_in_body(partial(txn, session), key, Delete(key), if_revision, note)).results[0])
     reply = await session.request("kv.delete." + subject, b"", _condition(if_revision), write=True, note=note)
     return reply.headers["Kv-Deleted"] == "1"
 
@@ -94,14 +120,18 @@ def _condition(if_revision: int | None) -> dict[str, str]:
     return {} if if_revision is None else {"Kv-If-Revision": str(integer("if_revision", if_revision))}
 
 
-async def _write_in_body(
-    session: Session, key: Data, operation: Operation, if_revision: int | None, note: str | None
+async def write_in_body(
+    commit: Callable[[Json, str | None], Awaitable[TxnResult]],
+    key: Data,
+    operation: Operation,
+    if_revision: int | None,
+    note: str | None,
 ) -> TxnResult:
     conditions = [] if if_revision is None else [Compare(key, mod_revision=if_revision)]
     message = txn_message(conditions, [operation], [Get(key)] if conditions else [])
     for read in message["else"]:
         read["get"]["keys_only"] = True
-    result = await txn(session, message, note)
+    result = await commit(message, note)
     if result:
         return result
     entry = result.results[0]

@@ -151,14 +151,26 @@ class Lock(_Hold, LockHandle):
         *,
         ttl: Duration | None = None,
         lease: LeaseRef | None = None,
+        if_revision: int | None = None,
+        if_unchanged: Entry | Unset | None = Unset.UNSET,
         note: str | None = None,
     ) -> int:
-        """Writes a key and returns the revision, or raises LockLost."""
-        return (await self.txn(then=[Put(key, value, ttl=ttl, lease=lease)], note=note)).revision
+        """Writes a key and returns the revision, or raises LockLost. The conditions are those of the client's `put`."""
+        expected = _store.expected_revision(key, if_revision, if_unchanged)
+        write = self._write(key, Put(key, value, ttl=ttl, lease=lease), expected, note)
+        return (await self._runtime.run_async(write)).revision
 
-    async def delete(self, key: Data, *, note: str | None = None) -> bool:
-        """Deletes a key and returns whether it existed, or raises LockLost."""
-        return bool((await self.txn(then=[Delete(key)], note=note)).results[0])
+    async def delete(
+        self,
+        key: Data,
+        *,
+        if_revision: int | None = None,
+        if_unchanged: Entry | Unset | None = Unset.UNSET,
+        note: str | None = None,
+    ) -> bool:
+        """Deletes a key and returns whether it existed, or raises LockLost. The conditions are those of `put`."""
+        expected = _store.expected_revision(key, if_revision, if_unchanged)
+        return bool((await self._runtime.run_async(self._write(key, Delete(key), expected, note))).results[0])
 
     async def txn(
         self,
@@ -270,6 +282,10 @@ class Client:
     async def get(self, key: Data, *, revision: int | None = None) -> Entry | None:
         """Returns a key, now or at an earlier revision. Returns None if the key does not exist."""
         return await _store.get(self._session, key, revision)
+
+    async def time_left(self, key: Data) -> float | None:
+        """Returns the seconds until a key expires: `math.inf` without a TTL or lease, and None for a missing key."""
+        return await _store.time_left(self._session, key)
 
     async def list(
         self,
