@@ -141,6 +141,22 @@ func TestFailedExportLeavesNoBucket(t *testing.T) {
 	}
 }
 
+// JetStream closes the connection at a subject that is too long.
+func TestLongKeyFailsOnlyItsBucket(t *testing.T) {
+	m := startMigration(t, server.Options{})
+	for _, m.bucket = range []string{"a", "b"} {
+		must.Get(m.to.CreateKeyValue(m.ctx, jetstream.KeyValueConfig{Bucket: m.bucket}))
+		m.putNative(strings.Repeat(":", 900), "1")
+	}
+	must.Get(m.native.Put(m.ctx, "/a/long"+strings.Repeat(":", 1100), nil))
+	must.Get(m.native.Put(m.ctx, "/a/later", nil))
+	m.all("export", false, "writing $KV.a.long", "max_control_line", "was deleted", "bucket b is exported")
+	m.wantEqual()
+	if _, err := m.from.KeyValue(m.ctx, "a"); err == nil {
+		t.Error("the incomplete bucket exists")
+	}
+}
+
 // Kvorum answers JetStream's requests, so a wrong URL can lead to the cluster itself.
 func TestMigrationToItself(t *testing.T) {
 	m := startMigration(t, server.Options{})

@@ -125,7 +125,7 @@ func TestImport(t *testing.T) {
 		"unchecked": testUncheckedKeys,
 		"history":   testHistory, "settings": testSettings, "conflicts": testConflicts, "removed": testRemoved, "recreated": testRecreated,
 		"interrupted": testInterrupted, "written": testWrittenMeanwhile, "refusals": testRefusals, "secure": testSecureSource,
-		"operator": testSourceInOperatorMode, "ephemeral": testEphemeral,
+		"operator": testSourceInOperatorMode, "ephemeral": testEphemeral, "revoked": testRemovedWithTTL, "expired": testExpired,
 	} {
 		t.Run(bucket, func(t *testing.T) {
 			m := &migration{T: t, ctx: bounded(t), bucket: bucket, url: url, cluster: c, native: c.Client(), from: dial(t, url), to: dial(t, c.URLs[0])}
@@ -229,11 +229,26 @@ func testRemoved(m *migration) {
 	m.want(importResult{Copied: 2})
 	m.source.Delete(m.ctx, "gone")
 	m.source.PurgeDeletes(m.ctx, jetstream.DeleteMarkersOlderThan(-1))
-	m.fails(`"/removed/gone"`)
+	m.fails(`"/` + m.bucket + `/gone"`)
 	m.wantValue("gone", "1")
 	m.want(importResult{Present: 1, Deleted: 1}, "--on-conflict", "overwrite")
 	m.wantValue("gone", "")
 	m.want(importResult{Present: 1})
+}
+
+func testRemovedWithTTL(m *migration) {
+	must.Get(m.from.UpdateKeyValue(m.ctx, jetstream.KeyValueConfig{Bucket: m.bucket, History: 3, TTL: 24 * time.Hour}))
+	testRemoved(m)
+}
+
+// A key that has expired at the source is no conflict, although its copy has time left.
+func testExpired(m *migration) {
+	must.Get(m.from.UpdateKeyValue(m.ctx, jetstream.KeyValueConfig{Bucket: m.bucket, History: 3, TTL: time.Hour}))
+	m.want(importResult{})
+	created := must.Get(m.from.Stream(m.ctx, "KV_expired")).CachedInfo().Created.UTC()
+	note := fmt.Sprintf("imported: revision 1 of %s from the JetStream bucket created %s", created.Add(-2*time.Hour).Format(time.RFC3339), created.Format(time.RFC3339Nano))
+	must.Get(m.native.Put(client.WithNote(m.ctx, note), "/expired/old", []byte("1"), client.WithTTL(time.Hour)))
+	m.want(importResult{Deleted: 1})
 }
 
 // The revisions of another bucket with the same name are not taken for imported ones.

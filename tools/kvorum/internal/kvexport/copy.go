@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strconv"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -19,6 +20,9 @@ import (
 // pageEntries bounds the entries that are unacknowledged at the target. A page also has at most about 4 MiB.
 const pageEntries = 256
 
+// shortLine is a protocol line that any server accepts, because a login is as long.
+const shortLine = 128
+
 // export is the copy of one bucket.
 type export struct {
 	Result
@@ -27,7 +31,9 @@ type export struct {
 	config jsapi.StreamConfig
 	// lifetimes has the keys that end at another time than the bucket's TTL says. Their history is not
 	// copied, because JetStream would show an older entry once the last one has expired.
-	lifetimes map[string]lifetime
+	lifetimes   map[string]lifetime
+	timeout     time.Duration
+	longestLine int // that the target has accepted
 }
 
 // lifetime says how the last entry of a key is copied.
@@ -74,8 +80,11 @@ func (e *export) copy(ctx context.Context) error {
 				continue
 			}
 			f, err := e.js.PublishMsgAsync(m, jetstream.WithRetryAttempts(0))
+			if err == nil {
+				err = e.checkLine(m)
+			}
 			if err != nil {
-				return fmt.Errorf("writing %s: %w", m.Subject, err)
+				return fmt.Errorf("writing %.200s: %w", m.Subject, err)
 			}
 			sent = append(sent, f)
 		}
@@ -86,6 +95,23 @@ func (e *export) copy(ctx context.Context) error {
 		}
 		return nil
 	})
+}
+
+// checkLine waits until the target has read a message whose protocol line is the longest so far. A server
+// does not announce its limit on lines, and enforces it by closing the connection.
+func (e *export) checkLine(m *nats.Msg) error {
+	line := len(m.Subject) + len(strconv.Itoa(m.Size()-len(m.Subject)-len(m.Reply)))
+	if len(m.Header) > 0 {
+		line += len(" 99") // their size
+	}
+	if line <= max(e.longestLine, shortLine) {
+		return nil
+	}
+	e.longestLine = line
+	if err := e.js.Conn().FlushTimeout(e.timeout); err != nil {
+		return fmt.Errorf("the target did not accept its subject of %d bytes: shorten the key, or raise the target's max_control_line: %w", len(m.Subject), err)
+	}
+	return nil
 }
 
 func (e *export) await(ctx context.Context, f jetstream.PubAckFuture) error {

@@ -24,6 +24,7 @@ import (
 // Target is an account in JetStream.
 type Target struct {
 	js      jetstream.JetStream
+	prefix  string // of requests
 	timeout time.Duration
 }
 
@@ -33,9 +34,31 @@ func NewTarget(nc *nats.Conn, domain string, timeout time.Duration) (*Target, er
 	if domain != "" {
 		prefix = "$JS." + domain + ".API."
 	}
-	js, err := jetstream.NewWithAPIPrefix(nc, prefix, jetstream.WithDefaultTimeout(timeout), jetstream.WithPublishAsyncTimeout(timeout))
-	return &Target{js: js, timeout: timeout}, err
+	t := &Target{prefix: prefix, timeout: timeout}
+	return t, t.use(nc)
 }
+
+func (t *Target) use(nc *nats.Conn) (err error) {
+	t.js, err = jetstream.NewWithAPIPrefix(nc, t.prefix, jetstream.WithDefaultTimeout(t.timeout), jetstream.WithPublishAsyncTimeout(t.timeout))
+	return err
+}
+
+// reconnect replaces a connection that the target has closed because of a message.
+func (t *Target) reconnect() error {
+	old := t.js.Conn()
+	if old.IsConnected() {
+		return nil
+	}
+	nc, err := old.Opts.Connect()
+	if err != nil {
+		return err
+	}
+	old.Close()
+	return t.use(nc)
+}
+
+// Close closes the connection.
+func (t *Target) Close() { t.js.Conn().Close() }
 
 // Result counts what an export did.
 type Result struct {
@@ -65,7 +88,7 @@ func (t *Target) Run(ctx context.Context, c *client.Client, bucket string) (Resu
 	if err := c.Call(ctx, api.SubjectBucketInfo, &kvpb.BucketInfoRequest{Name: bucket}, &info); err != nil {
 		return Result{}, err
 	}
-	e := &export{c: c, js: t.js, config: jsapi.InfoOf(info.Bucket).Config, Result: Result{Bucket: bucket, Revision: info.Revision}}
+	e := &export{c: c, js: t.js, timeout: t.timeout, config: jsapi.InfoOf(info.Bucket).Config, Result: Result{Bucket: bucket, Revision: info.Revision}}
 	if err := e.findLifetimes(ctx); err != nil {
 		return Result{}, err
 	}
@@ -115,7 +138,11 @@ func (t *Target) create(ctx context.Context, config jsapi.StreamConfig, createdN
 func (t *Target) discard(ctx context.Context, stream string, cause error) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), t.timeout)
 	defer cancel()
-	if err := t.js.DeleteStream(ctx, stream); err != nil {
+	err := t.reconnect()
+	if err == nil {
+		err = t.js.DeleteStream(ctx, stream)
+	}
+	if err != nil {
 		return fmt.Errorf("%w. Delete the incomplete bucket at the target; the attempt to do so failed: %w", cause, err)
 	}
 	return fmt.Errorf("%w. The incomplete bucket at the target was deleted", cause)

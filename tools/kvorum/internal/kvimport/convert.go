@@ -125,11 +125,15 @@ func (e *entry) note(origin string) string {
 	return fmt.Sprintf(noteFormat, e.revision, e.time.UTC().Format(time.RFC3339), origin)
 }
 
-// importedRevision returns the source revision in a note, or 0 if it is not of this origin.
-func importedRevision(note, origin string) (revision uint64) {
+// importedAs returns the source's revision and time in a note, or zeros if it is not of this origin.
+func importedAs(note, origin string) (revision uint64, at time.Time) {
 	var written, from string
 	if _, err := fmt.Sscanf(note, noteFormat, &revision, &written, &from); err != nil || from != origin {
-		return 0
+		return 0, time.Time{}
 	}
-	return revision
+	at, err := time.Parse(time.RFC3339, written)
+	if err != nil {
+		return 0, time.Time{}
+	}
+	return revision, at
 }

@@ -39,11 +39,11 @@ type keyState struct {
 	through   uint64            // the source's entries up to this revision need no copy
 	digest    [sha256.Size]byte // of the value; zero for a marker
 	foreign   bool              // its last entry is not from this source
-	expires   bool
-	kept      bool // a conflict was resolved in its favor
-	protected bool // it is foreign and has a lease or TTL, so it must not be written
-	skipped   bool // an entry was not written for that reason
-	vanished  bool // it was imported, and the source has no entry for it now
+	expiry    time.Time         // when its entry expires at the source; zero for never
+	kept      bool              // a conflict was resolved in its favor
+	protected bool              // it is foreign and has a lease or TTL, so it must not be written
+	skipped   bool              // an entry was not written for that reason
+	vanished  bool              // it was imported, and the source has no entry for it now
 
 	sourceRevision uint64 // of the source's last entry, during compare
 	equal          bool   // that entry has the same value, or both are markers
@@ -55,11 +55,18 @@ func (t *target) stateOf(e *kvpb.Event) keyState {
 	if e == nil || e.Expired && t.settings.GetExpiryMarkerMillis() == 0 {
 		return keyState{}
 	}
-	k := keyState{revision: kv.ModRevision, through: importedRevision(kv.Note, t.origin), expires: kv.TtlMillis != 0}
+	through, started := importedAs(kv.Note, t.origin)
+	k := keyState{revision: kv.ModRevision, through: through}
+	if t.settings.GetExpiryMarkerMillis() != 0 { // the copy got only the time that was left
+		started = time.Unix(0, kv.TimeNanos).Add(-time.Second) // which is rounded up to a second
+	}
+	if kv.TtlMillis != 0 {
+		k.expiry = started.Add(time.Duration(kv.TtlMillis) * time.Millisecond)
+	}
 	k.foreign = k.through == 0 && !e.Expired
 	if e.Type == kvpb.Event_PUT {
 		k.digest = sha256.Sum256(kv.Value)
-		k.protected = k.foreign && (kv.Lease != 0 || k.expires) && !t.includeEphemeral
+		k.protected = k.foreign && (kv.Lease != 0 || kv.TtlMillis != 0) && !t.includeEphemeral
 	}
 	return k
 }
@@ -148,7 +155,7 @@ func (t *target) compare(ctx context.Context, src *Source, o Options) error {
 	}
 	var conflicts []string
 	for key, k := range t.keys {
-		if k.resolve(t.policy) && t.policy == Fail {
+		if k.resolve(t.policy, src.now()) && t.policy == Fail {
 			conflicts = append(conflicts, strconv.Quote(key))
 		}
 	}
@@ -164,11 +171,13 @@ func (t *target) compare(ctx context.Context, src *Source, o Options) error {
 var ErrConflict = errors.New("the source and Kvorum disagree")
 
 // resolve decides what the copy does with a key, and reports whether that is a conflict.
-func (k *keyState) resolve(policy Policy) (conflict bool) {
+func (k *keyState) resolve(policy Policy, now time.Time) (conflict bool) {
 	switch {
+	case k.sourceRevision == 0 && !k.expiry.IsZero() && !now.Before(k.expiry):
+		k.vanished = !k.foreign && k.live() && policy != Keep // the copy has outlived the original
 	case k.sourceRevision == 0:
 		// Its delete marker may have been removed, or the whole source emptied after a migration.
-		conflict = !k.foreign && k.live() && !k.expires
+		conflict = !k.foreign && k.live()
 		k.vanished = conflict && policy == Overwrite
 	case k.foreign && k.equal:
 		k.through = k.sourceRevision
