@@ -89,6 +89,8 @@ func (l *logins) localRoutes() int {
 	return 0
 }
 
+func (l *logins) routeBacklogged() bool { return localroute.Backlogged(l.route.Load()) }
+
 // extendRoute subscribes in a new account, before its first client can send a request.
 func (l *logins) extendRoute(account string) {
 	if r := l.route.Load(); r != nil {

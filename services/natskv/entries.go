@@ -54,7 +54,7 @@ func (r *request) write(subject string, header, data []byte) error {
 			return r.rollup(to, &w.Request, filter.Pattern, answer)
 		}
 	}
-	r.store.Go(to, &w.Request, answer)
+	r.store.Go(to, &w.Request, r.countedUntil(answer, len(subject)+len(data)))
 	return nil
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -72,6 +73,7 @@ type service struct {
 	store    *backend.Backend
 	members  *members.Surveyor
 	internal *nats.Conn
+	backlog  atomic.Int64 // the bytes of unfinished writes without a reply subject
 }
 
 // Start returns when requests are served. The service runs until ctx ends; wait returns when it has stopped.

@@ -60,3 +60,26 @@ func TestBurstOfLargePuts(t *testing.T) {
 		}
 	}
 }
+
+// Plain publishes get no reply, so a refusal would lose them.
+func TestBurstOfPlainPuts(t *testing.T) {
+	puts := 40_000
+	if testing.Short() { // with the race detector
+		puts = 5_000
+	}
+	c := start(t, harness.Options{Nodes: 1, NodeFlags: []string{"--election-timeout", "5s"}})
+	for name, url := range map[string]string{"JetStream": startJetStream(t), "Kvorum": c.URLs[0]} {
+		ctx, reader, writer := waittest.Context(t), connect(t, url), connect(t, url)
+		kv := bucketOf(t, reader, jetstream.KeyValueConfig{Bucket: "b"})
+		for i := range puts {
+			must.OK(t, writer.Publish(fmt.Sprint("$KV.b.", i), nil))
+		}
+		waittest.Until(t, "a put after the burst", func() bool {
+			must.OK(t, writer.Publish("$KV.b.last", nil))
+			return must.Err(kv.Get(ctx, "last")) == nil
+		})
+		if stored := int(retried(t, kv.Status).Values()) - 1; stored != puts {
+			t.Errorf("%s has stored %d of %d puts", name, stored, puts)
+		}
+	}
+}

@@ -31,14 +31,15 @@ type controller struct {
 	subscriptionsMax int // the limit of a connection that is not restricted
 	inboxShare       int // the inboxes that an owner may have
 
+	backlogged  bool
 	uninspected int64 // the messages and changes of subscriptions since the last inspection
 	inspected   int   // the number of connections that the last step has inspected
 	watchful    bool  // a connection was paused or had many inboxes at the last inspection
 }
 
 // Run pauses and restricts the connections of owners until the server has stopped. A connection may
-// have subscriptionsMax subscriptions, and an owner inboxShare inboxes.
-func Run(srv *server.Server, owners *Owners, subscriptionsMax, inboxShare int) {
+// have subscriptionsMax subscriptions, and an owner inboxShare inboxes. For backlogged, see traffic.
+func Run(srv *server.Server, owners *Owners, subscriptionsMax, inboxShare int, backlogged func() bool) {
 	c := &controller{srv: srv, owners: owners, subscriptionsMax: subscriptionsMax, inboxShare: inboxShare}
 	count, poll := natsx.ClientMessages(srv), wait.Backoff{First: pollMin, Max: pollMax}
 	var last time.Time
@@ -46,6 +47,7 @@ func Run(srv *server.Server, owners *Owners, subscriptionsMax, inboxShare int) {
 	for srv.Running() {
 		now, messages, subscriptions := time.Now(), count(), int64(srv.NumSubscriptions())
 		events := messages - lastMessages + max(subscriptions-lastSubscriptions, lastSubscriptions-subscriptions)
+		c.backlogged = backlogged()
 		if c.step(now.Sub(last), events) {
 			poll.Reset()
 		}
@@ -73,7 +75,7 @@ func (c *controller) step(elapsed time.Duration, events int64) (soon bool) {
 		if conn.inboxes > 0 || conn.restricted {
 			subscribers = append(subscribers, conn)
 		}
-		t := traffic{elapsed: elapsed, sent: received - conn.received, replies: delivered - conn.delivered, subscribing: conn.subscribing()}
+		t := traffic{elapsed: elapsed, sent: received - conn.received, replies: delivered - conn.delivered, subscribing: conn.subscribing(), backlogged: c.backlogged}
 		t.fast = fast(min(t.sent, events), elapsed) // sent may include steps without an inspection
 		conn.received, conn.delivered = received, delivered
 		soon = conn.window.update(t) || soon

@@ -138,6 +138,16 @@ func Unsubscribe(r *Route, account string) {
 	r.pending.Signal()
 }
 
+// Backlogged reports whether the handler has many unfinished messages that get no reply. That is an
+// optional method of a Handler. r may be nil.
+func Backlogged(r *Route) bool {
+	if r == nil {
+		return false
+	}
+	h, ok := r.handler.(interface{ Backlogged() bool })
+	return ok && h.Backlogged()
+}
+
 // Flush returns when the server has processed all that was sent.
 func (r *Route) Flush(ctx context.Context) error {
 	pong := make(chan struct{})

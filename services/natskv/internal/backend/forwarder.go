@@ -21,7 +21,9 @@ const (
 	// forwardedBytesMax bounds the unanswered requests of a single sender, each with callBytes of overhead.
 	// Large ones may take fair.BurstBytes, if that is more.
 	forwardedBytesMax = 64 << 20
-	callBytes         = 1 << 10
+	callBytes         = 256
+	// submittedMax bounds the calls of a stream that this node has not answered. It is below a sender's share there.
+	submittedMax = 4096
 	// lastAttempt is the time that must be left for an attempt after a refusal.
 	lastAttempt = 400 * time.Millisecond
 	// retryPause precedes the attempt after a refusal.
@@ -128,12 +130,20 @@ func (f *forwarder) streamOf(c *call) *stream {
 // submit passes waiting calls to this node for as long as it takes them. The caller has set
 // s.scheduled. mu is locked, and is unlocked meanwhile.
 func (f *forwarder) submit(s *stream) {
+	waited := s.throttled
+	s.throttled = false
 	for s.maySubmit() {
 		// A node without a leader takes writes too, but would refuse these.
 		if s.waiting[0].ordered() && f.term() == 0 {
 			return
 		}
+		if s.throttled = !s.fitsNode(); s.throttled {
+			return
+		}
 		c := s.start(true)
+		if waited && !c.retried { // the time in a queue that moves does not count
+			c.deadline = time.Now().Add(f.patience)
+		}
 		f.mu.Unlock()
 		taken := f.local(c)
 		f.mu.Lock()
@@ -146,8 +156,9 @@ func (f *forwarder) submit(s *stream) {
 
 // schedule must be called after every change of a stream. mu is locked.
 func (f *forwarder) schedule(s *stream) {
+	resumes := s.throttled && s.maySubmit() && s.fitsNode()
 	switch {
-	case s.scheduled || s.pending > 0 && (s.local || !s.maySend(f.term())):
+	case s.scheduled || s.pending > 0 && !resumes && (s.local || !s.maySend(f.term())):
 	case s.empty():
 		if f.streams[s.key] == s {
 			delete(f.streams, s.key)
@@ -211,6 +222,9 @@ func (f *forwarder) settle(c *call, reply *nats.Msg, e *api.Error) {
 		}
 		if e == nil && c.ordered() {
 			f.serving = max(f.serving, c.term)
+		}
+		if s.throttled && !again {
+			f.answered = time.Now()
 		}
 		if again {
 			c.refusal = e

@@ -3,6 +3,8 @@ package backend
 import (
 	"cmp"
 	"slices"
+
+	"github.com/kvorum/kvorum/internal/flow/fair"
 )
 
 // stream keeps the KeyValue writes of one client connection in order. Any other call has a stream
@@ -24,6 +26,8 @@ type stream struct {
 	// pending counts the attempts without an answer, and local says whether they are at this node.
 	pending int
 	local   bool
+	// throttled says that the waiting calls were held back because this node has enough of them.
+	throttled bool
 	// messages have the pending attempts that are not local, the oldest first.
 	messages []*message
 	// term is the one in which all those were sent, or 0 if no message may follow them.
@@ -57,6 +61,13 @@ func (s *stream) hasNext() bool {
 
 // maySubmit reports whether the first waiting call may be attempted at this node now.
 func (s *stream) maySubmit() bool { return s.hasNext() && (s.pending == 0 || s.local) }
+
+// fitsNode reports whether this node has room for the first waiting call, if the pending ones are of its size.
+// The node would refuse an excess, and makes only large writes wait.
+func (s *stream) fitsNode() bool {
+	c := s.waiting[0]
+	return len(c.body) > fair.LargeBytes || s.pending < submittedMax && s.pending*c.size() < inFlightBytesMax
+}
 
 // maySend reports whether the first waiting call may be sent to the leader of a term now.
 func (s *stream) maySend(term uint64) bool {
