@@ -107,9 +107,13 @@ func (r *request) setBucket(body []byte, update bool) (any, error) {
 
 // deleteBucket and purgeBucket go on when their client stops waiting.
 func (r *request) deleteBucket([]byte) (any, error) {
-	for ask := (&kvpb.BucketDeleteRequest{Bucket: r.bucket}); ; {
+	for ask := (&kvpb.BucketDeleteRequest{Bucket: r.bucket, Bulk: r.hasVersion8()}); ; {
 		var step kvpb.BucketPurgeResponse
 		err := r.step(api.SubjectBucketDelete, len(ask.From) > 0, ask, &step)
+		if ask.Bulk && api.KindOf(err) == api.KindNoSpace {
+			ask.Bulk = false
+			continue
+		}
 		// Once the first step has taken effect, the leader finishes the deletion.
 		if err != nil && (len(ask.From) == 0 || !r.bucketIsGone()) {
 			return nil, err
@@ -167,9 +171,14 @@ func (r *request) purgeBucket(body []byte) (any, error) {
 
 // purge makes all steps of a purge, and returns how many entries they have removed. begun is as for step.
 func (r *request) purge(ask *kvpb.BucketPurgeRequest, begun bool) (purged int64, err error) {
-	for {
+	for ask.Bulk = r.hasVersion8(); ; {
 		var step kvpb.BucketPurgeResponse
-		if err := r.step(api.SubjectBucketPurge, begun || len(ask.From) > 0, ask, &step); err != nil {
+		err := r.step(api.SubjectBucketPurge, begun || len(ask.From) > 0, ask, &step)
+		if ask.Bulk && api.KindOf(err) == api.KindNoSpace {
+			ask.Bulk = false
+			continue
+		}
+		if err != nil {
 			return purged, err
 		}
 		purged, ask.From = purged+step.Purged, step.Next

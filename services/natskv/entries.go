@@ -32,7 +32,11 @@ func (r *request) write(subject string, header, data []byte) error {
 	r.bucket, to.Note = w.Bucket, w.Note
 	if w.MsgID != "" { // each stream has its own ids, of any length
 		sum := sha256.Sum256([]byte(w.Bucket + " " + w.MsgID))
-		to.MsgID = hex.EncodeToString(sum[:16])
+		if r.hasVersion8() {
+			w.Request.DuplicateId = sum[:16]
+		} else {
+			to.MsgID = hex.EncodeToString(sum[:16])
+		}
 	}
 	hasID, hasTTL := w.MsgID != "", w.Request.TtlMillis != 0
 	answer := func(reply *nats.Msg, err error) {

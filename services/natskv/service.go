@@ -16,6 +16,7 @@ import (
 	"github.com/kvorum/kvorum/internal/protocol/stamp"
 	"github.com/kvorum/kvorum/internal/protocol/timing"
 	"github.com/kvorum/kvorum/libs/core/auth"
+	"github.com/kvorum/kvorum/libs/core/roster"
 	"github.com/kvorum/kvorum/libs/natsbus"
 	"github.com/kvorum/kvorum/services/natskv/internal/backend"
 	"github.com/kvorum/kvorum/services/natskv/internal/consumer"
@@ -193,6 +194,12 @@ func (s *service) purged() int64 {
 		return node.Purged()
 	}
 	return 0
+}
+
+// hasVersion8 reports whether the store takes duplicate ids and bulk steps. ClusterVersion is optional for a Node.
+func (s *service) hasVersion8() bool {
+	node, ok := s.Node.(interface{ ClusterVersion() uint32 })
+	return ok && node.ClusterVersion() >= roster.Version8
 }
 
 // Lost is optional for a Node.

@@ -71,6 +71,9 @@ func (h KeyValueHost) Supported() error {
 	return err
 }
 
+// ClusterVersion is the newest one that the node has applied.
+func (h KeyValueHost) ClusterVersion() uint32 { return h.node.raft.State().Roster.GetVersion() }
+
 // MayRead returns an error unless the principal may read a key or a range.
 func (h KeyValueHost) MayRead(principal string, key, end []byte) error {
 	return h.node.raft.State().Permit(principal, []auth.Need{{Key: key, End: end}})

@@ -61,9 +61,11 @@ func (f fields) bucket(m proto.Message) bool {
 		f.int64("before", &m.Before, filled)
 		f.bytes("from", &m.From, filled)
 		f.bytes("to", &m.To, filled)
+		f.bool("bulk", &m.Bulk, filled)
 	case *kvpb.BucketDeleteRequest:
 		f.string("bucket", &m.Bucket, always)
 		f.bytes("from", &m.From, filled)
+		f.bool("bulk", &m.Bulk, filled)
 	case *kvpb.BucketPurgeResponse:
 		f.int64("revision", &m.Revision, always)
 		f.int64("purged", &m.Purged, always)
@@ -85,6 +87,7 @@ func (f fields) bucketEntries(m proto.Message) bool {
 		value(f, "expected_revision", &m.ExpectedRevision, filled, readOptional, writeOptional)
 		f.millis("ttl", &m.TtlMillis, filled)
 		f.int64("header_bytes", &m.HeaderBytes, filled)
+		f.bytes("duplicate_id", &m.DuplicateId, filled)
 	case *kvpb.BucketWriteResponse:
 		f.int64("revision", &m.Revision, always)
 	case *kvpb.BucketEntry:

@@ -95,7 +95,7 @@ type BucketSettings struct {
 	// if that is 0 as well.
 	MarkerMillis  int64  `protobuf:"varint,4,opt,name=marker_millis,json=markerMillis,proto3" json:"marker_millis,omitempty"`
 	MaxValueBytes int64  `protobuf:"varint,5,opt,name=max_value_bytes,json=maxValueBytes,proto3" json:"max_value_bytes,omitempty"` // of writes through the bucket; 0: the store's own limit
-	Config        []byte `protobuf:"bytes,6,opt,name=config,proto3" json:"config,omitempty"`                                       // stored and returned, never interpreted; up to 16 KiB
+	Config        []byte `protobuf:"bytes,6,opt,name=config,proto3" json:"config,omitempty"`                                       // stored and returned; only its duplicate_window is interpreted; up to 16 KiB
 	AllowTtl      bool   `protobuf:"varint,7,opt,name=allow_ttl,json=allowTtl,proto3" json:"allow_ttl,omitempty"`                  // writes may have a time to live of their own
 	MaxBytes      int64  `protobuf:"varint,40,opt,name=max_bytes,json=maxBytes,proto3" json:"max_bytes,omitempty"`                 // of the quota of the bucket's prefix; 0: none. From cluster version 6 on
 	unknownFields protoimpl.UnknownFields
@@ -679,8 +679,11 @@ type BucketWriteRequest struct {
 	ExpectedRevision *int64 `protobuf:"varint,4,opt,name=expected_revision,json=expectedRevision,proto3,oneof" json:"expected_revision,omitempty"`
 	// The time to live of the key or of the marker, at most the bucket's; -1: a put never
 	// expires. bad_request unless the bucket has allow_ttl.
-	TtlMillis     int64 `protobuf:"varint,5,opt,name=ttl_millis,json=ttlMillis,proto3" json:"ttl_millis,omitempty"`
-	HeaderBytes   int64 `protobuf:"varint,6,opt,name=header_bytes,json=headerBytes,proto3" json:"header_bytes,omitempty"` // count toward max_value_bytes with the value: too_large
+	TtlMillis   int64 `protobuf:"varint,5,opt,name=ttl_millis,json=ttlMillis,proto3" json:"ttl_millis,omitempty"`
+	HeaderBytes int64 `protobuf:"varint,6,opt,name=header_bytes,json=headerBytes,proto3" json:"header_bytes,omitempty"` // count toward max_value_bytes with the value: too_large
+	// If the bucket has stored a write of this user with this id within its duplicate window, the answer
+	// is that write's, and nothing changes. Up to 64 bytes. From cluster version 8 on.
+	DuplicateId   []byte `protobuf:"bytes,7,opt,name=duplicate_id,json=duplicateId,proto3" json:"duplicate_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -755,6 +758,13 @@ func (x *BucketWriteRequest) GetHeaderBytes() int64 {
 		return x.HeaderBytes
 	}
 	return 0
+}
+
+func (x *BucketWriteRequest) GetDuplicateId() []byte {
+	if x != nil {
+		return x.DuplicateId
+	}
+	return nil
 }
 
 type BucketWriteResponse struct {
@@ -1172,7 +1182,8 @@ type BucketPurgeRequest struct {
 	Keep          int64                  `protobuf:"varint,3,opt,name=keep,proto3" json:"keep,omitempty"`     // the last so many entries of each key stay; or
 	Before        int64                  `protobuf:"varint,4,opt,name=before,proto3" json:"before,omitempty"` // entries from this revision on stay
 	From          []byte                 `protobuf:"bytes,5,opt,name=from,proto3" json:"from,omitempty"`
-	To            []byte                 `protobuf:"bytes,6,opt,name=to,proto3" json:"to,omitempty"` // if not empty, keys from this one on stay
+	To            []byte                 `protobuf:"bytes,6,opt,name=to,proto3" json:"to,omitempty"`      // if not empty, keys from this one on stay
+	Bulk          bool                   `protobuf:"varint,7,opt,name=bulk,proto3" json:"bulk,omitempty"` // allows larger steps, which need more free space. From cluster version 8 on
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1249,12 +1260,20 @@ func (x *BucketPurgeRequest) GetTo() []byte {
 	return nil
 }
 
+func (x *BucketPurgeRequest) GetBulk() bool {
+	if x != nil {
+		return x.Bulk
+	}
+	return false
+}
+
 // BucketDeleteRequest deletes a bucket at once, and its keys in steps like those of a purge.
 // The cluster finishes the steps if the client does not. Here, next is not a key.
 type BucketDeleteRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Bucket        string                 `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`
 	From          []byte                 `protobuf:"bytes,2,opt,name=from,proto3" json:"from,omitempty"`
+	Bulk          bool                   `protobuf:"varint,3,opt,name=bulk,proto3" json:"bulk,omitempty"` // as in BucketPurgeRequest
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1301,6 +1320,13 @@ func (x *BucketDeleteRequest) GetFrom() []byte {
 		return x.From
 	}
 	return nil
+}
+
+func (x *BucketDeleteRequest) GetBulk() bool {
+	if x != nil {
+		return x.Bulk
+	}
+	return false
 }
 
 // BucketPurgeResponse answers BucketPurgeRequest and BucketDeleteRequest.
@@ -1423,7 +1449,7 @@ const file_libs_api_kvpb_bucket_proto_rawDesc = "" +
 	"\x12BucketListResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x12+\n" +
 	"\abuckets\x18\x02 \x03(\v2\x11.kvorum.v1.BucketR\abuckets\x12\x14\n" +
-	"\x05total\x18\x03 \x01(\x03R\x05total\"\xba\x02\n" +
+	"\x05total\x18\x03 \x01(\x03R\x05total\"\xdd\x02\n" +
 	"\x12BucketWriteRequest\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12E\n" +
 	"\toperation\x18\x02 \x01(\x0e2'.kvorum.v1.BucketWriteRequest.OperationR\toperation\x12\x14\n" +
@@ -1431,7 +1457,8 @@ const file_libs_api_kvpb_bucket_proto_rawDesc = "" +
 	"\x11expected_revision\x18\x04 \x01(\x03H\x00R\x10expectedRevision\x88\x01\x01\x12\x1d\n" +
 	"\n" +
 	"ttl_millis\x18\x05 \x01(\x03R\tttlMillis\x12!\n" +
-	"\fheader_bytes\x18\x06 \x01(\x03R\vheaderBytes\"+\n" +
+	"\fheader_bytes\x18\x06 \x01(\x03R\vheaderBytes\x12!\n" +
+	"\fduplicate_id\x18\a \x01(\fR\vduplicateId\"+\n" +
 	"\tOperation\x12\a\n" +
 	"\x03PUT\x10\x00\x12\n" +
 	"\n" +
@@ -1466,17 +1493,19 @@ const file_libs_api_kvpb_bucket_proto_rawDesc = "" +
 	"\aentries\x18\x02 \x03(\v2\x16.kvorum.v1.BucketEntryR\aentries\x12\x12\n" +
 	"\x04more\x18\x03 \x01(\bR\x04more\x12\x14\n" +
 	"\x05count\x18\x04 \x01(\x03R\x05count\x12\x1b\n" +
-	"\tbucket_id\x18\x05 \x01(\x04R\bbucketId\"\x94\x01\n" +
+	"\tbucket_id\x18\x05 \x01(\x04R\bbucketId\"\xa8\x01\n" +
 	"\x12BucketPurgeRequest\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x16\n" +
 	"\x06filter\x18\x02 \x01(\fR\x06filter\x12\x12\n" +
 	"\x04keep\x18\x03 \x01(\x03R\x04keep\x12\x16\n" +
 	"\x06before\x18\x04 \x01(\x03R\x06before\x12\x12\n" +
 	"\x04from\x18\x05 \x01(\fR\x04from\x12\x0e\n" +
-	"\x02to\x18\x06 \x01(\fR\x02to\"A\n" +
+	"\x02to\x18\x06 \x01(\fR\x02to\x12\x12\n" +
+	"\x04bulk\x18\a \x01(\bR\x04bulk\"U\n" +
 	"\x13BucketDeleteRequest\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x12\n" +
-	"\x04from\x18\x02 \x01(\fR\x04from\"w\n" +
+	"\x04from\x18\x02 \x01(\fR\x04from\x12\x12\n" +
+	"\x04bulk\x18\x03 \x01(\bR\x04bulk\"w\n" +
 	"\x13BucketPurgeResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x12\x16\n" +
 	"\x06purged\x18\x02 \x01(\x03R\x06purged\x12\x18\n" +

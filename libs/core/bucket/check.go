@@ -93,6 +93,8 @@ func checkKey(name string, key []byte) *api.Error {
 	return nil
 }
 
+const duplicateIDBytesMax = 64
+
 func checkWrite(r *kvpb.BucketWriteRequest) *api.Error {
 	name := string(api.BucketOf(r.GetKey()))
 	if checkName(name) != nil {
@@ -105,6 +107,8 @@ func checkWrite(r *kvpb.BucketWriteRequest) *api.Error {
 	switch size := len(r.Key) + len(r.Value); {
 	case kvpb.BucketWriteRequest_Operation_name[int32(r.Operation)] == "":
 		return api.Errorf(api.KindBadRequest, "unknown operation %d", r.Operation)
+	case len(r.DuplicateId) > duplicateIDBytesMax:
+		return api.Errorf(api.KindBadRequest, "duplicate_id has %d bytes, more than %d", len(r.DuplicateId), duplicateIDBytesMax)
 	case !put && len(r.Value) > 0:
 		return api.Errorf(api.KindBadRequest, "a delete or purge must not have a value")
 	case size > api.MaxRequestBytes:

@@ -1,6 +1,7 @@
 package mvcc
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/auth"
+	"github.com/kvorum/kvorum/libs/core/bucket"
 	"github.com/kvorum/kvorum/libs/core/command"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/conflict"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/dedup"
@@ -36,7 +38,7 @@ type batch struct {
 	// timers are in the order in which the committed commands and the current one have set them.
 	timers []Timer
 
-	ids dedup.Writer // is used only between commands, so nothing of it is rolled back
+	ids dedup.Writer // is changed only when a command can no longer fail, so nothing of it is rolled back
 
 	// What the committed commands have done.
 	events      []*kvpb.Event            // in the order of their positions
@@ -153,7 +155,7 @@ func (b *batch) command(c *command.Command, res *Result) error {
 		res.fail(ErrNoNotesYet, b.meta.Revision)
 		return nil
 	}
-	if e, unsupported := errors.AsType[*api.Error](RequireVersion7(b.roster, c)); unsupported {
+	if e, unsupported := errors.AsType[*api.Error](cmp.Or(RequireVersion7(b.roster, c), bucket.Supported(b.roster, c))); unsupported {
 		res.fail(e, b.meta.Revision)
 		return nil
 	}
@@ -175,7 +177,7 @@ func (b *batch) command(c *command.Command, res *Result) error {
 	}
 	err := b.permit(c)
 	if err == nil {
-		err = b.execute(c, res)
+		err = b.executeUnlessDuplicate(c, res)
 	}
 	if err != nil {
 		var e *api.Error
@@ -199,7 +201,7 @@ func (b *batch) command(c *command.Command, res *Result) error {
 		}
 	}
 	keys, purges := purgedBy(c, res.Response, b.roster)
-	if !purges {
+	if !purges || res.Duplicate {
 		return nil
 	}
 	b.m.purged = b.meta.Revision

@@ -48,6 +48,8 @@ type deferred struct {
 	keyBytes int
 	// single says that the command is one delete and not a transaction, so no later delete needs keyBytes.
 	single bool
+	// purged marks the events of the ranges as purges.
+	purged bool
 }
 
 // deferredRange is the range of one deferred delete.
@@ -118,6 +120,7 @@ func (b *batch) commitInParts() error {
 	p := parts{
 		b:             b,
 		total:         total,
+		purged:        b.deferred.purged,
 		listsEvents:   len(b.events)+total <= limit.listedEvents,
 		logsKeys:      b.entryChanges+total <= limit.listedEvents,
 		carriesValues: b.m.features.wantValues(),
@@ -163,7 +166,8 @@ type parts struct {
 	b *batch
 	// total is the number of changes in the revision. It is known in advance, because change records and the digest
 	// have it before the changes.
-	total int
+	total  int
+	purged bool // see deferred
 
 	// listsEvents says that the deferred deletes are few enough for Applied.Events. See Unlisted.
 	listsEvents bool
@@ -266,7 +270,7 @@ func (p *parts) deleteKey(i *stored.Item) error {
 	memory.change = b.Deletion(key, rec, false)
 	memory.was = rec.WithoutValue()
 	change := &memory.change
-	change.Was = &memory.was
+	change.Was, change.Purged = &memory.was, p.purged
 	if p.carriesValues && rec.Size <= carriedValueBytes {
 		change.Was.Value = b.Arena.Clone(rec.Value)
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/command"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/buckets"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/dedup"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/feature"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/journal"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/quotas"
@@ -83,7 +84,7 @@ func temporary(err error) bool {
 			return true
 		}
 	}
-	return IsLeaseLimit(err)
+	return err == dedup.ErrFull || IsLeaseLimit(err)
 }
 
 // purgedBy returns the keys whose values a command has purged, or false. resp is nil if the command has failed.

@@ -6,6 +6,7 @@ import (
 	"github.com/kvorum/kvorum/libs/core/command"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/buckets"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/feature"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/keyrange"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/pending"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/stored"
 )
@@ -19,7 +20,7 @@ func (s *featureStore) Command() feature.Command {
 	b := s.b
 	return feature.Command{
 		TS: b.Src.TS, Time: b.RevMeta.Time, Revision: b.meta.Revision, Compacted: b.meta.Compacted,
-		Changes: len(b.Changes), Roster: b.roster, Replayed: b.replaying,
+		Changes: len(b.Changes), Deferred: b.deferred.keys, Roster: b.roster, Replayed: b.replaying,
 	}
 }
 
@@ -104,6 +105,11 @@ func (s *featureStore) Scan(key, end []byte, fn func([]byte, buckets.Key) (bool,
 	})
 }
 
+func (s *featureStore) PurgeRange(key, end []byte, keys int) {
+	s.b.deferred.purged = true
+	s.b.deferRange(keyrange.Of(key, end), keys)
+}
+
 func (s *featureStore) SetTTLs(changes []buckets.TTL) error {
 	if len(changes) == 0 {
 		return nil
@@ -146,7 +152,7 @@ type scannedKey struct {
 }
 
 func (k *scannedKey) Record() (buckets.Record, error) {
-	rec, err := k.item.Record()
+	rec, err := k.item.Head()
 	if err != nil {
 		return buckets.Record{}, err
 	}

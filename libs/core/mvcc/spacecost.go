@@ -83,9 +83,9 @@ func (p *Published) Cost(c *command.Command, scan bool) (Cost, error) {
 			k.key(r.Key, plainDelete)
 		}
 	case *command.Command_BucketPurge:
-		k.bucketStep(op.BucketPurge.Bucket)
+		k.bucketStep(op.BucketPurge.Bucket, op.BucketPurge.Bulk)
 	case *command.Command_BucketDelete:
-		k.bucketStep(op.BucketDelete.Bucket)
+		k.bucketStep(op.BucketDelete.Bucket, op.BucketDelete.Bulk)
 	case *command.Command_BucketSet:
 		k.pass(p.rules.Find(api.BucketPrefix(op.BucketSet.Name), true))
 	case *command.Command_Retain:
@@ -136,9 +136,12 @@ func (k *costEstimate) segment(first string, keys int64) {
 }
 
 // bucketStep adds one step of a bucket's purge or deletion.
-func (k *costEstimate) bucketStep(name string) {
+func (k *costEstimate) bucketStep(name string, bulk bool) {
 	key, end := bucket.Range(name)
 	k.left = k.p.m.limits.purgeKeys
+	if bulk {
+		k.left *= buckets.BulkFactor
+	}
 	k.keys(key, end, bucketPurge, func(key []byte) int { return buckets.StepWeight(k.p.Roster, key) })
 }
 

@@ -46,7 +46,7 @@ func (s *Source) settings(warn func(string)) (*kvpb.BucketSettings, error) {
 		Name: from.Name, Subjects: jsapi.Subjects(s.bucket, from.Subjects), Description: from.Description, Metadata: from.Metadata,
 		History: from.MaxMsgsPerSubject, MaxAge: from.MaxAge, MaxBytes: maxBytes, MaxMsgSize: from.MaxMsgSize, MarkerTTL: from.SubjectDeleteMarkerTTL,
 		AllowMsgTTL: from.AllowMsgTTL, AllowDirect: from.AllowDirect, AllowRollup: from.AllowRollup, DenyDelete: from.DenyDelete,
-		// These have no effect, but a program that creates its bucket at every start expects them unchanged.
+		// Most of these have no effect, but a program that creates its bucket at every start expects them unchanged.
 		Replicas: from.Replicas, DuplicateWindow: from.Duplicates,
 		Discard: jsonName(from.Discard), Storage: jsonName(from.Storage), Compression: jsonName(from.Compression),
 	})

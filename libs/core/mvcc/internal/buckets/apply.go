@@ -30,6 +30,8 @@ type Store interface {
 	// Scan calls fn with the live keys of [key, end) in order, until it returns false. Its arguments are
 	// valid during the call.
 	Scan(key, end []byte, fn func(key []byte, k Key) (bool, error)) error
+	// PurgeRange is Key.Purge for all keys of [key, end), which has exactly so many.
+	PurgeRange(key, end []byte, keys int)
 	// SetTTLs changes the times to live of keys, but neither their revisions nor the starts of their timers.
 	SetTTLs([]TTL) error
 }

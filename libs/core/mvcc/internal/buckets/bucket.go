@@ -36,6 +36,7 @@ const Prefix = 'b'
 type stored struct {
 	*kvpb.Bucket // without a state; never changed
 	prefix       string
+	window       int64 // see duplicateWindow
 	// These only save reads some work, and may differ between nodes. oldestLast is the bound for the
 	// last entries of keys.
 	oldest, oldestLast atomic.Pointer[oldestEntry]
@@ -45,7 +46,7 @@ type stored struct {
 type Set map[string]*stored
 
 func newStored(b *kvpb.Bucket) *stored {
-	return &stored{Bucket: b, prefix: api.BucketPrefix(b.Name)}
+	return &stored{Bucket: b, prefix: api.BucketPrefix(b.Name), window: duplicateWindow(b)}
 }
 
 func rowKey(name string) []byte { return append([]byte{Prefix}, name...) }

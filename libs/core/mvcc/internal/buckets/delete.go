@@ -2,6 +2,7 @@ package buckets
 
 import (
 	"bytes"
+	"cmp"
 
 	"google.golang.org/protobuf/proto"
 
@@ -51,15 +52,23 @@ func (all Set) DeletionStep() (step *kvpb.BucketDeleteRequest) {
 func (a *Applier) deleteBucket(r *kvpb.BucketDeleteRequest) (*kvpb.BucketPurgeResponse, error) {
 	in, token := a.buckets[r.Bucket], bucket.Continue(r.Bucket)
 	continues := bytes.Equal(r.From, token)
+	if r.Bulk && in != nil && !in.deleting() && (!continues || a.store.Command().Replayed) {
+		if rule := a.rules.Rules().Find(in.prefix, true); rule != nil && a.restarts(rule) {
+			begun := &kvpb.BucketDeleteRequest{Bucket: r.Bucket, From: token, Bulk: true}
+			resp, err := a.restart(rule, &command.Command{Op: &command.Command_BucketDelete{BucketDelete: begun}})
+			resp.Next, resp.Purged = token, 0 // a deletion counts only keys
+			return resp, cmp.Or(err, a.storeDeletion(in, []byte(in.prefix)))
+		}
+	}
 	switch {
 	case a.store.Command().Replayed && continues && in != nil:
 		return &kvpb.BucketPurgeResponse{}, a.storeDeletion(in, []byte(in.prefix))
 	case a.store.Command().Replayed || a.version() < roster.Version4:
-		return a.deleteBucketFrom(in, r.From, r) // the bucket takes writes until the last step
+		return a.deleteBucketFrom(in, r.From, r, false) // the bucket takes writes until the last step
 	case continues && !in.deleting(): // finished; a bucket with that name is a new one
 		return &kvpb.BucketPurgeResponse{Revision: a.store.Command().Revision}, nil
 	}
-	resp, err := a.deleteBucketFrom(in, in.cursor(), &kvpb.BucketDeleteRequest{Bucket: r.Bucket})
+	resp, err := a.deleteBucketFrom(in, in.cursor(), &kvpb.BucketDeleteRequest{Bucket: r.Bucket}, r.Bulk)
 	if err != nil || resp.Next == nil {
 		return resp, err
 	}
@@ -80,7 +89,7 @@ func (a *Applier) storeDeletion(in *stored, cursor []byte) error {
 
 // deleteBucketFrom deletes some keys of a bucket from a key on. With the last of them, it removes
 // the bucket, and has the journal record r.
-func (a *Applier) deleteBucketFrom(in *stored, from []byte, r *kvpb.BucketDeleteRequest) (*kvpb.BucketPurgeResponse, error) {
+func (a *Applier) deleteBucketFrom(in *stored, from []byte, r *kvpb.BucketDeleteRequest, bulk bool) (*kvpb.BucketPurgeResponse, error) {
 	if in == nil {
 		return nil, errNoBucket(r.Bucket)
 	}
@@ -92,13 +101,20 @@ func (a *Applier) deleteBucketFrom(in *stored, from []byte, r *kvpb.BucketDelete
 	if len(from) == 0 {
 		from = all.Key
 	}
-	resp, end := &kvpb.BucketPurgeResponse{}, all.End
-	if resp.Next, err = a.nextDeletionStep(rule, from, end); err != nil {
-		return nil, err
-	} else if resp.Next != nil {
-		end = resp.Next
+	resp, drop, deleted := &kvpb.BucketPurgeResponse{}, retained.Drop{Match: all.Match}, false
+	if bulk && rule.Counts.Versions-rule.Keys <= int64(a.stepKeys) { // deleteRun does not count older entries
+		deleted, err = a.deleteRun(from, all.End, drop, resp)
 	}
-	if err = a.deleteOwned(rule, from, end, retained.Drop{Match: all.Match}, resp); err == nil && resp.Next == nil {
+	if !deleted && err == nil {
+		end := all.End
+		if resp.Next, err = a.nextDeletionStep(rule, from, end); err != nil {
+			return nil, err
+		} else if resp.Next != nil {
+			end = resp.Next
+		}
+		err = a.deleteOwned(rule, from, end, drop, resp)
+	}
+	if err == nil && resp.Next == nil {
 		a.store.Journal(&command.Command{Op: &command.Command_BucketDelete{BucketDelete: r}})
 		err = a.removeBucket(in)
 	}

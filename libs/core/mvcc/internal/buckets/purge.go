@@ -5,6 +5,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/bucket"
 	"github.com/kvorum/kvorum/libs/core/command"
@@ -22,6 +23,9 @@ func (a *Applier) purgeBucket(r *kvpb.BucketPurgeRequest) (*kvpb.BucketPurgeResp
 	if err != nil {
 		return nil, err
 	}
+	if r.Bulk && purgesAll(r) && a.restarts(rule) {
+		return a.restart(rule, &command.Command{Op: &command.Command_BucketPurge{BucketPurge: r}})
+	}
 	filter, from, end := purgeRange(r)
 	if len(r.To) > 0 && bytes.Compare(r.To, end) < 0 {
 		end = r.To
@@ -35,7 +39,11 @@ func (a *Applier) purgeBucket(r *kvpb.BucketPurgeRequest) (*kvpb.BucketPurgeResp
 	if stop != nil {
 		end = stop
 	}
-	if r.Keep == 0 {
+	deleted := false
+	if r.Keep == 0 && r.Bulk && resp.Purged == 0 { // a deferred delete cannot change the rows that Drop has written
+		deleted, err = a.deleteRun(from, end, drop, resp)
+	}
+	if r.Keep == 0 && !deleted && err == nil {
 		err = a.deleteOwned(rule, from, end, drop, resp)
 	}
 	// Even a step that found nothing is recorded: a restore may have versions that a sweep had removed here.
@@ -43,6 +51,7 @@ func (a *Applier) purgeBucket(r *kvpb.BucketPurgeRequest) (*kvpb.BucketPurgeResp
 	resp.Revision = a.store.Command().CurrentRevision()
 	if resp.Purged > 0 || !old {
 		done := proto.CloneOf(r)
+		done.Bulk = false
 		if old { // see correctPurge
 			stop = resp.Next
 		}
@@ -83,6 +92,12 @@ func (a *Applier) deleteOwned(rule *retained.Rule, from, end []byte, drop retain
 		resp.Purged++
 		return true, k.Purge()
 	})
+}
+
+// purgesAll reports whether a request begins a purge of all entries.
+func purgesAll(r *kvpb.BucketPurgeRequest) bool {
+	allKeys := len(r.Filter) == 0 || string(r.Filter) == api.BucketPrefix(r.Bucket)+">"
+	return allKeys && r.Keep == 0 && r.Before == 0 && len(r.From)+len(r.To) == 0
 }
 
 // purgeRange returns the filter of a purge and the range of its keys, from r.From on.

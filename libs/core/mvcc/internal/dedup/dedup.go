@@ -243,7 +243,7 @@ func (d *Writer) Remember(hash uint64, c *command.Command, res *Reply, r *comman
 	}
 	d.bodyBuf = s.body
 	o := &d.open
-	if len(o.data)+s.counted() > stored.RecordBytes {
+	if len(o.data)+s.counted() > stored.RecordBytes || o.count == store.MaxCommands { // Open relies on that count
 		d.CloseSlots(r)
 	}
 	if o.count == 0 {

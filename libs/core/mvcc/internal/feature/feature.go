@@ -104,12 +104,13 @@ type Command struct {
 	Revision  int64           // the store's, before the command
 	Compacted int64           // the store's
 	Changes   int             // of keys, so far
+	Deferred  int             // further keys, which it deletes when it commits
 	Roster    *command.Roster // of version 3 during a replay, and without a version in the rest of a restore
 	Replayed  bool            // by a restore
 }
 
 // CurrentRevision includes the command's own revision once it has changed a key.
-func (c Command) CurrentRevision() int64 { return c.Revision + int64(min(c.Changes, 1)) }
+func (c Command) CurrentRevision() int64 { return c.Revision + int64(min(c.Changes+c.Deferred, 1)) }
 
 // Store is what every Applier needs of the state machine.
 type Store interface {

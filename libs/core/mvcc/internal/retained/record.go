@@ -9,6 +9,7 @@ import (
 type Marking struct {
 	Purge     bool  // the key's earlier versions are removed, and only the marker stays
 	NoMarker  bool  // the key's whole list is removed
+	Bulk      bool  // with NoMarker: a faster way to do that, which has another digest
 	TTLMillis int64 // if it is not 0, the marker is kept this long, whatever the policy says
 }
 
@@ -78,6 +79,14 @@ func (w *Writer) record(l *list, change Version, m Marking) error {
 
 	// The change becomes the newest version.
 	r.Last = change.Mod
+	if r.Bucket && change.Deleted && m.Bulk { // the same result as below, without writing and deleting the marker
+		if change.Mod > r.Forgotten.Revision {
+			r.Forgotten, w.rulesChanged = Moment{change.Mod, change.Time}, true
+		}
+		l.gone, l.created = Moment{}, Moment{}
+		w.save(l)
+		return nil
+	}
 	if change.Deleted {
 		change.Replaced = change.Time
 		w.append(l, &change)

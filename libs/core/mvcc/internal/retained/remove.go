@@ -33,6 +33,16 @@ func (w *Writer) remove(r *Rule) error {
 	return w.deleteRows(r)
 }
 
+// Restart replaces a bucket's rule by a new one, which has only the live records. revision is the store's current one.
+func (w *Writer) Restart(r *Rule, revision int64) error {
+	next := Rule{Prefix: r.Prefix, Bucket: r.Bucket, Policy: r.Policy, Since: Moment{revision, w.now}, Last: r.Last}
+	if err := w.SetRule(r.Prefix, r.Bucket, Policy{}, revision); err != nil {
+		return err
+	}
+	w.changed(w.create(next))
+	return nil
+}
+
 // deleteRows does one step of deleting the rows of a removed rule. The deletion has three phases:
 //
 //  1. While r.passing is set, it deletes the lists, and r.cursor is a user key.

@@ -1,0 +1,33 @@
+package mvcc
+
+import (
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/core/command"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/dedup"
+)
+
+// executeUnlessDuplicate is execute, except for a write whose duplicate_id its bucket remembers.
+//
+// That id is the application's, and lasts for the bucket's duplicate window. The command's message id is
+// apart from it, so a node's own repeat applies once however short the window is.
+func (b *batch) executeUnlessDuplicate(c *command.Command, res *Result) error {
+	id, window := b.m.features.buckets.Set().DuplicateID(c.GetBucketWrite())
+	if id == "" {
+		return b.execute(c, res)
+	}
+	name := &command.Command{MsgId: id, Principal: c.Principal}
+	revision, err := b.ids.WrittenAfter(b.Src.View, name, b.meta.Time-window, len(b.auth.Users) > 0)
+	switch {
+	case err != nil:
+		return err
+	case revision != 0:
+		res.Response, res.Duplicate = &kvpb.BucketWriteResponse{Revision: revision}, true
+		return nil
+	case !b.ids.FitsTwo(b.roster):
+		return dedup.ErrFull
+	}
+	if err := b.execute(c, res); err != nil {
+		return err
+	}
+	return b.ids.RememberWrite(name, b.meta.Time, b.CurrentRevision(), b.roster)
+}

@@ -1,0 +1,63 @@
+package buckets
+
+import (
+	"bytes"
+
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/core/command"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/retained"
+)
+
+// Most of the work of removing a key is in the bucket's retention rule. So the first bulk step of emptying a
+// large bucket only restarts the rule: sweeps delete its old rows later, and the new rule has no rows for the
+// keys that it has yet to adopt. The further steps delete runs of adjacent keys as ranges.
+//
+// In the journal, bulk marks only the step that has restarted the rule.
+
+// BulkFactor is how many times as many keys a bulk step may delete. A backup has all events of a revision in one page.
+const BulkFactor = 16
+
+// restarts reports whether the first bulk step of emptying a bucket restarts its rule.
+func (a *Applier) restarts(rule *retained.Rule) bool {
+	return a.store.Command().Replayed || rule.Counts.Versions > int64(2*a.stepKeys)
+}
+
+// restart removes all entries of a bucket but the current values, and has the journal record c.
+func (a *Applier) restart(rule *retained.Rule, c *command.Command) (*kvpb.BucketPurgeResponse, error) {
+	now := a.store.Command()
+	resp := &kvpb.BucketPurgeResponse{Revision: now.Revision, Purged: rule.Counts.Versions - rule.Keys}
+	if !now.Replayed {
+		resp.Next = []byte(rule.Prefix)
+	}
+	a.store.Journal(c)
+	return resp, a.rules.Writer().Restart(rule, now.Revision)
+}
+
+// deleteRun is deleteOwned for a range that begins with more such keys in a row than an ordinary step
+// takes. Otherwise it changes nothing, and returns false.
+func (a *Applier) deleteRun(from, end []byte, drop retained.Drop, resp *kvpb.BucketPurgeResponse) (bool, error) {
+	if a.store.Command().Replayed { // events have deleted them
+		return false, nil
+	}
+	var next []byte
+	keys, weight, members := 0, 0, a.store.Command().Roster
+	err := a.store.Scan(from, end, func(key []byte, k Key) (bool, error) {
+		rec, err := k.Record()
+		if err != nil || !rec.Owned || !drop.Match(key) || drop.Before > 0 && rec.Mod >= drop.Before || weight >= BulkFactor*a.stepKeys {
+			next = bytes.Clone(key)
+			return false, err
+		}
+		keys, weight = keys+1, weight+StepWeight(members, key)
+		return true, nil
+	})
+	if err != nil || weight <= a.stepKeys {
+		return false, err
+	}
+	if next != nil {
+		end, resp.Next = next, next
+	}
+	resp.Purged += int64(keys)
+	a.rules.Marking = retained.Marking{NoMarker: true, Bulk: true}
+	a.store.PurgeRange(from, end, keys)
+	return true, nil
+}

@@ -1,0 +1,37 @@
+package dedup
+
+import (
+	"encoding/binary"
+
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/core/command"
+	"github.com/kvorum/kvorum/libs/core/store"
+)
+
+// The duplicate id of a bucket's write has a slot of its own. In place of a request's hash, that slot has
+//
+//	'T' | time of the write in Unix nanoseconds 8
+//
+// An id that is used again gets another slot, and a lookup finds the newest.
+const timedBytes = 1 + 8
+
+// WrittenAfter returns the revision of the last write with the message id and the principal of name, if
+// that was after a time, and otherwise 0.
+func (d *Window) WrittenAfter(view store.View, name *command.Command, time int64, users bool) (revision int64, err error) {
+	s, found, err := d.find(view, d.Hash(name.MsgId), name, users)
+	if !found || len(s.hash) != timedBytes || int64(binary.BigEndian.Uint64(s.hash[1:])) <= time {
+		return 0, err
+	}
+	return s.revision, nil
+}
+
+// FitsTwo reports whether there is room for both the duplicate id and the message id of a write.
+func (d *Window) FitsTwo(r *command.Roster) bool {
+	return !d.limits.retainsIDs(r) || !d.Full(r) && d.len()+2 <= d.limits.idsMax()
+}
+
+// RememberWrite adds the slot that WrittenAfter finds.
+func (d *Writer) RememberWrite(name *command.Command, time, revision int64, r *command.Roster) error {
+	timed := &command.Command{MsgId: name.MsgId, Principal: name.Principal, RequestHash: binary.BigEndian.AppendUint64([]byte{'T'}, uint64(time))}
+	return d.Remember(d.Hash(name.MsgId), timed, &Reply{Response: &kvpb.BucketWriteResponse{Revision: revision}, Revision: revision}, r)
+}

@@ -1,0 +1,50 @@
+package natskv
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/kvorum/kvorum/internal/testkit/must"
+	"github.com/kvorum/kvorum/internal/testkit/waittest"
+)
+
+// A message id counts for the duplicate window and the lifetime of its bucket, and only if its put was stored.
+func (d *differential) messageIDs() {
+	d.both("puts with one message id", func(s *side) (got string) {
+		create := func(window time.Duration) {
+			must.Get(s.js.CreateStream(s.ctx, jetstream.StreamConfig{Name: "KV_" + s.name, Subjects: []string{"$KV." + s.name + ".>"}, MaxMsgsPerSubject: 1, Duplicates: window}))
+		}
+		put := func(value string, opts ...jetstream.PublishOpt) (*jetstream.PubAck, error) {
+			return s.js.Publish(s.ctx, "$KV."+s.name+".a", []byte(value), append(opts, jetstream.WithMsgID("id"))...)
+		}
+		create(time.Hour)
+		refused := errorCode(must.Err(put("1", jetstream.WithExpectLastSequencePerSubject(1<<40))))
+		first, second := must.Get(put("1")), must.Get(put("2"))
+		must.OK(d.t, s.js.DeleteKeyValue(s.ctx, s.name))
+		create(100 * time.Millisecond)
+		recreated := must.Get(put("1"))
+		waittest.Until(d.t, "the end of the window", func() bool { return !must.Get(put("1")).Duplicate })
+		return fmt.Sprint(refused, first.Duplicate, second.Duplicate, second.Sequence-first.Sequence, recreated.Duplicate)
+	})
+}
+
+// The bucket is large enough for bulk steps.
+func (d *differential) largeBucket() {
+	for _, empty := range []string{"PURGE", "DELETE"} {
+		d.both(empty, func(s *side) string {
+			must.Get(s.js.CreateKeyValue(s.ctx, d.bucket))
+			for page := range 18 {
+				for i := range 500 {
+					must.Get(s.js.PublishAsync(fmt.Sprintf("$KV.%s.%d.%d", s.name, page, i), nil))
+				}
+				<-s.js.PublishAsyncComplete()
+			}
+			reply, _ := ask(d.t, s.js.Conn(), message("$JS.API.STREAM."+empty+".KV_"+s.name, ""))
+			kv := bucketOf(d.t, s.js.Conn(), d.bucket)
+			must.Get(kv.Create(s.ctx, "17.1", nil))
+			return fmt.Sprint(string(reply.Data), must.Get(kv.Keys(s.ctx)), must.Get(kv.Status(s.ctx)).Values())
+		})
+	}
+}
