@@ -29,6 +29,17 @@ const (
 // need as much room in the folder dir as the database takes. The last page has the count of keys.
 // The file may be gzipped, which takes as much room again.
 func Read(path, dir string, add func(*kvpb.BackupPage) error) error {
+	return ReadReporting(path, dir, add, nil)
+}
+
+// Report is told what the pages lack or change: a description, a count and an example. A description can come many times.
+type Report func(what string, count int64, example []byte)
+
+// ReadReporting is Read with a Report, which may be nil.
+func ReadReporting(path, dir string, add func(*kvpb.BackupPage) error, report Report) error {
+	if report == nil {
+		report = func(string, int64, []byte) {}
+	}
 	info, err := os.Stat(path)
 	if err != nil {
 		return err
@@ -40,7 +51,7 @@ func Read(path, dir string, add func(*kvpb.BackupPage) error) error {
 	}
 	s := newSorter(dir)
 	defer s.close()
-	r := reader{add: add, head: &kvpb.BackupPage{TimeMillis: info.ModTime().UnixMilli()}}
+	r := reader{add: add, report: report, head: &kvpb.BackupPage{TimeMillis: info.ModTime().UnixMilli()}}
 	first := proto.CloneOf(r.head)
 	err = view(path, func(tx *bbolt.Tx) error {
 		if err := r.revisions(tx); err != nil {
@@ -51,7 +62,7 @@ func Read(path, dir string, add func(*kvpb.BackupPage) error) error {
 		if first.Auth, err = readAuth(tx); err != nil {
 			return err
 		}
-		return sortAll(tx, s)
+		return r.sortAll(tx, s)
 	})
 	if err != nil {
 		return err
@@ -60,6 +71,9 @@ func Read(path, dir string, add func(*kvpb.BackupPage) error) error {
 	r.page = first
 	if err := s.each(r.record); err != nil {
 		return err
+	}
+	if r.versions > r.count {
+		report("earlier versions and deletes that were omitted", r.versions-r.count, r.changed)
 	}
 	r.page.Count = r.count
 	return add(r.page)
@@ -73,6 +87,10 @@ type reader struct {
 	bytes  int
 	count  int64
 	leases []uint64 // ids in order
+
+	report   Report
+	versions int64  // of all keys
+	changed  []byte // the key that was overwritten or deleted last
 }
 
 // revisions finds out which revision is the newest. It may have been a deletion that was
@@ -122,7 +140,7 @@ func subOf(k []byte) int64 { return int64(binary.BigEndian.Uint64(k[revisionByte
 
 // sortAll sorts the leases, and of each key the newest version: it comes first. A version's
 // record begins with its sub.
-func sortAll(tx *bbolt.Tx, s *sorter) error {
+func (r *reader) sortAll(tx *bbolt.Tx, s *sorter) error {
 	if leases := tx.Bucket(bucketLease); leases != nil {
 		err := leases.ForEach(func(k, v []byte) error {
 			if len(k) != 8 {
@@ -141,6 +159,12 @@ func sortAll(tx *bbolt.Tx, s *sorter) error {
 		_, name, sound := field(v, 1)
 		if !ok || !sound {
 			return ErrDamaged
+		}
+		if len(name) > 0 {
+			r.versions++
+			if version, _, _ := field(v, 4); r.changed == nil && (deleted || version > 1) {
+				r.changed = slices.Clone(name)
+			}
 		}
 		record = binary.BigEndian.AppendUint64(record[:0], uint64(subOf(k)))
 		if !deleted {
@@ -172,8 +196,12 @@ func (r *reader) record(k, v []byte) error {
 		return fmt.Errorf("the key %q and its value have %d bytes: Kvorum's limit is %d", kv.Key, len(kv.Key)+len(kv.Value), api.RequestBytesCeiling)
 	}
 	// A key can name a lease that has ended: etcd keeps it, so it belongs to none.
-	if _, found := slices.BinarySearch(r.leases, uint64(kv.Lease)); !found {
+	if _, found := slices.BinarySearch(r.leases, uint64(kv.Lease)); !found && kv.Lease != 0 {
+		r.report("keys whose lease has ended, and that now have none", 1, kv.Key)
 		kv.Lease = 0
+	}
+	if len(kv.Key)+len(kv.Value) > api.MaxRequestBytes {
+		r.report("values that can be written again only with a higher --max-request-bytes", 1, kv.Key)
 	}
 	r.count++
 	r.page.Subs = append(r.page.Subs, sub)
@@ -190,6 +218,9 @@ func (r *reader) lease(id uint64, v []byte) error {
 		return ErrDamaged
 	}
 	millis := int64(min(max(seconds, 1), math.MaxInt64/1000)) * 1000
+	if millis > api.MaxLeaseMillis {
+		r.report("leases whose TTL was cut to the longest possible", 1, fmt.Appendf(nil, "%016x", id))
+	}
 	r.leases = append(r.leases, id)
 	r.page.Leases = append(r.page.Leases, &kvpb.BackupLease{Id: int64(id), TtlMillis: min(millis, api.MaxLeaseMillis)})
 	return r.grown(len(v))

@@ -28,6 +28,8 @@ type Config struct {
 	Timeout        time.Duration // of a request
 	// Add takes the pages of the backup.
 	Add func(*kvpb.BackupPage) error
+	// Report is told what they lack of the snapshot. It may be nil.
+	Report etcddb.Report
 }
 
 // Source is an etcd that is copied.
@@ -108,7 +110,7 @@ func (s *Source) Snapshot(ctx context.Context, dir string) (revision int64, err 
 	if err != nil {
 		return 0, err
 	}
-	if err := s.download(ctx, func(path string) error { return etcddb.Read(path, dir, s.addPage) }); err != nil {
+	if err := s.download(ctx, func(path string) error { return etcddb.ReadReporting(path, dir, s.addPage, s.cfg.Report) }); err != nil {
 		return 0, err
 	}
 	return s.revision, s.preflight(ctx)

@@ -54,12 +54,15 @@ func (e *export) findLifetimes(ctx context.Context) error {
 				continue
 			case kv.Lease != 0, ttl > 0 && !e.config.AllowMsgTTL:
 				e.Skipped++
+				e.Lost.Add("keys with a lease, or with a TTL that the bucket does not allow, were skipped", 1, kv.Key)
 			case ttl > 0:
 				own.ttl = max(ttl, time.Second).String() // JetStream's minimum
+				e.Lost.If(ttl < time.Second || e.config.MaxAge > 0 && ttl > e.config.MaxAge, "keys whose TTL was raised to a second or is cut to the bucket's", kv.Key)
 			case e.config.AllowMsgTTL:
 				own.ttl = "never"
 			default:
 				e.Expiring++
+				e.Lost.Add("keys that had no TTL now have the bucket's", 1, kv.Key)
 				continue
 			}
 			e.lifetimes[string(kv.Key)] = own
@@ -133,10 +136,12 @@ func (e *export) message(event *kvpb.Event) *nats.Msg {
 	m := nats.NewMsg(keymap.Subject(e.Bucket, event.Kv.Key))
 	if own, ok := e.lifetimes[string(event.Kv.Key)]; ok {
 		if own.ttl == "" || own.last != positionOf(event) {
+			e.Lost.If(own.ttl != "", "earlier entries of keys with their own TTL that were omitted", event.Kv.Key)
 			return nil
 		}
 		m.Header.Set(jetstream.MsgTTLHeader, own.ttl)
 	}
+	e.countLosses(event)
 	switch {
 	case event.Type == kvpb.Event_PUT:
 		m.Data = event.Kv.Value

@@ -19,6 +19,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/losses"
 )
 
 // Target is an account in JetStream.
@@ -68,7 +69,8 @@ type Result struct {
 	// Skipped counts the keys with a lease or TTL that the bucket cannot have in JetStream.
 	Skipped int64 `json:"skipped"`
 	// Expiring counts the keys that have no TTL in Kvorum, and get the bucket's in JetStream.
-	Expiring int64 `json:"expiring"`
+	Expiring int64        `json:"expiring"`
+	Lost     losses.Tally `json:"-"`
 }
 
 // Buckets returns the names of the buckets that the user can see.
@@ -89,6 +91,7 @@ func (t *Target) Run(ctx context.Context, c *client.Client, bucket string) (Resu
 		return Result{}, err
 	}
 	e := &export{c: c, js: t.js, timeout: t.timeout, config: jsapi.InfoOf(info.Bucket).Config, Result: Result{Bucket: bucket, Revision: info.Revision}}
+	e.countSettings(info.Bucket)
 	if err := e.findLifetimes(ctx); err != nil {
 		return Result{}, err
 	}

@@ -16,8 +16,8 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// settings converts the bucket's configuration, and warns of what Kvorum does not have.
-func (s *Source) settings(warn func(string)) (*kvpb.BucketSettings, error) {
+// settings converts the bucket's configuration.
+func (s *Source) settings() (*kvpb.BucketSettings, error) {
 	from := s.info.Config
 	if from.Mirror != nil {
 		return nil, fmt.Errorf("the bucket is a mirror: import it from its origin, the stream %q", from.Mirror.Name)
@@ -25,22 +25,6 @@ func (s *Source) settings(warn func(string)) (*kvpb.BucketSettings, error) {
 	maxBytes := from.MaxBytes
 	if from.Discard != jetstream.DiscardNew { // a quota refuses writes, and never removes entries
 		maxBytes = -1
-	}
-	var dropped []string
-	for _, setting := range []struct {
-		name string
-		set  bool
-	}{
-		{"max_bytes with discard old", from.MaxBytes > 0 && maxBytes < 0}, {"max_msgs", from.MaxMsgs > 0}, {"sources", len(from.Sources) > 0},
-		{"republish", from.RePublish != nil}, {"subject_transform", from.SubjectTransform != nil},
-		{"sealed", from.Sealed}, {"deny_purge", from.DenyPurge},
-	} {
-		if setting.set {
-			dropped = append(dropped, setting.name)
-		}
-	}
-	if dropped != nil {
-		warn("these settings do not exist in Kvorum and are omitted: " + strings.Join(dropped, ", "))
 	}
 	config, err := json.Marshal(jsapi.StreamConfig{
 		Name: from.Name, Subjects: jsapi.Subjects(s.bucket, from.Subjects), Description: from.Description, Metadata: from.Metadata,

@@ -11,6 +11,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/losses"
 )
 
 const (
@@ -27,6 +28,7 @@ type job struct {
 	revision uint64 // in the source; 0 for the delete of a vanished key
 	note     string
 	request  *kvpb.BucketWriteRequest
+	entry    *entry // nil if revision is 0
 }
 
 // copier writes entries. All entries of a key go to the same writer.
@@ -35,6 +37,9 @@ type copier struct {
 	queues                   [writers]chan job
 	seed                     maphash.Seed
 	copied, present, deleted atomic.Int64
+
+	mu   sync.Mutex
+	lost losses.Tally
 }
 
 func (t *target) copy(ctx context.Context, src *Source, o Options) (Result, error) {
@@ -61,6 +66,9 @@ func (t *target) copy(ctx context.Context, src *Source, o Options) (Result, erro
 		close(queue)
 	}
 	running.Wait()
+	for _, line := range c.lost.Warnings() {
+		o.Warn(line)
+	}
 	r.Copied, r.Present, r.Deleted = c.copied.Load(), c.present.Load(), c.deleted.Load()
 	for _, k := range t.keys {
 		if k.kept {
@@ -103,7 +111,7 @@ func (c *copier) dispatch(ctx context.Context, src *Source, o Options, newest *u
 			k = &keyState{}
 			c.keys[string(key)] = k
 		}
-		return c.queue(ctx, job{k, e.revision, e.note(c.origin), req})
+		return c.queue(ctx, job{k, e.revision, e.note(c.origin), req, e})
 	})
 }
 
@@ -140,6 +148,9 @@ func (c *copier) write(ctx context.Context, j job) error {
 		case err == nil:
 			k.revision = resp.Revision
 			c.copied.Add(1)
+			c.mu.Lock()
+			c.countLosses(&c.lost, j.request.Key, j.entry)
+			c.mu.Unlock()
 			return nil
 		case !errors.Is(err, client.ErrCompareFailed):
 			return err

@@ -55,7 +55,7 @@ type Result struct {
 // Run copies the source's bucket to the bucket of the same name, which it creates if necessary.
 // With the policy Fail, conflicts that exist at the start are reported before anything is written.
 func Run(ctx context.Context, src *Source, c *client.Client, o Options) (Result, error) {
-	settings, err := src.settings(o.Warn)
+	settings, err := src.settings()
 	if err != nil {
 		return Result{}, err
 	}
@@ -64,10 +64,11 @@ func Run(ctx context.Context, src *Source, c *client.Client, o Options) (Result,
 	if err := t.survey(ctx, settings, src.info.Created, o.Warn); err != nil {
 		return Result{}, fmt.Errorf("reading the bucket in Kvorum: %w", err)
 	}
-	if len(t.keys) > 0 {
-		if err := t.compare(ctx, src, o); err != nil {
-			return Result{}, err
-		}
+	if err := t.warnOfSettings(src.info.Config, o.Warn); err != nil {
+		return Result{}, err
+	}
+	if err := t.compare(ctx, src, o); err != nil {
+		return Result{}, err
 	}
 	if err := t.create(ctx); err != nil {
 		return Result{}, fmt.Errorf("creating the bucket: %w", err)

@@ -1,6 +1,7 @@
 package kvimport
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -71,6 +72,9 @@ func (t *target) stateOf(e *kvpb.Event) keyState {
 	return k
 }
 
+// needs reports whether an entry is copied whatever the policy is.
+func (k *keyState) needs(e *entry) bool { return !k.foreign && e.revision > k.through }
+
 func (k *keyState) live() bool { return k.digest != [sha256.Size]byte{} }
 
 // survey reads the bucket's settings and the last entry of each key, without changing anything.
@@ -89,9 +93,6 @@ func (t *target) survey(ctx context.Context, wanted *kvpb.BucketSettings, source
 	if have := t.settings; have.GetTtlMillis() != wanted.TtlMillis || have.GetHistory() < wanted.History {
 		return fmt.Errorf("it exists with a history of %d and a TTL of %d ms, but the source has %d and %d ms: change or delete it first",
 			have.GetHistory(), have.GetTtlMillis(), wanted.History, wanted.TtlMillis)
-	}
-	if t.settings.TtlMillis > 0 && t.settings.ExpiryMarkerMillis == 0 {
-		warn("the bucket has no marker TTL, so each key's time to live starts again with its copy")
 	}
 	if t.exists {
 		return t.readEntries(ctx)
@@ -135,9 +136,10 @@ func (t *target) readKeys(ctx context.Context) error {
 	}
 }
 
-// compare reads the source once, and applies the policy to the keys that Kvorum has already.
+// compare reads the source once, checks its entries, and applies the policy to the keys that Kvorum has already.
 func (t *target) compare(ctx context.Context, src *Source, o Options) error {
-	var read uint64
+	var read, refused uint64
+	var refusal error // the first
 	err := src.scan(ctx, 0, func(e *entry, pending uint64) error {
 		read++
 		o.Progress(true, read, pending)
@@ -148,10 +150,21 @@ func (t *target) compare(ctx context.Context, src *Source, o Options) error {
 				k.equal = k.digest == sha256.Sum256(e.value)
 			}
 		}
-		return err
+		if err == nil && (t.keys[string(key)] == nil || t.keys[string(key)].needs(e)) {
+			if err = t.check(key, e); err != nil {
+				err = fmt.Errorf("%.200q: %w", key, err)
+			}
+		}
+		if err != nil {
+			refused, refusal = refused+1, cmp.Or(refusal, err)
+		}
+		return nil
 	})
 	if err != nil {
 		return err
+	}
+	if refusal != nil {
+		return fmt.Errorf("nothing was changed. Entries that cannot be imported: %d, such as %w", refused, refusal)
 	}
 	var conflicts []string
 	for key, k := range t.keys {

@@ -13,6 +13,7 @@ import (
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/libs/etcddb"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/losses"
 )
 
 // ExportCommand returns kvorum export.
@@ -59,9 +60,13 @@ func exportEtcd(ctx context.Context, s *command.Session, from string, identities
 		}
 	}
 	for n := 1; ; n++ {
-		revision, err := writeForEtcd(ctx, file, pages)
+		var lost losses.Tally
+		revision, err := writeForEtcd(ctx, file, pages, &lost)
 		switch {
 		case err == nil:
+			for _, line := range lost.Warnings() {
+				s.Logf("%s", line)
+			}
 			_, err = fmt.Fprintf(s.Out, "%s has everything as of revision %d\n", file, revision)
 			return err
 		case !errors.Is(err, client.ErrCompacted) || n == savesMax:
@@ -71,13 +76,17 @@ func exportEtcd(ctx context.Context, s *command.Session, from string, identities
 	}
 }
 
-func writeForEtcd(ctx context.Context, file string, pages func(func(*kvpb.BackupPage) error) error) (revision int64, err error) {
+func writeForEtcd(ctx context.Context, file string, pages func(func(*kvpb.BackupPage) error) error, lost *losses.Tally) (revision int64, err error) {
 	f, err := etcddb.Create(file)
 	if err != nil {
 		return 0, err
 	}
 	defer f.Abandon()
-	if err := pages(func(p *kvpb.BackupPage) error { return cmp.Or(ctx.Err(), f.Add(p)) }); err != nil {
+	err = pages(func(p *kvpb.BackupPage) error {
+		lost.ToEtcd(p)
+		return cmp.Or(ctx.Err(), f.Add(p))
+	})
+	if err != nil {
 		return 0, interrupted(ctx, err)
 	}
 	return f.Finish()

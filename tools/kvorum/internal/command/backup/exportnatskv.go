@@ -24,6 +24,7 @@ func exportBuckets(ctx context.Context, s *command.Session, login *jetStreamLogi
 	if err != nil {
 		return err
 	}
+	defer target.Close()
 	c, err := s.Connect(ctx)
 	if err != nil {
 		return err
@@ -57,11 +58,8 @@ func exportBuckets(ctx context.Context, s *command.Session, login *jetStreamLogi
 }
 
 func printExport(s *command.Session, r kvexport.Result) error {
-	if r.Skipped > 0 {
-		s.Logf("bucket %s: keys with a lease, or with a TTL that the bucket does not allow, were skipped: %d", r.Bucket, r.Skipped)
-	}
-	if r.Expiring > 0 {
-		s.Logf("bucket %s: keys that had no TTL now have the bucket's: %d", r.Bucket, r.Expiring)
+	for _, line := range r.Lost.Warnings() {
+		s.Logf("bucket %s: %s", r.Bucket, line)
 	}
 	if s.Output == "json" {
 		return json.NewEncoder(s.Out).Encode(r)

@@ -6,12 +6,16 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sync"
+	"time"
 
 	"github.com/kvorum/kvorum/internal/backups"
+	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/mvcc"
 	"github.com/kvorum/kvorum/libs/etcddb"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/losses"
 )
 
 func importFile(ctx context.Context, s *command.Session, source, file string) error {
@@ -20,7 +24,8 @@ func importFile(ctx context.Context, s *command.Session, source, file string) er
 		return err
 	}
 	defer b.Abandon()
-	if err := etcddb.Read(source, backups.ScratchDir(file), b.add); err != nil {
+	err = b.convert(etcdProgressEvery, func() error { return etcddb.ReadReporting(source, backups.ScratchDir(file), b.add, b.lost.Add) })
+	if err != nil {
 		return interrupted(ctx, fmt.Errorf("%s: %w", source, err))
 	}
 	if err := b.finish(); err != nil {
@@ -38,6 +43,8 @@ type imported struct {
 	revision int64
 	verifier mvcc.Verifier
 	warnings io.Writer
+	lost     losses.Tally
+	mu       sync.Mutex // guards keys and warnings during convert
 }
 
 func createImported(ctx context.Context, path string, warnings io.Writer) (*imported, error) {
@@ -46,7 +53,38 @@ func createImported(ctx context.Context, path string, warnings io.Writer) (*impo
 	return &imported{File: f, ctx: ctx, warnings: warnings}, err
 }
 
+const etcdProgressEvery = 10 * time.Second
+
+// convert shows the progress of reading a snapshot, and then what was lost.
+func (b *imported) convert(every time.Duration, read func() error) error {
+	ctx, stop := context.WithCancel(b.ctx)
+	var progress sync.WaitGroup
+	progress.Go(func() {
+		for began := time.Now(); wait.Sleep(ctx, every); {
+			b.mu.Lock()
+			step := "reading and sorting the snapshot"
+			if b.keys > 0 {
+				step = fmt.Sprint(b.keys, " keys are copied")
+			}
+			fmt.Fprintf(b.warnings, "importing for %v: %s\n", time.Since(began).Round(time.Second), step)
+			b.mu.Unlock()
+		}
+	})
+	err := read()
+	stop()
+	progress.Wait()
+	if err != nil {
+		return err
+	}
+	for _, line := range b.lost.Warnings() {
+		fmt.Fprintln(b.warnings, "kvorum:", line)
+	}
+	return nil
+}
+
 func (b *imported) add(p *kvpb.BackupPage) error {
+	b.mu.Lock()
+	defer b.mu.Unlock()
 	b.keys, b.revision = b.keys+len(p.Kvs), p.Revision
 	p.Auth = normalizePermissions(p.Auth, b.warnings)
 	return cmp.Or(b.ctx.Err(), unrestorable(b.verifier.Add(p)), b.Add(p))

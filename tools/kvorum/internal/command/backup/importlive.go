@@ -45,7 +45,7 @@ func importLive(ctx context.Context, s *command.Session, l etcdLogin, source, fi
 		return err
 	}
 	defer b.Abandon()
-	cfg := live.Config{Endpoints: svc.List(source), Timeout: s.Timeout, Add: b.add}
+	cfg := live.Config{Endpoints: svc.List(source), Timeout: s.Timeout, Add: b.add, Report: b.lost.Add}
 	if cfg.TLS, err = etcdTLS(s, l, source); err != nil {
 		return err
 	}
@@ -63,7 +63,11 @@ func importLive(ctx context.Context, s *command.Session, l etcdLogin, source, fi
 		return interrupted(ctx, err)
 	}
 	defer etcd.Close()
-	revision, err := etcd.Snapshot(ctx, backups.ScratchDir(file))
+	var revision int64
+	err = b.convert(etcdProgressEvery, func() (err error) {
+		revision, err = etcd.Snapshot(ctx, backups.ScratchDir(file))
+		return err
+	})
 	if err != nil {
 		return interrupted(ctx, err)
 	}
