@@ -55,6 +55,7 @@ func TestCommandsKeepTheirArguments(t *testing.T) {
 var everyUse = []string{
 	"put </a/k> v", "get </a/k>", "get --prefix </a/>", "edit </a/k>", "del </gone>", "del --dry-run --prefix </a/>", "list </a/>",
 	"incr </n> <1>", "txn <{}>", "watch </a/>", "watch --prefix </a>", "watch /a/ -- <true>", "history </a/>", "history --prefix </a>",
+	"ttl </a/k>", "wait </a/k>", "wait --gone </gone>",
 	"log </a/>", "log --prefix </a>", "diff <1> <2>", "revert --dry-run --to 2 </a/>", "revert --dry-run --to 2 --prefix </a>",
 	"retain --versions 2 </a/>", "retain </a/>", "retain --remove </a/>", "retain --purge </a/>",
 	"apply <source> </b/>", "dump </a/> <out>", "sync --once </a/> <out>", "exec --restart </a/> -- <true>",

@@ -24,7 +24,7 @@ func WatchCommand() *command.Command {
 			"kvorum watch --initial /jobs/ -- ./handle",
 		Details: "Prints one line per change: revision, type (put, delete or expire), key and value. A KEY that ends with / is a\n" +
 			"prefix; without KEY, all keys are watched. The watch resumes after reconnects and failovers without missing a\n" +
-			"change, and runs until interrupted.\n\n" +
+			"change, and runs until it is interrupted or the reader of its pipe exits.\n\n" +
 			"With COMMAND, it runs that for each change instead, one at a time, with the value on stdin and the variables KVORUM_EVENT,\n" +
 			"KVORUM_KEY and KVORUM_REVISION.",
 		Run: func(ctx context.Context, s *command.Session, args []string) error {
@@ -49,6 +49,11 @@ func WatchCommand() *command.Command {
 				return err
 			}
 			ctx = client.OneStore(ctx)
+			if len(program) == 0 {
+				var cancel context.CancelFunc
+				ctx, cancel = whileRead(ctx, s.Out)
+				defer cancel()
+			}
 			span, current := command.SpanOf(args, *prefix), &client.Snapshot{}
 			if *initial {
 				if current, err = c.Snapshot(ctx, span); err != nil {

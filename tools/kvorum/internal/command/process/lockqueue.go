@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/kvorum/kvorum/internal/protocol/slots"
-	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/api/kvjson"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
 )
@@ -60,7 +60,6 @@ func printContenders(s *command.Session, queue []client.KeyValue, heading string
 	if len(queue) == 0 {
 		return nil
 	}
-	var messages []*kvpb.KeyValue
 	var rows []string
 	for ahead, kv := range queue {
 		limit, cells := describe(kv)
@@ -68,8 +67,18 @@ func printContenders(s *command.Session, queue []client.KeyValue, heading string
 		if ahead < limit {
 			state = "holds"
 		}
-		messages = append(messages, kv.Proto())
+		if s.Output == "json" { // the key's object, with one more field
+			object, err := kvjson.Marshal(kv.Proto())
+			if err != nil {
+				return err
+			}
+			rows = append(rows, fmt.Sprintf(`%s,"state":%q}`, object[:len(object)-1], state))
+			continue
+		}
 		rows = append(rows, fmt.Sprintf("%s\t%d\t%016x\t%s", state, kv.CreateRevision, uint64(kv.Lease), cells))
 	}
-	return command.PrintAll(s, messages, heading, rows)
+	if s.Output == "json" {
+		return s.Print(nil, rows...)
+	}
+	return s.Table(heading, rows)
 }

@@ -1,0 +1,37 @@
+package keys
+
+import (
+	"context"
+	"io"
+	"os"
+
+	"golang.org/x/sys/unix"
+)
+
+// readerPollMillis is how long the goroutine of whileRead may outlive its context.
+const readerPollMillis = 200
+
+// whileRead returns a context that also ends when out is a pipe that has lost its reader. Otherwise only
+// the next write would notice that.
+func whileRead(ctx context.Context, out io.Writer) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(ctx)
+	file, _ := out.(*os.File)
+	raw, err := file.SyscallConn()
+	if info, failed := file.Stat(); err != nil || failed != nil || info.Mode()&os.ModeNamedPipe == 0 {
+		return ctx, cancel
+	}
+	go func() {
+		_ = raw.Control(func(fd uintptr) { // it fails only if out is closed, as the next write then does
+			for pipe := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLHUP}}; ctx.Err() == nil; {
+				n, err := unix.Poll(pipe, readerPollMillis)
+				if pipe[0].Revents&(unix.POLLERR|unix.POLLHUP) != 0 {
+					cancel()
+				}
+				if n > 0 || err != nil && err != unix.EINTR {
+					return
+				}
+			}
+		})
+	}()
+	return ctx, cancel
+}

@@ -1,0 +1,32 @@
+package keys
+
+import (
+	"context"
+	"time"
+
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
+)
+
+// TTLCommand returns kvorum ttl.
+func TTLCommand() *command.Command {
+	return &command.Command{
+		Name: "ttl", Args: "KEY", Summary: "show the time until a key expires", Least: 1, Most: 1,
+		Example: "kvorum ttl /beat/web-1",
+		Details: "Prints what is left of the key's TTL or lease, such as 4.2s, or \"never\". Exit code 3 if the key does not exist.",
+		Run: func(ctx context.Context, s *command.Session, args []string) error {
+			if args[0] == "" {
+				return command.Usagef("KEY is empty")
+			}
+			var timer kvpb.LeaseInfoResponse
+			if err := s.Call(ctx, api.SubjectLeaseInfo, &kvpb.LeaseInfoRequest{Key: []byte(args[0])}, &timer); err != nil {
+				return err
+			}
+			if timer.TtlMillis == 0 {
+				return s.Print(&timer, "never")
+			}
+			return s.Print(&timer, (time.Duration(timer.LeftMillis) * time.Millisecond).String())
+		},
+	}
+}
