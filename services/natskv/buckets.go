@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -26,6 +27,9 @@ const (
 	earlierSettings = "fields that this version of BucketSetRequest does not know"
 	// throttledMax bounds how long a step of a deletion or purge waits for its user's rate limit.
 	throttledMax = time.Minute
+	// A deletion is answered before its last step once it has exceeded both of these. Clients wait five seconds.
+	awaitedKeys = 50_000
+	awaitedFor  = 3 * time.Second
 )
 
 func (r *request) accountInfo([]byte) (any, error) {
@@ -107,7 +111,15 @@ func (r *request) setBucket(body []byte, update bool) (any, error) {
 
 // deleteBucket and purgeBucket go on when their client stops waiting.
 func (r *request) deleteBucket([]byte) (any, error) {
-	for ask := (&kvpb.BucketDeleteRequest{Bucket: r.bucket, Bulk: r.hasVersion8()}); ; {
+	outcome := make(chan error, 2)
+	go func() { outcome <- r.deleteInSteps(sync.OnceFunc(func() { outcome <- nil })) }()
+	return jsapi.Success{Type: r.responseType(), Success: true}, <-outcome
+}
+
+// deleteInSteps calls large once the bucket is gone, and its client should not wait for the rest of its keys.
+func (r *request) deleteInSteps(large func()) error {
+	ask := &kvpb.BucketDeleteRequest{Bucket: r.bucket, Bulk: r.hasVersion8()}
+	for began, deleted := time.Now(), int64(0); ; {
 		var step kvpb.BucketPurgeResponse
 		err := r.step(api.SubjectBucketDelete, len(ask.From) > 0, ask, &step)
 		if ask.Bulk && api.KindOf(err) == api.KindNoSpace {
@@ -116,11 +128,14 @@ func (r *request) deleteBucket([]byte) (any, error) {
 		}
 		// Once the first step has taken effect, the leader finishes the deletion.
 		if err != nil && (len(ask.From) == 0 || !r.bucketIsGone()) {
-			return nil, err
+			return err
 		}
-		ask.From = step.Next
+		ask.From, deleted = step.Next, deleted+step.Purged
 		if len(step.Next) == 0 {
-			return jsapi.Success{Type: r.responseType(), Success: true}, nil
+			return nil
+		}
+		if deleted > awaitedKeys && time.Since(began) > awaitedFor && r.hasVersion8() {
+			large()
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/core/roster"
 )
 
 // fullNode accepts the first step of a bucket's deletion, and has no space for the second.
@@ -88,5 +89,32 @@ func TestRefusalsOfBucketRequests(t *testing.T) {
 		if reply := string(ask(t, nc, "$JS.API.STREAM."+c.operation+".KV_b", c.body).Data); !strings.Contains(reply, c.want) {
 			t.Fatalf("%s: the reply is %s, want %s", c.operation, reply, c.want)
 		}
+	}
+}
+
+// endlessNode has no space for bulk steps, and a bucket whose deletion never ends.
+type endlessNode struct{ *fakeNode }
+
+func (endlessNode) ClusterVersion() uint32 { return roster.Version8 }
+
+func (n endlessNode) Submit(principal string, m *nats.Msg, done func(*nats.Msg)) bool {
+	var step kvpb.BucketDeleteRequest
+	switch e := api.Errorf(api.KindNoSpace, "the disk is full"); {
+	case m.Subject == api.SubjectFeed:
+		return n.fakeNode.Submit(principal, m, done)
+	case m.Subject != api.SubjectBucketDelete || proto.Unmarshal(m.Data, &step) != nil || step.Bulk:
+		done(&nats.Msg{Header: e.Header(), Data: e.Body()})
+	default:
+		body, _ := proto.Marshal(&kvpb.BucketPurgeResponse{Purged: awaitedKeys, Next: []byte("/b/next")})
+		time.AfterFunc(awaitedFor/10, func() { done(&nats.Msg{Data: body}) })
+	}
+	return true
+}
+
+func TestLongDeletionIsAnsweredBeforeItsEnd(t *testing.T) {
+	t.Parallel()
+	nc := serveNode(t, endlessNode{&fakeNode{feeds: make(chan func(*nats.Msg), 1000)}}, NewMetrics())
+	if reply := string(ask(t, nc, "$JS.API.STREAM.DELETE.KV_b", "").Data); !strings.Contains(reply, `"success":true`) {
+		t.Error(reply)
 	}
 }
