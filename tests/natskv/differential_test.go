@@ -39,6 +39,9 @@ func TestSameAsJetStream(t *testing.T) {
 			}
 		})
 	}
+	if !testing.Short() { // and alone, because its load would delay the scenarios with a TTL
+		t.Run("large", func(t *testing.T) { newDifferential(t, urls, "large", 0).largeBucket() })
+	}
 	for name, scenario := range map[string]func(*differential){
 		"expiry": (*differential).expiry, "changed-ttl": (*differential).changedTTL, "bucket-ttl": (*differential).bucketTTL, "expired-together": (*differential).expiredTogether,
 		"alphabet": (*differential).alphabet, "filters": (*differential).manyFilters, "acks": (*differential).acknowledgements,
@@ -46,7 +49,7 @@ func TestSameAsJetStream(t *testing.T) {
 		"concurrent": (*differential).concurrently, "backlog": (*differential).backlog, "overwritten": (*differential).overwrittenUnacknowledged,
 		"purged-backlog": (*differential).purgedBacklog, "removed-no-wait": (*differential).removedWithoutWaiting,
 		"wildcard-purge": (*differential).wildcardPurge, "headers": (*differential).informativeHeaders, "info-fields": (*differential).infoFields,
-		"message-ids": (*differential).messageIDs, "large": (*differential).largeBucket,
+		"message-ids": (*differential).messageIDs,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
