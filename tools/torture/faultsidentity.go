@@ -61,7 +61,7 @@ func (f *fault) lateWrite() error {
 	}
 	defer other.Close()
 	id := fmt.Sprint(f.rng.Uint64())
-	put := &nats.Msg{Subject: api.SubjectPut + "late." + id, Header: nats.Header{api.HeaderMsgID: {id}}}
+	put := &nats.Msg{Subject: api.SubjectPut + "service.late." + id, Header: nats.Header{api.HeaderMsgID: {id}}}
 
 	paused.Pause()
 	ctx, cancel := context.WithTimeout(f.ctx, 3*healPatience)
@@ -71,7 +71,7 @@ func (f *fault) lateWrite() error {
 	if err = errors.Join(err, f.c.healthy(ctx)); err != nil {
 		return f.unlessInterrupted(err)
 	}
-	kv, err := f.c.admin.Get(ctx, "/late/"+id)
+	kv, err := f.c.admin.Get(ctx, serviceKeys+"late/"+id)
 	if err == nil && kv.Version != 1 {
 		return fmt.Errorf("one put was applied %d times", kv.Version)
 	}

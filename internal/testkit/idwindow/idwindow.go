@@ -21,13 +21,13 @@ const (
 	// valueBytes makes a reply about as large as a remembered one can be.
 	valueBytes = api.DedupResultBytes - 300
 	// txn is a write whose reply has that value, and which makes no revision.
-	txn = `{"then":[{"get":{"key":"/idwindow"}}],"else":[{"put":{"key":"/idwindow","value":""}}]}`
+	txn = `{"then":[{"get":{"key":"/service/idwindow"}}],"else":[{"put":{"key":"/service/idwindow","value":""}}]}`
 )
 
 // Overflow returns when the store has forgotten every message id from before the call. That takes about 20 s, and
-// 18,000 writes.
+// 18,000 writes. Its one key is below /service/, which torture leaves out of its history.
 func Overflow(ctx context.Context, nc *nats.Conn) error {
-	if _, err := write(ctx, nc, api.SubjectPut+"idwindow", rand.Text(), strings.Repeat("x", valueBytes)); err != nil {
+	if _, err := write(ctx, nc, api.SubjectPut+"service.idwindow", rand.Text(), strings.Repeat("x", valueBytes)); err != nil {
 		return err
 	}
 	marker := rand.Text()
