@@ -10,6 +10,7 @@ import (
 	"github.com/kvorum/kvorum/internal/programs/diagnosis"
 	"github.com/kvorum/kvorum/internal/testkit/must/connect"
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tests/harness"
 )
@@ -76,6 +77,16 @@ func TestOldMajorityYields(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, harness.Options{OwnUsers: true})
 	file, restored, old := saveBackupOf(t, c), c.Nodes[0], c.Nodes[1:]
+	// The old cluster has itself been restored, with a higher revision than its successor will have.
+	harness.Wipe(c.Nodes...)
+	restored.Restore(file, "--bump-revision", "2000000000")
+	harness.StartAll(c.Nodes)
+	awaitVoters(t, c, c.Client(), 3)
+	for i := range c.Nodes {
+		c.AwaitStatus("all to know the voters", c.ClientOf(i), i, func(s *kvpb.StatusResponse) bool {
+			return len(s.Members) == 3 && !slices.ContainsFunc(s.Members, (*kvpb.Member).GetLearner)
+		})
+	}
 	harness.KillAll(c.Nodes)
 	restored.With("--cluster-token", "restored-1", "--peers", "node-1="+restored.Flag("--peer-listen"))
 	restored.Restore(file, "--cluster-token", "restored-1")

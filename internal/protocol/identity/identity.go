@@ -28,7 +28,7 @@ type Identity struct {
 	Kind    Kind
 	UID     string // empty while it is unknown
 	Version uint32 // the cluster version
-	// RestoredAt is the revision at which the cluster began if it was restored from a backup, and otherwise 0.
+	// RestoredAt is when the cluster was restored from a backup, in Unix milliseconds; 0 if never, or by an earlier release.
 	RestoredAt int64
 }
 

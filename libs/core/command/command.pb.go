@@ -428,9 +428,11 @@ type Roster struct {
 	LostAfter  int64 `protobuf:"varint,7,opt,name=lost_after,json=lostAfter,proto3" json:"lost_after,omitempty"`
 	LostBefore int64 `protobuf:"varint,8,opt,name=lost_before,json=lostBefore,proto3" json:"lost_before,omitempty"`
 	// From cluster version 5 on: the ids whose no_space alarm was raised by hand, sorted.
-	Alarms        []uint64 `protobuf:"varint,9,rep,packed,name=alarms,proto3" json:"alarms,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Alarms []uint64 `protobuf:"varint,9,rep,packed,name=alarms,proto3" json:"alarms,omitempty"`
+	// From cluster version 8 on: when the cluster was restored, in Unix milliseconds.
+	RestoredMillis int64 `protobuf:"varint,10,opt,name=restored_millis,json=restoredMillis,proto3" json:"restored_millis,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Roster) Reset() {
@@ -524,6 +526,13 @@ func (x *Roster) GetAlarms() []uint64 {
 		return x.Alarms
 	}
 	return nil
+}
+
+func (x *Roster) GetRestoredMillis() int64 {
+	if x != nil {
+		return x.RestoredMillis
+	}
+	return 0
 }
 
 // Raise raises the cluster version from 1 or higher.
@@ -1499,7 +1508,7 @@ const file_libs_core_command_command_proto_rawDesc = "" +
 	"\fpeer_address\x18\x04 \x01(\tR\vpeerAddress\x12#\n" +
 	"\rroute_address\x18\x05 \x01(\tR\frouteAddress\x12%\n" +
 	"\x0eclient_address\x18\x06 \x01(\tR\rclientAddress\x12#\n" +
-	"\rstays_learner\x18\a \x01(\bR\fstaysLearner\"\x8d\x02\n" +
+	"\rstays_learner\x18\a \x01(\bR\fstaysLearner\"\xb6\x02\n" +
 	"\x06Roster\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x123\n" +
 	"\amembers\x18\x02 \x03(\v2\x19.kvorum.command.v1.MemberR\amembers\x12\x16\n" +
@@ -1511,7 +1520,9 @@ const file_libs_core_command_command_proto_rawDesc = "" +
 	"lost_after\x18\a \x01(\x03R\tlostAfter\x12\x1f\n" +
 	"\vlost_before\x18\b \x01(\x03R\n" +
 	"lostBefore\x12\x16\n" +
-	"\x06alarms\x18\t \x03(\x04R\x06alarms\";\n" +
+	"\x06alarms\x18\t \x03(\x04R\x06alarms\x12'\n" +
+	"\x0frestored_millis\x18\n" +
+	" \x01(\x03R\x0erestoredMillis\";\n" +
 	"\x05Raise\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x18\n" +
 	"\achanges\x18\x02 \x01(\x04R\achanges\"\xd7\x02\n" +

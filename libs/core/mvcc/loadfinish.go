@@ -26,6 +26,8 @@ type Begin struct {
 	AuthRaise uint64
 	// TokenKey signs the tokens of users. Those of the lost cluster end.
 	TokenKey []byte
+	// RestoredMillis is the time of the restore, by which the nodes of the lost cluster recognize their successor.
+	RestoredMillis int64
 }
 
 // Finish makes the state that of a cluster with these members.
@@ -50,7 +52,7 @@ func (l *Loader) Finish(to Begin) error {
 		if !recorded {
 			recordRevision(b, to.Revision, changes, s)
 		}
-		if err := foundCluster(b, &command.Roster{Members: to.Members, Removed: to.Removed, LostAfter: revision, LostBefore: to.Revision}); err != nil {
+		if err := foundCluster(b, &command.Roster{Members: to.Members, Removed: to.Removed, LostAfter: revision, LostBefore: to.Revision, RestoredMillis: to.RestoredMillis}); err != nil {
 			return err
 		}
 		if err := loadAuth(b, l.restore.Auth, &to); err != nil {

@@ -21,8 +21,8 @@ import (
 const (
 	// contactLasts is how long a server of another cluster is remembered after its last route.
 	contactLasts = 10 * time.Second
-	// refusalDelay is how long the login of such a server waits for its refusal.
-	refusalDelay = 3 * time.Second
+	// refusalDelay is how long the login of such a server waits for its refusal. nats-server warns of 2 s.
+	refusalDelay = 1500 * time.Millisecond
 	// contactsMax bounds the remembered servers. The routes of further ones are closed all the same.
 	contactsMax = 64
 )
@@ -92,7 +92,7 @@ func (g *Guard) check(r natsx.Route, isNew bool) bool {
 	switch {
 	case mutant.Is(mutant.ForeignRouteKept):
 		return true
-	case own.Differs(other), own.Excludes(other) && g.isNode(r):
+	case own.Differs(other), own.Excludes(other) && (g.isNode(r) || own.RestoredAt != 0 && g.besideEarlierRelease()):
 		g.note(r, other)
 		r.StopRedialing()
 	case isNew && !g.OnlyNodes && own.AllAnnounce() && other.Kind == identity.Node && other.UID == "":
@@ -117,6 +117,12 @@ func (g *Guard) isNode(r natsx.Route) bool {
 		}
 	}
 	return false
+}
+
+// besideEarlierRelease reports whether a cluster of an earlier release is in contact. For a restored cluster, that is
+// usually its origin, and so are the fan-outs of that release. They would follow both clusters in turn.
+func (g *Guard) besideEarlierRelease() bool {
+	return slices.ContainsFunc(g.Contacts(), func(c identity.Contact) bool { return c.Kind == identity.Unannounced })
 }
 
 func closeSocket(c server.ClientAuthentication) {
@@ -156,7 +162,7 @@ func (g *Guard) note(r natsx.Route, other identity.Identity) {
 	case len(g.contacts) >= contactsMax:
 		return
 	case other.Kind == identity.Unannounced:
-		g.server.Log.Warn("refusing a node that runs an earlier release: upgrade it if it is a member, or stop it if it belongs to another cluster", "server", c.Name, "host", c.Host)
+		g.server.Log.Warn("refusing a server that runs an earlier release: upgrade it if it belongs to this cluster, or remove this cluster's addresses from the settings of another cluster", "server", c.Name, "host", c.Host)
 	default:
 		g.server.Log.Warn("refusing a server of another cluster that has the same secret and token, such as a restored copy: remove each cluster's addresses from the other's settings",
 			"server", c.Name, "host", c.Host, "its_cluster", other.UID, "this_cluster", g.uid)

@@ -183,7 +183,7 @@ func (r *Restore) fill(ctx context.Context, id badgerstore.Identity, m rules.Mem
 	done.Revision, done.Time = loader.Revision(), time.UnixMilli(last.TimeMillis)
 	err = loader.Finish(mvcc.Begin{
 		Index: index, Term: term, Revision: done.Revision + r.Bump, Members: m.Roster.Members, Removed: r.removed(last.Members),
-		AuthRaise: raise, TokenKey: []byte(rand.Text()),
+		AuthRaise: raise, TokenKey: []byte(rand.Text()), RestoredMillis: time.Now().UnixMilli(),
 	})
 	if err != nil {
 		return done, err

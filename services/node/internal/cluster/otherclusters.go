@@ -20,7 +20,7 @@ var ErrOtherCluster = errors.New("the data directory belongs to another cluster 
 // Announced implements identity.Source.
 func (v *View) Announced() identity.Identity {
 	r := v.Roster()
-	return identity.Identity{Kind: identity.Node, UID: r.GetUid(), Version: r.GetVersion(), RestoredAt: r.GetLostBefore()}
+	return identity.Identity{Kind: identity.Node, UID: r.GetUid(), Version: r.GetVersion(), RestoredAt: r.GetRestoredMillis()}
 }
 
 // Met implements identity.Source. A node learns its cluster only from a roster.
