@@ -33,7 +33,7 @@ func (r *request) write(subject string, header, data []byte) error {
 	if w.MsgID != "" { // each stream has its own ids, of any length
 		sum := sha256.Sum256([]byte(w.Bucket + " " + w.MsgID))
 		if r.hasVersion8() {
-			w.Request.DuplicateId = sum[:16]
+			w.Request.DuplicateId, to.MayBeRepeat = sum[:16], true
 		} else {
 			to.MsgID = hex.EncodeToString(sum[:16])
 		}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/kvorum/kvorum/internal/protocol/stamp"
 	"github.com/kvorum/kvorum/internal/testkit/idwindow"
@@ -46,7 +47,7 @@ func sendHeld(t *testing.T, nc *nats.Conn, m nats.Msg) (outcome func() error) {
 // The first attempt of a write arrives after the store has forgotten the id of its repeat.
 func TestLateCopiesAreRefused(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, harness.Options{OwnUsers: true})
+	c := harness.Start(t, harness.Options{OwnUsers: true, NatsKV: true})
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 	defer cancel()
 	leader := c.Leader()
@@ -67,14 +68,17 @@ func TestLateCopiesAreRefused(t *testing.T) {
 	must.OK(t, must.Err(distant.Put(ctx, "/late/go", nil)))
 	must.OK(t, must.Err(distant.Put(ctx, "/late/go", []byte("first"))))
 
-	// A paused node holds that of a stock client.
+	// A paused node holds those of a stock client, through both APIs.
+	must.Get(must.Get(jetstream.New(stock)).CreateKeyValue(ctx, jetstream.KeyValueConfig{Bucket: "late"}))
 	held := connect.NATS(t, c.URLs[paused], nats.NoReconnect())
 	c.Nodes[paused].Signal(syscall.SIGSTOP)
-	put := nats.Msg{Subject: "kv.put.late.stock", Header: nats.Header{api.HeaderMsgID: {"stock"}}, Data: []byte("first")}
-	c.Until("the repeat", func(context.Context) bool { return sendHeld(t, stock, put)() == nil })
-	must.OK(t, held.PublishMsg(&put))
+	for _, subject := range []string{"kv.put.late.stock", "$KV.late.bucket"} {
+		put := nats.Msg{Subject: subject, Header: nats.Header{api.HeaderMsgID: {"stock"}}, Data: []byte("first")}
+		c.Until("the repeat", func(context.Context) bool { return sendHeld(t, stock, put)() == nil })
+		must.OK(t, held.PublishMsg(&put))
+	}
 
-	keys := []string{"/late/go", "/late/stock"}
+	keys := []string{"/late/go", "/late/stock", "/late/bucket"}
 	for _, key := range keys {
 		must.OK(t, must.Err(cl.Put(ctx, key, []byte("second"))))
 	}

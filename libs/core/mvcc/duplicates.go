@@ -23,6 +23,8 @@ func (b *batch) executeUnlessDuplicate(c *command.Command, res *Result) error {
 	case revision != 0:
 		res.Response, res.Duplicate = &kvpb.BucketWriteResponse{Revision: revision}, true
 		return nil
+	case !b.ids.Extent().Covers(c.IdFloor):
+		return ErrFloorExpired
 	case !b.ids.FitsTwo(b.roster):
 		return dedup.ErrFull
 	}

@@ -32,6 +32,8 @@ type Request struct {
 	Write     bool
 	// MsgID and Note are optional.
 	MsgID, Note string
+	// MayBeRepeat says that the body has an id of the client's, so an earlier copy may have taken effect.
+	MayBeRepeat bool
 	// Timeout, if not 0, is how long the node in this process may work on a read. It does not extend
 	// the wait for a leader or for another node.
 	Timeout time.Duration
@@ -96,7 +98,7 @@ func (c *call) header() nats.Header {
 	if c.ordered() {
 		h = protobufOrdered
 	}
-	stamped := c.stamp != stamp.Stamp{} && (c.MsgID != "" || c.Principal != "")
+	stamped := c.stamp != stamp.Stamp{} && (c.MsgID != "" || c.MayBeRepeat || c.Principal != "")
 	if c.MsgID == "" && c.Note == "" && !stamped {
 		return h
 	}

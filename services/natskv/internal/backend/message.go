@@ -41,7 +41,10 @@ func (f *forwarder) send(m *message) {
 	f.mu.Unlock()
 	for _, c := range m.calls {
 		if c.Write && c.MsgID == "" {
-			c.MsgID, c.stamp.Floor = nuid.Next(), f.stamp().Floor // no copy precedes a new id
+			c.MsgID = nuid.Next()
+			if !c.MayBeRepeat { // the time in the queue does not count
+				c.stamp.Floor = f.stamp().Floor
+			}
 		}
 		if !c.retried && answered.Add(f.patience).After(c.deadline) { // the time in a queue that moves does not count
 			c.deadline = now.Add(f.patience)

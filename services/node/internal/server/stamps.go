@@ -107,7 +107,7 @@ func (r *request) stamped(entry []byte) []byte {
 		return entry
 	}
 	s := r.stamp
-	if r.Parsed.MsgID == "" {
+	if r.Parsed.MsgID == "" && r.Parsed.Command.GetBucketWrite().GetDuplicateId() == nil {
 		s.Floor = 0
 	}
 	if r.Parsed.Principal == "" {
