@@ -54,7 +54,7 @@ var lintPhases = []phase{
 }
 
 func systemPhases(g groups) []phase {
-	// A run injects each kind once before it repeats any, and a minute is enough for about all of these.
+	// A run injects each kind once before it repeats any.
 	const kinds = "kill-leader,kill-all,pause-leader,isolate-leader,power-all,flip-state,lost-disk,kill-fanout,kill-gateway"
 	const docker = `KVORUM_TEST_CONTAINERS="$({ docker info && { docker compose version || docker-compose version; }; } >/dev/null 2>&1 && echo 1)"`
 	return []phase{

@@ -1,6 +1,9 @@
 package main
 
-import "strings"
+import (
+	"strings"
+	"time"
+)
 
 // raceEnv builds with the race detector. Instrumented, bcrypt's cipher takes a second for each password, and logins time out.
 const raceEnv = `CGO_ENABLED=1 GOFLAGS="$GOFLAGS -gcflags=golang.org/x/crypto/blowfish=-race=false"`
@@ -25,8 +28,8 @@ func setupPhases(g groups, c change) []phase {
 		{name: "client-packages", about: "the Python and TypeScript packages", slots: 1,
 			steps: script(`sh tests/conformance/install.sh "$TESTRUN_WORK/clients" >"$TESTRUN_EXPORTS"`)},
 		installExample("c"), installExample("java"), installExample("rust"),
-		{name: "race-compile", about: "what the changed packages import, with the race detector", requires: gcc, steps: []step{{env: raceEnv,
-			script: "go list -race -tags failpoints -deps -test -export " + strings.Join(append([]string{"unsafe"}, c.mostChanged(g.concurrent())...), " ./") + " >/dev/null"}}},
+		{name: "race-compile", about: "the changed packages with the race detector", requires: gcc, budget: 10 * time.Minute, steps: []step{{env: raceEnv,
+			script: "go list -race -tags failpoints -deps -export " + strings.Join(append([]string{"unsafe"}, c.mostChanged(g.concurrent())...), " ./") + " >/dev/null"}}},
 		{name: "race-programs", about: "the programs with the race detector", slots: 4, requires: gcc, steps: []step{{env: raceEnv, script: `
 			go build -race -ldflags=-w -o "$TESTRUN_WORK/race/" ` + programPackages + `
 			echo "export KVORUM_BIN='$TESTRUN_WORK/race'" >"$TESTRUN_EXPORTS"`}}},
