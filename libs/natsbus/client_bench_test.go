@@ -30,7 +30,7 @@ func BenchmarkPublish(b *testing.B) {
 				kv.RemoveMapping(s)
 			}
 		}
-		e, err := embedded.Start(opts, nil, embedded.NewLog(nil, nil), "password")
+		e, err := embedded.Start(opts, nil, embedded.NewLog(nil, nil), "password", &embedded.Guard{})
 		if err != nil {
 			b.Fatal(err)
 		}

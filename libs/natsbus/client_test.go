@@ -229,7 +229,7 @@ func TestClientPortTaken(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := embedded.Start(opts, nil, embedded.NewLog(nil, nil), "password"); err == nil || !strings.Contains(err.Error(), "in use") {
+	if _, err := embedded.Start(opts, nil, embedded.NewLog(nil, nil), "password", &embedded.Guard{}); err == nil || !strings.Contains(err.Error(), "in use") {
 		t.Errorf("got %v, want the reason", err)
 	}
 }

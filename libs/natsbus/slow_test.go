@@ -19,7 +19,7 @@ func startImpatient(t *testing.T, d time.Duration) *ClientBus {
 	opts, err := b.options("password")
 	must.OK(t, err)
 	opts.WriteDeadline = d
-	b.server, err = embedded.Start(opts, nil, embedded.NewLog(nil, nil), "password")
+	b.server, err = embedded.Start(opts, nil, embedded.NewLog(nil, nil), "password", &embedded.Guard{})
 	must.OK(t, err)
 	close(b.logins.prepared)
 	t.Cleanup(b.Close)
