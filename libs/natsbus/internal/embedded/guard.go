@@ -92,7 +92,7 @@ func (g *Guard) check(r natsx.Route, isNew bool) bool {
 	switch {
 	case mutant.Is(mutant.ForeignRouteKept):
 		return true
-	case own.Differs(other), own.Excludes(other) && (g.isNode(r) || own.RestoredAt != 0 && g.besideEarlierRelease()):
+	case own.Differs(other), own.Excludes(other) && (g.isNode(r) || g.refusesOldFanOuts(own)):
 		g.note(r, other)
 		r.StopRedialing()
 	case isNew && !g.OnlyNodes && own.AllAnnounce() && other.Kind == identity.Node && other.UID == "":
@@ -119,10 +119,16 @@ func (g *Guard) isNode(r natsx.Route) bool {
 	return false
 }
 
-// besideEarlierRelease reports whether a cluster of an earlier release is in contact. For a restored cluster, that is
-// usually its origin, and so are the fan-outs of that release. They would follow both clusters in turn.
-func (g *Guard) besideEarlierRelease() bool {
-	return slices.ContainsFunc(g.Contacts(), func(c identity.Contact) bool { return c.Kind == identity.Unannounced })
+// refusesOldFanOuts reports whether fan-outs of earlier releases are taken for another cluster's. That is so while a cluster
+// of such a release is in contact, if this one is a restored copy or has a newer fan-out.
+func (g *Guard) refusesOldFanOuts(own identity.Identity) bool {
+	if !slices.ContainsFunc(g.Contacts(), func(c identity.Contact) bool { return c.Kind == identity.Unannounced }) {
+		return false
+	}
+	return own.RestoredAt != 0 || own.Kind == identity.FanOut || slices.ContainsFunc(natsx.Routes(g.server.NATS), func(r natsx.Route) bool {
+		other := identity.Parse(r.NotExported)
+		return other.Kind == identity.FanOut && other.UID == own.UID
+	})
 }
 
 func closeSocket(c server.ClientAuthentication) {

@@ -110,6 +110,7 @@ func New(ctx context.Context, o Options) (s *Server, err error) {
 	s.stamper = stamper.Stamper{Clients: o.Clients, Log: o.Log, Changed: s.restamp, LeaderHas: o.Users.LeaderHas}
 	s.out.usage = o.Usage.Ledger
 	s.router, err = routing.New(o.Data.Name, o.Clients, s)
+	s.stamper.Recovered(p.OldestFloor())
 	return s, err
 }
 

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"strconv"
@@ -32,6 +33,9 @@ func (s *Server) KeepStamp(nc *nats.Conn) {
 		s.Fail(err)
 	}
 }
+
+// AwaitStamp waits a moment for the first stamp from a leader.
+func (s *Server) AwaitStamp(ctx context.Context) { s.stamper.AwaitLeader(ctx) }
 
 func (s *Server) restamp() {
 	if err := s.router.Restamp(); err != nil {

@@ -17,6 +17,12 @@ import (
 	"github.com/kvorum/kvorum/libs/natsbus"
 )
 
+// For startWait after its start, a node asks every startPoll.
+const (
+	startWait = 500 * time.Millisecond
+	startPoll = 20 * time.Millisecond
+)
+
 // Reply is a leader's answer on stamp.SubjectFloor. None of its numbers becomes wrong with time, so it may be late or repeated.
 type Reply struct {
 	Floor     uint64 `json:"floor"`
@@ -41,6 +47,7 @@ type Stamper struct {
 
 	mu         sync.Mutex // serializes changes
 	current    atomic.Pointer[stamp.Stamp]
+	adopted    atomic.Bool  // a leader's floor
 	unanswered atomic.Int64 // questions since the last reply
 }
 
@@ -54,6 +61,17 @@ func (s *Stamper) Stamp() stamp.Stamp {
 
 // Enforced must be called once all connections comply with a revision of users and roles.
 func (s *Stamper) Enforced(authRevision uint64) { s.raise(stamp.Stamp{AuthRevision: authRevision}) }
+
+// Recovered takes the oldest floor of the state that the node had before it started. It holds until a leader answers.
+func (s *Stamper) Recovered(floor uint64) { s.raise(stamp.Stamp{Floor: floor}) }
+
+// AwaitLeader waits a moment for the leader's first answer. The recovered floor has often expired by then, which
+// would cost the first clients their connections.
+func (s *Stamper) AwaitLeader(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, startWait)
+	defer cancel()
+	wait.Until(ctx, s.adopted.Load)
+}
 
 func (s *Stamper) raise(to stamp.Stamp) {
 	s.mu.Lock()
@@ -79,15 +97,15 @@ func (s *Stamper) Run(ctx context.Context, nc *nats.Conn, interval time.Duration
 		return err
 	}
 	defer func() { _ = sub.Unsubscribe() }() // fails if the bus is closed
-	for {
+	for began := time.Now(); ; {
 		// A question that cannot be sent is like one that is lost.
 		_ = nc.PublishRequest(stamp.SubjectFloor, inbox, nil)
 		if s.unanswered.Add(1) > 1 {
 			_ = nc.PublishRequest(stamp.ViaFanOut+stamp.SubjectFloor, inbox, nil)
 		}
 		pause := interval
-		if s.Stamp().Floor == 0 {
-			pause = min(pause, wait.Tick)
+		if !s.adopted.Load() && time.Since(began) < startWait {
+			pause = startPoll
 		}
 		if !wait.Sleep(ctx, pause) {
 			return nil
@@ -100,13 +118,20 @@ func (s *Stamper) Run(ctx context.Context, nc *nats.Conn, interval time.Duration
 func (s *Stamper) take(r Reply) {
 	s.unanswered.Store(0)
 	s.LeaderHas(r.AuthEpoch)
-	if floor := s.Stamp().Floor; floor != 0 && floor < r.Oldest {
-		open := s.Clients.Connections()
-		s.Log.Warn("this node was paused or cut off for longer than message ids are remembered: closing its client connections, which may hold old writes", "connections", len(open))
-		for _, c := range open {
-			s.Clients.Disconnect(c.ID)
-		}
-		time.Sleep(wait.Tick) // the server still handles what it has read from them
+	if s.Stamp().Floor < r.Oldest {
+		s.closeConnections()
 	}
 	s.raise(stamp.Stamp{Floor: r.Floor})
+	s.adopted.Store(true)
+}
+
+func (s *Stamper) closeConnections() {
+	open := s.Clients.Connections()
+	if len(open) > 0 {
+		s.Log.Warn("this node was paused or cut off for longer than message ids are remembered: closing its client connections, which may hold old writes", "connections", len(open))
+	}
+	for _, c := range open {
+		s.Clients.Disconnect(c.ID)
+	}
+	time.Sleep(wait.Tick) // the node still handles what it has read, also from connections that their clients have closed
 }
