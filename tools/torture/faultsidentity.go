@@ -17,6 +17,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/internal/system/process"
 	"github.com/kvorum/kvorum/internal/testkit/idwindow"
 	"github.com/kvorum/kvorum/libs/api"
@@ -153,6 +154,9 @@ func (f *fault) oldPassword() error {
 				return fmt.Errorf("%s has served %s for the old password", n.Name(), subject)
 			}
 		}
+	}
+	if !wait.Until(ctx, before.IsClosed) {
+		return f.unlessInterrupted(fmt.Errorf("%s keeps a connection of the old password, which gets events", n.Name()))
 	}
 	current, err := f.stock(n, nats.UserInfo(name, "new"))
 	if err == nil {

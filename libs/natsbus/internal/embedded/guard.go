@@ -57,8 +57,11 @@ func (g *Guard) permissions() *server.RoutePermissions {
 // registered checks a new route connection, on its own goroutine.
 func (g *Guard) registered(id uint64) {
 	for _, r := range natsx.Routes(g.server.NATS) {
-		if r.GetID() == id {
-			g.check(r, true)
+		if r.GetID() != id || !g.check(r, true) || r.NotExported != nil {
+			continue
+		}
+		for delay := time.Millisecond; delay < time.Second; delay *= 4 { // its subscriptions follow: see isNode
+			time.AfterFunc(delay, func() { g.CheckRoutes() })
 		}
 	}
 }
@@ -119,10 +122,15 @@ func (g *Guard) isNode(r natsx.Route) bool {
 	return false
 }
 
+// BesideEarlierRelease reports whether a server of an earlier release is among the contacts.
+func (g *Guard) BesideEarlierRelease() bool {
+	return slices.ContainsFunc(g.Contacts(), func(c identity.Contact) bool { return c.Kind == identity.Unannounced })
+}
+
 // refusesOldFanOuts reports whether fan-outs of earlier releases are taken for another cluster's. That is so while a cluster
 // of such a release is in contact, if this one is a restored copy or has a newer fan-out.
 func (g *Guard) refusesOldFanOuts(own identity.Identity) bool {
-	if !slices.ContainsFunc(g.Contacts(), func(c identity.Contact) bool { return c.Kind == identity.Unannounced }) {
+	if !g.BesideEarlierRelease() {
 		return false
 	}
 	return own.RestoredAt != 0 || own.Kind == identity.FanOut || slices.ContainsFunc(natsx.Routes(g.server.NATS), func(r natsx.Route) bool {

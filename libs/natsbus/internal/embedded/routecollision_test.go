@@ -13,7 +13,7 @@ import (
 func TestOneSideOfALongLinkAcceptsRoutesLate(t *testing.T) {
 	start := func(routes ...string) *server.Server {
 		opts := &server.Options{Host: "127.0.0.1", Port: server.RANDOM_PORT, Cluster: server.ClusterOpts{Name: "c", Host: "127.0.0.1", Port: server.RANDOM_PORT}}
-		s := must.Get(Start(opts, routes, NewLog(nil, nil), NewPassword()))
+		s := must.Get(Start(opts, routes, NewLog(nil, nil), NewPassword(), &Guard{}))
 		t.Cleanup(s.Stop)
 		return s.NATS
 	}

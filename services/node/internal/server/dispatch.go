@@ -38,7 +38,12 @@ func timeoutOf(h nats.Header) time.Duration {
 }
 
 // ServeRequest implements routing.Handler.
-func (s *Server) ServeRequest(op *wire.Operation, m *nats.Msg) { s.receive(op, s.fromBus(op, m)) }
+func (s *Server) ServeRequest(op *wire.Operation, m *nats.Msg) {
+	if op.Leader && s.Clients.MayBeForeign(m.Subject) {
+		return // its own cluster answers it
+	}
+	s.receive(op, s.fromBus(op, m))
+}
 
 // ServeForwarded takes a request that another node has forwarded to this one as its leader.
 func (s *Server) ServeForwarded(m *nats.Msg) {

@@ -1,0 +1,41 @@
+package natsbus_test
+
+import (
+	"testing"
+
+	"github.com/kvorum/kvorum/internal/protocol/identity"
+	"github.com/kvorum/kvorum/internal/testkit/must"
+	"github.com/kvorum/kvorum/internal/testkit/waittest"
+	"github.com/kvorum/kvorum/libs/natsbus"
+)
+
+// upgradedNode belongs to a cluster of version 8.
+type upgradedNode struct{}
+
+func (upgradedNode) Announced() identity.Identity {
+	return identity.Identity{Kind: identity.Node, UID: "00ff", Version: 8}
+}
+func (upgradedNode) Met(identity.Identity) {}
+func (upgradedNode) HasMember(string) bool { return false }
+
+// A server of an earlier release may stay as a fan-out. Once it subscribes like a node, its writes count as foreign.
+func TestWriteOfAnEarlierRelease(t *testing.T) {
+	cfg := natsbus.ClientConfig{Name: "one", RouteListen: "127.0.0.1:0", ClusterName: "test", Secret: "secret", Cluster: upgradedNode{}}
+	own := must.Get(natsbus.StartClient(cfg))
+	defer own.Close()
+	cfg.Name, cfg.Cluster, cfg.Routes = "old", nil, []string{own.RouteAddress()}
+	old := must.Get(natsbus.StartClient(cfg))
+	defer old.Close()
+	nc, write := must.Get(old.Service()), natsbus.At("one")+"kv.put.a"
+
+	must.Get(nc.SubscribeSync("kv.history"))
+	waittest.Until(t, "the route", func() bool { return own.Interest("kv.history") })
+	if own.MayBeForeign(write) {
+		t.Error("a fan-out counts as another cluster")
+	}
+	must.Get(nc.SubscribeSync("kv.admin.status.old"))
+	waittest.Until(t, "the subscription", func() bool { return own.Interest("kv.admin.status.old") || len(own.Contacts()) > 0 })
+	if !own.MayBeForeign(write) || own.MayBeForeign(natsbus.Stamped("one", "1-1")+"kv.put.a") {
+		t.Error("not exactly the write without a stamp counts as foreign")
+	}
+}
