@@ -27,9 +27,8 @@ func TestUpdatedNodeByNode(t *testing.T) {
 
 func testUpdatedNodeByNode(t *testing.T, released string) {
 	// Building other releases must not count toward the deadline.
-	sameFormat := released == harness.SixthRelease(t) || released == harness.FifthRelease(t)
 	// These releases have times, notes and retention rules.
-	timed := sameFormat || released == harness.FourthRelease(t) || released == harness.ThirdRelease(t)
+	timed := released == harness.SixthRelease(t) || released == harness.FifthRelease(t) || released == harness.FourthRelease(t) || released == harness.ThirdRelease(t)
 	c := harness.StartFrom(t, released, harness.Options{Fanouts: 2, Gateways: 1})
 	ctx, cl := bounded(t), c.Client()
 	command(t, released, c.URLs[0], "put", "--ttl", "1h", "/kept/leased", "since the first release")
@@ -83,12 +82,7 @@ func testUpdatedNodeByNode(t *testing.T, released string) {
 	})
 	checkWatched(t, ctx, cl, all.snapshot(), first.Revision)
 	checkTimesBegan(t, ctx, c, cl, untimed)
-	if sameFormat { // a rollback remains possible
-		restartFrom(t, c.Nodes[0], released)
-		c.AwaitStatus("the node to answer reads", cl, 0, (*kvpb.StatusResponse).GetReady)
-	} else {
-		refuses(t, c, released)
-	}
+	refuses(t, c, released)
 	sameDigests(t, c)
 }
 
@@ -99,7 +93,7 @@ func refuses(t *testing.T, c *harness.Cluster, released string) {
 	p := c.Nodes[0]
 	c.Until("the new cluster version", func(context.Context) bool {
 		identity, err := os.ReadFile(filepath.Join(p.Flag("--data-dir"), "IDENTITY"))
-		return err == nil && strings.Contains(string(identity), `"format":9`)
+		return err == nil && strings.Contains(string(identity), `"format":10`)
 	})
 	p.Signal(syscall.SIGTERM)
 	p.Wait()
