@@ -170,7 +170,7 @@ export class Sender {
     this.link = new Link(settings, dial, (message) => {
       const call = this.#attempts.get(message.subject);
       this.#attempts.delete(message.subject);
-      if (call?.options.write && message.headers?.has("Kv-Id-Floor")) this.#floor = message.headers.get("Kv-Id-Floor");
+      if (call?.options.write) this.#floor = new Map(message.headers).get("Kv-Id-Floor")?.[0] ?? this.#floor;
       call?.replies.push(message);
       call?.wakeup.raise();
     });
