@@ -29,7 +29,7 @@ func TestNamesStay(t *testing.T) {
 // A route stays as it is while its address does, whatever the name stands for meanwhile:
 // the server would take another one for a new route, and cut the connection.
 func TestRoutesStay(t *testing.T) {
-	var e Server
+	e := Server{Guard: &Guard{}}
 	for _, listen := range []string{"127.0.0.2", "0.0.0.0"} {
 		opts := &server.Options{Cluster: server.ClusterOpts{Host: listen, Port: 7000}}
 		if err := e.Prepare(opts, []string{"localhost:7000"}); err != nil || opts.Routes[0].Host != "127.0.0.1:7000" {
