@@ -34,6 +34,8 @@ func stressPhases(g groups) []phase {
 	return []phase{
 		{name: "torture", about: "faults of nodes, disks, fan-outs and gateways", slots: 5, needs: programs, requires: linux, takes: 3 * time.Minute,
 			steps: script(torture + `--bin "$KVORUM_BIN" --time 2m --rate 300 --faults ` + kinds)},
+		{name: "torture-identity", about: "a late write, a twin cluster and an old password", slots: 5, needs: programs, requires: linux, takes: 3 * time.Minute,
+			steps: script(torture + `--bin "$KVORUM_BIN" --time 0 --rate 100 --faults late-write,twin,old-password`)},
 		{name: "torture-hub", about: "faults behind stock NATS servers", slots: 4, needs: programs, requires: linux, takes: time.Minute,
 			steps: script(torture + `--bin "$KVORUM_BIN" --hub --time 20s --rate 200 --faults kill-hub,kill-all-hubs,kill-leader`)},
 		{name: "soak", about: "scaled-down lifetimes and sizes", slots: 6, requires: linux, takes: 4 * time.Minute, steps: script(torture + "--soak --time 2m")},
