@@ -94,7 +94,7 @@ test-newest: ## the newest Go, nats-server, Badger, raft, nats-py and nats.js, i
 fuzz: ## every fuzz target for FUZZTIME (make fuzz FUZZTIME=1m)
 	@FUZZTIME=$(FUZZTIME) sh tests/fuzz.sh
 
-mutants: ## every planted mistake must be found (docs/internals/track-record.md)
+mutants: ## every planted mistake must be found (libs/sim/TRACK-RECORD.md)
 	@$(TESTS) mutants
 
 # One run takes TIME simulated seconds and a while of healing; SEED=0 draws one.

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Runs the slow faults of docs/internals/torture.md, and checks that they find the planted bugs of read
+# Runs the slow faults of tools/torture/README.md, and checks that they find the planted bugs of read
 # rounds and of routes. The argument is the seed; 0 draws one. It needs root.
 set -eu
 cd "$(dirname "$0")/.."

@@ -13,7 +13,7 @@ import (
 	"github.com/kvorum/kvorum/libs/sim"
 )
 
-// survey counts how soon each mistake is seen, for docs/internals/track-record.md.
+// survey counts how soon each mistake is seen, for libs/sim/TRACK-RECORD.md.
 var survey = flag.Uint64("survey", 0, "run so many seeds of each mistake and tell in how many it is seen")
 
 // catch says how a mistake is seen.

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Measures the client packages beside their NATS libraries, and beside an etcd client on etcd.
-# docs/benchmarks/clients.md describes the method.
+# tools/bench/results/clients.md describes the method.
 #
 #   bench.sh install DIRECTORY    installs the packages and the etcd clients there
 #   bench.sh run DIRECTORY        needs etcd on the PATH, and Kvorum's programs in KVORUM_BIN

@@ -9,7 +9,8 @@ ROWS   ?=
 REPEAT ?= 3
 FLAGS  ?=
 RESULTS := ../../bin/bench
-PAGES   := ../../docs/benchmarks
+PAGES   := results
+SUMMARY := ../../docs/benchmarks/README.md
 
 .PHONY: list build performance gateway nats-kv backup large curves latency tail connections memory zones failover degraded neighbours kubernetes clients quick
 
@@ -20,7 +21,7 @@ build:
 	@$(MAKE) build
 
 performance backup: REPEAT = 1
-performance: ## beside etcd and JetStream, in docs/benchmarks/performance.md, in 22 minutes (make bench ROWS='put/*,get/*' REPEAT=3)
+performance: ## beside etcd and JetStream, in tools/bench/results/performance.md, in 22 minutes (make bench ROWS='put/*,get/*' REPEAT=3)
 	mkdir -p bin/bench
 	cd tools/bench && GOWORK=off go run . --repeat $(REPEAT) --json $(RESULTS)/report.json \
 		$(if $(ROWS),--rows '$(ROWS)' --markdown $(RESULTS)/performance.md,--markdown $(PAGES)/performance.md --goals GOALS.md) $(FLAGS)
@@ -41,7 +42,7 @@ nats-kv: ## the same NATS KeyValue client against Kvorum and JetStream
 
 KEYS ?= 1000000
 
-backup: ## backup, restore and disk space beside etcd, for a million keys, in docs/benchmarks/backup.md, in 4 minutes (KEYS=10000000)
+backup: ## backup, restore and disk space beside etcd, for a million keys, in tools/bench/results/backup.md, in 4 minutes (KEYS=10000000)
 	mkdir -p bin/bench
 	cd tools/bench && GOWORK=off go run . --rows 'backup/*' --systems kvorum,etcd --keys $(KEYS) --aging 0 --time 10s --quiet 10s \
 		--row-timeout 1h --repeat $(REPEAT) --json $(RESULTS)/backup.json --markdown $(if $(filter 1000000,$(KEYS)),$(PAGES),$(RESULTS))/backup.md $(FLAGS)
@@ -58,7 +59,7 @@ SYSTEMS ?= kvorum,etcd
 CURVE_ROWS := curve-clients/*,curve-values/*,curve-keys/*,curve-nodes/*
 
 curves: REPEAT = 1
-curves: ## charts beside etcd, in docs/benchmarks/curves.md, in 10 minutes (make bench NAME=curves REPEAT=3)
+curves: ## charts beside etcd, in tools/bench/results/curves.md, in 10 minutes (make bench NAME=curves REPEAT=3)
 	mkdir -p bin/bench
 	cd tools/bench && GOWORK=off go run . --rows '$(or $(ROWS),$(CURVE_ROWS))' --systems $(SYSTEMS) --keys 10000 --time 4s --quiet 2s \
 		--repeat $(REPEAT) --json $(RESULTS)/curves.json --charts $(PAGES) --markdown $(PAGES)/curves.md $(FLAGS)
@@ -68,14 +69,14 @@ LATENCY_ROWS := latency-*/0.5ms/all/[l1]*,latency-*/30ms/*/[l1]*
 
 latency tail: SYSTEMS = kvorum-zones,etcd
 latency: REPEAT = 1
-latency: ## random arrivals at simulated distances beside etcd, in docs/benchmarks/latency.md, in 6 minutes (FLAGS='--traces DIR')
+latency: ## random arrivals at simulated distances beside etcd, in tools/bench/results/latency.md, in 6 minutes (FLAGS='--traces DIR')
 	mkdir -p bin/bench
 	cd tools/bench && GOWORK=off go run . --rows '$(or $(ROWS),$(LATENCY_ROWS))' --systems $(SYSTEMS) --keys 10000 --quiet 2s \
 		--repeat $(REPEAT) --json $(RESULTS)/latency.json --charts $(PAGES) --markdown $(PAGES)/latency.md $(FLAGS)
 
 # Measures the section of docs/benchmarks/README.md that has the target's name, and replaces it.
 # All its figures and goals are in bin/bench/NAME.md.
-BENCH_SECTION = mkdir -p bin/bench && cd tools/bench && GOWORK=off go run . --section $@ --summary $(PAGES)/README.md \
+BENCH_SECTION = mkdir -p bin/bench && cd tools/bench && GOWORK=off go run . --section $@ --summary $(SUMMARY) \
 	$(if $(ROWS),--rows '$(ROWS)') --systems $(SYSTEMS) --repeat $(REPEAT) --json $(RESULTS)/$@.json --markdown $(RESULTS)/$@.md
 
 connections: SYSTEMS = stock,gateway-inside,etcd
@@ -96,15 +97,15 @@ zones: ## put to watcher at a distance of 30 ms, with and without a fan-out per 
 failover: ## what writers see of a stopped, killed, hung or isolated leader, beside etcd, in 5 minutes
 	$(BENCH_SECTION) --keys 10000 $(FLAGS)
 
-degraded: ## slow links, disks and processors beside etcd, in docs/benchmarks/degraded.md, in 7 minutes; needs root (ROWS='disk-*,link-all/900ms')
+degraded: ## slow links, disks and processors beside etcd, in tools/bench/results/degraded.md, in 7 minutes; needs root (ROWS='disk-*,link-all/900ms')
 	cd tools/bench && GOWORK=off go run . degraded \
-		$(if $(ROWS),--rows '$(ROWS)',--markdown $(PAGES)/degraded.md --summary $(PAGES)/README.md) $(FLAGS)
+		$(if $(ROWS),--rows '$(ROWS)',--markdown $(PAGES)/degraded.md --summary $(SUMMARY)) $(FLAGS)
 
-neighbours: ## a quiet client beside misbehaving ones, also on etcd, in docs/benchmarks/neighbours.md, in 4 minutes (ROWS='large*')
+neighbours: ## a quiet client beside misbehaving ones, also on etcd, in tools/bench/results/neighbours.md, in 4 minutes (ROWS='large*')
 	cd tools/bench && GOWORK=off go run . neighbours --systems $(SYSTEMS) \
-		$(if $(ROWS),--rows '$(ROWS)',--markdown ../../docs/benchmarks/neighbours.md) $(FLAGS)
+		$(if $(ROWS),--rows '$(ROWS)',--markdown $(PAGES)/neighbours.md) $(FLAGS)
 
-kubernetes: ## CPU time, memory and disk under a real control plane, beside etcd, in docs/benchmarks/kubernetes.md, in 10 minutes (REPEAT=1)
+kubernetes: ## CPU time, memory and disk under a real control plane, beside etcd, in tools/bench/results/kubernetes.md, in 10 minutes (REPEAT=1)
 	cd tools/bench && GOWORK=off go run . kubernetes --repeat $(REPEAT) $(or $(FLAGS),--markdown $(PAGES)/kubernetes.md)
 
 clients: build ## the Python and TypeScript packages beside their NATS libraries and etcd clients, in 3 minutes; needs etcd

@@ -7,9 +7,9 @@
 //	go run . --rows 'put/*,get/64' --time 5s --repeat 3
 //
 // "go run . neighbours" measures a quiet client beside misbehaving ones instead; see
-// docs/benchmarks/neighbours.md. "go run . degraded" measures slow links, disks and
-// processors; see docs/benchmarks/degraded.md. "go run . kubernetes" measures the store
-// of a real control plane; see docs/benchmarks/kubernetes.md.
+// tools/bench/results/neighbours.md. "go run . degraded" measures slow links, disks and
+// processors; see tools/bench/results/degraded.md. "go run . kubernetes" measures the store
+// of a real control plane; see tools/bench/results/kubernetes.md.
 //
 // The system stock is Kvorum driven by nats.go alone, without the Go client's batches.
 //

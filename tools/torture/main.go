@@ -33,11 +33,11 @@ func run(ctx context.Context, args []string) error {
 	fs.StringVar(&o.bin, "bin", "", "folder with the programs that \"make build\" makes (default: built from this repository)")
 	fs.StringVar(&o.dir, "dir", "", "folder of the run, kept on failure (default a fresh one)")
 	fs.StringVar(&o.disk, "disk", "power", "disks of the nodes: power, which can fail, or host, which are this machine's")
-	fs.StringVar(&o.mutant, "mutant", "", "builds the services with this planted mistake (docs/internals/track-record.md), which has to be found")
+	fs.StringVar(&o.mutant, "mutant", "", "builds the services with this planted mistake (libs/sim/TRACK-RECORD.md), which has to be found")
 	fs.BoolVar(&o.containers, "containers", false, "tortures the stack of docker-compose.yml instead; to be run from the repository")
 	fs.BoolVar(&o.users, "users", true, "enable authentication, and grant and revoke the permissions of one client; --hub and --containers turn it off")
 	fs.BoolVar(&o.hub, "hub", false, "all clients connect to three stock NATS servers, configured by kvorum nats-config, which fail too")
-	fs.BoolVar(&o.soak, "soak", false, "run a soak test: scaled-down lifetimes and sizes, TLS, users and long-lived clients (docs/internals/torture.md)")
+	fs.BoolVar(&o.soak, "soak", false, "run a soak test: scaled-down lifetimes and sizes, TLS, users and long-lived clients (tools/torture/README.md)")
 	fs.BoolVar(&o.race, "race", false, "with --soak: build the services with the race detector, and do not check their resources")
 	fs.StringVar(&o.reportFile, "report", "", "file for the report as JSON")
 	if err := svc.Parse(fs, args); err != nil {

@@ -15,7 +15,7 @@ import (
 	"github.com/kvorum/kvorum/tools/torture/internal/pki"
 )
 
-// soak is a run that ages one cluster under long-lived clients: see docs/internals/torture.md.
+// soak is a run that ages one cluster under long-lived clients: see tools/torture/README.md.
 type soak struct {
 	*torture
 	pki       *pki.PKI

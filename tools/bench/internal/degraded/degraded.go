@@ -1,5 +1,5 @@
 // Package degraded is the command "bench degraded". It measures Kvorum and etcd on slow links, disks
-// and processors. docs/benchmarks/degraded.md describes the rows and their goals.
+// and processors. tools/bench/results/degraded.md describes the rows and their goals.
 //
 // Each measurement of a row on a system is a child process with its own cluster, in its own
 // namespaces. The load is light, so several run side by side.

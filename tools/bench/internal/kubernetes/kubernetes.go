@@ -1,5 +1,5 @@
 // Package kubernetes is the command "bench kubernetes". It measures what the store of a real Kubernetes control plane
-// costs while a Deployment is created and rolled. docs/benchmarks/kubernetes.md describes the method.
+// costs while a Deployment is created and rolled. tools/bench/results/kubernetes.md describes the method.
 package kubernetes
 
 import (

@@ -1,6 +1,6 @@
 // Package neighbours is the command "bench neighbours". It measures what a misbehaving client (the
 // noisy one) does to a well-behaved client (its neighbour) on the same server.
-// docs/benchmarks/neighbours.md describes the rows and their goals.
+// tools/bench/results/neighbours.md describes the rows and their goals.
 package neighbours
 
 import (
