@@ -65,6 +65,7 @@ func (f fields) gateway(m proto.Message) bool {
 		messages(f, "throttled", &m.Throttled, filled)
 		f.strings("closed", &m.Closed, filled)
 		f.strings("unknown", &m.Unknown, filled)
+		message(f, "policy", &m.Policy)
 	case *kvpb.Throttled:
 		f.string("user", &m.User, always)
 		f.int64("connections", &m.Connections, filled)

@@ -66,10 +66,34 @@ func (f fields) status(m proto.Message) bool {
 		f.bool("native_watchers", &m.NativeWatchers, filled)
 		f.bool("other_apis", &m.OtherApis, filled)
 		messages(f, "foreign_servers", &m.ForeignServers, filled)
+		messages(f, "policies", &m.Policies, filled)
 	case *kvpb.ForeignServer:
 		f.string("name", &m.Name, always)
 		f.string("host", &m.Host, always)
 		f.string("cluster_uid", &m.ClusterUid, filled)
+	case *kvpb.Policy:
+		f.string("kind", &m.Kind, always)
+		f.string("name", &m.Name, always)
+		f.bool("standby", &m.Standby, filled)
+		f.int64("started_millis", &m.StartedMillis, filled)
+		messages(f, "settings", &m.Settings, filled)
+		messages(f, "cas", &m.Cas, filled)
+		messages(f, "problems", &m.Problems, filled)
+		f.strings("may_differ", &m.MayDiffer, filled)
+	case *kvpb.PolicySetting:
+		f.string("name", &m.Name, always)
+		f.string("value", &m.Value, always)
+	case *kvpb.TrustedCA:
+		f.string("id", &m.Id, always)
+		f.string("name", &m.Name, always)
+		f.uint64("revoked", &m.Revoked, filled)
+		f.string("revoked_digest", &m.RevokedDigest, filled)
+		f.string("crl_number", &m.CrlNumber, filled)
+		f.int64("crl_time_millis", &m.CrlTimeMillis, filled)
+	case *kvpb.PolicyProblem:
+		f.string("setting", &m.Setting, always)
+		f.string("summary", &m.Summary, always)
+		f.string("detail", &m.Detail, always)
 	case *kvpb.RoundTrip:
 		f.string("member", &m.Member, always)
 		f.uint64("median_micros", &m.MedianMicros, always)

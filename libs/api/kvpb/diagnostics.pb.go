@@ -40,6 +40,7 @@ type Diagnostics struct {
 	NativeWatchers            bool                   `protobuf:"varint,9,opt,name=native_watchers,json=nativeWatchers,proto3" json:"native_watchers,omitempty"`                                      // it knows of a client whose watch needs a fan-out
 	OtherApis                 bool                   `protobuf:"varint,10,opt,name=other_apis,json=otherApis,proto3" json:"other_apis,omitempty"`                                                    // it serves etcd's or the KeyValue API, or an etcd gateway reports to it
 	ForeignServers            []*ForeignServer       `protobuf:"bytes,11,rep,name=foreign_servers,json=foreignServers,proto3" json:"foreign_servers,omitempty"`
+	Policies                  []*Policy              `protobuf:"bytes,12,rep,name=policies,proto3" json:"policies,omitempty"` // its own, and those of all gateways and fan-outs
 	unknownFields             protoimpl.UnknownFields
 	sizeCache                 protoimpl.SizeCache
 }
@@ -147,6 +148,13 @@ func (x *Diagnostics) GetOtherApis() bool {
 func (x *Diagnostics) GetForeignServers() []*ForeignServer {
 	if x != nil {
 		return x.ForeignServers
+	}
+	return nil
+}
+
+func (x *Diagnostics) GetPolicies() []*Policy {
+	if x != nil {
+		return x.Policies
 	}
 	return nil
 }
@@ -407,7 +415,7 @@ var File_libs_api_kvpb_diagnostics_proto protoreflect.FileDescriptor
 
 const file_libs_api_kvpb_diagnostics_proto_rawDesc = "" +
 	"\n" +
-	"\x1flibs/api/kvpb/diagnostics.proto\x12\tkvorum.v1\"\xa8\x04\n" +
+	"\x1flibs/api/kvpb/diagnostics.proto\x12\tkvorum.v1\x1a\x1alibs/api/kvpb/policy.proto\"\xd7\x04\n" +
 	"\vDiagnostics\x12\x1f\n" +
 	"\vsync_micros\x18\x01 \x01(\x04R\n" +
 	"syncMicros\x12&\n" +
@@ -423,7 +431,8 @@ const file_libs_api_kvpb_diagnostics_proto_rawDesc = "" +
 	"\n" +
 	"other_apis\x18\n" +
 	" \x01(\bR\totherApis\x12A\n" +
-	"\x0fforeign_servers\x18\v \x03(\v2\x18.kvorum.v1.ForeignServerR\x0eforeignServers\"X\n" +
+	"\x0fforeign_servers\x18\v \x03(\v2\x18.kvorum.v1.ForeignServerR\x0eforeignServers\x12-\n" +
+	"\bpolicies\x18\f \x03(\v2\x11.kvorum.v1.PolicyR\bpolicies\"X\n" +
 	"\rForeignServer\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04host\x18\x02 \x01(\tR\x04host\x12\x1f\n" +
@@ -463,17 +472,19 @@ var file_libs_api_kvpb_diagnostics_proto_goTypes = []any{
 	(*RoundTrip)(nil),         // 2: kvorum.v1.RoundTrip
 	(*AddressProbe)(nil),      // 3: kvorum.v1.AddressProbe
 	(*CertificateExpiry)(nil), // 4: kvorum.v1.CertificateExpiry
+	(*Policy)(nil),            // 5: kvorum.v1.Policy
 }
 var file_libs_api_kvpb_diagnostics_proto_depIdxs = []int32{
 	2, // 0: kvorum.v1.Diagnostics.round_trips:type_name -> kvorum.v1.RoundTrip
 	3, // 1: kvorum.v1.Diagnostics.addresses:type_name -> kvorum.v1.AddressProbe
 	4, // 2: kvorum.v1.Diagnostics.certificate:type_name -> kvorum.v1.CertificateExpiry
 	1, // 3: kvorum.v1.Diagnostics.foreign_servers:type_name -> kvorum.v1.ForeignServer
-	4, // [4:4] is the sub-list for method output_type
-	4, // [4:4] is the sub-list for method input_type
-	4, // [4:4] is the sub-list for extension type_name
-	4, // [4:4] is the sub-list for extension extendee
-	0, // [0:4] is the sub-list for field type_name
+	5, // 4: kvorum.v1.Diagnostics.policies:type_name -> kvorum.v1.Policy
+	5, // [5:5] is the sub-list for method output_type
+	5, // [5:5] is the sub-list for method input_type
+	5, // [5:5] is the sub-list for extension type_name
+	5, // [5:5] is the sub-list for extension extendee
+	0, // [0:5] is the sub-list for field type_name
 }
 
 func init() { file_libs_api_kvpb_diagnostics_proto_init() }
@@ -481,6 +492,7 @@ func file_libs_api_kvpb_diagnostics_proto_init() {
 	if File_libs_api_kvpb_diagnostics_proto != nil {
 		return
 	}
+	file_libs_api_kvpb_policy_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

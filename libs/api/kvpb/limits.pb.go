@@ -606,6 +606,7 @@ type GatewayRequest struct {
 	Throttled     []*Throttled           `protobuf:"bytes,5,rep,name=throttled,proto3" json:"throttled,omitempty"`     // since the last report
 	Closed        []string               `protobuf:"bytes,6,rep,name=closed,proto3" json:"closed,omitempty"`           // ids from the last response that it has closed,
 	Unknown       []string               `protobuf:"bytes,7,rep,name=unknown,proto3" json:"unknown,omitempty"`         // or does not have
+	Policy        *Policy                `protobuf:"bytes,8,opt,name=policy,proto3" json:"policy,omitempty"`           // sent in a report of its own; releases up to 0.6.0 refuse it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -685,6 +686,13 @@ func (x *GatewayRequest) GetClosed() []string {
 func (x *GatewayRequest) GetUnknown() []string {
 	if x != nil {
 		return x.Unknown
+	}
+	return nil
+}
+
+func (x *GatewayRequest) GetPolicy() *Policy {
+	if x != nil {
+		return x.Policy
 	}
 	return nil
 }
@@ -806,7 +814,7 @@ var File_libs_api_kvpb_limits_proto protoreflect.FileDescriptor
 
 const file_libs_api_kvpb_limits_proto_rawDesc = "" +
 	"\n" +
-	"\x1alibs/api/kvpb/limits.proto\x12\tkvorum.v1\"\x8f\x01\n" +
+	"\x1alibs/api/kvpb/limits.proto\x12\tkvorum.v1\x1a\x1alibs/api/kvpb/policy.proto\"\x8f\x01\n" +
 	"\x06Limits\x12 \n" +
 	"\vconnections\x18\x01 \x01(\x03R\vconnections\x12\x18\n" +
 	"\awatches\x18\x02 \x01(\x03R\awatches\x12\x16\n" +
@@ -851,7 +859,7 @@ const file_libs_api_kvpb_limits_proto_rawDesc = "" +
 	"\x05usage\x18\a \x01(\v2\x10.kvorum.v1.UsageR\x05usage\"#\n" +
 	"\x11DisconnectRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\"\x14\n" +
-	"\x12DisconnectResponse\"\x86\x02\n" +
+	"\x12DisconnectResponse\"\xb1\x02\n" +
 	"\x0eGatewayRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05inbox\x18\x02 \x01(\tR\x05inbox\x12*\n" +
@@ -859,7 +867,8 @@ const file_libs_api_kvpb_limits_proto_rawDesc = "" +
 	"\vconnections\x18\x04 \x03(\v2\x1a.kvorum.v1.ConnectionUsageR\vconnections\x122\n" +
 	"\tthrottled\x18\x05 \x03(\v2\x14.kvorum.v1.ThrottledR\tthrottled\x12\x16\n" +
 	"\x06closed\x18\x06 \x03(\tR\x06closed\x12\x18\n" +
-	"\aunknown\x18\a \x03(\tR\aunknown\"[\n" +
+	"\aunknown\x18\a \x03(\tR\aunknown\x12)\n" +
+	"\x06policy\x18\b \x01(\v2\x11.kvorum.v1.PolicyR\x06policy\"[\n" +
 	"\tThrottled\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12 \n" +
 	"\vconnections\x18\x02 \x01(\x03R\vconnections\x12\x18\n" +
@@ -894,6 +903,7 @@ var file_libs_api_kvpb_limits_proto_goTypes = []any{
 	(*GatewayRequest)(nil),     // 9: kvorum.v1.GatewayRequest
 	(*Throttled)(nil),          // 10: kvorum.v1.Throttled
 	(*GatewayResponse)(nil),    // 11: kvorum.v1.GatewayResponse
+	(*Policy)(nil),             // 12: kvorum.v1.Policy
 }
 var file_libs_api_kvpb_limits_proto_depIdxs = []int32{
 	0,  // 0: kvorum.v1.UserLimits.limits:type_name -> kvorum.v1.Limits
@@ -905,11 +915,12 @@ var file_libs_api_kvpb_limits_proto_depIdxs = []int32{
 	5,  // 6: kvorum.v1.GatewayRequest.users:type_name -> kvorum.v1.UserUsage
 	6,  // 7: kvorum.v1.GatewayRequest.connections:type_name -> kvorum.v1.ConnectionUsage
 	10, // 8: kvorum.v1.GatewayRequest.throttled:type_name -> kvorum.v1.Throttled
-	9,  // [9:9] is the sub-list for method output_type
-	9,  // [9:9] is the sub-list for method input_type
-	9,  // [9:9] is the sub-list for extension type_name
-	9,  // [9:9] is the sub-list for extension extendee
-	0,  // [0:9] is the sub-list for field type_name
+	12, // 9: kvorum.v1.GatewayRequest.policy:type_name -> kvorum.v1.Policy
+	10, // [10:10] is the sub-list for method output_type
+	10, // [10:10] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_libs_api_kvpb_limits_proto_init() }
@@ -917,6 +928,7 @@ func file_libs_api_kvpb_limits_proto_init() {
 	if File_libs_api_kvpb_limits_proto != nil {
 		return
 	}
+	file_libs_api_kvpb_policy_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
