@@ -67,6 +67,12 @@ func (f fields) status(m proto.Message) bool {
 		f.bool("other_apis", &m.OtherApis, filled)
 		messages(f, "foreign_servers", &m.ForeignServers, filled)
 		messages(f, "policies", &m.Policies, filled)
+		message(f, "delivery", &m.Delivery)
+	case *kvpb.Delivery:
+		f.string("fanout", &m.Fanout, filled)
+		f.bool("subscribers", &m.Subscribers, filled)
+		f.int64("revision", &m.Revision, always)
+		f.uint64("delay_millis", &m.DelayMillis, filled)
 	case *kvpb.ForeignServer:
 		f.string("name", &m.Name, always)
 		f.string("host", &m.Host, always)

@@ -41,6 +41,7 @@ type Diagnostics struct {
 	OtherApis                 bool                   `protobuf:"varint,10,opt,name=other_apis,json=otherApis,proto3" json:"other_apis,omitempty"`                                                    // it serves etcd's or the KeyValue API, or an etcd gateway reports to it
 	ForeignServers            []*ForeignServer       `protobuf:"bytes,11,rep,name=foreign_servers,json=foreignServers,proto3" json:"foreign_servers,omitempty"`
 	Policies                  []*Policy              `protobuf:"bytes,12,rep,name=policies,proto3" json:"policies,omitempty"` // its own, and those of all gateways and fan-outs
+	Delivery                  *Delivery              `protobuf:"bytes,13,opt,name=delivery,proto3" json:"delivery,omitempty"` // absent while a node or fan-out of an earlier release decides how events travel
 	unknownFields             protoimpl.UnknownFields
 	sizeCache                 protoimpl.SizeCache
 }
@@ -159,6 +160,82 @@ func (x *Diagnostics) GetPolicies() []*Policy {
 	return nil
 }
 
+func (x *Diagnostics) GetDelivery() *Delivery {
+	if x != nil {
+		return x.Delivery
+	}
+	return nil
+}
+
+// Delivery says how events reach the subscribers of a node.
+type Delivery struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Fanout        string                 `protobuf:"bytes,1,opt,name=fanout,proto3" json:"fanout,omitempty"`                               // the fan-out that serves the node; empty if none answers
+	Subscribers   bool                   `protobuf:"varint,2,opt,name=subscribers,proto3" json:"subscribers,omitempty"`                    // a client or leaf link of the node subscribes to events
+	Revision      int64                  `protobuf:"varint,3,opt,name=revision,proto3" json:"revision,omitempty"`                          // the revision up to which they have every event
+	DelayMillis   uint64                 `protobuf:"varint,4,opt,name=delay_millis,json=delayMillis,proto3" json:"delay_millis,omitempty"` // how long an applied revision has been waiting for its delivery; 0 if none has
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Delivery) Reset() {
+	*x = Delivery{}
+	mi := &file_libs_api_kvpb_diagnostics_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Delivery) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Delivery) ProtoMessage() {}
+
+func (x *Delivery) ProtoReflect() protoreflect.Message {
+	mi := &file_libs_api_kvpb_diagnostics_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Delivery.ProtoReflect.Descriptor instead.
+func (*Delivery) Descriptor() ([]byte, []int) {
+	return file_libs_api_kvpb_diagnostics_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Delivery) GetFanout() string {
+	if x != nil {
+		return x.Fanout
+	}
+	return ""
+}
+
+func (x *Delivery) GetSubscribers() bool {
+	if x != nil {
+		return x.Subscribers
+	}
+	return false
+}
+
+func (x *Delivery) GetRevision() int64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+func (x *Delivery) GetDelayMillis() uint64 {
+	if x != nil {
+		return x.DelayMillis
+	}
+	return 0
+}
+
 // ForeignServer is a server of another cluster whose routes a node has refused in the last ten seconds.
 type ForeignServer struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -171,7 +248,7 @@ type ForeignServer struct {
 
 func (x *ForeignServer) Reset() {
 	*x = ForeignServer{}
-	mi := &file_libs_api_kvpb_diagnostics_proto_msgTypes[1]
+	mi := &file_libs_api_kvpb_diagnostics_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -183,7 +260,7 @@ func (x *ForeignServer) String() string {
 func (*ForeignServer) ProtoMessage() {}
 
 func (x *ForeignServer) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_diagnostics_proto_msgTypes[1]
+	mi := &file_libs_api_kvpb_diagnostics_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -196,7 +273,7 @@ func (x *ForeignServer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForeignServer.ProtoReflect.Descriptor instead.
 func (*ForeignServer) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_diagnostics_proto_rawDescGZIP(), []int{1}
+	return file_libs_api_kvpb_diagnostics_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *ForeignServer) GetName() string {
@@ -232,7 +309,7 @@ type RoundTrip struct {
 
 func (x *RoundTrip) Reset() {
 	*x = RoundTrip{}
-	mi := &file_libs_api_kvpb_diagnostics_proto_msgTypes[2]
+	mi := &file_libs_api_kvpb_diagnostics_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -244,7 +321,7 @@ func (x *RoundTrip) String() string {
 func (*RoundTrip) ProtoMessage() {}
 
 func (x *RoundTrip) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_diagnostics_proto_msgTypes[2]
+	mi := &file_libs_api_kvpb_diagnostics_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -257,7 +334,7 @@ func (x *RoundTrip) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoundTrip.ProtoReflect.Descriptor instead.
 func (*RoundTrip) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_diagnostics_proto_rawDescGZIP(), []int{2}
+	return file_libs_api_kvpb_diagnostics_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *RoundTrip) GetMember() string {
@@ -294,7 +371,7 @@ type AddressProbe struct {
 
 func (x *AddressProbe) Reset() {
 	*x = AddressProbe{}
-	mi := &file_libs_api_kvpb_diagnostics_proto_msgTypes[3]
+	mi := &file_libs_api_kvpb_diagnostics_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -306,7 +383,7 @@ func (x *AddressProbe) String() string {
 func (*AddressProbe) ProtoMessage() {}
 
 func (x *AddressProbe) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_diagnostics_proto_msgTypes[3]
+	mi := &file_libs_api_kvpb_diagnostics_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -319,7 +396,7 @@ func (x *AddressProbe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddressProbe.ProtoReflect.Descriptor instead.
 func (*AddressProbe) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_diagnostics_proto_rawDescGZIP(), []int{3}
+	return file_libs_api_kvpb_diagnostics_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *AddressProbe) GetMember() string {
@@ -362,7 +439,7 @@ type CertificateExpiry struct {
 
 func (x *CertificateExpiry) Reset() {
 	*x = CertificateExpiry{}
-	mi := &file_libs_api_kvpb_diagnostics_proto_msgTypes[4]
+	mi := &file_libs_api_kvpb_diagnostics_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -374,7 +451,7 @@ func (x *CertificateExpiry) String() string {
 func (*CertificateExpiry) ProtoMessage() {}
 
 func (x *CertificateExpiry) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_diagnostics_proto_msgTypes[4]
+	mi := &file_libs_api_kvpb_diagnostics_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -387,7 +464,7 @@ func (x *CertificateExpiry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateExpiry.ProtoReflect.Descriptor instead.
 func (*CertificateExpiry) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_diagnostics_proto_rawDescGZIP(), []int{4}
+	return file_libs_api_kvpb_diagnostics_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *CertificateExpiry) GetTimeMillis() int64 {
@@ -415,7 +492,7 @@ var File_libs_api_kvpb_diagnostics_proto protoreflect.FileDescriptor
 
 const file_libs_api_kvpb_diagnostics_proto_rawDesc = "" +
 	"\n" +
-	"\x1flibs/api/kvpb/diagnostics.proto\x12\tkvorum.v1\x1a\x1alibs/api/kvpb/policy.proto\"\xd7\x04\n" +
+	"\x1flibs/api/kvpb/diagnostics.proto\x12\tkvorum.v1\x1a\x1alibs/api/kvpb/policy.proto\"\x88\x05\n" +
 	"\vDiagnostics\x12\x1f\n" +
 	"\vsync_micros\x18\x01 \x01(\x04R\n" +
 	"syncMicros\x12&\n" +
@@ -432,7 +509,13 @@ const file_libs_api_kvpb_diagnostics_proto_rawDesc = "" +
 	"other_apis\x18\n" +
 	" \x01(\bR\totherApis\x12A\n" +
 	"\x0fforeign_servers\x18\v \x03(\v2\x18.kvorum.v1.ForeignServerR\x0eforeignServers\x12-\n" +
-	"\bpolicies\x18\f \x03(\v2\x11.kvorum.v1.PolicyR\bpolicies\"X\n" +
+	"\bpolicies\x18\f \x03(\v2\x11.kvorum.v1.PolicyR\bpolicies\x12/\n" +
+	"\bdelivery\x18\r \x01(\v2\x13.kvorum.v1.DeliveryR\bdelivery\"\x83\x01\n" +
+	"\bDelivery\x12\x16\n" +
+	"\x06fanout\x18\x01 \x01(\tR\x06fanout\x12 \n" +
+	"\vsubscribers\x18\x02 \x01(\bR\vsubscribers\x12\x1a\n" +
+	"\brevision\x18\x03 \x01(\x03R\brevision\x12!\n" +
+	"\fdelay_millis\x18\x04 \x01(\x04R\vdelayMillis\"X\n" +
 	"\rForeignServer\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04host\x18\x02 \x01(\tR\x04host\x12\x1f\n" +
@@ -465,26 +548,28 @@ func file_libs_api_kvpb_diagnostics_proto_rawDescGZIP() []byte {
 	return file_libs_api_kvpb_diagnostics_proto_rawDescData
 }
 
-var file_libs_api_kvpb_diagnostics_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
+var file_libs_api_kvpb_diagnostics_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
 var file_libs_api_kvpb_diagnostics_proto_goTypes = []any{
 	(*Diagnostics)(nil),       // 0: kvorum.v1.Diagnostics
-	(*ForeignServer)(nil),     // 1: kvorum.v1.ForeignServer
-	(*RoundTrip)(nil),         // 2: kvorum.v1.RoundTrip
-	(*AddressProbe)(nil),      // 3: kvorum.v1.AddressProbe
-	(*CertificateExpiry)(nil), // 4: kvorum.v1.CertificateExpiry
-	(*Policy)(nil),            // 5: kvorum.v1.Policy
+	(*Delivery)(nil),          // 1: kvorum.v1.Delivery
+	(*ForeignServer)(nil),     // 2: kvorum.v1.ForeignServer
+	(*RoundTrip)(nil),         // 3: kvorum.v1.RoundTrip
+	(*AddressProbe)(nil),      // 4: kvorum.v1.AddressProbe
+	(*CertificateExpiry)(nil), // 5: kvorum.v1.CertificateExpiry
+	(*Policy)(nil),            // 6: kvorum.v1.Policy
 }
 var file_libs_api_kvpb_diagnostics_proto_depIdxs = []int32{
-	2, // 0: kvorum.v1.Diagnostics.round_trips:type_name -> kvorum.v1.RoundTrip
-	3, // 1: kvorum.v1.Diagnostics.addresses:type_name -> kvorum.v1.AddressProbe
-	4, // 2: kvorum.v1.Diagnostics.certificate:type_name -> kvorum.v1.CertificateExpiry
-	1, // 3: kvorum.v1.Diagnostics.foreign_servers:type_name -> kvorum.v1.ForeignServer
-	5, // 4: kvorum.v1.Diagnostics.policies:type_name -> kvorum.v1.Policy
-	5, // [5:5] is the sub-list for method output_type
-	5, // [5:5] is the sub-list for method input_type
-	5, // [5:5] is the sub-list for extension type_name
-	5, // [5:5] is the sub-list for extension extendee
-	0, // [0:5] is the sub-list for field type_name
+	3, // 0: kvorum.v1.Diagnostics.round_trips:type_name -> kvorum.v1.RoundTrip
+	4, // 1: kvorum.v1.Diagnostics.addresses:type_name -> kvorum.v1.AddressProbe
+	5, // 2: kvorum.v1.Diagnostics.certificate:type_name -> kvorum.v1.CertificateExpiry
+	2, // 3: kvorum.v1.Diagnostics.foreign_servers:type_name -> kvorum.v1.ForeignServer
+	6, // 4: kvorum.v1.Diagnostics.policies:type_name -> kvorum.v1.Policy
+	1, // 5: kvorum.v1.Diagnostics.delivery:type_name -> kvorum.v1.Delivery
+	6, // [6:6] is the sub-list for method output_type
+	6, // [6:6] is the sub-list for method input_type
+	6, // [6:6] is the sub-list for extension type_name
+	6, // [6:6] is the sub-list for extension extendee
+	0, // [0:6] is the sub-list for field type_name
 }
 
 func init() { file_libs_api_kvpb_diagnostics_proto_init() }
@@ -499,7 +584,7 @@ func file_libs_api_kvpb_diagnostics_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_libs_api_kvpb_diagnostics_proto_rawDesc), len(file_libs_api_kvpb_diagnostics_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   5,
+			NumMessages:   6,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -14,5 +14,5 @@ var All = []Bug{
 	ProgressAhead, PlusLeftOut, TakeoverForgets, WindowOverflow, BoundForgotten, TailsLeftOut,
 	TwoPublishers, OldEpoch, Duplicates, FullForgets, InterruptionIgnored, AnchorForgotten,
 	FutureForgotten, HalfRevision, ProgressTrusted, CatchUpCutShort, BackfillSkipped, ListedIgnored,
-	ForeignRouteKept,
+	ForeignRouteKept, BatchGapAccepted, StreamRepeats, BatchReversed, OmittedUnchecked,
 }

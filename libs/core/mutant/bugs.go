@@ -147,6 +147,18 @@ const (
 	HalfRevision Bug = "half-revision"
 )
 
+// The delivery of events to a node: libs/core/fanout.
+const (
+	// BatchGapAccepted delivers a batch although an earlier one was lost.
+	BatchGapAccepted Bug = "batch-gap-accepted"
+	// StreamRepeats opens a stream one revision before the node's position.
+	StreamRepeats Bug = "stream-repeats"
+	// BatchReversed sends the messages of a batch in reverse order.
+	BatchReversed Bug = "batch-reversed"
+	// OmittedUnchecked trusts the fan-out that the events which it has omitted have no subscriber.
+	OmittedUnchecked Bug = "omitted-unchecked"
+)
+
 // The buses: libs/natsbus.
 const (
 	// ForeignRouteKept leaves a route to another cluster open.
