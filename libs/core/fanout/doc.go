@@ -3,9 +3,10 @@
 // no I/O and takes the time as an argument; services/watch and the simulator
 // perform its effects.
 //
-// Publisher turns committed events into messages, Window answers questions
-// about recently published events, and Grant says whether this replica may
-// publish now.
+// A replica reads the committed events into a Log, whose snapshots answer
+// requests for history. For each node that asks, a Stream turns them into
+// batches of messages, with a Publisher of its own. The node's Receiver chooses
+// a replica, and accepts only the batches that continue its position.
 //
 // # What watchers can rely on
 //
@@ -52,16 +53,14 @@
 // effect. A quiet watcher moves L only when Snapshot.Confirm says that its range
 // has not changed.
 //
-// # Takeover
+// # Earlier releases
 //
+// Nodes of 0.6.0 and earlier have no Receiver. While a cluster has one, a single
+// replica holds a Grant and broadcasts the messages: see Replica and Lifecycle.
 // A replica that may not publish keeps what it has received until the holder's
 // progress covers it. When it takes over, it publishes everything again that
 // the holder may not have published. What it never received from the feed it
 // cannot publish; the bound in Kv-Since then sends watchers to history.
 //
-// # Rest
-//
-// A replica that nobody needs (Replica.Rests) gives up the grant, and its life
-// ends. Its next life is that of a different replica, in a new epoch. Lifecycle
-// decides these transitions.
+// The idle state of Lifecycle remains only because releases have exported it.
 package fanout

@@ -2,10 +2,13 @@ package fanout
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/protocol/delivery"
 	"github.com/kvorum/kvorum/internal/protocol/eventwindow"
+	"github.com/kvorum/kvorum/internal/protocol/position"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/api/subject"
@@ -83,4 +86,12 @@ func sinceText(list []since) string {
 		}
 	}
 	return string(text)
+}
+
+// Repeated returns the message for an event that is sent outside a stream. Each element of its Kv-Since is its own position,
+// so a watcher that lacks the event asks for history.
+func Repeated(e *kvpb.Event) Message {
+	at := placeOf(e.Kv.Key)
+	list := slices.Repeat([]since{{position: position.Of(e)}}, len(at.appendTags(nil, e.Kv.Key)))
+	return eventMessage(api.SubjectWatch+at.tokens, e, at, sinceText(list), delivery.Epoch)
 }

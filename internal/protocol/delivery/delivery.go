@@ -1,0 +1,77 @@
+// Package delivery defines the messages by which a node gets the events for its subscribers from a fan-out. They travel in
+// the internal account. Package libs/core/fanout has the rules of both sides, and decision 49 the reasons.
+//
+// A node regularly sends a Poll to all fan-outs, and each answers with an Offer. The fan-out that the poll names also sends
+// a stream of batches. The node delivers a Batch only if it continues the node's position, and otherwise opens a new stream.
+package delivery
+
+import (
+	"encoding/hex"
+	"time"
+
+	"github.com/kvorum/kvorum/libs/api"
+)
+
+const (
+	// SubjectPoll carries a Poll, as JSON.
+	SubjectPoll = "delivery.poll"
+	// SubjectElected tells the fan-outs that a new leader answers their polls of the feed. The message is empty.
+	SubjectElected = "delivery.elected"
+)
+
+// SubjectOffer carries an Offer to a node, as JSON.
+func SubjectOffer(node string) string { return "delivery.offer." + hex.EncodeToString([]byte(node)) }
+
+// SubjectBatch carries a Batch to a node: see Batch.Append.
+func SubjectBatch(node string) string { return "delivery.batch." + hex.EncodeToString([]byte(node)) }
+
+// Epoch is in all messages of streams, and in the answers of the fan-outs that serve them. Clients ignore an epoch below
+// the highest that they have seen, so it is constant, and above those of the grants of earlier releases.
+var Epoch = api.Epoch{Term: 1_000_000_000, N: 1}
+
+// Poll is a node's request to all fan-outs.
+type Poll struct {
+	Node       string `json:"node"`
+	ClusterUID string `json:"cluster_uid,omitempty"`
+	// Sent is the time on the node's monotonic clock, in nanoseconds.
+	Sent int64 `json:"sent"`
+	// HasLeader is false while the node knows of no leader. Its stream then has no progress messages.
+	HasLeader bool `json:"has_leader,omitempty"`
+	// LeaderRoundTrips are the node's round trips to the fan-outs, if it is the leader.
+	LeaderRoundTrips map[string]time.Duration `json:"leader_round_trips,omitempty"`
+
+	// FanOut is the one that must send the stream. It is empty if the node wants none.
+	FanOut string `json:"fanout,omitempty"`
+	// Stream identifies the stream, and is below the sequence numbers of its progress messages. It is a Unix time in
+	// microseconds, so that those numbers also rise from one stream to the next.
+	Stream uint64 `json:"stream,omitempty"`
+	// After is the node's position, and Received the sum of the sizes of the stream's batches that it has delivered.
+	After    api.Position `json:"after"`
+	Received int64        `json:"received,omitempty"`
+	// All forbids the fan-out to omit events.
+	All bool `json:"all,omitempty"`
+}
+
+// Offer is a fan-out's answer to a Poll.
+type Offer struct {
+	FanOut string `json:"fanout"`
+	Sent   int64  `json:"sent"` // of the poll
+	// Through is the position up to which the fan-out has read the committed events.
+	Through api.Position `json:"through"`
+	// LeaderRoundTrip is the fan-out's entry in the last LeaderRoundTrips.
+	LeaderRoundTrip time.Duration `json:"leader_round_trip,omitempty"`
+	// Stopping withdraws the fan-out's offers. It is sent without a poll.
+	Stopping bool `json:"stopping,omitempty"`
+}
+
+// Batch describes a part of a stream: the messages for the events in (After, Through], and any tails and progress.
+type Batch struct {
+	Stream uint64
+	// Offset is the sum of the sizes of the stream's earlier batches. A size is an estimate of the bytes.
+	Offset, Size   int64
+	After, Through api.Position
+	// Omitted are the subjects of the events that have no message, because the fan-out knows of no subscriber at the node.
+	Omitted []string
+	// Compacted ends the stream: the events after After are gone. Through is then a committed position to continue from.
+	Compacted bool
+}

@@ -1,0 +1,49 @@
+package fanout
+
+import (
+	"github.com/kvorum/kvorum/internal/protocol/delivery"
+	"github.com/kvorum/kvorum/internal/protocol/position"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+)
+
+// Log has the events that a fan-out has read from the feed. Its snapshots answer requests for history, and are the source of
+// the nodes' streams. It belongs to one goroutine.
+type Log struct {
+	seen   *prefixes
+	window *window
+	// compacted is what requests are answered by. It becomes announced, the compacted revision of the store, once the log
+	// has reached that: until then, watchers are behind it only because the fan-out is.
+	compacted, announced int64
+	tags                 []uint64 // scratch
+}
+
+// NewLog returns a log for the events after start.
+func NewLog(l Limits, start api.Position) *Log {
+	l = l.withDefaults()
+	return &Log{seen: newPrefixes(l.Prefixes, start), window: newWindow(l.WindowEvents, l.WindowBytes, start)}
+}
+
+// Compacted takes the store's compacted revision.
+func (l *Log) Compacted(revision int64) { l.announced = max(l.announced, revision) }
+
+// Add takes the next page of the feed.
+func (l *Log) Add(page *kvpb.FeedResponse) {
+	l.Compacted(page.Compacted)
+	for _, e := range page.Events {
+		l.tags = placeOf(e.Kv.Key).appendTags(l.tags[:0], e.Kv.Key)
+		for _, tag := range l.tags {
+			l.seen.record(tag, position.Of(e))
+		}
+	}
+	l.window.add(page.Events)
+	l.window.reach(position.Clamped(page.Through))
+}
+
+// Snapshot returns the log as it is now.
+func (l *Log) Snapshot() *Snapshot {
+	if l.window.through().Revision >= l.announced-1 {
+		l.compacted = l.announced
+	}
+	return &Snapshot{view: l.window.view(), seen: l.seen, grant: Grant{epoch: delivery.Epoch}, compacted: l.compacted}
+}

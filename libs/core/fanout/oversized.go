@@ -1,0 +1,43 @@
+package fanout
+
+import (
+	"fmt"
+	"maps"
+	"strconv"
+	"strings"
+
+	"github.com/kvorum/kvorum/libs/api"
+)
+
+// WithinLimits returns the message, or a notice in its place if it would close a leaf link, or is above api.MaxPayloadBytes:
+// a few of those would make slow consumers of all watchers. NATS cannot send a message to only some subscribers of a subject,
+// so all of them get the notice. leafLimitBelow returns the limit of leaf links if a size exceeds it, and otherwise 0.
+func (m Message) WithinLimits(leafLimitBelow func(size int) int) Message {
+	size := api.MessageBytes(m.Header, m.Body)
+	if limit := leafLimitBelow(size); limit != 0 {
+		return oversizedNotice(m, size, fmt.Sprintf("the nodes' --leaf-max-payload-bytes of %d", limit))
+	}
+	if size > api.MaxPayloadBytes {
+		return oversizedNotice(m, size, strconv.Itoa(api.MaxPayloadBytes))
+	}
+	return m
+}
+
+// oversizedNotice has the position of an event, and an error in the place of its value. Its
+// Kv-Since names the event itself, so a watcher sees a gap and asks for the history.
+func oversizedNotice(event Message, size int, limit string) Message {
+	e := api.Errorf(api.KindTooLarge, "the event takes %d bytes, more than %s: read it with %s", size, limit, api.SubjectHistory)
+	h := map[string][]string{}
+	for _, name := range []string{api.HeaderRevision, api.HeaderSub, api.HeaderEpoch, api.HeaderKey, api.HeaderClusterUID} {
+		if v := event.Header[name]; v != nil {
+			h[name] = v
+		}
+	}
+	since := strings.Fields(event.Header[api.HeaderSince][0])
+	for i := range since {
+		since[i] = h[api.HeaderRevision][0] + "." + h[api.HeaderSub][0]
+	}
+	h[api.HeaderSince] = []string{strings.Join(since, " ")}
+	maps.Copy(h, e.Header())
+	return Message{Subject: event.Subject, Header: h, Body: e.Body()}
+}

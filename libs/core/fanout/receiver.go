@@ -1,0 +1,173 @@
+package fanout
+
+import (
+	"slices"
+
+	"github.com/kvorum/kvorum/internal/protocol/delivery"
+	"github.com/kvorum/kvorum/internal/protocol/position"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/core/mutant"
+)
+
+const (
+	// PollEvery is the usual interval of a node's polls. While its subscribers wait, the interval starts at pollRetry.
+	PollEvery = 1000 * millisecond
+	pollRetry = 50 * millisecond
+	// allFor is how long a node asks for all events after the fan-out has omitted one that had a subscriber.
+	allFor = 60_000 * millisecond
+)
+
+// Receiver is a node's side of the delivery. It has the position up to which the node's subscribers have every event. That
+// position passes an event only when its message is delivered, when it has no subscriber although it is committed, or when
+// all subscribers are disconnected.
+//
+// It is not safe for concurrent use. Call Poll whenever Due has come, which any other method may change.
+type Receiver struct {
+	node       string
+	unixMicros uint64 // at the Instant 0
+	subscribed func(subject string) bool
+
+	position, applied api.Position
+	wanted            bool // there may be subscribers
+	fanOuts           selector
+
+	stream, lastStream     uint64 // stream is 0 without one
+	received, acknowledged int64
+	batchAt                Instant // the last batch, or when the subscribers began to wait
+	allUntil, heldUntil    Instant
+	polledAt               Instant
+	urgent                 bool // the next poll is due at once
+}
+
+// NewReceiver returns the receiver of a node that has applied a revision, and has no clients yet. unixMicros is the time at the
+// Instant 0. subscribed must say exactly whether a client or leaf link of the node subscribes to a subject.
+func NewReceiver(node string, revision int64, unixMicros uint64, subscribed func(subject string) bool) *Receiver {
+	at := position.End(revision)
+	return &Receiver{node: node, unixMicros: unixMicros, subscribed: subscribed, position: at, applied: at, urgent: true}
+}
+
+// Position returns the node's position.
+func (r *Receiver) Position() api.Position { return r.position }
+
+// Wanted reports whether the node needs a stream.
+func (r *Receiver) Wanted() bool { return r.wanted }
+
+// FanOut returns the fan-out that must answer the requests of the node's clients, or "" if none is available.
+func (r *Receiver) FanOut(now Instant) string { return r.fanOuts.available(now) }
+
+// Applied takes that the node has reached a revision. complete says that events has all since the last call. Without a stream,
+// the position follows up to the first revision that has a subscriber.
+func (r *Receiver) Applied(events []*kvpb.Event, revision int64, complete bool, now Instant) {
+	follows := r.stream == 0 && complete && !r.applied.After(r.position)
+	r.applied = position.End(revision)
+	if follows {
+		through := r.applied
+		for _, e := range events {
+			if position.Of(e).After(r.position) && r.subscribed(api.SubjectWatch+placeOf(e.Kv.Key).tokens) {
+				through = position.End(e.Kv.ModRevision - 1)
+				break
+			}
+		}
+		r.position = later(r.position, through)
+	}
+	if r.applied.After(r.position) {
+		r.Subscribed(now)
+	}
+}
+
+// Subscribed takes that the node has a subscriber of events, tails or progress.
+func (r *Receiver) Subscribed(now Instant) {
+	if !r.wanted {
+		r.wanted, r.urgent, r.batchAt = true, true, now
+	}
+}
+
+// Committed returns the latest position that is known to be committed.
+func (r *Receiver) Committed() api.Position { return later(r.applied, r.fanOuts.committed) }
+
+// Unsubscribed takes that the node has had no subscriber at a moment at which a position was committed.
+func (r *Receiver) Unsubscribed(committed api.Position) {
+	r.Skip(committed, 0)
+	r.wanted = r.applied.After(r.position) // a later event may have a new subscriber
+}
+
+// Skip moves the position over events that the node need not deliver, and opens no stream before an Instant.
+func (r *Receiver) Skip(through api.Position, until Instant) {
+	r.position, r.heldUntil = later(r.position, through), max(r.heldUntil, until)
+	r.Reopen()
+}
+
+// Reopen abandons the stream. The progress messages of the next one make all watchers ask for history.
+func (r *Receiver) Reopen() {
+	r.urgent = r.urgent || r.stream != 0
+	r.stream, r.received, r.acknowledged = 0, 0, 0
+}
+
+// Offer takes a fan-out's answer to a poll.
+func (r *Receiver) Offer(o delivery.Offer, now Instant) {
+	if r.fanOuts.offer(o, now) {
+		r.Reopen()
+		r.urgent = true
+	}
+}
+
+// Batch reports whether the messages of a batch must be delivered, which must happen before those of the next. If the batch is
+// Compacted, the subscribers must be disconnected instead.
+func (r *Receiver) Batch(b *delivery.Batch, now Instant) bool {
+	if b.Stream != r.stream || r.stream == 0 {
+		return false
+	}
+	r.fanOuts.heard()
+	r.batchAt = now
+	if (b.Offset != r.received || b.After != r.position) && !mutant.Is(mutant.BatchGapAccepted) {
+		r.Reopen()
+		return false
+	}
+	if slices.ContainsFunc(b.Omitted, r.subscribed) && !mutant.Is(mutant.OmittedUnchecked) {
+		r.allUntil = now + allFor
+		r.Reopen()
+		return false
+	}
+	r.position, r.received = b.Through, b.Offset+b.Size
+	r.urgent = r.urgent || r.received-r.acknowledged >= streamWindow/4
+	if b.Compacted {
+		r.Reopen()
+	}
+	return true
+}
+
+// Due returns the time of the next poll.
+func (r *Receiver) Due() Instant {
+	switch {
+	case r.urgent:
+		return r.polledAt
+	case !r.wanted:
+		return r.polledAt + r.fanOuts.retry(r.polledAt)
+	}
+	retry := r.polledAt + max(pollRetry, (r.polledAt-r.batchAt)/8)
+	if r.stream != 0 {
+		retry = max(retry, r.batchAt+silence)
+	}
+	return min(r.polledAt+PollEvery, retry)
+}
+
+// Poll returns the poll to send now.
+func (r *Receiver) Poll(now Instant, hasLeader, leads bool) delivery.Poll {
+	if r.fanOuts.poll(r.applied, now) {
+		r.Reopen()
+	}
+	if r.stream == 0 && r.wanted && r.fanOuts.chosen != nil && now >= r.heldUntil {
+		r.stream = max(r.lastStream+1, r.unixMicros+uint64(now/1000))
+		r.lastStream, r.batchAt = r.stream, now
+	}
+	r.polledAt, r.urgent, r.acknowledged = now, false, r.received
+	p := delivery.Poll{Node: r.node, Sent: int64(now), HasLeader: hasLeader, After: r.position}
+	if r.stream != 0 {
+		p.FanOut, p.Stream, p.Received, p.All = r.fanOuts.chosen.name, r.stream, r.received, now < r.allUntil
+	}
+	if leads {
+		p.LeaderRoundTrips = r.fanOuts.roundTrips()
+	}
+	return p
+}

@@ -1,0 +1,154 @@
+package fanout
+
+import (
+	"slices"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/protocol/delivery"
+	"github.com/kvorum/kvorum/libs/api"
+)
+
+const (
+	// A node leaves a fan-out that does not answer within patienceMin and two round trips, if another one does. The first
+	// batch of a stream may take longer on a narrow link, so that time doubles with each such change, up to patienceMax,
+	// until there has been none for twice patienceMax.
+	patienceMin = 200 * millisecond
+	patienceMax = 15_000 * millisecond
+	// absentAfter is how long a fan-out may be silent, or behind the node, before it no longer counts.
+	absentAfter = 4000 * millisecond
+	// samplesMax round trips, half a PollEvery or more apart, make a fan-out's distance.
+	samplesMax = 6
+	// nearerBy is by how much another fan-out must be nearer than the chosen one, and nearerPart by which part of its distance.
+	nearerBy   = 3 * millisecond
+	nearerPart = 8
+)
+
+// selector chooses the fan-out of a node: the nearest of those that answer and keep up. Any choice is safe.
+type selector struct {
+	candidates []*candidate
+	chosen     *candidate
+	committed  api.Position // the highest position of any offer
+	// waiting says that the chosen fan-out has sent nothing since the poll at waitingSince.
+	waiting      bool
+	waitingSince Instant
+	// patience is what the last failover, at failedAt, has added to patienceMin.
+	patience, failedAt Instant
+	// expected is what the node had applied a PollEvery before marked, which it had applied at markedAt.
+	expected, marked api.Position
+	markedAt         Instant
+}
+
+type candidate struct {
+	name            string
+	answered        Instant // when the last poll that it has answered was sent
+	currentAt       Instant // when it was last not behind the node
+	samples         []Instant
+	sampledAt       Instant
+	leaderRoundTrip Instant
+}
+
+func (c *candidate) roundTrip() Instant { return slices.Min(c.samples) }
+
+// distance is the way of an event from the leader to the node. The last part counts twice, since requests take it too.
+func (c *candidate) distance() Instant { return c.leaderRoundTrip + 2*c.roundTrip() }
+
+// heard takes a message of the chosen fan-out.
+func (s *selector) heard() { s.waiting = false }
+
+// offer takes an offer, and reports whether the choice has changed.
+func (s *selector) offer(o delivery.Offer, now Instant) (changed bool) {
+	i := slices.IndexFunc(s.candidates, func(c *candidate) bool { return c.name == o.FanOut })
+	sent := Instant(o.Sent)
+	switch {
+	case o.Stopping && i >= 0:
+		changed = s.candidates[i] == s.chosen
+		s.candidates = slices.Delete(s.candidates, i, i+1)
+		if changed {
+			s.choose(nil)
+		}
+		return changed
+	case o.Stopping, sent > now: // the poll was one of an earlier process
+		return false
+	case i < 0:
+		i, s.candidates = len(s.candidates), append(s.candidates, &candidate{name: o.FanOut, currentAt: now})
+	}
+	c := s.candidates[i]
+	c.answered, c.leaderRoundTrip, s.committed = sent, Instant(o.LeaderRoundTrip), later(s.committed, o.Through)
+	if !s.expected.After(o.Through) {
+		c.currentAt = now
+	}
+	if len(c.samples) == 0 || now >= c.sampledAt+PollEvery/2 {
+		c.samples, c.sampledAt = append(c.samples[max(0, len(c.samples)+1-samplesMax):], now-sent), now
+	}
+	if s.chosen == nil || s.chosen == c {
+		changed = s.chosen == nil
+		s.choose(c)
+	}
+	return changed
+}
+
+func (s *selector) choose(c *candidate) { s.chosen, s.waiting = c, false }
+
+// poll takes that a poll is about to be sent, and reports whether the choice has changed.
+func (s *selector) poll(applied api.Position, now Instant) (changed bool) {
+	if now >= s.markedAt+PollEvery {
+		s.expected, s.marked, s.markedAt = s.marked, applied, now
+	}
+	if now >= s.failedAt+2*patienceMax {
+		s.patience = 0
+	}
+	s.candidates = slices.DeleteFunc(s.candidates, func(c *candidate) bool { return c != s.chosen && now >= c.answered+absentAfter })
+	if better, failover := s.better(now); better != nil {
+		if failover {
+			s.patience, s.failedAt = min(2*s.patience+patienceMin, patienceMax), now
+		}
+		s.choose(better)
+		changed = true
+	}
+	if !s.waiting {
+		s.waiting, s.waitingSince = true, now
+	}
+	return changed
+}
+
+// better returns the fan-out to change to, or nil, and whether the chosen one has failed.
+func (s *selector) better(now Instant) (best *candidate, failed bool) {
+	own := s.chosen
+	if own == nil {
+		return nil, false
+	}
+	failed = s.waiting && now >= s.waitingSince+patienceMin+s.patience+2*own.roundTrip()
+	for _, c := range s.candidates {
+		nearer := len(c.samples) == samplesMax && c.distance()+max(nearerBy, c.distance()/nearerPart) < own.distance()
+		switch {
+		case c == own, c.answered < s.waitingSince, best != nil && best.distance() <= c.distance():
+		case failed, !s.waiting && (c.currentAt >= own.currentAt+absentAfter || nearer && c.currentAt >= c.answered):
+			best = c
+		}
+	}
+	return best, failed
+}
+
+// retry returns the interval of polls, which is shorter soon after one has stayed unanswered.
+func (s *selector) retry(polledAt Instant) Instant {
+	if !s.waiting {
+		return PollEvery
+	}
+	return min(max(patienceMin+pollRetry, (polledAt-s.waitingSince)/8), PollEvery)
+}
+
+// available returns the name of the chosen fan-out, unless it has been silent for long.
+func (s *selector) available(now Instant) string {
+	if s.chosen == nil || s.waiting && now >= s.waitingSince+absentAfter {
+		return ""
+	}
+	return s.chosen.name
+}
+
+func (s *selector) roundTrips() map[string]time.Duration {
+	all := make(map[string]time.Duration, len(s.candidates))
+	for _, c := range s.candidates {
+		all[c.name] = time.Duration(c.roundTrip())
+	}
+	return all
+}
