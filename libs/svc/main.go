@@ -76,8 +76,9 @@ func exitCode(ctx context.Context, stderr io.Writer, name string, err error) int
 // whoMayNot says as whom the program runs, where that decides: in a container, or under a
 // service manager, it is seldom who made the files. Badger puts most errors into text.
 func whoMayNot(err error) string {
-	if uid := os.Getuid(); uid >= 0 && strings.Contains(err.Error(), fs.ErrPermission.Error()) {
-		return fmt.Sprintf(" (this program runs as user %d)", uid)
+	const runsAs = "this program runs as user" // an error about the data directory says so already
+	if uid, text := os.Getuid(), err.Error(); uid >= 0 && strings.Contains(text, fs.ErrPermission.Error()) && !strings.Contains(text, runsAs) {
+		return fmt.Sprintf(" (%s %d)", runsAs, uid)
 	}
 	return ""
 }

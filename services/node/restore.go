@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/kvorum/kvorum/internal/input/moment"
+	"github.com/kvorum/kvorum/internal/system/dirowner"
 	"github.com/kvorum/kvorum/libs/backup"
 	"github.com/kvorum/kvorum/libs/svc"
 	"github.com/kvorum/kvorum/services/node/internal/bootstrap"
@@ -41,7 +42,7 @@ func restoreMain(ctx context.Context, args []string) error {
 	if errors.Is(err, backup.ErrInexact) {
 		return fmt.Errorf("%w; --approximate accepts a nearby state", err)
 	} else if err != nil {
-		return err
+		return dirowner.Explain(r.DataDir, err)
 	}
 	if r.DryRun {
 		fmt.Printf("verified: %d keys as of revision %d (%s) were restored in %.1f s, and equal the backup\n",

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/internal/system/dirowner"
 	"github.com/kvorum/kvorum/libs/badgerstore"
 	"github.com/kvorum/kvorum/libs/certs"
 	rules "github.com/kvorum/kvorum/libs/core/joining"
@@ -31,7 +32,8 @@ const (
 // its leadership over, answers what it can and closes its files. An error says
 // why the node could not start or could not go on. A node whose data is damaged
 // rebuilds itself from a majority of healthy others and goes on.
-func Run(ctx context.Context, cfg Config) error {
+func Run(ctx context.Context, cfg Config) (err error) {
+	defer func() { err = dirowner.Explain(cfg.DataDir, err) }()
 	if err := cfg.check(); err != nil {
 		return err
 	}

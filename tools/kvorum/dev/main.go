@@ -12,6 +12,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/input/flaghelp"
 	"github.com/kvorum/kvorum/internal/input/flagvalue"
+	"github.com/kvorum/kvorum/internal/system/dirowner"
 	"github.com/kvorum/kvorum/libs/svc"
 )
 
@@ -49,7 +50,7 @@ func Main(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	ctx, stop := svc.UntilSignal(ctx, "kvorum dev", func(os.Signal) {})
 	defer stop()
 	if err := run(ctx, opts, stdout, stderr); err != nil {
-		fmt.Fprintf(stderr, "kvorum dev: %v\n", err)
+		fmt.Fprintf(stderr, "kvorum dev: %v\n", dirowner.Explain(opts.dataDir, err))
 		return svc.ExitFailure
 	}
 	return svc.ExitOK

@@ -8,6 +8,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/backups/encryption"
 	"github.com/kvorum/kvorum/internal/input/moment"
+	"github.com/kvorum/kvorum/internal/system/dirowner"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/drill"
 )
@@ -45,7 +46,7 @@ func SnapshotCommand() *command.Command {
 			case *following && args[0] == "-":
 				return command.Usagef("--follow cannot write to stdout: specify a directory")
 			case *following:
-				return followSnapshot(ctx, s, args[0], options)
+				return dirowner.Explain(args[0], followSnapshot(ctx, s, args[0], options))
 			case *alone:
 				s.Alone = true
 			}
