@@ -9,6 +9,7 @@ import (
 	"syscall"
 
 	"github.com/kvorum/kvorum/internal/system/process"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/logrelay"
 )
 
 // child is one process of the cluster, with a log and a pid file in the data
@@ -21,6 +22,7 @@ type child struct {
 	argv    []string
 
 	process process.Process
+	log     logrelay.Relay
 	ended   bool // owned by cluster.run
 }
 
@@ -35,6 +37,7 @@ func (c *child) start(exits chan<- *child) error {
 		return cmd.Start()
 	}
 	_ = os.Rename(p.LogFile, p.LogFile+".old") // there is none the first time
+	c.log = logrelay.Relay{Name: c.name, Path: p.LogFile}
 	if err := p.Start(); err != nil {
 		return err
 	}

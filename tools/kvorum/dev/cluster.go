@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"slices"
 	"time"
 )
@@ -19,7 +20,7 @@ type cluster struct {
 	look           func()         // called every lookEvery once the cluster is ready
 }
 
-// lookEvery is how often a dev looks for what another one asks or answers.
+// lookEvery is how often a dev looks for what another one asks or answers, and at its children's logs.
 const lookEvery = 200 * time.Millisecond
 
 func newCluster(stdout, stderr io.Writer) *cluster {
@@ -47,13 +48,24 @@ func (c *cluster) run(ctx context.Context, announcement func() string, ready fun
 		case <-ctx.Done():
 			return nil
 		case <-look.C:
+			c.relayLogs()
 			c.look()
 		case ch := <-c.exits:
+			c.relayLogs()
 			c.ended(ch)
 			fmt.Fprintf(c.stderr, "kvorum dev: %s exited (%s), the other processes keep running; restart it with:\n  %s\n", ch.name, ch.outcome(), ch.command())
 		}
 	}
 	return errors.New("all nodes have exited")
+}
+
+// relayLogs passes the children's new warnings and errors on to stderr, because a container has no shell to read their files with.
+func (c *cluster) relayLogs() {
+	for _, ch := range c.children {
+		if ch.running() {
+			ch.log.Copy(c.stderr, slog.LevelWarn)
+		}
+	}
 }
 
 // begin starts the children that have not been started, and waits for ready.
@@ -99,8 +111,12 @@ func (c *cluster) awaitReady(ctx context.Context, ready func(context.Context) er
 		cancel()
 		<-finished
 	}()
+	look := time.NewTicker(lookEvery)
+	defer look.Stop()
 	for {
 		select {
+		case <-look.C:
+			c.relayLogs()
 		case <-ctx.Done():
 			return nil
 		case err := <-result:

@@ -194,10 +194,13 @@ func TestAddresses(t *testing.T) {
 	}
 }
 
+// info begins a line that stays in the log file.
+const info = "time=0 level=INFO "
+
 // polite stops on SIGTERM, stubborn does not, failing never starts.
 const (
-	polite   = `trap 'echo bye; exit 0' TERM; echo up; while :; do sleep 0.05; done`
-	stubborn = `trap '' TERM; echo up; while :; do sleep 0.05; done`
+	polite   = `trap 'echo ` + info + `bye; exit 0' TERM; echo ` + info + `up; while :; do sleep 0.05; done`
+	stubborn = `trap '' TERM; echo ` + info + `up; while :; do sleep 0.05; done`
 	failing  = `echo no disk >&2; exit 3`
 )
 
@@ -207,8 +210,8 @@ func TestClusterStops(t *testing.T) {
 		grace       time.Duration
 		log, stderr string
 	}{
-		{polite, time.Hour, "up\nbye", ""},
-		{stubborn, time.Millisecond, "up", "kvorum dev: node-1 did not stop within 1ms: killing it\n"},
+		{polite, time.Hour, info + "up\n" + info + "bye", ""},
+		{stubborn, time.Millisecond, info + "up", "kvorum dev: node-1 did not stop within 1ms: killing it\n"},
 	}
 	for _, tt := range tests {
 		c, _, stderr := fake(t, tt.script)
@@ -225,6 +228,24 @@ func TestClusterStops(t *testing.T) {
 		}
 		if _, err := os.Stat(node.pidFile()); err == nil {
 			t.Errorf("%s is left over", node.pidFile())
+		}
+	}
+}
+
+func TestWarningsReachStderr(t *testing.T) {
+	const script = `trap 'echo time=0 level=WARN peer gone; echo cannot close; exit 1' TERM
+		echo ` + info + `up; echo time=0 level=WARN slow; while :; do sleep 0.05; done`
+	for name, ready := range map[string]func(context.Context) error{
+		"ready":    func(context.Context) error { return nil },
+		"starting": func(ctx context.Context) error { <-ctx.Done(); return nil },
+	} {
+		c, _, stderr := fake(t, script)
+		c.grace = time.Hour
+		ctx, cancel := context.WithCancel(waittest.Context(t))
+		stderr.onWrite = func(string) { cancel() }
+		err := c.run(ctx, func() string { return "" }, ready)
+		if want := "node-1: time=0 level=WARN slow\nnode-1: cannot close\n"; err != nil || stderr.String() != want || !errors.Is(ctx.Err(), context.Canceled) {
+			t.Errorf("%s: %v, %v, stderr %q; want %q", name, err, ctx.Err(), stderr, want)
 		}
 	}
 }
@@ -302,7 +323,7 @@ func killWhenReady(t *testing.T, stdout *writer, children ...*child) {
 // waitLog waits until every child has logged that its trap is set.
 func waitLog(t *testing.T, children ...*child) {
 	if !wait.Until(waittest.Context(t), func() bool {
-		return !slices.ContainsFunc(children, func(ch *child) bool { return ch.lastWords() != "up" })
+		return !slices.ContainsFunc(children, func(ch *child) bool { return ch.lastWords() != info+"up" })
 	}) {
 		t.Error("the scripts do not start")
 	}

@@ -9,6 +9,8 @@
 // restart children by itself. Do not use it in production: all replicas share one
 // machine and one disk.
 //
+// Each child logs to a file in the data folder. Its warnings and errors also appear on dev's stderr.
+//
 // With another --nodes than before, the cluster grows or shrinks, while its clients go
 // on. New nodes join it one after the other; the last ones are removed from it, and then
 // their folders. If a dev runs in the data folder already, the second one asks it for that

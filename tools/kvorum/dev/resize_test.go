@@ -149,7 +149,7 @@ func errorText(err error) string {
 // The nodes change while the cluster runs: one that is new is started, one that leaves may
 // end, and whoever runs goes on.
 func TestClusterChanges(t *testing.T) {
-	c, stdout, stderr := fake(t, polite, "trap 'exit 1' TERM; "+polite[strings.Index(polite, "echo up"):])
+	c, stdout, stderr := fake(t, polite, "trap 'exit 1' TERM; "+polite[strings.LastIndex(polite, "echo "):])
 	first, leaving := c.children[0], c.children[1]
 	var pid int // of the one that goes on
 	joining := &child{name: name(2), node: true, dir: first.dir, argv: []string{"sh", "-c", polite}}

@@ -2,6 +2,7 @@ package dev
 
 import (
 	"fmt"
+	"log/slog"
 	"os"
 	"slices"
 	"syscall"
@@ -38,6 +39,7 @@ func (c *cluster) stop() {
 	if strays := c.strays(); len(strays) > 0 {
 		defer fmt.Fprintf(c.stderr, "kvorum dev: %s\n", describe(strays))
 	}
+	c.relayLogs()
 	left := 0
 	for _, ch := range c.children {
 		if ch.running() {
@@ -50,6 +52,7 @@ func (c *cluster) stop() {
 	for left > 0 {
 		select {
 		case ch := <-c.exits:
+			ch.log.Copy(c.stderr, slog.LevelError) // children that stop together warn of each other
 			c.ended(ch)
 			left--
 		case <-force.C:
