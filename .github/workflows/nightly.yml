@@ -32,6 +32,8 @@ jobs:
           fetch-depth: 0
           persist-credentials: false
       - uses: ./.github/actions/go
+      - if: startsWith(matrix.target, 'stress')
+        uses: ./.github/actions/rust
       - if: matrix.target == 'test-newest'
         uses: actions/setup-node@v5
         with:
@@ -43,7 +45,7 @@ jobs:
         uses: ./.github/actions/evidence
       - name: Keep the input that failed
         if: failure() && (startsWith(matrix.target, 'fuzz') || startsWith(matrix.target, 'stress'))
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v7
         with:
           name: fuzz-inputs-${{ strategy.job-index }}
           path: "**/testdata/fuzz"

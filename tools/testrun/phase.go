@@ -17,6 +17,8 @@ type phase struct {
 	slots    int
 	needs    []string // phases of the tier setup, which run first
 	requires requirement
+	// mandatory makes the phase fail if its requirement is not met. Other phases are then skipped.
+	mandatory bool
 	// budget, if set, ends the phase without a failure. The summary lists what it has not reached.
 	budget time.Duration
 	// takes is the time below which it has no result, so a search does not start it with less.

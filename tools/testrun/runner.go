@@ -70,7 +70,11 @@ func (r *runner) runPhase(ctx context.Context, p phase) {
 		return
 	}
 	if p.requires.condition != "" && j.shell(context.Background(), step{script: p.requires.condition}).Run() != nil {
-		r.results.add(event{Phase: p.name, Action: "skip", Output: "needs " + p.requires.text})
+		e := event{Phase: p.name, Action: "skip", Output: "needs " + p.requires.text}
+		if p.mandatory {
+			e.Action, e.Repeat = "fail", j.repeat("")
+		}
+		r.results.add(e)
 		return
 	}
 	fmt.Fprintf(r.out, "== %s: %s (after %.0f s)\n", p.name, p.about, time.Since(r.started).Seconds())

@@ -63,6 +63,17 @@ func TestFailureHidesNoLaterStep(t *testing.T) {
 	}
 }
 
+func TestMandatoryPhaseIsNotSkipped(t *testing.T) {
+	summary, err := runPhases(t, t.Context(),
+		phase{name: "a", slots: 1, mandatory: true, requires: requirement{"have no-such-program", "a program"}, steps: script("true")},
+		phase{name: "b", slots: 1, mandatory: true, requires: requirement{"have sh", "a shell"}, steps: script("true")},
+	)
+	check(t, summary, []string{"FAILED a\n    needs a program"}, []string{"SKIPPED", "FAILED b"})
+	if err == nil {
+		t.Error("the run has passed")
+	}
+}
+
 func TestEvidenceOfFailedTestsIsKept(t *testing.T) {
 	enterSample(t)
 	summary, _ := runPhases(t, t.Context(), phase{name: "p", slots: 1, steps: []step{{dirs: []string{"logs"}, run: "Good|Bad"}}})

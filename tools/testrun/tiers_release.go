@@ -8,10 +8,12 @@ import (
 // alone are the slots of a phase beside which no other starts a cluster.
 const alone = math.MaxInt32
 
+const controlPlanePath = `PATH="${KVORUM_CONTROL_PLANE:+$KVORUM_CONTROL_PLANE:}$PATH"`
+
 // releasePhases take long, and rarely change their result.
 func releasePhases(g groups) []phase {
 	controlPlane := requirement{
-		root.condition + ` && PATH="${KVORUM_CONTROL_PLANE:+$KVORUM_CONTROL_PLANE:}$PATH" &&
+		root.condition + " && " + controlPlanePath + ` &&
 			have ip nsenter unshare helm kubectl kube-apiserver kube-controller-manager kube-scheduler`,
 		root.text + ", ip, helm, kubectl, kube-apiserver, kube-controller-manager and kube-scheduler",
 	}
@@ -35,7 +37,13 @@ func releasePhases(g groups) []phase {
 		{name: "fuzz", about: "guided fuzzing of every target", slots: 4, steps: script("sh tests/fuzz.sh")},
 		{name: "docs-site", about: "the manual as a site", steps: script("make docs-site")},
 		{name: "torture-slow", about: "each slow fault once", slots: alone, requires: faults, steps: script(`sh tests/slow.sh "$KVORUM_TEST_SEED"`)},
-		{name: "kubernetes", about: "the chart on a real control plane", slots: alone, requires: controlPlane,
+		{name: "issuers", about: "logins with the tokens of Kubernetes and of an OIDC provider", slots: 4, needs: programs, mandatory: true,
+			requires: requirement{controlPlanePath + " && have kube-apiserver kubectl node npm", "kube-apiserver, kubectl, and Node with npm"},
+			steps: []step{
+				{script: `npm install --prefix "$TESTRUN_WORK/oidc" --no-audit --no-fund --ignore-scripts oidc-provider@9.16.1`},
+				{dirs: []string{"tests/tokens"}, run: "^Test(Kubernetes|OIDCProvider)$", env: controlPlanePath + ` KVORUM_TEST_OIDC_PROVIDER="$TESTRUN_WORK/oidc"`},
+			}},
+		{name: "kubernetes", about: "the chart on a real control plane", slots: alone, requires: controlPlane, mandatory: true,
 			steps: []step{{script: "make test-kubernetes", dirs: []string{"tests/kubernetes/e2e"}}}},
 	}
 }

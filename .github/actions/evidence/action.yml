@@ -6,7 +6,7 @@ runs:
   steps:
     - shell: bash
       run: sudo sh -c 'cd /tmp && tar -cz --sparse --ignore-failed-read kvorum-results-* kvorum-torture-*' >evidence.tar.gz
-    - uses: actions/upload-artifact@v4
+    - uses: actions/upload-artifact@v7
       with:
         name: evidence-${{ github.job }}-${{ strategy.job-index }}
         path: evidence.tar.gz
