@@ -14,6 +14,11 @@ import (
 // volumes, and begins another one from the backup.
 func (s *stack) restore(t *testing.T) {
 	t.Helper()
+	s.runScript(t, s.restoreScript(t))
+}
+
+func (s *stack) restoreScript(t *testing.T) string {
+	t.Helper()
 	page, err := os.ReadFile(filepath.Join(s.repo, "docs/operate/backup.md"))
 	must.OK(t, err)
 	_, section, _ := strings.Cut(string(page), "### With the compose file\n")
@@ -22,7 +27,7 @@ func (s *stack) restore(t *testing.T) {
 	if !found {
 		t.Fatal("docs/operate/backup.md does not tell how to restore with the compose file")
 	}
-	s.runScript(t, script)
+	return script
 }
 
 // recoverMajority runs the commands with which docs/install/compose.md starts a new stack from the data of node-1.
@@ -35,7 +40,8 @@ func (s *stack) recoverMajority(t *testing.T) {
 	if len(commands) == 0 {
 		t.Fatal("docs/install/compose.md does not tell how to recover a lost majority")
 	}
-	s.runScript(t, strings.Join(commands, "\n"))
+	_, restore, _ := strings.Cut(s.restoreScript(t), "\n\n") // what follows the save
+	s.runScript(t, strings.Join(append(commands, restore), "\n"))
 }
 
 // runScript runs commands of the manual on the stack.

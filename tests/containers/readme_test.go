@@ -10,13 +10,18 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/kvorum/kvorum/internal/testkit/must"
+	"github.com/kvorum/kvorum/tests/harness"
 )
 
-// runREADME runs the commands of the README's quick start in a container.
+// runREADME runs the requests of the README's quick start on the host, and its kvorum commands in a container.
 func (s *stack) runREADME() {
 	text, err := os.ReadFile(filepath.Join(s.repo, "README.md"))
 	must.OK(s.t, err)
 	printed := map[string]string{}
+	env := []string{"NATS_URL=" + s.urls[0], "PATH=" + filepath.Dir(harness.NATSCLI(s.t)) + ":" + os.Getenv("PATH")}
+	for _, m := range regexp.MustCompile(`(?m)^\$ (nats req .*kv\.(\w+).*)`).FindAllStringSubmatch(string(text), -1) {
+		printed[m[2]] = output(s.t, s.repo, env, "sh", "-c", m[1])
+	}
 	for _, m := range regexp.MustCompile(`(?m)^\$ (kvorum .*)`).FindAllStringSubmatch(string(text), -1) {
 		command := strings.Fields(m[1])
 		printed[command[1]] = s.run(append([]string{"exec", "-T", "node-1"}, command...)...)

@@ -22,8 +22,31 @@ func (l *lab) startDev(nodes int) {
 		until grep -qsx ready /var/log/dev.log; do sleep 0.1; done`, nodes), "admin")
 }
 
+// TestQuickStart follows the pages that begin with the nats command. The cluster of make run stands in for that of Compose.
 func TestQuickStart(t *testing.T) {
-	develop(t, 3).open("README.md").followRest()
+	t.Parallel()
+	needs(t, "jq")
+	nats := harness.NATSCLI(t)
+	open := func(t *testing.T, file string) *page {
+		l := newLab(t)
+		l.programs = append(l.programs, nats)
+		l.boot("admin")
+		l.startDev(3)
+		return l.open(file, newMask(`^\d\d:\d\d:\d\d`, "TIME"))
+	}
+	subscribeAndPut := func(p *page, heading string) {
+		p.followNext(heading) // nats prints "Subscribing" before it subscribes
+		p.do(`until kvorum clients -o json | grep -q '"watches":"1"'; do sleep 0.1; done`, "admin")
+		p.follow(heading)
+	}
+	t.Run("README", func(t *testing.T) {
+		p := open(t, "README.md")
+		subscribeAndPut(p, "Quick start")
+		p.do("kill -9 $(cat data/node-2.pid)", "admin")
+		p.followRest()
+	})
+	t.Run("compose", func(t *testing.T) { subscribeAndPut(open(t, "docs/install/compose.md"), "Docker Compose") })
+	t.Run("nats", func(t *testing.T) { open(t, "docs/use/nats.md").followRest() })
 }
 
 func TestGuides(t *testing.T) {

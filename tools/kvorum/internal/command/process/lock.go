@@ -53,7 +53,8 @@ func LockCommand() *command.Command {
 			"and SIGKILL 5 s later, or sooner if the lock is about to expire. Only then is the lock released. If the\n" +
 			"command exits by itself, its background processes continue without the lock. Ctrl-C and Ctrl-Z go to the\n" +
 			"command, which keeps the lock while it is suspended.\n\n" +
-			"The exit code is the command's, or 128 plus the signal that terminated it; 1 if the lock was lost; 3 if --wait\n" +
+			"The exit code is the command's, or 128 plus the signal that terminated it. After a lost lock, that is usually\n" +
+			"143, or 1 if the command exits with 0. The code is 3 if --wait\n" +
 			"timed out, with --no-wait if the lock is held, or with --list if nobody holds the lock.",
 		Run: func(ctx context.Context, s *command.Session, args []string) error {
 			switch {
