@@ -18,14 +18,6 @@ type revocation struct{ issuerKey, serial string }
 // maxCRLBytes limits a file of revocation lists. In PEM, that is about a million certificates.
 const maxCRLBytes = 64 << 20
 
-// verifiedCRL is the content of a file of revocation lists. It never changes.
-type verifiedCRL struct {
-	revoked map[revocation]bool
-	signers []*x509.Certificate
-	due     time.Time // the earliest next update of a list
-	skipped []string  // the issuers of the lists in Files.GatewaysCRL that do not apply
-}
-
 // loadCRL applies the revocation lists. A CA that is revoked itself is no longer trusted.
 func (l *loaded) loadCRL(cache *crlCache, now time.Time) (err error) {
 	if l.roots == nil {
@@ -34,42 +26,38 @@ func (l *loaded) loadCRL(cache *crlCache, now time.Time) (err error) {
 	if l.crl, err = cache.load(l, now); err != nil {
 		return err
 	}
-	l.revoked, l.crlCAs, l.crlEnds = l.crl.revoked, l.crl.signers, l.crl.due
 	l.dropRevokedCAs()
 	return nil
 }
 
 // verifyCRL parses revocation lists, each of which a CA in the CA file must have signed, except in
-// Files.GatewaysCRL. That CA may be outside its validity period: its list must not keep the others
-// from being loaded, and still applies.
-func (l *loaded) verifyCRL(raw []byte) (*verifiedCRL, error) {
-	lists, err := parseCRLs(raw)
+// Files.GatewaysCRL. earlier are the lists that were in effect so far.
+func (l *loaded) verifyCRL(raw []byte, earlier []*signedList) (*verifiedCRL, error) {
+	parsed, err := parseCRLs(raw)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", l.files.CRL, err)
 	}
-	v := &verifiedCRL{revoked: map[revocation]bool{}}
+	lists, foreign := l.signed(parsed)
+	if len(foreign) > 0 && l.files.GatewaysCRL == "" {
+		return nil, fmt.Errorf("the list of %q in %s is not signed by a CA in %s", foreign[0], l.files.CRL, l.files.CA)
+	}
+	v := combine(lists, earlier, l.cas)
+	v.skipped = foreign
+	return v, nil
+}
+
+// signed returns the lists that a CA in the CA file has signed, and the issuers of the others. That CA may be
+// outside its validity period: its list must not keep the others from being loaded, and still applies.
+func (l *loaded) signed(parsed []*x509.RevocationList) (lists []*signedList, foreign []string) {
 	signers := slices.Concat(l.cas, l.inactive)
-	for _, list := range lists {
-		i := slices.IndexFunc(signers, func(ca *x509.Certificate) bool { return signedList(ca, list) })
-		if i < 0 && l.files.GatewaysCRL != "" {
-			v.skipped = append(v.skipped, list.Issuer.String())
-			continue
-		}
-		if i < 0 {
-			return nil, fmt.Errorf("the list of %q in %s is not signed by a CA in %s", list.Issuer, l.files.CRL, l.files.CA)
-		}
-		v.signers = append(v.signers, signers[i])
-		issuerKey := string(signers[i].RawSubjectPublicKeyInfo)
-		for _, entry := range list.RevokedCertificateEntries {
-			v.revoked[revocation{issuerKey, entry.SerialNumber.String()}] = true
-		}
-		// Nobody updates the list of an expired CA, so that is not warned of.
-		next := list.NextUpdate
-		if i < len(l.cas) && !next.IsZero() && (v.due.IsZero() || next.Before(v.due)) {
-			v.due = next
+	for _, list := range parsed {
+		if i := slices.IndexFunc(signers, func(ca *x509.Certificate) bool { return hasSigned(ca, list) }); i >= 0 {
+			lists = append(lists, newSignedList(list, signers[i]))
+		} else {
+			foreign = append(foreign, list.Issuer.String())
 		}
 	}
-	return v, nil
+	return lists, foreign
 }
 
 func (l *loaded) dropRevokedCAs() {
@@ -79,7 +67,7 @@ func (l *loaded) dropRevokedCAs() {
 	}
 }
 
-func signedList(ca *x509.Certificate, list *x509.RevocationList) bool {
+func hasSigned(ca *x509.Certificate, list *x509.RevocationList) bool {
 	return bytes.Equal(ca.RawSubject, list.RawIssuer) && ca.CheckSignature(list.SignatureAlgorithm, list.RawTBSRevocationList, list.Signature) == nil
 }
 
@@ -116,9 +104,9 @@ func parseCRLs(raw []byte) (lists []*x509.RevocationList, err error) {
 }
 
 func (l *loaded) isRevoked(c *x509.Certificate) bool {
-	return slices.ContainsFunc(l.crlCAs, func(ca *x509.Certificate) bool {
-		return l.revoked[revocation{string(ca.RawSubjectPublicKeyInfo), c.SerialNumber.String()}] &&
-			ca.CheckSignature(c.SignatureAlgorithm, c.RawTBSCertificate, c.Signature) == nil
+	return slices.ContainsFunc(l.crl.inEffect(), func(list *signedList) bool {
+		return l.crl.revoked[revocation{list.signerKey, c.SerialNumber.String()}] &&
+			list.signer.CheckSignature(c.SignatureAlgorithm, c.RawTBSCertificate, c.Signature) == nil
 	})
 }
 
@@ -135,8 +123,8 @@ func (l *loaded) revokesMoreThan(earlier *loaded) bool {
 	if l.crl == earlier.crl {
 		return false
 	}
-	for r := range l.revoked {
-		if !earlier.revoked[r] {
+	for r := range l.crl.revoked {
+		if !earlier.crl.revoked[r] {
 			return true
 		}
 	}

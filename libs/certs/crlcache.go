@@ -19,6 +19,9 @@ type crlCache struct {
 
 	cas, inactive []*x509.Certificate
 
+	// inEffect has the lists whose revocations a changed file must not undo.
+	inEffect []*signedList
+
 	// What verifyCRL returned for that content and those CAs.
 	crl *verifiedCRL
 	err error
@@ -37,7 +40,7 @@ func (c *crlCache) load(l *loaded, now time.Time) (*verifiedCRL, error) {
 	}
 	if sum := sha256.Sum256(raw); !sameCAs || sum != c.sum {
 		c.sum, c.cas, c.inactive = sum, l.cas, l.inactive
-		c.crl, c.err = l.verifyCRL(raw)
+		c.crl, c.err = l.verifyCRL(raw, c.inEffect)
 	}
 	c.info, c.readAt = info, now
 	return c.crl, c.err

@@ -23,5 +23,6 @@
 // trusted as a node.
 //
 // Revocation lists apply to the certificates of clients and of other nodes. They are
-// reloaded with the other files, and Watch closes the connections that they revoke.
+// reloaded with the other files, and Watch closes the connections that they revoke. An older
+// list undoes no revocation.
 package certs

@@ -116,8 +116,8 @@ func (l *loaded) warning(now time.Time) string {
 		return fmt.Sprintf("the CA in %s expires on %s, and all of its certificates with it: replace it before then, for example with kvorum cert renew", l.files.CA, l.caEnds.Format(day))
 	case !issuerEnds.IsZero() && issuerEnds.Before(now.Add(warnBefore)):
 		return fmt.Sprintf("the CA that signed the certificate in %s expires on %s, and the certificate with it: replace it before then", l.files.Cert, issuerEnds.Format(day))
-	case !l.crlEnds.IsZero() && l.crlEnds.Before(now):
-		return fmt.Sprintf("a revocation list in %s was due for an update on %s: it still applies, but may lack newer revocations", l.files.CRL, l.crlEnds.Format(day))
+	case l.crl.overdue(now):
+		return fmt.Sprintf("a revocation list in %s was due for an update on %s: it still applies, but may lack newer revocations", l.files.CRL, l.crl.due.Format(day))
 	}
 	return ""
 }

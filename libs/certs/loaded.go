@@ -22,10 +22,7 @@ type loaded struct {
 	// removals counts the reloads up to this one that removed a CA or revoked a certificate.
 	removals int
 
-	crl     *verifiedCRL        // nil without
-	revoked map[revocation]bool // those of crl, and of earlier lists while the files cannot be reloaded
-	crlCAs  []*x509.Certificate // those that signed a list
-	crlEnds time.Time           // the earliest next update of a list
+	crl *verifiedCRL // nil without
 
 	minVersion uint16
 	suites     []uint16 // nil: the defaults
@@ -130,7 +127,7 @@ func (l *loaded) loadCA(now time.Time) error {
 // same reports whether two contents have the same effect.
 func (l *loaded) same(other *loaded) bool {
 	return slices.EqualFunc(l.chain, other.chain, (*x509.Certificate).Equal) && (l.roots == nil || l.roots.Equal(other.roots)) &&
-		l.crl == other.crl && len(l.revoked) == len(other.revoked)
+		l.crl == other.crl
 }
 
 // verifiesLike reports whether verifying the own certificate would only repeat what was done for earlier contents.

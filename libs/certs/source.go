@@ -3,7 +3,6 @@ package certs
 import (
 	"context"
 	"log/slog"
-	"maps"
 	"os"
 	"slices"
 	"sync"
@@ -19,9 +18,11 @@ type Source struct {
 	files    Files
 	log      *slog.Logger
 	newest   atomic.Pointer[loaded]
-	node     atomic.Bool // only a node's certificate is good
-	service  bool        // a user's certificate is refused
-	accepted *sync.Map   // keys are *accepted
+	node     atomic.Bool                 // only a node's certificate is good
+	service  bool                        // a user's certificate is refused
+	accepted *sync.Map                   // keys are *accepted
+	failure  atomic.Pointer[error]       // the result of the last reload
+	saved    atomic.Pointer[verifiedCRL] // see SaveRevocations
 
 	reloading sync.Mutex // of these:
 	every     time.Duration
@@ -75,6 +76,7 @@ func (s *Source) look(now time.Time) {
 			return // opening a pipe again could wait forever
 		}
 	}
+	s.crl.inEffect = s.newest.Load().crl.inEffect()
 	l, err := s.files.load(s.crl, now)
 	if err == nil && s.node.Load() && !l.verifiesLike(s.newest.Load(), now) {
 		err = l.verifyNode(l.chain)
@@ -82,6 +84,7 @@ func (s *Source) look(now time.Time) {
 	if err == nil && s.service {
 		err = l.verifyService()
 	}
+	s.failure.Store(&err)
 	if err != nil {
 		level := slog.LevelWarn
 		if s.files.CRL != "" {
@@ -99,6 +102,7 @@ func (s *Source) look(now time.Time) {
 		s.newest.Store(l)
 		s.log.Info("reloaded the TLS files; new connections use them", "cert", s.files.Cert, "ca", s.files.CA)
 		s.warnOfSkipped(l)
+		s.warnOfKept(l)
 	}
 	s.warn(l.warning(now))
 }
@@ -112,9 +116,7 @@ func (s *Source) reloadRevocations(now time.Time) {
 		return
 	}
 	l := *before
-	l.crl, l.revoked = fresh.crl, maps.Clone(before.revoked)
-	maps.Copy(l.revoked, fresh.revoked)
-	l.crlCAs = slices.Concat(before.crlCAs, fresh.crlCAs)
+	l.crl = fresh.crl.keeping(before.crl.lists, slices.Concat(before.cas, fresh.cas))
 	l.dropRevokedCAs()
 	l.removals++
 	s.newest.Store(&l)
@@ -126,6 +128,12 @@ func (s *Source) warnOfSkipped(l *loaded) {
 	if l.crl != nil && len(l.crl.skipped) > 0 {
 		s.log.Warn("a revocation list of the gateways does not apply to this program, because no CA in its --ca-file has signed it: "+
 			"to revoke certificates here, set --crl-file (in the Helm chart, tls.crl)", "issuers", l.crl.skipped, "crl", s.files.CRL, "ca", s.files.CA)
+	}
+}
+
+func (s *Source) warnOfKept(l *loaded) {
+	if l.crl != nil && l.crl.missing > 0 {
+		s.log.Error("the revocation list lacks earlier revocations, which stay in effect: install the current list", "crl", s.files.CRL, "revocations", l.crl.missing)
 	}
 }
 

@@ -29,6 +29,7 @@ const crlName = "crl.pem"
 // that certificate and all others with the same key.
 //
 // The list also gets the entries of the CA's other lists in the folder. Lists of other CAs in crl.pem stay.
+// Revoke fails if the last list that it has written is not among them, nor a later one.
 func (a *Authority) Revoke(targets ...string) (path string, revoked []*x509.Certificate, err error) {
 	unlock, err := a.lock()
 	if err != nil {
@@ -58,12 +59,19 @@ func (a *Authority) Revoke(targets ...string) (path string, revoked []*x509.Cert
 	if err != nil {
 		return "", nil, err
 	}
-	der, err := a.signList(lists, revoked)
+	number, err := a.nextNumber(lists)
+	if err != nil {
+		return "", nil, err
+	}
+	der, err := a.signList(number, lists, revoked)
 	if err != nil {
 		return "", nil, err
 	}
 	path = filepath.Join(a.dir, crlName)
-	return path, revoked, a.writeList(path, der)
+	if err := a.writeList(path, der); err != nil {
+		return "", nil, err
+	}
+	return path, revoked, a.recordNumber(number)
 }
 
 // issued returns the certificates in the folder that the CA has signed, the replaced ones first.
@@ -112,12 +120,16 @@ func (a *Authority) selectFrom(issued []*x509.Certificate, target string) ([]*x5
 }
 
 // signList returns a list in DER with the entries of the CA's earlier lists and further certificates.
-func (a *Authority) signList(earlier []*x509.RevocationList, revoked []*x509.Certificate) ([]byte, error) {
+func (a *Authority) signList(number *big.Int, earlier []*x509.RevocationList, revoked []*x509.Certificate) ([]byte, error) {
 	now := time.Now()
 	// Nothing publishes this list on a schedule, so no update is due while the CA is valid.
-	list := &x509.RevocationList{Number: new(big.Int), ThisUpdate: now.Add(-backdate), NextUpdate: a.cert.NotAfter}
+	// Package certs recognises by that date and by caName that the list never omits an earlier entry.
+	list := &x509.RevocationList{Number: number, ThisUpdate: now, NextUpdate: a.cert.NotAfter}
 	listed := map[string]bool{}
 	add := func(e x509.RevocationListEntry) {
+		if e.RevocationTime.After(now) { // by another machine's clock
+			e.RevocationTime = now
+		}
 		if serial := e.SerialNumber.String(); !listed[serial] {
 			listed[serial], list.RevokedCertificateEntries = true, append(list.RevokedCertificateEntries, e)
 		}
@@ -126,9 +138,6 @@ func (a *Authority) signList(earlier []*x509.RevocationList, revoked []*x509.Cer
 		if old.CheckSignatureFrom(a.cert) != nil {
 			continue
 		}
-		if old.Number != nil && old.Number.Cmp(list.Number) > 0 {
-			list.Number.Set(old.Number)
-		}
 		for _, e := range old.RevokedCertificateEntries {
 			add(e)
 		}
@@ -136,7 +145,6 @@ func (a *Authority) signList(earlier []*x509.RevocationList, revoked []*x509.Cer
 	for _, c := range revoked {
 		add(x509.RevocationListEntry{SerialNumber: c.SerialNumber, RevocationTime: now})
 	}
-	list.Number.Add(list.Number, big.NewInt(1))
 	return x509.CreateRevocationList(rand.Reader, list, a.cert, a.key)
 }
 

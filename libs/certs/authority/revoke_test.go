@@ -108,3 +108,35 @@ func TestRevokeKeepsEarlierRevocations(t *testing.T) {
 		t.Errorf("revoked: %v", got)
 	}
 }
+
+func TestRevokeNoticesALostList(t *testing.T) {
+	a := create(t)
+	_, alice := issueUser(t, a, "alice")
+	_, bob := issueUser(t, a, "bob")
+	revoke := func(names ...string) error {
+		_, _, err := a.Revoke(names...)
+		return err
+	}
+	path, atNode := filepath.Join(a.dir, crlName), filepath.Join(t.TempDir(), crlName)
+	must.OK(t, revoke())
+	older := must.ReadFile(t, path)
+	must.OK(t, revoke("alice"))
+	must.OK(t, os.Rename(path, atNode))
+	for _, state := range []string{"missing", "older"} {
+		if err := revoke("bob"); !strings.Contains(text(err), "number 2, is no longer in") {
+			t.Errorf("the list is %s: %v", state, err)
+		}
+		must.WriteFile(t, path, older)
+	}
+	must.OK(t, a.ReadRevocations(atNode))
+	must.OK(t, revoke("bob"))
+	list := must.Get(certs.ReadCRL(path))[0]
+	if got := listed(t, a, alice, bob); slices.Contains(got, false) || list.Number.Int64() != 3 {
+		t.Errorf("list %d revokes %v", list.Number, got)
+	}
+	if at := list.RevokedCertificateEntries[1].RevocationTime; at.After(list.ThisUpdate) || at.Before(bob.NotBefore.Add(backdate)) {
+		t.Errorf("a list of %v has a revocation of %v", list.ThisUpdate, at)
+	}
+	a = must.Get(Create(a.dir, true))
+	must.OK(t, revoke()) // a new CA has lost nothing
+}

@@ -25,7 +25,7 @@ func CertCommand() *command.Command {
 	fs.StringSliceVar(&f.hosts, "host", nil, "node, gateway, ensure: `names` and IP addresses at which clients reach it, separated by commas (default: NAME,localhost,127.0.0.1,::1)")
 	fs.IntVar(&f.days, "days", int(authority.Life/(24*time.Hour)), "validity in days, at most until the CA expires")
 	fs.BoolVar(&f.all, "all", false, "renew: include certificates that do not expire within 30 days")
-	fs.StringArrayVar(&f.crlFiles, "crl-file", nil, "renew, ensure: do not renew the certificates that this `file` revokes, like *.crl and crl.pem in --dir; repeatable")
+	fs.StringArrayVar(&f.crlFiles, "crl-file", nil, "renew, ensure, revoke: a `file` with further revocations, like *.crl and crl.pem in --dir. They are not renewed, and revoke adds them to its list; repeatable")
 	fs.BoolVar(&f.none, "none", false, "revoke: revoke nothing, only create the list or sign it again")
 	fs.BoolVar(&f.force, "force", false, "replace existing files")
 	with := func(run func(*command.Session, certFlags, []string) error) command.RunFunc {
@@ -48,7 +48,7 @@ func CertCommand() *command.Command {
 			"idempotent, for scripts. KIND is node, gateway or user; secret=NAME creates NAME.secret with\n" +
 			"a random line, for use as a password or as the cluster secret", Run: with(certEnsure)},
 		command.Verb{Name: "renew", Flags: "all days crl-file", Summary: "renew certificates that expire within 30 days, with the same names and keys", Run: with(certRenew)},
-		command.Verb{Name: "revoke", Args: "[NAME|FILE...]", Flags: "none", Summary: "add certificates to the revocation list, crl.pem: all that were issued for NAME, or\n" +
+		command.Verb{Name: "revoke", Args: "[NAME|FILE...]", Flags: "none crl-file", Summary: "add certificates to the revocation list, crl.pem: all that were issued for NAME, or\n" +
 			"the one in FILE and all others with its key", Run: with(certRevoke)},
 		command.Verb{Name: "show", Args: "FILE...", Summary: "describe PEM files", Run: with(certShow)})
 }

@@ -23,12 +23,20 @@ type certFlags struct {
 
 func (f certFlags) life() time.Duration { return time.Duration(f.days) * 24 * time.Hour }
 
-// renew renews the certificates that are not revoked, and names the others on stderr.
-func (f certFlags) renew(s *command.Session, a *authority.Authority) (renewed []string, err error) {
+// readLists gives the CA the lists of --crl-file.
+func (f certFlags) readLists(a *authority.Authority) error {
 	for _, path := range f.crlFiles {
 		if err := a.ReadRevocations(path); err != nil {
-			return nil, fmt.Errorf("--crl-file: %w", err)
+			return fmt.Errorf("--crl-file: %w", err)
 		}
+	}
+	return nil
+}
+
+// renew renews the certificates that are not revoked, and names the others on stderr.
+func (f certFlags) renew(s *command.Session, a *authority.Authority) (renewed []string, err error) {
+	if err := f.readLists(a); err != nil {
+		return nil, err
 	}
 	revoked, err := a.Revoked()
 	if err != nil {

@@ -17,9 +17,19 @@ func certRevoke(s *command.Session, f certFlags, args []string) error {
 	if err != nil {
 		return err
 	}
+	if err := f.readLists(a); err != nil {
+		return err
+	}
+	continued, err := a.HasRevocationList()
+	if err != nil {
+		return err
+	}
 	path, revoked, err := a.Revoke(args...)
 	if err != nil {
 		return err
+	}
+	if !continued {
+		s.Logf("started a new list. If your services have one already, add its entries: repeat this command with --crl-file FILE")
 	}
 	var lines []string
 	for _, c := range revoked {

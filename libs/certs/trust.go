@@ -1,0 +1,52 @@
+package certs
+
+import (
+	"crypto/x509"
+	"math/big"
+	"time"
+)
+
+// Trust describes which peers a Source accepts, and where that differs from its files.
+type Trust struct {
+	Files Files
+	CAs   []TrustedCA
+	// Failure is why the files cannot be reloaded, or nil.
+	Failure error
+	// Kept counts the revocations that stay in effect although Files.CRL has lost them.
+	Kept int
+	// Overdue is when a revocation list should have been replaced. It is zero unless that has passed.
+	Overdue time.Time
+}
+
+// TrustedCA is a CA with the revocations that apply to it. Without a list, only Certificate is set.
+type TrustedCA struct {
+	Certificate *x509.Certificate
+	Revoked     int
+	Digest      [32]byte  // of the revoked serial numbers
+	Number      *big.Int  // of the newest list
+	Issued      time.Time // likewise
+}
+
+// Trust returns what is in effect now.
+func (s *Source) Trust() Trust {
+	l := s.current()
+	t := Trust{Files: s.files}
+	if failure := s.failure.Load(); failure != nil {
+		t.Failure = *failure
+	}
+	var byCA map[string]*revokedByCA
+	if l.crl != nil {
+		t.Kept, byCA = l.crl.missing, l.crl.byCA
+	}
+	if l.crl.overdue(time.Now()) {
+		t.Overdue = l.crl.due
+	}
+	for _, c := range l.cas {
+		ca := TrustedCA{Certificate: c}
+		if r := byCA[string(c.RawSubjectPublicKeyInfo)]; r != nil {
+			ca.Revoked, ca.Digest, ca.Number, ca.Issued = r.count, r.digest, r.newest.number, r.newest.issued
+		}
+		t.CAs = append(t.CAs, ca)
+	}
+	return t
+}
