@@ -130,7 +130,11 @@ func (s *Session) Done() <-chan struct{} { return s.ctx.Done() }
 // Then ErrLeaseNotFound if the session was lost, ErrUnavailable if it was closed.
 func (s *Session) Err() error {
 	if s.ctx.Err() == nil && s.Left() <= 0 {
-		s.cancel(api.Errorf(api.KindLeaseNotFound, "the session's lease could not be renewed for %v: another session may now hold its locks", s.ttl))
+		err := api.Errorf(api.KindLeaseNotFound, "the session's lease could not be renewed for %v: another session may now hold its locks", s.ttl)
+		if s.client != nil && s.client.conn.LoginRefused() {
+			err.Message += " (" + transport.ErrLoginEnded.Message + ")"
+		}
+		s.cancel(err)
 	}
 	return context.Cause(s.ctx)
 }

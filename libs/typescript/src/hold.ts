@@ -76,7 +76,10 @@ export class Hold {
 
   /** Returns why the hold cannot be relied on. It reads the clock, since the event loop may have been blocked. */
   problem(): KvorumError | undefined {
-    if (!this.signal.aborted && now() >= this.#deadline) this.end(`it was not renewed within its TTL of ${this.ttl} ms`);
+    if (!this.signal.aborted && now() >= this.#deadline) {
+      const { connection, error } = this.session.link;
+      this.end(`it was not renewed within its TTL of ${this.ttl} ms${connection ? "" : `: ${error.message}`}`);
+    }
     return this.signal.reason as KvorumError | undefined;
   }
 

@@ -35,6 +35,7 @@ func complete(ctx context.Context, out io.Writer, args []string) error {
 	}
 	typed := words[len(words)-1]
 	s := &command.Session{Streams: Streams{In: strings.NewReader(""), Out: io.Discard, Err: io.Discard}}
+	defer func() { s.Token.Close() }()
 	candidates, kind, flag := analyseLine(s, words[1:len(words)-1], typed)
 	if kind == fileArgument {
 		return command.ErrNo

@@ -66,6 +66,7 @@ func Main(ctx context.Context, args []string, streams Streams) int {
 	if s.Client != nil {
 		s.Client.Close()
 	}
+	s.Token.Close()
 	return exitCodeOf(s, err)
 }
 

@@ -52,6 +52,8 @@ type Conn struct {
 	// calls are those that needed no supervisor. A timer and channels for each request would cost a
 	// gateway more than its node takes to parse it.
 	calls sync.Pool
+
+	loginRefused atomic.Bool
 }
 
 // New uses a connection that the caller has made, and never breaks it.

@@ -41,13 +41,23 @@ func (k *call) offline() error {
 
 func (c *Conn) checkConnection() error {
 	if c.nc.IsReconnecting() {
-		return offlineError{c.whyOffline()}
+		cause := c.whyOffline()
+		if cause == ErrLoginEnded {
+			c.loginRefused.Store(true)
+		}
+		return offlineError{cause}
+	}
+	if c.loginRefused.Load() {
+		c.loginRefused.Store(false)
 	}
 	if c.dialer != nil {
 		c.dialer.connected.Store(true)
 	}
 	return nil
 }
+
+// LoginRefused reports whether a server has refused the login since a call last found a connection. It never blocks.
+func (c *Conn) LoginRefused() bool { return c.loginRefused.Load() }
 
 func (c *Conn) whyOffline() *api.Error {
 	switch err := c.nc.LastError(); {

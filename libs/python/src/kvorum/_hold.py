@@ -74,7 +74,9 @@ class Hold:
     def problem(self) -> Error | None:
         """Returns why the hold cannot be relied on. It reads the clock, since the client's thread may be stalled."""
         if self._error is None and now() >= self._deadline:
-            self._error = self.lost(f"it was not renewed within its TTL of {self.ttl:g} s")
+            link = self._session.link
+            cause = f": {link.error}" if link.connection is None else ""
+            self._error = self.lost(f"it was not renewed within its TTL of {self.ttl:g} s{cause}")
         return self._error and fresh(self._error)
 
     def end(self, reason: str, cause: Error | None = None) -> Error:

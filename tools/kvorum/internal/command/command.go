@@ -18,6 +18,7 @@ import (
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/libs/svc"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/supervisor"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/token"
 )
 
 // Exit codes.
@@ -62,6 +63,7 @@ type Session struct {
 	ErrTerminal bool
 	Client      *client.Client // nil until Connect
 	Certs       *certs.Source  // of that client; nil without TLS files
+	Token       *token.Source  // nil unless it logs in with a token
 	Passwords   passwords
 	Alone       bool // the command reads what one node has, without a quorum
 }
@@ -118,6 +120,7 @@ func (s *Session) GlobalFlags(name string) *pflag.FlagSet {
 	fs.StringVarP(&s.Output, "output", "o", s.Output, "output `format`: json or table")
 	s.Login.flags(fs)
 	fs.Lookup("user").DefValue, _, _ = strings.Cut(s.Login.User, ":") // without the password
+	fs.Lookup("token-command").DefValue = ""                          // it may contain a secret
 	return fs
 }
 

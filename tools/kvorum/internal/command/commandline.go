@@ -20,6 +20,8 @@ func ConnectionArgs(root, command *pflag.FlagSet) (args []string) {
 			return
 		case "server":
 			value = svc.RedactURLs(value)
+		case "token-command": // it may contain a secret
+			value = "COMMAND"
 		case "user":
 			value, _, _ = strings.Cut(value, ":")
 		}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"os"
 	"slices"
 	"strings"
 
@@ -14,6 +15,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/natscontext"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/token"
 )
 
 // Connect connects to the cluster.
@@ -113,19 +115,31 @@ func (s *Session) ConnectionOptions(ctx context.Context) ([]client.Option, error
 	return append([]client.Option{client.NATS(opts...)}, l.Hub.Client()...), nil
 }
 
-// credentialsOption is the option for --secret-file, --nkey-file, --token-file or --user; nil without them.
+// credentialsOption is the option for --secret-file, --nkey-file, a token or --user; nil without them.
 func credentialsOption(ctx context.Context, s *Session) (nats.Option, error) {
 	switch l := &s.Login; {
 	case l.secretFile != "":
 		return secretLogin(l.secretFile)
 	case l.nkeyFile != "":
 		return NkeyLogin(l.nkeyFile)
-	case l.tokenFile != "":
-		return tokenLogin(l.tokenFile)
+	case l.tokenFile+l.tokenCommand != "":
+		return tokenLogin(ctx, s)
 	case l.User != "":
 		return passwordLogin(ctx, s, l.User)
 	}
 	return nil, nil
+}
+
+// tokenLogin gives all connections of a session the same source of tokens.
+func tokenLogin(ctx context.Context, s *Session) (_ nats.Option, err error) {
+	switch {
+	case s.Token != nil:
+	case s.Login.tokenFile != "":
+		s.Token, err = token.FromFile(s.Login.tokenFile, s.Logf)
+	default: // a command that calls kvorum must not run itself again
+		s.Token, err = token.FromCommand(ctx, s.Login.tokenCommand, append(os.Environ(), tokenCommandVariable+"="), s.Logf)
+	}
+	return nats.TokenHandler(s.Token.Next), err
 }
 
 func passwordLogin(ctx context.Context, s *Session, user string) (nats.Option, error) {

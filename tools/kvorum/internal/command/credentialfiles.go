@@ -3,10 +3,8 @@ package command
 import (
 	"fmt"
 	"os"
-	"strings"
 	"sync/atomic"
 	"time"
-	"unicode"
 
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nkeys"
@@ -35,36 +33,6 @@ func reloading[T any](path string, read func(string) (T, error)) (func() T, erro
 func secretLogin(path string) (nats.Option, error) {
 	secret, err := reloading(path, svc.ReadSecret)
 	return nats.TokenHandler(func() string { return api.SecretToken("system", secret()) }), err
-}
-
-// tokenLogin reads the token again for each connection, whatever the file's time says. It uses the
-// last token while the file is missing or invalid, and for a pipe.
-func tokenLogin(path string) (nats.Option, error) {
-	first, err := readToken(path)
-	var last atomic.Pointer[string]
-	last.Store(&first)
-	return nats.TokenHandler(func() string {
-		if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() {
-			if token, err := readToken(path); err == nil {
-				last.Store(&token)
-			}
-		}
-		return *last.Load()
-	}), err
-}
-
-func readToken(path string) (string, error) {
-	text, err := textfile.Read(path)
-	token := strings.TrimSpace(string(text))
-	switch {
-	case err != nil:
-		return "", fmt.Errorf("--token-file: %w", err)
-	case token == "" || strings.ContainsFunc(token, unicode.IsSpace):
-		return "", fmt.Errorf("--token-file %s: want one line with only the token", path)
-	case len(token) > api.MaxTokenBytes:
-		return "", fmt.Errorf("--token-file %s: the token has %d bytes, more than %d", path, len(token), api.MaxTokenBytes)
-	}
-	return token, nil
 }
 
 // NkeyLogin reads the key again for a new connection.

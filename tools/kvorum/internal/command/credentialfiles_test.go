@@ -2,7 +2,6 @@ package command
 
 import (
 	"path/filepath"
-	"strings"
 	"testing"
 
 	"github.com/nats-io/nats-server/v2/server"
@@ -32,21 +31,4 @@ func TestNkeyFileIsReadAgain(t *testing.T) {
 	before.Shutdown()
 	waittest.Until(t, "a login with the new key", func() bool { return c.Conn().ConnectedServerId() == after.ID() })
 	connect.Client(t, after.ClientURL(), client.NATS(login)) // as a second connection would
-}
-
-func TestTokenFileIsReadAgain(t *testing.T) {
-	path := must.TempFile(t, "token", "\ufefffirst\r\n")
-	var o nats.Options
-	must.OK(t, must.Get(tokenLogin(path))(&o))
-	for _, step := range [][2]string{{"first", "first"}, {"second\n", "second"}, {"", "second"}} {
-		must.WriteFile(t, path, step[0])
-		if got := o.TokenHandler(); got != step[1] {
-			t.Errorf("with %q in the file, the token is %q", step[0], got)
-		}
-	}
-	for content, want := range map[string]string{"": "one line", "Bearer x": "one line", strings.Repeat("x", 16_385): "more than 16384"} {
-		if _, err := tokenLogin(must.TempFile(t, "token", content)); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%.20q: %v, want %q", content, err, want)
-		}
-	}
 }

@@ -22,6 +22,7 @@ type login struct {
 	PasswordFile string
 	nkeyFile     string
 	tokenFile    string
+	tokenCommand string
 	secretFile   string
 	TLS          certs.Files
 	Hub          hubflags.Options
@@ -36,6 +37,7 @@ func (l *login) flags(fs *pflag.FlagSet) {
 	fs.StringVar(&l.PasswordFile, "password-file", l.PasswordFile, "`file` with the user's password")
 	fs.StringVar(&l.nkeyFile, "nkey-file", l.nkeyFile, "`file` with an nkey to authenticate with, from kvorum user key")
 	fs.StringVar(&l.tokenFile, "token-file", l.tokenFile, "`file` with a token to authenticate with, such as a pod's; reread for each connection")
+	fs.StringVar(&l.tokenCommand, "token-command", l.tokenCommand, "shell `command` that prints a token to authenticate with; rerun before that expires")
 	fs.StringVar(&l.secretFile, "secret-file", l.secretFile, "`file` with the cluster secret, which grants full access")
 	l.TLS.Flags(fs)
 	fs.StringVar(&l.context, "context", l.context, "connect using the nats CLI context with this `name`")
@@ -47,7 +49,7 @@ var credentials = regexp.MustCompile(`(^|,|//)[^/,]*@`)
 
 // credentialCount counts the credentials that are given, other than a certificate.
 func (l *login) credentialCount() (n int) {
-	for _, way := range []string{l.User, l.nkeyFile, l.tokenFile, l.secretFile, l.Hub.Creds} {
+	for _, way := range []string{l.User, l.nkeyFile, l.tokenFile, l.tokenCommand, l.secretFile, l.Hub.Creds} {
 		if way != "" {
 			n++
 		}
@@ -59,7 +61,7 @@ func (l *login) credentialCount() (n int) {
 func (l *login) check() error {
 	switch {
 	case l.credentialCount() > 1:
-		return Usagef("--user, --nkey-file, --token-file, --secret-file and --creds are mutually exclusive")
+		return Usagef("--user, --nkey-file, --token-file, --token-command, --secret-file and --creds are mutually exclusive")
 	case l.secretFile != "" && l.Hub.OnHub():
 		return Usagef("--secret-file is for a connection to the nodes, and must not be sent to a NATS hub: remove it, or --subject-prefix")
 	}
@@ -115,4 +117,6 @@ func (p *passwords) next() string {
 }
 
 // HasKey reports whether the flags give a secret, an nkey, a token or a certificate.
-func (l *login) HasKey() bool { return l.secretFile+l.nkeyFile+l.tokenFile+l.TLS.Cert != "" }
+func (l *login) HasKey() bool {
+	return l.secretFile+l.nkeyFile+l.tokenFile+l.tokenCommand+l.TLS.Cert != ""
+}

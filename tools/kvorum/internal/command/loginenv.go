@@ -11,14 +11,15 @@ import (
 // Defaults for the flags of the same names. KVORUM_SECRET_FILE would not do: it is a variable of
 // the compose file, and exporting it must not authenticate every command as the cluster.
 const (
-	variablePrefix     = "KVORUM_CLI_"
-	caFileVariable     = variablePrefix + "CA_FILE"
-	certFileVariable   = variablePrefix + "CERT_FILE"
-	keyFileVariable    = variablePrefix + "KEY_FILE"
-	secretFileVariable = variablePrefix + "SECRET_FILE"
-	nkeyFileVariable   = variablePrefix + "NKEY_FILE"
-	tokenFileVariable  = variablePrefix + "TOKEN_FILE"
-	credsVariable      = variablePrefix + "CREDS"
+	variablePrefix       = "KVORUM_CLI_"
+	caFileVariable       = variablePrefix + "CA_FILE"
+	certFileVariable     = variablePrefix + "CERT_FILE"
+	keyFileVariable      = variablePrefix + "KEY_FILE"
+	secretFileVariable   = variablePrefix + "SECRET_FILE"
+	nkeyFileVariable     = variablePrefix + "NKEY_FILE"
+	tokenFileVariable    = variablePrefix + "TOKEN_FILE"
+	tokenCommandVariable = variablePrefix + "TOKEN_COMMAND"
+	credsVariable        = variablePrefix + "CREDS"
 )
 
 // EnvironmentHelp follows the global flags in the help.
@@ -74,6 +75,8 @@ func (l *login) applyEnvironment(server string) {
 		l.nkeyFile = os.Getenv(nkeyFileVariable)
 	case os.Getenv(tokenFileVariable) != "":
 		l.tokenFile = os.Getenv(tokenFileVariable)
+	case os.Getenv(tokenCommandVariable) != "":
+		l.tokenCommand = os.Getenv(tokenCommandVariable)
 	case !l.Hub.OnHub():
 		l.secretFile = os.Getenv(secretFileVariable)
 	}

@@ -20,7 +20,7 @@ const (
 )
 
 // Job is a command and all its descendants. It reaps every child of this process, so a
-// process runs one job at a time and starts no other children meanwhile.
+// process runs one job at a time and cannot wait for other children meanwhile.
 type Job struct {
 	// Urgent, if set, ends the grace period of Stop as soon as it returns true.
 	Urgent func() bool

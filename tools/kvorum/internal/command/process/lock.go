@@ -198,7 +198,11 @@ func runUnder(s *command.Session, typed, ctx context.Context, lock claim, held *
 		case <-time.After(min(lookAtLease, max(held.Left()-ttl/askAt, time.Millisecond))):
 			if held.Left() < ttl/askAt && held.Err() == nil {
 				running, lost = false, true
-				fmt.Fprintf(s.Err, "kvorum: cannot renew the lock, terminating the command before the lock expires\n")
+				cause := ""
+				if s.Token.Expired() {
+					cause = " because the token has expired"
+				}
+				fmt.Fprintf(s.Err, "kvorum: cannot renew the lock%s, terminating the command before the lock expires\n", cause)
 				j.Stop()
 			}
 		}

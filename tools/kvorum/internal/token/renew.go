@@ -1,0 +1,86 @@
+package token
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/flow/wait"
+)
+
+const (
+	// pauseMin is the shortest time between two runs of the command.
+	pauseMin = time.Second
+	// pauseMax bounds the backoff while the command gives no valid token.
+	pauseMax = 15 * time.Second
+	// freshFor is how long after a run a login causes no further one.
+	freshFor = 2 * time.Second
+)
+
+// FromCommand runs a shell command that prints a token, and returns when it has the first or ctx ends.
+// Until Close, it runs the command again in the background.
+func FromCommand(ctx context.Context, command string, env []string, logf Logf) (*Source, error) {
+	return renewing(ctx, func(ctx context.Context) ([]byte, error) { return run(ctx, command, env) }, logf)
+}
+
+func renewing(ctx context.Context, produce func(context.Context) ([]byte, error), logf Logf) (*Source, error) {
+	login := wait.NewSignal()
+	s := &Source{origin: "--token-command", advice: "the command has not printed a newer one", logf: logf, refresh: login.Notify}
+	renew := func(ctx context.Context) error {
+		raw, err := produce(ctx)
+		if err != nil {
+			return fmt.Errorf("%s: %w", s.origin, err)
+		}
+		return s.set(raw)
+	}
+	if err := renew(ctx); err != nil {
+		return nil, err
+	}
+	// Releasing a lock after an interrupt still needs a token.
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	var wg sync.WaitGroup
+	wg.Go(func() { s.keepFresh(ctx, renew, login) })
+	s.stop = func() { cancel(); wg.Wait() }
+	return s, nil
+}
+
+// keepFresh renews the token whenever half of its remaining time has passed, so that a failure leaves time for more attempts.
+func (s *Source) keepFresh(ctx context.Context, renew func(context.Context) error, login wait.Signal) {
+	for backoff, failed := pauseMin, false; ; {
+		switch t := s.get(); {
+		case t.expired():
+			wait.Sleep(ctx, backoff)
+			backoff = min(2*backoff, pauseMax)
+		case t.expiry.IsZero():
+			awaitNeed(ctx, nil, login)
+		default:
+			backoff = pauseMin
+			awaitNeed(ctx, time.After(max(time.Until(t.expiry)/2, pauseMin)), login)
+		}
+		if ctx.Err() != nil {
+			return
+		}
+		err := renew(ctx)
+		if err != nil && !failed && ctx.Err() == nil {
+			s.logf("cannot renew the token, and will try again: %v", err)
+		}
+		failed = err != nil
+	}
+}
+
+// awaitNeed waits until a renewal is due, or the client logs in again. The server may then have refused the
+// token: its expiry may be unknown, a clock wrong, or its key withdrawn.
+func awaitNeed(ctx context.Context, due <-chan time.Time, login wait.Signal) {
+	for began := time.Now(); ; {
+		select {
+		case <-ctx.Done():
+		case <-due:
+		case <-login:
+			if time.Since(began) < freshFor {
+				continue
+			}
+		}
+		return
+	}
+}
