@@ -194,6 +194,15 @@ groups:
           summary: 'A TLS certificate or CA of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}.'
           runbook_url: https://github.com/kvorum/kvorum/blob/main/docs/operate/troubleshooting.md#a-certificate-expires
 
+      # Every node reports the findings about all programs. The delay is for rolling out a change.
+      - alert: KvorumRulesNotEnforced
+        expr: max by (cluster, program, setting) (kvorum_policy_findings) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: 'On {{ $labels.program }}, {{ $labels.setting }} differs from the rest of the cluster, is unsafe or is not in effect. Run kvorum status for the next step.'
+          runbook_url: https://github.com/kvorum/kvorum/blob/main/docs/operate/troubleshooting.md#rules-are-not-enforced
+
       # A node knows only the backups reported to it since it started, hence the range. The
       # second part spares a cluster that has been monitored for less than 26 hours.
       - alert: KvorumBackupTooOld

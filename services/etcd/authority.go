@@ -15,6 +15,12 @@ func (s *store) authority() authn.Authority {
 	return authn.Authority{Store: authStore{s}, OnHub: s.onHub}
 }
 
+// issuersDigest identifies the issuers of workload tokens that the nearest node accepts.
+func (s *store) issuersDigest(ctx context.Context) (string, error) {
+	n, err := s.status(ctx, "")
+	return n.GetIssuersDigest(), err
+}
+
 // authStore implements authn.Store.
 type authStore struct{ store *store }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/kvorum/kvorum/internal/programs/hubflags"
+	"github.com/kvorum/kvorum/internal/programs/policy"
 	"github.com/kvorum/kvorum/internal/protocol/timing"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/certs"
@@ -61,6 +62,8 @@ type Config struct {
 	ElectionTimeout time.Duration
 	// Partitioned reports whether Node is cut off from its cluster. It may be nil.
 	Partitioned func() bool
+	// MayDiffer names the flags in which this gateway differs from the other programs on purpose.
+	MayDiffer []string
 
 	exposed string // see exposedAt
 }
@@ -91,10 +94,11 @@ func Main(ctx context.Context, args []string) error {
 	files.ListenerFlags(fs)
 	certs.ClientAuthFlag(fs, &cfg.ClientCertAuth)
 	fs.BoolVar(&cfg.AllowPlain, "allow-plain", false, "accept clients without TLS although a certificate is set")
+	policy.Flag(fs, &cfg.MayDiffer)
 	monitor.Flag(fs, &cfg.MetricsListen)
 	check := fs.Bool("check", false, "check the health of the gateway at --listen and exit, with 0 if it is ready. With --client-cert-auth, it presents --cert-file")
 	err := svc.ParseAndValidate(fs, args, func() error {
-		cfg.Advertise, cfg.Logger = svc.List(cfg.Advertise...), slog.Default()
+		cfg.Advertise, cfg.MayDiffer, cfg.Logger = svc.List(cfg.Advertise...), svc.List(cfg.MayDiffer...), slog.Default()
 		if err := cfg.validate(); err != nil || *check {
 			return err
 		}
@@ -132,6 +136,9 @@ func (c *Config) validate() error {
 		return svc.Usagef("--max-request-bytes %d: want %d to %d", c.MaxRequestBytes, api.MaxRequestBytes, api.RequestBytesCeiling)
 	case c.ProgressInterval < minProgressInterval:
 		return svc.Usagef("--watch-progress-notify-interval %v: want at least %v", c.ProgressInterval, minProgressInterval)
+	}
+	if err := policy.CheckFlag(c.MayDiffer); err != nil {
+		return svc.Usagef("%v", err)
 	}
 	return nil
 }

@@ -107,6 +107,7 @@ func serve(ctx context.Context, cfg Config, l net.Listener) error {
 	if cfg.Node == nil {
 		cfg.Logger.Info("serving the etcd API", "address", l.Addr().String(), "nats", svc.RedactURLs(cfg.NATS))
 		go tellReady(ctx, st, cfg.Logger)
+		go reportPolicy(ctx, cfg, st, s.calls.clients.ID(), l.Addr())
 	} else {
 		cfg.Logger.Info("serving the etcd API", "address", l.Addr().String())
 		l = descriptors.Limit(l, cfg.Logger)
@@ -209,6 +210,7 @@ func (s *servers) serve(ctx context.Context, l, self net.Listener) error {
 	wait.Go(port.Run)
 	wait.Go(func() { s.watches.Run(work) })
 	wait.Go(func() { s.calls.clients.Run(work) })
+	wait.Go(func() { s.calls.logins.FollowIssuers(work, s.calls.leader.store.issuersDigest) })
 	wait.Go(func() { s.calls.watchLeader(work) })
 	wait.Go(func() { ended <- s.grpc.Serve(port.GRPC) })
 	wait.Go(func() { ended <- s.grpc.Serve(self) })

@@ -80,6 +80,8 @@ type Config struct {
 	// IssuersFile lists the issuers of workload tokens, and is read again when it changes; empty: none.
 	IssuersFile string
 	issuers     *issuers.Set // of IssuersFile: see openIssuers
+	// MayDiffer names the flags in which this node differs from the others on purpose.
+	MayDiffer []string
 	// TokenTTL is the lifetime of an authentication token; 0: 24 hours.
 	TokenTTL time.Duration
 	// AuditLog is a file for who did what to which keys; empty: none.

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/programs/policy"
 	"github.com/kvorum/kvorum/internal/protocol/timing"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/badgerstore"
@@ -94,10 +95,11 @@ func readFlags(args []string) (cfg Config, err error) {
 	fs.DurationVar(&cfg.EtcdProgressInterval, "watch-progress-notify-interval", 10*time.Minute, "at --etcd-listen: interval of progress notifications, for idle watches that request them")
 	fs.StringSliceVar(&cfg.EtcdAdvertise, "etcd-advertise-client-urls", nil, "URLs of --etcd-listen, for endpoint discovery; empty: derived from --advertise")
 	keyValueFlags(fs, &cfg)
+	policy.Flag(fs, &cfg.MayDiffer)
 	monitor.Flag(fs, &cfg.MetricsListen)
 	err = svc.ParseAndValidate(fs, args, func() (err error) {
 		cfg.Routes, cfg.Doors.Origins = svc.List(*routes), svc.List(*origins)
-		cfg.InboxPrefixes = svc.List(cfg.InboxPrefixes...)
+		cfg.InboxPrefixes, cfg.MayDiffer = svc.List(cfg.InboxPrefixes...), svc.List(cfg.MayDiffer...)
 		cfg.EtcdAdvertise = svc.List(cfg.EtcdAdvertise...)
 		if cfg.Peers, err = ParsePeers(*peers); err != nil {
 			return err

@@ -119,7 +119,7 @@ var families = slices.Concat([]monitor.Family[*sample]{
 	monitor.Gauge("kvorum_writes_unanswered_bytes", "Size of the writes in progress.", func(s *sample) float64 { return float64(s.load.WriteBytes) }),
 	monitor.Gauge("kvorum_reads_waiting", "Reads waiting for this node's state to catch up.", func(s *sample) float64 { return float64(s.raft.ReadsWaiting()) }),
 	monitor.Gauge("kvorum_locks_waiting", "Requests waiting on this node to acquire or observe a lock or an election.", func(s *sample) float64 { return float64(s.load.LocksWaiting) }),
-}, quotaFamilies, buses, userFamilies, issuerFamilies, etcdFamilies)
+}, quotaFamilies, buses, userFamilies, issuerFamilies, policyFamilies, etcdFamilies)
 
 // ofRaft is a gauge that is missing while the consensus goroutine does not answer.
 func ofRaft(name, help string, read func(*sample) float64) monitor.Family[*sample] {

@@ -16,6 +16,7 @@ import (
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
 	"github.com/kvorum/kvorum/services/node/internal/maintenance"
 	"github.com/kvorum/kvorum/services/node/internal/membership"
+	"github.com/kvorum/kvorum/services/node/internal/policies"
 	"github.com/kvorum/kvorum/services/node/internal/raftnode"
 	"github.com/kvorum/kvorum/services/node/internal/requestlog"
 	"github.com/kvorum/kvorum/services/node/internal/routing"
@@ -39,6 +40,7 @@ type Node struct {
 	maintenance *maintenance.Tasks
 	audit       *requestlog.Audit // nil: none
 	usage       clients.Members
+	policies    *policies.Registry
 	server      *server.Server
 	successor   sync.WaitGroup // for YieldToSuccessor, which starts before the other workers
 }
@@ -82,6 +84,9 @@ func (n *Node) connect(starting context.Context, admitted <-chan struct{}, m *me
 	if n.internal, err = n.clients.Internal(); err != nil {
 		return err
 	}
+	if n.policies, err = policies.New(n.internal, n.policy); err != nil {
+		return err
+	}
 	n.enforcer = authn.NewEnforcer(n.users, data.View, n.peers, n.clients)
 	n.usage = clients.Members{Ledger: clients.New(data.Name, n.raft.State, n.clients), View: data.View, Peers: n.peers}
 	n.clients.LimitConnections(n.usage.AdmitConnection)
@@ -94,7 +99,7 @@ func (n *Node) connect(starting context.Context, admitted <-chan struct{}, m *me
 		Version: cfg.Version, EtcdURLs: cfg.etcdURLs(data.Advertised(cfg.EtcdListen)), Exposed: cfg.exposedListeners(), Log: cfg.Logger, Fail: n.fail,
 		Limits:         mvcc.Limits{TxnOps: max(cfg.MaxTxnOps, api.MaxTxnOps), RequestBytes: max(cfg.MaxRequestBytes, api.MaxRequestBytes)},
 		LeaderPriority: cfg.LeaderPriority, Timing: cfg.timing(), Certs: cfg.Certs, OtherAPIs: cfg.EtcdListen != "" || cfg.NatsKV,
-		IssuersDigest: cfg.issuers.Digest,
+		IssuersDigest: cfg.issuers.Digest, Policies: n.policies,
 
 		Raft: n.raft, Data: data, Peers: n.peers, Clients: n.clients,
 		Auth: authenticator, Users: n.users, Enforcer: n.enforcer, Members: n.members, Maintenance: n.maintenance, Usage: n.usage,
@@ -142,7 +147,9 @@ func (n *Node) startWorkers(wg *sync.WaitGroup) {
 	wg.Go(func() { n.enforcer.Run(n.ctx, n.server) })
 	wg.Go(func() { n.users.Run(n.ctx, n.internal) })
 	wg.Go(func() { n.server.KeepStamp(n.internal) })
-	wg.Go(func() { n.cfg.issuers.Run(n.ctx) })
+	wg.Go(func() { n.cfg.issuers.Run(n.ctx, func(prefix string) { n.enforcer.Disconnect(n.ctx, prefix) }) })
+	wg.Go(func() { n.cfg.saveRevocations(n.ctx) })
+	wg.Go(func() { n.policies.Run(n.ctx, n.cfg.Logger) })
 	wg.Go(func() { n.usage.Run(n.ctx) })
 	wg.Go(func() { n.maintenance.Run(n.ctx) })
 	if n.audit != nil {

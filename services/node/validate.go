@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/programs/policy"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/certs"
 	"github.com/kvorum/kvorum/libs/natsbus"
@@ -50,7 +51,7 @@ func (c *Config) validate() error {
 			return fmt.Errorf("--audit-log %s cannot be written: %w", c.AuditLog, err)
 		}
 	}
-	return cmp.Or(c.checkPeerList(), c.checkLimits(), c.checkDomain(), c.checkStandby())
+	return cmp.Or(c.checkPeerList(), c.checkLimits(), c.checkDomain(), c.checkStandby(), policy.CheckFlag(c.MayDiffer))
 }
 
 func (c *Config) checkStandby() error {

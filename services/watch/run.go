@@ -41,6 +41,7 @@ func Run(ctx context.Context, cfg Config) error {
 		return err
 	}
 	go bus.ExplainRoutes(ctx)
+	go announcePolicy(ctx, cfg, bus)
 	go followMembers(ctx, cfg, bus, members)
 	m := newMetrics(cfg, bus)
 	stop, err := m.monitor.Serve(cfg.MetricsListen, cfg.Logger)

@@ -36,8 +36,8 @@ func TestMonitoring(t *testing.T) {
 	})
 	fanout := c.Fanouts[0]
 	fanout.Restart(monitored...)
-	standby := c.Nodes[3] // for the metric that only it has
-	standby.Restart("--standby")
+	standby := c.Nodes[3] // for the metric that only it has, and that of a different setting
+	standby.Restart("--standby", "--max-txn-ops", "200")
 	c.URLs = c.URLs[:3]
 	cl := c.Client()
 	for _, p := range slices.Concat(c.Nodes, c.Fanouts, c.Gateways) {

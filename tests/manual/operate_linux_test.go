@@ -119,17 +119,23 @@ func (l *lab) serveS3() (exports string) {
 // listen opens a port on a machine.
 func (l *lab) listen(name, address string) net.Listener {
 	l.t.Helper()
+	return inNetwork(l, name, func() (net.Listener, error) { return net.Listen("tcp4", address) })
+}
+
+// inNetwork opens a socket on a machine.
+func inNetwork[T any](l *lab, name string, open func() (T, error)) T {
+	l.t.Helper()
 	namespace := must.Get(os.Open("/proc/" + l.machines[name].pid + "/ns/net"))
 	defer namespace.Close()
 	runtime.LockOSThread() // if the test fails before the unlock, the thread ends with it
 	own := must.Get(os.Open("/proc/thread-self/ns/net"))
 	defer own.Close()
 	must.OK(l.t, unix.Setns(int(namespace.Fd()), unix.CLONE_NEWNET))
-	listener, err := net.Listen("tcp4", address)
+	socket, err := open()
 	must.OK(l.t, unix.Setns(int(own.Fd()), unix.CLONE_NEWNET))
 	runtime.UnlockOSThread()
 	must.OK(l.t, err)
-	return listener
+	return socket
 }
 
 func TestLostMajority(t *testing.T) {

@@ -96,11 +96,11 @@ func explainPause(p *page) {
 }
 
 func TestReplacingAMachine(t *testing.T) {
-	l := installSecure(t)
+	l, _ := installWithRules(t, "node-4")
 	l.lose("node-3")
-	l.boot("node-4")
 	membership := l.open("docs/operate/membership.md", roles)
 	membership.follow("Replace a machine")
+	l.wantRules("node-4")
 
 	// The services start with the settings that the page has left.
 	l.do("systemctl restart kvorum-node", "node-4")

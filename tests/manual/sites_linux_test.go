@@ -52,8 +52,7 @@ func (l *lab) awaitStandby() {
 }
 
 func TestLosingTheFirstSite(t *testing.T) {
-	l := installSecure(t)
-	l.boot("far-1")
+	l, issuer := installWithRules(t, "far-1")
 	p := l.open(standbyGuide, roles, newMask(`^(far-1 standby true) \d+ `, "$1 TERM "))
 	p.follow("Add a standby")
 	l.awaitStandby()
@@ -66,6 +65,7 @@ func TestLosingTheFirstSite(t *testing.T) {
 		}
 	}
 	setLinks("down")
+	issuer.Down.Store(true)
 	// After a restart without a leader, it accepts no user's login.
 	l.do("truncate -s 0 /var/log/kvorum-node.log; systemctl restart kvorum-node; until grep partitioned /var/log/kvorum-node.log; do sleep 0.2; done", "far-1")
 	p.follow("2. Save and verify the standby's data")
@@ -73,6 +73,8 @@ func TestLosingTheFirstSite(t *testing.T) {
 	p.followNext(restore)
 	l.open(backupGuide).replacing("node-1", "far-1").follow(restoreFirstNode)
 	p.follow(restore, "4. Move the clients")
+	l.wantRules("far-1")
+	l.do("grep ^crl-file /etc/kvorum/watch.conf", "far-1")
 
 	// The old site returns against the guide's advice. Its routes are refused, so it answers no client of the new one.
 	setLinks("up")

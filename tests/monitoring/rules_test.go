@@ -41,7 +41,7 @@ func text(t *testing.T, path string) string {
 
 func TestRules(t *testing.T) {
 	promtool := installed(t, "promtool")
-	for _, args := range [][]string{{"check", "config", folder + "prometheus.yml"}, {"test", "rules", "alerts.yml", "backup_alerts.yml", "backup_lag_alerts.yml", "standby_alerts.yml"}} {
+	for _, args := range [][]string{{"check", "config", folder + "prometheus.yml"}, {"test", "rules", "alerts.yml", "backup_alerts.yml", "backup_lag_alerts.yml", "standby_alerts.yml", "policy_alerts.yml"}} {
 		if out, err := exec.Command(promtool, args...).CombinedOutput(); err != nil {
 			t.Errorf("promtool %s: %v\n%s", strings.Join(args, " "), err, out)
 		}

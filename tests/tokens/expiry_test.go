@@ -3,6 +3,7 @@ package tokens
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"strings"
 	"testing"
@@ -21,6 +22,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/tests/harness"
 )
 
 func exists(path string) bool { return must.Err(os.Stat(path)) == nil }
@@ -37,7 +39,7 @@ func TestAccessEndsWithTheToken(t *testing.T) {
 	holder := must.Get(c.root.NewSession(waittest.Context(t), client.SessionTTL(time.Hour)))
 	must.Get(client.NewMutex(holder, "/shop/lock").Lock(waittest.Context(t)))
 
-	accesses := map[string]access{"connection": c.connection, "session token": c.sessionToken}
+	accesses := map[string]access{"connection": c.connection, "session token": c.sessionToken, "session": c.session, "kvorum lock": c.lockCommand}
 	for name := range c.gateways {
 		accesses[name+"/watch"] = c.etcdWatch(name)
 		accesses[name+"/keep-alive"] = c.etcdKeepAlive(name)
@@ -86,6 +88,32 @@ func (c *cluster) connection(ctx context.Context, token string) func() error {
 		}
 		return nil
 	}
+}
+
+// session is lost, and names the login as the cause.
+func (c *cluster) session(ctx context.Context, token string) func() error {
+	cl, err := client.Connect(ctx, c.URLs[0], client.NATS(nats.Token(token)))
+	if err != nil {
+		return nil
+	}
+	c.t.Cleanup(cl.Close)
+	s, err := cl.NewSession(ctx, client.SessionTTL(5*time.Second))
+	if err != nil {
+		return nil
+	}
+	return func() error {
+		<-s.Done()
+		return wantExpired(s.Err())
+	}
+}
+
+func (c *cluster) lockCommand(_ context.Context, token string) func() error {
+	out, _ := harness.Command(c.t, "kvorum", "--server", c.URLs[0], "--token-file", must.TempFile(c.t, "token", token),
+		"lock", "--ttl", "5s", "/shop/job", "--", "sh", "-c", "echo began; exec sleep 3600").CombinedOutput()
+	if !strings.Contains(string(out), "began") {
+		return nil
+	}
+	return func() error { return wantExpired(errors.New(string(out))) }
 }
 
 // sessionToken is what a gateway gets for the token.
@@ -161,6 +189,33 @@ func (c *cluster) clientv3Watch(gateway string) access {
 				return errors.New("the watch has ended without an error")
 			}
 			return nil
+		}
+	}
+}
+
+func TestRemovingTheLastIssuer(t *testing.T) {
+	t.Parallel()
+	a := issuertest.Start(t)
+	c := start(t, 1, a.Entry("a"), "a:web")
+	c.awaitKeys()
+	ctx, token := waittest.Context(t), a.Token("web", nil)
+	c.wantAccess(token)
+	connection := c.connection(ctx, token)
+	var streams []func() error
+	for name := range c.gateways {
+		streams = append(streams, c.etcdWatch(name)(ctx, token))
+	}
+
+	must.WriteFile(t, c.issuers, "# no issuers\n")
+	must.OK(t, errors.Join(connection(), ctx.Err()))
+	for _, end := range streams {
+		if err := end(); !strings.Contains(fmt.Sprint(err), "no longer accept the token") {
+			t.Errorf("a watch has ended with: %v", err)
+		}
+	}
+	for name, err := range c.get(token, key) {
+		if err == nil {
+			t.Errorf("%s: the token still works", name)
 		}
 	}
 }

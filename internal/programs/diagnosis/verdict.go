@@ -62,7 +62,7 @@ var checks = []func(*Evidence) []Finding{
 	withoutStandby(laggingMembers),
 	delivery,
 	foreignServers,
-	differentIssuers,
+	unequalRules,
 	impairedStandby,
 	expiringCertificate,
 	staleBackup,

@@ -91,7 +91,7 @@ func TestHeadlines(t *testing.T) {
 		"late fan-out": {func(x cluster) { x.Events.Lag = 10_001 }, "Degraded: the fan-out is 10001 revisions behind."},
 
 		"same issuers":  {func(x cluster) { x.a.IssuersDigest, x.b.IssuersDigest, x.c.IssuersDigest = "1", "1", "1" }, healthy},
-		"other issuers": {func(x cluster) { x.a.IssuersDigest, x.b.IssuersDigest = "1", "1" }, "Warning: the nodes have different issuers files."},
+		"other issuers": {func(x cluster) { x.a.IssuersDigest, x.b.IssuersDigest = "1", "1" }, "Warning: the issuers of tokens differ on c."},
 
 		"first expiry": {func(x cluster) {
 			ca := &kvpb.CertificateExpiry{TimeMillis: 72 * hour, Ca: true}

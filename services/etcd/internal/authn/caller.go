@@ -124,11 +124,11 @@ func (l *Logins) callExpiring(ctx context.Context, session sessions.Session, req
 		handler = l.forRoot(handler)
 	}
 	if callsItself(info.FullMethod) {
-		ctx, release := endAt(ctx, session.Expiry)
+		ctx, release := l.endAt(ctx, session.Expiry)
 		defer release()
 		resp, err := handler(client.Acting(ctx, session.Token), req)
-		if err != nil && errors.Is(context.Cause(ctx), errExpired) {
-			return nil, errExpired
+		if cause := context.Cause(ctx); err != nil && (errors.Is(cause, errExpired) || errors.Is(cause, errWithdrawn)) {
+			return nil, cause
 		}
 		return resp, err
 	}
@@ -172,6 +172,6 @@ func (l *Logins) StreamContext(ctx context.Context) (_ context.Context, release 
 	if err != nil {
 		return nil, nil, err
 	}
-	ctx, release = endAt(ctx, session.Expiry)
+	ctx, release = l.endAt(ctx, session.Expiry)
 	return ctx, release, nil
 }

@@ -13,14 +13,17 @@ import (
 var errExpired = status.Error(codes.Unavailable, "kvorum: the token has expired: call again with a new one")
 
 // endAt returns a context that is cancelled with errExpired at expiry, unless that is zero. It has
-// no deadline, which would replace the timeouts of the requests that are made with it.
-func endAt(ctx context.Context, expiry time.Time) (_ context.Context, release func()) {
+// no deadline, which would replace the timeouts of the requests that are made with it. FollowIssuers may cancel it earlier.
+func (l *Logins) endAt(ctx context.Context, expiry time.Time) (_ context.Context, release func()) {
 	if expiry.IsZero() {
 		return ctx, func() {}
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	timer := time.AfterFunc(time.Until(expiry), func() { cancel(errExpired) })
+	call := &workloadCall{tokenFrom(ctx), cancel}
+	l.workloadCalls.Store(call, nil)
 	return ctx, func() {
+		l.workloadCalls.Delete(call)
 		timer.Stop()
 		cancel(nil)
 	}

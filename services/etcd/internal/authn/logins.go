@@ -27,6 +27,8 @@ type Logins struct {
 
 	// sessions maps the tokens that clients present to their session tokens.
 	sessions sessions.Cache
+	// workloadCalls has a *workloadCall for each stream and waiting call of a workload token.
+	workloadCalls sync.Map
 }
 
 // NewLogins returns a Logins whose caches are empty.

@@ -16,6 +16,9 @@ import (
 // unsupportedPause is between reports to nodes that do not know them.
 const unsupportedPause = 10 * time.Second
 
+// ID returns the id of the gateway in its reports.
+func (r *Registry) ID() string { return r.id }
+
 // Run reports once a second while there are connections, and acts on the responses, until ctx ends.
 func (r *Registry) Run(ctx context.Context) {
 	for {

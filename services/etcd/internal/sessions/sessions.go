@@ -37,6 +37,7 @@ type Cache struct {
 	entries map[string]*list.Element
 	order   list.List // of *entry, most recently used first
 	bytes   int       // of all keys and tokens
+	latest  time.Time // the latest Expiry that was ever added
 }
 
 // Use returns the session for a client's token unless that has expired, and extends a
@@ -67,6 +68,9 @@ func (c *Cache) Add(token string, s Session, now time.Time) {
 	if old := c.entries[token]; old != nil {
 		c.remove(old)
 	}
+	if s.Expiry.After(c.latest) {
+		c.latest = s.Expiry
+	}
 	c.bytes += len(token) + len(s.Token)
 	for last := c.order.Back(); last != nil; last = c.order.Back() {
 		if len(c.entries) < Max && c.bytes <= MaxBytes && now.Before(last.Value.(*entry).expiry) {
@@ -78,6 +82,24 @@ func (c *Cache) Add(token string, s Session, now time.Time) {
 		c.entries = map[string]*list.Element{}
 	}
 	c.entries[token] = c.order.PushFront(&entry{s, token, now.Add(s.TTL)})
+}
+
+// AnyExpiring reports whether a session with an Expiry may still be in use, even if it was dropped.
+func (c *Cache) AnyExpiring(now time.Time) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return now.Before(c.latest)
+}
+
+// DropExpiring drops the sessions that have an Expiry.
+func (c *Cache) DropExpiring() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, element := range c.entries {
+		if !element.Value.(*entry).Expiry.IsZero() {
+			c.remove(element)
+		}
+	}
 }
 
 func (c *Cache) remove(element *list.Element) {

@@ -2,6 +2,8 @@ package authn
 
 import (
 	"context"
+	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -29,6 +31,7 @@ type Enforcer struct {
 	view    *cluster.View
 	peers   *cluster.Peers
 	clients Connections
+	ending  chan string // see Disconnect
 
 	revised  atomic.Pointer[auth.State] // the state that the connections comply with
 	enforced atomic.Uint64              // its authEpoch, stored once they are closed
@@ -37,7 +40,7 @@ type Enforcer struct {
 
 // NewEnforcer assumes that there are no connections from before the current state.
 func NewEnforcer(users *Users, view *cluster.View, peers *cluster.Peers, clients Connections) *Enforcer {
-	e := &Enforcer{raft: users.raft, users: users, view: view, peers: peers, clients: clients}
+	e := &Enforcer{raft: users.raft, users: users, view: view, peers: peers, clients: clients, ending: make(chan string)}
 	e.revised.Store(users.current().state)
 	e.enforced.Store(authEpoch(e.revised.Load()))
 	return e
@@ -75,6 +78,8 @@ func (e *Enforcer) Run(ctx context.Context, o Observer) {
 			return
 		case <-e.users.changed:
 			e.enforce(ctx, o)
+		case prefix := <-e.ending:
+			e.reviseConnections(prefix)
 		}
 	}
 }
@@ -119,7 +124,16 @@ func (e *Enforcer) RecordEnabled() {
 	}
 }
 
-func (e *Enforcer) reviseConnections() {
+// Disconnect makes the users whose names begin with a prefix log in again. It waits until Run has taken that up.
+func (e *Enforcer) Disconnect(ctx context.Context, prefix string) {
+	select {
+	case e.ending <- prefix:
+	case <-ctx.Done():
+	}
+}
+
+// reviseConnections also closes the connections of the users whose names have one of the prefixes.
+func (e *Enforcer) reviseConnections(prefixes ...string) {
 	e.RecordEnabled()
 	judge := e.users.current().judge
 	exists := func(principal string) bool {
@@ -130,7 +144,8 @@ func (e *Enforcer) reviseConnections() {
 		if principal == auth.Anonymous || judge == nil {
 			known = (principal == auth.Anonymous) == (judge == nil)
 		}
-		return clientOf(judge, principal), known
+		client := clientOf(judge, principal)
+		return client, known && !slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(client.Name, p) })
 	})
 	if judge != nil {
 		e.clients.ReleaseAccounts(exists)

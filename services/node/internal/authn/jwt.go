@@ -4,6 +4,9 @@ import (
 	"crypto/ecdsa"
 	"crypto/ed25519"
 	"crypto/rsa"
+	"crypto/sha256"
+	"crypto/x509"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"time"
@@ -93,3 +96,16 @@ func (t *JWT) signed(token string) bool {
 
 // LogAttrs describes the key without revealing it.
 func (t *JWT) LogAttrs() []any { return []any{"algorithms", t.methods, "signing", t.sign != nil} }
+
+// Digest tells keys apart, and is empty for nil. It is too short to confirm a guess of a shared secret.
+func (t *JWT) Digest() string {
+	if t == nil {
+		return ""
+	}
+	key, secret := t.sign.([]byte)
+	if !secret {
+		key, _ = x509.MarshalPKIXPublicKey(t.check) // ReadJWT accepts only types that it supports
+	}
+	sum := sha256.Sum256(key)
+	return hex.EncodeToString(sum[:2])
+}

@@ -32,6 +32,8 @@ type settings struct {
 	KeysFile   string `yaml:"keys-file"`
 	CAFile     string `yaml:"ca-file"`
 	BearerFile string `yaml:"bearer-file"`
+	// Require has further claims that a token needs, each with its accepted values.
+	Require map[string]accepted `yaml:"require"`
 }
 
 // validName has no colon, so that the users of two issuers never have the same name. It is also
@@ -58,17 +60,16 @@ func read(path string) (all []settings, digest string, err error) {
 	return all, digest, nil
 }
 
-// parse returns the entries in the order of their names. An empty text is an error, because a
-// file is empty for a moment while an editor saves it.
+// parse returns the entries in the order of their names. An empty text has none.
 func parse(text []byte) ([]settings, error) {
 	decoder := yaml.NewDecoder(bytes.NewReader(text))
 	decoder.KnownFields(true)
 	var all []settings
 	switch err := decoder.Decode(&all); {
-	case errors.Is(err, io.EOF), err == nil && all == nil:
-		return nil, errors.New("the file is empty: want a YAML list of issuers, or [] for none")
+	case errors.Is(err, io.EOF):
+		return nil, nil
 	case err != nil:
-		return nil, fmt.Errorf("want a YAML list whose entries have name, issuer and audience, and optionally claim, keys-url, keys-file, ca-file and bearer-file: %w", err)
+		return nil, fmt.Errorf("want a YAML list whose entries have name, issuer and audience, and optionally claim, require, keys-url, keys-file, ca-file and bearer-file: %w", err)
 	case len(all) > issuersMax:
 		return nil, fmt.Errorf("the file lists %d issuers, more than %d", len(all), issuersMax)
 	}
@@ -79,7 +80,7 @@ func parse(text []byte) ([]settings, error) {
 	for i := range all {
 		s := &all[i]
 		s.Claim = cmp.Or(s.Claim, "sub")
-		if err := s.check(all[:i]); err != nil {
+		if err := cmp.Or(s.check(all[:i]), s.checkRequire()); err != nil {
 			return nil, fmt.Errorf("entry %d: %w", i+1, err)
 		}
 	}
@@ -137,6 +138,15 @@ func digestOf(sorted []settings) string {
 	if len(sorted) == 0 {
 		return ""
 	}
-	sum := sha256.Sum256(fmt.Appendf(nil, "%q", sorted))
+	// Without require, the text must remain that of release 0.6.0, whose digests are compared with this one.
+	var entries []string
+	for _, s := range sorted {
+		entry := fmt.Sprintf("{%q %q %q %q %q %q %q %q}", s.Name, s.Issuer, s.Audience, s.Claim, s.KeysURL, s.KeysFile, s.CAFile, s.BearerFile)
+		if len(s.Require) > 0 {
+			entry += fmt.Sprintf("%q", s.Require)
+		}
+		entries = append(entries, entry)
+	}
+	sum := sha256.Sum256(fmt.Append(nil, entries))
 	return hex.EncodeToString(sum[:8])
 }

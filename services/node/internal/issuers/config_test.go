@@ -1,6 +1,9 @@
 package issuers
 
 import (
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
 	"log/slog"
 	"strings"
 	"testing"
@@ -16,8 +19,10 @@ const (
 
 func TestInvalidFiles(t *testing.T) {
 	for _, c := range [][2]string{
-		{"", "is empty"},
-		{"# only a comment\n", "is empty"},
+		{entryA + "  require: {owner: }\n", `require "owner"`},
+		{entryA + "  require: {owner: []}\n", `require "owner"`},
+		{entryA + "  require: {owner: [a, '']}\n", `require "owner"`},
+		{entryA + "  require: {owner: {a: b}}\n", "cannot unmarshal"},
 		{"name: a\n", "want a YAML list"},
 		{entryA + "  keys_url: https://a.example\n", "keys_url not found"},
 		{entryA + "---\n" + entryB, "several YAML documents"},
@@ -66,10 +71,19 @@ func TestDigest(t *testing.T) {
 	if digest(entryA) == want || digest(entryA+entryB+"  claim: email\n") == want || digest("[]") != "" {
 		t.Error("the same digest for other settings, or one for no issuers")
 	}
+	if digest(entryA+"  require: {a: b}\n") == digest(entryA+"  require: {a: c}\n") || digest(entryA+"  require: {a: [b, c]}\n") != digest(entryA+"  require: {a: [c, b]}\n") {
+		t.Error("the digest ignores the values of require, or depends on their order")
+	}
+	released := []struct{ name, issuer, audience, claim, url, keys, ca, bearer string }{
+		{"a", "https://a.example", "kvorum", "sub", "", "", "", ""}, {"b", "https://b.example", "kvorum", "sub", "", "", "", ""},
+	}
+	if sum := sha256.Sum256(fmt.Appendf(nil, "%q", released)); want != hex.EncodeToString(sum[:8]) {
+		t.Error("nodes of release 0.6.0 have another digest for the same file")
+	}
 }
 
 func FuzzParse(f *testing.F) {
-	f.Add([]byte(entryA + entryB))
+	f.Add([]byte(entryA + entryB + "  require: {a: [b, 1], c: true}\n"))
 	f.Add([]byte(`{"keys":[{"kty":"OKP","crv":"Ed25519","x":"AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAE"},{"kty":"oct","k":"AA"},null]}`))
 	f.Fuzz(func(t *testing.T, text []byte) {
 		all, _ := parse(text)

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -26,7 +27,9 @@ const (
 // checkFiles refuses a keys-file or ca-file that cannot be used.
 func (s *settings) checkFiles() (err error) {
 	if s.KeysFile != "" {
-		_, err = s.readKeys()
+		if _, err = s.readKeys(); errors.Is(err, errNoKeys) {
+			return nil // that is reported, and does not concern the other issuers
+		}
 	} else {
 		_, err = s.roots()
 	}

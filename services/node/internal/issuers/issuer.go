@@ -2,6 +2,7 @@ package issuers
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"sync"
 	"time"
@@ -48,6 +49,7 @@ type issuer struct {
 	last     *refresh  // the last finished one that a token caused
 	demanded time.Time // when a token last caused one
 	failures int64
+	problem  error // of the last refresh
 }
 
 func newIssuer(s settings, dir string, log *slog.Logger) *issuer {
@@ -107,14 +109,18 @@ func (i *issuer) refresh(ctx context.Context) error {
 	before := i.keys
 	i.mu.Unlock()
 
-	all, err := i.fetch(ctx)
+	all, problem := i.fetch(ctx)
+	err := problem
+	if errors.Is(err, errNoKeys) {
+		err = nil
+	}
 	now := keys{all, time.Now()}
 
 	i.mu.Lock()
 	if r.err, i.running = err, nil; r.onDemand {
 		i.last = r
 	}
-	if err == nil {
+	if i.problem = problem; err == nil {
 		i.keys = now
 	} else {
 		i.failures++
@@ -124,7 +130,7 @@ func (i *issuer) refresh(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if !sameKeys(before.all, all) {
+	if problem == nil && !sameKeys(before.all, all) {
 		i.log.Info("loaded the keys of an issuer", "keys", len(all))
 	}
 	if i.KeysFile == "" {
@@ -132,7 +138,7 @@ func (i *issuer) refresh(ctx context.Context) error {
 			i.log.Warn("cannot save the keys of an issuer: after a restart, its tokens may need the issuer to be reachable", "error", err)
 		}
 	}
-	return nil
+	return problem
 }
 
 // demand returns the refresh that a token with an unknown key can wait for, or nil if there is

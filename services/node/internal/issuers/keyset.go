@@ -7,6 +7,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 
 	"github.com/go-jose/go-jose/v4"
 )
@@ -16,6 +18,11 @@ const (
 	keysMax    = 256
 	rsaBitsMin = 2048
 )
+
+var keyMembers = []string{"kty", "kid", "use", "alg", "n", "e", "crv", "x", "y"}
+
+// errNoKeys is the error of a valid key set that verifies no token. Unlike other errors, it withdraws the known keys.
+var errNoKeys = errors.New("no key is usable")
 
 // parseKeys returns the public signature keys of a JSON Web Key Set. As RFC 7517 recommends, it
 // skips the keys that it cannot use.
@@ -29,25 +36,48 @@ func parseKeys(text []byte) ([]jose.JSONWebKey, error) {
 	if len(set.Keys) > keysMax {
 		return nil, fmt.Errorf("%d keys, more than %d", len(set.Keys), keysMax)
 	}
-	keys := []jose.JSONWebKey{}
-	for _, raw := range set.Keys {
-		var key jose.JSONWebKey
-		if key.UnmarshalJSON(raw) != nil || key.Use != "" && key.Use != "sig" {
-			continue
+	keys, skipped := []jose.JSONWebKey{}, errors.New("the set is empty")
+	for n, raw := range set.Keys {
+		if key, err := parseKey(raw); err == nil {
+			keys = append(keys, key)
+		} else if n == 0 {
+			skipped = fmt.Errorf("key 1 of %d: %.200s", len(set.Keys), err.Error())
 		}
-		if public := key.Public().Key; usable(public) {
-			keys = append(keys, jose.JSONWebKey{Key: public, KeyID: key.KeyID, Algorithm: key.Algorithm})
-		}
+	}
+	if len(keys) == 0 {
+		return nil, fmt.Errorf("%w: %w", errNoKeys, skipped)
 	}
 	return keys, nil
 }
 
-func usable(public any) bool {
-	switch k := public.(type) {
-	case *rsa.PublicKey:
-		return k.N.BitLen() >= rsaBitsMin
-	case *ecdsa.PublicKey, ed25519.PublicKey:
-		return true
+// parseKey reads only the members that make up a public key. Issuers publish certificates (x5c) and
+// thumbprints (x5t) that go-jose would refuse, and nothing here needs them.
+func parseKey(raw []byte) (key jose.JSONWebKey, err error) {
+	var members map[string]json.RawMessage
+	if err := json.Unmarshal(raw, &members); err != nil {
+		return key, err
 	}
-	return false
+	maps.DeleteFunc(members, func(name string, _ json.RawMessage) bool { return !slices.Contains(keyMembers, name) })
+	if raw, err = json.Marshal(members); err == nil {
+		err = key.UnmarshalJSON(raw)
+	}
+	if err != nil {
+		return key, err
+	}
+	if key.Use != "" && key.Use != "sig" && key.Use != "jwt-svid" { // the last is SPIFFE's
+		return key, fmt.Errorf("its use is %q", key.Use)
+	}
+	if key.Algorithm != "" && !slices.Contains(algorithms, key.Algorithm) {
+		return key, fmt.Errorf("its algorithm is %q", key.Algorithm)
+	}
+	switch k := key.Key.(type) {
+	case *rsa.PublicKey:
+		if k.N.BitLen() < rsaBitsMin {
+			return key, fmt.Errorf("it has %d bits, fewer than %d", k.N.BitLen(), rsaBitsMin)
+		}
+	case *ecdsa.PublicKey, ed25519.PublicKey:
+	default:
+		return key, errors.New("it is not an RSA, ECDSA or Ed25519 key")
+	}
+	return jose.JSONWebKey{Key: key.Key, KeyID: key.KeyID, Algorithm: key.Algorithm}, nil
 }

@@ -9,8 +9,11 @@ package issuers
 import (
 	"context"
 	"fmt"
+	"io/fs"
 	"log/slog"
+	"os"
 	"path/filepath"
+	"reflect"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -30,6 +33,7 @@ type Set struct {
 	dir      string // of the saved keys
 	log      *slog.Logger
 	file     atomic.Pointer[file]
+	invalid  atomic.Pointer[error] // why the file on disk is not in effect; nil if it is
 	refusals refusals
 }
 
@@ -59,7 +63,7 @@ func (s *Set) read(old *file) (*file, error) {
 	f := &file{byIssuer: map[string]*issuer{}, digest: digest}
 	for _, entry := range all {
 		i := old.byIssuer[entry.Issuer]
-		if i == nil || i.settings != entry {
+		if i == nil || !reflect.DeepEqual(i.settings, entry) {
 			if err := entry.checkFiles(); err != nil {
 				return nil, fmt.Errorf("issuer %s: %w", entry.Name, err)
 			}
@@ -75,8 +79,10 @@ func (s *Set) read(old *file) (*file, error) {
 }
 
 // Run refreshes and saves the keys, and follows the file, until ctx ends. An invalid version of
-// the file is logged and ignored. Run may be called again after it has returned.
-func (s *Set) Run(ctx context.Context) {
+// the file is reported and ignored. Run may be called again after it has returned.
+//
+// When an entry is removed or changed, disconnect gets the prefix of its users' names.
+func (s *Set) Run(ctx context.Context, disconnect func(prefix string)) {
 	if s == nil {
 		return
 	}
@@ -87,20 +93,30 @@ func (s *Set) Run(ctx context.Context) {
 		}
 	}()
 	s.apply(ctx, s.file.Load(), running)
-	problem := ""
+	last := s.Digest()
 	for range wait.Every(ctx, reloadEvery) {
+		if info, err := os.Stat(s.path); err == nil && info.Mode()&fs.ModeNamedPipe != 0 {
+			continue // it would be empty now
+		}
 		old := s.file.Load()
 		f, err := s.read(old)
 		if err != nil {
-			if err.Error() != problem {
+			if before := s.invalid.Swap(&err); before == nil || (*before).Error() != err.Error() {
 				s.log.Warn("the issuers file is invalid: its last valid version stays in effect", "file", s.path, "error", err)
 			}
-			problem = err.Error()
 			continue
 		}
-		if problem = ""; f.digest != old.digest {
+		s.invalid.Store(nil)
+		// A version must be read twice: while a file is written, it may lack all entries, or the require of one.
+		if f.digest != old.digest && f.digest == last {
 			s.apply(ctx, f, running)
+			for _, i := range old.byIssuer {
+				if f.byIssuer[i.Issuer] != i {
+					disconnect(i.Name + ":")
+				}
+			}
 		}
+		last = f.digest
 	}
 }
 
@@ -119,6 +135,9 @@ func (s *Set) apply(ctx context.Context, f *file, running map[*issuer]func()) {
 	for _, i := range f.byIssuer {
 		if running[i] == nil {
 			running[i] = start(ctx, i)
+			if advice := i.strangers(); advice != "" {
+				i.log.Warn("an issuer admits strangers", "advice", advice)
+			}
 		}
 	}
 	s.log.Info("accepting workload tokens", "issuers", len(f.byIssuer), "digest", f.digest)

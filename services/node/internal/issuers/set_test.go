@@ -85,11 +85,13 @@ func TestReload(t *testing.T) {
 
 	must.WriteFile(t, r.path, "- name: [")
 	waittest.Until(t, "a warning", func() bool { return strings.Contains(r.log(), "last valid version stays") })
+	r.wantProblem("the issuers file cannot be loaded")
 	r.want(a.Token("web", nil), "a:web")
 
 	must.WriteFile(t, r.path, b.Entry("b"))
 	waittest.Until(t, "the new version", func() bool { return r.Digest() != digest })
 	r.want(b.Token("web", nil), "b:web")
+	r.wantProblem("")
 	r.wantRefusal(a.Token("web", nil), api.KindUnauthenticated, "not in the issuers file")
 	if _, err := os.Stat(filepath.Join(dir, savedDir, "a.json")); err == nil {
 		t.Error("the keys of a removed issuer are still saved")

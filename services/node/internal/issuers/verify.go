@@ -66,6 +66,9 @@ func (s *Set) Verify(ctx context.Context, t *Token) (Identity, error) {
 
 // verify checks the claims first, so that a token that is invalid anyway causes no refresh.
 func (t *Token) verify(ctx context.Context) (Identity, *refusal) {
+	if t.iss() == "" {
+		return Identity{}, invalid("it names no issuer (iss): configure one where the token is issued")
+	}
 	if t.issuer == nil {
 		return Identity{}, invalid("its issuer %.200q is not in the issuers file", t.iss())
 	}
@@ -109,7 +112,7 @@ func (t *Token) identity(now time.Time) (Identity, *refusal) {
 	case i.Claim == "email" && verified != true && verified != "true": // some issuers send a string
 		return Identity{}, invalid("its claim email_verified is not true")
 	}
-	return Identity{User: i.Name + ":" + name, Expiry: expiry.Time}, nil
+	return Identity{User: i.Name + ":" + name, Expiry: expiry.Time}, t.checkRequired()
 }
 
 // checkSignature uses only the issuer's keys, never a key or an address in the token's header.

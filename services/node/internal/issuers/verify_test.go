@@ -39,7 +39,7 @@ func run(t *testing.T, file, dataDir string) running {
 	began := time.Now()
 	s, err := Open(must.TempFile(t, "issuers.yaml", file), dataDir, slog.New(slog.NewTextHandler(logs, nil)))
 	must.OK(t, err)
-	stop := waittest.Run(t, func(ctx context.Context) error { s.Run(ctx); return nil })
+	stop := waittest.Run(t, func(ctx context.Context) error { s.Run(ctx, func(string) {}); return nil })
 	for name := range s.file.Load().byIssuer {
 		waittest.Until(t, "the first refresh", func() bool {
 			i := s.file.Load().byIssuer[name]
@@ -93,7 +93,7 @@ func TestVerify(t *testing.T) {
 	parts, other := strings.Split(a.Token("web", nil), "."), strings.Split(a.Token("admin", nil), ".")
 	for _, c := range [][2]string{
 		{a.Token("web", claims{"iss": a.URL + "/"}), "not in the issuers file"},
-		{a.Token("web", claims{"iss": nil}), "not in the issuers file"},
+		{a.Token("web", claims{"iss": nil}), "names no issuer"},
 		{a.Token("web", claims{"aud": "vault"}), "its audience"},
 		{a.Token("web", claims{"aud": nil}), "its audience"},
 		{a.Token("web", claims{"exp": nil}), "no expiry"},

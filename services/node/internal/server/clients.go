@@ -91,6 +91,14 @@ func disconnect(ctx context.Context, s *Server, r *request) {
 // takeReport needs no cluster version, because a report stays on this node. Gateways report every
 // second, so refusing them during an upgrade would fill the log and fire the alert on failed requests.
 func takeReport(_ context.Context, s *Server, r *request) {
-	resp, err := s.Usage.Report(r.From, r.Parsed.Ask.(*kvpb.GatewayRequest))
-	r.answer(resp, s.Raft.State().Revision, err)
+	ask, p := r.Parsed.Ask.(*kvpb.GatewayRequest), s.Raft.State()
+	switch {
+	case ask.Policy == nil:
+		resp, err := s.Usage.Report(r.From, ask)
+		r.answer(resp, p.Revision, err)
+	case p.Judge != nil && r.From != auth.Gateway:
+		r.Fail(api.Errorf(api.KindPermissionDenied, "only a gateway with the gateway key can report a policy"))
+	default:
+		r.answer(&kvpb.GatewayResponse{}, p.Revision, s.Policies.Relay(ask.Policy))
+	}
 }

@@ -49,6 +49,7 @@ func (s *Server) gatherDiagnostics() (*kvpb.StatusResponse, error) {
 			d.ForeignServers = append(d.ForeignServers, &kvpb.ForeignServer{Name: c.Name, Host: c.Host, ClusterUid: c.UID})
 		}
 	}
+	d.Policies = s.Policies.Reported()
 	resp.Diagnostics = d
 	return resp, nil
 }

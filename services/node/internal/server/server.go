@@ -24,6 +24,7 @@ import (
 	"github.com/kvorum/kvorum/services/node/internal/maintenance"
 	"github.com/kvorum/kvorum/services/node/internal/membership"
 	"github.com/kvorum/kvorum/services/node/internal/partition"
+	"github.com/kvorum/kvorum/services/node/internal/policies"
 	"github.com/kvorum/kvorum/services/node/internal/raftnode"
 	"github.com/kvorum/kvorum/services/node/internal/requestlog"
 	"github.com/kvorum/kvorum/services/node/internal/routing"
@@ -58,6 +59,7 @@ type Options struct {
 	Members     *membership.Manager
 	Maintenance *maintenance.Tasks
 	Usage       clients.Members
+	Policies    *policies.Registry
 
 	Requests *monitor.Requests
 	Audit    *requestlog.Audit

@@ -1,0 +1,89 @@
+package policy
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+)
+
+func findCA(p *kvpb.Policy, id string) *kvpb.TrustedCA {
+	for _, ca := range p.GetCas() {
+		if ca.Id == id {
+			return ca
+		}
+	}
+	return nil
+}
+
+// furtherCAs names the CAs of p that other lacks.
+func furtherCAs(p, other *kvpb.Policy) (names []string) {
+	for _, ca := range p.Cas {
+		if findCA(other, ca.Id) == nil {
+			names = append(names, fmt.Sprintf("%q", cmp.Or(ca.Name, ca.Id)))
+		}
+	}
+	return names
+}
+
+// sameCAs expects the CAs of most programs of a kind. Gateways and fan-outs may have fewer than the nodes,
+// and gateways entirely different ones. But they must not add to those of the nodes.
+func sameCAs(setting string, p *kvpb.Policy, all []*kvpb.Policy) *difference {
+	model := typical(ofKind(all, Node), setting)
+	further := len(furtherCAs(p, model))
+	switch {
+	case model != nil && valueOf(p, setting) == valueOf(model, setting):
+		return nil
+	case p.Kind == Node, further > 0 && further < len(p.Cas):
+	case p.Kind == FanOut:
+		return nil
+	default:
+		if model = typical(ofKind(all, p.Kind), setting); valueOf(p, setting) == valueOf(model, setting) {
+			return nil
+		}
+	}
+	detail := ""
+	if names := furtherCAs(p, model); names != nil {
+		detail += fmt.Sprintf("Trusted there, but not on %s: %s. ", Label(model), strings.Join(names, ", "))
+	}
+	if names := furtherCAs(model, p); names != nil {
+		detail += fmt.Sprintf("Trusted on %s, but not there: %s. ", Label(model), strings.Join(names, ", "))
+	}
+	if detail += "Install the same `--ca-file` everywhere, which needs no restart."; p.Kind != FanOut {
+		detail += unlessIntended(setting)
+	}
+	return &difference{"the trusted CAs differ", detail}
+}
+
+// newerList compares two lists of one CA. Numbers can have 160 bits, and no list has the shortest.
+func newerList(a, b *kvpb.TrustedCA) bool {
+	return cmp.Or(len(a.CrlNumber)-len(b.CrlNumber), cmp.Compare(a.CrlNumber, b.CrlNumber), cmp.Compare(a.CrlTimeMillis, b.CrlTimeMillis), cmp.Compare(a.Revoked, b.Revoked)) > 0
+}
+
+// sameRevocations expects, for each CA that a program trusts, the entries of the newest list that anybody has.
+func sameRevocations(_ string, p *kvpb.Policy, all []*kvpb.Policy) *difference {
+	for _, own := range p.Cas {
+		var newest *kvpb.TrustedCA
+		var holder string
+		for _, other := range all {
+			if ca := findCA(other, own.Id); ca != nil && (newest == nil || newerList(ca, newest)) {
+				newest, holder = ca, Label(other)
+			}
+		}
+		if own.RevokedDigest == newest.RevokedDigest {
+			continue
+		}
+		has := fmt.Sprintf("%s has list number %s of %q, which revokes %d.", holder, newest.CrlNumber, newest.Name, newest.Revoked)
+		switch {
+		case own.RevokedDigest == "":
+			return &difference{"the revocation list is missing", "Revoked certificates work there. " + has + " Copy that file, set `--crl-file`, and restart."}
+		case own.Revoked < newest.Revoked:
+			return &difference{"the revocation list is behind",
+				fmt.Sprintf("Revoked certificates work there, with list number %s. %s Copy that file to `--crl-file`, which needs no restart.", own.CrlNumber, has)}
+		}
+		return &difference{"the revocation list differs", fmt.Sprintf("It has number %s, and revokes %d. %s Install the CA's current list everywhere. "+
+			"To merge the two, run `kvorum cert revoke --none --crl-file FILE` with each.", own.CrlNumber, own.Revoked, has)}
+	}
+	return nil
+}

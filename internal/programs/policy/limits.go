@@ -1,0 +1,20 @@
+package policy
+
+import "time"
+
+const (
+	// Interval is the time between two announcements of a program.
+	Interval = 2 * time.Second
+	// Lifetime is how long an announcement counts.
+	Lifetime = 5 * Interval
+)
+
+// The limits of one policy. The functions that build one stay within them.
+const (
+	policyBytesMax = 24 << 10
+	settingsMax    = 64
+	casMax         = 32
+	problemsMax    = 8
+	valueBytesMax  = 128
+	detailBytesMax = 1 << 10
+)

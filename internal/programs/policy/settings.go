@@ -1,0 +1,66 @@
+package policy
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+)
+
+// scope reports whether other sets the standard for p. Gateways never set it for nodes.
+type scope func(p, other *kvpb.Policy) bool
+
+func ownKind(p, other *kvpb.Policy) bool         { return other.Kind == p.Kind }
+func nodesAndOwnKind(p, other *kvpb.Policy) bool { return other.Kind == p.Kind || other.Kind == Node }
+
+func unlessIntended(setting string) string {
+	return fmt.Sprintf(" If the difference is intended, set `--may-differ %s`.", setting)
+}
+
+// strictest expects a value of all programs once one has it.
+func strictest(want string, counts scope, summary, remedy string) check {
+	return func(setting string, p *kvpb.Policy, all []*kvpb.Policy) *difference {
+		i := slices.IndexFunc(all, func(other *kvpb.Policy) bool { return counts(p, other) && valueOf(other, setting) == want })
+		if i < 0 || valueOf(p, setting) == want {
+			return nil
+		}
+		return &difference{summary, fmt.Sprintf("%s, as on %s, and restart.", remedy, Label(all[i])) + unlessIntended(setting)}
+	}
+}
+
+// sameValue expects the value that most nodes have.
+func sameValue(setting string, p *kvpb.Policy, all []*kvpb.Policy) *difference {
+	model := cmp.Or(typical(ofKind(all, Node), setting), p)
+	got, want := valueOf(p, setting), valueOf(model, setting)
+	if got == want {
+		return nil
+	}
+	remedy := fmt.Sprintf("Set `--%s %s`", setting, want)
+	if want == "" {
+		remedy = fmt.Sprintf("Remove `--%s`", setting)
+	}
+	return &difference{"--" + setting + " differs", fmt.Sprintf("It is %s. %s, as on %s, and restart.", cmp.Or(got, "not set"), remedy, Label(model)) + unlessIntended(setting)}
+}
+
+// sameFile expects the digest that most nodes have. Which version is the intended one is unknown.
+func sameFile(summary, file string) check {
+	return func(setting string, p *kvpb.Policy, all []*kvpb.Policy) *difference {
+		model := cmp.Or(typical(ofKind(all, Node), setting), p)
+		got, want := valueOf(p, setting), valueOf(model, setting)
+		if got == want {
+			return nil
+		}
+		return &difference{summary, fmt.Sprintf("A token may be accepted by some nodes only. The digest is %s, and %s on %s. Give all nodes the same %s.",
+			cmp.Or(got, "absent"), cmp.Or(want, "absent"), Label(model), file)}
+	}
+}
+
+// neededAfterFailover expects a listener of a standby if all other nodes have it. Those may differ freely.
+func neededAfterFailover(setting string, p *kvpb.Policy, all []*kvpb.Policy) *difference {
+	if !p.Standby || len(all) == 1 || slices.ContainsFunc(all, func(other *kvpb.Policy) bool { return (valueOf(other, setting) == "") != (other == p) }) {
+		return nil
+	}
+	return &difference{"--" + setting + " is missing",
+		fmt.Sprintf("All voters have it, so its clients could not connect after a failover. Set `--%s`, and restart.", setting) + unlessIntended(setting)}
+}

@@ -1,0 +1,72 @@
+package authn
+
+import (
+	"context"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/libs/api"
+)
+
+const (
+	// issuersEvery is how often the gateway asks whether the issuers have changed, while workload tokens are in use.
+	issuersEvery = 2 * time.Second
+	// checksPerChange is how often the tokens are checked after a change. The second check is for
+	// the logins that were in progress during the first.
+	checksPerChange = 2
+)
+
+// errWithdrawn is errExpired for a token that has become invalid before its expiry.
+var errWithdrawn = status.Error(codes.Unavailable, "kvorum: the nodes no longer accept the token")
+
+type workloadCall struct {
+	token  string
+	cancel context.CancelCauseFunc
+}
+
+// FollowIssuers has workload tokens verified again whenever the nodes' issuers change, until ctx ends. A
+// session token does not name its issuer, so the nodes would accept it until it expires.
+func (l *Logins) FollowIssuers(ctx context.Context, digest func(context.Context) (string, error)) {
+	known, due := "", checksPerChange
+	for range wait.Every(ctx, issuersEvery) {
+		if !l.sessions.AnyExpiring(time.Now()) {
+			due = checksPerChange // changes go unnoticed meanwhile
+			continue
+		}
+		current, err := digest(ctx)
+		if err != nil {
+			continue
+		}
+		if current != known {
+			known, due = current, checksPerChange
+		}
+		if due > 0 && l.verifyAgain(ctx) {
+			due--
+		}
+	}
+}
+
+// verifyAgain ends the calls whose workload tokens the nodes refuse. It reports whether they have judged all.
+func (l *Logins) verifyAgain(ctx context.Context) (complete bool) {
+	l.sessions.DropExpiring()
+	complete = true
+	results := map[string]api.Kind{}
+	for key := range l.workloadCalls.Range {
+		call := key.(*workloadCall)
+		kind, asked := results[call.token]
+		if !asked {
+			_, err := l.authority.session(ctx, call.token)
+			kind = api.KindOf(err)
+			results[call.token] = kind
+		}
+		if kind == api.KindUnauthenticated {
+			call.cancel(errWithdrawn)
+		} else if kind != "" {
+			complete = false
+		}
+	}
+	return complete
+}

@@ -1,0 +1,48 @@
+package etcd
+
+import (
+	"cmp"
+	"context"
+	"net"
+	"os"
+	"strconv"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/internal/programs/policy"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+)
+
+// refusedPolicyPause is between reports to a node that refuses them, unless the gateway reconnects: a node of
+// an earlier release, or any node if authentication is enabled and the gateway has no key.
+const refusedPolicyPause = 10 * time.Minute
+
+// policy returns what the gateway enforces now.
+func (c *Config) policy(name string) *kvpb.Policy {
+	p := policy.New(policy.Gateway, name, c.MayDiffer)
+	policy.SetListener(p, c.Certs, c.AllowPlain, c.ClientCertAuth)
+	policy.Set(p, policy.MaxRequestBytes, strconv.Itoa(cmp.Or(c.MaxRequestBytes, api.MaxRequestBytes)))
+	if c.NATSCerts != nil {
+		policy.AddReloadFailure(p, c.NATSCerts.Trust().Failure)
+	}
+	return p
+}
+
+// reportPolicy sends the policy of a gateway with a process of its own to a node, until ctx ends.
+func reportPolicy(ctx context.Context, cfg Config, st *store, id string, address net.Addr) {
+	host, _ := os.Hostname() // the address alone may do
+	var refused time.Time
+	var refusedOn uint64
+	for range wait.Every(ctx, policy.Interval) {
+		connection := st.client.Conn().Stats().Reconnects
+		if connection == refusedOn && time.Since(refused) < refusedPolicyPause {
+			continue
+		}
+		_, err := clientStore{st}.Report(ctx, &kvpb.GatewayRequest{Id: id, Policy: cfg.policy(host + "/" + address.String())})
+		switch api.KindOf(err) {
+		case api.KindBadRequest, api.KindUnknownOperation, api.KindPermissionDenied:
+			refused, refusedOn = time.Now(), connection
+		}
+	}
+}

@@ -1,0 +1,84 @@
+package issuers
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+
+	"go.yaml.in/yaml/v3"
+)
+
+// accepted has the values of which a required claim must have one, sorted.
+type accepted []string
+
+// UnmarshalYAML reads one value or a list. Numbers and booleans count as they are written.
+func (a *accepted) UnmarshalYAML(node *yaml.Node) error {
+	values := make([]string, 1)
+	var into any = &values[0]
+	if node.Kind == yaml.SequenceNode {
+		into = &values
+	}
+	err := node.Decode(into)
+	slices.Sort(values)
+	*a = slices.Compact(values)
+	return err
+}
+
+// match reports whether a claim, or one element of it, has an accepted value.
+func (a accepted) match(claim any) bool {
+	switch v := claim.(type) {
+	case string:
+		return slices.Contains(a, v)
+	case bool:
+		return slices.Contains(a, strconv.FormatBool(v))
+	case float64: // a larger number may have been rounded
+		return max(v, -v) < 1<<53 && slices.Contains(a, strconv.FormatFloat(v, 'f', -1, 64))
+	case []any:
+		return slices.ContainsFunc(v, a.match)
+	}
+	return false
+}
+
+func (s *settings) checkRequire() error {
+	for _, claim := range slices.Sorted(maps.Keys(s.Require)) {
+		if values := s.Require[claim]; claim == "" || len(values) == 0 || values[0] == "" {
+			return fmt.Errorf("require %q: want the name of a claim, and a value or a list of values that are not empty", claim)
+		}
+	}
+	return nil
+}
+
+// checkRequired refuses a token that lacks a required claim. The refusal does not reveal the accepted values.
+func (t *Token) checkRequired() *refusal {
+	for _, claim := range slices.Sorted(maps.Keys(t.issuer.Require)) {
+		switch value := t.claims[claim]; {
+		case value == nil:
+			return invalid("it lacks the required claim %q", claim)
+		case !t.issuer.Require[claim].match(value):
+			return invalid("its claim %q is %.100q, which is not a required value", claim, fmt.Sprint(value))
+		}
+	}
+	return nil
+}
+
+// ownerClaims has the issuers that give anybody tokens for any audience, with the claims whose values
+// a stranger cannot choose. The first is the one to recommend. Claims about the person who has started a
+// job, or about a workflow that it calls, are not among them: the job may be in a stranger's repository.
+var ownerClaims = map[string][]string{
+	"https://token.actions.githubusercontent.com": {"repository_owner_id", "repository_owner", "repository_id", "repository", "sub", "workflow_ref", "enterprise_id", "enterprise"},
+	"https://gitlab.com": {
+		"namespace_id", "namespace_path", "project_id", "project_path", "sub", "email",
+		"job_namespace_id", "job_namespace_path", "job_project_id", "job_project_path",
+	},
+}
+
+// strangers explains why an entry admits strangers. It is empty if that is not known.
+func (s *settings) strangers() string {
+	safe := ownerClaims[s.Issuer]
+	if safe == nil || slices.ContainsFunc(safe, func(claim string) bool { return claim == s.Claim || s.Require[claim] != nil }) {
+		return ""
+	}
+	return fmt.Sprintf("Anybody can get a token of %s for your audience, and the claim %q does not say whose repository it is from. "+
+		"Add `require: {%s: YOUR-ID}` to the entry in `--issuers-file`.", s.Issuer, s.Claim, safe[0])
+}

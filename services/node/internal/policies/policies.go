@@ -1,0 +1,135 @@
+// Package policies keeps the policies that the other programs of a cluster have announced to a node,
+// and compares them with the node's own.
+package policies
+
+import (
+	"context"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/nats-io/nats.go"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/internal/programs/policy"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+)
+
+// These bound the policies of each kind of program, so that gateways cannot displace nodes, and a status fits a message.
+const (
+	programsMax = 128
+	bytesMax    = 192 << 10
+)
+
+// Registry has the current policies. Its methods may be called from any goroutine.
+type Registry struct {
+	own func() *kvpb.Policy
+	nc  *nats.Conn
+
+	mu        sync.Mutex
+	announced map[string]announcement // by label
+}
+
+type announcement struct {
+	*kvpb.Policy
+	bytes int
+	at    time.Time
+}
+
+// New returns a registry that listens until nc, a connection to the internal account, is closed.
+func New(nc *nats.Conn, own func() *kvpb.Policy) (*Registry, error) {
+	r := &Registry{own: own, nc: nc, announced: map[string]announcement{}}
+	_, err := nc.Subscribe(policy.Subject, func(m *nats.Msg) {
+		if p := new(kvpb.Policy); proto.Unmarshal(m.Data, p) == nil && policy.Check(p) == nil {
+			r.add(p, time.Now())
+		}
+	})
+	return r, err
+}
+
+// add stores a policy, and reports whether there was room.
+func (r *Registry) add(p *kvpb.Policy, now time.Time) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.expire(now)
+	a := announcement{p, proto.Size(p), now}
+	programs, bytes := 1, a.bytes
+	for _, other := range r.announced {
+		if other.Kind == p.Kind && other.Name != p.Name {
+			programs, bytes = programs+1, bytes+other.bytes
+		}
+	}
+	if programs > programsMax || bytes > bytesMax {
+		return false
+	}
+	r.announced[policy.Label(p)] = a
+	return true
+}
+
+// expire drops old announcements. r.mu is locked.
+func (r *Registry) expire(now time.Time) {
+	maps.DeleteFunc(r.announced, func(_ string, a announcement) bool { return now.Sub(a.at) > policy.Lifetime })
+}
+
+// Relay announces the policy of a gateway, which is a client and cannot do that itself.
+func (r *Registry) Relay(p *kvpb.Policy) error {
+	if p.Kind != policy.Gateway {
+		return api.Errorf(api.KindBadRequest, "the kind of the policy must be %s", policy.Gateway)
+	}
+	if err := policy.Check(p); err != nil {
+		return err
+	}
+	if !r.add(p, time.Now()) {
+		return api.Errorf(api.KindOverloaded, "too many gateways report their policies")
+	}
+	return policy.Publish(r.nc, p)
+}
+
+// all returns the node's own policy, and then the others.
+func (r *Registry) all() []*kvpb.Policy {
+	all := []*kvpb.Policy{r.own()}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.expire(time.Now())
+	for _, label := range slices.Sorted(maps.Keys(r.announced)) {
+		if label != policy.Label(all[0]) {
+			all = append(all, r.announced[label].Policy)
+		}
+	}
+	return all
+}
+
+// Reported returns the policies for the node's diagnostics. Other nodes report their own.
+func (r *Registry) Reported() []*kvpb.Policy {
+	all := r.all()
+	own := all[0]
+	return slices.DeleteFunc(all, func(p *kvpb.Policy) bool { return p != own && p.Kind == policy.Node })
+}
+
+// Findings compares all policies.
+func (r *Registry) Findings() []policy.Finding { return policy.Compare(r.all()) }
+
+// Run announces the node's policy, and logs where it differs from the others, until ctx ends. A difference is
+// logged when it is seen for the second time in a row: at first, some programs may not have been heard.
+func (r *Registry) Run(ctx context.Context, log *slog.Logger) {
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	wg.Go(func() { policy.Announce(ctx, r.nc, r.own) })
+	var seen map[string]int // by setting
+	for range wait.Every(ctx, policy.Interval) {
+		all, now := r.all(), map[string]int{}
+		for _, f := range policy.Compare(all) {
+			if !f.Differs || f.Program != policy.Label(all[0]) {
+				continue
+			}
+			if now[f.Setting] = seen[f.Setting] + 1; now[f.Setting] == 2 {
+				log.Warn("this node differs from the rest of the cluster: "+f.Summary, "setting", f.Setting, "advice", f.Detail)
+			}
+		}
+		seen = now
+	}
+}
