@@ -143,6 +143,29 @@ issuers: [{name: ci, issuer: "https://ci.example.com", audience: "a: b", keys-fi
 	}
 }
 
+func TestRequiredClaims(t *testing.T) {
+	all := objects(t, parse(t, `tokens: {issuers: [{name: a, issuer: b, audience: c, require: {owner: "12345678", ref: [d, e]}}]}`))
+	if file := find[*core.ConfigMap](t, all, "kvorum-nodes").Data["issuers.yaml"]; !strings.Contains(file, `owner: "12345678"`) {
+		t.Errorf("the issuers are:\n%s", file)
+	}
+}
+
+func TestEnvironment(t *testing.T) {
+	const values = `env: [{name: HTTPS_PROXY, value: "http://proxy:3128"}, {name: B, valueFrom: {secretKeyRef: {name: c, key: d}}}]
+root: root
+backup: {url: "s3://b/p", s3CA: ca, schedule: "@daily", follow: true, verifySchedule: "@daily"}
+`
+	for _, more := range []string{"", "restore: {file: f}"} {
+		for _, pod := range podsOf(objects(t, parse(t, values+more))) {
+			for _, c := range slices.Concat(pod.Spec.InitContainers, pod.Spec.Containers) {
+				if !slices.Contains(c.Env, core.EnvVar{Name: "HTTPS_PROXY", Value: "http://proxy:3128"}) {
+					t.Errorf("%s has the variables %v", c.Name, c.Env)
+				}
+			}
+		}
+	}
+}
+
 func TestMetadataAndSecurityContexts(t *testing.T) {
 	values := parse(t, `
 commonLabels: {team: a, app.kubernetes.io/component: ignored}

@@ -63,6 +63,9 @@ securityContext: {} # default: read-only root file system, no capabilities, no p
 
 # Additional flags of kvorum-node, for example --quota-bytes=2000000000.
 flags: []
+# Environment variables of all containers, as in a pod's spec: [{name: HTTPS_PROXY, value: "http://proxy:3128"}].
+# With a proxy, set NO_PROXY to .svc, so that nodes fetch the keys of service accounts directly.
+env: []
 
 # An existing Secret with the cluster secret in the key "cluster". By default, Helm generates one.
 secret: ""

@@ -144,6 +144,13 @@ env:
     valueFrom: {fieldRef: {fieldPath: metadata.name}}
   - name: NAMESPACE
     valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+  {{- with include "kvorum.userVariables" . }}{{ . | trim | nindent 2 }}{{ end }}
+{{- end }}
+
+{{- define "kvorum.userVariables" -}}
+{{- range .Values.env }}
+- {{ toJson . }}
+{{- end }}
 {{- end }}
 
 {{- define "kvorum.probes" -}}

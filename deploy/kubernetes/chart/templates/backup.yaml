@@ -75,7 +75,7 @@ spec:
                 {{- if .Values.backup.identity }}
                 - --identity=/run/kvorum/identity/key
                 {{- end }}
-              {{- with include "kvorum.s3CAVariable" . }}
+              {{- with print (include "kvorum.userVariables" .) (include "kvorum.s3CAVariable" .) }}
               env:
                 {{- . | trim | nindent 16 }}
               {{- end }}

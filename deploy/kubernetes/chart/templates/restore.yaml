@@ -44,7 +44,7 @@ spec:
           command: [/kvorum]
           args: [snapshot, status, {{ quote $file }}]
           {{- end }}
-          {{- with include "kvorum.s3CAVariable" . }}
+          {{- with print (include "kvorum.userVariables" .) (include "kvorum.s3CAVariable" .) }}
           env:
             {{- . | trim | nindent 12 }}
           {{- end }}
