@@ -1,6 +1,7 @@
 package mvcc
 
 import (
+	"crypto/sha256"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -12,6 +13,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/auth"
 	"github.com/kvorum/kvorum/libs/core/roster"
+	"github.com/kvorum/kvorum/libs/core/store"
 )
 
 // randomBucket has a bucket a with histories, markers, timers and a few adopted keys.
@@ -68,6 +70,33 @@ func TestBulkSteps(t *testing.T) {
 		if !slices.Equal(results[0], results[1]) || seed%4 < 2 && steps[1] > steps[0]/3 {
 			t.Errorf("seed %d, %s: %v steps\nordinary: %v\nbulk:     %v", seed, request, steps, results[0], results[1])
 		}
+	}
+}
+
+// Logs have bulk steps, so what they write must not change.
+func TestBulkStepsAreStable(t *testing.T) {
+	sum := sha256.New()
+	for seed := range uint64(12) {
+		b, next := randomBucket(t, seed), []byte(nil)
+		request := []string{`bucket_delete`, `bucket_purge`}[seed%2]
+		for step := 0; step == 0 || len(next) > 0; step++ {
+			msg, _ := b.must(bucketCommand(t, fmt.Sprintf(`%s {bucket: "a" from: %q bulk: %t}`, request, next, step%4 != 3)))
+			next = msg.(*kvpb.BucketPurgeResponse).Next
+			if seed >= 6 && step < 5 {
+				b.run(`sweep {}`, fmt.Sprintf(`put {key: "/a/%03d"}`, 140+step))
+			}
+		}
+		p := b.m.Published()
+		view, err := b.m.st.Read(p.TS)
+		must(t, err)
+		must(t, view.Versions(func(m store.Mutation) error {
+			_, err := fmt.Fprintln(sum, m.Key, m.Value, m.TS, m.Delete)
+			return err
+		}))
+		view.Close()
+	}
+	if got := fmt.Sprintf("%.16x", sum.Sum(nil)); got != "1972f69376e9ab086f636484f56b1a14" {
+		t.Errorf("the rows have the hash %s", got)
 	}
 }
 

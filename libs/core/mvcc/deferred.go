@@ -48,8 +48,10 @@ type deferred struct {
 	keyBytes int
 	// single says that the command is one delete and not a transaction, so no later delete needs keyBytes.
 	single bool
-	// purged marks the events of the ranges as purges.
-	purged bool
+	// purged says that the command is a step of a bucket's purge or deletion. It has one range, whose keys are in
+	// selected, and its events are marked as purges.
+	purged   bool
+	selected selection
 }
 
 // deferredRange is the range of one deferred delete.
@@ -142,7 +144,13 @@ func (b *batch) commitInParts() error {
 		if !p.logsKeys {
 			b.liveClears = pending.AppendLiveClears(b.liveClears, r.intervals, b.Src.TS)
 		}
-		if err := scanDeferred(&b.Src, r, len(immediate) > 0, limit, p.deleteKey); err != nil {
+		var err error
+		if large.purged {
+			err = large.selected.each(p.deleteKey)
+		} else {
+			err = scanDeferred(&b.Src, r, len(immediate) > 0, limit, p.deleteKey)
+		}
+		if err != nil {
 			return err
 		}
 	}

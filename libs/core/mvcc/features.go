@@ -276,3 +276,8 @@ func (b *batch) commitAndJournal(c *command.Command) error {
 	}
 	return b.m.features.journal.Record(o)
 }
+
+// ScaleBucketSteps makes the steps of purges and deletions small, for simulations. The conditions are those of ScaleWindow.
+func (m *Machine) ScaleBucketSteps(keys int) {
+	m.limits.purgeKeys, m.features.buckets.StepKeys = keys, keys
+}

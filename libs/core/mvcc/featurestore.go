@@ -105,9 +105,9 @@ func (s *featureStore) Scan(key, end []byte, fn func([]byte, buckets.Key) (bool,
 	})
 }
 
-func (s *featureStore) PurgeRange(key, end []byte, keys int) {
+func (s *featureStore) PurgeRange(key, end []byte) {
 	s.b.deferred.purged = true
-	s.b.deferRange(keyrange.Of(key, end), keys)
+	s.b.deferRange(keyrange.Of(key, end), s.b.deferred.selected.len)
 }
 
 func (s *featureStore) SetTTLs(changes []buckets.TTL) error {
@@ -158,6 +158,8 @@ func (k *scannedKey) Record() (buckets.Record, error) {
 	}
 	return buckets.Record{Create: rec.Create, Mod: rec.Mod, Lease: rec.Lease, TTLMillis: rec.TTL, ValueBytes: int(rec.Size), Owned: rec.Owned}, nil
 }
+
+func (k *scannedKey) Select() { k.b.deferred.selected.add(k.item) }
 
 func (k *scannedKey) Purge() error {
 	rec, err := k.item.Record()

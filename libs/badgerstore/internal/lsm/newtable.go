@@ -48,12 +48,16 @@ func addTo(to *sstable.Builder, m *store.Mutation, buf []byte) []byte {
 	return buf
 }
 
-// sorted returns the indexes of the writes in Badger's order.
+// sorted returns the indexes of the writes in Badger's order. It groups them by their first byte, which is the kind of
+// row, before it sorts them: the rows of one kind are often in order already, and then take linear time.
 func (ws *writes) sorted() []int32 {
-	order := make([]int32, len(ws.list))
-	for i := range order {
-		order[i] = int32(i)
+	var kinds [256][]int32
+	for i := range ws.list {
+		kind := &kinds[ws.list[i].Key[0]]
+		*kind = append(*kind, int32(i))
 	}
-	slices.SortFunc(order, func(i, j int32) int { return compareVersions(&ws.list[i].Mutation, &ws.list[j].Mutation) })
-	return order
+	for _, kind := range kinds[:] {
+		slices.SortFunc(kind, func(i, j int32) int { return compareVersions(&ws.list[i].Mutation, &ws.list[j].Mutation) })
+	}
+	return slices.Concat(kinds[:]...)
 }

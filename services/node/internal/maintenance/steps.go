@@ -8,15 +8,18 @@ import (
 	"github.com/kvorum/kvorum/libs/core/auth"
 	"github.com/kvorum/kvorum/libs/core/command"
 	"github.com/kvorum/kvorum/libs/core/mvcc"
+	"github.com/kvorum/kvorum/libs/core/roster"
 )
 
 // finishDeletions proposes the remaining steps of deleted buckets.
 func (s *Space) finishDeletions(ctx context.Context) {
 	s.proposeSteps(ctx, "a step of a bucket's deletion failed", func(p *mvcc.Published) *command.Command {
-		if step := p.DeletionStep(); step != nil {
-			return &command.Command{Op: &command.Command_BucketDelete{BucketDelete: step}}
+		step := p.DeletionStep()
+		if step == nil {
+			return nil
 		}
-		return nil
+		step.Bulk = p.Roster.GetVersion() >= roster.Version8 && !s.least().Scarce()
+		return &command.Command{Op: &command.Command_BucketDelete{BucketDelete: step}}
 	})
 }
 

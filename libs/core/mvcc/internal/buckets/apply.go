@@ -30,8 +30,8 @@ type Store interface {
 	// Scan calls fn with the live keys of [key, end) in order, until it returns false. Its arguments are
 	// valid during the call.
 	Scan(key, end []byte, fn func(key []byte, k Key) (bool, error)) error
-	// PurgeRange is Key.Purge for all keys of [key, end), which has exactly so many.
-	PurgeRange(key, end []byte, keys int)
+	// PurgeRange is Key.Purge for all keys of [key, end), which must be exactly the selected ones.
+	PurgeRange(key, end []byte)
 	// SetTTLs changes the times to live of keys, but neither their revisions nor the starts of their timers.
 	SetTTLs([]TTL) error
 }
@@ -41,6 +41,8 @@ type Key interface {
 	Record() (Record, error)
 	// Purge deletes the key, and marks the event as a purge.
 	Purge() error
+	// Select keeps the key for Store.PurgeRange, which then need not read it again. It follows Record.
+	Select()
 }
 
 // Record is what buckets need to know of a live key.
@@ -54,10 +56,11 @@ type Record struct {
 type Applier struct {
 	// SetQuota is called when the max_bytes of a bucket changes.
 	SetQuota func(name string, maxBytes int64) error
+	// StepKeys is how many keys one step of a purge or deletion visits.
+	StepKeys int
 
 	store    Store
 	rules    *retention.Applier
-	stepKeys int // visited by one step of a purge or deletion
 	buckets  Set
 	replayed *command.Command // the last command of Replay
 }
@@ -65,7 +68,7 @@ type Applier struct {
 // Open reads the buckets of a state, and has rules load those of a backup.
 func Open(view store.View, s Store, rules *retention.Applier, stepKeys int) (*Applier, error) {
 	all, err := readAll(view)
-	a := &Applier{store: s, rules: rules, stepKeys: stepKeys, buckets: all}
+	a := &Applier{store: s, rules: rules, StepKeys: stepKeys, buckets: all}
 	rules.LoadOwner = a.storeBucket
 	return a, err
 }

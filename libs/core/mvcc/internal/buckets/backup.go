@@ -79,9 +79,9 @@ func (a *Applier) correctPurge(r *kvpb.BucketPurgeRequest, p *kvpb.BackupPage) e
 	_, from, _ := purgeRange(r)
 	err := a.store.Scan(from, r.To, func([]byte, Key) (bool, error) {
 		visited++
-		return visited <= a.stepKeys, nil
+		return visited <= a.StepKeys, nil
 	})
-	if visited == a.stepKeys {
+	if visited == a.StepKeys {
 		r.To = nil
 	}
 	return err

@@ -38,7 +38,9 @@ func (s testKeys) Scan(key, end []byte, fn func([]byte, Key) (bool, error)) erro
 	return s.Store.Scan(key, end, func(v feature.Record) (bool, error) { return fn(v.Key, testKey{s, v}) })
 }
 
-func (testKeys) PurgeRange([]byte, []byte, int) { panic(errors.ErrUnsupported) }
+func (testKeys) PurgeRange([]byte, []byte) { panic(errors.ErrUnsupported) }
+
+func (testKey) Select() { panic(errors.ErrUnsupported) }
 
 func (testKeys) SetTTLs([]TTL) error { return errors.ErrUnsupported }
 

@@ -19,7 +19,7 @@ const BulkFactor = 16
 
 // restarts reports whether the first bulk step of emptying a bucket restarts its rule.
 func (a *Applier) restarts(rule *retained.Rule) bool {
-	return a.store.Command().Replayed || rule.Counts.Versions > int64(2*a.stepKeys)
+	return a.store.Command().Replayed || rule.Counts.Versions > int64(2*a.StepKeys)
 }
 
 // restart removes all entries of a bucket but the current values, and has the journal record c.
@@ -35,7 +35,7 @@ func (a *Applier) restart(rule *retained.Rule, c *command.Command) (*kvpb.Bucket
 
 // deleteRun is deleteOwned for a range that begins with more such keys in a row than an ordinary step
 // takes. Otherwise it changes nothing, and returns false.
-func (a *Applier) deleteRun(from, end []byte, drop retained.Drop, resp *kvpb.BucketPurgeResponse) (bool, error) {
+func (a *Applier) deleteRun(rule *retained.Rule, from, end []byte, drop retained.Drop, resp *kvpb.BucketPurgeResponse) (bool, error) {
 	if a.store.Command().Replayed { // events have deleted them
 		return false, nil
 	}
@@ -43,14 +43,15 @@ func (a *Applier) deleteRun(from, end []byte, drop retained.Drop, resp *kvpb.Buc
 	keys, weight, members := 0, 0, a.store.Command().Roster
 	err := a.store.Scan(from, end, func(key []byte, k Key) (bool, error) {
 		rec, err := k.Record()
-		if err != nil || !rec.Owned || !drop.Match(key) || drop.Before > 0 && rec.Mod >= drop.Before || weight >= BulkFactor*a.stepKeys {
+		if err != nil || !rec.Owned || !drop.Match(key) || drop.Before > 0 && rec.Mod >= drop.Before || weight >= BulkFactor*a.StepKeys {
 			next = bytes.Clone(key)
 			return false, err
 		}
+		k.Select()
 		keys, weight = keys+1, weight+StepWeight(members, key)
 		return true, nil
 	})
-	if err != nil || weight <= a.stepKeys {
+	if err != nil || weight <= a.StepKeys {
 		return false, err
 	}
 	if next != nil {
@@ -58,6 +59,6 @@ func (a *Applier) deleteRun(from, end []byte, drop retained.Drop, resp *kvpb.Buc
 	}
 	resp.Purged += int64(keys)
 	a.rules.Marking = retained.Marking{NoMarker: true, Bulk: true}
-	a.store.PurgeRange(from, end, keys)
-	return true, nil
+	a.store.PurgeRange(from, end)
+	return true, a.rules.Writer().Survey(rule, from, end)
 }

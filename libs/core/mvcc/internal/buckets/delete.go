@@ -102,8 +102,8 @@ func (a *Applier) deleteBucketFrom(in *stored, from []byte, r *kvpb.BucketDelete
 		from = all.Key
 	}
 	resp, drop, deleted := &kvpb.BucketPurgeResponse{}, retained.Drop{Match: all.Match}, false
-	if bulk && rule.Counts.Versions-rule.Keys <= int64(a.stepKeys) { // deleteRun does not count older entries
-		deleted, err = a.deleteRun(from, all.End, drop, resp)
+	if bulk && rule.Counts.Versions-rule.Keys <= int64(a.StepKeys) { // deleteRun does not count older entries
+		deleted, err = a.deleteRun(rule, from, all.End, drop, resp)
 	}
 	if !deleted && err == nil {
 		end := all.End
@@ -125,7 +125,7 @@ func (a *Applier) deleteBucketFrom(in *stored, from []byte, r *kvpb.BucketDelete
 // nextDeletionStep returns the key at which the step after this one begins, or nil if this is the
 // last. Other steps remove the older entries of their keys too, so those count toward the limit.
 func (a *Applier) nextDeletionStep(rule *retained.Rule, from, end []byte) (next []byte, err error) {
-	limit, keys, entries, last := a.stepKeys, 0, 0, true
+	limit, keys, entries, last := a.StepKeys, 0, 0, true
 	err = a.store.Scan(from, end, func(key []byte, _ Key) (bool, error) {
 		weight := StepWeight(a.store.Command().Roster, key)
 		keys, last = keys+weight, keys < limit

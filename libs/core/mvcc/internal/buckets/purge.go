@@ -41,7 +41,7 @@ func (a *Applier) purgeBucket(r *kvpb.BucketPurgeRequest) (*kvpb.BucketPurgeResp
 	}
 	deleted := false
 	if r.Keep == 0 && r.Bulk && resp.Purged == 0 { // a deferred delete cannot change the rows that Drop has written
-		deleted, err = a.deleteRun(from, end, drop, resp)
+		deleted, err = a.deleteRun(rule, from, end, drop, resp)
 	}
 	if r.Keep == 0 && !deleted && err == nil {
 		err = a.deleteOwned(rule, from, end, drop, resp)
@@ -71,8 +71,8 @@ func (a *Applier) deleteOwned(rule *retained.Rule, from, end []byte, drop retain
 		return nil
 	}
 	a.rules.Marking = retained.Marking{NoMarker: true}
-	left := a.stepKeys
-	return a.store.Scan(from, end, func(key []byte, k Key) (bool, error) {
+	left := a.StepKeys
+	err := a.store.Scan(from, end, func(key []byte, k Key) (bool, error) {
 		if left <= 0 {
 			resp.Next = bytes.Clone(key)
 			return false, nil
@@ -92,6 +92,13 @@ func (a *Applier) deleteOwned(rule *retained.Rule, from, end []byte, drop retain
 		resp.Purged++
 		return true, k.Purge()
 	})
+	if err != nil {
+		return err
+	}
+	if resp.Next != nil {
+		end = resp.Next
+	}
+	return a.rules.Writer().Survey(rule, from, end)
 }
 
 // purgesAll reports whether a request begins a purge of all entries.

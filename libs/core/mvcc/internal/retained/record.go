@@ -25,7 +25,7 @@ func (w *Writer) Record(change *Version, m Marking) error {
 		if w.rows.largeDelete != nil {
 			w.rows.largeDelete.current = len(w.rows.largeDelete.muts)
 		}
-		l, err := w.list(w.edit(r), change.Key)
+		l, err := w.surveyedList(w.edit(r), change.Key)
 		if err != nil {
 			return err
 		}

@@ -73,6 +73,7 @@ type Writer struct {
 	// rulesChanged says that it has changed more of a rule than its counts. Such a rule's row is written with the
 	// command, and not at the end of the entry.
 	rulesChanged bool
+	survey       survey
 }
 
 // NewWriter returns a Writer for a view with its rules. live must include the batch's writes.
@@ -103,6 +104,7 @@ func (w *Writer) Written() int { return w.bytes }
 
 // EndCommand appends the command's writes to muts.
 func (w *Writer) EndCommand(muts []store.Mutation) []store.Mutation {
+	w.survey = survey{}
 	if w.rows.largeDelete != nil {
 		muts = w.endLargeDelete(muts)
 	}

@@ -1,0 +1,43 @@
+package retained
+
+import (
+	"bytes"
+
+	"github.com/kvorum/kvorum/internal/keys/keyspace"
+)
+
+// survey is what a Writer knows about the keys that the current command deletes from a bucket. It saves work, and
+// changes no result.
+type survey struct {
+	headless  bool   // none of the keys has a head in the bucket's rule
+	alone     bool   // no other rule covers any of them
+	unadopted []byte // the bucket's rule has not adopted those from this one on
+}
+
+// Survey announces that the current command changes nothing but to delete keys of [key, end) from the bucket with the
+// rule r. It looks only at a rule that is still adopting, because an older one can have many deleted heads to pass.
+func (w *Writer) Survey(r *Rule, key, end []byte) error {
+	keys := keyspace.Of(key, end)
+	if !r.adopting || keys.Empty() {
+		return nil
+	}
+	heads := headKeys(r.id, keys)
+	c := w.rows.scan(heads.Lower, heads.Upper)
+	defer c.close()
+	w.survey = survey{headless: !c.next(), alone: len(w.Rules.overlapping(keys)) == 1, unadopted: r.cursor}
+	return c.err()
+}
+
+// Untouched reports whether Survey has found that no rule has a row for a key. With Marking.Bulk, its delete then needs
+// no Record, once the command has recorded another.
+func (w *Writer) Untouched(key []byte) bool {
+	return w.survey.headless && w.survey.alone && bytes.Compare(key, w.survey.unadopted) >= 0
+}
+
+// surveyedList is list, without a lookup that Survey has made needless.
+func (w *Writer) surveyedList(r *Rule, key []byte) (*list, error) {
+	if r.Bucket && w.survey.headless {
+		return &list{rule: r, key: key}, nil
+	}
+	return w.list(r, key)
+}
