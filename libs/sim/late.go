@@ -37,10 +37,11 @@ func (o *Options) lateLoad() int64 {
 	return o.Late
 }
 
-// scaled gives a state machine that has just been opened the run's window of message ids.
+// scaled gives a state machine that has just been opened the run's window of message ids, and its small steps.
 func (w *world) scaled(m *mvcc.Machine) *mvcc.Machine {
 	if w.o.lateLoad() > 0 {
 		m.ScaleWindow(windowIDs)
+		m.ScaleBucketSteps(bucketStepKeys)
 	}
 	return m
 }

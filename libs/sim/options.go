@@ -47,6 +47,8 @@ type Options struct {
 	// Late is the load of clients whose requests outlast the window of message ids, and whose password changes.
 	// They run only without the other clients, and need Upgrade.
 	Late int64
+	// Buckets is the load of clients that write, purge and delete a bucket. They run only together with Late.
+	Buckets int64
 	// Members says how nodes are added and removed, by one of the constants; 0: not.
 	Members int64
 	// Upgrade says whether the cluster version is raised, and how wall clocks jump, by one
@@ -147,6 +149,7 @@ func Draw(seed uint64, millis int64) Options {
 	o.SlowRoundTripMillis, o.SlowSyncMillis = pick(0, 260, 500, 800), pick(0, 400, 1100, 2000)
 	if pick(0, 0, 0, 0, 0, 1) != 0 && o.Upgrade != 0 && o.Members == 0 {
 		o.Late, o.KV, o.Watchers, o.Leases, o.Locks = 1, 0, 0, 0, 0
+		o.Buckets = pick(0, 1, 1)
 	}
 	return o
 }

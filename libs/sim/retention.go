@@ -103,7 +103,7 @@ func (j *judge) mustRetain(p *mvcc.Published, e *kvpb.Event, newer int) bool {
 	// Rules keep deleted keys for a limited time, and a clock may have jumped beyond it.
 	recent := p.Time-e.Kv.TimeNanos < api.DeletedKeyMillis*ms && revision > j.purgedAt[string(e.Kv.Key)]
 	return revision > p.Compacted || recent && slices.ContainsFunc(list.Rules, func(r *kvpb.RetentionRule) bool {
-		return bytes.HasPrefix(e.Kv.Key, r.Prefix) && r.ForMillis == 0 && int64(newer) < r.Versions && revision > j.retainedAfter[string(r.Prefix)]
+		return !r.Bucket && bytes.HasPrefix(e.Kv.Key, r.Prefix) && r.ForMillis == 0 && int64(newer) < r.Versions && revision > j.retainedAfter[string(r.Prefix)]
 	})
 }
 

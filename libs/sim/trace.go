@@ -36,6 +36,7 @@ type Report struct {
 	Compactions                 int
 	Retained                    int // compacted versions that the judge has checked
 	OverQuota                   int // writes that a quota has refused
+	Duplicates, BulkSteps       int // of a bucket: writes with a remembered duplicate id, and steps that deleted a range
 	SlowRounds                  int // of a write, a read, renewals and an event on a slow cluster
 	Steps, Messages, Entries    int
 	Checks                      int

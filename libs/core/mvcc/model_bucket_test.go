@@ -1,6 +1,7 @@
 package mvcc
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"path"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/core/command"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/retained"
 	"github.com/kvorum/kvorum/libs/core/roster"
 )
@@ -38,6 +40,30 @@ func (m *model) lastEntry(b *modelRule, key string) (visible *kvpb.Event, revisi
 		return nil, e.Kv.ModRevision
 	}
 	return e, e.Kv.ModRevision
+}
+
+// deduplicating returns the bucket of a write with a duplicate id, or nil.
+func (m *model) deduplicating(c *command.Command) *kvpb.Bucket {
+	r := c.GetBucketWrite()
+	if b := m.bucket(string(api.BucketOf(r.GetKey()))); b != nil && len(r.DuplicateId) > 0 {
+		return b.bucket
+	}
+	return nil
+}
+
+// original returns the response to the write that c repeats within its bucket's duplicate window, or nil.
+func (m *model) original(c *command.Command) proto.Message {
+	b := m.deduplicating(c)
+	if b == nil {
+		return nil
+	}
+	for _, r := range slices.Backward(m.window) {
+		same := r.bucket == b.Id && r.c.Principal == c.Principal && bytes.Equal(r.c.GetBucketWrite().DuplicateId, c.GetBucketWrite().DuplicateId)
+		if same && m.now-r.time < cmp.Or(b.Settings.TtlMillis, 120_000)*1e6 {
+			return r.res.Response
+		}
+	}
+	return nil
 }
 
 func (t *modelTxn) writeBucket(r *kvpb.BucketWriteRequest) (proto.Message, *api.Error) {
@@ -107,6 +133,9 @@ func (t *modelTxn) purgeBucket(r *kvpb.BucketPurgeRequest) *api.Error {
 	if b == nil {
 		return &api.Error{Kind: api.KindNotFound}
 	}
+	if r.Bulk && r.Keep+r.Before == 0 && len(r.From)+len(r.To) == 0 && (r.Filter == nil || string(r.Filter) == "/"+r.Bucket+"/>") {
+		t.mayRestart(b)
+	}
 	selects := func(key string, revision int64) bool {
 		return modelMatch(r.Filter, key) && (len(r.To) == 0 || key < string(r.To)) && (r.Before == 0 || revision < r.Before)
 	}
@@ -125,6 +154,20 @@ func (t *modelTxn) purgeBucket(r *kvpb.BucketPurgeRequest) *api.Error {
 	return nil
 }
 
+// mayRestart follows a first bulk step if it has restarted the bucket's rule, which then has only the current values.
+func (t *modelTxn) mayRestart(b *modelRule) {
+	if t.step.since != t.revision() {
+		return
+	}
+	b.since = t.revision()
+	for key, l := range b.lists {
+		if l.purged = len(t.m.history[key]); t.now[key] != nil {
+			l.purged--
+		}
+		b.lists[key] = l
+	}
+}
+
 // deleteBucket: once the deletion has succeeded, no key that was created through the bucket exists.
 func (t *modelTxn) deleteBucket(r *kvpb.BucketDeleteRequest) *api.Error {
 	b := t.m.rules[bucketRule(r.Bucket)]
@@ -133,6 +176,9 @@ func (t *modelTxn) deleteBucket(r *kvpb.BucketDeleteRequest) *api.Error {
 		return nil
 	case b == nil:
 		return &api.Error{Kind: api.KindNotFound}
+	}
+	if r.Bulk && !b.deleting {
+		t.mayRestart(b)
 	}
 	b.deleting = true
 	t.deleteOwned(b, t.revision(), func(*kvpb.KeyValue) bool { return true })

@@ -53,6 +53,7 @@ type modelStep struct {
 	first   []byte   // the key at which the operation began
 	next    []byte   // empty after the last step
 	deleted []string // keys
+	since   int64    // the revision at which the rule of its bucket begins afterwards
 	// Set by the model:
 	wrong   string // what is wrong with the step
 	adopted int64  // keys that the whole purge of a bucket spares

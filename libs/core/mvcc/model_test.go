@@ -54,6 +54,14 @@ type state map[string]*kvpb.KeyValue
 type remembered struct {
 	c   *command.Command
 	res Result
+	// The duplicate id of c has an element of its own, with the id of its bucket and its time.
+	bucket uint64
+	time   int64
+}
+
+func (m *model) remember(r remembered) {
+	m.window = append(m.window, r)
+	m.window = m.window[max(0, len(m.window)-m.ids):]
 }
 
 func newModel(ids, leaseKeys int) *model {
@@ -95,7 +103,7 @@ func (m *model) apply(c *command.Command, ts store.TS) Result { return m.applySt
 // applyStep is apply for any command, including the steps of longer operations.
 func (m *model) applyStep(c *command.Command, ts store.TS, step *modelStep) Result {
 	for _, r := range m.window {
-		if c.MsgId != "" && r.c.MsgId == c.MsgId && r.c.Principal == c.Principal {
+		if r.bucket == 0 && c.MsgId != "" && r.c.MsgId == c.MsgId && r.c.Principal == c.Principal {
 			if !bytes.Equal(r.c.RequestHash, c.RequestHash) {
 				return Result{Err: &api.Error{Kind: api.KindBadRequest}, Revision: m.revision()}
 			}
@@ -108,7 +116,9 @@ func (m *model) applyStep(c *command.Command, ts store.TS, step *modelStep) Resu
 		t.revMeta = stored.RevisionMeta{Time: m.now, Author: auth.NewView(m.users).User(c.Principal).GetName(), Note: c.Note}
 	}
 	var res Result
-	if resp, err := t.command(c); err != nil {
+	if original := m.original(c); original != nil && t.permit(c) == nil {
+		res.Response, res.Duplicate = original, true
+	} else if resp, err := t.command(c); err != nil {
 		res.Err = err
 	} else if res.Err = t.admit(); res.Err == nil {
 		if c.GetTxn().GetDryRun() {
@@ -131,6 +141,9 @@ func (m *model) applyStep(c *command.Command, ts store.TS, step *modelStep) Resu
 				m.untallied = m.revision()
 			}
 		}
+		if b := m.deduplicating(c); b != nil {
+			m.remember(remembered{c, res, b.Id, m.now})
+		}
 		if c := c.GetCompact(); c != nil {
 			m.compacted = c.Revision
 		}
@@ -138,8 +151,7 @@ func (m *model) applyStep(c *command.Command, ts store.TS, step *modelStep) Resu
 	m.age()
 	res.Revision = m.revision()
 	if c.MsgId != "" && (c.GetBucketSet() == nil || kindOf(res) != api.KindUnavailable) { // that one can be retried
-		m.window = append(m.window, remembered{c, res})
-		m.window = m.window[max(0, len(m.window)-m.ids):]
+		m.remember(remembered{c: c, res: res})
 	}
 	return res
 }

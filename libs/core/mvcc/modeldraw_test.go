@@ -250,11 +250,14 @@ func (g *generator) bucketWrite() *command.Command {
 		_, last := g.model.lastEntry(b, key)
 		r.ExpectedRevision = new(oneOf(g, last, last, 0, g.rev()))
 	}
+	if g.withVersion8(30) {
+		r.DuplicateId = []byte(oneOf(g, "1", "2"))
+	}
 	return &command.Command{Op: &command.Command_BucketWrite{BucketWrite: r}}
 }
 
 func (g *generator) bucketPurge() *command.Command {
-	r := &kvpb.BucketPurgeRequest{Bucket: oneOf(g, someBuckets...), Keep: oneOf[int64](g, 0, 0, 0, 1, 2)}
+	r := &kvpb.BucketPurgeRequest{Bucket: oneOf(g, someBuckets...), Keep: oneOf[int64](g, 0, 0, 0, 1, 2), Bulk: g.withVersion8(60)}
 	r.Filter = oneOf(g, nil, g.filter(r.Bucket))
 	if r.Keep == 0 && g.chance(30) {
 		r.Before = max(1, g.revision-g.Int64N(30))
@@ -266,7 +269,13 @@ func (g *generator) bucketPurge() *command.Command {
 }
 
 func (g *generator) bucketDelete() *command.Command {
-	return &command.Command{Op: &command.Command_BucketDelete{BucketDelete: &kvpb.BucketDeleteRequest{Bucket: oneOf(g, someBuckets...)}}}
+	r := &kvpb.BucketDeleteRequest{Bucket: oneOf(g, someBuckets...), Bulk: g.withVersion8(60)}
+	return &command.Command{Op: &command.Command_BucketDelete{BucketDelete: r}}
+}
+
+// withVersion8 is chance, for what needs that cluster version.
+func (g *generator) withVersion8(percent int) bool {
+	return g.model.roster.Version >= roster.Version8 && g.chance(percent)
 }
 
 func sortedRules(m *model) []ruleName {

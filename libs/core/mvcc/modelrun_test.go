@@ -337,6 +337,10 @@ func (r *modelRun) step(c *command.Command, s *modelStep, ts store.TS, res Resul
 			s.deleted = append(s.deleted, string(e.Kv.Key))
 		}
 	}
+	name := bucketRule(c.GetBucketPurge().GetBucket() + c.GetBucketDelete().GetBucket())
+	if rule := r.leader.m.Published().rules.Find(name.prefix, true); rule != nil {
+		s.since = rule.Since.Revision
+	}
 	r.tell("  %v %v, deleted %q", res.Response, res.Err, s.deleted)
 	want := r.model.applyStep(c, ts, s)
 	if ask := c.GetBucketPurge(); ask != nil && len(ask.From)+len(s.next) == 0 && res.Err == nil && !res.Duplicate && res.Response.(*kvpb.BucketPurgeResponse).Adopted != s.adopted {

@@ -1,0 +1,26 @@
+package sim_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/kvorum/kvorum/libs/sim"
+)
+
+// A bucket is written, purged and replaced while nodes crash and get snapshots, and clocks jump.
+func TestBucket(t *testing.T) {
+	var all sim.Report
+	for seed := range uint64(4) {
+		o := sim.Draw(seed, 0)
+		lateRequests(&o)
+		o.Buckets, o.KeepEntries, o.Faults = 1, 10, sim.Weights{ClockJump: 1, Kill: 2, PowerCut: 2, Partition: 1}
+		r, err := sim.Run(o)
+		if err != nil {
+			t.Fatalf("%v\n%s", err, strings.Join(o.Flags(), " "))
+		}
+		all.Add(r)
+	}
+	if all.Duplicates < 50 || all.BulkSteps < 10 || all.Snapshots == 0 {
+		t.Errorf("the runs had %d duplicates, %d bulk steps and %d snapshots", all.Duplicates, all.BulkSteps, all.Snapshots)
+	}
+}
