@@ -11,21 +11,25 @@ type Connection struct {
 	ID   uint64
 	Host string // the remote IP address
 	Name string // chosen by the client; the server name of a leaf node
+	// Backlogged says that the server has stopped reading it while writes without a reply subject wait. Closing it would
+	// lose any such writes in its socket, and nobody would know.
+	Backlogged bool
 }
 
 // Connections lists the clients and leaf nodes of this server, except for in-process clients.
 func (b *ClientBus) Connections() (all []Connection) {
+	backlogged := b.logins.routeBacklogged()
 	// Connz and Leafz fail only for invalid options.
 	if clients, err := b.server.NATS.Connz(&server.ConnzOptions{Limit: math.MaxInt}); err == nil {
 		for _, c := range clients.Conns {
 			if c.IP != "" {
-				all = append(all, Connection{c.Cid, c.IP, c.Name})
+				all = append(all, Connection{c.Cid, c.IP, c.Name, backlogged && b.logins.owners.Paused(c.Cid)})
 			}
 		}
 	}
 	if leafs, err := b.server.NATS.Leafz(nil); err == nil {
 		for _, l := range leafs.Leafs {
-			all = append(all, Connection{l.ID, l.IP, l.Name})
+			all = append(all, Connection{l.ID, l.IP, l.Name, false})
 		}
 	}
 	return all

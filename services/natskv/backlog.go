@@ -5,7 +5,7 @@ import "github.com/nats-io/nats.go"
 // A write without a reply subject cannot be refused, only lost. While more than backlogBytes of such writes
 // are unfinished, each with writeBytes of overhead, the node's NATS server keeps fast publishers paused.
 const (
-	backlogBytes = 4 << 20
+	backlogBytes = 1 << 20
 	writeBytes   = 256
 )
 

@@ -98,6 +98,14 @@ func (o *Owners) Admit(srv *server.Server, c server.ClientAuthentication, owner 
 	return true
 }
 
+// Paused reports whether flow control keeps the server from reading a connection.
+func (o *Owners) Paused(id uint64) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	conn := o.connections[id]
+	return conn != nil && conn.paused.Load()
+}
+
 // prune forgets closed connections. o.mu is locked.
 func (o *Owners) prune(srv *server.Server) {
 	began := time.Now()

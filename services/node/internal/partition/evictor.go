@@ -16,6 +16,8 @@ const (
 	// graceFactor times as long, up to maxGrace.
 	graceFactor = 4
 	maxGrace    = int(time.Minute / Tick)
+	// backlogGrace is how much longer a backlogged connection may stay: about as long as its writes wait for a leader.
+	backlogGrace = int(3 * time.Second / Tick)
 	// scanTicks is the interval at which connections are listed.
 	scanTicks = int(time.Second / Tick)
 )
@@ -68,7 +70,7 @@ func (e *Evictor) scan(s Server) {
 		switch {
 		case strings.HasSuffix(c.Name, api.SelfFailover):
 			s.NotifyLameDuck(c.ID)
-		case e.now >= st.end:
+		case e.now >= st.end && (!c.Backlogged || e.now >= st.end+backlogGrace):
 			s.Disconnect(c.ID)
 			evicted[from] = st
 		default:

@@ -79,6 +79,10 @@ func TestEvictor(t *testing.T) {
 	if got := late.endure(&e, 10).disconnected; !slices.Equal(got, []int{3}) {
 		t.Errorf("a new client is disconnected at %v s, want 3", got)
 	}
+	publisher := &stubborn{conn: natsbus.Connection{Backlogged: true}}
+	if got := publisher.endure(new(Evictor), 10).disconnected; !slices.Equal(got, []int{3}) {
+		t.Errorf("a backlogged client is disconnected at %v s, want 3", got)
+	}
 	exempt := &stubborn{conn: natsbus.Connection{ID: 200, Name: "app " + api.SelfFailover}}
 	exempt.endure(&e, 100)
 	if exempt.disconnected != nil || exempt.notified != 100 {
