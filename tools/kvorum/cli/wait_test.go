@@ -60,12 +60,14 @@ func TestCommandsOfScripts(t *testing.T) {
 	}
 	must.Get(c.Txn().Then(client.Put("/new", nil), client.Put("/state", []byte("done")), client.Delete("/beat")).Commit(ctx))
 
-	r, w, err := os.Pipe()
-	must.OK(t, err)
-	defer w.Close()
-	waiting["a watch without a reader"] = start("watch --initial /state", w)
-	must.Get(bufio.NewReader(r).ReadString('\n'))
-	must.OK(t, r.Close())
+	for _, line := range []string{"watch --initial /state", "elect --follow /nobody"} {
+		r, w, err := os.Pipe()
+		must.OK(t, err)
+		defer w.Close()
+		waiting[line] = start(line, w)
+		must.Get(bufio.NewReader(r).ReadString('\n'))
+		must.OK(t, r.Close())
+	}
 	for line, ended := range waiting {
 		if code := <-ended; code != cli.ExitOK || ctx.Err() != nil {
 			t.Errorf("%s: exit %d, %v", line, code, ctx.Err())

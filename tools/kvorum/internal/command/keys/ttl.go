@@ -2,6 +2,7 @@ package keys
 
 import (
 	"context"
+	"strings"
 	"time"
 
 	"github.com/kvorum/kvorum/libs/api"
@@ -20,7 +21,10 @@ func TTLCommand() *command.Command {
 				return command.Usagef("KEY is empty")
 			}
 			var timer kvpb.LeaseInfoResponse
-			if err := s.Call(ctx, api.SubjectLeaseInfo, &kvpb.LeaseInfoRequest{Key: []byte(args[0])}, &timer); err != nil {
+			err := s.Call(ctx, api.SubjectLeaseInfo, &kvpb.LeaseInfoRequest{Key: []byte(args[0])}, &timer)
+			if api.KindOf(err) == api.KindBadRequest && strings.Contains(err.Error(), "this version of LeaseInfoRequest") {
+				return api.Errorf(api.KindUnavailable, "the leader's release cannot tell the time left of a key: upgrade all nodes")
+			} else if err != nil {
 				return err
 			}
 			if timer.TtlMillis == 0 {

@@ -51,7 +51,7 @@ func WatchCommand() *command.Command {
 			ctx = client.OneStore(ctx)
 			if len(program) == 0 {
 				var cancel context.CancelFunc
-				ctx, cancel = whileRead(ctx, s.Out)
+				ctx, cancel = command.WhileRead(ctx, s.Out)
 				defer cancel()
 			}
 			span, current := command.SpanOf(args, *prefix), &client.Snapshot{}

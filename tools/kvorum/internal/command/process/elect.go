@@ -84,6 +84,8 @@ func lead(s *command.Session, ctx context.Context, name string, value []byte, tt
 }
 
 func observe(s *command.Session, ctx context.Context, c *client.Client, name string) error {
+	ctx, cancel := command.WhileRead(ctx, s.Out)
+	defer cancel()
 	for l, err := range c.Observe(ctx, name) {
 		if errors.Is(err, context.Canceled) {
 			return nil // interrupted, as it is meant to be

@@ -1,4 +1,4 @@
-package keys
+package command
 
 import (
 	"context"
@@ -8,12 +8,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// readerPollMillis is how long the goroutine of whileRead may outlive its context.
+// readerPollMillis is how long the goroutine of WhileRead may outlive its context.
 const readerPollMillis = 200
 
-// whileRead returns a context that also ends when out is a pipe that has lost its reader. Otherwise only
+// WhileRead returns a context that also ends when out is a pipe that has lost its reader. Otherwise only
 // the next write would notice that.
-func whileRead(ctx context.Context, out io.Writer) (context.Context, context.CancelFunc) {
+func WhileRead(ctx context.Context, out io.Writer) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
 	file, _ := out.(*os.File)
 	raw, err := file.SyscallConn()
