@@ -8,6 +8,9 @@ import (
 
 	"github.com/kvorum/kvorum/internal/testkit/issuertest"
 	"github.com/kvorum/kvorum/internal/testkit/must"
+	"github.com/kvorum/kvorum/internal/testkit/waittest"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/certs"
 	"github.com/kvorum/kvorum/libs/certs/authority"
 	"github.com/kvorum/kvorum/tests/harness"
@@ -18,7 +21,10 @@ func TestUnequalRules(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, harness.Options{Nodes: 1, Joiners: 1, Fanouts: 1, Gateways: 1, OwnUsers: true})
 	first, joiner, gateway, fanout := c.Nodes[0], c.Nodes[1], c.Gateways[0], c.Fanouts[0]
-	c.EnableUsers()
+	forged := &kvpb.GatewayRequest{Id: "a.etcd", Policy: &kvpb.Policy{Kind: "gateway", Name: "a"}}
+	if err := c.EnableUsers().Call(waittest.Context(t), api.SubjectGateway, forged, new(kvpb.GatewayResponse)); api.KindOf(err) != api.KindPermissionDenied {
+		t.Errorf("a user reports a policy: %v", err)
+	}
 	ca := must.Get(authority.Create(t.TempDir(), false))
 	own := must.Get(ca.Issue(authority.Request{Kind: certs.Node, Name: "node", Hosts: []string{"127.0.0.1"}}, false))
 	must.Get(ca.Issue(authority.Request{Kind: certs.User, Name: "thief"}, false))

@@ -3,6 +3,7 @@ package tokens
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -121,11 +122,11 @@ func TestLogin(t *testing.T) {
 	c.wantAccess(token)
 	must.WriteFile(t, c.issuers, "[]")
 	c.AwaitStatus("no issuers", c.root, 0, func(s *kvpb.StatusResponse) bool { return s.IssuersDigest == "" })
-	c.wantPasswordChange(token, "a:job", rpctypes.ErrGRPCPermissionDenied)
+	c.wantPasswordChange(token, "a:job", rpctypes.ErrGRPCPermissionDenied, rpctypes.ErrGRPCInvalidAuthToken) // the latter once they have noticed
 }
 
-// wantPasswordChange sets a user's password through both gateways.
-func (c *cluster) wantPasswordChange(token, user string, want error) {
+// wantPasswordChange sets a user's password through both gateways, and expects one of the results.
+func (c *cluster) wantPasswordChange(token, user string, want ...error) {
 	c.t.Helper()
 	for name, conn := range c.gateways {
 		var err error
@@ -133,7 +134,7 @@ func (c *cluster) wantPasswordChange(token, user string, want error) {
 			_, err = pb.NewAuthClient(conn).UserChangePassword(as(ctx, token), &pb.AuthUserChangePasswordRequest{Name: user, Password: "second"})
 			return !errors.Is(err, rpctypes.ErrGRPCTimeout)
 		})
-		if !errors.Is(err, want) {
+		if !slices.ContainsFunc(want, func(one error) bool { return errors.Is(err, one) }) {
 			c.t.Errorf("%s, a change of the password of %s: %v", name, user, err)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kvorum/kvorum/internal/programs/policy"
 	"github.com/kvorum/kvorum/internal/testkit/issuertest"
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/api"
@@ -52,6 +53,20 @@ func TestChangedKeysFile(t *testing.T) {
 		must.WriteFile(t, file, step[0])
 		_ = r.file.Load().byIssuer[a.URL].refresh(t.Context())
 		r.wantProblem(step[1])
+	}
+}
+
+func TestStaleKeysFileDiffers(t *testing.T) {
+	a, file := issuertest.Start(t), must.TempFile(t, "keys.json", "")
+	node := func(name string) *kvpb.Policy {
+		p := policy.New(policy.Node, name, nil)
+		run(t, a.Entry("a")+"  keys-file: "+must.WriteFile(t, file, a.Keys())+"\n", t.TempDir()).Report(p)
+		return p
+	}
+	stale := node("n1")
+	a.Rotate()
+	if found := policy.Compare([]*kvpb.Policy{stale, node("n2"), node("n3")}); len(found) != 1 || found[0].Program != "n1" || found[0].Setting != policy.KeysFile {
+		t.Errorf("the findings are %+v", found)
 	}
 }
 
