@@ -111,15 +111,16 @@ func (r *request) setBucket(body []byte, update bool) (any, error) {
 
 // deleteBucket and purgeBucket go on when their client stops waiting.
 func (r *request) deleteBucket([]byte) (any, error) {
-	outcome := make(chan error, 2)
-	go func() { outcome <- r.deleteInSteps(sync.OnceFunc(func() { outcome <- nil })) }()
+	outcome, due := make(chan error, 2), time.Now().Add(awaitedFor)
+	large := sync.OnceFunc(func() { time.AfterFunc(time.Until(due), func() { outcome <- nil }) })
+	go func() { outcome <- r.deleteInSteps(large) }()
 	return jsapi.Success{Type: r.responseType(), Success: true}, <-outcome
 }
 
-// deleteInSteps calls large once the bucket is gone, and its client should not wait for the rest of its keys.
+// deleteInSteps calls large once the bucket is gone, and more than awaitedKeys of its keys.
 func (r *request) deleteInSteps(large func()) error {
 	ask := &kvpb.BucketDeleteRequest{Bucket: r.bucket, Bulk: r.hasVersion8()}
-	for began, deleted := time.Now(), int64(0); ; {
+	for deleted := int64(0); ; {
 		var step kvpb.BucketPurgeResponse
 		err := r.step(api.SubjectBucketDelete, len(ask.From) > 0, ask, &step)
 		if ask.Bulk && api.KindOf(err) == api.KindNoSpace {
@@ -134,7 +135,7 @@ func (r *request) deleteInSteps(large func()) error {
 		if len(step.Next) == 0 {
 			return nil
 		}
-		if deleted > awaitedKeys && time.Since(began) > awaitedFor && r.hasVersion8() {
+		if deleted > awaitedKeys && r.hasVersion8() {
 			large()
 		}
 	}

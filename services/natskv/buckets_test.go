@@ -104,9 +104,9 @@ func (n endlessNode) Submit(principal string, m *nats.Msg, done func(*nats.Msg))
 		return n.fakeNode.Submit(principal, m, done)
 	case m.Subject != api.SubjectBucketDelete || proto.Unmarshal(m.Data, &step) != nil || step.Bulk:
 		done(&nats.Msg{Header: e.Header(), Data: e.Body()})
-	default:
-		body, _ := proto.Marshal(&kvpb.BucketPurgeResponse{Purged: awaitedKeys, Next: []byte("/b/next")})
-		time.AfterFunc(awaitedFor/10, func() { done(&nats.Msg{Data: body}) })
+	case len(step.From) == 0: // the second step gets no answer
+		body, _ := proto.Marshal(&kvpb.BucketPurgeResponse{Purged: awaitedKeys + 1, Next: []byte("/b/next")})
+		done(&nats.Msg{Data: body})
 	}
 	return true
 }
