@@ -17,8 +17,11 @@ import (
 	"github.com/kvorum/kvorum/libs/client"
 )
 
-// pageEntries bounds the entries that are unacknowledged at the target. A page also has at most about 4 MiB.
-const pageEntries = 256
+// These bound the entries that are unacknowledged at the target, all of which must cross the link within the timeout.
+const (
+	pageEntries = 256
+	pageBytes   = 512 << 10
+)
 
 // shortLine is a protocol line that any server accepts, because a login is as long.
 const shortLine = 128
@@ -74,7 +77,7 @@ func (e *export) findLifetimes(ctx context.Context) error {
 // copy publishes the entries in their order. Each must get the next sequence number, so none
 // is lost or overtaken unnoticed.
 func (e *export) copy(ctx context.Context) error {
-	ask := &kvpb.BucketEntriesRequest{Bucket: e.Bucket, Revision: e.Revision, Limit: pageEntries}
+	ask := &kvpb.BucketEntriesRequest{Bucket: e.Bucket, Revision: e.Revision, Limit: pageEntries, MaxBytes: pageBytes}
 	return eachPage(ctx, e.c, ask, func(entries []*kvpb.BucketEntry) error {
 		var sent []jetstream.PubAckFuture
 		for _, entry := range entries {

@@ -15,8 +15,9 @@ import (
 )
 
 const (
-	// fetchEntries bounds the entries that are read ahead.
+	// fetchEntries and fetchBytes bound what is read ahead; the latter by the average size of the bucket's entries.
 	fetchEntries = 256
+	fetchBytes   = 512 << 10
 	// pollEvery is the pause after a fetch without entries.
 	pollEvery = 100 * time.Millisecond
 	// consumerIdle is when the source removes the consumer of an import that was killed.
@@ -151,6 +152,7 @@ type reader struct {
 	consumer  jetstream.Consumer // nil: the next fetch creates one
 	delivered uint64             // by that consumer
 	revision  uint64             // of the last entry
+	pending   uint64             // the entries after it, as the consumer has last reported
 }
 
 func (r *reader) fetch(ctx context.Context) (entries []*entry, pending uint64, err error) {
@@ -164,8 +166,9 @@ func (r *reader) fetch(ctx context.Context) (entries []*entry, pending uint64, e
 		}); err != nil {
 			return nil, 0, err
 		}
+		r.pending = r.consumer.CachedInfo().NumPending
 	}
-	batch, err := r.consumer.FetchNoWait(fetchEntries)
+	batch, err := r.request()
 	if err != nil {
 		return nil, 0, err
 	}
@@ -178,7 +181,19 @@ func (r *reader) fetch(ctx context.Context) (entries []*entry, pending uint64, e
 		r.delivered, r.revision, pending = meta.Sequence.Consumer, meta.Sequence.Stream, meta.NumPending
 		entries = append(entries, &entry{subject: m.Subject(), header: m.Headers(), value: m.Data(), revision: r.revision, time: meta.Timestamp})
 	}
+	r.pending = pending
 	return entries, pending, batch.Error()
+}
+
+// request asks for the next entries. A fetch that does not wait ends after a second without a message, which is too
+// early on a slow link. So entries that are known to exist are waited for.
+func (r *reader) request() (jetstream.MessageBatch, error) {
+	state := r.info.State
+	n := min(max(fetchBytes*(state.Msgs+1)/(state.Bytes+1), 1), fetchEntries)
+	if r.pending == 0 {
+		return r.consumer.FetchNoWait(int(n))
+	}
+	return r.consumer.Fetch(int(min(n, r.pending)), jetstream.FetchMaxWait(min(r.timeout, consumerIdle)))
 }
 
 // caughtUp fails if there is a further entry. It asks the stream's leader, because the consumer
