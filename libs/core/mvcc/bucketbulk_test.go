@@ -90,7 +90,7 @@ func TestBulkStepsAreStable(t *testing.T) {
 		view, err := b.m.st.Read(p.TS)
 		must(t, err)
 		must(t, view.Versions(func(m store.Mutation) error {
-			_, err := fmt.Fprintln(sum, m.Key, m.Value, m.TS, m.Delete)
+			_, err := fmt.Fprintf(sum, "%v %v %v %v\n", m.Key, m.Value, m.TS, m.Delete)
 			return err
 		}))
 		view.Close()
