@@ -44,6 +44,7 @@ func TestSeeds(t *testing.T) {
 	}
 	late := sim.Draw(1, 0)
 	lateRequests(&late)
+	late.Buckets = 1
 	r, err := sim.Run(late)
 	if err != nil {
 		t.Error(err)
