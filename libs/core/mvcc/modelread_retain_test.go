@@ -246,9 +246,7 @@ func (r modelReader) bucketInfo(b *modelRule, got *kvpb.Bucket) {
 	if want.Entries == 0 {
 		want = &kvpb.BucketState{LastRevision: want.LastRevision}
 	}
-	if got.State.Adopting && r.p.SweepDue(0) {
-		want = got.State
-	}
+	want.Adopting = got.State.Adopting && r.p.SweepDue(0)
 	r.same("bucket", got, nil, &kvpb.Bucket{Name: b.bucket.Name, Settings: b.bucket.Settings, Id: b.bucket.Id, CreatedNanos: b.bucket.CreatedNanos, State: want}, nil)
 }
 

@@ -19,6 +19,8 @@ const (
 	// oldestSearchMax bounds the search for a bucket's oldest entry, which passes the index rows
 	// of overwritten ones: a bucket with more entries is searched in only so many revisions.
 	oldestSearchMax = 4096
+	// unadoptedMax bounds the entries that are read to complete the state of a bucket that is adopting, as after a purge.
+	unadoptedMax = 4096
 )
 
 // Find returns a bucket without its state, or nil. The caller must not change it.
@@ -73,16 +75,19 @@ func (b *reader) describe(principal string) (*kvpb.Bucket, error) {
 	if state.Hidden {
 		return described, nil
 	}
-	counts := b.rule.Counts
+	counts, newest, complete, err := b.AsAdopted(b.rule, unadoptedMax)
+	if err != nil {
+		return nil, err
+	}
 	state.Entries, state.Keys, state.Bytes = counts.Versions, counts.Keys+counts.Deleted, counts.Bytes
 	if b.hidesExpiries() {
 		state.Entries -= counts.Expiries.Markers
 		state.Keys -= counts.Expiries.Keys
 		state.Bytes -= counts.Expiries.Bytes
 	}
-	state.LastRevision = b.rule.Last
+	state.LastRevision = newest
 	state.Adopting = b.rule.Adopting()
-	if state.Adopting || state.Entries == 0 {
+	if !complete || state.Entries == 0 {
 		return described, nil
 	}
 	q := retained.Query{After: b.before(b.oldest.Load())}
@@ -98,7 +103,7 @@ func (b *reader) describe(principal string) (*kvpb.Bucket, error) {
 		state.FirstRevision, state.FirstNanos = first.Mod, first.Time
 	}
 	b.oldest.Store(&oldestEntry{asOf: b.snapshot.TS, revision: state.FirstRevision})
-	last, err := b.first(retained.Query{After: api.End(b.rule.Last - 1)})
+	last, err := b.first(retained.Query{After: api.End(newest - 1)})
 	if last != nil {
 		state.LastNanos = last.Time
 	}
