@@ -86,8 +86,9 @@ type ClientConfig struct {
 // ClientBus is one server of the client bus. All methods may be called from
 // any goroutine.
 type ClientBus struct {
-	server *embedded.Server
-	logins *logins
+	server   *embedded.Server
+	logins   *logins
+	interest natsx.Interest // in the clients' account
 
 	mu    sync.Mutex // held while the server's options change
 	cfg   ClientConfig
@@ -142,6 +143,11 @@ func StartClient(cfg ClientConfig) (*ClientBus, error) {
 
 // prepareForClients does what must precede the first login, but needs a running server.
 func (b *ClientBus) prepareForClients() error {
+	acc, err := b.server.NATS.LookupAccount(accountKV)
+	if err != nil {
+		return err
+	}
+	b.interest = natsx.InterestIn(acc)
 	if b.cfg.Listen == "" {
 		return nil
 	}

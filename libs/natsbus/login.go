@@ -26,20 +26,21 @@ import (
 // logins authenticates the connections to a server of the client bus. It keeps no state per connection: the
 // server has its account and permissions.
 type logins struct {
-	cfg      *ClientConfig
-	max      int    // connections
-	password string // of the internal users
-	operator string // the public key of nobody: see ClientBus.addAccounts
-	srv      *server.Server
-	reloader natsx.Reloader
-	leafs    leafGuard
-	refusals refusalLog
-	gateways openGateways
-	owners   flowcontrol.Owners
-	uploads  *flowcontrol.Uploads
-	silence  silenceChecks
-	prepared chan struct{}              // closed when clients may enter: see ClientBus.prepareForClients
-	route    atomic.Pointer[LocalRoute] // stored under mu
+	cfg        *ClientConfig
+	max        int    // connections
+	password   string // of the internal users
+	operator   string // the public key of nobody: see ClientBus.addAccounts
+	srv        *server.Server
+	reloader   natsx.Reloader
+	leafs      leafGuard
+	refusals   refusalLog
+	gateways   openGateways
+	owners     flowcontrol.Owners
+	uploads    *flowcontrol.Uploads
+	silence    silenceChecks
+	prepared   chan struct{}              // closed when clients may enter: see ClientBus.prepareForClients
+	route      atomic.Pointer[LocalRoute] // stored under mu
+	eventRoute atomic.Pointer[LocalRoute]
 
 	// mu ensures that a client admitted after a change of users was also checked after it. It is never held while
 	// Login runs.

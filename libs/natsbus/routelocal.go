@@ -33,6 +33,19 @@ type (
 // OpenRoute opens the local route, and subscribes to the subjects for all present and future
 // principals. A server has one at a time. start gets the route before h gets anything.
 func (b *ClientBus) OpenRoute(ctx context.Context, subjects []string, start func(*LocalRoute) RouteHandler) (*LocalRoute, error) {
+	return b.openRoute(ctx, subjects, start, func(r *LocalRoute) {
+		l := b.logins
+		l.mu.Lock()
+		l.route.Store(r)
+		localroute.Subscribe(r, accountKV)
+		for account := range l.accounts {
+			localroute.Subscribe(r, account)
+		}
+		l.mu.Unlock()
+	})
+}
+
+func (b *ClientBus) openRoute(ctx context.Context, subjects []string, start func(*LocalRoute) RouteHandler, register func(*LocalRoute)) (*LocalRoute, error) {
 	ctx, cancel := context.WithTimeout(ctx, embedded.StartWithin)
 	defer cancel()
 	conn, err := b.dialSelf(ctx)
@@ -45,14 +58,7 @@ func (b *ClientBus) OpenRoute(ctx context.Context, subjects []string, start func
 		MessageBytesMax: 2 * leafInboundBytesMax, // a leaf node may send more than a client
 	}, start)
 
-	l := b.logins
-	l.mu.Lock()
-	l.route.Store(r)
-	localroute.Subscribe(r, accountKV)
-	for account := range l.accounts {
-		localroute.Subscribe(r, account)
-	}
-	l.mu.Unlock()
+	register(r)
 	if err := r.Flush(ctx); err != nil {
 		r.Close()
 		return nil, fmt.Errorf("open a route to the node's own server: %w", err)
@@ -81,12 +87,14 @@ func (b *ClientBus) dialSelf(ctx context.Context) (net.Conn, error) {
 	return (&tls.Dialer{NetDialer: &dialer, Config: b.cfg.RouteTLS}).DialContext(ctx, "tcp", address.String())
 }
 
-// localRoutes is 1 while the server has a local route, which it counts as another server.
-func (l *logins) localRoutes() int {
-	if r := l.route.Load(); r != nil && r.Err() == nil {
-		return 1
+// localRoutes returns the number of local routes, each of which the server counts as another server.
+func (l *logins) localRoutes() (n int) {
+	for _, r := range []*LocalRoute{l.route.Load(), l.eventRoute.Load()} {
+		if r != nil && r.Err() == nil {
+			n++
+		}
 	}
-	return 0
+	return n
 }
 
 func (l *logins) routeBacklogged() bool { return localroute.Backlogged(l.route.Load()) }

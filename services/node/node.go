@@ -14,6 +14,7 @@ import (
 	"github.com/kvorum/kvorum/services/node/internal/bootstrap"
 	"github.com/kvorum/kvorum/services/node/internal/clients"
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
+	"github.com/kvorum/kvorum/services/node/internal/leaflinks"
 	"github.com/kvorum/kvorum/services/node/internal/maintenance"
 	"github.com/kvorum/kvorum/services/node/internal/membership"
 	"github.com/kvorum/kvorum/services/node/internal/policies"
@@ -21,6 +22,7 @@ import (
 	"github.com/kvorum/kvorum/services/node/internal/requestlog"
 	"github.com/kvorum/kvorum/services/node/internal/routing"
 	"github.com/kvorum/kvorum/services/node/internal/server"
+	"github.com/kvorum/kvorum/services/node/internal/subscribers"
 )
 
 // Node is a running storage node.
@@ -41,6 +43,7 @@ type Node struct {
 	audit       *requestlog.Audit // nil: none
 	usage       clients.Members
 	policies    *policies.Registry
+	subscribers *subscribers.Delivery
 	server      *server.Server
 	successor   sync.WaitGroup // for YieldToSuccessor, which starts before the other workers
 }
@@ -95,13 +98,16 @@ func (n *Node) connect(starting context.Context, admitted <-chan struct{}, m *me
 		RetainAge: cfg.Retention.Age, RetainRevisions: cfg.Retention.Revisions, ScrubInterval: cfg.ScrubInterval, MaxRequestBytes: cfg.MaxRequestBytes,
 		MinFreeBytes: cfg.MinFreeBytes, QuotaBytes: cfg.QuotaBytes, LogRetainBytes: cfg.LogRetainBytes, Log: cfg.Logger, Fail: n.fail,
 	}, n.raft, data, n.peers)
+	if err := n.connectSubscribers(); err != nil {
+		return err
+	}
 	n.server, err = server.New(n.ctx, server.Options{
 		Version: cfg.Version, EtcdURLs: cfg.etcdURLs(data.Advertised(cfg.EtcdListen)), Exposed: cfg.exposedListeners(), Log: cfg.Logger, Fail: n.fail,
 		Limits:         mvcc.Limits{TxnOps: max(cfg.MaxTxnOps, api.MaxTxnOps), RequestBytes: max(cfg.MaxRequestBytes, api.MaxRequestBytes)},
 		LeaderPriority: cfg.LeaderPriority, Timing: cfg.timing(), Certs: cfg.Certs, OtherAPIs: cfg.EtcdListen != "" || cfg.NatsKV,
 		IssuersDigest: cfg.issuers.Digest, Policies: n.policies,
 
-		Raft: n.raft, Data: data, Peers: n.peers, Clients: n.clients,
+		Raft: n.raft, Data: data, Peers: n.peers, Clients: n.clients, Subscribers: n.subscribers,
 		Auth: authenticator, Users: n.users, Enforcer: n.enforcer, Members: n.members, Maintenance: n.maintenance, Usage: n.usage,
 		Requests: m.requests, Audit: n.audit, Slow: requestlog.NewSlow(cfg.SlowRequest, users, cfg.Logger),
 	})
@@ -113,6 +119,29 @@ func (n *Node) connect(starting context.Context, admitted <-chan struct{}, m *me
 	}
 	n.peers.HandleSnapshot(n.raft.ReceiveSnapshot)
 	return nil
+}
+
+func (n *Node) connectSubscribers() error {
+	hard, _, err := n.data.Store.Log().InitialState()
+	if err == nil {
+		n.subscribers, err = subscribers.New(subscribers.Options{
+			Name: n.data.Name, State: n.raft.State, Role: n.raft.Role, Clients: n.clients, Followers: n.maintenance.Followers, Log: n.cfg.Logger, Replayed: hard.GetCommit(),
+		})
+	}
+	return err
+}
+
+// admitClients calls admit when the node knows what its first clients need, and then follows its leaf links until it stops.
+func (n *Node) admitClients(starting context.Context, admit func()) {
+	n.server.AwaitStamp(starting)
+	n.subscribers.SkipDowntime(starting)
+	admit()
+	if n.cfg.Doors.Leaf != "" {
+		leaflinks.Run(n.ctx, leaflinks.Options{
+			DataDir: n.cfg.DataDir, State: n.raft.State, History: n.maintenance.History, Clients: n.clients, Internal: n.internal,
+			Delivery: n.subscribers, Barrier: n.enforcer.AwaitBarrier, Log: n.cfg.Logger,
+		})
+	}
 }
 
 // servePeer routes what another node sends apart from Raft's messages. Only the membership manager
@@ -151,6 +180,7 @@ func (n *Node) startWorkers(wg *sync.WaitGroup) {
 	wg.Go(func() { n.cfg.saveRevocations(n.ctx) })
 	wg.Go(func() { n.policies.Run(n.ctx, n.cfg.Logger) })
 	wg.Go(func() { n.usage.Run(n.ctx) })
+	wg.Go(func() { n.subscribers.Run(n.ctx) })
 	wg.Go(func() { n.maintenance.Run(n.ctx) })
 	if n.audit != nil {
 		n.clients.OnRefusal(n.audit.Refused)

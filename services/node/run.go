@@ -174,7 +174,7 @@ func serve(ctx context.Context, cfg *Config, view *cluster.View, m *metrics) (er
 		return cmp.Or(context.Cause(work), err) // a failed replay cancels the start
 	}
 	wg.Go(keyValue)
-	wg.Go(func() { n.server.AwaitStamp(starting); admit() })
+	wg.Go(func() { n.admitClients(starting, admit) })
 	// The state is as of the checkpoint: reads would go back in time by seconds.
 	wait.Until(starting, func() bool { return n.raft.State().Index >= hard.GetCommit() })
 	wg.Go(func() { n.maintenance.Scrub(work) })

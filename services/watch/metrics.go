@@ -5,6 +5,7 @@ import (
 	"errors"
 	"sync/atomic"
 
+	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/certs"
 	"github.com/kvorum/kvorum/libs/monitor"
 	"github.com/kvorum/kvorum/libs/natsbus"
@@ -15,8 +16,12 @@ type metrics struct {
 	monitor  *monitor.Monitor
 	requests *monitor.Requests
 	bus      *natsbus.ClientBus
-	replica  atomic.Pointer[replica] // the newest; nil before the first
+	// state is nil until the replica follows the store.
+	state             atomic.Pointer[func() (through api.Position, publishes bool)]
+	committed, events atomic.Int64
 }
+
+func (m *metrics) begun(state func() (api.Position, bool)) { m.state.Store(&state) }
 
 func newMetrics(cfg Config, bus *natsbus.ClientBus) *metrics {
 	m := &metrics{bus: bus, requests: monitor.NewRequests("history", "sync")}
@@ -31,7 +36,7 @@ func (m *metrics) ready(context.Context) error {
 	if m.bus.Routes() == 0 {
 		return errors.New("it is not connected to any node")
 	}
-	if r := m.replica.Load(); r == nil || r.current.Load() == nil {
+	if m.state.Load() == nil {
 		return errors.New("it is waiting for a leader of the store")
 	}
 	return nil
@@ -39,7 +44,7 @@ func (m *metrics) ready(context.Context) error {
 
 // replicaSample is a replica as one scrape sees it.
 type replicaSample struct {
-	publishes, rests     bool
+	publishes            bool
 	committed, published int64 // revisions
 	events               int64
 	load                 natsbus.Load
@@ -47,28 +52,23 @@ type replicaSample struct {
 
 func (m *metrics) look(read func(replicaSample)) {
 	s := replicaSample{load: m.bus.Load()}
-	if r := m.replica.Load(); r != nil {
-		s.publishes, s.rests, s.events = r.holding.Load(), r.resting.Load() != nil, r.events.Load()
-		if now := r.current.Load(); now != nil {
-			s.published = now.Through().Revision
-		}
-		s.committed = r.committed.Load() // last, since it is never behind
+	if state := m.state.Load(); state != nil {
+		through, publishes := (*state)()
+		s.published, s.publishes = through.Revision, publishes
 	}
+	s.events, s.committed = m.events.Load(), m.committed.Load() // last, since it is never behind
 	read(s)
 }
 
 var families = []monitor.Family[replicaSample]{
-	monitor.Gauge("kvorum_fanout_publishing", "1 if this replica is the one that publishes.", func(s replicaSample) float64 { return monitor.Bool(s.publishes) }),
-	monitor.Gauge("kvorum_fanout_resting", "1 while the fan-out is idle because there are no watchers.", func(s replicaSample) float64 { return monitor.Bool(s.rests) }),
+	monitor.Gauge("kvorum_fanout_publishing", "1 if this replica sends events to the nodes that ask for them.", func(s replicaSample) float64 { return monitor.Bool(s.publishes) }),
+	monitor.Gauge("kvorum_fanout_resting", "Always 0. Fan-outs of 0.6.0 and earlier report 1 while they are idle.", func(replicaSample) float64 { return 0 }),
 	monitor.Gauge("kvorum_fanout_committed_revision", "Newest revision of the store known to this replica.", func(s replicaSample) float64 { return float64(s.committed) }),
-	monitor.Gauge("kvorum_fanout_published_revision", "Revision up to which all events are published.", func(s replicaSample) float64 { return float64(s.published) }),
-	monitor.Gauge("kvorum_fanout_lag_revisions", "Revisions that are committed but not yet published; 0 while there are no watchers.", func(s replicaSample) float64 {
-		if s.rests {
-			return 0
-		}
+	monitor.Gauge("kvorum_fanout_published_revision", "Revision up to which this replica has read all events.", func(s replicaSample) float64 { return float64(s.published) }),
+	monitor.Gauge("kvorum_fanout_lag_revisions", "Revisions that are committed but not yet read by this replica.", func(s replicaSample) float64 {
 		return float64(max(s.committed-s.published, 0))
 	}),
-	monitor.Counter("kvorum_fanout_events_total", "Events published by this replica; only events with a subscriber are published.", func(s replicaSample) float64 { return float64(s.events) }),
+	monitor.Counter("kvorum_fanout_events_total", "Events sent by this replica, once for each node that has a subscriber.", func(s replicaSample) float64 { return float64(s.events) }),
 	monitor.Gauges("kvorum_bus_routes", "Routes to other servers.", []string{"bus"}, ofBus(func(l natsbus.Load) float64 { return float64(l.Routes) })),
 	monitor.Gauges("kvorum_bus_pending_bytes", "Bytes waiting to be sent to other servers.", []string{"bus"}, ofBus(func(l natsbus.Load) float64 { return float64(l.PendingBytes) })),
 	monitor.Counters("kvorum_bus_sent_messages_total", "Messages sent, counted once per connection.", []string{"bus"}, ofBus(func(l natsbus.Load) float64 { return float64(l.Sent) })),

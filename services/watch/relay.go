@@ -7,6 +7,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/protocol/stamp"
 	"github.com/kvorum/kvorum/libs/natsbus"
+	"github.com/kvorum/kvorum/services/watch/internal/follow"
 )
 
 // relayedMax bounds the questions of each kind that wait for the leader's answer.
@@ -40,7 +41,7 @@ func relayToLeader(bus *natsbus.ClientBus) error {
 
 // relay answers a question with the leader's reply, or with "no responders". If that fails, the node asks again.
 func relay(nc *nats.Conn, subject string, m *nats.Msg) {
-	switch reply, err := nc.Request(subject, m.Data, storeTimeout); {
+	switch reply, err := nc.Request(subject, m.Data, follow.Timeout); {
 	case err == nil:
 		_ = m.Respond(reply.Data)
 	case errors.Is(err, nats.ErrNoResponders):

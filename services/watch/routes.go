@@ -2,18 +2,17 @@ package watch
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/nats-io/nats.go"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/natsbus"
+	"github.com/kvorum/kvorum/services/watch/internal/follow"
 )
 
 // memberNames holds the names of the cluster's members other than a standby, as followMembers has last seen them.
@@ -87,9 +86,9 @@ func followMembers(ctx context.Context, cfg Config, bus *natsbus.ClientBus, name
 
 // askMembers returns the members, from any node.
 func askMembers(ctx context.Context, nc *nats.Conn) ([]*kvpb.Member, error) {
-	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, follow.Timeout)
 	defer cancel()
-	status, err := askStatus(ctx, nc, api.SubjectStatus)
+	status, err := follow.Status(ctx, nc, api.SubjectStatus)
 	return status.GetMembers(), err
 }
 
@@ -102,49 +101,4 @@ func routeAddresses(members []*kvpb.Member) (all []string) {
 	}
 	slices.Sort(all)
 	return all
-}
-
-// A replica that resumes waits for its routes for routesPatience plus routesRoundTrips round trips: a route's
-// handshakes take about five, and each member's answer takes one. All events wait meanwhile, so a fast
-// cluster must not wait long for a member whose route port is cut off.
-const (
-	routesPatience   = 2 * time.Second
-	routesRoundTrips = 10
-)
-
-// awaitMembers waits, for a bounded time, until every reachable member has answered ask. An event that
-// is published before there is a route to a node never reaches the subscribers of that node. Those of a
-// standby catch up from the history instead, so that the others do not wait for its link.
-func awaitMembers(ctx context.Context, roundTrip time.Duration, ask func(context.Context, string) (*kvpb.StatusResponse, error)) {
-	// No route can be opened at a round trip above a second.
-	ctx, cancel := context.WithTimeout(ctx, routesPatience+routesRoundTrips*min(roundTrip, time.Second))
-	defer cancel()
-	await := func(subject string) (status *kvpb.StatusResponse) {
-		wait.Until(ctx, func() bool {
-			var err error
-			status, err = ask(ctx, subject)
-			return err == nil
-		})
-		return status
-	}
-	for _, m := range await(api.SubjectStatus).GetMembers() {
-		if m.GetReachable() && !m.GetStandby() && m.GetName() != "" {
-			await(api.SubjectStatus + "." + m.GetName())
-		}
-	}
-}
-
-func askStatus(ctx context.Context, nc *nats.Conn, subject string) (*kvpb.StatusResponse, error) {
-	reply, err := nc.RequestMsgWithContext(ctx, &nats.Msg{Subject: subject, Header: nats.Header{api.HeaderContentType: {api.ContentProtobuf}}})
-	if err != nil {
-		return nil, err
-	}
-	if e := api.ParseError(reply.Header, reply.Data); e != nil {
-		return nil, e
-	}
-	status := new(kvpb.StatusResponse)
-	if err := proto.Unmarshal(reply.Data, status); err != nil {
-		return nil, fmt.Errorf("read a status: %w", err)
-	}
-	return status, nil
 }

@@ -3,18 +3,17 @@ package watch
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"log/slog"
-	"time"
 
 	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/internal/protocol/identity"
-	"github.com/kvorum/kvorum/libs/core/fanout"
 	"github.com/kvorum/kvorum/libs/natsbus"
 	"github.com/kvorum/kvorum/libs/svc"
 )
 
-// Run runs a replica until ctx ends; it then gives up the grant, so that another
-// takes over at once, and returns nil. A replica that fails is started anew, as
+// Run runs a replica until ctx ends; it then sends its nodes to other
+// replicas, and returns nil. A replica that fails is started anew, as
 // another one, with its connections. An error means that it could not start.
 func Run(ctx context.Context, cfg Config) error {
 	if cfg.Logger == nil {
@@ -58,7 +57,7 @@ func Run(ctx context.Context, cfg Config) error {
 			leave()
 			next <- other
 		}()
-		err := runReplica(serving, cfg, bus, members, m)
+		err := runReplica(serving, cfg, bus, cluster, m)
 		leave()
 		other := <-next
 		if ctx.Err() != nil {
@@ -70,15 +69,12 @@ func Run(ctx context.Context, cfg Config) error {
 			bus.Routed() // closes the old routes before the next replica starts
 			continue
 		}
+		if errors.Is(err, errModeChanged) {
+			continue
+		}
 		cfg.Logger.Error("the replica failed; restarting it", "error", err)
 		if !wait.Sleep(ctx, restartAfter) {
 			return nil
 		}
 	}
 }
-
-// clock gives Instants: nanoseconds since the process started, also while it
-// is stopped by a signal.
-func clock() fanout.Instant { return fanout.Instant(time.Since(processStart)) }
-
-var processStart = time.Now()

@@ -19,6 +19,9 @@ func delivery(e *Evidence) []Finding {
 		return nil
 	}
 	f := Finding{Level: Degraded, Runbook: "troubleshooting.md#watchers-wait"}
+	if found := deliveryAtNodes(e); len(found) > 0 {
+		return found
+	}
 	switch err := e.Events.Err; {
 	case errors.Is(err, errNoFanout):
 		if f.Level = e.withoutFanout(); f.Level == Healthy {
@@ -39,12 +42,39 @@ func delivery(e *Evidence) []Finding {
 	return []Finding{f}
 }
 
+// delayMax is how long events may wait at a node.
+const delayMax = 5 * time.Second
+
+// deliveryAtNodes names the nodes whose subscribers wait for events, unless no node has a fan-out.
+func deliveryAtNodes(e *Evidence) (found []Finding) {
+	served := slices.ContainsFunc(e.answering(), func(st *kvpb.StatusResponse) bool { return st.GetDiagnostics().GetDelivery().GetFanout() != "" })
+	for _, st := range e.ready() {
+		f := Finding{Level: Degraded, Runbook: "troubleshooting.md#watchers-wait"}
+		d := st.GetDiagnostics().GetDelivery()
+		standby := slices.ContainsFunc(st.GetMembers(), func(m *kvpb.Member) bool { return m.GetName() == st.GetNode() && m.GetStandby() })
+		switch delay := time.Duration(d.GetDelayMillis()) * time.Millisecond; {
+		case d == nil || !served || standby && !d.GetSubscribers():
+			continue
+		case d.GetFanout() == "":
+			f.Summary = fmt.Sprintf("no fan-out answers %s, so its subscribers get no events", st.GetNode())
+			f.Detail = fmt.Sprintf("Other nodes have a fan-out. Check that kvorum-watch can reach the route port of %s. The events wait until it can.", st.GetNode())
+		case delay > delayMax:
+			f.Summary = fmt.Sprintf("the subscribers of %s have waited %v for events from the fan-out %s", st.GetNode(), delay.Round(time.Second), d.GetFanout())
+			f.Detail = fmt.Sprintf("They have revision %d of %d. Read the logs of both, and check the fan-out's CPU and the network between them.", d.GetRevision(), st.GetRevision())
+		default:
+			continue
+		}
+		found = append(found, f)
+	}
+	return found
+}
+
 // withoutFanout says how much it matters that no fan-out is connected.
 func (e *Evidence) withoutFanout() Level {
 	var older, watchers, otherAPIs bool
 	for _, st := range e.answering() {
 		d := st.GetDiagnostics()
-		older, watchers = older || d == nil, watchers || d.GetNativeWatchers()
+		older, watchers = older || d == nil, watchers || d.GetNativeWatchers() || d.GetDelivery().GetSubscribers()
 		otherAPIs = otherAPIs || d.GetOtherApis() || len(st.GetEtcdUrls()) > 0 ||
 			slices.ContainsFunc(st.GetOpenListeners(), func(l string) bool { return strings.HasPrefix(l, "gateway ") })
 	}

@@ -112,7 +112,7 @@ func read(ctx context.Context, c *client.Client, ready *kvpb.StatusResponse) err
 	return err
 }
 
-// askFanout asks how far events are published. Only the replica that may publish answers that.
+// askFanout asks how far events are published.
 func askFanout(ctx context.Context, c *client.Client, committed int64) Events {
 	// The client would retry until the deadline, which a cluster without fan-outs should not cost.
 	// A hub need not import service discovery, so both subjects must be without a subscriber.

@@ -31,3 +31,6 @@ func End(revision int64) api.Position {
 	}
 	return api.End(revision)
 }
+
+// Future is after the events of any store. A poll of the feed from there reads nothing, and returns the store's revision.
+var Future = api.End(1 << 62)

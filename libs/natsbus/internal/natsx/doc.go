@@ -34,6 +34,12 @@
 //   - client.msgBuf, which only that goroutine uses, and whose capacity is that of the whole message: Partial.
 //   - client.out.mp and pb: SetMaxPending and Backlog.
 //
+// # Unexported fields (interest.go)
+//
+//   - Account.sl, SublistResult.psubs and qsubs, subscription.client and client.route: Interest.
+//   - Account.mu and rm, whose keys have the subject as their second word: Interest.AnyLocal.
+//   - leaf.remoteAccName: LeafAccount. client.ping and rtt, as above: Ping.
+//
 // # Options that only some versions have (login.go)
 //
 //   - MaxConnectLine, from 2.15.4 on: LimitConnectLine.
@@ -69,6 +75,7 @@
 //   - client.go: with TrustedKeys, a reload leaves accounts and their imports alone.
 //   - client.go, operations.go: mappings are tried in order, and AddMapping replaces one in its place.
 //   - client.go: the ids of routes increase.
+//   - subscribers.go: a message from a route goes to no other route, is not mapped, and waits for no slow client.
 //   - routes.go: routes are compared by URL, and a reload sorts them in place.
 //   - neighbours.go: the server drops a route to its own port at any address of its machine.
 //   - principals.go, replies.go: mappings precede imports and apply to replies; replies to imported

@@ -79,6 +79,12 @@ var privateFields = []privateField{
 	fieldOf[int64]("routes.out.pb"),
 	fieldOf[time.Duration]("routes.out.wdl"),
 	fieldOf[net.Buffers]("routes.out.nb"),
+	fieldOf[string]("routes.leaf.remoteAccName"),
+	fieldOf[sync.RWMutex]("routes.acc.mu"),
+	fieldOf[*server.Sublist]("routes.acc.sl"),
+	fieldOf[map[string]int64]("routes.acc.rm"),
+	fieldOf[string]("routes.acc.sl.cache.psubs.client.route.remoteName"),
+	fieldOf[string]("routes.acc.sl.cache.qsubs.client.route.remoteName"),
 }
 
 func checkFields(fields []privateField) error {

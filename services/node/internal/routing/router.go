@@ -13,6 +13,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/internal/protocol/delivery"
 	"github.com/kvorum/kvorum/internal/protocol/stamp"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/core/replica"
@@ -397,6 +398,7 @@ func (s *Router) subscribeLeader() (subs []*nats.Subscription, err error) {
 		}
 		subs = append(subs, sub)
 	}
+	_ = s.inner.Publish(delivery.SubjectElected, nil) // without it, the polls to the last leader time out
 	feeds, err := s.take(wire.FeedLeader, "", api.SubjectFeedLeader, "", func(m *nats.Msg) { s.handler.ServeRequest(wire.FeedLeader, m) })
 	return append(subs, feeds...), err
 }

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"context"
 	"slices"
 	"time"
 
@@ -50,8 +51,19 @@ func (s *Server) gatherDiagnostics() (*kvpb.StatusResponse, error) {
 		}
 	}
 	d.Policies = s.Policies.Reported()
+	d.Delivery = s.deliveryReport()
 	resp.Diagnostics = d
 	return resp, nil
+}
+
+// deliveryReport first gives a fan-out that has only just connected the time to answer.
+func (s *Server) deliveryReport() *kvpb.Delivery {
+	if s.Clients.Interest(subjectFanOutPing) {
+		ctx, cancel := context.WithTimeout(s.ctx, s.Timing.Election())
+		defer cancel()
+		s.Subscribers.AwaitFanOut(ctx)
+	}
+	return s.Subscribers.Report()
 }
 
 // ageMillis returns the time since a Unix time in milliseconds. It is 0 only if that is 0.

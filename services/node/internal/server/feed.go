@@ -10,9 +10,9 @@ import (
 	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/internal/protocol/feedstream"
 	"github.com/kvorum/kvorum/internal/protocol/largepage"
+	"github.com/kvorum/kvorum/internal/protocol/position"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/api/subject"
 	"github.com/kvorum/kvorum/libs/core/auth"
 	"github.com/kvorum/kvorum/libs/core/mvcc"
 	events "github.com/kvorum/kvorum/libs/core/recent"
@@ -81,10 +81,12 @@ func (s *Server) ServeFanout(m *nats.Msg) {
 		return
 	}
 	r.Parsed.AllowLargeReply(r.largeLimit)
+	if name := m.Header.Get(follower.HeaderFollower); name != "" {
+		s.Maintenance.Followers.Polled(name, position.Clamped(r.Parsed.Ask.(*kvpb.FeedRequest).GetAfter()), time.Now())
+	}
 	switch stream := feedstream.NewSender(m.Header, r.Parsed.Ask.(*kvpb.FeedRequest)); {
 	case m.Subject == follower.SubjectHeeded:
-		s.recordPublished(r.Parsed.Ask.(*kvpb.FeedRequest).GetAfter()) // an idle fan-out holds no grant
-		s.feed.serve(r, s.subscribed, s.feed.fanouts, r.answerPage)
+		s.serveIdleFanout(r)
 	case stream != nil:
 		s.serveStream(r, stream)
 	default:
@@ -111,12 +113,6 @@ func (s *Server) serveStream(r *request, stream *feedstream.Sender) {
 			s.serveStream(next, stream)
 		}
 	})
-}
-
-// subscribed reports whether the events of a key have a subscriber.
-func (s *Server) subscribed(key []byte) bool {
-	tokens, _ := subject.Event(key)
-	return s.Clients.Interest(api.SubjectWatch + tokens)
 }
 
 // serve answers one poll in its own goroutine. subscribed, if not nil, filters the keys.

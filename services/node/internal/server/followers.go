@@ -35,14 +35,6 @@ func (s *Server) recordFollower(r *request) {
 	}
 }
 
-// recordPublished records how far the fan-out has published. A position that the store has not
-// reached belongs to a store that was replaced.
-func (s *Server) recordPublished(through *kvpb.Position) {
-	if through != nil && through.GetRevision() <= s.Raft.State().Revision {
-		s.Maintenance.Followers.Published(position.Clamped(through), time.Now())
-	}
-}
-
 // storedEvents reads the events for a poll from the store. Only followers get compacted ones.
 func (s *Server) storedEvents(r *request, p *mvcc.Published, q mvcc.EventQuery) (*mvcc.EventPage, error) {
 	history := p.Events

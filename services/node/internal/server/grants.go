@@ -11,6 +11,7 @@ import (
 	"github.com/kvorum/kvorum/internal/protocol/position"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/api/subject"
 	"github.com/kvorum/kvorum/libs/core/grant"
 	"github.com/kvorum/kvorum/libs/core/member"
 	"github.com/kvorum/kvorum/libs/core/mvcc"
@@ -19,6 +20,8 @@ import (
 	"github.com/kvorum/kvorum/services/node/internal/routing"
 	"github.com/kvorum/kvorum/services/node/wire"
 )
+
+// This file is for clusters with a node or fan-out of 0.6.0 or earlier, in which one fan-out broadcasts the events.
 
 // grants gives the right to publish to one fan-out replica at a time. Every
 // answer follows a quorum round, so a leader that was deposed gives none.
@@ -63,6 +66,9 @@ func (s *Server) answerGrant(req *kvpb.GrantRequest) (wire.Answer, error) {
 	if !g.raft.Role().Serving {
 		return wire.Answer{}, member.ErrNoLeader("grant")
 	}
+	if s.Subscribers.ReplacesBroadcast() {
+		return s.refuseGrant(req)
+	}
 	resp := g.rules.Answer(req, g.raft.Now())
 	if resp.GetGranted() || req.GetRelease() {
 		s.recordPublished(publishedBy(req, s.Raft.State().Revision))
@@ -86,4 +92,37 @@ func publishedBy(req *kvpb.GrantRequest, newest int64) *kvpb.Position {
 		return position.Wire(position.End(newest))
 	}
 	return req.GetPublished()
+}
+
+// recordPublished records how far the fan-out has published. A position that the store has not
+// reached belongs to a store that was replaced.
+func (s *Server) recordPublished(through *kvpb.Position) {
+	if through != nil && through.GetRevision() <= s.Raft.State().Revision {
+		s.Maintenance.Followers.Published(position.Clamped(through), time.Now())
+		s.Subscribers.AnnounceBroadcast(position.Clamped(through))
+	}
+}
+
+// refuseGrant keeps a fan-out on standby, because the nodes get streams from another one.
+func (s *Server) refuseGrant(req *kvpb.GrantRequest) (wire.Answer, error) {
+	newest := s.Raft.State().Revision
+	if req.GetHeld() != nil || req.GetYielded() != nil { // its broadcast ends here
+		s.recordPublished(publishedBy(req, newest))
+	}
+	body, err := proto.Marshal(&kvpb.GrantResponse{Holder: s.Subscribers.FanOut(), Epoch: &kvpb.Epoch{Term: s.Raft.Role().Term}, Resume: position.Wire(position.End(newest))})
+	return wire.Answer{Body: body}, err
+}
+
+// serveIdleFanout answers a fan-out that holds no grant, and waits for the first event with a subscriber.
+func (s *Server) serveIdleFanout(r *request) {
+	if !s.Subscribers.ReplacesBroadcast() {
+		s.recordPublished(r.Parsed.Ask.(*kvpb.FeedRequest).GetAfter())
+	}
+	s.feed.serve(r, s.subscribed, s.feed.fanouts, r.answerPage)
+}
+
+// subscribed reports whether the events of a key have a subscriber.
+func (s *Server) subscribed(key []byte) bool {
+	tokens, _ := subject.Event(key)
+	return s.Clients.Interest(api.SubjectWatch + tokens)
 }

@@ -13,6 +13,7 @@ func (s *Server) Applied(p *mvcc.Published, events []*kvpb.Event) {
 	if s.Enforcer.Check() {
 		s.recent.again() // polling clients pass events on to users
 	}
+	s.Subscribers.Applied(p, events)
 	s.recent.add(events, p.Revision, p.Compacted, p.Unlisted.Revision)
 	s.locks.unlisted(p.Unlisted.Contenders)
 	s.locks.changed(events)
@@ -22,6 +23,7 @@ func (s *Server) Applied(p *mvcc.Published, events []*kvpb.Event) {
 // Restored implements raftnode.Observer.
 func (s *Server) Restored(p *mvcc.Published) {
 	s.Enforcer.Check()
+	s.Subscribers.Restored(p)
 	s.recent.reset(p.Revision, p.Compacted)
 	s.Refresh()
 }
@@ -29,6 +31,7 @@ func (s *Server) Restored(p *mvcc.Published) {
 // RoleChanged implements raftnode.Observer.
 func (s *Server) RoleChanged(role replica.Role) {
 	s.grants.onRole(role)
+	s.Subscribers.RoleChanged()
 	s.locks.onRole(role)
 	s.moves.onRole(role)
 	s.Refresh()

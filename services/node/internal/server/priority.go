@@ -9,7 +9,7 @@ import (
 	"github.com/kvorum/kvorum/services/node/internal/partition"
 )
 
-// subjectFanOutPing is a subject to which every fan-out subscribes, also as a standby and while it is idle.
+// subjectFanOutPing is a subject to which every fan-out subscribes.
 const subjectFanOutPing = "$SRV.PING.kvorum-watch"
 
 // fitness is what decides whether a node may take over. The zero value is that of an unfit node.

@@ -29,6 +29,7 @@ import (
 	"github.com/kvorum/kvorum/services/node/internal/requestlog"
 	"github.com/kvorum/kvorum/services/node/internal/routing"
 	"github.com/kvorum/kvorum/services/node/internal/stamper"
+	"github.com/kvorum/kvorum/services/node/internal/subscribers"
 )
 
 // Options are the settings of a Server, and the components that it calls.
@@ -60,6 +61,7 @@ type Options struct {
 	Maintenance *maintenance.Tasks
 	Usage       clients.Members
 	Policies    *policies.Registry
+	Subscribers *subscribers.Delivery
 
 	Requests *monitor.Requests
 	Audit    *requestlog.Audit

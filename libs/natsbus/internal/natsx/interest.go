@@ -1,0 +1,113 @@
+package natsx
+
+import (
+	"reflect"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/nats-io/nats-server/v2/server"
+)
+
+// Interest tells who subscribes in an account. The server's API does not tell its own clients from those of other servers.
+// A subscription counts before the server answers the PING that follows it, also one from an account that imports from this one.
+type Interest struct {
+	list  *server.Sublist
+	mu    *sync.RWMutex
+	local *map[string]int64 // by "KIND SUBJECT ...", for all subscriptions that routes are told of
+}
+
+// InterestIn returns the interest of an account.
+func InterestIn(acc *server.Account) Interest {
+	a := reflect.ValueOf(acc).Elem()
+	return Interest{*field[*server.Sublist](a, "sl"), field[sync.RWMutex](a, "mu"), field[map[string]int64](a, "rm")}
+}
+
+// AnyLocal reports whether a client or leaf node of this server has a subscription whose subject satisfies match.
+func (i Interest) AnyLocal(match func(subject string) bool) bool {
+	i.mu.RLock()
+	defer i.mu.RUnlock()
+	for key := range *i.local {
+		_, rest, _ := strings.Cut(key, " ")
+		if subject, _, _ := strings.Cut(rest, " "); match(subject) {
+			return true
+		}
+	}
+	return false
+}
+
+// Local reports whether a message on a subject would reach a client or leaf node of this server.
+func (i Interest) Local(subject string) bool {
+	return i.any(subject, func(client reflect.Value) bool { return client.Field(indexes().route).IsNil() })
+}
+
+// Remote reports whether another server has told this one of a subscriber of a subject.
+func (i Interest) Remote(serverName, subject string) bool {
+	return i.any(subject, func(client reflect.Value) bool {
+		route := client.Field(indexes().route)
+		return !route.IsNil() && route.Elem().Field(indexes().remoteName).String() == serverName
+	})
+}
+
+// Of reports whether a connection subscribes to a subject.
+func (i Interest) Of(c server.ClientAuthentication, subject string) bool {
+	return i.any(subject, func(client reflect.Value) bool { return client.UnsafeAddr() == reflect.ValueOf(c).Pointer() })
+}
+
+// any reports whether the connection of any subscriber of a subject satisfies is. That is called without a lock, and may read only
+// what is constant after the handshake.
+func (i Interest) any(subject string, is func(client reflect.Value) bool) bool {
+	if !i.list.HasInterest(subject) {
+		return false
+	}
+	among := func(subs reflect.Value) bool {
+		for n := range subs.Len() {
+			if is(subs.Index(n).Elem().Field(indexes().client).Elem()) {
+				return true
+			}
+		}
+		return false
+	}
+	result := reflect.ValueOf(i.list.Match(subject)).Elem()
+	for n, groups := 0, result.Field(indexes().qsubs); n < groups.Len(); n++ {
+		if among(groups.Index(n)) {
+			return true
+		}
+	}
+	return among(result.Field(indexes().psubs))
+}
+
+type fieldIndexes struct{ psubs, qsubs, client, route, remoteName int }
+
+// indexes locates the fields that are read for every event. A lookup by name would take most of the time.
+var indexes = sync.OnceValue(func() (x fieldIndexes) {
+	find := func(t reflect.Type, name string) int {
+		f, _ := t.FieldByName(name)
+		return f.Index[0]
+	}
+	result := reflect.TypeFor[server.SublistResult]()
+	x.psubs, x.qsubs, x.route = find(result, "psubs"), find(result, "qsubs"), find(clientType(), "route")
+	x.client = find(result.Field(x.psubs).Type.Elem().Elem(), "client")
+	x.remoteName = find(clientType().Field(x.route).Type.Elem(), "remoteName")
+	return x
+})
+
+// LeafAccount returns the name of the account at the other end of a leaf link.
+func LeafAccount(c server.ClientAuthentication) (name string) {
+	locked(c, func(client reflect.Value) { name = *field[string](client.FieldByName("leaf").Elem(), "remoteAccName") })
+	return name
+}
+
+// Ping makes the server send a PING to a leaf node, whose PONG makes Answered true. It reports false, and does nothing, while
+// an earlier PING is unanswered.
+func Ping(c server.ClientAuthentication) (sent bool) {
+	locked(c, func(client reflect.Value) {
+		ping := client.FieldByName("ping")
+		timer := *field[*time.Timer](ping, "tmr")
+		if sent = *field[int](ping, "out") == 0 && timer != nil && timer.Stop(); sent {
+			*field[time.Duration](client, "rtt") = 0
+			timer.Reset(0)
+		}
+	})
+	return sent
+}

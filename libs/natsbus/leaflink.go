@@ -1,0 +1,51 @@
+package natsbus
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"time"
+
+	"github.com/nats-io/nats-server/v2/server"
+
+	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
+)
+
+// LeafLink is one connection of a leaf node.
+type LeafLink struct {
+	ID uint64
+	// Server is the leaf node's name. Identity also stands for its account and principal, and is the same at every node.
+	Server, Identity string
+	// Account is the link's account on this server, which it shares with the links that may see the same events.
+	Account string
+
+	bus  *ClientBus
+	conn server.ClientAuthentication
+}
+
+// LeafLinks returns the leaf links of this server.
+func (b *ClientBus) LeafLinks() (links []LeafLink) {
+	all, err := b.server.NATS.Leafz(nil)
+	if err != nil {
+		return nil // it fails only for invalid options
+	}
+	for _, l := range all.Leafs {
+		if conn := b.server.NATS.GetLeafNode(l.ID); conn != nil {
+			principal, _ := AccountPrincipal(l.Account)
+			sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %q", principal, l.Name, natsx.LeafAccount(conn)))
+			links = append(links, LeafLink{l.ID, l.Name, hex.EncodeToString(sum[:16]), l.Account, b, conn})
+		}
+	}
+	return links
+}
+
+// Subscribed reports whether the link subscribes to the subject of an event that its account imports.
+func (l LeafLink) Subscribed(subject string) bool { return l.bus.interest.Of(l.conn, subject) }
+
+// Flush waits until the leaf node has read all that the server has queued for it, and reports false if ctx ends first.
+func (l LeafLink) Flush(ctx context.Context) bool {
+	const pause = 10 * time.Millisecond
+	return wait.Poll(ctx, pause, func() bool { return natsx.Ping(l.conn) }) && wait.Poll(ctx, pause, func() bool { return natsx.Answered(l.conn) })
+}

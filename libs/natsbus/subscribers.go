@@ -1,0 +1,63 @@
+package natsbus
+
+import (
+	"cmp"
+	"context"
+	"strings"
+
+	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
+)
+
+// Subscribed reports whether a client or leaf link of this server subscribes to a subject. It is exact: a subscription counts
+// before its client's flush returns.
+func (b *ClientBus) Subscribed(subject string) bool { return b.interest.Local(subject) }
+
+// SubscribedAt is Subscribed for another server, as far as this one has heard.
+func (b *ClientBus) SubscribedAt(serverName, subject string) bool {
+	return b.interest.Remote(serverName, subject)
+}
+
+// HasSubscribers reports whether Subscribed is true for any event, tail or progress. It may look at every subscription.
+func (b *ClientBus) HasSubscribers() bool { return b.interest.AnyLocal(getsEvents) }
+
+// getsEvents reports whether a subscription may match events, tails or progress.
+func getsEvents(subject string) bool {
+	first, _, _ := strings.Cut(subject, ".")
+	return first == ">" || first == "*" || isEventToken(first)
+}
+
+// DisconnectSubscribers closes the connections for which HasSubscribers is true, and returns their number.
+func (b *ClientBus) DisconnectSubscribers() (closed int) {
+	for _, c := range b.Connections() {
+		conn := cmp.Or(b.server.NATS.GetClient(c.ID), b.server.NATS.GetLeafNode(c.ID))
+		if conn == nil {
+			continue
+		}
+		for subject := range natsx.Subjects(conn) {
+			if getsEvents(string(subject)) {
+				b.Disconnect(c.ID)
+				closed++
+				break
+			}
+		}
+	}
+	return closed
+}
+
+// OpenEventRoute opens a local route on which events reach the subscribers of this server, and of no other. subscribed, which
+// must not block, is called soon after a subject of events, tails or progress gets its first subscriber, unless that uses a wildcard.
+func (b *ClientBus) OpenEventRoute(ctx context.Context, subscribed func()) (*LocalRoute, error) {
+	return b.openRoute(ctx, nil, func(*LocalRoute) RouteHandler { return eventInterest(subscribed) }, b.logins.eventRoute.Store)
+}
+
+type eventInterest func()
+
+// Message implements RouteHandler. The route subscribes to nothing.
+func (eventInterest) Message(*RouteMsg) {}
+
+// Interest implements RouteHandler.
+func (subscribed eventInterest) Interest(account, subject string, present bool) {
+	if present && account == "" && getsEvents(subject) {
+		subscribed()
+	}
+}

@@ -1,0 +1,107 @@
+// Package leaflinks brings the subscribers behind a leaf link up to date after the link was down, which they cannot see.
+//
+// The nodes share the position up to which each leaf node has confirmed its events. When it connects again, at any node, it gets the
+// newest event of each key that has changed since then.
+package leaflinks
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/core/mvcc"
+	"github.com/kvorum/kvorum/libs/natsbus"
+	"github.com/kvorum/kvorum/services/node/internal/followers"
+	"github.com/kvorum/kvorum/services/node/internal/subscribers"
+)
+
+const (
+	// scanEvery is how often the links are listed.
+	scanEvery = 250 * time.Millisecond
+	// confirmEvery is how often a link is asked to confirm new events, and the pause after a failure.
+	confirmEvery = time.Second
+)
+
+// Options are the components that Run calls.
+type Options struct {
+	DataDir  string
+	State    func() *mvcc.Published
+	History  *followers.History
+	Clients  *natsbus.ClientBus
+	Internal *nats.Conn
+	Delivery *subscribers.Delivery
+	// Barrier waits until the connections comply with the users of a state.
+	Barrier func(context.Context, *mvcc.Published) bool
+	Log     *slog.Logger
+}
+
+type tracker struct {
+	Options
+	table *table
+}
+
+// Run follows the node's leaf links until ctx ends.
+func Run(ctx context.Context, o Options) {
+	before := o.Delivery.Position() // a link that the next scan finds has got no event up to here from this node
+	if !wait.Poll(ctx, scanEvery, func() bool { return o.State().Roster.GetUid() != "" }) {
+		return
+	}
+	t := tracker{o, loadTable(o.DataDir, o.State().Roster.GetUid(), o.Log)}
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	wg.Go(func() { t.table.share(ctx, o.Internal) })
+	wg.Go(func() { t.table.keepSaved(ctx) })
+	running := map[uint64]context.CancelFunc{}
+	for range wait.Every(ctx, scanEvery) {
+		start, open := before, map[uint64]context.CancelFunc{}
+		before = o.Delivery.Position()
+		for _, link := range o.Clients.LeafLinks() {
+			if open[link.ID] = running[link.ID]; open[link.ID] == nil {
+				connected, end := context.WithCancel(ctx)
+				open[link.ID] = end
+				wg.Go(func() { t.follow(connected, link, start) })
+			}
+			delete(running, link.ID)
+		}
+		for _, end := range running {
+			end()
+		}
+		running = open
+	}
+}
+
+// follow brings a new link up to date, and then records what it confirms, until ctx ends.
+func (t tracker) follow(ctx context.Context, link natsbus.LeafLink, start api.Position) {
+	// The first PING may overtake the handshake, after which the leaf node sends its subscriptions.
+	for range 2 {
+		if !link.Flush(ctx) {
+			return
+		}
+	}
+	r, known := t.table.connected(link.Identity, start)
+	if known {
+		t.Delivery.Reopen() // the progress of this node must follow that of the last one
+		if !t.resend(ctx, link, r.Position, t.Delivery.Position()) {
+			return
+		}
+	}
+	for more := true; more; more = wait.Sleep(ctx, confirmEvery) {
+		if sent := t.Delivery.Position(); sent.After(r.Position) && t.flush(ctx, link) == nil {
+			r.Position = sent
+			t.table.confirmed(link.Identity, r)
+		}
+	}
+}
+
+// flush returns when the leaf node has all that was sent.
+func (t tracker) flush(ctx context.Context, link natsbus.LeafLink) error {
+	if err := t.Delivery.Flush(ctx); err != nil || link.Flush(ctx) {
+		return err
+	}
+	return ctx.Err()
+}

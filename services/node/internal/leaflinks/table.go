@@ -1,0 +1,193 @@
+package leaflinks
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"log/slog"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/internal/system/atomicfile"
+	"github.com/kvorum/kvorum/libs/api"
+)
+
+const (
+	// fileName is the table's copy in the data directory, for a restart of all nodes. An outdated copy only causes more repeats.
+	fileName = "leaf-links.json"
+	// saveEvery is the interval at which confirmations are saved, and at which the other nodes get the whole table.
+	saveEvery = 10 * time.Second
+	// recordsMax bounds the table, at about 150 bytes for each record. Those with the oldest positions are forgotten.
+	recordsMax = 16384
+	// subjectRecords carries contents to the other nodes, in the internal account. An empty message asks for theirs.
+	subjectRecords = "delivery.leaf-links"
+)
+
+// record says that a leaf node has the newest event of every key that has not changed after a position.
+type record struct {
+	// Connected orders the connections of a leaf node. It is about their Unix time in milliseconds.
+	Connected int64        `json:"connected"`
+	Position  api.Position `json:"position"`
+}
+
+// contents is the JSON of the file and of the messages.
+type contents struct {
+	ClusterUID string            `json:"cluster_uid"`
+	Links      map[string]record `json:"links"` // by natsbus.LeafLink.Identity
+}
+
+// table has the records of all leaf nodes of a cluster. Any goroutine may use it.
+type table struct {
+	path, uid         string
+	log               *slog.Logger
+	shareNow, saveNow wait.Signal
+
+	mu            sync.Mutex
+	all, unshared map[string]record
+	unsaved       bool
+}
+
+func loadTable(dir, uid string, log *slog.Logger) *table {
+	t := &table{
+		path: filepath.Join(dir, fileName), uid: uid, log: log, shareNow: wait.NewSignal(), saveNow: wait.NewSignal(),
+		all: map[string]record{}, unshared: map[string]record{},
+	}
+	data, err := os.ReadFile(t.path)
+	if err == nil {
+		err = t.merge(data)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		log.Warn("cannot read the positions of leaf links; taking those of the other nodes", "file", t.path, "error", err)
+	}
+	return t
+}
+
+// connected records a new connection, which gets the events after start. That may be before those that the leaf node had.
+func (t *table) connected(link string, start api.Position) (r record, known bool) {
+	t.mu.Lock()
+	r, known = t.all[link]
+	t.mu.Unlock()
+	r.Connected = max(r.Connected+1, time.Now().UnixMilli())
+	if !known || r.Position.After(start) {
+		r.Position = start
+	}
+	t.confirmed(link, r)
+	return r, known
+}
+
+// confirmed records the position of one of this node's links.
+func (t *table) confirmed(link string, r record) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.put(link, r)
+	t.unshared[link] = r
+	t.shareNow.Notify()
+}
+
+// put keeps a record if it is newer. t.mu is locked.
+func (t *table) put(link string, r record) {
+	old := t.all[link]
+	if cmp.Or(cmp.Compare(r.Connected, old.Connected), r.Position.Compare(old.Position)) <= 0 {
+		return
+	}
+	if t.all[link], t.unsaved = r, true; r.Connected != old.Connected {
+		t.saveNow.Notify()
+	}
+	if len(t.all) > recordsMax {
+		delete(t.all, slices.MinFunc(slices.Collect(maps.Keys(t.all)), func(a, b string) int {
+			return cmp.Or(t.all[a].Position.Compare(t.all[b].Position), cmp.Compare(t.all[a].Connected, t.all[b].Connected))
+		}))
+	}
+}
+
+// merge adds encoded records, unless they are another cluster's.
+func (t *table) merge(data []byte) error {
+	var c contents
+	if err := json.Unmarshal(data, &c); err != nil || c.ClusterUID != t.uid {
+		return err
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for link, r := range c.Links {
+		t.put(link, r)
+	}
+	return nil
+}
+
+func (t *table) encode(links map[string]record) []byte {
+	data, _ := json.Marshal(contents{t.uid, links}) // only strings and numbers
+	return data
+}
+
+// share exchanges records with the other nodes until ctx ends. A later exchange makes up for a lost message.
+func (t *table) share(ctx context.Context, nc *nats.Conn) {
+	asked := wait.NewSignal()
+	_, err := nc.Subscribe(subjectRecords, func(m *nats.Msg) {
+		if len(m.Data) == 0 {
+			asked.Notify()
+		} else if err := t.merge(m.Data); err != nil {
+			t.log.Warn("cannot read another node's positions of leaf links", "error", err)
+		}
+	})
+	if err != nil {
+		return // the node is stopping
+	}
+	_ = nc.Publish(subjectRecords, nil)
+	for ticks := time.Tick(saveEvery); ; wait.Sleep(ctx, wait.Tick) {
+		links := t.all
+		select {
+		case <-ctx.Done():
+			return
+		case <-t.shareNow:
+			links = t.unshared
+		case <-asked:
+		case <-ticks:
+		}
+		t.mu.Lock()
+		links = maps.Clone(links)
+		clear(t.unshared)
+		t.mu.Unlock()
+		if len(links) > 0 {
+			_ = nc.Publish(subjectRecords, t.encode(links))
+		}
+	}
+}
+
+// keepSaved saves changes until ctx ends, and once more then.
+func (t *table) keepSaved(ctx context.Context) {
+	defer t.save()
+	for ticks := time.Tick(saveEvery); ; wait.Sleep(ctx, confirmEvery) {
+		select {
+		case <-ctx.Done():
+			return
+		case <-t.saveNow:
+		case <-ticks:
+		}
+		t.save()
+	}
+}
+
+func (t *table) save() {
+	t.mu.Lock()
+	links, unsaved := maps.Clone(t.all), t.unsaved
+	t.unsaved = false
+	t.mu.Unlock()
+	if !unsaved {
+		return
+	}
+	if err := atomicfile.Replace(t.path, t.encode(links)); err != nil {
+		t.log.Warn("cannot save the positions of leaf links", "error", err)
+		t.mu.Lock()
+		t.unsaved = true
+		t.mu.Unlock()
+	}
+}

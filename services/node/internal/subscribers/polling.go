@@ -1,0 +1,126 @@
+package subscribers
+
+import (
+	"context"
+	"encoding/json"
+	"sync"
+	"time"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/kvorum/kvorum/internal/protocol/delivery"
+	"github.com/kvorum/kvorum/internal/protocol/position"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/core/fanout"
+	"github.com/kvorum/kvorum/services/node/internal/followers"
+)
+
+// Run delivers events until ctx ends.
+func (d *Delivery) Run(ctx context.Context) {
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	wg.Go(func() { d.keepRoute(ctx) })
+	p := poller{Delivery: d}
+	timer := time.NewTimer(0)
+	defer timer.Stop()
+	for {
+		forced := false
+		select {
+		case <-ctx.Done():
+			return
+		case <-d.pollNow:
+			forced = true
+		case <-d.wake:
+		case <-timer.C:
+		}
+		timer.Reset(p.step(forced))
+	}
+}
+
+// poller is the state of Run.
+type poller struct {
+	*Delivery
+	answering string    // the fan-out to which requests are mapped
+	servedAt  time.Time // when there last was one
+	checkedAt time.Time
+	holding   bool // the nodes keep history for this one
+}
+
+// step sends a poll if one is due, and returns the time until the next.
+func (p *poller) step(forced bool) (next time.Duration) {
+	if time.Since(p.checkedAt) >= time.Duration(fanout.PollEvery)/2 {
+		p.checkedAt = time.Now()
+		p.checkSubscribers()
+	}
+	var poll *delivery.Poll
+	var answering string
+	role := p.Role()
+	p.update(func(now fanout.Instant) {
+		if forced || now >= p.rules.Due() {
+			poll = new(p.rules.Poll(now, role.Leader != 0, role.Serving))
+		}
+		answering, next = p.rules.FanOut(now), time.Duration(p.rules.Due()-now)
+	})
+	p.mapRequests(answering) // before the poll, so before the first progress of a new stream
+	if poll != nil {
+		poll.ClusterUID = p.State().Roster.GetUid()
+		body, _ := json.Marshal(poll)                  // only strings and numbers
+		_ = p.conn.Publish(delivery.SubjectPoll, body) // the next poll repeats it
+	}
+	return next
+}
+
+// checkSubscribers starts or ends the stream, and has the nodes keep the history that it needs.
+func (p *poller) checkSubscribers() {
+	var committed, needed api.Position
+	p.update(func(fanout.Instant) { committed = p.rules.Committed() })
+	subscribers := p.Clients.HasSubscribers()
+	p.update(func(now fanout.Instant) {
+		if subscribers {
+			p.rules.Subscribed(now)
+		} else {
+			p.rules.Unsubscribed(committed)
+		}
+		if needed = p.rules.Position(); !position.End(p.awaited).After(needed) {
+			p.awaited, p.awaitedSince = p.applied, time.Now()
+		}
+	})
+	// Without a fan-out, history is kept no longer than for any follower that has stopped.
+	hold := subscribers && time.Since(p.servedAt) < followers.SilenceMax
+	if !hold {
+		needed = position.Future
+	}
+	if hold || p.holding {
+		p.Followers.Polled("the subscribers of "+p.Name, needed, time.Now())
+	}
+	p.holding = hold
+}
+
+// requests are those that fan-outs answer.
+var requests = []string{api.SubjectHistory, api.SubjectHistory + ".>", api.SubjectSync, api.SubjectSync + ".>"}
+
+// mapRequests sends the requests of this node's clients to its fan-out, whose answers are never behind the stream.
+func (p *poller) mapRequests(fanOut string) {
+	if fanOut != "" {
+		p.servedAt = time.Now()
+	}
+	if fanOut == p.answering {
+		return
+	}
+	if err := p.Clients.AnswerAt(requests, fanOut); err != nil {
+		p.Log.Error("cannot direct requests for history to a fan-out", "error", err)
+		return
+	}
+	if p.answering = fanOut; fanOut == "" {
+		p.Log.Info("no fan-out serves this node: events wait")
+	} else {
+		p.Log.Info("a fan-out serves this node", "fanout", fanOut)
+	}
+}
+
+func (d *Delivery) onOffer(m *nats.Msg) {
+	var offer delivery.Offer
+	if json.Unmarshal(m.Data, &offer) == nil {
+		d.update(func(now fanout.Instant) { d.rules.Offer(offer, now) })
+	}
+}

@@ -1,0 +1,118 @@
+package subscribers
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/internal/protocol/delivery"
+	"github.com/kvorum/kvorum/libs/core/fanout"
+	"github.com/kvorum/kvorum/libs/core/mvcc"
+	"github.com/kvorum/kvorum/libs/natsbus"
+)
+
+// keepRoute keeps the route to the node's own server open until ctx ends. The server closes it when the node's CA is replaced.
+func (d *Delivery) keepRoute(ctx context.Context) {
+	for pauses := (wait.Backoff{First: wait.Tick, Max: 10 * time.Second}); ctx.Err() == nil; {
+		route, err := d.Clients.OpenEventRoute(ctx, func() { d.update(d.rules.Subscribed) })
+		if err != nil {
+			if wait.Sleep(ctx, pauses.Next()) {
+				d.Log.Error("events cannot reach the subscribers of this node", "error", err)
+			}
+			continue
+		}
+		d.sending.Lock()
+		d.route = route
+		d.sending.Unlock()
+		select {
+		case <-route.Done():
+		case <-ctx.Done():
+		}
+		route.Close()
+		d.sending.Lock()
+		if d.route = nil; ctx.Err() == nil {
+			d.disconnect("the route to the node's own server has closed")
+		}
+		d.sending.Unlock()
+	}
+}
+
+func (d *Delivery) disconnect(because string) {
+	if closed := d.Clients.DisconnectSubscribers(); closed > 0 {
+		d.Log.Warn("disconnected the subscribers, because they may have missed events", "connections", closed, "cause", because)
+	}
+}
+
+// onBatch delivers a batch if it continues the position. If it drops one, the next does not continue it either.
+func (d *Delivery) onBatch(m *nats.Msg) {
+	batch, messages, err := delivery.ParseBatch(m.Data)
+	if err != nil {
+		d.Log.Error("cannot read a message of the fan-out", "error", err)
+		return
+	}
+	d.sending.Lock()
+	defer d.sending.Unlock()
+	accepted := false
+	d.update(func(now fanout.Instant) { accepted = d.route != nil && d.rules.Batch(batch, now) })
+	switch {
+	case !accepted:
+	case batch.Compacted:
+		d.disconnect(fmt.Sprintf("the events after revision %v were compacted before a fan-out sent them", batch.After))
+	default:
+		d.send("", messages)
+	}
+}
+
+// send gives messages to the subscribers in an account. d.sending is locked.
+func (d *Delivery) send(account string, messages []delivery.Message) {
+	d.route.AwaitRoom()
+	for _, m := range messages {
+		if !d.route.Send(&natsbus.Outgoing{Account: account, Inbox: m.Subject, Header: m.Header, Data: m.Body}) {
+			d.route.Close() // keepRoute disconnects the subscribers
+			return
+		}
+	}
+}
+
+// applyWait is how long Insert may hold up the stream for a node that is behind it.
+const applyWait = 100 * time.Millisecond
+
+var (
+	errNoRoute = errors.New("there is no route to the node's own server")
+	errBehind  = errors.New("the node has not applied the events that it has delivered")
+)
+
+// Insert sends messages to the subscribers in one account, between two batches of the stream. build gets a state that includes all
+// delivered events, so the values that it reads are not older than those.
+func (d *Delivery) Insert(ctx context.Context, account string, build func(*mvcc.Published) ([]delivery.Message, error)) error {
+	d.sending.Lock()
+	defer d.sending.Unlock()
+	ctx, cancel := context.WithTimeout(ctx, applyWait)
+	defer cancel()
+	switch delivered := d.Position(); {
+	case d.route == nil:
+		return errNoRoute
+	case !wait.Until(ctx, func() bool { return d.State().Revision >= delivered.Revision }):
+		return errBehind
+	}
+	messages, err := build(d.State())
+	if err == nil {
+		d.send(account, messages)
+	}
+	return err
+}
+
+// Flush returns when the server has queued, for their connections, all events up to an earlier result of Position.
+func (d *Delivery) Flush(ctx context.Context) error {
+	d.sending.Lock()
+	route := d.route
+	d.sending.Unlock()
+	if route == nil {
+		return errNoRoute
+	}
+	return route.Flush(ctx)
+}

@@ -1,0 +1,161 @@
+// Package subscribers delivers events to the clients and leaf links of this node. It polls the fan-outs, and gives the batches of
+// one of them to the node's own NATS server. fanout.Receiver has the rules, and decision 49 the reasons.
+package subscribers
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/internal/protocol/delivery"
+	"github.com/kvorum/kvorum/internal/protocol/position"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/core/fanout"
+	"github.com/kvorum/kvorum/libs/core/mvcc"
+	"github.com/kvorum/kvorum/libs/core/replica"
+	"github.com/kvorum/kvorum/libs/feed"
+	"github.com/kvorum/kvorum/libs/natsbus"
+	"github.com/kvorum/kvorum/services/node/internal/followers"
+)
+
+// Options are the components that a Delivery calls.
+type Options struct {
+	Name      string
+	State     func() *mvcc.Published
+	Role      func() replica.Role
+	Clients   *natsbus.ClientBus
+	Followers *followers.Registry
+	Log       *slog.Logger
+	// Replayed is the index up to which the log was committed before the node started.
+	Replayed uint64
+}
+
+// Delivery is the node's end of the stream of events. Any goroutine may use it.
+type Delivery struct {
+	Options
+	conn    *nats.Conn // in the internal account
+	started time.Time
+	wake    wait.Signal // the next poll may be due earlier
+	pollNow wait.Signal
+
+	// sending is held from the acceptance of a batch until its messages are on the route. It is locked before mu.
+	sending sync.Mutex
+	route   *natsbus.LocalRoute // nil while there is none
+
+	mu          sync.Mutex
+	rules       *fanout.Receiver
+	applied     int64     // the revision
+	broadcastAt time.Time // see broadcast.go
+	// awaited is a revision that was applied at awaitedSince, and may not be delivered yet.
+	awaited      int64
+	awaitedSince time.Time
+}
+
+// New returns the delivery of a node that has admitted no client yet.
+func New(o Options) (d *Delivery, err error) {
+	d = &Delivery{Options: o, started: time.Now(), wake: wait.NewSignal(), pollNow: wait.NewSignal(), applied: o.State().Revision}
+	d.rules = fanout.NewReceiver(o.Name, d.applied, uint64(d.started.UnixMicro()), o.Clients.Subscribed)
+	if d.conn, err = o.Clients.Internal(); err != nil {
+		return nil, err
+	}
+	for subject, handle := range map[string]nats.MsgHandler{
+		delivery.SubjectOffer(o.Name): d.onOffer, delivery.SubjectBatch(o.Name): d.onBatch, subjectBroadcast: d.onBroadcast,
+	} {
+		if _, err := d.conn.Subscribe(subject, handle); err != nil {
+			return nil, fmt.Errorf("subscribe to %s: %w", subject, err)
+		}
+	}
+	return d, nil
+}
+
+// update calls the rules.
+func (d *Delivery) update(change func(now fanout.Instant)) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	due := d.rules.Due()
+	change(fanout.Instant(time.Since(d.started)))
+	if d.rules.Due() < due {
+		d.wake.Notify()
+	}
+}
+
+// Applied must be called with every new state, and with the events that have led to it.
+func (d *Delivery) Applied(p *mvcc.Published, events []*kvpb.Event) { d.reached(p, events, true) }
+
+// Restored takes the place of Applied for a snapshot.
+func (d *Delivery) Restored(p *mvcc.Published) { d.reached(p, nil, false) }
+
+func (d *Delivery) reached(p *mvcc.Published, events []*kvpb.Event, complete bool) {
+	d.update(func(now fanout.Instant) {
+		if end := position.End(p.Revision); p.Index <= d.Replayed && end.After(d.rules.Position()) {
+			d.rules.Skip(end, 0)
+		}
+		d.rules.Applied(events, p.Revision, complete && p.Unlisted.Revision <= d.applied, now)
+		d.applied = p.Revision
+	})
+}
+
+// RoleChanged tells the fan-outs at once whether there is a leader.
+func (d *Delivery) RoleChanged() { d.pollNow.Notify() }
+
+// skipWait is how long SkipDowntime may delay the first logins.
+const skipWait = 500 * time.Millisecond
+
+// SkipDowntime moves the position to the leader's revision, if there is a leader. Otherwise the first subscribers would get all
+// changes since the node stopped. It must return before any client is admitted.
+func (d *Delivery) SkipDowntime(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, skipWait)
+	defer cancel()
+	page, err := feed.Ask(ctx, d.conn, feed.SubjectLeader, &kvpb.FeedRequest{After: position.Wire(position.Future)})
+	if err == nil && page.ClusterUid == d.State().Roster.GetUid() {
+		d.update(func(fanout.Instant) { d.rules.Skip(position.End(page.Revision), 0) })
+	}
+}
+
+// Position returns the position up to which the subscribers have been sent every event.
+func (d *Delivery) Position() (p api.Position) {
+	d.update(func(fanout.Instant) { p = d.rules.Position() })
+	return p
+}
+
+// FanOut returns the name of the fan-out that serves the node, or "".
+func (d *Delivery) FanOut() (name string) {
+	d.update(func(now fanout.Instant) { name = d.rules.FanOut(now) })
+	return name
+}
+
+// Reopen starts a new stream, which makes all watchers ask for history.
+func (d *Delivery) Reopen() { d.update(func(fanout.Instant) { d.rules.Reopen() }) }
+
+// AwaitFanOut polls at once, and waits until a fan-out serves the node or ctx ends.
+func (d *Delivery) AwaitFanOut(ctx context.Context) {
+	wait.Poll(ctx, time.Duration(fanout.RetryAfter), func() bool {
+		d.pollNow.Notify()
+		report := d.Report()
+		return report == nil || report.Fanout != ""
+	})
+}
+
+// Report returns the state for the diagnostics, or nil while events are broadcast.
+func (d *Delivery) Report() (report *kvpb.Delivery) {
+	d.update(func(now fanout.Instant) {
+		name, at := d.rules.FanOut(now), d.rules.Position()
+		if name == "" && d.mayBeBroadcast() {
+			return
+		}
+		report = &kvpb.Delivery{Fanout: name, Subscribers: d.rules.Wanted(), Revision: at.Revision}
+		if at != position.End(at.Revision) {
+			report.Revision--
+		}
+		if report.Revision < d.awaited {
+			report.DelayMillis = uint64(time.Since(d.awaitedSince).Milliseconds())
+		}
+	})
+	return report
+}

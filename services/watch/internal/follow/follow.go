@@ -1,0 +1,246 @@
+// Package follow reads the committed events from the leader, or from any node while the leader is silent, and keeps the newest in memory.
+package follow
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/internal/protocol/delivery"
+	"github.com/kvorum/kvorum/internal/protocol/feedstream"
+	"github.com/kvorum/kvorum/internal/protocol/position"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/core/fanout"
+	"github.com/kvorum/kvorum/libs/feed"
+)
+
+const (
+	// batchPause is the pause after a page while nobody waits for events. Few, large pages cost the leader less.
+	batchPause = 100 * time.Millisecond
+	// wantedFor is how long there are no such pauses after a call of Hurry.
+	wantedFor = 3 * time.Second
+	// quorumFor is how long requests are answered after a node last had a leader.
+	quorumFor = 4 * time.Second
+)
+
+// Options are the settings of a Follower.
+type Options struct {
+	Name   string // of the fan-out
+	Nodes  *Nodes
+	Limits fanout.Limits
+	Log    *slog.Logger
+	// Observe is called with each page, before a snapshot has its events.
+	Observe func(*kvpb.FeedResponse)
+}
+
+// Follower follows the store. Any goroutine may use it.
+type Follower struct {
+	Options
+	feed    *feed.Follower
+	stream  feedstream.Receiver
+	limit   AdaptiveTimeout
+	hurried wait.Signal
+	// catchingUp has an element while a request finds out what a pause has delayed.
+	catchingUp chan struct{}
+
+	mu                 sync.Mutex
+	log                *fanout.Log
+	snapshot           *fanout.Snapshot
+	changed            chan struct{} // closed when snapshot is replaced
+	wantedAt, leaderAt time.Time
+	paused             bool // the snapshot may be out of date because of a pause
+}
+
+// Start waits until a node answers, and returns a follower of the events from then on.
+func Start(ctx context.Context, o Options) (*Follower, error) {
+	f := &Follower{Options: o, hurried: wait.NewSignal(), catchingUp: make(chan struct{}, 1), changed: make(chan struct{})}
+	f.stream.Conn = o.Nodes.Conn
+	f.feed = feed.NewFollower(feed.Named(streaming{f}, "the fan-out "+o.Name), feed.Internal, api.Position{}, o.Log)
+	if _, err := o.Nodes.Subscribe(delivery.SubjectElected, func(*nats.Msg) { f.SawLeader(); f.PollAgain() }); err != nil {
+		return nil, fmt.Errorf("subscribe to %s: %w", delivery.SubjectElected, err)
+	}
+	return f, f.restart(ctx)
+}
+
+// restart begins a new log at the end of the store.
+func (f *Follower) restart(ctx context.Context) error {
+	var page *kvpb.FeedResponse
+	err := wait.Retry(ctx, time.Duration(fanout.RetryAfter), func() (err error) {
+		page, err = f.peek(ctx)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	start := position.End(page.Revision)
+	f.feed.Restart(start)
+	f.update(page, func() { f.log = fanout.NewLog(f.Limits, start) })
+	f.Log.Info("following the store", "after", start)
+	return nil
+}
+
+// peek returns a page without events, for the store's revisions.
+func (f *Follower) peek(ctx context.Context) (*kvpb.FeedResponse, error) {
+	request := &kvpb.FeedRequest{After: position.Wire(position.Future)}
+	page, err := f.Ask(ctx, feed.SubjectLeader, request)
+	if err != nil {
+		return f.Ask(ctx, feed.SubjectAny, request)
+	}
+	f.SawLeader()
+	return page, nil
+}
+
+// Ask sends one request for events to the nodes.
+func (f *Follower) Ask(ctx context.Context, subject string, request *kvpb.FeedRequest) (*kvpb.FeedResponse, error) {
+	ctx, done := f.limit.Apply(ctx, Timeout)
+	defer done()
+	return feed.Ask(ctx, f.Nodes, subject, request)
+}
+
+// update changes the log because of a page, and replaces the snapshot.
+func (f *Follower) update(page *kvpb.FeedResponse, change func()) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.Observe(page)
+	change()
+	f.log.Compacted(page.Compacted)
+	close(f.changed)
+	f.snapshot, f.changed = f.log.Snapshot(), make(chan struct{})
+}
+
+// Run follows the store until ctx ends or the store is replaced.
+func (f *Follower) Run(ctx context.Context) error {
+	defer f.stream.Close()
+	for {
+		err := f.feed.Follow(ctx, func(page *kvpb.FeedResponse) error { return f.take(ctx, page) })
+		if api.KindOf(err) != api.KindCompacted || errors.Is(err, feed.ErrReplaced) {
+			return err
+		}
+		f.Log.Warn("events were compacted before the fan-out read them; watchers will be notified", "error", err)
+		if err := f.restart(ctx); err != nil {
+			return err
+		}
+	}
+}
+
+func (f *Follower) take(ctx context.Context, page *kvpb.FeedResponse) error {
+	pause := len(page.Events) > 0 && !position.End(page.Revision).After(position.From(page.Through))
+	f.update(page, func() {
+		f.log.Add(page)
+		pause = pause && time.Since(f.wantedAt) > wantedFor
+		f.paused = f.paused || pause
+	})
+	if pause {
+		select {
+		case <-f.hurried:
+		case <-time.After(batchPause):
+		case <-ctx.Done():
+		}
+	}
+	return ctx.Err()
+}
+
+// PollAgain abandons the poll in progress, after a change of leader or routes.
+func (f *Follower) PollAgain() {
+	f.stream.Reset()
+	f.feed.Again()
+}
+
+// Hurry says that somebody waits for events.
+func (f *Follower) Hurry() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.wantedAt = time.Now()
+	f.hurried.Notify()
+}
+
+// SawLeader says that a node has a leader.
+func (f *Follower) SawLeader() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.leaderAt = time.Now()
+}
+
+// Latest returns the newest snapshot, and a channel that is closed when there is a newer one.
+func (f *Follower) Latest() (*fanout.Snapshot, <-chan struct{}) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.snapshot, f.changed
+}
+
+// Snapshot returns the snapshot that answers a request. It first waits for the events that a pause has delayed.
+func (f *Follower) Snapshot(ctx context.Context) (*fanout.Snapshot, error) {
+	f.Hurry()
+	if f.wasPaused() {
+		if err := f.catchUp(ctx); err != nil {
+			return nil, err
+		}
+	}
+	s, _ := f.Latest()
+	return s, nil
+}
+
+func (f *Follower) wasPaused() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.paused
+}
+
+func (f *Follower) catchUp(ctx context.Context) error {
+	limited, cancel := context.WithTimeout(ctx, Timeout)
+	defer cancel()
+	select {
+	case f.catchingUp <- struct{}{}:
+		defer func() { <-f.catchingUp }()
+	case <-limited.Done():
+		return limited.Err()
+	}
+	if !f.wasPaused() {
+		return nil
+	}
+	page, err := f.peek(ctx)
+	if err != nil {
+		return err
+	}
+	f.update(page, func() {})
+	wait.Until(limited, func() bool { // a longer delay is not that of the pause
+		s, _ := f.Latest()
+		return !position.End(page.Revision).After(s.Through())
+	})
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.paused = false
+	return nil
+}
+
+// Check returns an error while the fan-out cannot know whether its snapshots are current.
+func (f *Follower) Check(*fanout.Snapshot) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if time.Since(f.leaderAt) > quorumFor {
+		return api.Errorf(api.KindUnavailable, "the fan-out reaches no node that has a leader: try again")
+	}
+	return nil
+}
+
+// streaming is the connection of the feed. While somebody waits for events, the leader answers one poll with several pages.
+type streaming struct{ *Follower }
+
+// RequestMsgWithContext implements feed.Conn.
+func (s streaming) RequestMsgWithContext(ctx context.Context, m *nats.Msg) (*nats.Msg, error) {
+	s.mu.Lock()
+	wanted := time.Since(s.wantedAt) <= wantedFor
+	s.mu.Unlock()
+	if wanted && m.Subject == feed.SubjectLeader {
+		return s.Nodes.Checked(s.stream.Poll(ctx, m))
+	}
+	s.stream.Close()
+	return s.Nodes.RequestMsgWithContext(ctx, m)
+}

@@ -1,0 +1,88 @@
+package follow
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+
+	"github.com/nats-io/nats.go"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/feed"
+)
+
+// Nodes is a replica's connection to the nodes of one store. A reply from another store ends the
+// replica, whose successor starts without its window, position and permissions.
+type Nodes struct {
+	*nats.Conn
+	Fail func(error)
+	uid  atomic.Pointer[[]string] // as a header's value; nil while the nodes send none
+}
+
+var errNoUID = errors.New("the node does not know the cluster's UID yet")
+
+// RequestMsgWithContext implements feed.Conn.
+func (n *Nodes) RequestMsgWithContext(ctx context.Context, m *nats.Msg) (*nats.Msg, error) {
+	return n.Checked(n.Conn.RequestMsgWithContext(ctx, m))
+}
+
+// Checked passes on a reply if it belongs to the store.
+func (n *Nodes) Checked(reply *nats.Msg, err error) (*nats.Msg, error) {
+	if err != nil {
+		return nil, err
+	}
+	if err := n.Check(reply.Header.Get(api.HeaderClusterUID)); err != nil {
+		return nil, api.Errorf(api.KindUnavailable, "%v", err)
+	}
+	return reply, nil
+}
+
+// Check returns an error unless a message with this UID belongs to the store.
+func (n *Nodes) Check(uid string) error {
+	for uid != "" {
+		switch known := n.uid.Load(); {
+		case known != nil && (*known)[0] == uid:
+			return nil
+		case known == nil || (*known)[0] == api.NoClusterUID:
+			n.uid.CompareAndSwap(known, &[]string{uid})
+		case uid == api.NoClusterUID:
+			return errNoUID
+		default:
+			n.Fail(feed.ErrReplaced)
+			return feed.ErrReplaced
+		}
+	}
+	return nil
+}
+
+// Stamp adds the store's UID to the headers of a message for clients.
+func (n *Nodes) Stamp(h map[string][]string) {
+	if uid := n.uid.Load(); uid != nil {
+		h[api.HeaderClusterUID] = *uid
+	}
+}
+
+// MayBe reports whether the store has a UID, or has not told its own yet.
+func (n *Nodes) MayBe(uid string) bool {
+	known := n.uid.Load()
+	return known == nil || (*known)[0] == api.NoClusterUID || (*known)[0] == uid
+}
+
+// Status asks a node for its status, on a connection in the clients' account.
+func Status(ctx context.Context, nc *nats.Conn, subject string) (*kvpb.StatusResponse, error) {
+	reply, err := nc.RequestMsgWithContext(ctx, &nats.Msg{Subject: subject, Header: nats.Header{api.HeaderContentType: {api.ContentProtobuf}}})
+	if err != nil {
+		return nil, err
+	}
+	if e := api.ParseError(reply.Header, reply.Data); e != nil {
+		return nil, e
+	}
+	status := new(kvpb.StatusResponse)
+	if err := proto.Unmarshal(reply.Data, status); err != nil {
+		return nil, fmt.Errorf("read a status: %w", err)
+	}
+	return status, nil
+}

@@ -1,0 +1,50 @@
+package history
+
+import (
+	"context"
+	"runtime"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/kvorum/kvorum/internal/flow/fair"
+	"github.com/kvorum/kvorum/libs/core/auth"
+	"github.com/kvorum/kvorum/libs/natsbus"
+)
+
+// admission keeps a burst of requests from starving other senders, and the goroutines that follow
+// and publish. The Go scheduler has no priorities, so it limits how many can be runnable.
+type admission struct {
+	pending *fair.Pool      // the bytes of unanswered requests
+	slots   *fair.Semaphore // one for each request that is being answered
+	scans   *fair.Semaphore // one for each scan of the window
+}
+
+func newAdmission() *admission {
+	return &admission{
+		pending: fair.NewPool(pendingBytes),
+		slots:   fair.NewSemaphore(RequestsMax), scans: fair.NewSemaphore(max(runtime.GOMAXPROCS(0)/2, 1)),
+	}
+}
+
+func senderOf(m *nats.Msg) fair.Sender {
+	principal, _ := natsbus.Sender(m.Subject)
+	if natsbus.Anonymous(principal) || principal == auth.Gateway {
+		principal = ""
+	}
+	return fair.Identify(principal, m.Header, m.Reply)
+}
+
+// await waits for a slot. Requests wait rather than fail: a refusal would cost as much as an
+// answer, and come back.
+func (a *admission) await(ctx context.Context, s fair.Sender) bool {
+	ctx, cancel := context.WithTimeout(ctx, admitWait)
+	defer cancel()
+	return a.slots.Acquire(ctx, s)
+}
+
+// scan runs work that may take milliseconds of CPU, on at most half of the processors.
+func (a *admission) scan(s fair.Sender, work func()) {
+	a.scans.Acquire(context.Background(), s)
+	defer a.scans.Release()
+	work()
+}

@@ -1,0 +1,105 @@
+package history
+
+import (
+	"net/textproto"
+	"slices"
+	"strings"
+
+	"github.com/nats-io/nats.go"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/kvorum/kvorum/internal/flow/fair"
+	"github.com/kvorum/kvorum/internal/protocol/elements"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvjson"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/api/subject"
+	"github.com/kvorum/kvorum/libs/core/fanout"
+	"github.com/kvorum/kvorum/libs/natsbus"
+)
+
+// request is one request, its options checked.
+type request struct {
+	body   []byte
+	sender fair.Sender
+	// principal and token are who asks: see permits.
+	principal, token string
+	permitted        bool   // to read what it asks for
+	tokens           string // the prefix on the subject, "" for none
+	protobuf         bool   // of body and answer; else JSON
+	// bytes is how large the answer may become.
+	bytes int
+}
+
+// parseRequest refuses options that it does not know, instead of ignoring them.
+// What others add to the headers, tracing for example, is left alone.
+func parseRequest(op operation, m *nats.Msg) (*request, error) {
+	principal, subject := natsbus.Sender(m.Subject)
+	req := &request{body: m.Data, principal: principal, tokens: strings.TrimPrefix(strings.TrimPrefix(subject, op.prefix), ".")}
+	for name, values := range m.Header {
+		canonical := textproto.CanonicalMIMEHeaderKey(name)
+		if canonical == api.HeaderToken && len(values) == 1 {
+			req.token = values[0]
+			continue
+		}
+		if strings.HasPrefix(canonical, "Kv-") {
+			return nil, api.Errorf(api.KindBadRequest, "the header %s is not supported by this operation: its options go in the body", canonical)
+		}
+		if canonical != api.HeaderContentType {
+			continue
+		}
+		if len(values) != 1 || !slices.Contains([]string{api.ContentJSON, api.ContentProtobuf}, values[0]) {
+			return nil, api.Errorf(api.KindBadRequest, "%s: %q is neither %s nor %s", canonical, values, api.ContentJSON, api.ContentProtobuf)
+		}
+		req.protobuf = values[0] == api.ContentProtobuf
+	}
+	return req, nil
+}
+
+// ranged is a message that names a range.
+type ranged interface {
+	proto.Message
+	GetKey() []byte
+	GetRangeEnd() []byte
+}
+
+// decode reads the body into m and gives the range that m and the subject name.
+func (req *request) decode(m ranged) (fanout.Range, error) {
+	var r fanout.Range
+	if req.protobuf {
+		if err := elements.Check(req.body, m); err != nil {
+			return r, err
+		}
+		if err := proto.Unmarshal(req.body, m); err != nil {
+			return r, api.Errorf(api.KindBadRequest, "the body is not a valid %s: %v", m.ProtoReflect().Descriptor().Name(), err)
+		}
+		if hasUnknown(m) {
+			return r, api.Errorf(api.KindBadRequest, "the body has fields that this version of %s does not know", m.ProtoReflect().Descriptor().Name())
+		}
+	} else if err := kvjson.Unmarshal(req.body, m); err != nil {
+		return r, err
+	}
+	r = fanout.Range{Key: m.GetKey(), End: m.GetRangeEnd()}
+	if len(r.Key) > api.MaxKeyBytes || len(r.End) > api.MaxKeyBytes {
+		return r, api.Errorf(api.KindBadKey, "a key of the range has more than %d bytes", api.MaxKeyBytes)
+	}
+	if req.tokens == "" {
+		return r, nil
+	}
+	if len(r.Key)+len(r.End) > 0 {
+		return r, api.Errorf(api.KindBadRequest, "the subject has the prefix %s and the body has a key or range: set only one", req.tokens)
+	}
+	var err error
+	r.Key, r.End, err = subject.DecodePrefix(req.tokens)
+	return r, err
+}
+
+// hasUnknown reports unknown fields in a request and its position. checkRanges
+// looks at the ranges of kv.sync.
+func hasUnknown(m proto.Message) bool {
+	if len(m.ProtoReflect().GetUnknown()) > 0 {
+		return true
+	}
+	h, ok := m.(*kvpb.HistoryRequest)
+	return ok && h.Since != nil && len(h.Since.ProtoReflect().GetUnknown()) > 0
+}

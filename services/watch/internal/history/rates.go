@@ -1,0 +1,67 @@
+package history
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/protocol/usage"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/core/auth"
+	"github.com/kvorum/kvorum/libs/natsbus"
+	"github.com/kvorum/kvorum/services/watch/internal/follow"
+)
+
+// rates enforces the users' limits of requests per second. The allowance is separate from those on
+// the nodes, so a user that is throttled there keeps its watches. No request waits for a limit to be
+// fetched: until then, there is none.
+type rates struct {
+	mu       sync.Mutex
+	revision int64            // of the users
+	of       map[string]*rate // by principal
+}
+
+type rate struct {
+	asked  time.Time
+	status *kvpb.AuthStatusResponse // nil until a node has answered
+	bucket usage.Bucket
+}
+
+// admit charges a request to its principal, or refuses it. A gateway's requests are charged by the
+// node that checks their token.
+func (l *rates) admit(ctx context.Context, p *permits, principal string, now time.Time) error {
+	revision := p.users.Load()
+	if revision <= 0 || natsbus.Anonymous(principal) || principal == auth.Gateway {
+		return nil
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.revision != revision {
+		l.revision, l.of = revision, map[string]*rate{}
+	}
+	r := l.of[principal]
+	if r == nil {
+		r = new(rate)
+		l.of[principal] = r
+	}
+	// The last attempt may have failed, or reached a node that lags.
+	if int64(r.status.GetAuthRevision()) < revision && now.Sub(r.asked) > follow.Timeout {
+		r.asked = now
+		go l.fetch(ctx, p, principal, r)
+	}
+	if wait := r.bucket.Wait(now); wait > 0 {
+		return usage.Exceeded(r.status.User, r.status.Limits.Rate, "history and sync requests per second", wait)
+	}
+	r.bucket.Take(1)
+	return nil
+}
+
+func (l *rates) fetch(ctx context.Context, p *permits, principal string, r *rate) {
+	status := new(kvpb.AuthStatusResponse)
+	if p.request(ctx, principal, "", api.SubjectAuthStatus, &kvpb.AuthStatusRequest{}, status) == nil {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		r.status, r.bucket = status, usage.NewBucket(status.Limits.GetRate())
+	}
+}

@@ -1,0 +1,207 @@
+// Package history answers kv.history and kv.sync, from the events in memory or from the nodes. Whether the sender may read a
+// range, it asks a node: see permits.
+package history
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"strings"
+	"time"
+
+	"github.com/nats-io/nats.go"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/core/fanout"
+	"github.com/kvorum/kvorum/libs/monitor"
+	"github.com/kvorum/kvorum/libs/natsbus"
+	"github.com/kvorum/kvorum/libs/svc"
+	"github.com/kvorum/kvorum/services/watch/internal/follow"
+)
+
+// Source provides the events that requests are answered from.
+type Source interface {
+	// Snapshot has every event that the sender of a request can have received before it.
+	Snapshot(context.Context) (*fanout.Snapshot, error)
+	// Check returns an error if an answer from a snapshot must not be sent now.
+	Check(*fanout.Snapshot) error
+}
+
+// Options are the settings of a Server.
+type Options struct {
+	Name           string
+	Conn, Delegate *nats.Conn // in the clients' account: see natsbus.ClientBus
+	Nodes          *follow.Nodes
+	ReplyLimit     func(principal string, h nats.Header) int
+	Counted        *monitor.Requests
+	Log            *slog.Logger
+}
+
+// Server serves the requests. One goroutine calls Open, OpenAlone and Close.
+type Server struct {
+	Options
+	ctx        context.Context
+	permits    *permits
+	storeLimit follow.AdaptiveTimeout
+	stats      *natsbus.Stats
+	subs       []*nats.Subscription
+	pacer      pacer
+	rates      rates
+	*admission
+	backfiller backfiller
+	largeEvent largeEventCache
+}
+
+// operation answers one kind of request from a snapshot.
+type operation struct {
+	name   string // of the endpoint
+	prefix string // of its subjects
+	answer func(*Server, *fanout.Snapshot, *request) (proto.Message, error)
+}
+
+var operations = []operation{
+	{"history", api.SubjectHistory, (*Server).history},
+	{"sync", api.SubjectSync, (*Server).sync},
+}
+
+func endpoints() (list []natsbus.Endpoint) {
+	for _, op := range operations {
+		list = append(list,
+			natsbus.Endpoint{Name: op.name, Subject: op.prefix},
+			natsbus.Endpoint{Name: op.name + "-prefix", Subject: op.prefix + ".>"})
+	}
+	return list
+}
+
+// New returns a server that takes no requests yet.
+func New(ctx context.Context, o Options) *Server {
+	return &Server{Options: o, ctx: ctx, permits: newPermits(o.Delegate), stats: natsbus.NewStats(endpoints()), admission: newAdmission()}
+}
+
+// Observe must be called with each page of the feed, which tells of changes of users.
+func (q *Server) Observe(page *kvpb.FeedResponse) { q.permits.observe(page) }
+
+// Announce answers service discovery until stop is called.
+func (q *Server) Announce() (stop func(), err error) {
+	id := q.Name
+	if strings.ContainsAny(id, ". *>\t") {
+		id = "" // no subject token: a random one
+	}
+	stop, err = natsbus.Announce(q.Conn, natsbus.ServiceInfo{
+		Name: "kvorum-watch", ID: id, Version: svc.ProgramVersion(), Description: "Kvorum's watch fan-out: history and sync",
+		Metadata: map[string]string{"replica": q.Name}, Endpoints: endpoints(),
+	}, q.stats.Endpoints)
+	if err != nil {
+		return nil, fmt.Errorf("announce the service: %w", err)
+	}
+	return stop, nil
+}
+
+// Open takes the requests of the nodes that have chosen this fan-out, and a share of those of nodes that have none.
+func (q *Server) Open(source Source) {
+	q.open(source, natsbus.At(q.Name), "")
+	q.open(source, "", "fanouts")
+}
+
+// OpenAlone takes all requests, for the holder of the grant to broadcast. There is no queue group: where a holder that
+// was stopped still has its subscriptions, the new one must get the request too.
+func (q *Server) OpenAlone(source Source) {
+	if q.subs == nil {
+		q.open(source, "", "")
+	}
+}
+
+func (q *Server) open(source Source, at, queue string) {
+	for _, op := range operations {
+		for _, sender := range []string{"", natsbus.As("*")} {
+			for suffix, endpoint := range map[string]string{"": op.name, ".>": op.name + "-prefix"} {
+				q.listen(at+sender+op.prefix+suffix, queue, func(m *nats.Msg) {
+					m.Subject = m.Subject[len(at):]
+					q.take(source, op, endpoint, m)
+				})
+			}
+		}
+	}
+}
+
+func (q *Server) listen(subject, queue string, handle nats.MsgHandler) {
+	sub, err := q.Conn.QueueSubscribe(subject, queue, natsbus.WithValidReply(handle))
+	if err == nil {
+		q.subs = append(q.subs, sub)
+		err = sub.SetPendingLimits(pendingRequests, pendingBytes)
+	}
+	if err != nil {
+		q.Nodes.Fail(fmt.Errorf("subscribe to %s: %w", subject, err))
+	}
+}
+
+// Close takes no further requests.
+func (q *Server) Close() {
+	for _, sub := range q.subs {
+		_ = sub.Unsubscribe() // fails where the connection is closed already
+	}
+	q.subs = nil
+}
+
+// Drain is Close, and waits until the requests that were taken are answered.
+func (q *Server) Drain(limit time.Duration) {
+	q.Close()
+	ctx, cancel := context.WithTimeout(context.Background(), limit)
+	defer cancel()
+	wait.Until(ctx, func() bool { return q.pending.Used() == 0 })
+	_ = q.Conn.FlushTimeout(limit) // a broken connection has nothing to flush
+}
+
+var errOverloaded = api.Errorf(api.KindOverloaded, "the fan-out is serving too many requests, or this user or connection has used its share: try again later")
+
+// take answers a request in a goroutine of its own.
+func (q *Server) take(source Source, op operation, endpoint string, m *nats.Msg) {
+	began, sender, size := time.Now(), senderOf(m), int64(max(len(m.Data), pendingBytes/pendingRequests))
+	refuse := func() {
+		q.observe(op, endpoint, time.Since(began), errOverloaded)
+		q.respond(m, nats.Header(errOverloaded.Header()), errOverloaded.Body())
+	}
+	if _, ok := q.pending.Take(sender, size); !ok {
+		refuse()
+		return
+	}
+	go func() {
+		defer q.pending.Add(sender, -size)
+		if !q.await(q.ctx, sender) {
+			refuse()
+			return
+		}
+		defer q.slots.Release()
+		header, body, err := q.answer(source, op, m, sender)
+		if err != nil {
+			e := asError(err).Shortened(min(api.ReplyMaxBytes(m.Header)-q.headerBytes(), api.MaxErrorBytes))
+			header, body = nats.Header(e.Header()), e.Body()
+		}
+		if err == nil || !asError(err).Kind.Retryable() { // else the replica may not know the current store
+			q.Nodes.Stamp(header)
+		}
+		q.observe(op, endpoint, time.Since(began), err)
+		q.respond(m, header, body)
+	}()
+}
+
+// observe counts a request. It comes before the reply, so that whoever has the reply finds it counted.
+func (q *Server) observe(op operation, endpoint string, took time.Duration, err error) {
+	q.stats.Observe(endpoint, took, err)
+	q.Counted.Observe(op.name, took, err)
+}
+
+func (q *Server) respond(m *nats.Msg, header nats.Header, body []byte) {
+	if m.Reply == "" {
+		return
+	}
+	if header == nil {
+		header = nats.Header{}
+	}
+	header[api.HeaderNode] = []string{api.HeaderText(q.Name)}
+	// An error means that the connection is closing: nobody is left to tell.
+	_ = m.RespondMsg(&nats.Msg{Header: header, Data: body})
+}

@@ -1,0 +1,91 @@
+package publish
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/internal/protocol/delivery"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/core/fanout"
+	"github.com/kvorum/kvorum/libs/feed"
+)
+
+// stream performs the effects of one fanout.Stream.
+type stream struct {
+	*Publisher
+	rules        *fanout.Stream
+	subject      string
+	body, header []byte // scratch
+}
+
+func (p *Publisher) newStream(poll delivery.Poll) *stream {
+	p.Follower.Log.Info("publishing", "node", poll.Node, "after", poll.After)
+	subscribed := func(subject string) bool { return p.Bus.SubscribedAt(poll.Node, subject) }
+	return &stream{Publisher: p, rules: fanout.NewStream(p.Follower.Limits, poll, subscribed), subject: delivery.SubjectBatch(poll.Node)}
+}
+
+// run sends batches until ctx ends.
+func (s *stream) run(ctx context.Context, polls <-chan delivery.Poll) {
+	started, timer := time.Now(), time.NewTimer(0)
+	defer timer.Stop()
+	for ctx.Err() == nil {
+		select {
+		case poll := <-polls:
+			s.rules.Poll(poll)
+		default:
+		}
+		log, changed := s.Follower.Latest()
+		now := fanout.Instant(time.Since(started))
+		switch batch, messages, request := s.rules.Next(log, now); {
+		case batch != nil:
+			s.send(batch, messages)
+		case request != nil:
+			s.readStore(ctx, log, request)
+		default:
+			timer.Reset(time.Duration(s.rules.Due() - now))
+			select {
+			case poll := <-polls:
+				s.rules.Poll(poll)
+			case <-changed:
+			case <-timer.C:
+			case <-ctx.Done():
+			}
+		}
+	}
+}
+
+// readStore gets older events from any node, or else from the leader. Only the leader's word counts that they are gone.
+func (s *stream) readStore(ctx context.Context, log *fanout.Snapshot, request *kvpb.FeedRequest) {
+	for _, subject := range []string{feed.SubjectAny, feed.SubjectLeader} {
+		page, err := s.Follower.Ask(ctx, subject, request)
+		if err == nil && s.rules.Stored(log, page) {
+			return
+		}
+		if subject == feed.SubjectLeader && api.KindOf(err) == api.KindCompacted {
+			s.send(s.rules.Compacted(log), nil)
+		}
+	}
+	wait.Sleep(ctx, time.Duration(fanout.BeatEvery))
+}
+
+func (s *stream) send(batch *delivery.Batch, messages []fanout.Message) {
+	s.body = batch.Append(s.body[:0])
+	for _, m := range messages {
+		if m.Header[api.HeaderEvent] != nil {
+			s.Events.Add(1)
+		}
+		s.Follower.Nodes.Stamp(m.Header)
+		m = m.WithinLimits(s.Bus.LeafLimitBelow)
+		s.header = delivery.AppendHeader(s.header[:0], m.Header)
+		s.body = delivery.Message{Subject: m.Subject, Header: s.header, Body: m.Body}.Append(s.body)
+	}
+	if err := s.Follower.Nodes.Publish(s.subject, s.body); err != nil {
+		s.Follower.Nodes.Fail(fmt.Errorf("send a batch of events: %w", err))
+	}
+	if cap(s.body) > 4*fanout.BatchBytes {
+		s.body = nil
+	}
+}
