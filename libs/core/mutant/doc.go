@@ -9,7 +9,7 @@
 //		... // what a wrong implementation would do
 //	}
 //
-// docs/internals/track-record.md has a line for each: what it does, where such a bug was
+// libs/sim/TRACK-RECORD.md has a line for each: what it does, where such a bug was
 // seen in the field, and which test finds it here.
 package mutant
 

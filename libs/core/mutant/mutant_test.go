@@ -18,7 +18,7 @@ func read(t *testing.T, path string) string {
 // TestTrackRecord: every mistake can be planted and is in the table, and the
 // table speaks of no other.
 func TestTrackRecord(t *testing.T) {
-	list, table := read(t, "all.go"), read(t, "../../../docs/internals/track-record.md")
+	list, table := read(t, "all.go"), read(t, "../../sim/TRACK-RECORD.md")
 	rows := map[string]bool{}
 	for _, row := range regexp.MustCompile("(?m)^\\| `([a-z-]+)` \\|").FindAllStringSubmatch(table, -1) {
 		rows[row[1]] = true
