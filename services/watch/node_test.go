@@ -28,7 +28,7 @@ const (
 	secret   = "secret-of-the-tests"
 )
 
-// node is a storage node as the fan-out sees it: a history that tests write and
+// node is a storage node of 0.6.0 as the fan-out sees it: a history that tests write and
 // a leader's grants, on a real client bus.
 type node struct {
 	t    testing.TB
@@ -46,9 +46,6 @@ type node struct {
 	unheeded  api.Position
 	users     uint64       // their revision
 	late      atomic.Int64 // how many of the next answers come late
-	// successor, if not nil, is closed at the first release. From then on, another replica has the grant.
-	successor chan struct{}
-	succeeded bool
 }
 
 // lateBy is less than the fan-out waits for an answer; two of them are more than a grant lasts.
@@ -203,13 +200,8 @@ func (n *node) grant(m *nats.Msg) {
 	resp := &kvpb.GrantResponse{ForMillis: grant.Period / 1e6}
 	now := time.Now().UnixNano()
 	switch {
-	case n.succeeded:
-		resp.Holder, resp.Resume = "successor", feed.Wire(api.End(n.revision))
 	case req.Release:
 		n.grants.Release(req.Replica)
-		if n.succeeded = n.successor != nil; n.succeeded {
-			close(n.successor)
-		}
 	default:
 		held := api.Epoch{Term: req.Held.GetTerm(), N: req.Held.GetN()}
 		epoch, ok := n.grants.Ask(req.Replica, held, now)

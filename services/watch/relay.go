@@ -1,6 +1,7 @@
 package watch
 
 import (
+	"context"
 	"errors"
 
 	"github.com/nats-io/nats.go"
@@ -21,13 +22,13 @@ func relayToLeader(bus *natsbus.ClientBus) error {
 		return err
 	}
 	for _, subject := range []string{stamp.SubjectFloor, stamp.SubjectUsers} {
-		slots := make(chan struct{}, relayedMax)
+		slots, limit := make(chan struct{}, relayedMax), new(follow.AdaptiveTimeout)
 		_, err := nc.QueueSubscribe(stamp.ViaFanOut+subject, "fanouts", func(m *nats.Msg) {
 			select {
 			case slots <- struct{}{}:
 				go func() {
 					defer func() { <-slots }()
-					relay(nc, subject, m)
+					relay(nc, subject, m, limit)
 				}()
 			default: // the node asks again
 			}
@@ -40,8 +41,10 @@ func relayToLeader(bus *natsbus.ClientBus) error {
 }
 
 // relay answers a question with the leader's reply, or with "no responders". If that fails, the node asks again.
-func relay(nc *nats.Conn, subject string, m *nats.Msg) {
-	switch reply, err := nc.Request(subject, m.Data, follow.Timeout); {
+func relay(nc *nats.Conn, subject string, m *nats.Msg, limit *follow.AdaptiveTimeout) {
+	ctx, done := limit.Apply(context.Background(), follow.Timeout)
+	defer done()
+	switch reply, err := nc.RequestWithContext(ctx, subject, m.Data); {
 	case err == nil:
 		_ = m.Respond(reply.Data)
 	case errors.Is(err, nats.ErrNoResponders):

@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -17,44 +16,6 @@ import (
 	"github.com/kvorum/kvorum/libs/feed"
 	"github.com/kvorum/kvorum/tests/harness"
 )
-
-// Plain subscribers at every node get what was written while the only fan-out was restarted.
-func TestLoneFanoutResumes(t *testing.T) {
-	t.Parallel()
-	c := harness.Start(t, harness.Options{Fanouts: 1})
-	ctx, writer := bounded(t), c.Client()
-	var subscriptions []*nats.Subscription
-	for i := range c.Nodes {
-		subscriptions = append(subscriptions, must.Get(c.ClientOf(i).Conn().SubscribeSync("kvwatch.cfg.>")))
-	}
-	c.Until("the subscriptions to take effect", func(ctx context.Context) bool {
-		must.OK(t, must.Err(writer.Put(ctx, "/cfg/a", []byte("ready"))))
-		return !slices.ContainsFunc(subscriptions, func(s *nats.Subscription) bool {
-			pending, _, err := s.Pending()
-			return err != nil || pending == 0
-		})
-	})
-	c.Fanouts[0].Terminate()
-	for _, value := range []string{"1", "2"} {
-		must.OK(t, must.Err(writer.Put(ctx, "/cfg/a", []byte(value))))
-	}
-	c.Fanouts[0].Start()
-	c.Fanouts[0].AwaitLog("following the store")
-	must.OK(t, must.Err(writer.Sync(ctx, client.All())))
-	must.OK(t, must.Err(writer.Put(ctx, "/cfg/a", []byte("last"))))
-	for i, s := range subscriptions {
-		var values []string
-		for !slices.Contains(values, "last") {
-			m, err := s.NextMsgWithContext(ctx)
-			must.OK(t, err)
-			values = append(values, string(m.Data))
-		}
-		got := strings.Join(slices.Compact(values), " ")
-		if got != "ready 1 2 last" {
-			t.Errorf("the subscriber at node %d got: %s", i+1, got)
-		}
-	}
-}
 
 // A compaction takes effect at once, except for a follower that may take backups.
 func TestCompactedHistoryIsKeptForBackups(t *testing.T) {

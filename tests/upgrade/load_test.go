@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -180,7 +181,7 @@ func (l *load) history(node int) error {
 	ctx, cancel := context.WithTimeout(l.t.Context(), 3*time.Minute)
 	defer cancel()
 	go func() { // the client would wait for a node that has ended
-		l.c.Nodes[node].Wait()
+		wait.Poll(ctx, wait.Tick, func() bool { return !l.c.Nodes[node].Running() })
 		cancel()
 	}()
 	for revision := int64(1); revision < last; {

@@ -3,7 +3,7 @@
 # Storage nodes, up to 7. They join and leave the cluster automatically when this changes.
 # A new cluster needs 1 or at least 3. 3 tolerate one failure, 5 tolerate two.
 nodes: 3
-# Replicas of the watch fan-out: the one nearest to the leader is active, the others are on standby.
+# Replicas of the watch fan-out. Each node gets its events from the nearest one.
 # Run one per zone: see docs/operate/zones.md.
 fanouts: 2
 # Gateways with etcd's API, for etcdctl, clientv3 and Kubernetes. May be 0.

@@ -88,6 +88,12 @@ func TestHeadlines(t *testing.T) {
 		"lost fan-out": {func(x cluster) {
 			x.Events.Err, x.b.Diagnostics.OtherApis, x.c.Diagnostics.FanoutAgeMillis = errNoFanout, true, hour
 		}, "Degraded: no fan-out is connected, so native watches get no events."},
+		"node without a fan-out": {func(x cluster) {
+			x.a.Diagnostics.Delivery, x.c.Diagnostics.Delivery = &kvpb.Delivery{Fanout: "w"}, &kvpb.Delivery{}
+		}, "Degraded: no fan-out answers c, so its subscribers get no events."},
+		"events under way": {func(x cluster) { x.b.Diagnostics.Delivery = &kvpb.Delivery{Fanout: "w", DelayMillis: 900} }, healthy},
+		"late events": {func(x cluster) { x.b.Diagnostics.Delivery = &kvpb.Delivery{Fanout: "w", DelayMillis: 9000} },
+			"Degraded: the subscribers of b have waited 9s for events from the fan-out w."},
 		"late fan-out": {func(x cluster) { x.Events.Lag = 10_001 }, "Degraded: the fan-out is 10001 revisions behind."},
 
 		"same issuers":  {func(x cluster) { x.a.IssuersDigest, x.b.IssuersDigest, x.c.IssuersDigest = "1", "1", "1" }, healthy},

@@ -1,0 +1,93 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"syscall"
+	"testing"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/kvorum/kvorum/internal/testkit/must"
+	"github.com/kvorum/kvorum/internal/testkit/must/connect"
+	"github.com/kvorum/kvorum/tests/harness"
+)
+
+// expectValues fails unless the next messages of each subscription have exactly these values.
+func expectValues(ctx context.Context, t *testing.T, subs []*nats.Subscription, values ...string) {
+	t.Helper()
+	for i, sub := range subs {
+		for _, want := range values {
+			m, err := sub.NextMsgWithContext(ctx)
+			must.OK(t, err)
+			if string(m.Data) != want {
+				t.Fatalf("subscriber %d got %.40q, want %q", i, m.Data, want)
+			}
+		}
+	}
+}
+
+// Each subscription is followed at once by a write, which may reach the fan-out first.
+func TestPlainSubscribersGetEveryChange(t *testing.T) {
+	t.Parallel()
+	// With this timeout, a busy machine does not make a node send its clients away.
+	c := harness.Start(t, harness.Options{Fanouts: 2, NodeFlags: []string{"--election-timeout", "3s"}})
+	ctx, writer := bounded(t), c.Client()
+	put := func(key string, values ...string) {
+		for _, value := range values {
+			must.OK(t, must.Err(writer.Put(ctx, key, []byte(value))))
+		}
+	}
+	var subs []*nats.Subscription
+	for i := range c.Nodes {
+		nc := c.ClientOf(i).Conn()
+		for n := range 20 {
+			name := fmt.Sprint("new", i, "-", n)
+			sub := must.Get(nc.SubscribeSync("kvwatch." + name))
+			must.OK(t, nc.FlushWithContext(ctx))
+			put("/"+name, name)
+			expectValues(ctx, t, []*nats.Subscription{sub}, name)
+		}
+		subs = append(subs, must.Get(nc.SubscribeSync("kvwatch.cfg.>")), must.Get(nc.SubscribeSync("*.cfg.a")))
+		must.OK(t, nc.FlushWithContext(ctx))
+	}
+	for _, paused := range c.Fanouts { // it sends its batches late
+		paused.Signal(syscall.SIGSTOP)
+		put("/cfg/a", "1", "2")
+		expectValues(ctx, t, subs, "1", "2")
+		paused.Signal(syscall.SIGCONT)
+	}
+	harness.KillAll(c.Fanouts)
+	put("/cfg/a", "3", "4")
+	c.Fanouts[0].Start()
+	put("/cfg/a", "5")
+	expectValues(ctx, t, subs, "3", "4", "5")
+}
+
+// Without a fan-out, events wait. Once they are gone, the node closes the connections of subscribers, and no others.
+func TestSubscribersAreDisconnectedAfterCompaction(t *testing.T) {
+	t.Parallel()
+	c := harness.Start(t, harness.Options{Nodes: 1, Fanouts: 1, OwnUsers: true})
+	ctx := bounded(t)
+	c.Fanouts[0].Kill()
+	c.Nodes[0].Restart() // it keeps no history for a fan-out that it has not seen
+	c.Leader()
+	writer, nc := c.Client(), connect.NATS(t, c.URLs[0], nats.NoReconnect())
+	sub := must.Get(nc.SubscribeSync("kvwatch.a"))
+	must.OK(t, nc.FlushWithContext(ctx))
+	last := must.Get(writer.Put(ctx, "/a", nil))
+	for range 10 { // more than a node keeps in memory
+		last = must.Get(writer.Put(ctx, "/large", make([]byte, 1<<20)))
+	}
+	must.OK(t, must.Err(writer.Compact(ctx, last.Revision, true)))
+	must.OK(t, must.Err(writer.Defragment(ctx, c.Nodes[0].Name)))
+	c.Fanouts[0].Start()
+	if m, err := sub.NextMsgWithContext(ctx); !errors.Is(err, nats.ErrConnectionClosed) {
+		t.Fatalf("got %v, %v", m, err)
+	}
+	c.Nodes[0].AwaitLog("connections=1 ")
+	sub = must.Get(writer.Conn().SubscribeSync("kvwatch.a"))
+	must.OK(t, must.Err(writer.Put(ctx, "/a", []byte("next"))))
+	expectValues(ctx, t, []*nats.Subscription{sub}, "next")
+}
