@@ -1,10 +1,15 @@
 package natsbus
 
 import (
+	"bytes"
 	"cmp"
 	"context"
+	"slices"
 	"strings"
 
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
 )
 
@@ -48,6 +53,21 @@ func (b *ClientBus) DisconnectSubscribers() (closed int) {
 // must not block, is called soon after a subject of events, tails or progress gets its first subscriber, unless that uses a wildcard.
 func (b *ClientBus) OpenEventRoute(ctx context.Context, subscribed func()) (*LocalRoute, error) {
 	return b.openRoute(ctx, nil, func(*LocalRoute) RouteHandler { return eventInterest(subscribed) }, b.logins.eventRoute.Store)
+}
+
+// QueueGroups returns Outgoing.QueueGroups for an event that every node delivers. Of the nodes at which a group has members, the one
+// with the highest hash of its name and the event serves it. header is in the form of the NATS protocol, or nil if no other node
+// delivers the event.
+func (b *ClientBus) QueueGroups(subject string, header []byte) (groups []byte) {
+	b.interest.QueueGroups(subject, func(group []byte, others []string) {
+		_, revision, _ := bytes.Cut(header, []byte("\n"+api.HeaderRevision+":"))
+		revision, _, _ = bytes.Cut(revision, []byte("\r"))
+		rank := func(node string) uint64 { return xxhash.Sum64String(node + " " + subject + string(revision)) }
+		if header == nil || !slices.ContainsFunc(others, func(other string) bool { return rank(other) > rank(b.cfg.Name) }) {
+			groups = append(append(groups, group...), ' ')
+		}
+	})
+	return groups
 }
 
 type eventInterest func()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"syscall"
 	"testing"
 
@@ -63,6 +64,37 @@ func TestPlainSubscribersGetEveryChange(t *testing.T) {
 	c.Fanouts[0].Start()
 	put("/cfg/a", "5")
 	expectValues(ctx, t, subs, "3", "4", "5")
+}
+
+func TestQueueGroupsGetEachEventOnce(t *testing.T) {
+	t.Parallel()
+	const events = 60
+	c := harness.Start(t, harness.Options{Fanouts: 1, NodeFlags: []string{"--election-timeout", "3s"}})
+	ctx := bounded(t)
+	var spread, own []*nats.Subscription
+	for i, node := range c.Nodes {
+		cl := c.ClientOf(i)
+		spread = append(spread, must.Get(cl.Conn().QueueSubscribeSync("kvwatch.jobs.>", "spread")))
+		own = append(own, must.Get(cl.Conn().QueueSubscribeSync("kvwatch.>", node.Name)))
+		for _, other := range c.Nodes { // a node that answers has heard of the subscriptions
+			must.OK(t, must.Err(cl.StatusOf(ctx, other.Name)))
+		}
+	}
+	writer := c.Client()
+	for _, key := range append(slices.Repeat([]string{"/jobs/next"}, events), "/end") {
+		must.OK(t, must.Err(writer.Put(ctx, key, []byte(key))))
+		expectValues(ctx, t, own, key)
+	}
+	total := 0
+	for i, sub := range spread {
+		n, _, err := sub.Pending()
+		if total += n; n == 0 {
+			t.Errorf("the member at node %d got no event: %v", i+1, err)
+		}
+	}
+	if total != events {
+		t.Errorf("the group got %d of %d events", total, events)
+	}
 }
 
 // Without a fan-out, events wait. Once they are gone, the node closes the connections of subscribers, and no others.

@@ -173,6 +173,8 @@ type Outgoing struct {
 	// be a JetStream acknowledgement subject.
 	Subject      string
 	Header, Data []byte
+	// QueueGroups are those that get the message, each followed by a space. There must then be no Reply.
+	QueueGroups []byte
 	// Sender, if set, is that of the request that this answers. Under load the reply then waits for
 	// that sender's turn, and messages without one may overtake it.
 	Sender fair.Sender
@@ -203,6 +205,9 @@ func (m *Outgoing) append(b []byte, defaultAccount string) []byte {
 		verb = "HMSG "
 	}
 	b = append(append(append(append(append(b, verb...), account...), ' '), m.Inbox...), ' ')
+	if len(m.QueueGroups) > 0 {
+		b = append(append(b, "| "...), m.QueueGroups...)
+	}
 	if len(m.Reply) > 0 {
 		b = append(b, m.Reply...)
 		if m.Subject != "" {

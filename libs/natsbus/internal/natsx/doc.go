@@ -36,7 +36,7 @@
 //
 // # Unexported fields (interest.go)
 //
-//   - Account.sl, SublistResult.psubs and qsubs, subscription.client and client.route: Interest.
+//   - Account.sl, SublistResult.psubs and qsubs, subscription.client and queue, and client.route: Interest.
 //   - Account.mu and rm, whose keys have the subject as their second word: Interest.AnyLocal.
 //   - leaf.remoteAccName: LeafAccount. client.ping and rtt, as above: Ping.
 //
@@ -76,6 +76,7 @@
 //   - client.go, operations.go: mappings are tried in order, and AddMapping replaces one in its place.
 //   - client.go: the ids of routes increase.
 //   - subscribers.go: a message from a route goes to no other route, is not mapped, and waits for no slow client.
+//     It reaches only the queue groups that it names.
 //   - routes.go: routes are compared by URL, and a reload sorts them in place.
 //   - neighbours.go: the server drops a route to its own port at any address of its machine.
 //   - principals.go, replies.go: mappings precede imports and apply to replies; replies to imported

@@ -2,6 +2,7 @@ package natsx
 
 import (
 	"reflect"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -77,7 +78,29 @@ func (i Interest) any(subject string, is func(client reflect.Value) bool) bool {
 	return among(result.Field(indexes().psubs))
 }
 
-type fieldIndexes struct{ psubs, qsubs, client, route, remoteName int }
+// QueueGroups calls visit for each queue group of a subject that has a member at this server, with the names of the other servers
+// that have one. The arguments must not be changed.
+func (i Interest) QueueGroups(subject string, visit func(group []byte, others []string)) {
+	x := indexes()
+	groups := reflect.ValueOf(i.list.Match(subject)).Elem().Field(x.qsubs)
+	for g := range groups.Len() {
+		var local []byte
+		var others []string
+		for n, subs := 0, groups.Index(g); n < subs.Len(); n++ {
+			sub := subs.Index(n).Elem()
+			if route := sub.Field(x.client).Elem().Field(x.route); route.IsNil() {
+				local = sub.Field(x.queue).Bytes()
+			} else if name := route.Elem().Field(x.remoteName).String(); !slices.Contains(others, name) {
+				others = append(others, name)
+			}
+		}
+		if local != nil {
+			visit(local, others)
+		}
+	}
+}
+
+type fieldIndexes struct{ psubs, qsubs, client, queue, route, remoteName int }
 
 // indexes locates the fields that are read for every event. A lookup by name would take most of the time.
 var indexes = sync.OnceValue(func() (x fieldIndexes) {
@@ -87,7 +110,8 @@ var indexes = sync.OnceValue(func() (x fieldIndexes) {
 	}
 	result := reflect.TypeFor[server.SublistResult]()
 	x.psubs, x.qsubs, x.route = find(result, "psubs"), find(result, "qsubs"), find(clientType(), "route")
-	x.client = find(result.Field(x.psubs).Type.Elem().Elem(), "client")
+	sub := result.Field(x.psubs).Type.Elem().Elem()
+	x.client, x.queue = find(sub, "client"), find(sub, "queue")
 	x.remoteName = find(clientType().Field(x.route).Type.Elem(), "remoteName")
 	return x
 })

@@ -80,6 +80,7 @@ var privateFields = []privateField{
 	fieldOf[time.Duration]("routes.out.wdl"),
 	fieldOf[net.Buffers]("routes.out.nb"),
 	fieldOf[string]("routes.leaf.remoteAccName"),
+	fieldOf[[]byte]("routes.subs.queue"),
 	fieldOf[sync.RWMutex]("routes.acc.mu"),
 	fieldOf[*server.Sublist]("routes.acc.sl"),
 	fieldOf[map[string]int64]("routes.acc.rm"),

@@ -71,7 +71,11 @@ func (d *Delivery) onBatch(m *nats.Msg) {
 func (d *Delivery) send(account string, messages []delivery.Message) {
 	d.route.AwaitRoom()
 	for _, m := range messages {
-		if !d.route.Send(&natsbus.Outgoing{Account: account, Inbox: m.Subject, Header: m.Header, Data: m.Body}) {
+		out := natsbus.Outgoing{Account: account, Inbox: m.Subject, Header: m.Header, Data: m.Body}
+		if account != "" {
+			m.Header = nil // no other node sends it
+		}
+		if out.QueueGroups = d.Clients.QueueGroups(m.Subject, m.Header); !d.route.Send(&out) {
 			d.route.Close() // keepRoute disconnects the subscribers
 			return
 		}
