@@ -5,11 +5,14 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
 
 	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/subject"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
 )
 
@@ -43,6 +46,18 @@ func (b *ClientBus) LeafLinks() (links []LeafLink) {
 
 // Subscribed reports whether the link subscribes to the subject of an event that its account imports.
 func (l LeafLink) Subscribed(subject string) bool { return l.bus.interest.Of(l.conn, subject) }
+
+// Keys returns the keys whose events the link subscribes to without a wildcard, and imports.
+func (l LeafLink) Keys() (keys [][]byte) {
+	for s := range natsx.Subjects(l.conn) {
+		if tokens, ok := strings.CutPrefix(string(s), api.SubjectWatch); ok && server.IsValidLiteralSubject(tokens) && l.Subscribed(string(s)) {
+			if key, err := subject.Decode(tokens); err == nil {
+				keys = append(keys, key)
+			}
+		}
+	}
+	return keys
+}
 
 // Flush waits until the leaf node has read all that the server has queued for it, and reports false if ctx ends first.
 func (l LeafLink) Flush(ctx context.Context) bool {

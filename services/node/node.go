@@ -138,7 +138,7 @@ func (n *Node) admitClients(starting context.Context, admit func()) {
 	admit()
 	if n.cfg.Doors.Leaf != "" {
 		leaflinks.Run(n.ctx, leaflinks.Options{
-			DataDir: n.cfg.DataDir, State: n.raft.State, History: n.maintenance.History, Clients: n.clients, Internal: n.internal,
+			Name: n.data.Name, DataDir: n.cfg.DataDir, Followers: n.maintenance.Followers, State: n.raft.State, History: n.maintenance.History, Clients: n.clients, Internal: n.internal,
 			Delivery: n.subscribers, Barrier: n.enforcer.AwaitBarrier, Log: n.cfg.Logger,
 		})
 	}

@@ -67,13 +67,13 @@ func (r *replica) serve(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	r.history.Open(follower)
+	publisher := publish.Publisher{Follower: follower, Bus: r.bus, Events: &r.metrics.events}
+	r.history.Open(&publisher)
 	defer r.history.Drain(stopWithin)
 	r.metrics.begun(func() (api.Position, bool) {
 		s, _ := follower.Latest()
 		return s.Through(), follower.Check(s) == nil
 	})
-	publisher := publish.Publisher{Follower: follower, Bus: r.bus, Events: &r.metrics.events}
 	var wg sync.WaitGroup
 	wg.Go(func() { r.nodes.Fail(follower.Run(ctx)) })
 	wg.Go(func() { r.nodes.Fail(publisher.Run(ctx)) })

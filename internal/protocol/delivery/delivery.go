@@ -72,6 +72,8 @@ type Batch struct {
 	After, Through api.Position
 	// Omitted are the subjects of the events that have no message, because the fan-out knows of no subscriber at the node.
 	Omitted []string
+	// Following, if not 0, announces a batch of so many bytes, during whose transfer the node hears nothing else.
+	Following int64
 	// Compacted ends the stream: the events after After are gone. Through is then a committed position to continue from.
 	Compacted bool
 }

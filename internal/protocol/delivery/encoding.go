@@ -36,7 +36,7 @@ func (b *Batch) Append(dst []byte) []byte {
 	if b.Compacted {
 		flags = flagCompacted
 	}
-	for _, n := range [...]int64{flags, int64(b.Stream), b.Offset, b.Size, b.After.Revision, b.After.Sub, b.Through.Revision, b.Through.Sub, int64(len(b.Omitted))} {
+	for _, n := range [...]int64{flags, int64(b.Stream), b.Offset, b.Size, b.Following, b.After.Revision, b.After.Sub, b.Through.Revision, b.Through.Sub, int64(len(b.Omitted))} {
 		dst = binary.AppendUvarint(dst, uint64(n))
 	}
 	for _, subject := range b.Omitted {
@@ -59,7 +59,7 @@ var errMalformed = errors.New("a batch of events is malformed")
 // ParseBatch decodes a batch and its messages, which refer to data. It accepts only the subjects of events, tails and progress.
 func ParseBatch(data []byte) (*Batch, []Message, error) {
 	d := decoder{rest: data}
-	b := &Batch{Compacted: d.number()&flagCompacted != 0, Stream: uint64(d.number()), Offset: d.number(), Size: d.number(), After: d.position(), Through: d.position()}
+	b := &Batch{Compacted: d.number()&flagCompacted != 0, Stream: uint64(d.number()), Offset: d.number(), Size: d.number(), Following: d.number(), After: d.position(), Through: d.position()}
 	for n := d.number(); n > 0 && !d.failed; n-- {
 		b.Omitted = append(b.Omitted, d.subject())
 	}

@@ -16,7 +16,7 @@ func encode(b *Batch, messages ...Message) []byte {
 }
 
 var (
-	batch = &Batch{Stream: 1 << 50, Offset: 300, Size: 7, After: api.Position{Revision: 3, Sub: 1}, Through: api.End(9), Omitted: []string{"kvwatch.a"}, Compacted: true}
+	batch = &Batch{Stream: 1 << 50, Offset: 300, Size: 7, Following: 8, After: api.Position{Revision: 3, Sub: 1}, Through: api.End(9), Omitted: []string{"kvwatch.a"}, Compacted: true}
 	event = Message{"kvwatch.b", AppendHeader(nil, map[string][]string{"Kv-Sub": {"0"}}), []byte("\r\n")}
 )
 

@@ -15,6 +15,7 @@ type Log struct {
 	// compacted is what requests are answered by. It becomes announced, the compacted revision of the store, once the log
 	// has reached that: until then, watchers are behind it only because the fan-out is.
 	compacted, announced int64
+	previous             int64    // compacted, before its last change
 	tags                 []uint64 // scratch
 }
 
@@ -42,8 +43,22 @@ func (l *Log) Add(page *kvpb.FeedResponse) {
 
 // Snapshot returns the log as it is now.
 func (l *Log) Snapshot() *Snapshot {
-	if l.window.through().Revision >= l.announced-1 {
-		l.compacted = l.announced
+	if l.window.through().Revision >= l.announced-1 && l.compacted != l.announced {
+		l.previous, l.compacted = l.compacted, l.announced
 	}
-	return &Snapshot{view: l.window.view(), seen: l.seen, grant: Grant{epoch: delivery.Epoch}, compacted: l.compacted}
+	return &Snapshot{view: l.window.view(), seen: l.seen, grant: Grant{epoch: delivery.Epoch}, compacted: l.compacted, previous: l.previous}
+}
+
+// Overtakes reports whether the compaction has passed a position.
+func (s *Snapshot) Overtakes(p api.Position) bool { return p.Revision+1 < s.compacted }
+
+// Delayed returns the snapshot for the watchers of a node that has the events up to a position. A compaction beyond that does not
+// count for them yet, since they are behind it only because their node is.
+func (s *Snapshot) Delayed(delivered api.Position) *Snapshot {
+	if !s.Overtakes(delivered) {
+		return s
+	}
+	delayed := *s
+	delayed.compacted = min(s.previous, delivered.Revision+1)
+	return &delayed
 }

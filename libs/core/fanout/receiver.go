@@ -118,7 +118,7 @@ func (r *Receiver) Batch(b *delivery.Batch, now Instant) bool {
 	if b.Stream != r.stream || r.stream == 0 {
 		return false
 	}
-	r.fanOuts.heard()
+	r.fanOuts.heard(b.Following)
 	r.batchAt = now
 	if (b.Offset != r.received || b.After != r.position) && !mutant.Is(mutant.BatchGapAccepted) {
 		r.Reopen()

@@ -146,3 +146,33 @@ func TestChoiceOfFanOut(t *testing.T) {
 		}
 	}
 }
+
+func TestAnnouncedBatchIsNoSilence(t *testing.T) {
+	for following, want := range map[int64]string{0: "other", 1 << 20: "w"} {
+		p := newPair()
+		p.Subscribed(0)
+		p.polls()
+		p.Batch(&delivery.Batch{Stream: p.stream, After: p.position, Through: p.position, Following: following}, 0)
+		for ; p.now < 6*PollEvery; p.now += PollEvery {
+			p.Offer(delivery.Offer{FanOut: "other", Sent: p.Poll(p.now, true, false).Sent}, p.now)
+		}
+		if got := p.FanOut(p.now); got != want {
+			t.Errorf("with %d bytes announced, it chose %q", following, got)
+		}
+	}
+}
+
+func TestCompactionWaitsForANodeThatIsBehind(t *testing.T) {
+	p := newPair()
+	for range 9 {
+		p.commit("/a", 1)
+	}
+	p.log.Compacted(3)
+	p.log.Snapshot()
+	p.log.Compacted(9)
+	for delivered, want := range map[int64]int64{1: 2, 7: 3, 8: 9} {
+		if got := p.log.Snapshot().Delayed(api.End(delivered)).Confirm(nil).Compacted; got != want {
+			t.Errorf("for a node at revision %d, the history begins at %d, want %d", delivered, got, want)
+		}
+	}
+}

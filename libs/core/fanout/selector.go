@@ -14,6 +14,8 @@ const (
 	// until there has been none for twice patienceMax.
 	patienceMin = 200 * millisecond
 	patienceMax = 15_000 * millisecond
+	// byteTime is added for each byte of an announced batch. That is 1 Mbit/s.
+	byteTime = millisecond / 125
 	// absentAfter is how long a fan-out may be silent, or behind the node, before it no longer counts.
 	absentAfter = 4000 * millisecond
 	// samplesMax round trips, half a PollEvery or more apart, make a fan-out's distance.
@@ -31,6 +33,7 @@ type selector struct {
 	// waiting says that the chosen fan-out has sent nothing since the poll at waitingSince.
 	waiting      bool
 	waitingSince Instant
+	transfer     Instant // how long the batch that it has announced may take
 	// patience is what the last failover, at failedAt, has added to patienceMin.
 	patience, failedAt Instant
 	// expected is what the node had applied a PollEvery before marked, which it had applied at markedAt.
@@ -52,8 +55,10 @@ func (c *candidate) roundTrip() Instant { return slices.Min(c.samples) }
 // distance is the way of an event from the leader to the node. The last part counts twice, since requests take it too.
 func (c *candidate) distance() Instant { return c.leaderRoundTrip + 2*c.roundTrip() }
 
-// heard takes a message of the chosen fan-out.
-func (s *selector) heard() { s.waiting = false }
+// heard takes a batch of the chosen fan-out, and the bytes that it announces.
+func (s *selector) heard(following int64) {
+	s.waiting, s.transfer = false, min(Instant(following)*byteTime, patienceMax)
+}
 
 // offer takes an offer, and reports whether the choice has changed.
 func (s *selector) offer(o delivery.Offer, now Instant) (changed bool) {
@@ -103,7 +108,7 @@ func (s *selector) poll(applied api.Position, now Instant) (changed bool) {
 			s.patience, s.failedAt = min(2*s.patience+patienceMin, patienceMax), now
 		}
 		s.choose(better)
-		changed = true
+		changed, s.transfer = true, 0
 	}
 	if !s.waiting {
 		s.waiting, s.waitingSince = true, now
@@ -117,7 +122,7 @@ func (s *selector) better(now Instant) (best *candidate, failed bool) {
 	if own == nil {
 		return nil, false
 	}
-	failed = s.waiting && now >= s.waitingSince+patienceMin+s.patience+2*own.roundTrip()
+	failed = s.waiting && now >= s.waitingSince+patienceMin+s.patience+s.transfer+2*own.roundTrip()
 	for _, c := range s.candidates {
 		nearer := len(c.samples) == samplesMax && c.distance()+max(nearerBy, c.distance()/nearerPart) < own.distance()
 		switch {
@@ -139,7 +144,7 @@ func (s *selector) retry(polledAt Instant) Instant {
 
 // available returns the name of the chosen fan-out, unless it has been silent for long.
 func (s *selector) available(now Instant) string {
-	if s.chosen == nil || s.waiting && now >= s.waitingSince+absentAfter {
+	if s.chosen == nil || s.waiting && now >= s.waitingSince+absentAfter+s.transfer {
 		return ""
 	}
 	return s.chosen.name

@@ -23,6 +23,7 @@ type Snapshot struct {
 	grant     Grant
 	sequence  uint64
 	compacted int64
+	previous  int64 // the compaction before that: see Delayed
 }
 
 // Epoch is the newest grant of the replica, Sequence the number of the last

@@ -7,6 +7,7 @@ package leaflinks
 import (
 	"context"
 	"log/slog"
+	"maps"
 	"sync"
 	"time"
 
@@ -25,16 +26,19 @@ const (
 	scanEvery = 250 * time.Millisecond
 	// confirmEvery is how often a link is asked to confirm new events, and the pause after a failure.
 	confirmEvery = time.Second
+	// restoredFor is how long after a restore an unknown link may be one of the old store, and gets all its keys.
+	restoredFor = 24 * time.Hour
 )
 
 // Options are the components that Run calls.
 type Options struct {
-	DataDir  string
-	State    func() *mvcc.Published
-	History  *followers.History
-	Clients  *natsbus.ClientBus
-	Internal *nats.Conn
-	Delivery *subscribers.Delivery
+	Name, DataDir string
+	Followers     *followers.Registry
+	State         func() *mvcc.Published
+	History       *followers.History
+	Clients       *natsbus.ClientBus
+	Internal      *nats.Conn
+	Delivery      *subscribers.Delivery
 	// Barrier waits until the connections comply with the users of a state.
 	Barrier func(context.Context, *mvcc.Published) bool
 	Log     *slog.Logger
@@ -56,8 +60,8 @@ func Run(ctx context.Context, o Options) {
 	defer wg.Wait()
 	wg.Go(func() { t.table.share(ctx, o.Internal) })
 	wg.Go(func() { t.table.keepSaved(ctx) })
-	running := map[uint64]context.CancelFunc{}
-	for range wait.Every(ctx, scanEvery) {
+	running, seen := map[uint64]context.CancelFunc{}, map[string]time.Time{}
+	for now := range wait.Every(ctx, scanEvery) {
 		start, open := before, map[uint64]context.CancelFunc{}
 		before = o.Delivery.Position()
 		for _, link := range o.Clients.LeafLinks() {
@@ -67,26 +71,37 @@ func Run(ctx context.Context, o Options) {
 				wg.Go(func() { t.follow(connected, link, start) })
 			}
 			delete(running, link.ID)
+			seen[link.Identity] = now
 		}
 		for _, end := range running {
 			end()
 		}
 		running = open
+		t.holdHistory(seen, now)
+	}
+}
+
+// holdHistory has the nodes keep what the links need that this node has seen recently, and forgets the others.
+func (t tracker) holdHistory(seen map[string]time.Time, now time.Time) {
+	if len(seen) > 0 {
+		maps.DeleteFunc(seen, func(_ string, at time.Time) bool { return now.Sub(at) > followers.SilenceMax })
+		t.Followers.Polled("the leaf links of "+t.Name, t.table.lowest(maps.Keys(seen)), now)
 	}
 }
 
 // follow brings a new link up to date, and then records what it confirms, until ctx ends.
 func (t tracker) follow(ctx context.Context, link natsbus.LeafLink, start api.Position) {
+	restored := time.Since(time.UnixMilli(int64(t.State().Roster.GetRestoredMillis()))) < restoredFor
+	r, known := t.table.connected(link.Identity, start, restored)
 	// The first PING may overtake the handshake, after which the leaf node sends its subscriptions.
 	for range 2 {
 		if !link.Flush(ctx) {
 			return
 		}
 	}
-	r, known := t.table.connected(link.Identity, start)
-	if known {
+	if known || restored {
 		t.Delivery.Reopen() // the progress of this node must follow that of the last one
-		if !t.resend(ctx, link, r.Position, t.Delivery.Position()) {
+		if !(&resender{t, link, pageBytesMin}).run(ctx, r, t.Delivery.Position()) {
 			return
 		}
 	}

@@ -3,6 +3,7 @@ package leaflinks
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/internal/protocol/delivery"
@@ -15,53 +16,72 @@ import (
 	"github.com/kvorum/kvorum/libs/natsbus"
 )
 
-// pageKeys and pageBytes bound what is read and sent in one step. The link confirms each step before the next.
 const (
-	pageKeys  = 1000
-	pageBytes = 1 << 20
+	// pageKeys and pageBytesMax bound what is read and sent in one step. The link confirms each step before the next.
+	pageKeys     = 1000
+	pageBytesMax = 1 << 20
+	// Steps start at pageBytesMin, and grow only while they take less than stepTime. A leaf node closes a link that delays its PONG.
+	pageBytesMin = 16 << 10
+	stepTime     = 500 * time.Millisecond
 )
 
-// resend sends the events in (after, through] that are still the newest of their keys. The stream brings all later ones. It reports
-// false if ctx ends first.
-func (t tracker) resend(ctx context.Context, link natsbus.LeafLink, after, through api.Position) bool {
+// resender brings one link up to date.
+type resender struct {
+	tracker
+	link      natsbus.LeafLink
+	pageBytes int
+}
+
+// run sends the events after a record and up to through that are still the newest of their keys. The stream brings all later ones.
+// It reports false if ctx ends first.
+func (t *resender) run(ctx context.Context, r record, through api.Position) bool {
 	if !wait.Poll(ctx, wait.Tick, func() bool { return t.State().Revision >= through.Revision }) || !t.Barrier(ctx, t.State()) {
 		return false
 	}
-	for logged := false; through.After(after) && ctx.Err() == nil; {
-		next, err := t.resendPage(ctx, link, after, through)
+	for logged := false; through.After(r.Position) && ctx.Err() == nil; {
+		next, err := t.resendPage(ctx, r.Position, through)
 		if err == nil {
-			after = next
+			r.Position = slices.MinFunc([]api.Position{next, through}, api.Position.Compare)
+			t.table.confirmed(t.link.Identity, r)
 		} else if wait.Sleep(ctx, confirmEvery) && !logged {
 			logged = true
-			t.Log.Warn("cannot send a leaf node the changes that it has missed; retrying", "leaf", link.Server, "error", err)
+			t.Log.Warn("cannot send a leaf node the changes that it has missed; retrying", "leaf", t.link.Server, "error", err)
 		}
 	}
 	return ctx.Err() == nil
 }
 
-func subscribed(link natsbus.LeafLink, key []byte) bool {
+func (t *resender) subscribed(key []byte) bool {
 	tokens, _ := subject.Event(key)
-	return link.Subscribed(api.SubjectWatch + tokens)
+	return t.link.Subscribed(api.SubjectWatch + tokens)
 }
 
-// resendPage does a part of resend, and returns how far it has come.
-func (t tracker) resendPage(ctx context.Context, link natsbus.LeafLink, after, through api.Position) (api.Position, error) {
+// resendPage does a part of run, and returns how far it has come.
+func (t *resender) resendPage(ctx context.Context, after, through api.Position) (api.Position, error) {
 	p := t.State()
-	page, err := t.History.Events(p, mvcc.EventQuery{After: after, Limit: pageKeys, MaxBytes: pageBytes, Heeded: func(key []byte) bool { return subscribed(link, key) }})
+	page, err := t.History.Events(p, mvcc.EventQuery{After: after, Limit: pageKeys, MaxBytes: t.pageBytes, Heeded: t.subscribed})
 	if api.KindOf(err) == api.KindCompacted {
-		t.Log.Warn("a leaf link was down for longer than the history is kept: its subscribers get the changed keys, but not the compacted deletes",
-			"leaf", link.Server, "after", after, "compacted", p.Compacted)
+		t.Log.Warn("the history that a leaf link has missed is compacted: it gets the changed keys, but subscribers with wildcards miss deletes",
+			"leaf", t.link.Server, "after", after, "compacted", p.Compacted)
 		end := max(p.Compacted-1, after.Revision+1)
-		return api.End(end), t.resendKeys(ctx, link, after, min(end, through.Revision))
+		return api.End(end), t.resendKeys(ctx, after, min(end, through.Revision))
 	}
 	if err != nil {
 		return after, err
 	}
-	return page.Through, t.sendNewest(ctx, link, slices.DeleteFunc(page.Events, func(e *kvpb.Event) bool { return position.Of(e).After(through) }))
+	return page.Through, t.sendNewest(ctx, slices.DeleteFunc(page.Events, func(e *kvpb.Event) bool { return position.Of(e).After(through) }))
 }
 
-// resendKeys sends the keys that were last put after a position and up to a revision, for which there is no history.
-func (t tracker) resendKeys(ctx context.Context, link natsbus.LeafLink, after api.Position, revision int64) error {
+// resendKeys sends the keys that were last put after a position and up to a revision, for which there is no history. Of deleted
+// keys, it knows only those that the link subscribes to by name.
+func (t *resender) resendKeys(ctx context.Context, after api.Position, revision int64) error {
+	var deletes []*kvpb.Event
+	for _, key := range t.link.Keys() {
+		deletes = append(deletes, &kvpb.Event{Type: kvpb.Event_DELETE, Kv: &kvpb.KeyValue{Key: key, ModRevision: revision}})
+	}
+	if err := t.sendNewest(ctx, deletes); err != nil {
+		return err
+	}
 	for from := []byte{0}; ctx.Err() == nil; {
 		page, err := t.State().Range(&kvpb.RangeRequest{Key: from, RangeEnd: []byte{0}, Limit: pageKeys, KeysOnly: true})
 		if err != nil {
@@ -69,11 +89,11 @@ func (t tracker) resendKeys(ctx context.Context, link natsbus.LeafLink, after ap
 		}
 		var events []*kvpb.Event
 		for _, kv := range page.Kvs {
-			if api.End(kv.ModRevision).After(after) && kv.ModRevision <= revision && subscribed(link, kv.Key) {
+			if api.End(kv.ModRevision).After(after) && kv.ModRevision <= revision && t.subscribed(kv.Key) {
 				events = append(events, &kvpb.Event{Kv: kv})
 			}
 		}
-		if err := t.sendNewest(ctx, link, events); err != nil || !page.More {
+		if err := t.sendNewest(ctx, events); err != nil || !page.More {
 			return err
 		}
 		from = slices.Concat(page.Kvs[len(page.Kvs)-1].Key, []byte{0})
@@ -82,10 +102,11 @@ func (t tracker) resendKeys(ctx context.Context, link natsbus.LeafLink, after ap
 }
 
 // sendNewest sends those of the events that agree with the current state of their keys.
-func (t tracker) sendNewest(ctx context.Context, link natsbus.LeafLink, events []*kvpb.Event) error {
+func (t *resender) sendNewest(ctx context.Context, events []*kvpb.Event) error {
 	for len(events) > 0 {
-		err := t.Delivery.Insert(ctx, link.Account, func(p *mvcc.Published) (messages []delivery.Message, err error) {
-			for size := 0; len(events) > 0 && size < pageBytes; events = events[1:] {
+		began, size := time.Now(), 0
+		err := t.Delivery.Insert(ctx, t.link.Account, func(p *mvcc.Published) (messages []delivery.Message, err error) {
+			for ; len(events) > 0 && size < t.pageBytes; events = events[1:] {
 				e, err := ifNewest(p, events[0])
 				if err != nil {
 					return nil, err
@@ -95,16 +116,21 @@ func (t tracker) sendNewest(ctx context.Context, link natsbus.LeafLink, events [
 					m.Header[api.HeaderClusterUID] = []string{p.Roster.GetUid()}
 					m = m.WithinLimits(t.Clients.LeafLimitBelow)
 					messages = append(messages, delivery.Message{Subject: m.Subject, Header: delivery.AppendHeader(nil, m.Header), Body: m.Body})
-					size += e.Kv.DataBytes()
+					size += len(m.Subject) + api.MessageBytes(m.Header, m.Body)
 				}
 			}
 			return messages, nil
 		})
 		if err == nil {
-			err = t.flush(ctx, link)
+			err = t.flush(ctx, t.link)
 		}
 		if err != nil {
 			return err
+		}
+		if time.Since(began) > stepTime {
+			t.pageBytes = max(t.pageBytes/2, pageBytesMin)
+		} else {
+			t.pageBytes = min(t.pageBytes+size, pageBytesMax)
 		}
 	}
 	return nil

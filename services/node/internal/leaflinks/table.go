@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"io/fs"
+	"iter"
 	"log/slog"
 	"maps"
 	"os"
@@ -17,6 +18,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/internal/protocol/position"
 	"github.com/kvorum/kvorum/internal/system/atomicfile"
 	"github.com/kvorum/kvorum/libs/api"
 )
@@ -72,16 +74,30 @@ func loadTable(dir, uid string, log *slog.Logger) *table {
 }
 
 // connected records a new connection, which gets the events after start. That may be before those that the leaf node had.
-func (t *table) connected(link string, start api.Position) (r record, known bool) {
+// An unknown leaf node lacks nothing, unless the store is restored.
+func (t *table) connected(link string, start api.Position, restored bool) (r record, known bool) {
 	t.mu.Lock()
 	r, known = t.all[link]
 	t.mu.Unlock()
 	r.Connected = max(r.Connected+1, time.Now().UnixMilli())
-	if !known || r.Position.After(start) {
+	if !known && !restored || r.Position.After(start) {
 		r.Position = start
 	}
 	t.confirmed(link, r)
 	return r, known
+}
+
+// lowest returns the lowest position of some links.
+func (t *table) lowest(links iter.Seq[string]) api.Position {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	lowest := position.Future
+	for link := range links {
+		if r, known := t.all[link]; known && lowest.After(r.Position) {
+			lowest = r.Position
+		}
+	}
+	return lowest
 }
 
 // confirmed records the position of one of this node's links.

@@ -11,21 +11,21 @@ import (
 func TestTable(t *testing.T) {
 	dir, log := t.TempDir(), slog.New(slog.DiscardHandler)
 	first := loadTable(dir, "uid", log)
-	r, _ := first.connected("hub", api.End(5))
+	r, _ := first.connected("hub", api.End(5), false)
 	r.Position = api.End(9)
 	first.confirmed("hub", r)
 	first.save()
-	if _, known := loadTable(dir, "restored", log).connected("hub", api.End(20)); known {
+	if r, known := loadTable(dir, "restored", log).connected("hub", api.End(20), true); known || r.Position.Revision != 0 {
 		t.Error("a position of another cluster counts")
 	}
 	second := loadTable(dir, "uid", log)
-	if r, known := second.connected("hub", api.End(20)); !known || r.Position != api.End(9) {
+	if r, known := second.connected("hub", api.End(20), false); !known || r.Position != api.End(9) {
 		t.Errorf("after a restart: %v, %t", r, known)
 	}
 	// A node that is behind sends older events again, so a late confirmation of the last connection must not count.
-	second.connected("hub", api.End(7))
+	second.connected("hub", api.End(7), false)
 	must.OK(t, second.merge(first.encode(first.all)))
-	if r, _ := second.connected("hub", api.End(20)); r.Position != api.End(7) {
+	if r, _ := second.connected("hub", api.End(20), false); r.Position != api.End(7) {
 		t.Errorf("after a connection to a node that is behind: %v", r)
 	}
 }

@@ -51,6 +51,7 @@ type Delivery struct {
 	mu          sync.Mutex
 	rules       *fanout.Receiver
 	applied     int64     // the revision
+	admitted    bool      // there may be clients
 	broadcastAt time.Time // see broadcast.go
 	// awaited is a revision that was applied at awaitedSince, and may not be delivered yet.
 	awaited      int64
@@ -93,7 +94,7 @@ func (d *Delivery) Restored(p *mvcc.Published) { d.reached(p, nil, false) }
 
 func (d *Delivery) reached(p *mvcc.Published, events []*kvpb.Event, complete bool) {
 	d.update(func(now fanout.Instant) {
-		if end := position.End(p.Revision); p.Index <= d.Replayed && end.After(d.rules.Position()) {
+		if end := position.End(p.Revision); !d.admitted && p.Index <= d.Replayed && end.After(d.rules.Position()) {
 			d.rules.Skip(end, 0)
 		}
 		d.rules.Applied(events, p.Revision, complete && p.Unlisted.Revision <= d.applied, now)
@@ -113,9 +114,11 @@ func (d *Delivery) SkipDowntime(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, skipWait)
 	defer cancel()
 	page, err := feed.Ask(ctx, d.conn, feed.SubjectLeader, &kvpb.FeedRequest{After: position.Wire(position.Future)})
-	if err == nil && page.ClusterUid == d.State().Roster.GetUid() {
-		d.update(func(fanout.Instant) { d.rules.Skip(position.End(page.Revision), 0) })
-	}
+	d.update(func(fanout.Instant) {
+		if d.admitted = true; err == nil && page.ClusterUid == d.State().Roster.GetUid() {
+			d.rules.Skip(position.End(page.Revision), 0)
+		}
+	})
 }
 
 // Position returns the position up to which the subscribers have been sent every event.

@@ -12,6 +12,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/kvorum/kvorum/internal/protocol/delivery"
+	"github.com/kvorum/kvorum/internal/protocol/position"
 	"github.com/kvorum/kvorum/libs/core/fanout"
 	"github.com/kvorum/kvorum/libs/natsbus"
 	"github.com/kvorum/kvorum/services/watch/internal/follow"
@@ -27,14 +28,17 @@ type Publisher struct {
 	nodes           map[string]*node
 	leaderRoundTrip time.Duration
 	streams         sync.WaitGroup
+	backlogs        sync.Map // its keys are those of the streams
 }
 
 // node is one that has polled recently.
 type node struct {
-	polledAt time.Time
-	stream   uint64 // 0 without one
-	polls    chan delivery.Poll
-	end      context.CancelFunc
+	polledAt  time.Time
+	stream    uint64 // 0 without one
+	streaming bool   // from any fan-out
+	backlog   backlog
+	polls     chan delivery.Poll
+	end       context.CancelFunc
 }
 
 const (
@@ -86,14 +90,18 @@ func (p *Publisher) answer(ctx context.Context, poll delivery.Poll) {
 	log, _ := f.Latest()
 	p.offer(poll.Node, delivery.Offer{Sent: poll.Sent, Through: log.Through(), LeaderRoundTrip: p.leaderRoundTrip})
 
+	n, streaming := p.nodes[poll.Node], poll.Stream != 0
+	hasWatchers := n != nil && n.streaming
 	if poll.FanOut != f.Name {
 		poll.Stream = 0
 	}
-	n := p.nodes[poll.Node]
 	if n == nil || n.stream != poll.Stream {
 		n = p.replace(ctx, poll)
 	}
-	n.polledAt = time.Now()
+	n.polledAt, n.streaming = time.Now(), streaming
+	if hasWatchers && log.Overtakes(poll.After) {
+		n.backlog.overtake(poll.After)
+	}
 	if n.stream != 0 {
 		f.Hurry()
 		select {
@@ -109,11 +117,15 @@ func (p *Publisher) replace(ctx context.Context, poll delivery.Poll) *node {
 	if old := p.nodes[poll.Node]; old != nil {
 		old.end()
 	}
-	n := &node{stream: poll.Stream, polls: make(chan delivery.Poll, 1)}
+	n := &node{stream: poll.Stream, backlog: backlog{sent: position.Future}, polls: make(chan delivery.Poll, 1)}
 	ctx, n.end = context.WithCancel(ctx)
 	p.nodes[poll.Node] = n
 	if n.stream != 0 {
-		p.streams.Go(func() { p.newStream(poll).run(ctx, n.polls) })
+		p.backlogs.Store(&n.backlog, nil)
+		p.streams.Go(func() {
+			defer p.backlogs.Delete(&n.backlog)
+			p.newStream(poll).run(ctx, n.polls, &n.backlog)
+		})
 	}
 	return n
 }

@@ -28,7 +28,7 @@ func (p *Publisher) newStream(poll delivery.Poll) *stream {
 }
 
 // run sends batches until ctx ends.
-func (s *stream) run(ctx context.Context, polls <-chan delivery.Poll) {
+func (s *stream) run(ctx context.Context, polls <-chan delivery.Poll, backlog *backlog) {
 	started, timer := time.Now(), time.NewTimer(0)
 	defer timer.Stop()
 	for ctx.Err() == nil {
@@ -42,6 +42,7 @@ func (s *stream) run(ctx context.Context, polls <-chan delivery.Poll) {
 		switch batch, messages, request := s.rules.Next(log, now); {
 		case batch != nil:
 			s.send(batch, messages)
+			backlog.advance(batch.Through)
 		case request != nil:
 			s.readStore(ctx, log, request)
 		default:
@@ -71,7 +72,13 @@ func (s *stream) readStore(ctx context.Context, log *fanout.Snapshot, request *k
 	wait.Sleep(ctx, time.Duration(fanout.BeatEvery))
 }
 
+// announcedBytes is the size from which a batch is announced.
+const announcedBytes = 64 << 10
+
 func (s *stream) send(batch *delivery.Batch, messages []fanout.Message) {
+	if batch.Size >= announcedBytes {
+		s.send(&delivery.Batch{Stream: batch.Stream, Offset: batch.Offset, After: batch.After, Through: batch.After, Following: batch.Size}, nil)
+	}
 	s.body = batch.Append(s.body[:0])
 	for _, m := range messages {
 		if m.Header[api.HeaderEvent] != nil {
