@@ -19,7 +19,7 @@ import (
 // LeafLink is one connection of a leaf node.
 type LeafLink struct {
 	ID uint64
-	// Server is the leaf node's name. Identity also stands for its account and principal, and is the same at every node.
+	// Server is the leaf node's name. Identity is the same at every node: a hash of that name and its account, a dot, and the principal.
 	Server, Identity string
 	// Account is the link's account on this server, which it shares with the links that may see the same events.
 	Account string
@@ -37,8 +37,8 @@ func (b *ClientBus) LeafLinks() (links []LeafLink) {
 	for _, l := range all.Leafs {
 		if conn := b.server.NATS.GetLeafNode(l.ID); conn != nil {
 			principal, _ := AccountPrincipal(l.Account)
-			sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %q", principal, l.Name, natsx.LeafAccount(conn)))
-			links = append(links, LeafLink{l.ID, l.Name, hex.EncodeToString(sum[:16]), l.Account, b, conn})
+			sum := sha256.Sum256(fmt.Appendf(nil, "%q %q", l.Name, natsx.LeafAccount(conn)))
+			links = append(links, LeafLink{l.ID, l.Name, hex.EncodeToString(sum[:16]) + "." + principal, l.Account, b, conn})
 		}
 	}
 	return links

@@ -14,8 +14,9 @@ const (
 	// until there has been none for twice patienceMax.
 	patienceMin = 200 * millisecond
 	patienceMax = 15_000 * millisecond
-	// byteTime is added for each byte of an announced batch. That is 1 Mbit/s.
-	byteTime = millisecond / 125
+	// byteTime is added for each byte of an announced batch, up to transferMax. That is 256 kbit/s.
+	byteTime    = millisecond / 32
+	transferMax = 60_000 * millisecond
 	// absentAfter is how long a fan-out may be silent, or behind the node, before it no longer counts.
 	absentAfter = 4000 * millisecond
 	// samplesMax round trips, half a PollEvery or more apart, make a fan-out's distance.
@@ -57,7 +58,7 @@ func (c *candidate) distance() Instant { return c.leaderRoundTrip + 2*c.roundTri
 
 // heard takes a batch of the chosen fan-out, and the bytes that it announces.
 func (s *selector) heard(following int64) {
-	s.waiting, s.transfer = false, min(Instant(following)*byteTime, patienceMax)
+	s.waiting, s.transfer = false, min(Instant(following)*byteTime, transferMax)
 }
 
 // offer takes an offer, and reports whether the choice has changed.

@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -76,14 +77,28 @@ func loadTable(dir, uid string, log *slog.Logger) *table {
 // connected records a new connection, which gets the events after start. That may be before those that the leaf node had.
 // An unknown leaf node lacks nothing, unless the store is restored.
 func (t *table) connected(link string, start api.Position, restored bool) (r record, known bool) {
-	t.mu.Lock()
-	r, known = t.all[link]
-	t.mu.Unlock()
+	r, known = t.find(link)
 	r.Connected = max(r.Connected+1, time.Now().UnixMilli())
 	if !known && !restored || r.Position.After(start) {
 		r.Position = start
 	}
 	t.confirmed(link, r)
+	return r, known
+}
+
+// find returns a link's record, or else the lowest of the same leaf node with another principal, as before users were enabled.
+func (t *table) find(link string) (r record, known bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if r, known = t.all[link]; known {
+		return r, true
+	}
+	leafNode, _, _ := strings.Cut(link, ".")
+	for other, earlier := range t.all {
+		if name, _, _ := strings.Cut(other, "."); name == leafNode && (!known || r.Position.After(earlier.Position)) {
+			r, known = earlier, true
+		}
+	}
 	return r, known
 }
 

@@ -22,6 +22,9 @@ func TestTable(t *testing.T) {
 	if r, known := second.connected("hub", api.End(20), false); !known || r.Position != api.End(9) {
 		t.Errorf("after a restart: %v, %t", r, known)
 	}
+	if r, known := second.connected("hub.alice", api.End(20), false); !known || r.Position != api.End(9) {
+		t.Errorf("with another principal: %v, %t", r, known)
+	}
 	// A node that is behind sends older events again, so a late confirmation of the last connection must not count.
 	second.connected("hub", api.End(7), false)
 	must.OK(t, second.merge(first.encode(first.all)))
