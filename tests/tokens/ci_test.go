@@ -60,6 +60,10 @@ func TestCIJobs(t *testing.T) {
 	c.job(job.Steps[1].Run, `sh -c "$KVORUM_CLI_TOKEN_COMMAND" >token
 		while kvorum --token-file token get /shop/config >/dev/null 2>&1; do sleep 0.5; done`, job.Env)
 
+	// The job ends during a renewal, which is not one of its background processes.
+	job.Env["KVORUM_CLI_TOKEN_COMMAND"] = "if mkdir first; then " + job.Env["KVORUM_CLI_TOKEN_COMMAND"] + "; else echo >renewing; sleep 3600; fi"
+	c.job("mkfifo renewing; "+job.Steps[1].Run+" 2>log; ! grep background log", "cat renewing", job.Env)
+
 	var gitlab map[string]struct {
 		Tokens    map[string]struct{ Aud string } `yaml:"id_tokens"`
 		Variables map[string]string

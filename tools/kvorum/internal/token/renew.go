@@ -32,6 +32,9 @@ func renewing(ctx context.Context, produce func(context.Context) ([]byte, error)
 		if err != nil {
 			return fmt.Errorf("%s: %w", s.origin, err)
 		}
+		if t, err := parse(raw); err == nil && t.expiry.IsZero() && !s.get().expiry.IsZero() { // such as jq's null
+			return fmt.Errorf("%s: the command's output is no longer a JWT with an expiry time", s.origin)
+		}
 		return s.set(raw)
 	}
 	if err := renew(ctx); err != nil {

@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/input/textfile"
 	"github.com/kvorum/kvorum/libs/api"
 )
 
@@ -48,7 +49,7 @@ func run(ctx context.Context, command string, env []string) ([]byte, error) {
 	code, err := io.ReadAll(r)
 	switch {
 	case string(code) == "0" && len(bytes.TrimSpace(stdout.text)) > 0:
-		return stdout.text, nil
+		return textfile.Decode(stdout.text)
 	case string(code) == "0": // as does a pipeline whose first part has failed
 		err = errors.New("the command has printed no token")
 	case len(code) > 0:

@@ -105,3 +105,32 @@ func FuzzParse(f *testing.F) {
 		}
 	})
 }
+
+func TestOutputIsDecodedLikeAFile(t *testing.T) {
+	for _, output := range []string{`\357\273\277a\r\n`, `\377\376a\000\n\000`} {
+		s := must.Get(FromCommand(t.Context(), "printf '"+output+"'", nil, t.Errorf))
+		if got := s.Next(); got != "a" {
+			t.Errorf("%s: the token is %q", output, got)
+		}
+		s.Close()
+	}
+}
+
+// jq prints null, and exits with 0, for an issuer's error message.
+func TestOtherOutputDoesNotReplaceAJWT(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var runs, lines atomic.Int64
+		first := lasting(5 * time.Minute)
+		s := must.Get(renewing(t.Context(), func(context.Context) ([]byte, error) {
+			if runs.Add(1) > 1 {
+				return []byte("null\n"), nil
+			}
+			return first, nil
+		}, func(string, ...any) { lines.Add(1) }))
+		defer s.Close()
+		time.Sleep(4 * time.Minute)
+		if got := s.Next(); got != string(first) || runs.Load() < 3 || lines.Load() != 1 {
+			t.Errorf("the token is %q after %d runs and %d lines", got, runs.Load(), lines.Load())
+		}
+	})
+}

@@ -208,6 +208,10 @@ func runUnder(s *command.Session, typed, ctx context.Context, lock claim, held *
 		}
 	}
 	background, err := j.Finish(typed.Err() != nil)
+	if background && s.Token != nil { // a token command that is running is a descendant too
+		s.Token.Close()
+		background, err = j.Finish(false)
+	}
 	if background {
 		fmt.Fprintf(s.Err, "kvorum: the command's background processes continue without the lock: make the command wait for them\n")
 	}
