@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/go-jose/go-jose/v4"
 )
@@ -19,7 +20,12 @@ const (
 	rsaBitsMin = 2048
 )
 
-var keyMembers = []string{"kty", "kid", "use", "alg", "n", "e", "crv", "x", "y"}
+var (
+	base64Members = []string{"n", "e", "x", "y"}
+	keyMembers    = append([]string{"kty", "kid", "use", "alg", "crv"}, base64Members...)
+	// toBase64URL converts padded and standard base64, which go-jose refuses.
+	toBase64URL = strings.NewReplacer("=", "", "+", "-", "/", "_")
+)
 
 // errNoKeys is the error of a valid key set that verifies no token. Unlike other errors, it withdraws the known keys.
 var errNoKeys = errors.New("no key is usable")
@@ -58,6 +64,11 @@ func parseKey(raw []byte) (key jose.JSONWebKey, err error) {
 		return key, err
 	}
 	maps.DeleteFunc(members, func(name string, _ json.RawMessage) bool { return !slices.Contains(keyMembers, name) })
+	for _, name := range base64Members {
+		if text := ""; json.Unmarshal(members[name], &text) == nil && text != "" {
+			members[name], _ = json.Marshal(toBase64URL.Replace(text)) // it cannot fail for a string
+		}
+	}
 	if raw, err = json.Marshal(members); err == nil {
 		err = key.UnmarshalJSON(raw)
 	}

@@ -1,6 +1,9 @@
 package issuers
 
 import (
+	"bytes"
+	"crypto/rsa"
+	"encoding/base64"
 	"fmt"
 	"strings"
 	"testing"
@@ -40,6 +43,15 @@ func TestPublishedKeys(t *testing.T) {
 		if r.wantProblem(problem); problem == "" {
 			r.want(a.Token("web", nil), "a:web")
 		}
+	}
+}
+
+func TestKeyInStandardBase64(t *testing.T) {
+	modulus := bytes.Repeat([]byte{0xfb}, 256)
+	key, err := parseKey(fmt.Appendf(nil, `{"kty":"RSA","kid":"a+/=","e":"AQAB","n":%q}`, base64.StdEncoding.EncodeToString(modulus)))
+	must.OK(t, err)
+	if !bytes.Equal(key.Key.(*rsa.PublicKey).N.Bytes(), modulus) || key.KeyID != "a+/=" {
+		t.Errorf("the key is %+v", key)
 	}
 }
 
@@ -91,6 +103,11 @@ func TestSharedIssuers(t *testing.T) {
 		{github, "claim: environment, require: {ref: refs/heads/main}", "admits strangers"},
 		{github, "claim: environment, require: {repository_owner: shop}", ""},
 		{gitlab, "claim: ref", "require: {namespace_id"},
+		{gitlab, "claim: user_login", "admits strangers"},
+		{gitlab, "claim: preferred_username", ""},
+		{gitlab, "claim: nickname", ""},
+		{gitlab, "claim: ci_config_ref_uri", ""},
+		{gitlab, "claim: ref, require: {source_namespace_id: 1}", ""},
 		{"https://gitlab.example.com", "claim: ref", ""},
 	} {
 		run(t, fmt.Sprintf("- {name: ci, issuer: %q, audience: kvorum, keys-file: %q, %s}", c[0], keys, c[1]), t.TempDir()).wantProblem(c[2])

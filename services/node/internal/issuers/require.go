@@ -68,8 +68,10 @@ func (t *Token) checkRequired() *refusal {
 var ownerClaims = map[string][]string{
 	"https://token.actions.githubusercontent.com": {"repository_owner_id", "repository_owner", "repository_id", "repository", "sub", "workflow_ref", "enterprise_id", "enterprise"},
 	"https://gitlab.com": {
-		"namespace_id", "namespace_path", "project_id", "project_path", "sub", "email",
+		"namespace_id", "namespace_path", "project_id", "project_path", "sub", "ci_config_ref_uri",
 		"job_namespace_id", "job_namespace_path", "job_project_id", "job_project_path",
+		"source_namespace_id", "source_namespace_path", "source_project_id", "source_project_path",
+		"email", "preferred_username", "nickname", // of people who sign in with GitLab; a job's token has none of these
 	},
 }
 
