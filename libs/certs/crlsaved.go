@@ -30,14 +30,11 @@ func (s *Source) SaveRevocations(path string) error {
 
 // RestoreRevocations treats the lists that SaveRevocations has written as if they had been in effect until
 // now, so that a restart with an older list readmits nobody. Call it before the first handshake. It does
-// nothing without that file, or without Files.CRL.
+// nothing without that file. Without Files.CRL, it only sets Trust.Unapplied.
 func (s *Source) RestoreRevocations(path string) error {
 	s.reloading.Lock()
 	defer s.reloading.Unlock()
 	l := *s.newest.Load()
-	if l.crl == nil {
-		return nil
-	}
 	parsed, err := ReadCRL(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -46,6 +43,13 @@ func (s *Source) RestoreRevocations(path string) error {
 		return err
 	}
 	earlier, _ := l.signed(parsed) // the others are of CAs that have been removed
+	if l.crl == nil {
+		if combine(nil, earlier, l.cas).missing > 0 {
+			s.unapplied.Store(&path)
+			s.log.Warn("revoked certificates work again, because --crl-file is no longer set", "saved", path)
+		}
+		return nil
+	}
 	l.crl = l.crl.keeping(earlier, l.cas)
 	l.dropRevokedCAs()
 	s.crl.crl = l.crl

@@ -5,6 +5,8 @@ import (
 	"crypto/sha256"
 	"crypto/subtle"
 	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/asn1"
 	"math/big"
 	"slices"
 	"strings"
@@ -14,12 +16,16 @@ import (
 // ownCAName begins the names of the CAs that package authority makes.
 const ownCAName = "Kvorum CA "
 
+// deltaIndicator is the extension of a list that has only the changes since a full one (RFC 5280, 5.2.4).
+var deltaIndicator = asn1.ObjectIdentifier{2, 5, 29, 27}
+
 // signedList is a revocation list whose signature has been verified. It never changes.
 type signedList struct {
 	signer       *x509.Certificate
 	signerKey    string
 	number       *big.Int // 0 if it has none
 	issued, next time.Time
+	delta        bool
 	serials      []string
 	der          []byte
 }
@@ -28,6 +34,7 @@ func newSignedList(list *x509.RevocationList, signer *x509.Certificate) *signedL
 	s := &signedList{
 		signer: signer, signerKey: string(signer.RawSubjectPublicKeyInfo),
 		number: cmp.Or(list.Number, new(big.Int)), issued: list.ThisUpdate, next: list.NextUpdate, der: list.Raw,
+		delta: slices.ContainsFunc(list.Extensions, func(e pkix.Extension) bool { return e.Id.Equal(deltaIndicator) }),
 	}
 	for _, entry := range list.RevokedCertificateEntries {
 		s.serials = append(s.serials, entry.SerialNumber.String())
@@ -45,7 +52,7 @@ func (s *signedList) newerThan(other *signedList) bool {
 // old copy of the CA's directory. Its lists are those that need no update while their CA is valid.
 func (s *signedList) mayUndo(old *signedList) bool {
 	cumulative := strings.HasPrefix(s.signer.Subject.CommonName, ownCAName) && !s.next.Before(s.signer.NotAfter)
-	return s.signerKey == old.signerKey && s.newerThan(old) && !cumulative
+	return s.signerKey == old.signerKey && s.newerThan(old) && !cumulative && (!s.delta || old.delta)
 }
 
 // verifiedCRL has the revocations that are in effect. It never changes.

@@ -3,6 +3,7 @@ package certs
 import (
 	"errors"
 	"fmt"
+	"os"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -56,15 +57,21 @@ func (f Files) Given() bool { return f != Files{} }
 // Check loads the files and refuses what cannot work. The warning, "" if there is
 // none, is about a certificate that ends soon.
 func (f Files) Check() (warning string, err error) {
-	l, err := f.resolved().load(new(crlCache), time.Now())
+	l, err := f.resolved().load(new(crlCache), nil, time.Now())
 	if err != nil {
 		return "", err
 	}
 	return l.warning(time.Now()), nil
 }
 
-// load reads and checks everything at once.
-func (f Files) load(crl *crlCache, now time.Time) (*loaded, error) {
+// isPipe reports whether opening a file again could wait forever, or give other content.
+func isPipe(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && !info.Mode().IsRegular() && !info.IsDir()
+}
+
+// load reads and checks everything at once. At a reload, the content of pipes is taken from before, which is otherwise nil.
+func (f Files) load(crl *crlCache, before *loaded, now time.Time) (*loaded, error) {
 	l := &loaded{files: f}
 	if f.Cert == "" && f.Key != "" {
 		return nil, errors.New("--key-file requires --cert-file: set both, or neither")
@@ -72,25 +79,34 @@ func (f Files) load(crl *crlCache, now time.Time) (*loaded, error) {
 	if err := l.loadOptions(); err != nil {
 		return nil, err
 	}
-	if f.Cert != "" {
+	if before != nil && (isPipe(f.Cert) || isPipe(f.Key)) {
+		l.pair, l.chain = before.pair, before.chain
+	} else if f.Cert != "" {
 		if err := l.loadCert(now); err != nil {
 			return nil, err
 		}
 	}
-	if err := l.loadTrust(crl, now); err != nil {
+	if err := l.loadTrust(crl, before, now); err != nil {
 		return nil, err
 	}
 	return l, nil
 }
 
 // loadTrust reads the files that verify peers: the CAs and their revocation lists.
-func (l *loaded) loadTrust(crl *crlCache, now time.Time) error {
-	if l.files.CA != "" {
+func (l *loaded) loadTrust(crl *crlCache, before *loaded, now time.Time) error {
+	if before != nil && isPipe(l.files.CA) {
+		if err := l.trust(before.inCAFile, now); err != nil {
+			return err
+		}
+	} else if l.files.CA != "" {
 		if err := l.loadCA(now); err != nil {
 			return err
 		}
 	}
-	if l.files.CRL != "" {
+	if before != nil && isPipe(l.files.CRL) {
+		l.crl = before.crl
+		l.dropRevokedCAs()
+	} else if l.files.CRL != "" {
 		if err := l.loadCRL(crl, now); err != nil {
 			if l.files.GatewaysCRL != "" {
 				return fmt.Errorf("--gateways-crl-file: %w", err)

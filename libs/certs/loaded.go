@@ -19,6 +19,8 @@ type loaded struct {
 	cas    []*x509.Certificate // those in roots
 	// inactive has the other CAs of the file, which have expired or are not yet valid.
 	inactive []*x509.Certificate
+	// inCAFile has all certificates of that file, for the reloads that cannot read it again.
+	inCAFile []*x509.Certificate
 	// removals counts the reloads up to this one that removed a CA or revoked a certificate.
 	removals int
 
@@ -99,9 +101,13 @@ func (l *loaded) loadCA(now time.Time) error {
 	if len(p.Certs) == 0 {
 		return fmt.Errorf("--ca-file: %s holds no certificate, %s", l.files.CA, p.holds())
 	}
-	l.roots = x509.NewCertPool()
+	return l.trust(p.Certs, now)
+}
+
+func (l *loaded) trust(inCAFile []*x509.Certificate, now time.Time) error {
+	l.inCAFile, l.roots = inCAFile, x509.NewCertPool()
 	var ended error
-	for _, c := range p.Certs {
+	for _, c := range inCAFile {
 		if !c.IsCA && c.CheckSignature(c.SignatureAlgorithm, c.RawTBSCertificate, c.Signature) != nil {
 			continue
 		}

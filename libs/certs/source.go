@@ -3,7 +3,6 @@ package certs
 import (
 	"context"
 	"log/slog"
-	"os"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -15,14 +14,15 @@ const reloadEvery = time.Second
 
 // Source has the newest good content of files. It may be used by many goroutines.
 type Source struct {
-	files    Files
-	log      *slog.Logger
-	newest   atomic.Pointer[loaded]
-	node     atomic.Bool                 // only a node's certificate is good
-	service  bool                        // a user's certificate is refused
-	accepted *sync.Map                   // keys are *accepted
-	failure  atomic.Pointer[error]       // the result of the last reload
-	saved    atomic.Pointer[verifiedCRL] // see SaveRevocations
+	files     Files
+	log       *slog.Logger
+	newest    atomic.Pointer[loaded]
+	node      atomic.Bool                 // only a node's certificate is good
+	service   bool                        // a user's certificate is refused
+	accepted  *sync.Map                   // keys are *accepted
+	failure   atomic.Pointer[error]       // the result of the last reload
+	saved     atomic.Pointer[verifiedCRL] // see SaveRevocations
+	unapplied atomic.Pointer[string]      // see Trust.Unapplied
 
 	reloading sync.Mutex // of these:
 	every     time.Duration
@@ -35,7 +35,7 @@ type Source struct {
 func (f Files) Load(log *slog.Logger) (*Source, error) {
 	f = f.resolved()
 	now, crl := time.Now(), new(crlCache)
-	l, err := f.load(crl, now)
+	l, err := f.load(crl, nil, now)
 	if err != nil {
 		return nil, err
 	}
@@ -71,13 +71,8 @@ func (s *Source) Ends() (end time.Time) {
 // their content changes, and it is done in less time than a handshake. For a large
 // revocation list, see crlCache.
 func (s *Source) look(now time.Time) {
-	for _, path := range []string{s.files.Cert, s.files.Key, s.files.CA, s.files.CRL} {
-		if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
-			return // opening a pipe again could wait forever
-		}
-	}
 	s.crl.inEffect = s.newest.Load().crl.inEffect()
-	l, err := s.files.load(s.crl, now)
+	l, err := s.files.load(s.crl, s.newest.Load(), now)
 	if err == nil && s.node.Load() && !l.verifiesLike(s.newest.Load(), now) {
 		err = l.verifyNode(l.chain)
 	}
@@ -112,7 +107,7 @@ func (s *Source) look(now time.Time) {
 // a client may not check it. The certificate and the CAs stay, except for CAs that are revoked.
 func (s *Source) reloadRevocations(now time.Time) {
 	before, fresh := s.newest.Load(), &loaded{files: s.files}
-	if s.files.CRL == "" || fresh.loadTrust(s.crl, now) != nil || !fresh.revokesMoreThan(before) {
+	if s.files.CRL == "" || fresh.loadTrust(s.crl, before, now) != nil || !fresh.revokesMoreThan(before) {
 		return
 	}
 	l := *before

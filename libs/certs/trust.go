@@ -3,6 +3,7 @@ package certs
 import (
 	"crypto/x509"
 	"math/big"
+	"os"
 	"time"
 )
 
@@ -14,6 +15,8 @@ type Trust struct {
 	Failure error
 	// Kept counts the revocations that stay in effect although Files.CRL has lost them.
 	Kept int
+	// Unapplied is the file with saved revocations that have no effect because Files.CRL is empty, while it exists.
+	Unapplied string
 	// Overdue is when a revocation list should have been replaced. It is zero unless that has passed.
 	Overdue time.Time
 }
@@ -33,6 +36,11 @@ func (s *Source) Trust() Trust {
 	t := Trust{Files: s.files}
 	if failure := s.failure.Load(); failure != nil {
 		t.Failure = *failure
+	}
+	if path := s.unapplied.Load(); path != nil {
+		if _, err := os.Stat(*path); err == nil {
+			t.Unapplied = *path
+		}
 	}
 	var byCA map[string]*revokedByCA
 	if l.crl != nil {

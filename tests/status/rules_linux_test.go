@@ -1,6 +1,7 @@
 package status
 
 import (
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -84,5 +85,14 @@ func TestUnequalRules(t *testing.T) {
 	must.WriteFile(t, filepath.Join(dir, "crl.pem"), older)
 	harness.Run(t, "kvorum", "cert", "revoke", "--dir", dir, "--none", "--crl-file", filepath.Join(joiner.Flag("--data-dir"), "revocations.pem"))
 	must.WriteFile(t, crl, must.ReadFile(t, filepath.Join(dir, "crl.pem")))
+	await(t, healthy, flags...)
+
+	joiner.Restart("--nats-kv-domain", "other")
+	await(t, "Warning: --nats-kv-domain differs on ", flags...)
+
+	// No comparison is needed to notice that a node has lost the setting.
+	joiner.Restart("--nats-kv-domain=kvorum", "--crl-file=", "--may-differ=crl-file")
+	await(t, "Warning: the revocation list is no longer set on "+joiner.Name+`\.\n`, flags...)
+	must.OK(t, os.Remove(filepath.Join(joiner.Flag("--data-dir"), "revocations.pem")))
 	await(t, healthy, flags...)
 }

@@ -27,6 +27,14 @@ func furtherCAs(p, other *kvpb.Policy) (names []string) {
 	return names
 }
 
+func someOf(names []string) string {
+	const shown = 3
+	if len(names) > shown {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:shown], ", "), len(names)-shown)
+	}
+	return strings.Join(names, ", ")
+}
+
 // sameCAs expects the CAs of most programs of a kind. Gateways and fan-outs may have fewer than the nodes,
 // and gateways entirely different ones. But they must not add to those of the nodes.
 func sameCAs(setting string, p *kvpb.Policy, all []*kvpb.Policy) *difference {
@@ -45,10 +53,10 @@ func sameCAs(setting string, p *kvpb.Policy, all []*kvpb.Policy) *difference {
 	}
 	detail := ""
 	if names := furtherCAs(p, model); names != nil {
-		detail += fmt.Sprintf("Trusted there, but not on %s: %s. ", Label(model), strings.Join(names, ", "))
+		detail += fmt.Sprintf("Trusted there, but not on %s: %s. ", Label(model), someOf(names))
 	}
 	if names := furtherCAs(model, p); names != nil {
-		detail += fmt.Sprintf("Trusted on %s, but not there: %s. ", Label(model), strings.Join(names, ", "))
+		detail += fmt.Sprintf("Trusted on %s, but not there: %s. ", Label(model), someOf(names))
 	}
 	if detail += "Install the same `--ca-file` everywhere, which needs no restart."; p.Kind != FanOut {
 		detail += unlessIntended(setting)
@@ -56,25 +64,27 @@ func sameCAs(setting string, p *kvpb.Policy, all []*kvpb.Policy) *difference {
 	return &difference{"the trusted CAs differ", detail}
 }
 
-// newerList compares two lists of one CA. Numbers can have 160 bits, and no list has the shortest.
+// newerList compares two lists of one CA. Numbers can have 160 bits.
 func newerList(a, b *kvpb.TrustedCA) bool {
 	return cmp.Or(len(a.CrlNumber)-len(b.CrlNumber), cmp.Compare(a.CrlNumber, b.CrlNumber), cmp.Compare(a.CrlTimeMillis, b.CrlTimeMillis), cmp.Compare(a.Revoked, b.Revoked)) > 0
 }
 
 // sameRevocations expects, for each CA that a program trusts, the entries of the newest list that anybody has.
 func sameRevocations(_ string, p *kvpb.Policy, all []*kvpb.Policy) *difference {
-	for _, own := range p.Cas {
-		var newest *kvpb.TrustedCA
-		var holder string
-		for _, other := range all {
-			if ca := findCA(other, own.Id); ca != nil && (newest == nil || newerList(ca, newest)) {
-				newest, holder = ca, Label(other)
+	lists, holders := map[string]*kvpb.TrustedCA{}, map[string]string{} // by the CA's id
+	for _, other := range all {
+		for _, ca := range other.Cas {
+			if ca.RevokedDigest != "" && (lists[ca.Id] == nil || newerList(ca, lists[ca.Id])) {
+				lists[ca.Id], holders[ca.Id] = ca, Label(other)
 			}
 		}
-		if own.RevokedDigest == newest.RevokedDigest {
+	}
+	for _, own := range p.Cas {
+		newest := lists[own.Id]
+		if newest == nil || own.RevokedDigest == newest.RevokedDigest {
 			continue
 		}
-		has := fmt.Sprintf("%s has list number %s of %q, which revokes %d.", holder, newest.CrlNumber, newest.Name, newest.Revoked)
+		has := fmt.Sprintf("%s has list number %s of %q, which revokes %d.", holders[own.Id], newest.CrlNumber, cmp.Or(newest.Name, newest.Id), newest.Revoked)
 		switch {
 		case own.RevokedDigest == "":
 			return &difference{"the revocation list is missing", "Revoked certificates work there. " + has + " Copy that file, set `--crl-file`, and restart."}

@@ -109,3 +109,12 @@ func FuzzCompare(f *testing.F) {
 		}
 	})
 }
+
+func TestAdviceForAnEmptyValue(t *testing.T) {
+	for setting, want := range map[string]string{NatsKVDomain: "Set `--nats-kv-domain=`", InboxPrefixes: "Remove `--inbox-prefixes`"} {
+		found := Compare([]*kvpb.Policy{program("n1", setting+"="), program("n2", setting+"="), program("n3", setting+"=kvorum")})
+		if len(found) != 1 || !strings.Contains(found[0].Detail, want) {
+			t.Errorf("the findings are %+v, want %q", found, want)
+		}
+	}
+}

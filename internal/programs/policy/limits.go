@@ -13,7 +13,9 @@ const (
 const (
 	policyBytesMax = 24 << 10
 	settingsMax    = 64
-	casMax         = 32
+	casMax         = 256
+	caNamesMax     = 32
+	caBytesMax     = 10 << 10
 	problemsMax    = 8
 	valueBytesMax  = 128
 	detailBytesMax = 1 << 10

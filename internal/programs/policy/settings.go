@@ -37,7 +37,9 @@ func sameValue(setting string, p *kvpb.Policy, all []*kvpb.Policy) *difference {
 		return nil
 	}
 	remedy := fmt.Sprintf("Set `--%s %s`", setting, want)
-	if want == "" {
+	if want == "" && setting == NatsKVDomain { // its default is not empty
+		remedy = fmt.Sprintf("Set `--%s=`", setting)
+	} else if want == "" {
 		remedy = fmt.Sprintf("Remove `--%s`", setting)
 	}
 	return &difference{"--" + setting + " differs", fmt.Sprintf("It is %s. %s, as on %s, and restart.", cmp.Or(got, "not set"), remedy, Label(model)) + unlessIntended(setting)}

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/certs"
 )
@@ -42,7 +44,7 @@ func SetTrust(p *kvpb.Policy, t certs.Trust) {
 	slices.SortFunc(p.Cas, func(a, b *kvpb.TrustedCA) int {
 		return cmp.Or(len(b.RevokedDigest)-len(a.RevokedDigest), strings.Compare(a.Id, b.Id))
 	})
-	p.Cas = p.Cas[:min(len(p.Cas), casMax)]
+	p.Cas = withinLimits(p.Cas)
 	Set(p, CAFile, Digest(ids...))
 
 	AddReloadFailure(p, t.Failure)
@@ -50,10 +52,28 @@ func SetTrust(p *kvpb.Policy, t certs.Trust) {
 		AddProblem(p, CRLFile, "the revocation list lacks earlier revocations", fmt.Sprintf("%s has lost %d of them, which stay in effect. Install the current list. "+
 			"If that is lost, run `kvorum cert revoke --none --crl-file FILE` with revocations.pem from a node's data directory.", t.Files.CRL, t.Kept))
 	}
+	if t.Unapplied != "" {
+		AddProblem(p, CRLFile, "the revocation list is no longer set", fmt.Sprintf("Revoked certificates work again. Set `--crl-file`, and restart. "+
+			"If that is intended, delete %s.", t.Unapplied))
+	}
 	if !t.Overdue.IsZero() {
 		AddProblem(p, CRLFile, "the revocation list is outdated", fmt.Sprintf("A list in %s was due for an update on %s. It still applies, but may lack newer revocations. "+
 			"Install the CA's current list.", t.Files.CRL, t.Overdue.UTC().Format(time.DateOnly)))
 	}
+}
+
+// withinLimits drops names before it drops CAs: a missing list is noticed only for a CA that is reported.
+func withinLimits(cas []*kvpb.TrustedCA) []*kvpb.TrustedCA {
+	size := 0
+	for i, ca := range cas {
+		if i >= caNamesMax {
+			ca.Name = ""
+		}
+		if size += proto.Size(ca); i == casMax || size > caBytesMax {
+			return cas[:i]
+		}
+	}
+	return cas
 }
 
 // AddReloadFailure reports that TLS files cannot be reloaded, unless failure is nil.
