@@ -82,8 +82,7 @@ func (f *fault) cutClients() error {
 	return f.partition(dropRule{f.leader().host, network.ClientsAddress, ""})
 }
 
-// cutFanouts cuts a fan-out off all nodes, so that it may still believe that it
-// publishes.
+// cutFanouts cuts a fan-out off all nodes in one direction: its batches may still arrive, but it gets no polls.
 func (f *fault) cutFanouts() error {
 	h := f.c.net.Hosts[placesCount+f.rng.IntN(fanoutsCount)]
 	f.note("%s", h.Name)

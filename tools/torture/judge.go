@@ -64,6 +64,9 @@ func judge(l *load, end *kvpb.RangeResponse) error {
 			compactions = append(compactions, c.Revision)
 		}
 	}
+	if err := l.subscribers.judge(lastOf(col, end), compactions); err != nil {
+		return fmt.Errorf("plain subscribers: %w", err)
+	}
 	watches := make([]check.Watch, len(rec.watches))
 	for i, w := range rec.watches {
 		watches[i] = *w
@@ -168,6 +171,11 @@ func dump(dir string, l *load) {
 	write("watches.jsonl", func(line func(any)) {
 		for _, w := range rec.watches {
 			line(w)
+		}
+	})
+	write("subscribers.jsonl", func(line func(any)) {
+		for _, s := range l.subscribers.records(api.Position{}) {
+			line(s)
 		}
 	})
 	write("keyvalue.jsonl", func(line func(any)) {

@@ -57,6 +57,7 @@ type load struct {
 	watches     *watchWork
 	etcdWatches *etcdWatchWork
 	keyValue    *keyValueWork
+	subscribers *subscriberWork
 }
 
 // startLoad lets all clients of a phase begin.
@@ -103,8 +104,10 @@ func startLoad(c *cluster, rec *recorder, col *collector, phase, rate int, seed 
 	}
 	if err != nil {
 		l.end()
+		return nil, err
 	}
-	return l, err
+	l.subscribers = startSubscribers(l)
+	return l, nil
 }
 
 // end stops all clients and waits for them.

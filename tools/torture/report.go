@@ -50,7 +50,8 @@ type judgedCount struct {
 	HeldSpans    int `json:"locks_held"`
 	FencedWrites int `json:"fenced_writes"`
 
-	KeyValue keyValueCount `json:"key_value"`
+	KeyValue    keyValueCount   `json:"key_value"`
+	Subscribers subscriberCount `json:"subscribers"`
 }
 
 func newReport(seed uint64) *report {
@@ -95,6 +96,7 @@ func (r *report) judged(l *load) {
 	j.HeldSpans += len(l.locks.spans)
 	j.FencedWrites += l.locks.wrote
 	j.KeyValue.add(l.keyValue)
+	j.Subscribers.add(l.subscribers)
 	say("phase judged: %d operations, %d events, %d watches", len(l.rec.ops), len(l.col.events), len(l.rec.watches))
 }
 
@@ -130,6 +132,7 @@ func (r *report) print(w io.Writer) {
 	fmt.Fprintf(w, "\njudged: %d phases, %d operations, %d events, %d watches with %d steps, %d compactions, %d leases (%d seen to run out), locks held %d times with %d fenced writes\n",
 		r.Phases, j.Operations, j.Events, j.Watches, j.WatchedSteps, j.Compactions, j.Leases, j.Expired, j.HeldSpans, j.FencedWrites)
 	fmt.Fprintf(w, "of the NATS KeyValue API: %d calls (%d unknown), %d watches with %d entries\n", j.KeyValue.Calls, j.KeyValue.Unknown, j.KeyValue.Watches, j.KeyValue.Entries)
+	fmt.Fprintf(w, "plain subscribers: %v\n", j.Subscribers)
 	fmt.Fprintf(w, "members that ended by themselves, on broken disks: %d\n", len(r.Exits))
 	fmt.Fprintf(w, "verdict: %s\n", r.Verdict)
 	if r.Evidence != "" {

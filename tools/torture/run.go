@@ -198,6 +198,7 @@ func (t *torture) onePhase(ctx context.Context, phase int, until time.Time) erro
 	if err != nil {
 		return err
 	}
+	defer l.subscribers.close()
 	for n := 0; (n == 0 || time.Now().Before(until)) && !t.exhausted() && ctx.Err() == nil && err == nil; n++ {
 		if err = t.oneFault(ctx); err == nil && t.c.alive() {
 			err = l.readThroughGateways(context.WithoutCancel(ctx))
@@ -220,6 +221,7 @@ func (t *torture) onePhase(ctx context.Context, phase int, until time.Time) erro
 		err = judge(l, end)
 	}
 	if err == nil && t.c.alive() {
+		l.subscribers.close() // the next checks write events that are not in the history
 		t.report.judged(l)
 		if err := t.c.compareWithBackup(context.WithoutCancel(ctx)); err != nil {
 			return err
