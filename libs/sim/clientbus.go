@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/kvorum/kvorum/libs/api"
@@ -103,6 +104,29 @@ func (r *route) loses(batch []fanout.Message) bool {
 	return true
 }
 
+// carry sends a poll, an offer or a batch along one of the route's lines. Before healing, it may be lost, late or repeated.
+func (r *route) carry(l *line, to *gate, arrive func()) {
+	w := r.f.w
+	send := func() { l.send(func() { to.pass(arrive) }) }
+	percent := int(w.o.DeliveryFaults)
+	if w.now < r.lossy {
+		percent = 50
+	}
+	if w.ending || !w.chance(percent) {
+		send()
+		return
+	}
+	delay := w.between(0, []int64{5, 300, 3000}[w.rng.IntN(3)])
+	switch w.rng.IntN(3) {
+	case 0: // lost
+	case 1:
+		w.after(delay, send)
+	case 2:
+		send()
+		w.after(delay, send)
+	}
+}
+
 func (r *route) up() bool { return r.toNode.up }
 
 // connect makes the route work; the node tells what is subscribed at it.
@@ -155,11 +179,56 @@ func (r *route) retry() {
 type conn struct {
 	n        *node
 	life     int // of the node
-	watcher  *watcher
+	arrive   func([]fanout.Message)
+	closed   func()   // tells the client that the node has closed it; the client calls disconnect
 	subjects []string // of the subscriptions; one ends in ">"
 	down     line     // to the client
 	requests line     // from it
 	broken   bool
+	active   bool // the node has its subscriptions
+}
+
+// alive reports whether neither side has ended the connection.
+func (c *conn) alive() bool { return !c.broken && c.n.up && c.n.life == c.life }
+
+// connect opens a connection, and calls subscribed when its node has the subscriptions. The fan-outs learn of them later.
+func (b *watching) connect(k *conn, subscribed func()) {
+	k.life, k.down, k.requests = k.n.life, line{w: b.w, up: true}, line{w: b.w, up: true}
+	b.conns = append(b.conns, k)
+	announce := func() {
+		for _, f := range b.fanouts {
+			if r := b.route(f, k.n); r.up() && !k.broken {
+				r.subscribe(k)
+			}
+		}
+	}
+	k.requests.send(func() {
+		b.gates[k.n].pass(func() {
+			k.active = true
+			subscribed()
+			r := k.n.receiver
+			if r != nil && b.w.chance(80) { // it is not told of every subscription
+				r.update(r.rules.Subscribed)
+			}
+			if r != nil && b.w.chance(20) {
+				b.w.after(b.w.between(0, 1000), announce)
+			} else {
+				announce()
+			}
+		})
+	})
+}
+
+func (b *watching) disconnect(k *conn) {
+	k.broken = true
+	k.down.cut()
+	k.requests.cut()
+	same := func(other *conn) bool { return other == k }
+	b.conns = slices.DeleteFunc(b.conns, same)
+	for _, f := range b.fanouts {
+		r := b.route(f, k.n)
+		r.known = slices.DeleteFunc(slices.Clone(r.known), same)
+	}
 }
 
 // wants tells whether a message is subscribed to.
@@ -184,6 +253,6 @@ func (c *conn) deliver(batch []fanout.Message) {
 		}
 	}
 	if len(mine) > 0 {
-		c.down.send(func() { c.watcher.arrive(mine) })
+		c.down.send(func() { c.arrive(mine) })
 	}
 }

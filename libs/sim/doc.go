@@ -15,6 +15,9 @@
 //     snapshot; revisions and commit indexes never go back; no checkpoint claims
 //     what is not durable.
 //   - Histories are linearizable and watches complete (libs/check).
+//   - A plain subscriber gets every change after its subscription, once and in order,
+//     until its node closes the connection. One behind a leaf link ends on the newest
+//     value of each key. Polls and batches may be lost, late or repeated.
 //   - No lease and no key ends before its time to live has passed since the
 //     last renewal that its client saw acknowledged was sent; a client that
 //     renews in time never loses its lease, whatever happens to nodes. What

@@ -2,12 +2,10 @@ package sim
 
 import (
 	"slices"
-	"strconv"
 
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/fanout"
-	"github.com/kvorum/kvorum/libs/core/grant"
 	"github.com/kvorum/kvorum/libs/feed/feedstate"
 )
 
@@ -28,17 +26,16 @@ type fan struct {
 	gate     gate
 	held     []func() // what it would have done while it was stopped
 
-	rules   fanout.Lifecycle
-	current *fanout.Snapshot // what requests are answered from
-	open    bool             // it takes requests
-	busy    bool             // it publishes: what comes in waits
-	waiting []func()
-	feed    *feedstate.State
-	asks    bool     // a question for a page is under way
-	asked   int      // counts them: only the last one's answer counts
-	room    func()   // takes the page that waits for room; nil: none
-	resting bool     // from a rest's beginning until its role is known again
-	pending []func() // requests that wait for that
+	streamer *streamer        // nil while events are broadcast
+	rules    fanout.Lifecycle // of the broadcast
+	current  *fanout.Snapshot // what requests are answered from
+	open     bool             // it takes requests
+	busy     bool             // it publishes: what comes in waits
+	waiting  []func()
+	feed     *feedstate.State
+	asks     bool   // a question for a page is under way
+	asked    int    // counts them: only the last one's answer counts
+	room     func() // takes the page that waits for room; nil: none
 
 	timers       int    // counts the calls of askAfter: only the last one's timer fires
 	longTerm     uint64 // in which it last got a grant for more than grant.Period
@@ -64,20 +61,16 @@ func (f *fan) start() {
 	f.w.tell("%s starts", f.name)
 	f.up, f.paused, f.open, f.busy, f.held, f.waiting, f.room, f.midway, f.asks = true, false, false, false, nil, nil, nil, 0, false
 	f.starts++
-	f.rules, f.current, f.resting, f.pending = fanout.Lifecycle{}, nil, false, nil
-	f.live()
+	f.life++
+	f.current = nil
+	if f.b.broadcasts() {
+		f.startBroadcast()
+	} else {
+		f.startStreams()
+	}
 	for _, r := range f.b.routes[f] {
 		r.connect()
 	}
-}
-
-// live begins a life of the rules.
-func (f *fan) live() {
-	f.life++
-	f.asks, f.starting, f.startTimeout = false, false, 450*ms
-	f.rules.Wake(f.name+"."+strconv.Itoa(f.life), f.limits, f.interest)
-	f.ask()
-	f.beat()
 }
 
 func (f *fan) kill() {
@@ -154,71 +147,6 @@ func (f *fan) later(d int64, do func()) {
 	})
 }
 
-// input does something with the rules, in turn.
-func (f *fan) input(do func()) {
-	if f.busy {
-		life := f.life
-		f.waiting = append(f.waiting, func() {
-			if f.life == life {
-				do()
-			}
-		})
-		return
-	}
-	do()
-	f.turn()
-}
-
-// turn is what the loop of the service does after every input.
-func (f *fan) turn() {
-	if !f.rules.Begun() || f.rules.Idle() {
-		return
-	}
-	holding, changed := f.rules.Settle(f.now())
-	f.current = f.rules.Snapshot()
-	if changed {
-		f.w.tell("%s publishes: %t", f.name, holding)
-		f.open = holding
-		if holding {
-			f.w.report.Publishers++
-			f.alone()
-		}
-	}
-	f.rouse()
-	if f.room != nil && f.rules.Room() {
-		take := f.room
-		f.room = nil
-		take()
-		return
-	}
-	if !f.rules.Waiting() {
-		return
-	}
-	batch := f.rules.Publish(f.now())
-	if batch == nil {
-		return
-	}
-	// The process may be stopped, or end, between here and there.
-	f.busy = true
-	if d := f.midway; d > 0 {
-		f.midway = 0
-		f.stop(d)
-	}
-	f.later(f.w.rng.Int64N(min(f.pace, int64(len(batch))*8*ms)), func() {
-		f.publish(f.rules.Over(f.routeSet))
-		f.rules.Done()
-		f.busy = false
-		waiting := f.waiting
-		f.waiting = nil
-		for _, do := range waiting {
-			f.input(do)
-		}
-		if len(waiting) == 0 {
-			f.turn()
-		}
-	})
-}
-
 // routeSet changes with every route that is lost or comes, and is 0 without routes.
 func (f *fan) routeSet() (set uint64) {
 	if !slices.ContainsFunc(f.b.routes[f], (*route).up) {
@@ -233,165 +161,26 @@ func (f *fan) routeSet() (set uint64) {
 	return set
 }
 
-// overlap is how long two grants may overlap because clocks differ.
-const overlap = 25 * ms
-
-// alone: nobody else holds the grant, for longer than clocks differ. A leader does not know of
-// a longer grant that its predecessor gave.
-func (f *fan) alone() {
-	f.w.report.Checks++
-	for _, other := range f.b.fanouts {
-		if s := other.current; other != f && other.up && s != nil && s.Speaks(s, other.now()+fanout.Instant(overlap)) {
-			theirs, ours := s.Epoch().Term, f.current.Epoch().Term
-			if theirs < ours && theirs == other.longTerm || ours < theirs && ours == f.longTerm {
-				continue
-			}
-			f.w.fail("%s is granted publishing while %s holds the grant", f.name, other.name)
-		}
-	}
-}
-
-// interest: the server knows of a connection that wants what is published there.
-func (f *fan) interest(subject string) bool {
-	delete(f.promises.owed, subject)
-	return slices.ContainsFunc(f.b.routes[f], func(r *route) bool {
-		return r.up() && slices.ContainsFunc(r.known, func(c *conn) bool { return c.wants(subject) })
-	})
-}
-
-// publish gives messages to the bus.
-func (f *fan) publish(batch []fanout.Message) {
-	for _, r := range f.b.routes[f] {
-		if r.loses(batch) {
-			continue
-		}
-		if known := r.known; r.up() && len(known) > 0 {
-			r.toNode.send(func() {
-				f.b.gates[r.n].pass(func() {
-					for _, c := range known {
-						c.deliver(batch)
-					}
-				})
-			})
-		}
-	}
-	for _, m := range batch {
-		f.checkProgress(m)
-		if m.Subject != api.SubjectProgress {
-			continue
-		}
-		through, err := api.ParsePosition(m.Header[api.HeaderThrough][0])
-		if err != nil {
-			f.w.fail("%s publishes progress without a position: %v", f.name, err)
-		}
-		for _, other := range f.b.fanouts {
-			if other != f && f.b.connected(f, other) && !f.w.chance(5) {
-				f.w.after(f.w.between(0, 3), func() { other.gate.pass(func() { other.progress(through) }) })
-			}
-		}
-	}
-}
-
-// progress takes another holder's progress message.
-func (f *fan) progress(through api.Position) {
-	f.input(func() {
-		if f.rules.Progress(through, f.now()) {
-			f.begin()
-		}
-	})
-}
-
-func (f *fan) begin() {
-	f.feed = feedstate.New(f.rules.From())
-	f.follow()
-}
-
-func (f *fan) beat() {
-	f.later(int64(fanout.BeatEvery), func() {
-		f.beat()
-		f.input(func() {
-			switch f.rules.Tick(f.now(), f.routeSet()) {
-			case fanout.GoIdle:
-				f.rest()
-			case fanout.WakeUp:
-				f.wake()
-			case fanout.AskAgain:
-				f.again()
-			case fanout.Continue:
-			}
-		})
-	})
-}
-
-// askAfter sets the timer of the next request for the grant.
-func (f *fan) askAfter(d fanout.Instant) {
-	f.timers++
-	timer := f.timers
-	f.later(int64(d), func() {
-		if timer == f.timers {
-			f.ask()
-		}
-	})
-}
-
-// ask asks for the grant, now and again.
-func (f *fan) ask() {
-	if f.rules.Begun() {
-		f.askAfter(fanout.RenewEvery)
-	} else {
-		f.askAfter(fanout.RetryAfter)
-	}
-	sent := f.now()
-	request, patience := f.rules.Ask(sent)
-	if request == nil {
-		return
-	}
-	f.call(true, int64(patience), func(n *node, reply func(any, error)) { f.b.feeds[n].grant(request, reply) }, func(a any, err error) {
-		answer, _ := a.(*kvpb.GrantResponse)
-		arrived := f.now()
-		f.input(func() {
-			if request.GetYielded() != nil && answer.GetHolder() != "" && answer.GetEpoch().GetN() == request.GetYielded().GetN() {
-				f.w.report.Handovers++
-			}
-			if answer.GetGranted() && answer.GetForMillis()*ms > grant.Period {
-				f.longTerm = answer.GetEpoch().GetTerm()
-			}
-			f.rules.Measured(sent, arrived, answer)
-			if f.rules.Answered(sent, answer, err == errLate) {
-				f.again()
-			}
-			if f.rules.Refused(sent, answer) {
-				f.begin()
-			}
-		})
-		switch {
-		case answer == nil, f.rules.HandingOver():
-			f.askAfter(fanout.RetryAfter)
-		case answer.Granted && !f.rules.Begun() && !f.starting:
-			f.findStart()
-		}
-	})
-}
-
-// serve takes a request of a client, once the replica is awake.
+// serve takes a request of a client.
 func (f *fan) serve(answer func(*fanout.Snapshot)) {
-	f.rules.Wanted(f.now())
-	if f.resting {
-		f.pending = append(f.pending, func() { f.serve(answer) })
-		f.wake()
-		return
+	if f.open {
+		answer(f.current)
 	}
-	if !f.open {
-		return // there is no subscription
+}
+
+// speaks reports whether an answer from a snapshot may be sent now.
+func (f *fan) speaks(s *fanout.Snapshot) bool {
+	if f.streamer != nil {
+		return f.w.now-f.streamer.leaderAt <= quorumFor
 	}
-	answer(f.current)
+	return s.Speaks(f.current, f.now())
 }
 
 // history answers kv.history.
 func (f *fan) history(s *fanout.Snapshot, r *kvpb.HistoryRequest, reply func(*kvpb.HistoryResponse, error)) {
 	answer, question, err := s.History(r, fanout.Range{Key: r.Key, End: r.RangeEnd}, historyBytes)
 	send := func(answer *kvpb.HistoryResponse, err error) {
-		if err == nil && !s.Speaks(f.current, f.now()) {
+		if err == nil && !f.speaks(s) {
 			err = errBusy
 		}
 		reply(answer, err)

@@ -1,6 +1,6 @@
 package sim
 
-// A fault of the fan-out meets the replica that publishes more often than
+// A fault of the fan-out meets the replica that broadcasts more often than
 // others: it is where a takeover begins.
 func (m *nemesis) fanout() *fan {
 	b := m.w.watching
@@ -9,7 +9,7 @@ func (m *nemesis) fanout() *fan {
 	}
 	f := b.fanouts[m.w.rng.IntN(len(b.fanouts))]
 	for _, other := range b.fanouts {
-		if other.open && m.w.chance(70) {
+		if b.broadcasts() && other.open && m.w.chance(70) {
 			f = other
 		}
 	}

@@ -65,11 +65,10 @@ func (f *feed) published(p *mvcc.Published, events []*kvpb.Event) {
 }
 
 // poll answers a long poll, now or later.
-func (f *feed) poll(r *kvpb.FeedRequest, heeded func(key []byte) bool, reply func(any, error)) {
+func (f *feed) poll(r *kvpb.FeedRequest, reply func(any, error)) {
 	f.look()
 	rules, err := recent.NewPoll(r)
 	f.n.must(err)
-	rules.Heed(heeded)
 	p := &poll{rules: rules, reply: reply}
 	if f.try(p, p.rules.WaitMillis == 0); p.over {
 		return
@@ -151,9 +150,7 @@ func (f *fan) follow() {
 		}
 		asked := f.now()
 		at := anyNode
-		if f.rules.Idle() {
-			at = heeding
-		} else if q.First {
+		if q.First {
 			at = leader
 		}
 		f.poll(at, int64(q.Patience), q.Request, func(page *kvpb.FeedResponse, err error) {
@@ -162,9 +159,6 @@ func (f *fan) follow() {
 			}
 			f.asks = false
 			switch {
-			case api.KindOf(err) == api.KindCompacted && f.rules.Idle():
-				f.idlePage(nil, err)
-				return
 			case api.KindOf(err) == api.KindCompacted:
 				f.w.report.FeedCompacted++
 				f.restart()
@@ -177,8 +171,8 @@ func (f *fan) follow() {
 			if err := f.feed.Take(page, time.Duration(f.now()-asked)); err != nil {
 				f.w.fail("%s: %v", f.name, err)
 			}
-			if f.rules.Idle() {
-				f.idlePage(page, nil)
+			if f.streamer != nil {
+				f.streamer.add(page)
 				return
 			}
 			f.room = func() {
@@ -190,20 +184,16 @@ func (f *fan) follow() {
 	})
 }
 
-func (f *fan) idlePage(page *kvpb.FeedResponse, err error) {
-	if f.rules.IdlePage(page, err) {
-		f.wake()
-	} else {
-		f.follow()
-	}
-}
-
 // restart goes on from the end of the store: what followed is compacted. The rules
 // are told in the order of pages, as the service's loop is.
 func (f *fan) restart() {
 	f.latest(3, api.Position{}, func(page *kvpb.FeedResponse, err error) {
 		if err != nil {
 			f.later(50*ms, f.restart)
+			return
+		}
+		if f.streamer != nil {
+			f.streamer.beginLog(page)
 			return
 		}
 		start := position.End(page.Revision)
@@ -222,15 +212,10 @@ type whom int
 const (
 	anyNode whom = iota
 	leader
-	heeding // the leader, with events that have a subscriber
 )
 
 func (f *fan) poll(at whom, patience int64, r *kvpb.FeedRequest, done func(*kvpb.FeedResponse, error)) {
-	var heeded func([]byte) bool
-	if at == heeding {
-		heeded = f.b.heeded
-	}
-	f.call(at != anyNode, patience, func(n *node, reply func(any, error)) { f.b.feeds[n].poll(r, heeded, reply) }, func(a any, err error) {
+	f.call(at != anyNode, patience, func(n *node, reply func(any, error)) { f.b.feeds[n].poll(r, reply) }, func(a any, err error) {
 		page, _ := a.(*kvpb.FeedResponse)
 		if err == nil {
 			// What travels is a copy.

@@ -70,13 +70,13 @@ var catches = []catch{
 	{mutant.RenewalNotRecorded, longLeases, `expired`, 10},
 	{mutant.LockForAll, leases, `never was the first`, 5},
 
-	{mutant.ProgressAhead, watches, `watches: |progress through`, 60},
+	{mutant.ProgressAhead, broadcast, `watches: |progress through`, 60},
 	{mutant.PlusLeftOut, watches, `is torn`, 5},
-	{mutant.TakeoverForgets, watches, `watches: `, 5},
+	{mutant.TakeoverForgets, broadcast, `watches: `, 5},
 	{mutant.WindowOverflow, watches, `watches: `, 5},
 	{mutant.BoundForgotten, watches, `watches: `, 60},
-	{mutant.TailsLeftOut, watches, `without \d+ tails`, 20},
-	{mutant.TwoPublishers, watches, `is granted publishing while`, 5},
+	{mutant.TailsLeftOut, broadcast, `without \d+ tails`, 20},
+	{mutant.TwoPublishers, broadcast, `is granted publishing while`, 5},
 	{mutant.Duplicates, watches, `watches: `, 5},
 	{mutant.FullForgets, watches, `watches: `, 20},
 	{mutant.FutureForgotten, watches, `watches: `, 20},
@@ -85,6 +85,11 @@ var catches = []catch{
 	{mutant.BackfillSkipped, watches, `watches: `, 40},
 	{mutant.ListedIgnored, watches, `watches: `, 5},
 	{mutant.HalfRevision, watches, `is torn`, 5},
+
+	{mutant.BatchGapAccepted, lossyStreams, `subscriber .*(missed|is repeated|out of order)`, 5},
+	{mutant.StreamRepeats, lossyStreams, `subscriber .*is repeated`, 5},
+	{mutant.BatchReversed, lossyStreams, `subscriber .*out of order`, 5},
+	{mutant.OmittedUnchecked, lossyStreams, `subscriber .*missed`, 20},
 }
 
 // calm is a run in which nothing goes wrong, for others to begin with.
@@ -217,6 +222,17 @@ func watches(o *sim.Options) {
 	calm(o)
 	o.Watchers, o.KeepRevisions, o.CheckpointMillis = 2, 20, 500
 	o.Faults = sim.Weights{FanoutKill: 2, FanoutPause: 2, FanoutCut: 2, Kill: 1}
+	o.Broadcast = 0
+}
+
+func broadcast(o *sim.Options) {
+	watches(o)
+	o.Broadcast = 1
+}
+
+func lossyStreams(o *sim.Options) {
+	watches(o)
+	o.DeliveryFaults = 5
 }
 
 // options are those of a mistake's run.

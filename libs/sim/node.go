@@ -38,6 +38,7 @@ type node struct {
 	time     clockwork
 	schedule stamp.Schedule
 	disk     disk
+	receiver *receiver // nil unless events come in streams
 
 	in      member.Inputs // what came in since the last step
 	stepped int64
@@ -89,6 +90,7 @@ func (n *node) start() {
 	n.wake = n.w.now
 	n.w.judge.agrees(n)
 	n.net = n.w.net.Join(cluster, n.id, n)
+	n.startReceiver()
 	n.vouch()
 }
 
@@ -263,6 +265,9 @@ func (n *node) changeRole(role replica.Role) {
 		n.w.report.Leaders++
 	}
 	n.locks.Lead(role)
+	if n.receiver != nil {
+		n.receiver.roleChanged(role.Serving && !was.Serving)
+	}
 	if role.Leader != was.Leader {
 		n.moved()
 	}

@@ -119,6 +119,9 @@ func (n *node) published(p *mvcc.Published, events []*kvpb.Event) {
 	if n.w.watching != nil {
 		n.w.watching.feeds[n].published(p, events)
 	}
+	if n.receiver != nil {
+		n.receiver.published(p, events)
+	}
 	for _, reads := range n.waiting.Published(p) {
 		serve(reads)
 	}

@@ -20,9 +20,13 @@ type Report struct {
 	Watches, Delivered                 int // watches begun, revisions delivered
 	// Of watches: begun anew, told of a compaction, messages that did not fit,
 	// questions asked. Of the fan-out: how often a replica began to publish, asked
-	// the store for history, was told that what it follows is compacted, rested.
+	// the store for history, was told that what it follows is compacted. Rests is always 0.
 	Resumed, TooOld, Overflows, Questions            int
 	Publishers, StoreQuestions, FeedCompacted, Rests int
+	// Streams were opened by fan-outs, which had to read StoredPages for them, and ended CompactedStreams.
+	Streams, StoredPages, CompactedStreams int
+	// Of plain subscribers: subscriptions, the messages that they got, and events that were resent to a leaf link.
+	Subscriptions, Received, Resent int
 	// Dropped counts how often subscriptions were taken out of effect, Missed the
 	// confirmations that sent a watch to the history.
 	Dropped, Missed int

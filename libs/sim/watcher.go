@@ -2,7 +2,6 @@ package sim
 
 import (
 	"errors"
-	"slices"
 
 	"github.com/kvorum/kvorum/internal/protocol/position"
 	"github.com/kvorum/kvorum/libs/api"
@@ -87,39 +86,18 @@ func (c *watcher) connect() {
 		})
 		return
 	}
-	k := &conn{n: n, life: n.life, watcher: c, subjects: []string{c.scope.Events, c.scope.Tail, api.SubjectProgress}}
-	k.down = line{w: c.w, up: true}
-	k.requests = line{w: c.w, up: true}
-	c.conn = k
+	c.conn = &conn{n: n, subjects: []string{c.scope.Events, c.scope.Tail, api.SubjectProgress}, arrive: c.arrive, closed: c.cutOff}
 	if c.w.chance(10) {
 		c.dropSubscriptions()
 	}
-	c.b.conns = append(c.b.conns, k)
-	k.requests.send(func() {
-		c.b.gates[n].pass(func() {
-			for _, f := range c.b.fanouts {
-				if r := c.b.route(f, n); r.up() && !k.broken {
-					r.subscribe(k)
-				}
-			}
-		})
-	})
+	c.b.connect(c.conn, func() {})
 	c.state.Interrupted()
 }
 
 func (c *watcher) disconnect() {
-	k := c.conn
-	if k == nil {
-		return
-	}
-	c.conn = nil
-	k.broken = true
-	k.down.cut()
-	k.requests.cut()
-	c.b.conns = slices.DeleteFunc(c.b.conns, func(other *conn) bool { return other == k })
-	for _, f := range c.b.fanouts {
-		r := c.b.route(f, k.n)
-		r.known = slices.DeleteFunc(slices.Clone(r.known), func(other *conn) bool { return other == k })
+	if c.conn != nil {
+		c.b.disconnect(c.conn)
+		c.conn = nil
 	}
 }
 
@@ -354,12 +332,11 @@ func (c *watcher) send(request fanRequest) {
 	})
 }
 
-// forward passes a request on to every replica that takes requests, and their
-// answers back, behind what they published before.
+// forward passes a request on to the node's fan-out, or else to all, and their answers back.
 func (b *watching) forward(k *conn, request fanRequest) {
 	for _, f := range b.fanouts {
 		back := b.route(f, k.n)
-		if !back.up() {
+		if r := k.n.receiver; !back.up() || r != nil && r.answering != "" && r.answering != f.name {
 			continue
 		}
 		back.toFanout.send(func() {

@@ -17,14 +17,15 @@ import (
 // watching is the fan-out of a run, the client bus that it publishes on, and
 // those who watch.
 type watching struct {
-	w        *world
-	fanouts  []*fan
-	routes   map[*fan][]*route // one for each node, in their order
-	gates    map[*node]*gate   // of each node's client bus
-	feeds    map[*node]*feed
-	conns    []*conn
-	watchers []*watcher
-	watches  []*check.Watch
+	w           *world
+	fanouts     []*fan
+	routes      map[*fan][]*route // one for each node, in their order
+	gates       map[*node]*gate   // of each node's client bus
+	feeds       map[*node]*feed
+	conns       []*conn
+	watchers    []*watcher
+	watches     []*check.Watch
+	subscribers []*subscriber
 	// events and compactions are what was committed, as the first node applied it.
 	events      []*kvpb.Event
 	compactions []int64
@@ -37,6 +38,7 @@ func (w *world) startWatchers(load int64) {
 	w.watching = b
 	for _, n := range w.nodes {
 		b.join(n)
+		n.startReceiver()
 	}
 	limits := fanout.Limits{
 		QueueEvents: 4 << w.rng.IntN(8), Prefixes: 8 << w.rng.IntN(6), Tails: 4 << w.rng.IntN(5),
@@ -60,12 +62,21 @@ func (w *world) startWatchers(load int64) {
 	}
 	w.after(50*ms, b.tend)
 	b.quiet()
+	if !b.broadcasts() {
+		b.startLeaf()
+	}
 }
+
+func (b *watching) broadcasts() bool { return b.w.o.Broadcast != 0 }
 
 // join has the fan-outs follow a node, and clients be served by it.
 func (b *watching) join(n *node) {
 	b.gates[n] = &gate{w: b.w, running: n.whole, life: func() int { return n.life }}
 	b.feeds[n] = &feed{n: n}
+	if !b.broadcasts() {
+		b.subscribeAt(n, 1000)
+		b.subscribeAt(n, 20_000)
+	}
 	for _, f := range b.fanouts {
 		b.routes[f] = append(b.routes[f], &route{f: f, n: n, toNode: line{w: b.w}, toFanout: line{w: b.w}})
 	}
@@ -82,9 +93,9 @@ func (b *watching) tend() {
 			}
 		}
 	}
-	for _, c := range slices.Clone(b.watchers) {
-		if k := c.conn; k != nil && (!k.n.up || k.n.life != k.life) {
-			c.cutOff()
+	for _, k := range slices.Clone(b.conns) {
+		if !k.alive() {
+			k.closed()
 		}
 	}
 	b.w.after(50*ms, b.tend)
@@ -240,7 +251,7 @@ func (w *world) endWatches() error {
 	return b.delivered(api.Position{Revision: last.Kv.ModRevision, Sub: last.Sub})
 }
 
-// delivered returns an error if a watch has not reached a position.
+// delivered returns an error if a watch or a subscriber has not reached a position.
 func (b *watching) delivered(end api.Position) error {
 	for _, c := range b.watchers {
 		if c.record == nil || c.ended {
@@ -257,12 +268,13 @@ func (b *watching) delivered(end api.Position) error {
 			return fmt.Errorf("watch %s has delivered nothing, the history is at %v", c.record.Name, end)
 		}
 	}
-	return nil
+	return b.subscribersReached(end)
 }
 
-// checkWatches judges all watches.
+// checkWatches judges all subscribers and watches.
 func (w *world) checkWatches() error {
 	b := w.watching
+	b.checkSubscribers()
 	for _, c := range b.watchers {
 		if c.record != nil && !c.ended {
 			c.record.Ended = true
@@ -274,4 +286,27 @@ func (w *world) checkWatches() error {
 	}
 	w.report.Checks += len(list)
 	return check.Watches(b.events, b.compactions, list)
+}
+
+// quiet has all watchers go away for a while, now and then.
+func (b *watching) quiet() {
+	b.w.after(b.w.between(2000, 20_000), func() {
+		if b.w.ending {
+			return
+		}
+		b.w.tell("all watchers go away")
+		back := b.w.between(1000, 10_000)
+		for _, c := range b.watchers {
+			c.life++
+			c.disconnect()
+			b.w.after(back+b.w.between(0, 500), func() {
+				if b.w.ending && c.record != nil && !c.ended {
+					c.begin(c.record)
+					return
+				}
+				c.next()
+			})
+		}
+		b.w.after(back, b.quiet)
+	})
 }

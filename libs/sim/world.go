@@ -209,3 +209,17 @@ func (a *agenda) Pop() any {
 	*a = (*a)[:last]
 	return x
 }
+
+// setTimer has a process do something at a time, by its function later, unless the timer is already set to an earlier one. 0 is not set.
+func (w *world) setTimer(timer *int64, at int64, later func(int64, func()), do func()) {
+	if at = max(at, w.now+stepTakes); *timer != 0 && *timer <= at {
+		return
+	}
+	*timer = at
+	later(at-w.now, func() {
+		if *timer == at {
+			*timer = 0
+			do()
+		}
+	})
+}
