@@ -124,6 +124,7 @@ func TestChoiceOfFanOut(t *testing.T) {
 		"near the leader":    {answer{millis: 30, fromLeader: 30}, answer{millis: 30}, "second"},
 		"silent":             {answer{silent: true}, answer{millis: 30}, "second"},
 		"behind":             {answer{behind: true}, answer{millis: 30}, "second"},
+		"congested":          {answer{millis: 900, behind: true}, answer{}, "first"},
 		"both behind":        {answer{behind: true}, answer{behind: true}, "first"},
 		"both silent":        {answer{silent: true}, answer{silent: true}, ""},
 	} {

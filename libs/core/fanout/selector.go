@@ -19,6 +19,10 @@ const (
 	transferMax = 60_000 * millisecond
 	// absentAfter is how long a fan-out may be silent, or behind the node, before it no longer counts.
 	absentAfter = 4000 * millisecond
+	// While a stream fills a narrow link, its fan-out seems distant and behind, and a change would only send the same events again.
+	// So a node keeps one whose offers take over congestedAfter, for up to congestedMax.
+	congestedAfter = 500 * millisecond
+	congestedMax   = 60_000 * millisecond
 	// samplesMax round trips, half a PollEvery or more apart, make a fan-out's distance.
 	samplesMax = 6
 	// nearerBy is by how much another fan-out must be nearer than the chosen one, and nearerPart by which part of its distance.
@@ -47,6 +51,7 @@ type candidate struct {
 	answered        Instant // when the last poll that it has answered was sent
 	currentAt       Instant // when it was last not behind the node
 	samples         []Instant
+	promptAt        Instant // when an offer last took less than congestedAfter
 	sampledAt       Instant
 	leaderRoundTrip Instant
 }
@@ -76,10 +81,13 @@ func (s *selector) offer(o delivery.Offer, now Instant) (changed bool) {
 	case o.Stopping, sent > now: // the poll was one of an earlier process
 		return false
 	case i < 0:
-		i, s.candidates = len(s.candidates), append(s.candidates, &candidate{name: o.FanOut, currentAt: now})
+		i, s.candidates = len(s.candidates), append(s.candidates, &candidate{name: o.FanOut, currentAt: now, promptAt: now})
 	}
 	c := s.candidates[i]
 	c.answered, c.leaderRoundTrip, s.committed = sent, Instant(o.LeaderRoundTrip), later(s.committed, o.Through)
+	if now < sent+congestedAfter {
+		c.promptAt = now
+	}
 	if !s.expected.After(o.Through) {
 		c.currentAt = now
 	}
@@ -124,6 +132,9 @@ func (s *selector) better(now Instant) (best *candidate, failed bool) {
 		return nil, false
 	}
 	failed = s.waiting && now >= s.waitingSince+patienceMin+s.patience+s.transfer+2*own.roundTrip()
+	if !failed && own.promptAt < s.waitingSince && now < own.promptAt+congestedMax {
+		return nil, false
+	}
 	for _, c := range s.candidates {
 		nearer := len(c.samples) == samplesMax && c.distance()+max(nearerBy, c.distance()/nearerPart) < own.distance()
 		switch {
