@@ -17,11 +17,23 @@ import (
 // errModeChanged ends a replica that must start or stop broadcasting.
 var errModeChanged = errors.New("the cluster's version has changed")
 
-// awaitMode waits for a route, and reports whether the fan-out must broadcast. A new cluster has no version at first, and must not.
-func awaitMode(ctx context.Context, bus *natsbus.ClientBus, cluster *affiliation) (broadcasts bool) {
-	wait.Poll(ctx, 10*time.Millisecond, func() bool { return bus.Routes() > 0 })
-	earlier, own := routedToEarlierRelease(bus), cluster.Announced()
-	return !own.AllAnnounce() && (earlier || own.Version > 0)
+// routesWait is how long a fan-out that has one route waits for the others, which may lead to an earlier release.
+const routesWait = time.Second
+
+// awaitMode waits for the configured number of routes, and reports whether the fan-out must broadcast. The cluster's version alone
+// does not say so, because a new cluster begins with a lower one.
+func awaitMode(ctx context.Context, bus *natsbus.ClientBus, cluster *affiliation, routes int) (broadcasts bool) {
+	const pause = 10 * time.Millisecond
+	wait.Poll(ctx, pause, func() bool { return bus.Routes() > 0 })
+	ctx, cancel := context.WithTimeout(ctx, routesWait)
+	defer cancel()
+	wait.Poll(ctx, pause, func() bool {
+		complete := bus.Routes() >= routes
+		earlier, upgraded := routedToEarlierRelease(bus), cluster.Announced().AllAnnounce()
+		broadcasts = earlier && !upgraded
+		return earlier || upgraded || complete
+	})
+	return broadcasts
 }
 
 // watchMode calls fail if the result of awaitMode no longer holds.

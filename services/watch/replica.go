@@ -51,7 +51,7 @@ func runReplica(ctx context.Context, cfg Config, bus *natsbus.ClientBus, cluster
 	defer withdraw()
 	defer m.state.Store(nil)
 
-	broadcasts := awaitMode(ctx, bus, cluster)
+	broadcasts := awaitMode(ctx, bus, cluster, len(cfg.Routes))
 	wg.Go(func() { watchMode(ctx, bus, cluster, broadcasts, fail) })
 	if broadcasts {
 		fail(r.broadcast(ctx, cluster.members))

@@ -43,31 +43,35 @@ func eventBytes(e *kvpb.Event) int {
 
 // eventMessage is the message for an event; since is the text of Kv-Since.
 func eventMessage(subj string, e *kvpb.Event, at place, since string, epoch api.Epoch) Message {
-	h := make(map[string][]string, 10)
-	h[api.HeaderRevision] = []string{strconv.FormatInt(e.Kv.ModRevision, 10)}
-	h[api.HeaderSub] = []string{strconv.FormatInt(e.Sub, 10)}
-	h[api.HeaderSince] = []string{since}
-	h[api.HeaderEpoch] = []string{epoch.String()}
+	h, values := make(map[string][]string, 10), make([]string, 0, 8)
+	set := func(name, value string) { // all values share one allocation
+		values = append(values, value)
+		h[name] = slices.Clip(values[len(values)-1:])
+	}
+	set(api.HeaderRevision, strconv.FormatInt(e.Kv.ModRevision, 10))
+	set(api.HeaderSub, strconv.FormatInt(e.Sub, 10))
+	set(api.HeaderSince, since)
+	set(api.HeaderEpoch, epoch.String())
 	if !at.full {
-		h[api.HeaderKey] = []string{subject.EscapeHeader(e.Kv.Key)}
+		set(api.HeaderKey, subject.EscapeHeader(e.Kv.Key))
 	}
 	api.SetMetadata(h, e.Kv.TimeNanos, e.Kv.Author, e.Kv.Note)
 	m := Message{Subject: subj, Header: h}
 	if e.Type == kvpb.Event_DELETE {
-		h[api.HeaderEvent] = []string{api.EventDelete}
+		set(api.HeaderEvent, api.EventDelete)
 		if e.Expired {
-			h[api.HeaderExpired] = []string{"true"}
+			set(api.HeaderExpired, "true")
 		}
 		return m
 	}
-	h[api.HeaderEvent] = []string{api.EventPut}
-	h[api.HeaderCreateRevision] = []string{strconv.FormatInt(e.Kv.CreateRevision, 10)}
-	h[api.HeaderVersion] = []string{strconv.FormatInt(e.Kv.Version, 10)}
+	set(api.HeaderEvent, api.EventPut)
+	set(api.HeaderCreateRevision, strconv.FormatInt(e.Kv.CreateRevision, 10))
+	set(api.HeaderVersion, strconv.FormatInt(e.Kv.Version, 10))
 	if e.Kv.Lease != 0 {
-		h[api.HeaderLease] = []string{fmt.Sprintf("%016x", uint64(e.Kv.Lease))}
+		set(api.HeaderLease, fmt.Sprintf("%016x", uint64(e.Kv.Lease)))
 	}
 	if e.Kv.TtlMillis != 0 {
-		h[api.HeaderTTL] = []string{(time.Duration(e.Kv.TtlMillis) * time.Millisecond).String()}
+		set(api.HeaderTTL, (time.Duration(e.Kv.TtlMillis) * time.Millisecond).String())
 	}
 	m.Body = e.Kv.Value
 	return m
@@ -75,12 +79,15 @@ func eventMessage(subj string, e *kvpb.Event, at place, since string, epoch api.
 
 // sinceText is the text of Kv-Since.
 func sinceText(list []since) string {
-	text := make([]byte, 0, 16*len(list))
+	text := make([]byte, 0, 128)
 	for i, s := range list {
 		if i > 0 {
 			text = append(text, ' ')
 		}
-		text = append(text, s.position.String()...)
+		text = strconv.AppendInt(text, s.position.Revision, 10)
+		if s.position != api.End(s.position.Revision) { // as in Position.String, without its allocations
+			text = strconv.AppendInt(append(text, '.'), s.position.Sub, 10)
+		}
 		if s.more {
 			text = append(text, '+')
 		}
