@@ -91,7 +91,7 @@ func (t tracker) holdHistory(seen map[string]time.Time, now time.Time) {
 
 // follow brings a new link up to date, and then records what it confirms, until ctx ends.
 func (t tracker) follow(ctx context.Context, link natsbus.LeafLink, start api.Position) {
-	restored := time.Since(time.UnixMilli(int64(t.State().Roster.GetRestoredMillis()))) < restoredFor
+	restored := time.Since(time.UnixMilli(t.State().Roster.GetRestoredMillis())) < restoredFor
 	r, known := t.table.connected(link.Identity, start, restored)
 	// The first PING may overtake the handshake, after which the leaf node sends its subscriptions.
 	for range 2 {
