@@ -21,8 +21,8 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/kvorum/kvorum/internal/core/fanout"
 	"github.com/kvorum/kvorum/libs/client"
-	"github.com/kvorum/kvorum/libs/core/fanout"
 	"github.com/kvorum/kvorum/libs/core/roster"
 	"github.com/kvorum/kvorum/services/node"
 	"github.com/kvorum/kvorum/services/watch"

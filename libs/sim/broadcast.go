@@ -4,9 +4,9 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/kvorum/kvorum/internal/core/fanout"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/core/fanout"
 	"github.com/kvorum/kvorum/libs/core/grant"
 	"github.com/kvorum/kvorum/libs/feed/feedstate"
 )

@@ -3,11 +3,11 @@ package sim
 import (
 	"slices"
 
+	"github.com/kvorum/kvorum/internal/core/fanout"
 	"github.com/kvorum/kvorum/internal/protocol/position"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client/watchstate"
-	"github.com/kvorum/kvorum/libs/core/fanout"
 )
 
 // beginNow has a watch from now on begin as in the Go client, by a linearizable read.

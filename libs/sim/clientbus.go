@@ -4,8 +4,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kvorum/kvorum/internal/core/fanout"
 	"github.com/kvorum/kvorum/libs/api"
-	"github.com/kvorum/kvorum/libs/core/fanout"
 )
 
 // line carries things one way between two processes, in order, each a little

@@ -3,9 +3,9 @@ package sim
 import (
 	"slices"
 
+	"github.com/kvorum/kvorum/internal/core/fanout"
 	"github.com/kvorum/kvorum/internal/protocol/position"
 	"github.com/kvorum/kvorum/libs/api"
-	"github.com/kvorum/kvorum/libs/core/fanout"
 )
 
 // leaf is a leaf node with one subscriber, which does not notice that the link breaks and moves to another node. It models

@@ -4,9 +4,9 @@ import (
 	"maps"
 	"strings"
 
+	"github.com/kvorum/kvorum/internal/core/fanout"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client/watchstate"
-	"github.com/kvorum/kvorum/libs/core/fanout"
 )
 
 // progressCheck checks what a progress message promises: all events up to its position

@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"math"
 
+	"github.com/kvorum/kvorum/internal/core/fanout"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/check"
 	"github.com/kvorum/kvorum/libs/client/watchstate"
-	"github.com/kvorum/kvorum/libs/core/fanout"
 )
 
 // subscriber is a stock NATS client with one subscription. It follows no rules, and only records what it gets.

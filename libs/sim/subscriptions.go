@@ -1,11 +1,11 @@
 package sim
 
 import (
+	"github.com/kvorum/kvorum/internal/core/fanout"
 	"github.com/kvorum/kvorum/internal/protocol/position"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client/watchstate"
-	"github.com/kvorum/kvorum/libs/core/fanout"
 )
 
 // dropSubscriptions silently takes subscriptions of the connection out of effect, as a

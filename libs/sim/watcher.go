@@ -3,12 +3,12 @@ package sim
 import (
 	"errors"
 
+	"github.com/kvorum/kvorum/internal/core/fanout"
 	"github.com/kvorum/kvorum/internal/protocol/position"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/check"
 	"github.com/kvorum/kvorum/libs/client/watchstate"
-	"github.com/kvorum/kvorum/libs/core/fanout"
 )
 
 // watcher is a client with one watch at a time. It drives the rules of a watch

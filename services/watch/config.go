@@ -6,8 +6,8 @@ import (
 	"os"
 	"strings"
 
+	"github.com/kvorum/kvorum/internal/core/fanout"
 	"github.com/kvorum/kvorum/libs/certs"
-	"github.com/kvorum/kvorum/libs/core/fanout"
 	"github.com/kvorum/kvorum/libs/core/mutant"
 	"github.com/kvorum/kvorum/libs/monitor"
 	"github.com/kvorum/kvorum/libs/svc"

@@ -82,7 +82,7 @@ func (g groups) tagged(tag string) step {
 func (g groups) concurrent() []string {
 	return filter(slices.Concat(g.unit, g.smoke, g.suites), func(dir string) bool {
 		return within(dir, "internal", "libs", "services", "tools/kvorum", "tools/torture/internal", "tests/client") &&
-			!within(dir, "libs/api", "libs/core", "libs/sim", "libs/check", "libs/client/watchstate") && concurrent(dir)
+			!within(dir, "libs/api", "libs/core", "internal/core", "libs/sim", "libs/check", "libs/client/watchstate") && concurrent(dir)
 	})
 }
 

@@ -14,17 +14,18 @@ var confined = map[string][]string{
 	"internal/flow":     nil,
 	"internal/keys":     nil,
 	"internal/protocol": {"internal/flow", natsClient},
-	"libs/core":         {raft, "github.com/tidwall/btree", "github.com/cespare/xxhash/v2"},
-	"libs/sim":          {"libs/core", "libs/check", "libs/client/watchstate", "libs/feed/feedstate", raft},
+	"libs/core":         {"internal/core", raft, "github.com/tidwall/btree", "github.com/cespare/xxhash/v2"},
+	"internal/core":     {"libs/core"},
+	"libs/sim":          {"internal/core", "libs/core", "libs/check", "libs/client/watchstate", "libs/feed/feedstate", raft},
 	"libs/check":        {"github.com/anishathalye/porcupine"},
 }
 
 var (
 	contract = []string{"libs/api", "internal/keys", "internal/protocol"}
 	// deterministic folders do not reach a clock or a connection through the contract either.
-	deterministic = []string{"libs/api", "libs/core", "libs/sim", "libs/check"}
+	deterministic = []string{"libs/api", "libs/core", "internal/core", "libs/sim", "libs/check"}
 	// serverLibraries are not for clients, which use the public protocol like any user's program.
-	serverLibraries = []string{"libs/core", "libs/natsbus", "libs/badgerstore"}
+	serverLibraries = []string{"libs/core", "internal/core", "libs/natsbus", "libs/badgerstore"}
 	clients         = []string{"services/etcd", "services/console", "tools/kvorum", "libs/feed", "internal/programs"}
 )
 

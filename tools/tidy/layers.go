@@ -32,7 +32,7 @@ const (
 // layers has the folders of each layer. The longest folder that contains a package counts.
 var layers = map[layer][]string{
 	foundation:  {"libs/api", "internal/flow", "internal/input", "internal/keys", "internal/protocol", "internal/system"},
-	libraries:   {"libs", "internal/backups", "internal/programs"},
+	libraries:   {"libs", "internal/backups", "internal/core", "internal/programs"},
 	programs:    {"services", "tools/kvorum"},
 	hosts:       {"internal/hosted", "libs/kvorumtest", "services/node/cmd"},
 	development: {"libs/check", "libs/sim", "tests", "tools"}, // and every testkit
@@ -117,7 +117,7 @@ var pure = map[string][]string{
 
 func checkCore(t *tree, report func(string, string, ...any)) {
 	t.goFiles(func(f file) {
-		if !within(f.path, "libs/core") || f.test || f.generated {
+		if !withinAny(f.path, []string{"libs/core", "internal/core"}) || f.test || f.generated {
 			return
 		}
 		imports := f.imports()

@@ -80,6 +80,7 @@ func TestRules(t *testing.T) {
 		{"homes", "services/node/x.go", doc + `import _ "github.com/nats-io/nats-server/v2/server"`, "nats-server outside"},
 		{"homes", "services/node/x_test.go", doc + `import _ "go.etcd.io/etcd/client/v3"`, "etcd's API stays in its gateway"},
 		{"core", "libs/core/x.go", doc + `import "os/exec"`, "must not import os/exec"},
+		{"core", "internal/core/x/x.go", doc + `import "os"`, "must not import os"},
 		{"core", "libs/core/x_test.go", doc + `import "os"`, ""},
 		{"core", "libs/core/x.go", doc + "import \"time\"\n\nvar n = time.Now()", "must not use time.Now"},
 		{"core", "libs/core/x.go", doc + "import clock \"time\"\n\nvar n = clock.Now()", "must not use clock.Now"},

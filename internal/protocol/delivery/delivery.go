@@ -1,5 +1,5 @@
 // Package delivery defines the messages by which a node gets the events for its subscribers from a fan-out. They travel in
-// the internal account. Package libs/core/fanout has the rules of both sides, and decision 49 the reasons.
+// the internal account. Package internal/core/fanout has the rules of both sides, and decision 49 the reasons.
 //
 // A node regularly sends a Poll to all fan-outs, and each answers with an Offer. The fan-out that the poll names also sends
 // a stream of batches. The node delivers a Batch only if it continues the node's position, and otherwise opens a new stream.

@@ -103,7 +103,7 @@ const (
 	LockForAll Bug = "lock-for-all"
 )
 
-// Watches: libs/core/fanout, libs/core/grant, libs/client/watchstate.
+// Watches: internal/core/fanout, libs/core/grant, libs/client/watchstate.
 const (
 	// ProgressAhead: progress speaks of events that are not published yet.
 	ProgressAhead Bug = "progress-ahead"
@@ -147,7 +147,7 @@ const (
 	HalfRevision Bug = "half-revision"
 )
 
-// The delivery of events to a node: libs/core/fanout.
+// The delivery of events to a node: internal/core/fanout.
 const (
 	// BatchGapAccepted delivers a batch although an earlier one was lost.
 	BatchGapAccepted Bug = "batch-gap-accepted"

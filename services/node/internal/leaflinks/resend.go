@@ -5,13 +5,13 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/core/fanout"
 	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/internal/protocol/delivery"
 	"github.com/kvorum/kvorum/internal/protocol/position"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/api/subject"
-	"github.com/kvorum/kvorum/libs/core/fanout"
 	"github.com/kvorum/kvorum/libs/core/mvcc"
 	"github.com/kvorum/kvorum/libs/natsbus"
 )
@@ -114,7 +114,7 @@ func (t *resender) sendNewest(ctx context.Context, events []*kvpb.Event) error {
 				if e != nil {
 					m := fanout.Repeated(e)
 					m.Header[api.HeaderClusterUID] = []string{p.Roster.GetUid()}
-					m = m.WithinLimits(t.Clients.LeafLimitBelow)
+					m = fanout.WithinLimits(m, t.Clients.LeafLimitBelow)
 					messages = append(messages, delivery.Message{Subject: m.Subject, Header: delivery.AppendHeader(nil, m.Header), Body: m.Body})
 					size += len(m.Subject) + api.MessageBytes(m.Header, m.Body)
 				}

@@ -17,11 +17,11 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/kvorum/kvorum/internal/core/fanout"
 	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/internal/protocol/feedstream"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/core/fanout"
 	"github.com/kvorum/kvorum/libs/feed"
 	"github.com/kvorum/kvorum/libs/natsbus"
 	"github.com/kvorum/kvorum/services/watch/internal/follow"
@@ -240,7 +240,7 @@ func (r *replica) publish() error {
 			continue
 		}
 		r.Nodes.Stamp(m.Header)
-		m = m.WithinLimits(r.Bus.LeafLimitBelow)
+		m = fanout.WithinLimits(m, r.Bus.LeafLimitBelow)
 		if err := r.Conn.PublishMsg(&nats.Msg{Subject: m.Subject, Header: nats.Header(m.Header), Data: m.Body}); err != nil {
 			return fmt.Errorf("publish on %s: %w", m.Subject, err)
 		}

@@ -5,9 +5,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/core/fanout"
 	"github.com/kvorum/kvorum/internal/flow/fair"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/core/fanout"
 	"github.com/kvorum/kvorum/libs/feed"
 	"github.com/kvorum/kvorum/services/watch/internal/follow"
 )

@@ -5,8 +5,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/core/fanout"
 	"github.com/kvorum/kvorum/libs/api"
-	"github.com/kvorum/kvorum/libs/core/fanout"
 )
 
 // overtakenFor is how long the watchers of a node may still ask for compacted history after it was last behind the compaction.
@@ -49,7 +49,7 @@ func (p *Publisher) Snapshot(ctx context.Context) (*fanout.Snapshot, error) {
 		return nil, err
 	}
 	for b := range p.backlogs.Range {
-		s = s.Delayed(b.(*backlog).position())
+		s = fanout.Delayed(s, b.(*backlog).position())
 	}
 	return s, nil
 }

@@ -11,9 +11,9 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/kvorum/kvorum/internal/core/fanout"
 	"github.com/kvorum/kvorum/internal/protocol/delivery"
 	"github.com/kvorum/kvorum/internal/protocol/position"
-	"github.com/kvorum/kvorum/libs/core/fanout"
 	"github.com/kvorum/kvorum/libs/natsbus"
 	"github.com/kvorum/kvorum/services/watch/internal/follow"
 )
@@ -99,7 +99,7 @@ func (p *Publisher) answer(ctx context.Context, poll delivery.Poll) {
 		n = p.replace(ctx, poll)
 	}
 	n.polledAt, n.streaming = time.Now(), streaming
-	if hasWatchers && log.Overtakes(poll.After) {
+	if hasWatchers && fanout.Overtakes(log, poll.After) {
 		n.backlog.overtake(poll.After)
 	}
 	if n.stream != 0 {

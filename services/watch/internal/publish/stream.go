@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/core/fanout"
 	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/internal/protocol/delivery"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/core/fanout"
 	"github.com/kvorum/kvorum/libs/feed"
 )
 
@@ -85,7 +85,7 @@ func (s *stream) send(batch *delivery.Batch, messages []fanout.Message) {
 			s.Events.Add(1)
 		}
 		s.Follower.Nodes.Stamp(m.Header)
-		m = m.WithinLimits(s.Bus.LeafLimitBelow)
+		m = fanout.WithinLimits(m, s.Bus.LeafLimitBelow)
 		s.header = delivery.AppendHeader(s.header[:0], m.Header)
 		s.body = delivery.Message{Subject: m.Subject, Header: s.header, Body: m.Body}.Append(s.body)
 	}

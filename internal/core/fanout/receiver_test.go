@@ -172,7 +172,7 @@ func TestCompactionWaitsForANodeThatIsBehind(t *testing.T) {
 	p.log.Snapshot()
 	p.log.Compacted(9)
 	for delivered, want := range map[int64]int64{1: 2, 7: 3, 8: 9} {
-		if got := p.log.Snapshot().Delayed(api.End(delivered)).Confirm(nil).Compacted; got != want {
+		if got := Delayed(p.log.Snapshot(), api.End(delivered)).Confirm(nil).Compacted; got != want {
 			t.Errorf("for a node at revision %d, the history begins at %d, want %d", delivered, got, want)
 		}
 	}

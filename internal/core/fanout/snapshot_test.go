@@ -4,9 +4,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kvorum/kvorum/internal/core/fanout"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/core/fanout"
 )
 
 // publishing is a replica that has published revisions 5 and 6.

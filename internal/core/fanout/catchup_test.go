@@ -5,9 +5,9 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/kvorum/kvorum/internal/core/fanout"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/core/fanout"
 )
 
 // randomStore has a put in each revision from 2 on, and a replica that started after one

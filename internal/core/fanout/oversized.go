@@ -12,7 +12,7 @@ import (
 // WithinLimits returns the message, or a notice in its place if it would close a leaf link, or is above api.MaxPayloadBytes:
 // a few of those would make slow consumers of all watchers. NATS cannot send a message to only some subscribers of a subject,
 // so all of them get the notice. leafLimitBelow returns the limit of leaf links if a size exceeds it, and otherwise 0.
-func (m Message) WithinLimits(leafLimitBelow func(size int) int) Message {
+func WithinLimits(m Message, leafLimitBelow func(size int) int) Message {
 	size := api.MessageBytes(m.Header, m.Body)
 	if limit := leafLimitBelow(size); limit != 0 {
 		return oversizedNotice(m, size, fmt.Sprintf("the nodes' --leaf-max-payload-bytes of %d", limit))

@@ -63,4 +63,6 @@
 // cannot publish; the bound in Kv-Since then sends watchers to history.
 //
 // The idle state of Lifecycle remains only because releases have exported it.
+// Package libs/core/fanout has aliases of the released types, so a new exported
+// method of one of those becomes public.
 package fanout

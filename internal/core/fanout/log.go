@@ -50,12 +50,12 @@ func (l *Log) Snapshot() *Snapshot {
 }
 
 // Overtakes reports whether the compaction has passed a position.
-func (s *Snapshot) Overtakes(p api.Position) bool { return p.Revision+1 < s.compacted }
+func Overtakes(s *Snapshot, p api.Position) bool { return p.Revision+1 < s.compacted }
 
 // Delayed returns the snapshot for the watchers of a node that has the events up to a position. A compaction beyond that does not
 // count for them yet, since they are behind it only because their node is.
-func (s *Snapshot) Delayed(delivered api.Position) *Snapshot {
-	if !s.Overtakes(delivered) {
+func Delayed(s *Snapshot, delivered api.Position) *Snapshot {
+	if !Overtakes(s, delivered) {
 		return s
 	}
 	delayed := *s

@@ -5,10 +5,10 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/kvorum/kvorum/internal/core/fanout"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/api/subject"
-	"github.com/kvorum/kvorum/libs/core/fanout"
 )
 
 // watcher is the reference of a client that follows the position rules in the

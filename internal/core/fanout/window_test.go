@@ -5,9 +5,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kvorum/kvorum/internal/core/fanout"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/core/fanout"
 )
 
 // published makes a holder that has published the events.

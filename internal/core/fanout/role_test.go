@@ -4,9 +4,9 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/kvorum/kvorum/internal/core/fanout"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/core/fanout"
 )
 
 // drain publishes all there is.
