@@ -1,6 +1,7 @@
 package natskv
 
 import (
+	"context"
 	"errors"
 	"slices"
 	"strings"
@@ -27,7 +28,8 @@ const (
 	earlierSettings = "fields that this version of BucketSetRequest does not know"
 	// throttledMax bounds how long a step of a deletion or purge waits for its user's rate limit.
 	throttledMax = time.Minute
-	// A deletion is answered before its last step once it has exceeded both of these. Clients wait five seconds.
+	// A deletion is answered before its last step once it has exceeded both of these, and a purge in the background
+	// after that time. Clients wait five seconds.
 	awaitedKeys = 50_000
 	awaitedFor  = 3 * time.Second
 )
@@ -185,9 +187,11 @@ func (r *request) purgeBucket(body []byte) (any, error) {
 	return jsapi.Success{Type: r.responseType(), Success: true, Purged: &purged}, err
 }
 
-// purge makes all steps of a purge, and returns how many entries they have removed. begun is as for step.
+// purge makes the steps of a purge, and returns how many entries they have removed. begun is as for step.
 func (r *request) purge(ask *kvpb.BucketPurgeRequest, begun bool) (purged int64, err error) {
+	due := time.Now().Add(awaitedFor)
 	for ask.Bulk = r.hasVersion8(); ; {
+		ask.Background = ask.Bulk && len(ask.From) == 0
 		var step kvpb.BucketPurgeResponse
 		err := r.step(api.SubjectBucketPurge, begun || len(ask.From) > 0, ask, &step)
 		if ask.Bulk && api.KindOf(err) == api.KindNoSpace {
@@ -205,7 +209,25 @@ func (r *request) purge(ask *kvpb.BucketPurgeRequest, begun bool) (purged int64,
 		if ask.Keep == 0 && (ask.Before == 0 || ask.Before > step.Revision) {
 			ask.Before = step.Revision + 1
 		}
+		if step.Background {
+			return max(0, purged-r.deletePurged(ask, due)), nil
+		}
 	}
+}
+
+// deletePurged continues a purge that has taken effect, so that other APIs too find its keys gone if there is time.
+// After due or an error, it leaves the rest to the leader. It returns how many adopted keys it has passed.
+func (r *request) deletePurged(ask *kvpb.BucketPurgeRequest, due time.Time) (adopted int64) {
+	ctx, cancel := context.WithDeadline(r.ctx, due)
+	defer cancel()
+	for ask.Background = false; len(ask.From) > 0; {
+		var step kvpb.BucketPurgeResponse
+		if r.store.Call(ctx, r.to(api.SubjectBucketPurge, true), ask, &step) != nil {
+			break
+		}
+		adopted, ask.From = adopted+step.Adopted, step.Next
+	}
+	return adopted
 }
 
 // list returns a page of the buckets that have a subject, or of all.

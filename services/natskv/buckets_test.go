@@ -118,3 +118,30 @@ func TestLongDeletionIsAnsweredBeforeItsEnd(t *testing.T) {
 		t.Error(reply)
 	}
 }
+
+// purgingNode has a bucket of 100 keys, whose purge in the background passes one adopted key and never ends.
+type purgingNode struct{ endlessNode }
+
+func (n purgingNode) Submit(principal string, m *nats.Msg, done func(*nats.Msg)) bool {
+	var ask kvpb.BucketPurgeRequest
+	if m.Subject != api.SubjectBucketPurge || proto.Unmarshal(m.Data, &ask) != nil {
+		return n.endlessNode.Submit(principal, m, done)
+	}
+	steps := map[string]*kvpb.BucketPurgeResponse{
+		"":    {Purged: 100, Next: []byte("/b/"), Background: ask.Background},
+		"/b/": {Purged: 10, Adopted: 1, Next: []byte("/b/next")},
+	}
+	if step := steps[string(ask.From)]; step != nil {
+		body, _ := proto.Marshal(step)
+		done(&nats.Msg{Data: body})
+	}
+	return true
+}
+
+func TestLongPurgeIsAnsweredBeforeItsEnd(t *testing.T) {
+	t.Parallel()
+	nc := serveNode(t, purgingNode{endlessNode{&fakeNode{feeds: make(chan func(*nats.Msg), 1000)}}}, NewMetrics())
+	if reply := string(ask(t, nc, "$JS.API.STREAM.PURGE.KV_b", "").Data); !strings.Contains(reply, `"purged":99`) {
+		t.Error(reply)
+	}
+}

@@ -27,6 +27,7 @@ func (f fields) bucket(m proto.Message) bool {
 		message(f, "settings", &m.Settings)
 		message(f, "state", &m.State)
 		f.bytes("deleting_from", &m.DeletingFrom, filled)
+		f.bytes("purging_from", &m.PurgingFrom, filled)
 	case *kvpb.BucketState:
 		f.int64("entries", &m.Entries, always)
 		f.int64("keys", &m.Keys, always)
@@ -62,6 +63,7 @@ func (f fields) bucket(m proto.Message) bool {
 		f.bytes("from", &m.From, filled)
 		f.bytes("to", &m.To, filled)
 		f.bool("bulk", &m.Bulk, filled)
+		f.bool("background", &m.Background, filled)
 	case *kvpb.BucketDeleteRequest:
 		f.string("bucket", &m.Bucket, always)
 		f.bytes("from", &m.From, filled)
@@ -71,6 +73,7 @@ func (f fields) bucket(m proto.Message) bool {
 		f.int64("purged", &m.Purged, always)
 		f.int64("adopted", &m.Adopted, always)
 		f.bytes("next", &m.Next, filled)
+		f.bool("background", &m.Background, filled)
 	default:
 		return f.bucketEntries(m)
 	}

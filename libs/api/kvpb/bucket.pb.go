@@ -196,7 +196,9 @@ type Bucket struct {
 	CreatedNanos int64                  `protobuf:"varint,4,opt,name=created_nanos,json=createdNanos,proto3" json:"created_nanos,omitempty"` // Unix time
 	State        *BucketState           `protobuf:"bytes,5,opt,name=state,proto3" json:"state,omitempty"`                                    // in responses only
 	// In backups only: the bucket has been deleted, and its keys from this one on are yet to be.
-	DeletingFrom  []byte `protobuf:"bytes,6,opt,name=deleting_from,json=deletingFrom,proto3" json:"deleting_from,omitempty"`
+	DeletingFrom []byte `protobuf:"bytes,6,opt,name=deleting_from,json=deletingFrom,proto3" json:"deleting_from,omitempty"`
+	// In backups only: a purge in the background has yet to delete its keys from this one on.
+	PurgingFrom   []byte `protobuf:"bytes,7,opt,name=purging_from,json=purgingFrom,proto3" json:"purging_from,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -269,6 +271,13 @@ func (x *Bucket) GetState() *BucketState {
 func (x *Bucket) GetDeletingFrom() []byte {
 	if x != nil {
 		return x.DeletingFrom
+	}
+	return nil
+}
+
+func (x *Bucket) GetPurgingFrom() []byte {
+	if x != nil {
+		return x.PurgingFrom
 	}
 	return nil
 }
@@ -1176,14 +1185,17 @@ func (x *BucketEntriesResponse) GetBucketId() uint64 {
 // One request handles a bounded number of keys. Send it again, with next as from, until next
 // is empty.
 type BucketPurgeRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Bucket        string                 `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`
-	Filter        []byte                 `protobuf:"bytes,2,opt,name=filter,proto3" json:"filter,omitempty"`  // as in BucketEntriesRequest; empty: all keys
-	Keep          int64                  `protobuf:"varint,3,opt,name=keep,proto3" json:"keep,omitempty"`     // the last so many entries of each key stay; or
-	Before        int64                  `protobuf:"varint,4,opt,name=before,proto3" json:"before,omitempty"` // entries from this revision on stay
-	From          []byte                 `protobuf:"bytes,5,opt,name=from,proto3" json:"from,omitempty"`
-	To            []byte                 `protobuf:"bytes,6,opt,name=to,proto3" json:"to,omitempty"`      // if not empty, keys from this one on stay
-	Bulk          bool                   `protobuf:"varint,7,opt,name=bulk,proto3" json:"bulk,omitempty"` // allows larger steps, which need more free space. From cluster version 8 on
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Bucket string                 `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`
+	Filter []byte                 `protobuf:"bytes,2,opt,name=filter,proto3" json:"filter,omitempty"`  // as in BucketEntriesRequest; empty: all keys
+	Keep   int64                  `protobuf:"varint,3,opt,name=keep,proto3" json:"keep,omitempty"`     // the last so many entries of each key stay; or
+	Before int64                  `protobuf:"varint,4,opt,name=before,proto3" json:"before,omitempty"` // entries from this revision on stay
+	From   []byte                 `protobuf:"bytes,5,opt,name=from,proto3" json:"from,omitempty"`
+	To     []byte                 `protobuf:"bytes,6,opt,name=to,proto3" json:"to,omitempty"`      // if not empty, keys from this one on stay
+	Bulk   bool                   `protobuf:"varint,7,opt,name=bulk,proto3" json:"bulk,omitempty"` // allows larger steps, which need more free space. From cluster version 8 on
+	// With bulk: a purge of all entries of a large bucket may take effect with its first step, and
+	// is then finished by the cluster.
+	Background    bool `protobuf:"varint,8,opt,name=background,proto3" json:"background,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1267,6 +1279,13 @@ func (x *BucketPurgeRequest) GetBulk() bool {
 	return false
 }
 
+func (x *BucketPurgeRequest) GetBackground() bool {
+	if x != nil {
+		return x.Background
+	}
+	return false
+}
+
 // BucketDeleteRequest deletes a bucket at once, and its keys in steps like those of a purge.
 // The cluster finishes the steps if the client does not. Here, next is not a key.
 type BucketDeleteRequest struct {
@@ -1331,11 +1350,14 @@ func (x *BucketDeleteRequest) GetBulk() bool {
 
 // BucketPurgeResponse answers BucketPurgeRequest and BucketDeleteRequest.
 type BucketPurgeResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Revision      int64                  `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
-	Purged        int64                  `protobuf:"varint,2,opt,name=purged,proto3" json:"purged,omitempty"`   // entries
-	Adopted       int64                  `protobuf:"varint,3,opt,name=adopted,proto3" json:"adopted,omitempty"` // keys that stay because they are adopted
-	Next          []byte                 `protobuf:"bytes,4,opt,name=next,proto3" json:"next,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Revision int64                  `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
+	Purged   int64                  `protobuf:"varint,2,opt,name=purged,proto3" json:"purged,omitempty"`   // entries
+	Adopted  int64                  `protobuf:"varint,3,opt,name=adopted,proto3" json:"adopted,omitempty"` // keys that stay because they are adopted
+	Next     []byte                 `protobuf:"bytes,4,opt,name=next,proto3" json:"next,omitempty"`
+	// The purge has taken effect, and needs no further request. purged then counts all entries, those
+	// of adopted keys included.
+	Background    bool `protobuf:"varint,5,opt,name=background,proto3" json:"background,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1398,6 +1420,13 @@ func (x *BucketPurgeResponse) GetNext() []byte {
 	return nil
 }
 
+func (x *BucketPurgeResponse) GetBackground() bool {
+	if x != nil {
+		return x.Background
+	}
+	return false
+}
+
 var File_libs_api_kvpb_bucket_proto protoreflect.FileDescriptor
 
 const file_libs_api_kvpb_bucket_proto_rawDesc = "" +
@@ -1412,14 +1441,15 @@ const file_libs_api_kvpb_bucket_proto_rawDesc = "" +
 	"\x0fmax_value_bytes\x18\x05 \x01(\x03R\rmaxValueBytes\x12\x16\n" +
 	"\x06config\x18\x06 \x01(\fR\x06config\x12\x1b\n" +
 	"\tallow_ttl\x18\a \x01(\bR\ballowTtl\x12\x1b\n" +
-	"\tmax_bytes\x18( \x01(\x03R\bmaxBytes\"\xdb\x01\n" +
+	"\tmax_bytes\x18( \x01(\x03R\bmaxBytes\"\xfe\x01\n" +
 	"\x06Bucket\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x125\n" +
 	"\bsettings\x18\x02 \x01(\v2\x19.kvorum.v1.BucketSettingsR\bsettings\x12\x0e\n" +
 	"\x02id\x18\x03 \x01(\x04R\x02id\x12#\n" +
 	"\rcreated_nanos\x18\x04 \x01(\x03R\fcreatedNanos\x12,\n" +
 	"\x05state\x18\x05 \x01(\v2\x16.kvorum.v1.BucketStateR\x05state\x12#\n" +
-	"\rdeleting_from\x18\x06 \x01(\fR\fdeletingFrom\"\x91\x02\n" +
+	"\rdeleting_from\x18\x06 \x01(\fR\fdeletingFrom\x12!\n" +
+	"\fpurging_from\x18\a \x01(\fR\vpurgingFrom\"\x91\x02\n" +
 	"\vBucketState\x12\x18\n" +
 	"\aentries\x18\x01 \x01(\x03R\aentries\x12\x12\n" +
 	"\x04keys\x18\x02 \x01(\x03R\x04keys\x12\x14\n" +
@@ -1493,7 +1523,7 @@ const file_libs_api_kvpb_bucket_proto_rawDesc = "" +
 	"\aentries\x18\x02 \x03(\v2\x16.kvorum.v1.BucketEntryR\aentries\x12\x12\n" +
 	"\x04more\x18\x03 \x01(\bR\x04more\x12\x14\n" +
 	"\x05count\x18\x04 \x01(\x03R\x05count\x12\x1b\n" +
-	"\tbucket_id\x18\x05 \x01(\x04R\bbucketId\"\xa8\x01\n" +
+	"\tbucket_id\x18\x05 \x01(\x04R\bbucketId\"\xc8\x01\n" +
 	"\x12BucketPurgeRequest\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x16\n" +
 	"\x06filter\x18\x02 \x01(\fR\x06filter\x12\x12\n" +
@@ -1501,16 +1531,22 @@ const file_libs_api_kvpb_bucket_proto_rawDesc = "" +
 	"\x06before\x18\x04 \x01(\x03R\x06before\x12\x12\n" +
 	"\x04from\x18\x05 \x01(\fR\x04from\x12\x0e\n" +
 	"\x02to\x18\x06 \x01(\fR\x02to\x12\x12\n" +
-	"\x04bulk\x18\a \x01(\bR\x04bulk\"U\n" +
+	"\x04bulk\x18\a \x01(\bR\x04bulk\x12\x1e\n" +
+	"\n" +
+	"background\x18\b \x01(\bR\n" +
+	"background\"U\n" +
 	"\x13BucketDeleteRequest\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\fR\x04from\x12\x12\n" +
-	"\x04bulk\x18\x03 \x01(\bR\x04bulk\"w\n" +
+	"\x04bulk\x18\x03 \x01(\bR\x04bulk\"\x97\x01\n" +
 	"\x13BucketPurgeResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x12\x16\n" +
 	"\x06purged\x18\x02 \x01(\x03R\x06purged\x12\x18\n" +
 	"\aadopted\x18\x03 \x01(\x03R\aadopted\x12\x12\n" +
-	"\x04next\x18\x04 \x01(\fR\x04nextB(Z&github.com/kvorum/kvorum/libs/api/kvpbb\x06proto3"
+	"\x04next\x18\x04 \x01(\fR\x04next\x12\x1e\n" +
+	"\n" +
+	"background\x18\x05 \x01(\bR\n" +
+	"backgroundB(Z&github.com/kvorum/kvorum/libs/api/kvpbb\x06proto3"
 
 var (
 	file_libs_api_kvpb_bucket_proto_rawDescOnce sync.Once

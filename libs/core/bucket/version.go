@@ -10,7 +10,7 @@ func Supported(members *command.Roster, c *command.Command) error {
 	switch {
 	case len(c.GetBucketWrite().GetDuplicateId()) > 0:
 		return roster.Require(members, roster.Version8, "a write with duplicate_id")
-	case c.GetBucketPurge().GetBulk(), c.GetBucketDelete().GetBulk():
+	case c.GetBucketPurge().GetBulk(), c.GetBucketPurge().GetBackground(), c.GetBucketDelete().GetBulk():
 		return roster.Require(members, roster.Version8, "a bulk step")
 	}
 	return nil

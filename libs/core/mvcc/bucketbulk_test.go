@@ -118,7 +118,10 @@ func (b *bucketMachine) describeBucket() string {
 func TestBucketFieldsNeedVersion8(t *testing.T) {
 	b := newBucketMachineAt(t, defaultLimits, roster.Version7)
 	b.run(`bucket_set {name: "a"}`)
-	for _, text := range []string{`bucket_purge {bucket: "a" bulk: true}`, `bucket_delete {bucket: "a" bulk: true}`, `bucket_write {key: "/a/k" duplicate_id: "x"}`} {
+	for _, text := range []string{
+		`bucket_purge {bucket: "a" bulk: true}`, `bucket_purge {bucket: "a" background: true}`, `bucket_delete {bucket: "a" bulk: true}`,
+		`bucket_write {key: "/a/k" duplicate_id: "x"}`,
+	} {
 		if res := b.apply(bucketCommand(t, text)).Results[0][0]; res.Err == nil || res.Err.Kind != api.KindUnavailable {
 			t.Errorf("%s: %+v", text, res)
 		}

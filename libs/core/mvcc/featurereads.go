@@ -45,6 +45,9 @@ func (p *Published) Bucket(name string) *kvpb.Bucket { return p.buckets.Find(nam
 // progress. A leader proposes it, because the client that began the deletion may be gone.
 func (p *Published) DeletionStep() *kvpb.BucketDeleteRequest { return p.buckets.DeletionStep() }
 
+// PurgeStep is DeletionStep for the purge of a bucket in the background.
+func (p *Published) PurgeStep() *kvpb.BucketPurgeRequest { return p.buckets.PurgeStep(p.rules) }
+
 // BucketInfo returns a bucket with as much of its state as the principal may see.
 func (p *Published) BucketInfo(principal string, r *kvpb.BucketInfoRequest) (*kvpb.BucketResponse, error) {
 	return readBuckets(p, func(s *buckets.Snapshot) (*kvpb.BucketResponse, error) { return s.Info(principal, r.Name) })

@@ -53,6 +53,9 @@ func contents(t *testing.T, m *Machine) *kvpb.BackupPage {
 		if len(r.Owner.GetDeletingFrom()) > 0 {
 			r.Owner.DeletingFrom = r.Prefix // a restored deletion may visit the remaining keys again
 		}
+		if len(r.Owner.GetPurgingFrom()) > 0 {
+			r.Owner.PurgingFrom = r.Prefix // and so may a purge
+		}
 	}
 	return &kvpb.BackupPage{Kvs: all.Kvs, Subs: all.Subs, Leases: all.Leases, Auth: &kvpb.BackupAuth{Changes: all.Auth.Changes}, Rules: all.Rules, Versions: all.Versions}
 }

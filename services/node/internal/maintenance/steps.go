@@ -11,15 +11,19 @@ import (
 	"github.com/kvorum/kvorum/libs/core/roster"
 )
 
-// finishDeletions proposes the remaining steps of deleted buckets.
+// finishDeletions proposes the remaining steps of deleted and purged buckets.
 func (s *Space) finishDeletions(ctx context.Context) {
-	s.proposeSteps(ctx, "a step of a bucket's deletion failed", func(p *mvcc.Published) *command.Command {
-		step := p.DeletionStep()
-		if step == nil {
-			return nil
+	bulk := func(p *mvcc.Published) bool { return p.Roster.GetVersion() >= roster.Version8 && !s.least().Scarce() }
+	s.proposeSteps(ctx, "a step of a bucket's deletion or purge failed", func(p *mvcc.Published) *command.Command {
+		if step := p.DeletionStep(); step != nil {
+			step.Bulk = bulk(p)
+			return &command.Command{Op: &command.Command_BucketDelete{BucketDelete: step}}
 		}
-		step.Bulk = p.Roster.GetVersion() >= roster.Version8 && !s.least().Scarce()
-		return &command.Command{Op: &command.Command_BucketDelete{BucketDelete: step}}
+		if step := p.PurgeStep(); step != nil {
+			step.Bulk = bulk(p)
+			return &command.Command{Op: &command.Command_BucketPurge{BucketPurge: step}}
+		}
+		return nil
 	})
 }
 

@@ -119,20 +119,20 @@ func (a *Applier) setBucket(r *kvpb.BucketSetRequest, id uint64) (*kvpb.BucketRe
 		return nil, api.Errorf(api.KindTooLarge, "there are %d buckets already: delete one first", len(a.buckets))
 	case old == nil:
 	case proto.Equal(old.Settings, next.Settings):
-		return &kvpb.BucketResponse{Revision: now.Revision, Bucket: old.Bucket}, nil
+		return &kvpb.BucketResponse{Revision: now.Revision, Bucket: withoutCursors(old.Bucket)}, nil
 	case !r.Update:
 		return nil, api.Errorf(api.KindBucketExists, "the bucket %q exists with other settings", r.Name)
 	default:
 		if err := a.changeTTL(old, next.Settings.TtlMillis); err != nil {
 			return nil, err
 		}
-		next.Id, next.CreatedNanos = old.Id, old.CreatedNanos
+		next.Id, next.CreatedNanos, next.PurgingFrom = old.Id, old.CreatedNanos, old.PurgingFrom
 	}
 	a.store.Journal(journaled)
 	if err := a.rules.SetRule(api.BucketPrefix(r.Name), true, policy(next.Settings)); err != nil {
 		return nil, err
 	}
-	return &kvpb.BucketResponse{Revision: now.Revision, Bucket: next}, a.storeBucket(next)
+	return &kvpb.BucketResponse{Revision: now.Revision, Bucket: withoutCursors(next)}, a.storeBucket(next)
 }
 
 // storeBucket writes a bucket's row. The command must not fail afterwards.

@@ -34,6 +34,9 @@ func (Owner) Verify(r *kvpb.BackupRule) error {
 	if e := bucket.Check(&kvpb.BucketDeleteRequest{Bucket: b.Name, From: b.DeletingFrom}); e != nil {
 		return e
 	}
+	if e := bucket.Check(&kvpb.BucketPurgeRequest{Bucket: b.Name, From: b.PurgingFrom}); e != nil {
+		return e
+	}
 	if !r.Bucket || string(r.Prefix) != api.BucketPrefix(b.Name) || b.Settings == nil || b.State != nil || retention.LoadedRule(r).Policy != policy(b.Settings) {
 		return errors.New("it does not match its bucket")
 	}

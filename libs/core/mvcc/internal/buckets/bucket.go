@@ -49,6 +49,11 @@ func newStored(b *kvpb.Bucket) *stored {
 	return &stored{Bucket: b, prefix: api.BucketPrefix(b.Name), window: duplicateWindow(b)}
 }
 
+// withoutCursors returns what responses show of a bucket's row.
+func withoutCursors(b *kvpb.Bucket) *kvpb.Bucket {
+	return &kvpb.Bucket{Name: b.Name, Settings: b.Settings, Id: b.Id, CreatedNanos: b.CreatedNanos}
+}
+
 func rowKey(name string) []byte { return append([]byte{Prefix}, name...) }
 
 func decode(key, encoded []byte) (*kvpb.Bucket, error) {

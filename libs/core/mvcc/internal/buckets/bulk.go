@@ -30,7 +30,7 @@ func (a *Applier) restart(rule *retained.Rule, c *command.Command) (*kvpb.Bucket
 		resp.Next = []byte(rule.Prefix)
 	}
 	a.store.Journal(c)
-	return resp, a.rules.Writer().Restart(rule, now.Revision)
+	return resp, a.rules.Writer().Restart(rule, now.Revision, c.GetBucketPurge().GetBackground())
 }
 
 // deleteRun is deleteOwned for a range that begins with more such keys in a row than an ordinary step
@@ -40,6 +40,7 @@ func (a *Applier) deleteRun(rule *retained.Rule, from, end []byte, drop retained
 		return false, nil
 	}
 	var next []byte
+	var newest int64
 	keys, weight, members := 0, 0, a.store.Command().Roster
 	err := a.store.Scan(from, end, func(key []byte, k Key) (bool, error) {
 		rec, err := k.Record()
@@ -48,7 +49,7 @@ func (a *Applier) deleteRun(rule *retained.Rule, from, end []byte, drop retained
 			return false, err
 		}
 		k.Select()
-		keys, weight = keys+1, weight+StepWeight(members, key)
+		keys, weight, newest = keys+1, weight+StepWeight(members, key), max(newest, rec.Mod)
 		return true, nil
 	})
 	if err != nil || weight <= a.StepKeys {
@@ -60,5 +61,5 @@ func (a *Applier) deleteRun(rule *retained.Rule, from, end []byte, drop retained
 	resp.Purged += int64(keys)
 	a.rules.Marking = retained.Marking{NoMarker: true, Bulk: true}
 	a.store.PurgeRange(from, end)
-	return true, a.rules.Writer().Survey(rule, from, end)
+	return true, a.rules.Writer().Survey(rule, from, end, newest)
 }

@@ -83,7 +83,7 @@ func (a *Applier) deleteBucket(r *kvpb.BucketDeleteRequest) (*kvpb.BucketPurgeRe
 // storeDeletion records the key at which a bucket's deletion continues.
 func (a *Applier) storeDeletion(in *stored, cursor []byte) error {
 	next := proto.CloneOf(in.Bucket)
-	next.DeletingFrom = cursor
+	next.DeletingFrom, next.PurgingFrom = cursor, nil
 	return a.storeBucket(next)
 }
 

@@ -68,8 +68,8 @@ func (s *Snapshot) List(principal string, r *kvpb.BucketListRequest) (*kvpb.Buck
 
 // describe returns the bucket with its state.
 func (b *reader) describe(principal string) (*kvpb.Bucket, error) {
-	state := &kvpb.BucketState{}
-	described := &kvpb.Bucket{Name: b.Name, Settings: b.Settings, Id: b.Id, CreatedNanos: b.CreatedNanos, State: state}
+	described, state := withoutCursors(b.Bucket), &kvpb.BucketState{}
+	described.State = state
 	key, end := bucket.Range(b.Name)
 	state.Hidden = !b.snapshot.Judge.Allows(principal, auth.Need{Key: key, End: end})
 	if state.Hidden {

@@ -23,8 +23,10 @@ func (a *Applier) purgeBucket(r *kvpb.BucketPurgeRequest) (*kvpb.BucketPurgeResp
 	if err != nil {
 		return nil, err
 	}
-	if r.Bulk && purgesAll(r) && a.restarts(rule) {
-		return a.restart(rule, &command.Command{Op: &command.Command_BucketPurge{BucketPurge: r}})
+	if r.Bulk && purgesAll(r) {
+		if resp, err := a.beginBulkPurge(in, rule, r); resp != nil || err != nil {
+			return resp, err
+		}
 	}
 	filter, from, end := purgeRange(r)
 	if len(r.To) > 0 && bytes.Compare(r.To, end) < 0 {
@@ -46,12 +48,16 @@ func (a *Applier) purgeBucket(r *kvpb.BucketPurgeRequest) (*kvpb.BucketPurgeResp
 	if r.Keep == 0 && !deleted && err == nil {
 		err = a.deleteOwned(rule, from, end, drop, resp)
 	}
+	ended := false
+	if err == nil && in.purging() {
+		ended, err = a.advancePurge(in, rule, r, resp)
+	}
 	// Even a step that found nothing is recorded: a restore may have versions that a sweep had removed here.
 	old := a.version() < roster.Version4
 	resp.Revision = a.store.Command().CurrentRevision()
 	if resp.Purged > 0 || !old {
 		done := proto.CloneOf(r)
-		done.Bulk = false
+		done.Bulk, done.Background = false, ended
 		if old { // see correctPurge
 			stop = resp.Next
 		}
@@ -71,7 +77,7 @@ func (a *Applier) deleteOwned(rule *retained.Rule, from, end []byte, drop retain
 		return nil
 	}
 	a.rules.Marking = retained.Marking{NoMarker: true}
-	left := a.StepKeys
+	left, newest := a.StepKeys, int64(0)
 	err := a.store.Scan(from, end, func(key []byte, k Key) (bool, error) {
 		if left <= 0 {
 			resp.Next = bytes.Clone(key)
@@ -89,7 +95,7 @@ func (a *Applier) deleteOwned(rule *retained.Rule, from, end []byte, drop retain
 			resp.Adopted++
 			return true, nil
 		}
-		resp.Purged++
+		resp.Purged, newest = resp.Purged+1, max(newest, rec.Mod)
 		return true, k.Purge()
 	})
 	if err != nil {
@@ -98,13 +104,18 @@ func (a *Applier) deleteOwned(rule *retained.Rule, from, end []byte, drop retain
 	if resp.Next != nil {
 		end = resp.Next
 	}
-	return a.rules.Writer().Survey(rule, from, end)
+	return a.rules.Writer().Survey(rule, from, end, newest)
 }
 
 // purgesAll reports whether a request begins a purge of all entries.
 func purgesAll(r *kvpb.BucketPurgeRequest) bool {
+	return unfiltered(r) && r.Before == 0 && len(r.From) == 0
+}
+
+// unfiltered reports whether only From and Before limit a purge.
+func unfiltered(r *kvpb.BucketPurgeRequest) bool {
 	allKeys := len(r.Filter) == 0 || string(r.Filter) == api.BucketPrefix(r.Bucket)+">"
-	return allKeys && r.Keep == 0 && r.Before == 0 && len(r.From)+len(r.To) == 0
+	return allKeys && r.Keep == 0 && len(r.To) == 0
 }
 
 // purgeRange returns the filter of a purge and the range of its keys, from r.From on.

@@ -119,7 +119,7 @@ func (b *reader) find(principal string, r *kvpb.BucketGetRequest) (*retained.Ver
 		}
 		return b.first(q)
 	}
-	if v, err := retention.LiveVersion(b.snapshot.State, r.Key); err != nil || v != nil {
+	if v, err := retention.LiveVersion(b.snapshot.State, r.Key); err != nil || v != nil && !b.rule.Hides(v) {
 		return v, err
 	}
 	marker, err := b.Marker(b.rule, r.Key)

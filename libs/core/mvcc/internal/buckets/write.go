@@ -56,10 +56,15 @@ func (a *Applier) expectEntry(in *stored, key []byte, want int64) error {
 	if err != nil {
 		return err
 	}
-	if last == 0 {
+	if last == 0 || in.purging() {
 		rule, err := in.rule(a.rules.Rules())
 		if err != nil {
 			return err
+		}
+		if hidden, err := a.rules.Writer().HidesKey(rule, key); err != nil {
+			return err
+		} else if hidden {
+			last = 0
 		}
 		marker, err := a.rules.Writer().Marker(rule, key)
 		if err != nil {

@@ -68,6 +68,7 @@ func (r *Reader) Save(rule *Rule, from Place, fn func(Saved) (taken bool, err er
 func (w *Writer) LoadRule(saved Rule) error {
 	r := w.create(Rule{
 		Prefix: saved.Prefix, Bucket: saved.Bucket, Policy: saved.Policy, Since: saved.Since, Forgotten: saved.Forgotten, Last: saved.Last,
+		Purging: saved.Purging,
 	})
 	w.changed(r)
 	if err := w.pass(r); err != nil {

@@ -77,7 +77,7 @@ func (r *Reader) Ordered(rule *Rule, q Query) (p Page, err error) {
 // revisions of a bucket it takes constant time.
 func (r *Reader) Count(rule *Rule, q Query) (n int64, err error) {
 	s := r.newScan(rule, q)
-	if q.After.Revision > 0 || s.q.Through < rule.Last || !rule.Bucket || rule.adopting {
+	if q.After.Revision > 0 || s.q.Through < rule.Last || !rule.Bucket || rule.adopting || rule.Purging {
 		index, err := s.run()
 		if index != nil {
 			return index.found, err
@@ -274,6 +274,8 @@ func (s *listScan) miss(span Span, key []byte) []byte {
 // add offers the selected versions of one list.
 func (s *listScan) add(l *list, markers *markerReader) error {
 	switch {
+	case s.rule.Hides(l.live):
+		return nil
 	case s.unbounded && s.q.NewestOnly:
 		s.found += min(l.readable(), 1)
 		return nil

@@ -29,7 +29,17 @@ func (w *Writer) Record(change *Version, m Marking) error {
 		if err != nil {
 			return err
 		}
-		if err := w.record(l, *change, m); err != nil {
+		marking := m
+		if change.Expired { // the expiry of a purged key leaves no marker
+			hidden, err := w.replacesHidden(l.rule, l.key)
+			if err != nil {
+				return err
+			}
+			if hidden {
+				marking = Marking{NoMarker: true, Bulk: true}
+			}
+		}
+		if err := w.record(l, *change, marking); err != nil {
 			return err
 		}
 	}
@@ -92,7 +102,7 @@ func (w *Writer) record(l *list, change Version, m Marking) error {
 		w.append(l, &change)
 		w.setMarker(l, &change)
 		l.due = earliest(l.due, r.expiry(&change, true))
-	} else if r.tracks(l.key) {
+	} else if r.tracks(&change) {
 		w.countLive(r, &change, 1)
 	}
 	if r.Bucket && change.Deleted && m.NoMarker { // removing the marker records the deletion in Rule.Forgotten
@@ -107,15 +117,14 @@ func (w *Writer) record(l *list, change Version, m Marking) error {
 // replace handles the live record that a change at the given revision has replaced, if there was one. It takes the
 // record out of a bucket's counts and index, and gives it a row if archive is set.
 func (w *Writer) replace(l *list, revision int64, archive bool) error {
-	tracked := l.rule.tracks(l.key)
-	if !tracked && !archive {
+	if !archive && !l.rule.tracksNew && !l.rule.adopted(l.key) {
 		return nil
 	}
 	prev, err := w.live.Replaced(l.key, !archive)
-	if err != nil || prev == nil {
+	if err != nil || prev == nil || l.rule.Hides(prev) {
 		return err
 	}
-	if tracked {
+	if l.rule.tracks(prev) {
 		w.countLive(l.rule, prev, -1)
 	}
 	if !archive {

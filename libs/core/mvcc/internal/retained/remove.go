@@ -34,8 +34,9 @@ func (w *Writer) remove(r *Rule) error {
 }
 
 // Restart replaces a bucket's rule by a new one, which has only the live records. revision is the store's current one.
-func (w *Writer) Restart(r *Rule, revision int64) error {
-	next := Rule{Prefix: r.Prefix, Bucket: r.Bucket, Policy: r.Policy, Since: Moment{revision, w.now}, Last: r.Last}
+// With purging, the new rule hides the keys that were created through a bucket.
+func (w *Writer) Restart(r *Rule, revision int64, purging bool) error {
+	next := Rule{Prefix: r.Prefix, Bucket: r.Bucket, Policy: r.Policy, Since: Moment{revision, w.now}, Last: r.Last, Purging: purging, tracksNew: purging}
 	if err := w.SetRule(r.Prefix, r.Bucket, Policy{}, revision); err != nil {
 		return err
 	}

@@ -60,6 +60,8 @@ type Rule struct {
 	Forgotten Moment
 	// Last is the newest revision that a list of the rule has had. No row or index entry has a later one.
 	Last int64
+	// Purging says that the rule hides the keys that a purge has yet to delete: see hidden.go.
+	Purging bool
 
 	// id is in the state keys of the rule's rows. It is at least 1, and is never used for another rule.
 	id uint64
@@ -84,6 +86,8 @@ type Rule struct {
 	// adopting says that the live records from cursor on are neither counted nor indexed yet. It is set only during
 	// the first pass of a bucket's rule.
 	adopting bool
+	// tracksNew exempts the records that were written after Since from adoption: they are counted and indexed at once.
+	tracksNew bool
 
 	// hold is a lower bound for the valueAt of all uncopied rows. It is 0 only if there are none.
 	hold store.TS
@@ -95,7 +99,7 @@ type Rule struct {
 // fields encodes or decodes the rule's row.
 func (r *Rule) fields(c *codec) {
 	c.text(&r.Prefix)
-	c.flags(&r.Bucket, &r.removed, &r.passing, &r.passAgain, &r.adopting)
+	c.flags(&r.Bucket, &r.removed, &r.passing, &r.passAgain, &r.adopting, &r.Purging, &r.tracksNew)
 	c.ints(&r.Policy.Versions, &r.ReplacedForMillis, &r.MaxAgeMillis, &r.DeletedForMillis, &r.ExpiredForMillis,
 		&r.Counts.Versions, &r.Bytes, &r.Keys, &r.LiveBytes, &r.Deleted,
 		&r.Since.Revision, &r.Since.Time, &r.Forgotten.Revision, &r.Forgotten.Time, &r.Last, &r.due, &r.queued, &r.deletedRows)
@@ -123,9 +127,19 @@ func (r *Rule) Through(revision int64) *Rule {
 // keys returns the range of the keys that the rule covers.
 func (r *Rule) keys() keyspace.Range { return keyspace.Prefix([]byte(r.Prefix)) }
 
-// tracks reports whether a key's live record is counted and indexed.
-func (r *Rule) tracks(key []byte) bool {
+// adopted reports whether the rule is a bucket's, and its first pass has left a key behind.
+func (r *Rule) adopted(key []byte) bool {
 	return r.Bucket && (!r.adopting || string(key) < string(r.cursor))
+}
+
+// adoptable reports whether a live record is counted and indexed when the first pass reaches it.
+func (r *Rule) adoptable(v *Version) bool { return !r.Hides(v) && !r.tracksAtOnce(v.Mod) }
+
+func (r *Rule) tracksAtOnce(revision int64) bool { return r.tracksNew && revision > r.Since.Revision }
+
+// tracks reports whether a live record is counted and indexed.
+func (r *Rule) tracks(v *Version) bool {
+	return r.tracksAtOnce(v.Mod) || r.adopted(v.Key) && !r.Hides(v)
 }
 
 // requestPass makes sure that a pass visits every key from now on. If the current pass has already left some keys

@@ -16,9 +16,10 @@ type survey struct {
 
 // Survey announces that the current command changes nothing but to delete keys of [key, end) from the bucket with the
 // rule r. It looks only at a rule that is still adopting, because an older one can have many deleted heads to pass.
-func (w *Writer) Survey(r *Rule, key, end []byte) error {
+// None of the keys was written after the revision newest.
+func (w *Writer) Survey(r *Rule, key, end []byte, newest int64) error {
 	keys := keyspace.Of(key, end)
-	if !r.adopting || keys.Empty() {
+	if !r.adopting || keys.Empty() || r.tracksAtOnce(newest) {
 		return nil
 	}
 	heads := headKeys(r.id, keys)

@@ -224,7 +224,7 @@ func (w *Writer) visit(l *list) (done bool, err error) {
 		}
 	}
 	w.budget.StepRows--
-	if l.live != nil { // only an adopting pass reads live records
+	if l.live != nil && l.rule.adoptable(l.live) { // only an adopting pass reads live records
 		w.countLive(l.rule, l.live, 1)
 	}
 	return true, nil

@@ -2,21 +2,33 @@ package retained
 
 import "github.com/kvorum/kvorum/internal/keys/keyspace"
 
+// LiveKeys counts the keys that a rule covers, whether or not it has adopted or hides them.
+func (r *Reader) LiveKeys(rule *Rule) (int64, error) {
+	all := rule.keys()
+	return r.live.Count(all.Lower, all.End())
+}
+
 // AsAdopted returns the counts and the last revision that a bucket's rule will have once it has adopted its keys. If
-// it is adopting and has more than limit versions, only their numbers are right, and complete is false.
+// it is adopting and has more than limit versions, hidden ones included, complete is false. Only the numbers of
+// versions and keys are right then, and if the rule is Purging, those lack the keys that it has yet to adopt.
 func (r *Reader) AsAdopted(rule *Rule, limit int64) (counts Counts, last int64, complete bool, err error) {
 	counts, last = rule.Counts, rule.Last
 	if !rule.adopting {
 		return counts, last, true, nil
 	}
-	rest := rule.keys().Intersect(keyspace.Range{Lower: rule.cursor})
-	n, err := r.live.Count(rest.Lower, rest.End())
-	counts.Versions, counts.Keys = counts.Versions+n, counts.Keys+n
-	if err != nil || counts.Versions > limit {
+	keys, err := r.LiveKeys(rule)
+	if versions := counts.Versions - counts.Keys + keys; err != nil || versions > limit {
+		if !rule.Purging {
+			counts.Versions, counts.Keys = versions, keys
+		}
 		return counts, last, false, err
 	}
+	rest := rule.keys().Intersect(keyspace.Range{Lower: rule.cursor})
 	err = r.live.Scan(rest.Lower, rest.End(), func(v *Version) (bool, error) {
-		counts.Bytes, counts.LiveBytes, last = counts.Bytes+v.bytes(), counts.LiveBytes+v.bytes(), max(last, v.Mod)
+		if rule.adoptable(v) {
+			counts.Versions, counts.Keys = counts.Versions+1, counts.Keys+1
+			counts.Bytes, counts.LiveBytes, last = counts.Bytes+v.bytes(), counts.LiveBytes+v.bytes(), max(last, v.Mod)
+		}
 		return true, nil
 	})
 	return counts, last, true, err

@@ -26,11 +26,15 @@ func (w *Writer) Growth(key []byte, steps ...Step) (growth int64, err error) {
 		if err != nil {
 			return 0, err
 		}
+		hidden, err := w.replacesHidden(r, key)
+		if err != nil {
+			return 0, err
+		}
 		// The loop follows record, but only with the number of rows.
 		var added []int64 // the bytes of each new row
 		rows, keep := l.rows(), r.Policy.Versions-1
-		for _, step := range steps {
-			if step.Replaced >= 0 && (keep > 0 || rows > dropsPerWrite) {
+		for i, step := range steps {
+			if step.Replaced >= 0 && (i > 0 || !hidden) && (keep > 0 || rows > dropsPerWrite) {
 				rows, added = rows+1, append(added, int64(len(key))+step.Replaced)
 			}
 			rows = max(min(rows, keep), rows-dropsPerWrite)

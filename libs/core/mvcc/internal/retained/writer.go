@@ -236,7 +236,7 @@ func (w *Writer) writeShared() {
 // changed adds a new or changed rule to the digest, and has its row written with the current command.
 func (w *Writer) changed(r *Rule) {
 	w.rulesChanged = true
-	w.digest(effectRule, []byte(r.Prefix), int64(r.id), packBits(r.Bucket), r.Policy.Versions, r.ReplacedForMillis, r.MaxAgeMillis,
+	w.digest(effectRule, []byte(r.Prefix), int64(r.id), packBits(r.Bucket, r.Purging), r.Policy.Versions, r.ReplacedForMillis, r.MaxAgeMillis,
 		r.DeletedForMillis, r.ExpiredForMillis, r.Since.Revision, r.Since.Time, r.Forgotten.Revision)
 }
 

@@ -128,6 +128,7 @@ func backupRule(r *retained.Rule) *kvpb.BackupRule {
 func LoadedRule(r *kvpb.BackupRule) retained.Rule {
 	return retained.Rule{
 		Prefix: string(r.Prefix), Bucket: r.Bucket, Since: momentOf(r.Since), Forgotten: momentOf(r.Forgotten), Last: r.LastRevision,
+		Purging: len(r.Owner.GetPurgingFrom()) > 0,
 		Policy: retained.Policy{
 			Versions: r.Versions, ReplacedForMillis: r.ReplacedForMillis, MaxAgeMillis: r.MaxAgeMillis,
 			DeletedForMillis: r.DeletedForMillis, ExpiredForMillis: r.ExpiredForMillis,
