@@ -83,9 +83,9 @@ func (s *Split) route(raw net.Conn) {
 	}
 	_ = c.SetDeadline(time.Time{})
 	if string(head) == hello && !isMixed(c) {
-		s.GRPC.give(accepted{Conn: &conn{Conn: c, head: head, bytes: s.bytes}})
+		s.GRPC.give(accepted{Conn: &conn{Conn: c, head: head, out: &pingDelayer{out: c}, bytes: s.bytes}})
 	} else {
-		s.HTTP.give(accepted{Conn: &conn{Conn: c, head: head, bytes: new(Traffic)}})
+		s.HTTP.give(accepted{Conn: &conn{Conn: c, head: head, out: c, bytes: new(Traffic)}})
 	}
 }
 
@@ -118,6 +118,7 @@ func (b *lane) Close() error {
 type conn struct {
 	net.Conn
 	head  []byte
+	out   io.Writer
 	bytes *Traffic
 }
 
@@ -146,7 +147,7 @@ func (c *conn) Read(p []byte) (n int, err error) {
 }
 
 func (c *conn) Write(p []byte) (int, error) {
-	n, err := c.Conn.Write(p)
+	n, err := c.out.Write(p)
 	c.bytes.Sent.Add(int64(n))
 	return n, err
 }

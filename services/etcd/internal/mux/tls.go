@@ -68,7 +68,7 @@ func (t Terminator) accept(c net.Conn) (net.Conn, error) {
 		if _, err := io.ReadFull(c, first); err != nil {
 			return nil, err
 		}
-		c = (&conn{Conn: c, head: first, bytes: new(Traffic)})
+		c = (&conn{Conn: c, head: first, out: c, bytes: new(Traffic)})
 		if first[0] != handshakeRecord {
 			return c, nil
 		}
