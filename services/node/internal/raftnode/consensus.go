@@ -76,6 +76,7 @@ func (c *consensus) step(in inputs) {
 			break
 		}
 	}
+	c.node.commit.Store(c.member.Replica.Commit())
 	if now-c.measured >= replica.TickNanos {
 		c.measured = now
 		c.node.quorumLatency.Store(c.member.Replica.QuorumLatency())

@@ -86,7 +86,11 @@ type Node struct {
 	started atomic.Bool
 	behind  atomic.Bool
 
-	quorumLatency atomic.Int64 // a copy of the replica's
+	promptness promptness
+
+	// Copies of the replica's.
+	quorumLatency atomic.Int64
+	commit        atomic.Uint64
 }
 
 // Open loads the state as of the last checkpoint. The node lives until ctx ends.

@@ -71,11 +71,18 @@ func (s *Server) fromBus(op *wire.Operation, m *nats.Msg) *request {
 }
 
 // ServeLocal answers a request of the gateway in this process, if the bus would deliver it to this
-// node. It is authorized, limited, counted and logged like one from the bus.
+// node. It is authorized, limited, counted and logged like one from the bus. After nats.ErrNoResponders, the gateway uses the bus.
+//
+// A follower also answers polls for the leader's events, unless it lags (decision 18).
 func (s *Server) ServeLocal(ctx context.Context, m *nats.Msg, timeout <-chan time.Time) (*nats.Msg, error) {
 	op := s.router.Local(m.Subject)
-	if m.Subject == api.SubjectFeedLeader && s.Raft.Role().Serving {
-		op = wire.FeedLeader
+	var late <-chan struct{} // not nil if this node answers a poll in place of the leader
+	if m.Subject == api.SubjectFeedLeader {
+		if s.Raft.Role().Serving {
+			op = wire.FeedLeader
+		} else if ended, prompt := s.Raft.Prompt(); prompt && s.router.Local(api.SubjectFeed) != nil {
+			op, late = wire.FeedLeader, ended
+		}
 	}
 	// After enabling authentication, the gateway logs in to wait until its connection is no longer anonymous.
 	if op == nil || m.Subject == api.SubjectLogin {
@@ -89,7 +96,12 @@ func (s *Server) ServeLocal(ctx context.Context, m *nats.Msg, timeout <-chan tim
 	s.receive(op, r)
 	select {
 	case reply := <-r.local:
+		if late != nil && reply.Header.Get(api.HeaderError) != "" { // the leader may have more history
+			return nil, nats.ErrNoResponders
+		}
 		return reply, nil
+	case <-late:
+		return nil, nats.ErrNoResponders
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	case <-timeout:
