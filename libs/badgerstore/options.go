@@ -33,7 +33,7 @@ const smallDiskBytes = 2 << 30
 
 const (
 	defaultSegmentBytes = 16 << 20
-	defaultTailBytes    = 4 << 20
+	defaultTailBytes    = 1 << 20
 	defaultAtOnceBytes  = 64 << 20
 )
 

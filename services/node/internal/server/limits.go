@@ -16,7 +16,7 @@ const (
 	lockEventBytes     = 256
 
 	// recentBytesMax bounds the events kept in memory for the feed.
-	recentBytesMax = 8 << 20
+	recentBytesMax = 2 << 20
 	// subscribedPause is between two looks of a poll for events that have a subscriber:
 	// under load most of them have none.
 	subscribedPause = 5 * time.Millisecond
