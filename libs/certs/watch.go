@@ -4,17 +4,17 @@ import (
 	"context"
 	"os"
 	"time"
+
+	"github.com/kvorum/kvorum/internal/flow/wait"
 )
 
 // statEvery is how often Watch checks the CA file's modification time. It bounds how long a
 // connection outlives its CA.
-const statEvery = 100 * time.Millisecond
+const statEvery = wait.Tick
 
 // Watch reloads the files until ctx ends, without waiting for a handshake. When a CA is removed,
 // it closes the accepted connections whose client certificate that CA issued.
 func (s *Source) Watch(ctx context.Context) {
-	tick := time.NewTicker(statEvery)
-	defer tick.Stop()
 	var modified time.Time
 	var checked *loaded
 	for {
@@ -28,10 +28,8 @@ func (s *Source) Watch(ctx context.Context) {
 			checked = l
 			s.closeUntrusted()
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.Idle(ctx, statEvery) {
 			return
-		case <-tick.C:
 		}
 	}
 }

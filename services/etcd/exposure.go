@@ -35,7 +35,7 @@ func warnIfOpen(ctx context.Context, st *store, address string, log *slog.Logger
 				asked = connection
 			}
 		}
-		if !wait.Sleep(ctx, time.Second) {
+		if !wait.Idle(ctx, time.Second) {
 			return
 		}
 	}

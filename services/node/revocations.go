@@ -26,7 +26,7 @@ func (c *Config) saveRevocations(ctx context.Context) {
 	if c.Certs == nil {
 		return
 	}
-	for failed := false; ; wait.Sleep(ctx, time.Second) {
+	for failed := false; ; wait.Idle(ctx, time.Second) {
 		last := ctx.Err() != nil
 		err := c.Certs.SaveRevocations(filepath.Join(c.DataDir, revocationsFile))
 		if err != nil && !failed {

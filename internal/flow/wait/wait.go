@@ -4,12 +4,8 @@ package wait
 
 import (
 	"context"
-	"iter"
 	"time"
 )
-
-// Tick is the period of routine checks. They share it so that an idle process wakes once for all.
-const Tick = 250 * time.Millisecond
 
 // Signal wakes one receiver. Notifications that arrive before it wakes count as one.
 type Signal chan struct{}
@@ -32,24 +28,6 @@ func Sleep(ctx context.Context, d time.Duration) bool {
 		return false
 	case <-time.After(d):
 		return ctx.Err() == nil
-	}
-}
-
-// Every yields once per period until ctx ends.
-func Every(ctx context.Context, period time.Duration) iter.Seq[time.Time] {
-	return func(yield func(time.Time) bool) {
-		ticker := time.NewTicker(period)
-		defer ticker.Stop()
-		for {
-			select {
-			case <-ctx.Done():
-				return
-			case now := <-ticker.C:
-				if !yield(now) {
-					return
-				}
-			}
-		}
 	}
 }
 

@@ -73,7 +73,7 @@ func (g *Guard) run() {
 		if slices.Contains(g.CheckRoutes(), identity.Identity{}) { // see isNode
 			pause = wait.Tick
 		}
-		time.Sleep(pause)
+		time.Sleep(wait.Aligned(pause))
 	}
 }
 

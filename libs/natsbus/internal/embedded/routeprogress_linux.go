@@ -7,6 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
 )
 
@@ -17,7 +18,7 @@ const progressEvery = 500 * time.Millisecond
 // and pongs wait behind data: on a long link, one megabyte takes longer than they may. A route with more than
 // RouteBacklogBytes must answer in time, because the server has no other bound for its queue.
 func (e *Server) keepBusyRoutes() {
-	for checked := time.Now(); e.NATS.Running(); time.Sleep(progressEvery) {
+	for checked := time.Now(); e.NATS.Running(); time.Sleep(wait.Aligned(progressEvery)) {
 		since := checked
 		checked = time.Now()
 		natsx.ResetRoutePings(e.NATS, func(conn net.Conn, backlog int64) bool {

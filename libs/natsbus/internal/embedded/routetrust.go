@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
 )
 
@@ -13,7 +14,7 @@ const reverifyEvery = time.Second
 // reverifyRoutes closes the routes that verify no longer accepts, such as after their CA was
 // removed, until the server stops. The server reconnects them with the current certificates.
 func (e *Server) reverifyRoutes(verify func(tls.ConnectionState) error) {
-	for ; e.NATS.Running(); time.Sleep(reverifyEvery) {
+	for ; e.NATS.Running(); time.Sleep(wait.Aligned(reverifyEvery)) {
 		for _, conn := range natsx.RouteConns(e.NATS) {
 			if err := verify(conn.ConnectionState()); err != nil && conn.NetConn().Close() == nil {
 				e.Log.Info("closed a route", "remote", conn.RemoteAddr().String(), "reason", err)

@@ -15,7 +15,7 @@ import (
 	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
 )
 
-// The loop runs every pollMin while a connection is fast, and backs off to pollMax otherwise. It
+// The loop runs every pollMin while a connection is fast, and backs off to pollMax while any sends. It
 // waits pollEach longer for each connection that it has inspected. The throttle for background work would
 // not do for that: it makes longer pauses when the processors are busy, as they are during a flood.
 const (
@@ -39,7 +39,8 @@ type controller struct {
 
 // Run pauses and restricts the connections of owners until the server has stopped. A connection may
 // have subscriptionsMax subscriptions, and an owner inboxShare inboxes. For backlogged, see traffic.
-func Run(srv *server.Server, owners *Owners, subscriptionsMax, inboxShare int, backlogged func() bool) {
+// reads is notified when the server has read from a client.
+func Run(srv *server.Server, owners *Owners, reads wait.Signal, subscriptionsMax, inboxShare int, backlogged func() bool) {
 	c := &controller{srv: srv, owners: owners, subscriptionsMax: subscriptionsMax, inboxShare: inboxShare}
 	count, poll := natsx.ClientMessages(srv), wait.Backoff{First: pollMin, Max: pollMax}
 	var last time.Time
@@ -48,10 +49,19 @@ func Run(srv *server.Server, owners *Owners, subscriptionsMax, inboxShare int, b
 		now, messages, subscriptions := time.Now(), count(), int64(srv.NumSubscriptions())
 		events := messages - lastMessages + max(subscriptions-lastSubscriptions, lastSubscriptions-subscriptions)
 		c.backlogged = backlogged()
-		if c.step(now.Sub(last), events) {
+		soon := c.step(now.Sub(last), events)
+		if soon {
 			poll.Reset()
 		}
 		last, lastMessages, lastSubscriptions = now, messages, subscriptions
+		if !soon && !c.watchful {
+			select {
+			case <-reads:
+				last = time.Now() // the silence must not lower the rate of a burst
+			case <-time.After(wait.Aligned(wait.Tick)): // not every connection's reads can be intercepted
+				continue
+			}
+		}
 		time.Sleep(max(poll.Next(), pollMin+time.Duration(c.inspected)*pollEach))
 	}
 }

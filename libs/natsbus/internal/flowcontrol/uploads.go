@@ -28,6 +28,9 @@ const (
 // sockets. Without it, the server would read a message from every connection at once, faster than the
 // node or a route can take them, and buffer them all.
 type Uploads struct {
+	// Reads is notified around each read from a client.
+	Reads wait.Signal
+
 	gate    *fair.Gate
 	backlog func() int64
 
@@ -39,7 +42,7 @@ type Uploads struct {
 // and not yet passed on.
 func NewUploads(backlog func() int64) *Uploads {
 	fits := func(own, all, _ int64) bool { return own < uploadBytesShare && all < uploadBytesMax }
-	return &Uploads{gate: fair.NewGate(fits), backlog: backlog}
+	return &Uploads{Reads: wait.NewSignal(), gate: fair.NewGate(fits), backlog: backlog}
 }
 
 // Limit applies the limit to a client that is logging in.
@@ -48,6 +51,7 @@ func (u *Uploads) Limit(c server.ClientAuthentication, owner Owner) {
 	var admitted *byte // the ID of the large message that is being read
 	var leave func()
 	natsx.InterceptReads(c, func(m natsx.Partial) {
+		u.Reads.Notify()
 		if admitted != nil && admitted != m.ID() {
 			admitted = nil
 			leave()

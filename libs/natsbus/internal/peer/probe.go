@@ -72,7 +72,7 @@ func (b *Bus) Reachable(id uint64) bool {
 // watch keeps an eye on one peer: it tells the handler once when the peer is
 // lost, and again only after it has been heard since.
 func (b *Bus) watch(p *peer) {
-	tick := time.NewTicker(probeEvery)
+	tick := time.NewTimer(wait.Aligned(probeEvery))
 	defer tick.Stop()
 	var lost int64 // p.heard when the loss was told
 	report := func() {
@@ -95,6 +95,7 @@ func (b *Bus) watch(p *peer) {
 				report()
 			}
 		case <-tick.C:
+			tick.Reset(wait.Aligned(probeEvery))
 			now := time.Since(b.start)
 			if b.silent(p) >= probeEvery || asked == 0 || now-asked >= measureEvery || p.link.lastRoundTrip() > distantRoundTrip {
 				asked = now

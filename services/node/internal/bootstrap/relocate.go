@@ -27,7 +27,7 @@ func Locate(ctx context.Context, v *cluster.View, urls string, hasLeader func() 
 	for i, at := range svc.List(urls) {
 		wg.Go(func() {
 			var logged string
-			for wait.Sleep(ctx, locateEvery) {
+			for wait.Idle(ctx, locateEvery) {
 				if hasLeader() || v.Alone() {
 					continue
 				}

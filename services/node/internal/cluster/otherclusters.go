@@ -92,7 +92,7 @@ func (v *View) YieldToSuccessor(ctx context.Context, hasLeader func() bool, fail
 			}
 		}
 		slept := time.Now().Round(0) // the wall clock also counts a suspension
-		if !wait.Sleep(ctx, v.Options.Timing.LeaderCheck()) {
+		if !wait.Idle(ctx, v.Options.Timing.LeaderCheck()) {
 			return
 		}
 		if time.Since(slept) > v.Options.Timing.Outage() {

@@ -64,7 +64,7 @@ func (s *Space) Free() uint64 { return s.free.Load() }
 // or a merge has failed in the background, which an idle node would not notice.
 func (s *Space) run(ctx context.Context) {
 	s.checkDisk()
-	for wait.Sleep(ctx, s.checkPause()) {
+	for wait.Idle(ctx, s.checkPause()) {
 		if err := s.store.Failure(); err != nil {
 			s.Fail(err)
 			return

@@ -36,7 +36,7 @@ func (s *Space) countQuotas(ctx context.Context) {
 // pauses after a step for as long as the step took.
 func (s *Space) proposeSteps(ctx context.Context, failed string, next func(*mvcc.Published) *command.Command) {
 	var pause time.Duration
-	for ; ctx.Err() == nil; wait.Sleep(ctx, pause) {
+	for ; ctx.Err() == nil; wait.Idle(ctx, pause) {
 		pause = wait.Tick
 		c := next(s.raft.State())
 		if c == nil || !s.raft.Role().Serving || !s.Fits(c) {

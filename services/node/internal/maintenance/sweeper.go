@@ -21,7 +21,7 @@ func (s *Space) sweep(ctx context.Context) {
 	// it, a fast clock would cause sweeps that find nothing due.
 	var ahead int64
 	var copied [2]uint64 // the indexes after the last two sweeps that may have copied
-	for pause := time.Duration(0); s.awaitSweep(ctx, pause); {
+	for pause := time.Duration(0); s.awaitSweep(ctx, wait.Aligned(pause)); {
 		pause = wait.Tick
 		began := time.Now()
 		sweep, copies := s.nextSweep(ctx, began.UnixNano()-ahead, copied[0])

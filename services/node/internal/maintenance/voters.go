@@ -114,7 +114,7 @@ func (s *Space) announceFollowers(ctx context.Context) {
 		case <-ctx.Done():
 		case <-s.followers.Exchange:
 			s.exchange(ctx, s.raft.State().Index)
-			wait.Sleep(ctx, announceEvery)
+			wait.Idle(ctx, announceEvery)
 		}
 	}
 }

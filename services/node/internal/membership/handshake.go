@@ -76,7 +76,7 @@ func (j *Manager) keepVerified(ctx context.Context, id uint64) {
 				}
 			}
 		}
-		wait.Sleep(ctx, delay)
+		wait.Idle(ctx, delay)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/command"
@@ -25,8 +26,6 @@ const reconcileEvery = time.Second
 // reconcile applies each change of the membership to the data directory and both buses, until
 // ctx ends.
 func (j *Manager) reconcile(ctx context.Context, routes Routes) {
-	ticker := time.NewTicker(reconcileEvery)
-	defer ticker.Stop()
 	for was := j.data.Roster(); ; {
 		r := j.data.Roster()
 		if slices.Contains(r.Removed, j.data.NodeID) {
@@ -56,7 +55,7 @@ func (j *Manager) reconcile(ctx context.Context, routes Routes) {
 				return
 			case <-j.data.Changed:
 				same = false
-			case <-ticker.C:
+			case <-time.After(wait.Aligned(reconcileEvery)):
 				j.announceAddress(ctx)
 				j.removeReplaced(ctx)
 			}

@@ -63,7 +63,7 @@ func (j *Manager) scaledDown(ctx context.Context) bool {
 
 // removeAbsent makes the leader remove unreachable members that the StatefulSet no longer includes.
 func (j *Manager) removeAbsent(ctx context.Context) {
-	for wait.Sleep(ctx, absentEvery) {
+	for wait.Idle(ctx, absentEvery) {
 		for _, m := range j.data.Others() {
 			if !j.raft.Role().Leading || j.peers.Reachable(m.Id) {
 				continue

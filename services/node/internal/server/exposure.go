@@ -28,7 +28,7 @@ func (s *Server) openListeners() []string {
 // warnIfOpen logs this node's open listeners once it is ready, and again whenever authentication
 // is disabled.
 func (s *Server) warnIfOpen() {
-	for warned, more := false, len(s.Exposed) > 0; more; more = wait.Sleep(s.ctx, time.Second) {
+	for warned, more := false, len(s.Exposed) > 0; more; more = wait.Idle(s.ctx, time.Second) {
 		if s.Readiness() == nil {
 			open := s.allowsAnonymous()
 			if open && !warned {

@@ -107,7 +107,7 @@ func (s *Stamper) Run(ctx context.Context, nc *nats.Conn, interval time.Duration
 		if !s.adopted.Load() && time.Since(began) < startWait {
 			pause = startPoll
 		}
-		if !wait.Sleep(ctx, pause) {
+		if !wait.Idle(ctx, pause) {
 			return nil
 		}
 	}

@@ -1,0 +1,47 @@
+package wait
+
+import (
+	"context"
+	"iter"
+	"time"
+)
+
+// Tick is the period of routine checks. Waking a process costs far more than a check, so all checks
+// whose period is a multiple of Tick run at the same moments.
+const Tick = 250 * time.Millisecond
+
+// epoch is the first of those moments.
+var epoch = time.Now()
+
+// Aligned returns the pause before the next routine check. It moves a multiple of Tick by up to half a Tick, so that it ends
+// on a tick, and leaves other periods as they are. It does not suit a pause that must have a minimum length.
+func Aligned(period time.Duration) time.Duration { return aligned(time.Since(epoch), period) }
+
+func aligned(now, period time.Duration) time.Duration {
+	if period <= 0 || period%Tick != 0 {
+		return period
+	}
+	return (now + period).Round(Tick) - now
+}
+
+// Idle is Sleep between two routine checks: see Aligned.
+func Idle(ctx context.Context, period time.Duration) bool { return Sleep(ctx, Aligned(period)) }
+
+// Every yields once per period until ctx ends. The periods are Aligned.
+func Every(ctx context.Context, period time.Duration) iter.Seq[time.Time] {
+	return func(yield func(time.Time) bool) {
+		timer := time.NewTimer(Aligned(period))
+		defer timer.Stop()
+		for {
+			select {
+			case <-ctx.Done():
+				return
+			case now := <-timer.C:
+				timer.Reset(Aligned(period))
+				if !yield(now) {
+					return
+				}
+			}
+		}
+	}
+}
