@@ -13,6 +13,8 @@ import (
 
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/internal/testkit/must/connect"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/core/roster"
 	"github.com/kvorum/kvorum/tests/harness"
 )
 
@@ -126,4 +128,35 @@ func TestSubscribersAreDisconnectedAfterCompaction(t *testing.T) {
 	sub = must.Get(writer.Conn().SubscribeSync("kvwatch.a"))
 	must.OK(t, must.Err(writer.Put(ctx, "/a", []byte("next"))))
 	expectValues(ctx, t, []*nats.Subscription{sub}, "next")
+}
+
+// The stream of a paused node stays behind the compaction, which therefore does not count at the fan-out yet.
+func TestStalledStreamExposesNoPurgedValue(t *testing.T) {
+	t.Parallel()
+	c := harness.Start(t, harness.Options{Fanouts: 1, OwnUsers: true, NodeFlags: []string{"--election-timeout", "3s"}})
+	c.AwaitVersion(len(c.Nodes), roster.Version)
+	ctx, leader := bounded(t), c.Leader()
+	cl, paused := c.ClientOf(leader), (leader+1)%len(c.Nodes)
+	put := func(key, value string) int64 { return must.Get(cl.Put(ctx, key, []byte(value))).Revision }
+	ask := func(subject, body string) string {
+		return string(must.Get(cl.Conn().RequestWithContext(ctx, subject, []byte(body))).Data)
+	}
+	nc := c.ClientOf(paused).Conn()
+	subs := []*nats.Subscription{must.Get(cl.Conn().SubscribeSync("kvwatch.mark")), must.Get(nc.SubscribeSync("kvwatch.>"))}
+	must.OK(t, nc.FlushWithContext(ctx))
+	put("/mark", "1")
+	expectValues(ctx, t, subs, "1")
+	c.Nodes[paused].Signal(syscall.SIGSTOP)
+	defer c.Nodes[paused].Signal(syscall.SIGCONT)
+	for range 5 { // more than a stream's window
+		put("/large", strings.Repeat("x", 1<<20))
+	}
+	before, replaced := put("/token", "s3cret")-1, put("/token", "public")
+	ask(api.SubjectRetentionPurge, `{"key":"/token"}`)
+	must.OK(t, must.Err(cl.Compact(ctx, replaced, false)))
+	put("/mark", "2")
+	expectValues(ctx, t, subs[:1], "2")
+	if got := ask(api.SubjectHistory, fmt.Sprintf(`{"key":"/token","since":"%d"}`, before)); !strings.Contains(got, "are compacted") {
+		t.Errorf("the history is %s", got)
+	}
 }

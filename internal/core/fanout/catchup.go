@@ -24,7 +24,7 @@ func (s *Snapshot) CatchUp(ranges []*kvpb.SyncRange, denied []int64, bytes int) 
 		l.since, l.bound = s.view.extents.skip(l.Range, l.since), s.bound(l.Range)
 		switch _, isDenied := slices.BinarySearch(denied, l.index); {
 		case isDenied || !l.bound.After(l.since):
-		case s.view.From().After(l.since) || s.compacted > 1 && api.End(s.compacted-1).After(l.since):
+		case s.view.From().After(l.since) || s.valuesFrom() > 1 && api.End(s.valuesFrom()-1).After(l.since):
 			answer.Changed = append(answer.Changed, l.index)
 		default:
 			behind = append(behind, l)

@@ -62,3 +62,13 @@ func Delayed(s *Snapshot, delivered api.Position) *Snapshot {
 	delayed.compacted = min(s.previous, delivered.Revision+1)
 	return &delayed
 }
+
+// WithoutPurged returns a snapshot that refuses the values from before a revision, even if their compaction does not count yet.
+func WithoutPurged(s *Snapshot, purged int64) *Snapshot {
+	if purged <= s.valuesFrom() {
+		return s
+	}
+	without := *s
+	without.purged = purged
+	return &without
+}

@@ -24,7 +24,11 @@ type Snapshot struct {
 	sequence  uint64
 	compacted int64
 	previous  int64 // the compaction before that: see Delayed
+	purged    int64 // see WithoutPurged
 }
+
+// valuesFrom is the first revision whose values may be returned.
+func (s *Snapshot) valuesFrom() int64 { return max(s.compacted, s.purged) }
 
 // Epoch is the newest grant of the replica, Sequence the number of the last
 // progress message in it, Through what was published.
@@ -100,11 +104,11 @@ func (s *Snapshot) since(wire *kvpb.Position) (api.Position, error) {
 // begin inside the revision before the compacted one, and both the window and the nodes may have its rest.
 func (s *Snapshot) checkCompacted(events []*kvpb.Event) error {
 	for _, e := range events {
-		if e.Kv.ModRevision >= s.compacted {
+		if e.Kv.ModRevision >= s.valuesFrom() {
 			break
 		}
 		if len(e.Kv.Value) > 0 {
-			return errCompacted(api.End(e.Kv.ModRevision-1), s.compacted)
+			return errCompacted(api.End(e.Kv.ModRevision-1), s.valuesFrom())
 		}
 	}
 	return nil
@@ -182,7 +186,7 @@ func (q *StoreQuestion) Answer(answer *kvpb.FeedResponse) (*kvpb.HistoryResponse
 			return q.snapshot.answer(page), nil
 		}
 		// Nodes keep compacted history for the fan-out, but not for its clients.
-		if e.PrevKv != nil && e.Kv.ModRevision <= max(answer.Compacted, q.snapshot.compacted) {
+		if e.PrevKv != nil && e.Kv.ModRevision <= max(answer.Compacted, q.snapshot.valuesFrom()) {
 			e = &kvpb.Event{Type: e.Type, Kv: e.Kv, Sub: e.Sub, Last: e.Last, Expired: e.Expired, Purged: e.Purged}
 		}
 		page.Events = append(page.Events, e)

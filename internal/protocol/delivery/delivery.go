@@ -17,6 +17,8 @@ const (
 	SubjectPoll = "delivery.poll"
 	// SubjectElected tells the fan-outs that a new leader answers their polls of the feed. The message is empty.
 	SubjectElected = "delivery.elected"
+	// HeaderPurged is in a node's answers to those polls, unless it is 0. Values of earlier revisions may be purged and compacted.
+	HeaderPurged = "Kv-Purged"
 )
 
 // SubjectOffer carries an Offer to a node, as JSON.

@@ -2,12 +2,14 @@ package server
 
 import (
 	"context"
+	"strconv"
 	"time"
 
 	"github.com/nats-io/nats.go"
 
 	"github.com/kvorum/kvorum/internal/flow/fair"
 	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/internal/protocol/delivery"
 	"github.com/kvorum/kvorum/internal/protocol/feedstream"
 	"github.com/kvorum/kvorum/internal/protocol/largepage"
 	"github.com/kvorum/kvorum/internal/protocol/position"
@@ -84,19 +86,16 @@ func (s *Server) ServeFanout(m *nats.Msg) {
 	if name := m.Header.Get(follower.HeaderFollower); name != "" {
 		s.Maintenance.Followers.Polled(name, position.Clamped(r.Parsed.Ask.(*kvpb.FeedRequest).GetAfter()), time.Now())
 	}
-	switch stream := feedstream.NewSender(m.Header, r.Parsed.Ask.(*kvpb.FeedRequest)); {
-	case m.Subject == follower.SubjectHeeded:
+	if m.Subject == follower.SubjectHeeded {
 		s.serveIdleFanout(r)
-	case stream != nil:
-		s.serveStream(r, stream)
-	default:
-		s.feed.serve(r, nil, s.feed.fanouts, r.answerPage)
+	} else {
+		s.serveStream(r, feedstream.NewSender(m.Header, r.Parsed.Ask.(*kvpb.FeedRequest)))
 	}
 }
 
 func (r *request) answerPage(page *kvpb.FeedResponse) { r.answer(page, page.Revision, nil) }
 
-// serveStream answers a poll, and then each further poll of its stream as a request of its own.
+// serveStream answers a fan-out's poll, and then each further poll of its stream, if it has one, as a request of its own.
 func (s *Server) serveStream(r *request, stream *feedstream.Sender) {
 	s.feed.serve(r, nil, s.feed.fanouts, func(page *kvpb.FeedResponse) {
 		a, err := r.Parsed.Answer(page, page.Revision)
@@ -104,7 +103,13 @@ func (s *Server) serveStream(r *request, stream *feedstream.Sender) {
 			r.Fail(err)
 			return
 		}
-		poll := stream.Next(a.Header, page, len(a.Body))
+		if purged := s.feed.current().Purged; purged > 0 {
+			a.Header[delivery.HeaderPurged] = []string{strconv.FormatInt(purged, 10)}
+		}
+		var poll *kvpb.FeedRequest
+		if stream != nil {
+			poll = stream.Next(a.Header, page, len(a.Body))
+		}
 		r.reply(a)
 		if poll != nil {
 			next, parsed := s.newRequest(r.Msg, r.Endpoint), *r.Parsed

@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strconv"
 	"sync/atomic"
 
 	"github.com/nats-io/nats.go"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/protocol/delivery"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/feed"
@@ -18,8 +20,9 @@ import (
 // replica, whose successor starts without its window, position and permissions.
 type Nodes struct {
 	*nats.Conn
-	Fail func(error)
-	uid  atomic.Pointer[[]string] // as a header's value; nil while the nodes send none
+	Fail   func(error)
+	uid    atomic.Pointer[[]string] // as a header's value; nil while the nodes send none
+	purged atomic.Int64
 }
 
 var errNoUID = errors.New("the node does not know the cluster's UID yet")
@@ -37,8 +40,17 @@ func (n *Nodes) Checked(reply *nats.Msg, err error) (*nats.Msg, error) {
 	if err := n.Check(reply.Header.Get(api.HeaderClusterUID)); err != nil {
 		return nil, api.Errorf(api.KindUnavailable, "%v", err)
 	}
+	if text := reply.Header.Get(delivery.HeaderPurged); text != "" {
+		purged, _ := strconv.ParseInt(text, 10, 64) // nodes send only numbers
+		for known := n.Purged(); purged > known; known = n.Purged() {
+			n.purged.CompareAndSwap(known, purged)
+		}
+	}
 	return reply, nil
 }
+
+// Purged returns the highest delivery.HeaderPurged of all replies.
+func (n *Nodes) Purged() int64 { return n.purged.Load() }
 
 // Check returns an error unless a message with this UID belongs to the store.
 func (n *Nodes) Check(uid string) error {

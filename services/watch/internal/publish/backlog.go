@@ -51,7 +51,7 @@ func (p *Publisher) Snapshot(ctx context.Context) (*fanout.Snapshot, error) {
 	for b := range p.backlogs.Range {
 		s = fanout.Delayed(s, b.(*backlog).position())
 	}
-	return s, nil
+	return fanout.WithoutPurged(s, p.Follower.Nodes.Purged()), nil
 }
 
 // Check is that of the follower.
