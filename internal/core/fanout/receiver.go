@@ -14,6 +14,9 @@ const (
 	// PollEvery is the usual interval of a node's polls. While its subscribers wait, the interval starts at pollRetry.
 	PollEvery = 1000 * millisecond
 	pollRetry = 50 * millisecond
+	// idlePollEvery is the interval without subscribers and writes. It is below absentAfter, and below the time for which a
+	// fan-out trusts a poll that there is a leader.
+	idlePollEvery = 3000 * millisecond
 	// allFor is how long a node asks for all events after the fan-out has omitted one that had a subscriber.
 	allFor = 60_000 * millisecond
 )
@@ -142,6 +145,8 @@ func (r *Receiver) Due() Instant {
 	switch {
 	case r.urgent:
 		return r.polledAt
+	case !r.wanted && r.fanOuts.settled(r.applied):
+		return r.polledAt + idlePollEvery
 	case !r.wanted:
 		return r.polledAt + r.fanOuts.retry(r.polledAt)
 	}

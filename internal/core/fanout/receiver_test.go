@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/protocol/delivery"
+	"github.com/kvorum/kvorum/internal/protocol/position"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
@@ -175,5 +176,42 @@ func TestCompactionWaitsForANodeThatIsBehind(t *testing.T) {
 		if got := Delayed(p.log.Snapshot(), api.End(delivered)).Confirm(nil).Compacted; got != want {
 			t.Errorf("for a node at revision %d, the history begins at %d, want %d", delivered, got, want)
 		}
+	}
+}
+
+func TestDelayedCompactionHidesPurgedValues(t *testing.T) {
+	p := newPair()
+	for range 9 {
+		p.commit("/a", 1)
+	}
+	p.log.Compacted(9)
+	s := WithoutPurged(Delayed(p.log.Snapshot(), api.End(1)), 5)
+	for _, c := range []struct {
+		key     string
+		since   int64
+		refused bool
+	}{{"/a", 3, true}, {"/a", 4, false}, {"/quiet", 3, false}} {
+		key, since := []byte(c.key), position.Wire(api.End(c.since))
+		if _, _, err := s.History(&kvpb.HistoryRequest{Since: since}, Range{Key: key}, HistoryBytes); (err != nil) != c.refused {
+			t.Errorf("history of %+v: %v", c, err)
+		}
+		if got := s.CatchUp([]*kvpb.SyncRange{{Key: key, Since: since}}, nil, HistoryBytes); (len(got.Changed) > 0) != c.refused {
+			t.Errorf("sync of %+v: %v", c, got)
+		}
+	}
+}
+
+func TestIdleNodePollsRarely(t *testing.T) {
+	p := newPair()
+	for range 2 * samplesMax {
+		p.now = p.Due()
+		p.Offer(delivery.Offer{FanOut: "w", Sent: p.Poll(p.now, true, false).Sent}, p.now)
+	}
+	idle := p.Due() - p.now
+	p.commit("/a", 0)
+	written := p.Due() - p.now
+	p.Subscribed(p.now)
+	if subscribed := p.Due() - p.now; idle != idlePollEvery || written != PollEvery || subscribed != 0 {
+		t.Errorf("the next poll is due in %d when idle, in %d after a write, and in %d with a subscriber", idle, written, subscribed)
 	}
 }

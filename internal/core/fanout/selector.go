@@ -146,6 +146,11 @@ func (s *selector) better(now Instant) (best *candidate, failed bool) {
 	return best, failed
 }
 
+// settled reports whether the chosen fan-out answers, its distance is known, and the node has applied nothing lately.
+func (s *selector) settled(applied api.Position) bool {
+	return s.chosen != nil && !s.waiting && len(s.chosen.samples) == samplesMax && s.expected == applied
+}
+
 // retry returns the interval of polls, which is shorter soon after one has stayed unanswered.
 func (s *selector) retry(polledAt Instant) Instant {
 	if !s.waiting {

@@ -3,16 +3,25 @@ package subscribers
 import (
 	"context"
 	"encoding/json"
+	"math"
 	"sync"
 	"time"
 
 	"github.com/nats-io/nats.go"
 
 	"github.com/kvorum/kvorum/internal/core/fanout"
+	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/internal/protocol/delivery"
 	"github.com/kvorum/kvorum/internal/protocol/position"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/services/node/internal/followers"
+)
+
+const (
+	// checkEvery is how often the subscriptions and routes are checked, which takes no message.
+	checkEvery = time.Duration(fanout.PollEvery)
+	// atOnce makes step poll in any case.
+	atOnce = time.Duration(math.MaxInt64)
 )
 
 // Run delivers events until ctx ends.
@@ -20,20 +29,31 @@ func (d *Delivery) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	wg.Go(func() { d.keepRoute(ctx) })
+	ticks := wait.NewSignal()
+	wg.Go(func() {
+		for range wait.Every(ctx, checkEvery) {
+			ticks.Notify()
+		}
+	})
 	p := poller{Delivery: d}
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	for {
-		forced := false
+	for routes := 0; ; {
+		var early time.Duration
 		select {
 		case <-ctx.Done():
 			return
 		case <-d.pollNow:
-			forced = true
+			early = atOnce
+		case <-ticks:
+			early = checkEvery * 7 / 8                    // saves a wake-up before the next tick
+			if now := d.Clients.Routes(); now != routes { // a fan-out may have come or gone
+				routes, early = now, atOnce
+			}
 		case <-d.wake:
 		case <-timer.C:
 		}
-		timer.Reset(p.step(forced))
+		timer.Reset(p.step(early))
 	}
 }
 
@@ -46,9 +66,9 @@ type poller struct {
 	holding   bool // the nodes keep history for this one
 }
 
-// step sends a poll if one is due, and returns the time until the next.
-func (p *poller) step(forced bool) (next time.Duration) {
-	if time.Since(p.checkedAt) >= time.Duration(fanout.PollEvery)/2 {
+// step sends a poll if one is due within early, and returns the time until the next.
+func (p *poller) step(early time.Duration) (next time.Duration) {
+	if time.Since(p.checkedAt) >= checkEvery/2 {
 		p.checkedAt = time.Now()
 		p.checkSubscribers()
 	}
@@ -56,7 +76,7 @@ func (p *poller) step(forced bool) (next time.Duration) {
 	var answering string
 	role := p.Role()
 	p.update(func(now fanout.Instant) {
-		if forced || now >= p.rules.Due() {
+		if time.Duration(p.rules.Due()-now) <= early {
 			poll = new(p.rules.Poll(now, role.Leader != 0, role.Serving))
 		}
 		answering, next = p.rules.FanOut(now), time.Duration(p.rules.Due()-now)
@@ -122,5 +142,6 @@ func (d *Delivery) onOffer(m *nats.Msg) {
 	var offer delivery.Offer
 	if json.Unmarshal(m.Data, &offer) == nil {
 		d.update(func(now fanout.Instant) { d.rules.Offer(offer, now) })
+		d.wake.Notify() // the poll needs no retry
 	}
 }
