@@ -2,6 +2,7 @@ package natsbus
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
@@ -20,11 +21,17 @@ const leafHandshakeMax = time.Minute
 // the server reads the leaf node's next message.
 type leafGuard struct {
 	server.Logger
-	srv *server.Server
+	srv     *server.Server
+	onLogin atomic.Pointer[func(server.ClientAuthentication) (connected func())] // see ClientBus.OnLeafLink
 
 	mu      sync.Mutex
-	pending map[uint64]server.ClientAuthentication // logged in, but not checked yet
+	pending map[uint64]leafLogin // logged in, but not checked yet
 	closed  bool
+}
+
+type leafLogin struct {
+	conn      server.ClientAuthentication
+	connected func() // may be nil
 }
 
 // enter is called at a leaf node's login, and reports whether it may go on.
@@ -32,17 +39,21 @@ func (g *leafGuard) enter(c server.ClientAuthentication) bool {
 	natsx.FreezeLeafInfo(c)
 	id := c.GetID()
 	connected := g.srv.GetLeafNode(id) != nil // a second CONNECT could rename it
+	login := leafLogin{conn: c}
+	if onLogin := g.onLogin.Load(); onLogin != nil {
+		login.connected = (*onLogin)(c)
+	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.closed || connected {
 		return false
 	}
-	g.pending[id] = c
+	g.pending[id] = login
 	time.AfterFunc(leafHandshakeMax, func() { g.take(id) })
 	return true
 }
 
-func (g *leafGuard) take(id uint64) server.ClientAuthentication {
+func (g *leafGuard) take(id uint64) leafLogin {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	defer delete(g.pending, id)
@@ -52,10 +63,12 @@ func (g *leafGuard) take(id uint64) server.ClientAuthentication {
 // Noticef implements server.Logger.
 func (g *leafGuard) Noticef(format string, v ...any) {
 	if id, ok := natsx.LeafConnected(format); ok {
-		if c := g.take(id); c != nil && natsx.ClearInvalidCluster(c) {
+		if login := g.take(id); login.conn != nil && natsx.ClearInvalidCluster(login.conn) {
 			g.Warnf("a leaf node's cluster name contains white space, so its link is closed")
 			// Closing logs as well, and the server holds the lock of its logger. It fails if the leaf node has left.
 			go func() { _ = g.srv.DisconnectClientByID(id) }()
+		} else if login.connected != nil {
+			login.connected()
 		}
 	}
 	g.Logger.Noticef(format, v...)

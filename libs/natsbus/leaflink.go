@@ -28,21 +28,22 @@ type LeafLink struct {
 	conn server.ClientAuthentication
 }
 
-// LeafLinks returns the leaf links of this server.
-func (b *ClientBus) LeafLinks() (links []LeafLink) {
-	all, err := b.server.NATS.Leafz(nil)
-	if err != nil {
-		return nil // it fails only for invalid options
-	}
-	for _, l := range all.Leafs {
-		if conn := b.server.NATS.GetLeafNode(l.ID); conn != nil {
-			principal, _ := AccountPrincipal(l.Account)
-			sum := sha256.Sum256(fmt.Appendf(nil, "%q %q", l.Name, natsx.LeafAccount(conn)))
-			links = append(links, LeafLink{l.ID, l.Name, hex.EncodeToString(sum[:16]) + "." + principal, l.Account, b, conn})
+// OnLeafLink calls login whenever a leaf node has logged in, which waits for it. The result of login, which must not block, gets
+// the link if the handshake succeeds. Both calls precede the link's first subscription.
+func (b *ClientBus) OnLeafLink(login func() (connected func(LeafLink))) {
+	b.logins.leafs.onLogin.Store(new(func(conn server.ClientAuthentication) func() {
+		connected := login()
+		return func() {
+			name, account := natsx.LeafNames(conn)
+			principal, _ := AccountPrincipal(account)
+			sum := sha256.Sum256(fmt.Appendf(nil, "%q %q", name, natsx.LeafAccount(conn)))
+			connected(LeafLink{conn.GetID(), name, hex.EncodeToString(sum[:16]) + "." + principal, account, b, conn})
 		}
-	}
-	return links
+	}))
 }
+
+// Closed reports whether the link has ended.
+func (l LeafLink) Closed() bool { return l.bus.server.NATS.GetLeafNode(l.ID) == nil }
 
 // Subscribed reports whether the link subscribes to the subject of an event that its account imports.
 func (l LeafLink) Subscribed(subject string) bool { return l.bus.interest.Of(l.conn, subject) }

@@ -63,7 +63,7 @@ func newLogins(cfg *ClientConfig, password string, connectionsMax int) (*logins,
 	l := &logins{
 		cfg: cfg, password: password, operator: key, accounts: map[string]*server.Account{}, granted: map[string][]Client{},
 		own: map[uint64]bool{}, gateways: openGateways{addresses: map[uint64]string{}}, prepared: make(chan struct{}),
-		leafs: leafGuard{pending: map[uint64]server.ClientAuthentication{}},
+		leafs: leafGuard{pending: map[uint64]leafLogin{}},
 		max:   connectionsMax,
 	}
 	l.uploads = flowcontrol.NewUploads(l.backlog)

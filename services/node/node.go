@@ -98,7 +98,10 @@ func (n *Node) connect(starting context.Context, admitted <-chan struct{}, m *me
 		RetainAge: cfg.Retention.Age, RetainRevisions: cfg.Retention.Revisions, ScrubInterval: cfg.ScrubInterval, MaxRequestBytes: cfg.MaxRequestBytes,
 		MinFreeBytes: cfg.MinFreeBytes, QuotaBytes: cfg.QuotaBytes, LogRetainBytes: cfg.LogRetainBytes, Log: cfg.Logger, Fail: n.fail,
 	}, n.raft, data, n.peers)
-	if err := n.connectSubscribers(); err != nil {
+	n.subscribers, err = subscribers.New(subscribers.Options{
+		Name: data.Name, State: n.raft.State, Role: n.raft.Role, Clients: n.clients, Followers: n.maintenance.Followers, Log: cfg.Logger,
+	})
+	if err != nil {
 		return err
 	}
 	n.server, err = server.New(n.ctx, server.Options{
@@ -121,27 +124,18 @@ func (n *Node) connect(starting context.Context, admitted <-chan struct{}, m *me
 	return nil
 }
 
-func (n *Node) connectSubscribers() error {
-	hard, _, err := n.data.Store.Log().InitialState()
-	if err == nil {
-		n.subscribers, err = subscribers.New(subscribers.Options{
-			Name: n.data.Name, State: n.raft.State, Role: n.raft.Role, Clients: n.clients, Followers: n.maintenance.Followers, Log: n.cfg.Logger, Replayed: hard.GetCommit(),
-		})
-	}
-	return err
-}
-
 // admitClients calls admit when the node knows what its first clients need, and then follows its leaf links until it stops.
 func (n *Node) admitClients(starting context.Context, admit func()) {
 	n.server.AwaitStamp(starting)
 	n.subscribers.SkipDowntime(starting)
-	admit()
-	if n.cfg.Doors.Leaf != "" {
-		leaflinks.Run(n.ctx, leaflinks.Options{
-			Name: n.data.Name, DataDir: n.cfg.DataDir, Followers: n.maintenance.Followers, State: n.raft.State, History: n.maintenance.History, Clients: n.clients, Internal: n.internal,
-			Delivery: n.subscribers, Barrier: n.enforcer.AwaitBarrier, Log: n.cfg.Logger,
-		})
+	if n.cfg.Doors.Leaf == "" {
+		admit()
+		return
 	}
+	leaflinks.Run(n.ctx, leaflinks.Options{
+		Name: n.data.Name, DataDir: n.cfg.DataDir, Followers: n.maintenance.Followers, State: n.raft.State, History: n.maintenance.History, Clients: n.clients, Internal: n.internal,
+		Delivery: n.subscribers, Barrier: n.enforcer.AwaitBarrier, Log: n.cfg.Logger,
+	}, admit)
 }
 
 // servePeer routes what another node sends apart from Raft's messages. Only the membership manager

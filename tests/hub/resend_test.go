@@ -1,17 +1,23 @@
 package hub
 
 import (
+	"bufio"
 	"bytes"
+	"context"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
 
+	"github.com/kvorum/kvorum/internal/programs/diagnosis"
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/internal/testkit/waittest"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/libs/core/roster"
 	"github.com/kvorum/kvorum/tests/harness"
 	"github.com/kvorum/kvorum/tests/hub/hubtest"
 )
@@ -51,4 +57,34 @@ func TestReturningLinkGetsTheNewestEvents(t *testing.T) {
 			t.Fatalf("got %q, want %q", got, want)
 		}
 	}
+}
+
+// The first link ends with its handshake. The second one subscribes, and stops answering once it has got an event.
+func TestResendAfterABriefLinkIsReportedWhenStuck(t *testing.T) {
+	ctx := begin(t)
+	c := harness.Start(t, harness.Options{Nodes: 1, Fanouts: 1, Doors: true, OwnUsers: true})
+	c.AwaitVersion(1, roster.Version)
+	link := func(send, until string) net.Conn {
+		conn := must.Get(net.Dial("tcp", c.Leafs[0]))
+		context.AfterFunc(ctx, func() { conn.Close() })
+		must.Get(fmt.Fprint(conn, `CONNECT {"name":"edge","headers":true}`+"\r\n"+send+"\r\n"))
+		for lines := bufio.NewScanner(conn); lines.Text() != until; {
+			if !lines.Scan() {
+				t.Fatalf("the link has ended before %q: %v", until, lines.Err())
+			}
+			if lines.Text() == "PING" {
+				must.Get(fmt.Fprint(conn, "PONG\r\n"))
+			}
+		}
+		return conn
+	}
+	link("PING", "PONG").Close()
+	cl := c.Client()
+	must.OK(t, must.Err(cl.Put(ctx, "/a", []byte("missed"))))
+	defer link("LS+ kvwatch.a", "missed").Close()
+	c.Nodes[0].AwaitLog("a leaf link is stuck catching up")
+	waittest.Until(t, "the verdict", func() bool {
+		all, err := cl.StatusAll(ctx)
+		return err == nil && strings.Contains(fmt.Sprint(diagnosis.Judge(diagnosis.Observe(ctx, cl, all))), "the subscribers of node-1 have waited")
+	})
 }

@@ -59,8 +59,9 @@ func deliveryAtNodes(e *Evidence) (found []Finding) {
 			f.Summary = fmt.Sprintf("no fan-out answers %s, so its subscribers get no events", st.GetNode())
 			f.Detail = fmt.Sprintf("Other nodes have a fan-out. Check that kvorum-watch can reach the route port of %s. The events wait until it can.", st.GetNode())
 		case delay > delayMax:
-			f.Summary = fmt.Sprintf("the subscribers of %s have waited %v for events from the fan-out %s", st.GetNode(), delay.Round(time.Second), d.GetFanout())
-			f.Detail = fmt.Sprintf("They have revision %d of %d. Read the logs of both, and check the fan-out's CPU and the network between them.", d.GetRevision(), st.GetRevision())
+			f.Summary = fmt.Sprintf("the subscribers of %s have waited %v for events", st.GetNode(), delay.Round(time.Second))
+			f.Detail = fmt.Sprintf("They have revision %d of %d. Either the fan-out %s is slow: check its log, its CPU and its network. "+
+				"Or a leaf link is stuck catching up: the node's log then names it.", d.GetRevision(), st.GetRevision(), d.GetFanout())
 		default:
 			continue
 		}

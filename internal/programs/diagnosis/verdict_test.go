@@ -93,7 +93,7 @@ func TestHeadlines(t *testing.T) {
 		}, "Degraded: no fan-out answers c, so its subscribers get no events."},
 		"events under way": {func(x cluster) { x.b.Diagnostics.Delivery = &kvpb.Delivery{Fanout: "w", DelayMillis: 900} }, healthy},
 		"late events": {func(x cluster) { x.b.Diagnostics.Delivery = &kvpb.Delivery{Fanout: "w", DelayMillis: 9000} },
-			"Degraded: the subscribers of b have waited 9s for events from the fan-out w."},
+			"Degraded: the subscribers of b have waited 9s for events."},
 		"late fan-out": {func(x cluster) { x.Events.Lag = 10_001 }, "Degraded: the fan-out is 10001 revisions behind."},
 
 		"same issuers":  {func(x cluster) { x.a.IssuersDigest, x.b.IssuersDigest, x.c.IssuersDigest = "1", "1", "1" }, healthy},

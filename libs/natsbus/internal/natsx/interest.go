@@ -122,6 +122,15 @@ func LeafAccount(c server.ClientAuthentication) (name string) {
 	return name
 }
 
+// LeafNames returns the name of a leaf node, and that of its link's account on this server.
+func LeafNames(c server.ClientAuthentication) (name, account string) {
+	locked(c, func(client reflect.Value) {
+		name = *field[string](client.FieldByName("leaf").Elem(), "remoteServer")
+		account = (*field[*server.Account](client, "acc")).Name
+	})
+	return name, account
+}
+
 // Ping makes the server send a PING to a leaf node, whose PONG makes Answered true. It reports false, and does nothing, while
 // an earlier PING is unanswered.
 func Ping(c server.ClientAuthentication) (sent bool) {

@@ -80,6 +80,8 @@ var privateFields = []privateField{
 	fieldOf[time.Duration]("routes.out.wdl"),
 	fieldOf[net.Buffers]("routes.out.nb"),
 	fieldOf[string]("routes.leaf.remoteAccName"),
+	fieldOf[string]("routes.leaf.remoteServer"),
+	fieldOf[*server.Account]("routes.acc"),
 	fieldOf[[]byte]("routes.subs.queue"),
 	fieldOf[sync.RWMutex]("routes.acc.mu"),
 	fieldOf[*server.Sublist]("routes.acc.sl"),

@@ -22,8 +22,6 @@ import (
 )
 
 const (
-	// scanEvery is how often the links are listed.
-	scanEvery = 250 * time.Millisecond
 	// confirmEvery is how often a link is asked to confirm new events, and the pause after a failure.
 	confirmEvery = time.Second
 	// restoredFor is how long after a restore an unknown link may be one of the old store, and gets all its keys.
@@ -49,10 +47,18 @@ type tracker struct {
 	table *table
 }
 
-// Run follows the node's leaf links until ctx ends.
-func Run(ctx context.Context, o Options) {
-	before := o.Delivery.Position() // a link that the next scan finds has got no event up to here from this node
-	if !wait.Poll(ctx, scanEvery, func() bool { return o.State().Roster.GetUid() != "" }) {
+// connection is a link that has got no event up to start from this node.
+type connection struct {
+	natsbus.LeafLink
+	start api.Position
+	end   context.CancelFunc
+}
+
+// Run calls admit, which lets leaf nodes log in, and follows their links until ctx ends.
+func Run(ctx context.Context, o Options, admit func()) {
+	arrivals := o.arrivals(ctx)
+	admit()
+	if !wait.Poll(ctx, wait.Tick, o.hasUID) {
 		return
 	}
 	t := tracker{o, loadTable(o.DataDir, o.State().Roster.GetUid(), o.Log)}
@@ -60,33 +66,57 @@ func Run(ctx context.Context, o Options) {
 	defer wg.Wait()
 	wg.Go(func() { t.table.share(ctx, o.Internal) })
 	wg.Go(func() { t.table.keepSaved(ctx) })
-	running, seen := map[uint64]context.CancelFunc{}, map[string]time.Time{}
-	for now := range wait.Every(ctx, scanEvery) {
-		start, open := before, map[uint64]context.CancelFunc{}
-		before = o.Delivery.Position()
-		for _, link := range o.Clients.LeafLinks() {
-			if open[link.ID] = running[link.ID]; open[link.ID] == nil {
-				connected, end := context.WithCancel(ctx)
-				open[link.ID] = end
-				wg.Go(func() { t.follow(connected, link, start) })
+	var check <-chan time.Time // nil while there has been no link recently
+	for open, seen := map[uint64]connection{}, map[string]time.Time{}; ; {
+		select {
+		case <-ctx.Done():
+			return
+		case c := <-arrivals:
+			connected, end := context.WithCancel(ctx)
+			c.end = end
+			open[c.ID], seen[c.Identity] = c, time.Now()
+			wg.Go(func() { t.follow(connected, c.LeafLink, c.start) })
+		case now := <-check:
+			for id, c := range open {
+				if seen[c.Identity] = now; c.Closed() {
+					c.end()
+					delete(open, id)
+				}
 			}
-			delete(running, link.ID)
-			seen[link.Identity] = now
+			t.holdHistory(seen, now)
+			check = nil
 		}
-		for _, end := range running {
-			end()
+		if check == nil && len(seen) > 0 {
+			check = time.After(confirmEvery)
 		}
-		running = open
-		t.holdHistory(seen, now)
 	}
+}
+
+func (o Options) hasUID() bool { return o.State().Roster.GetUid() != "" }
+
+// arrivals returns the new links, however briefly they last: a node that is behind may have sent one an old value.
+func (o Options) arrivals(ctx context.Context) <-chan connection {
+	arrivals := make(chan connection)
+	announce := func(c connection) {
+		if wait.Poll(ctx, wait.Tick, func() bool { return o.hasUID() || c.Closed() }) && o.hasUID() {
+			select {
+			case arrivals <- c:
+			case <-ctx.Done():
+			}
+		}
+	}
+	o.Clients.OnLeafLink(func() func(natsbus.LeafLink) {
+		start := o.Delivery.Position()
+		_ = o.Delivery.Flush(ctx) // without a route, no event is under way
+		return func(link natsbus.LeafLink) { go announce(connection{LeafLink: link, start: start}) }
+	})
+	return arrivals
 }
 
 // holdHistory has the nodes keep what the links need that this node has seen recently, and forgets the others.
 func (t tracker) holdHistory(seen map[string]time.Time, now time.Time) {
-	if len(seen) > 0 {
-		maps.DeleteFunc(seen, func(_ string, at time.Time) bool { return now.Sub(at) > followers.SilenceMax })
-		t.Followers.Polled("the leaf links of "+t.Name, t.table.lowest(maps.Keys(seen)), now)
-	}
+	maps.DeleteFunc(seen, func(_ string, at time.Time) bool { return now.Sub(at) > followers.SilenceMax })
+	t.Followers.Polled("the leaf links of "+t.Name, t.table.lowest(maps.Keys(seen)), now)
 }
 
 // follow brings a new link up to date, and then records what it confirms, until ctx ends.
@@ -101,7 +131,7 @@ func (t tracker) follow(ctx context.Context, link natsbus.LeafLink, start api.Po
 	}
 	if known || restored {
 		t.Delivery.Reopen() // the progress of this node must follow that of the last one
-		if !(&resender{t, link, pageBytesMin}).run(ctx, r, t.Delivery.Position()) {
+		if !(&resender{tracker: t, link: link, record: r, pageBytes: pageBytesMin}).run(ctx, t.Delivery.Position()) {
 			return
 		}
 	}

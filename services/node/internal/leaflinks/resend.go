@@ -23,32 +23,48 @@ const (
 	// Steps start at pageBytesMin, and grow only while they take less than stepTime. A leaf node closes a link that delays its PONG.
 	pageBytesMin = 16 << 10
 	stepTime     = 500 * time.Millisecond
+	// stuckAfter is how long a step may take before it is logged. kvorum status reports it from then on.
+	stuckAfter = 5 * time.Second
 )
 
 // resender brings one link up to date.
 type resender struct {
 	tracker
 	link      natsbus.LeafLink
+	record    record
 	pageBytes int
+	stuck     *time.Timer
 }
 
-// run sends the events after a record and up to through that are still the newest of their keys. The stream brings all later ones.
+// run sends the events after the record and up to through that are still the newest of their keys. The stream brings all later ones.
 // It reports false if ctx ends first.
-func (t *resender) run(ctx context.Context, r record, through api.Position) bool {
+func (t *resender) run(ctx context.Context, through api.Position) bool {
+	t.stuck = time.AfterFunc(stuckAfter, func() {
+		t.Log.Warn("a leaf link is stuck catching up", "leaf", t.link.Server, "applied", t.State().Revision, "delivered", t.Delivery.Position())
+	})
+	defer t.stuck.Stop()
+	defer t.Delivery.ResendEnded(t.link.ID)
+	t.advanced()
 	if !wait.Poll(ctx, wait.Tick, func() bool { return t.State().Revision >= through.Revision }) || !t.Barrier(ctx, t.State()) {
 		return false
 	}
-	for logged := false; through.After(r.Position) && ctx.Err() == nil; {
-		next, err := t.resendPage(ctx, r.Position, through)
+	for logged := false; through.After(t.record.Position) && ctx.Err() == nil; {
+		next, err := t.resendPage(ctx, t.record.Position, through)
 		if err == nil {
-			r.Position = slices.MinFunc([]api.Position{next, through}, api.Position.Compare)
-			t.table.confirmed(t.link.Identity, r)
+			t.record.Position = slices.MinFunc([]api.Position{next, through}, api.Position.Compare)
+			t.table.confirmed(t.link.Identity, t.record)
+			t.advanced()
 		} else if wait.Sleep(ctx, confirmEvery) && !logged {
 			logged = true
 			t.Log.Warn("cannot send a leaf node the changes that it has missed; retrying", "leaf", t.link.Server, "error", err)
 		}
 	}
 	return ctx.Err() == nil
+}
+
+func (t *resender) advanced() {
+	t.stuck.Reset(stuckAfter)
+	t.Delivery.ResendAdvanced(t.link.ID, t.record.Position)
 }
 
 func (t *resender) subscribed(key []byte) bool {
@@ -96,6 +112,7 @@ func (t *resender) resendKeys(ctx context.Context, after api.Position, revision 
 		if err := t.sendNewest(ctx, events); err != nil || !page.More {
 			return err
 		}
+		t.advanced()
 		from = slices.Concat(page.Kvs[len(page.Kvs)-1].Key, []byte{0})
 	}
 	return ctx.Err()
@@ -104,9 +121,14 @@ func (t *resender) resendKeys(ctx context.Context, after api.Position, revision 
 // sendNewest sends those of the events that agree with the current state of their keys.
 func (t *resender) sendNewest(ctx context.Context, events []*kvpb.Event) error {
 	for len(events) > 0 {
-		began, size := time.Now(), 0
-		err := t.Delivery.Insert(ctx, t.link.Account, func(p *mvcc.Published) (messages []delivery.Message, err error) {
-			for ; len(events) > 0 && size < t.pageBytes; events = events[1:] {
+		var keys [][]byte
+		for _, e := range events[:min(len(events), pageKeys)] {
+			keys = append(keys, e.Kv.Key)
+		}
+		var began time.Time // after the wait for the node, which says nothing about the link
+		size, rest := 0, len(events)-len(keys)
+		err := t.Delivery.Insert(ctx, t.link.Account, keys, func(p *mvcc.Published) (messages []delivery.Message, err error) {
+			for began = time.Now(); len(events) > rest && size < t.pageBytes; events = events[1:] {
 				e, err := ifNewest(p, events[0])
 				if err != nil {
 					return nil, err
@@ -127,6 +149,7 @@ func (t *resender) sendNewest(ctx context.Context, events []*kvpb.Event) error {
 		if err != nil {
 			return err
 		}
+		t.advanced()
 		if time.Since(began) > stepTime {
 			t.pageBytes = max(t.pageBytes/2, pageBytesMin)
 		} else {

@@ -53,6 +53,7 @@ type table struct {
 	path, uid         string
 	log               *slog.Logger
 	shareNow, saveNow wait.Signal
+	filled            chan struct{} // closed with the first record
 
 	mu            sync.Mutex
 	all, unshared map[string]record
@@ -62,7 +63,7 @@ type table struct {
 func loadTable(dir, uid string, log *slog.Logger) *table {
 	t := &table{
 		path: filepath.Join(dir, fileName), uid: uid, log: log, shareNow: wait.NewSignal(), saveNow: wait.NewSignal(),
-		all: map[string]record{}, unshared: map[string]record{},
+		all: map[string]record{}, unshared: map[string]record{}, filled: make(chan struct{}),
 	}
 	data, err := os.ReadFile(t.path)
 	if err == nil {
@@ -130,6 +131,9 @@ func (t *table) put(link string, r record) {
 	if cmp.Or(cmp.Compare(r.Connected, old.Connected), r.Position.Compare(old.Position)) <= 0 {
 		return
 	}
+	if len(t.all) == 0 {
+		close(t.filled)
+	}
 	if t.all[link], t.unsaved = r, true; r.Connected != old.Connected {
 		t.saveNow.Notify()
 	}
@@ -159,6 +163,14 @@ func (t *table) encode(links map[string]record) []byte {
 	return data
 }
 
+// awaitRecord spares a cluster without leaf links the timers.
+func (t *table) awaitRecord(ctx context.Context) {
+	select {
+	case <-t.filled:
+	case <-ctx.Done():
+	}
+}
+
 // share exchanges records with the other nodes until ctx ends. A later exchange makes up for a lost message.
 func (t *table) share(ctx context.Context, nc *nats.Conn) {
 	asked := wait.NewSignal()
@@ -173,6 +185,7 @@ func (t *table) share(ctx context.Context, nc *nats.Conn) {
 		return // the node is stopping
 	}
 	_ = nc.Publish(subjectRecords, nil)
+	t.awaitRecord(ctx)
 	for ticks := time.Tick(saveEvery); ; wait.Sleep(ctx, wait.Tick) {
 		links := t.all
 		select {
@@ -196,6 +209,7 @@ func (t *table) share(ctx context.Context, nc *nats.Conn) {
 // keepSaved saves changes until ctx ends, and once more then.
 func (t *table) keepSaved(ctx context.Context) {
 	defer t.save()
+	t.awaitRecord(ctx)
 	for ticks := time.Tick(saveEvery); ; wait.Sleep(ctx, confirmEvery) {
 		select {
 		case <-ctx.Done():

@@ -11,20 +11,28 @@ import (
 	"github.com/kvorum/kvorum/internal/core/fanout"
 	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/internal/protocol/delivery"
-	"github.com/kvorum/kvorum/libs/core/mvcc"
 	"github.com/kvorum/kvorum/libs/natsbus"
 )
 
 // keepRoute keeps the route to the node's own server open until ctx ends. The server closes it when the node's CA is replaced.
+// Each failed attempt disconnects the subscribers, so that they try another node.
 func (d *Delivery) keepRoute(ctx context.Context) {
-	for pauses := (wait.Backoff{First: wait.Tick, Max: 10 * time.Second}); ctx.Err() == nil; {
+	pauses, logged := wait.Backoff{First: wait.Tick, Max: 5 * time.Second}, false
+	for ctx.Err() == nil {
 		route, err := d.Clients.OpenEventRoute(ctx, func() { d.update(d.rules.Subscribed) })
 		if err != nil {
-			if wait.Sleep(ctx, pauses.Next()) {
-				d.Log.Error("events cannot reach the subscribers of this node", "error", err)
+			if !pauses.Sleep(ctx) {
+				return
 			}
+			if !logged {
+				d.Log.Error("events cannot reach the subscribers of this node; retrying", "error", err)
+			}
+			logged = true
+			d.disconnect(err.Error())
 			continue
 		}
+		pauses.Reset()
+		logged = false
 		d.sending.Lock()
 		d.route = route
 		d.sending.Unlock()
@@ -64,6 +72,9 @@ func (d *Delivery) onBatch(m *nats.Msg) {
 		d.disconnect(fmt.Sprintf("the events after revision %v were compacted before a fan-out sent them", batch.After))
 	default:
 		d.send("", messages)
+		for _, i := range d.insertions {
+			i.supersede(messages)
+		}
 	}
 }
 
@@ -82,33 +93,7 @@ func (d *Delivery) send(account string, messages []delivery.Message) {
 	}
 }
 
-// applyWait is how long Insert may hold up the stream for a node that is behind it.
-const applyWait = 100 * time.Millisecond
-
-var (
-	errNoRoute = errors.New("there is no route to the node's own server")
-	errBehind  = errors.New("the node has not applied the events that it has delivered")
-)
-
-// Insert sends messages to the subscribers in one account, between two batches of the stream. build gets a state that includes all
-// delivered events, so the values that it reads are not older than those.
-func (d *Delivery) Insert(ctx context.Context, account string, build func(*mvcc.Published) ([]delivery.Message, error)) error {
-	d.sending.Lock()
-	defer d.sending.Unlock()
-	ctx, cancel := context.WithTimeout(ctx, applyWait)
-	defer cancel()
-	switch delivered := d.Position(); {
-	case d.route == nil:
-		return errNoRoute
-	case !wait.Until(ctx, func() bool { return d.State().Revision >= delivered.Revision }):
-		return errBehind
-	}
-	messages, err := build(d.State())
-	if err == nil {
-		d.send(account, messages)
-	}
-	return err
-}
+var errNoRoute = errors.New("there is no route to the node's own server")
 
 // Flush returns when the server has queued, for their connections, all events up to an earlier result of Position.
 func (d *Delivery) Flush(ctx context.Context) error {

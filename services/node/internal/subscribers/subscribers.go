@@ -32,8 +32,6 @@ type Options struct {
 	Clients   *natsbus.ClientBus
 	Followers *followers.Registry
 	Log       *slog.Logger
-	// Replayed is the index up to which the log was committed before the node started.
-	Replayed uint64
 }
 
 // Delivery is the node's end of the stream of events. Any goroutine may use it.
@@ -45,8 +43,9 @@ type Delivery struct {
 	pollNow wait.Signal
 
 	// sending is held from the acceptance of a batch until its messages are on the route. It is locked before mu.
-	sending sync.Mutex
-	route   *natsbus.LocalRoute // nil while there is none
+	sending    sync.Mutex
+	route      *natsbus.LocalRoute // nil while there is none
+	insertions []*insertion
 
 	mu          sync.Mutex
 	rules       *fanout.Receiver
@@ -56,11 +55,13 @@ type Delivery struct {
 	// awaited is a revision that was applied at awaitedSince, and may not be delivered yet.
 	awaited      int64
 	awaitedSince time.Time
+	resends      map[uint64]resend // by the id of the leaf link
 }
 
 // New returns the delivery of a node that has admitted no client yet.
 func New(o Options) (d *Delivery, err error) {
 	d = &Delivery{Options: o, started: time.Now(), wake: wait.NewSignal(), pollNow: wait.NewSignal(), applied: o.State().Revision}
+	d.resends = map[uint64]resend{}
 	d.rules = fanout.NewReceiver(o.Name, d.applied, uint64(d.started.UnixMicro()), o.Clients.Subscribed)
 	if d.conn, err = o.Clients.Internal(); err != nil {
 		return nil, err
@@ -94,8 +95,8 @@ func (d *Delivery) Restored(p *mvcc.Published) { d.reached(p, nil, false) }
 
 func (d *Delivery) reached(p *mvcc.Published, events []*kvpb.Event, complete bool) {
 	d.update(func(now fanout.Instant) {
-		if end := position.End(p.Revision); !d.admitted && p.Index <= d.Replayed && end.After(d.rules.Position()) {
-			d.rules.Skip(end, 0)
+		if end := position.End(p.Revision); !d.admitted && end.After(d.rules.Position()) {
+			d.rules.Skip(end, 0) // also over a snapshot or a large delete, whose events are not listed
 		}
 		d.rules.Applied(events, p.Revision, complete && p.Unlisted.Revision <= d.applied, now)
 		d.applied = p.Revision
@@ -135,30 +136,3 @@ func (d *Delivery) FanOut() (name string) {
 
 // Reopen starts a new stream, which makes all watchers ask for history.
 func (d *Delivery) Reopen() { d.update(func(fanout.Instant) { d.rules.Reopen() }) }
-
-// AwaitFanOut polls at once, and waits until a fan-out serves the node or ctx ends.
-func (d *Delivery) AwaitFanOut(ctx context.Context) {
-	wait.Poll(ctx, time.Duration(fanout.RetryAfter), func() bool {
-		d.pollNow.Notify()
-		report := d.Report()
-		return report == nil || report.Fanout != ""
-	})
-}
-
-// Report returns the state for the diagnostics, or nil while events are broadcast.
-func (d *Delivery) Report() (report *kvpb.Delivery) {
-	d.update(func(now fanout.Instant) {
-		name, at := d.rules.FanOut(now), d.rules.Position()
-		if name == "" && d.mayBeBroadcast() {
-			return
-		}
-		report = &kvpb.Delivery{Fanout: name, Subscribers: d.rules.Wanted(), Revision: at.Revision}
-		if at != position.End(at.Revision) {
-			report.Revision--
-		}
-		if report.Revision < d.awaited {
-			report.DelayMillis = uint64(time.Since(d.awaitedSince).Milliseconds())
-		}
-	})
-	return report
-}

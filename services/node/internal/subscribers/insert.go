@@ -1,0 +1,77 @@
+package subscribers
+
+import (
+	"bytes"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/internal/protocol/delivery"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/subject"
+	"github.com/kvorum/kvorum/libs/core/mvcc"
+)
+
+// eventKey identifies the key of a message. header is empty if the subject has the whole key.
+type eventKey struct{ subject, header string }
+
+func keyOf(m delivery.Message) eventKey {
+	_, value, _ := bytes.Cut(m.Header, []byte("\n"+api.HeaderKey+": "))
+	value, _, _ = bytes.Cut(value, []byte("\r"))
+	return eventKey{m.Subject, string(value)}
+}
+
+// insertion is a call of Insert.
+type insertion struct {
+	keys map[eventKey]bool // those of which the stream has delivered no event since the call
+}
+
+func newInsertion(keys [][]byte) *insertion {
+	i := &insertion{make(map[eventKey]bool, len(keys))}
+	for _, key := range keys {
+		tokens, full := subject.Event(key)
+		k := eventKey{subject: api.SubjectWatch + tokens}
+		if !full {
+			k.header = subject.EscapeHeader(key)
+		}
+		i.keys[k] = true
+	}
+	return i
+}
+
+func (i *insertion) supersede(delivered []delivery.Message) {
+	for _, m := range delivered {
+		delete(i.keys, keyOf(m))
+	}
+}
+
+// Insert sends events of some keys to the subscribers in one account, but never after a newer event of the same key. build gets
+// a state that includes all events delivered before the call. The stream continues while the node catches up with those, and
+// Insert drops the messages of the keys that it delivers meanwhile.
+func (d *Delivery) Insert(ctx context.Context, account string, keys [][]byte, build func(*mvcc.Published) ([]delivery.Message, error)) error {
+	own := newInsertion(keys)
+	d.sending.Lock()
+	d.insertions = append(d.insertions, own)
+	delivered := d.Position()
+	d.sending.Unlock()
+
+	var messages []delivery.Message
+	wait.Poll(ctx, 10*time.Millisecond, func() bool { return d.State().Revision >= delivered.Revision })
+	err := ctx.Err()
+	if err == nil {
+		messages, err = build(d.State())
+	}
+
+	d.sending.Lock()
+	defer d.sending.Unlock()
+	d.insertions = slices.DeleteFunc(d.insertions, func(i *insertion) bool { return i == own })
+	if err != nil {
+		return err
+	}
+	if d.route == nil {
+		return errNoRoute
+	}
+	d.send(account, slices.DeleteFunc(messages, func(m delivery.Message) bool { return !own.keys[keyOf(m)] }))
+	return nil
+}
