@@ -29,6 +29,7 @@ func stressPhases(g groups) []phase {
 		"FanoutTakeover|SnapshotToFollower|AllKilledAtOnce|GrowFromOne|LostDisk|DamagedWhileRunning|BackupUnderWrites|Restore)$"
 	const kinds = "kill-leader,kill-follower,kill-all,stop-leader,pause-leader,pause-follower,isolate-leader,deaf-leader,combined," +
 		"power-all,power-one,flip-state,failing-disk,lost-disk,kill-fanout,kill-gateway,kill-gateways,stop-gateway,pause-gateway"
+	const planted = `sh tests/planted.sh "$KVORUM_TEST_SEED" `
 	upgrades := g.tests.in(g.suites...).where(func(t test) bool { return t.releases })
 	mutants := g.tagged("mutants")
 	return []phase{
@@ -36,6 +37,13 @@ func stressPhases(g groups) []phase {
 			steps: script(torture + `--bin "$KVORUM_BIN" --time 2m --rate 300 --faults ` + kinds)},
 		{name: "torture-identity", about: "a late write, a twin cluster and an old password", slots: 5, needs: programs, requires: linux, takes: 3 * time.Minute,
 			steps: script(torture + `--bin "$KVORUM_BIN" --time 0 --rate 100 --faults late-write,twin,old-password`)},
+		{name: "torture-subscribers", about: "lost batches, and planted bugs that lose, repeat and reorder events", slots: 5, needs: programs, requires: faults,
+			takes: 4 * time.Minute, steps: []step{
+				{script: torture + `--bin "$KVORUM_BIN" --time 0 --rate 100 --faults lose-batches`},
+				{script: planted + `batch-gap-accepted lose-batches 'FAILED: plain subscribers: .*missed'`},
+				{script: planted + `stream-repeats lose-batches 'FAILED: plain subscribers: .*is repeated'`},
+				{script: planted + `batch-reversed lose-batches 'FAILED: plain subscribers: .*out of order'`},
+			}},
 		{name: "torture-hub", about: "faults behind stock NATS servers", slots: 4, needs: programs, requires: linux, takes: time.Minute,
 			steps: script(torture + `--bin "$KVORUM_BIN" --hub --time 20s --rate 200 --faults kill-hub,kill-all-hubs,kill-leader`)},
 		{name: "soak", about: "scaled-down lifetimes and sizes", slots: 6, requires: linux, takes: 4 * time.Minute, steps: script(torture + "--soak --time 2m")},

@@ -75,6 +75,7 @@ var kinds = append([]kind{
 	{name: "cut-link", needs: needsNetwork, strike: (*fault).cutLink},
 	{name: "cut-clients", needs: needsNetwork, strike: (*fault).cutClients},
 	{name: "cut-fanouts", needs: needsNetwork, strike: (*fault).cutFanouts},
+	{name: "lose-batches", needs: needsNetwork, alone: true, strike: (*fault).loseBatches},
 	{name: "disconnect-leader", needs: needsStack, strike: func(f *fault) error { return f.disconnect(f.leader()) }},
 	{name: "disconnect-follower", needs: needsStack, strike: func(f *fault) error { return f.disconnect(f.follower()) }},
 	{name: "slow-disk", needs: needsPower, strike: (*fault).slowDisk},

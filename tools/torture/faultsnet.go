@@ -3,6 +3,7 @@
 package main
 
 import (
+	"errors"
 	"time"
 
 	"github.com/kvorum/kvorum/internal/testkit/network"
@@ -91,4 +92,27 @@ func (f *fault) cutFanouts() error {
 		rules = append(rules, dropRule{h, n.host.Address, ""})
 	}
 	return f.partition(rules...)
+}
+
+// loseBatches breaks the routes between the only running fan-out and the followers, several times and so briefly that their
+// streams continue afterwards, with a gap. With a second fan-out, the nodes would open new streams instead.
+func (f *fault) loseBatches() error {
+	spare, from, leader := f.c.fanouts[1], f.c.net.Hosts[placesCount], f.leader()
+	spare.Kill()
+	for range 3 {
+		f.hold(2*time.Second, 3*time.Second)
+		for _, n := range f.c.present() {
+			if n == leader {
+				continue
+			}
+			if err := errors.Join(f.c.net.Reset(n.host, from.Address), f.c.net.Reset(from, n.host.Address)); err != nil {
+				return err
+			}
+		}
+		f.hold(time.Second, 2*time.Second)
+		if err := f.c.net.Heal(); err != nil {
+			return err
+		}
+	}
+	return spare.Start()
 }

@@ -121,7 +121,12 @@ func (n *Network) Drop(at *Host, from, port string) error {
 	return n.run(at, "iptables", append(args, "-j", "DROP")...)
 }
 
-// Heal undoes Drop and Shape.
+// Reset answers the TCP packets that a host gets from an address with a reset, which ends their connections at once.
+func (n *Network) Reset(at *Host, from string) error {
+	return n.run(at, "iptables", "-w", "-A", "INPUT", "-s", from, "-p", "tcp", "!", "--tcp-flags", "RST", "RST", "-j", "REJECT", "--reject-with", "tcp-reset")
+}
+
+// Heal undoes Drop, Reset and Shape.
 func (n *Network) Heal() error {
 	for _, h := range n.Hosts {
 		if err := n.run(h, "iptables", "-w", "-F", "INPUT"); err != nil {
