@@ -159,7 +159,7 @@ func (r *Receiver) Due() Instant {
 
 // Poll returns the poll to send now.
 func (r *Receiver) Poll(now Instant, hasLeader, leads bool) delivery.Poll {
-	if r.fanOuts.poll(r.applied, now) {
+	if r.fanOuts.poll(r.applied, r.position, now) {
 		r.Reopen()
 	}
 	if r.stream == 0 && r.wanted && r.fanOuts.chosen != nil && now >= r.heldUntil {

@@ -215,3 +215,21 @@ func TestIdleNodePollsRarely(t *testing.T) {
 		t.Errorf("the next poll is due in %d when idle, in %d after a write, and in %d with a subscriber", idle, written, subscribed)
 	}
 }
+
+func TestNodeThatCatchesUpKeepsItsBusyFanOut(t *testing.T) {
+	p := newPair()
+	p.real = "kvwatch.a"
+	p.commit("/a", 0)
+	for _, want := range []string{"w", "idle"} {
+		for range 2 * samplesMax {
+			p.now += PollEvery
+			sent := p.Poll(p.now, true, false).Sent
+			p.Offer(delivery.Offer{FanOut: "idle", Sent: sent, Through: p.applied}, p.now)
+			p.Offer(delivery.Offer{FanOut: "w", Sent: sent, Through: p.applied}, p.now+50*millisecond)
+		}
+		if got := p.FanOut(p.now); got != want {
+			t.Fatalf("it chose %q, want %q", got, want)
+		}
+		p.Skip(p.applied, 0)
+	}
+}

@@ -104,7 +104,7 @@ func (s *selector) offer(o delivery.Offer, now Instant) (changed bool) {
 func (s *selector) choose(c *candidate) { s.chosen, s.waiting = c, false }
 
 // poll takes that a poll is about to be sent, and reports whether the choice has changed.
-func (s *selector) poll(applied api.Position, now Instant) (changed bool) {
+func (s *selector) poll(applied, delivered api.Position, now Instant) (changed bool) {
 	if now >= s.markedAt+PollEvery {
 		s.expected, s.marked, s.markedAt = s.marked, applied, now
 	}
@@ -112,7 +112,7 @@ func (s *selector) poll(applied api.Position, now Instant) (changed bool) {
 		s.patience = 0
 	}
 	s.candidates = slices.DeleteFunc(s.candidates, func(c *candidate) bool { return c != s.chosen && now >= c.answered+absentAfter })
-	if better, failover := s.better(now); better != nil {
+	if better, failover := s.better(now, s.expected.After(delivered)); better != nil {
 		if failover {
 			s.patience, s.failedAt = min(2*s.patience+patienceMin, patienceMax), now
 		}
@@ -125,8 +125,9 @@ func (s *selector) poll(applied api.Position, now Instant) (changed bool) {
 	return changed
 }
 
-// better returns the fan-out to change to, or nil, and whether the chosen one has failed.
-func (s *selector) better(now Instant) (best *candidate, failed bool) {
+// better returns the fan-out to change to, or nil, and whether the chosen one has failed. Distance does not count while the
+// node is catching up: that work makes whichever fan-out does it seem distant, and a new stream would repeat some of it.
+func (s *selector) better(now Instant, catchingUp bool) (best *candidate, failed bool) {
 	own := s.chosen
 	if own == nil {
 		return nil, false
@@ -136,7 +137,7 @@ func (s *selector) better(now Instant) (best *candidate, failed bool) {
 		return nil, false
 	}
 	for _, c := range s.candidates {
-		nearer := len(c.samples) == samplesMax && c.distance()+max(nearerBy, c.distance()/nearerPart) < own.distance()
+		nearer := !catchingUp && len(c.samples) == samplesMax && c.distance()+max(nearerBy, c.distance()/nearerPart) < own.distance()
 		switch {
 		case c == own, c.answered < s.waitingSince, best != nil && best.distance() <= c.distance():
 		case failed, !s.waiting && (c.currentAt >= own.currentAt+absentAfter || nearer && c.currentAt >= c.answered):
