@@ -8,7 +8,7 @@ import (
 
 // routePingsMax is how many pings a server sends on a route of the client bus while it waits for one
 // pong. Only they reveal that such a route is cut. The peer bus has one: they are much of what an idle node does.
-const routePingsMax = 4
+const routePingsMax = 2
 
 // Bounds of the client bus.
 const (
