@@ -12,7 +12,7 @@ RESULTS := ../../bin/bench
 PAGES   := results
 SUMMARY := ../../docs/benchmarks/README.md
 
-.PHONY: list build performance gateway nats-kv backup large curves latency tail connections memory zones failover degraded neighbours kubernetes clients quick
+.PHONY: list build performance gateway nats-kv backup large curves latency tail connections memory light zones failover degraded neighbours kubernetes clients quick
 
 list:
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  %-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -86,6 +86,10 @@ connections: ## stock clients with up to 1,000 connections beside etcd and bare 
 memory: SYSTEMS = stock,gateway-inside,etcd
 memory: ## a node's memory and CPU time with a small store, idle and under load, beside etcd, in 6 minutes
 	$(BENCH_SECTION) --keys 10000 --time 10s --quiet 10s $(FLAGS)
+
+light: SYSTEMS = gateway-inside,etcd
+light: ## the cluster's CPU time when idle, and at 50 and 500 requests per second, beside etcd, in 4 minutes
+	$(BENCH_SECTION) --keys 1000 --time 5s $(FLAGS)
 
 tail: ## p50 and p99 at a distance of 2 ms beside etcd, as the median of three runs of 30 s, in 34 minutes
 	$(BENCH_SECTION) --keys 10000 --time 30s $(FLAGS)

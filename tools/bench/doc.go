@@ -35,7 +35,7 @@
 // # The summary
 //
 // docs/benchmarks/README.md has one generated section for each of the benchmarks connections, memory,
-// tail, zones and failover. --section NAME measures the rows of a section, and --summary PAGE
+// light, tail, zones and failover. --section NAME measures the rows of a section, and --summary PAGE
 // then replaces its chart and table. To write a section again without measuring:
 //
 //	go run . --from ../../bin/bench/tail.json --section tail --summary ../../docs/benchmarks/README.md
@@ -106,6 +106,7 @@
 //   - sustained-put/64, sustained-get/64: the same for ten times --time, so that
 //     merges are included. sustained-put-4k/64 has a new cluster, values of 4 KiB
 //     and a tenth of the keys.
+//   - light: a new cluster is idle, and then has the random arrivals of the latency rows, without a relay.
 //   - memory: a new cluster is idle for --quiet, and then gets --keys keys. memory/put and
 //     memory/get follow, with 64 callers on as many connections. The peak is the kernel's
 //     figure for the resident memory of a node since its start.

@@ -16,5 +16,5 @@ func isolateRow() row {
 
 func (b *bench) isolate(ctx context.Context, s drivers.System) (result, error) {
 	r, err := b.disturb(ctx, s, b.relay.Isolate)
-	return r, errors.Join(err, b.relay.CheckBypass())
+	return r, errors.Join(err, b.relay.CheckBypass(s.Servers().Pids()...))
 }

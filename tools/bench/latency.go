@@ -132,7 +132,10 @@ func (b *bench) latency(ctx context.Context, s drivers.System, c latencyCase, na
 	}
 	r.Ops, r.Latency = all.TotalCount(), all.Summary()
 	r.Errors, r.ErrorTexts = load.errs.Take()
-	return r, errors.Join(tracesSaved(), b.relay.CheckBypass(), ctx.Err())
+	if c.roundTrip > 0 {
+		err = b.relay.CheckBypass(s.Servers().Pids()...)
+	}
+	return r, errors.Join(err, tracesSaved(), ctx.Err())
 }
 
 func (b *bench) requestOf(ctx context.Context, session drivers.Session, op string) (request, error) {

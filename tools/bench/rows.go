@@ -41,6 +41,7 @@ func rowsOf(o options) (rows []row) {
 	rows = append(rows, leaseRows()...)
 	rows = append(rows, watchRows(o.watchers)...)
 	rows = append(rows, sustainedRows()...)
+	rows = append(rows, lightRow())
 	rows = append(rows, memoryRow())
 	rows = append(rows, scaleRows(o.watchers)...)
 	rows = append(rows, storesRows()...)

@@ -17,6 +17,7 @@ var sections = []section{
 		{rows: "*connections*/64/8", systems: []string{limitSystem, "stock", "etcd"}},
 	}},
 	{name: "memory", timed: true, build: memorySection, rows: []usualRows{{rows: "memory"}}},
+	{name: "light", timed: true, build: lightSection, rows: []usualRows{{rows: "light"}}},
 	{name: "tail", timed: true, build: tailSection, rows: []usualRows{{rows: "latency-*/2ms/all/300 latency-*/2ms/all/1000 latency-*/2ms/all/3000"}}},
 	{name: "zones", timed: true, build: zonesSection, rows: []usualRows{{rows: "latency-watch/30ms/*/300"}}},
 	{name: "failover", build: failoverSection, rows: []usualRows{{rows: "failover-graceful failover-kill failover-hang failover-isolate"}}},

@@ -45,8 +45,11 @@ func sectionReport(t *testing.T, name string) *report {
 				if o.wanted(row, system, 0) {
 					res := result{Ops: int64(n * 80_010), Elapsed: 8 * time.Second, Latency: stats.Latency{P50: n, P99: n * tail},
 						Failover: &failedOver{ProbeGap: 100 * n, ClientGap: 1000 * n}}
-					res.NodePeak = int64(n * 50 * mebi)
+					res.NodePeak, res.CPUSeconds = int64(n*50*mebi), n
 					res.parts = []part{{"put", res}, {"get", res}}
+					for _, l := range lightLoads {
+						res.parts = append(res.parts, part{l.part, res.parts[0].result})
+					}
 					r.add(row, system, res)
 				}
 			}
@@ -59,6 +62,7 @@ func TestEachRunReplacesOnlyItsSection(t *testing.T) {
 	for name, wanted := range map[string][]string{
 		"connections": {"| gets, 1,000 clients | 30,000 (3.0×) | 20,000 (2.0×) | 10,000 | 60,000 |", "Medians of 3 runs of 8 s on "},
 		"memory":      {"| under load: peak resident MiB | 150 (3.0×) | 100 (2.0×) | 50.0 |"},
+		"light":       {"| 500 gets per second | 25.0 (2.00×) | 12.5 | 2.00 | 1.00 |"},
 		"tail":        {"| put to watcher | 3,000 | 5.00 | 1.00 | 100 (50.0–150) | 20.0 (10.0–30.0) |"},
 		"zones":       {"| clients in all zones | 5.00 | 4.00 | 1.00 |"},
 		"failover":    {"| isolated | Kvorum | 400 | 4,000 | 0 |", "Machine: 2 x CPU. Versions: Kvorum 1.2.3, etcd 3.7.3, nats-server 2.15.2.\n"},

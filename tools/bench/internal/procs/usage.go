@@ -54,6 +54,14 @@ func (g *Group) Usage() (sum Usage) {
 	return sum
 }
 
+// Pids returns the ids of the group's processes.
+func (g *Group) Pids() (pids []int) {
+	for _, p := range g.Procs {
+		pids = append(pids, p.Pid())
+	}
+	return pids
+}
+
 func (p *Proc) Usage() (cpuSeconds float64, written, resident, anonymous int64) {
 	pid := p.Pid()
 	dir := "/proc/" + strconv.Itoa(pid)

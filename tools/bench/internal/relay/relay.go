@@ -6,10 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"os"
 	"runtime"
-	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -229,24 +226,4 @@ func (r *Relay) Close() {
 	}
 	mustRelay(unix.Close(r.epoll))
 	runtime.GOMAXPROCS(runtime.GOMAXPROCS(0) - 1)
-}
-
-// CheckBypass fails if a server has a connection to a relayed port that did not come from the relay.
-func (r *Relay) CheckBypass() error {
-	table, err := os.ReadFile("/proc/net/tcp")
-	if err != nil {
-		return err
-	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	const loopback, established = "0100007F:", "01" // little-endian
-	for line := range strings.Lines(string(table)) {
-		f := strings.Fields(line)
-		hex, local := strings.CutPrefix(f[1], loopback)
-		port, _ := strconv.ParseUint(hex, 16, 16)
-		if local && r.listeners[int(port)] != nil && strings.HasPrefix(f[2], loopback) && f[3] == established {
-			return fmt.Errorf("a connection to port %d bypasses the relay", port)
-		}
-	}
-	return nil
 }

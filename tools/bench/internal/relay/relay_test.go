@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"io"
 	"net"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -48,4 +49,5 @@ func TestRelay(t *testing.T) {
 	must.OK(t, err)
 	defer direct.Close()
 	must.OK(t, procs.Poll(time.Minute, "the direct connection to be reported", func() bool { return r.CheckBypass() != nil }))
+	must.OK(t, procs.Poll(time.Minute, "a connection within one process to be allowed", func() bool { return r.CheckBypass(os.Getpid()) == nil }))
 }
