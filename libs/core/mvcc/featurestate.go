@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/buckets"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/feature"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/pending"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/stored"
@@ -18,6 +19,8 @@ type featureState struct {
 	m   *Machine
 	p   *Published // nil for the applier
 	b   *batch     // nil for a reader
+
+	skipOwned int64 // see buckets.State
 }
 
 func (p *Published) state(src *pending.Source) *featureState {
@@ -33,7 +36,7 @@ func (s *featureState) Record(key []byte) (feature.Record, bool, error) {
 	return featureRecord(key, &rec), found, err
 }
 
-func (s *featureState) LastAt(revision int64) (feature.State, error) {
+func (s *featureState) LastAt(revision int64) (buckets.State, error) {
 	if err := stored.Readable(revision, s.p.Revision, s.p.Compacted); err != nil {
 		return nil, err
 	}
@@ -46,6 +49,12 @@ func (s *featureState) LastAt(revision int64) (feature.State, error) {
 		return nil, err
 	}
 	return s.p.state(s.p.earlier(view, next-1)), nil
+}
+
+func (s *featureState) SkipOwned(through int64) feature.State {
+	skipping := *s
+	skipping.skipOwned = through
+	return &skipping
 }
 
 // featureRecord converts a record. The result shares its key and value.
@@ -69,6 +78,11 @@ func (s *featureState) Replaced(key []byte, brief bool) (feature.Record, bool, e
 
 func (s *featureState) Scan(key, end []byte, fn func(feature.Record) (bool, error)) error {
 	return s.src.Scan(key, end, false, func(i *stored.Item) (bool, error) {
+		if s.skipOwned > 0 {
+			if head, err := i.Head(); err != nil || head.Owned && head.Mod <= s.skipOwned {
+				return true, err
+			}
+		}
 		rec, err := i.Record()
 		if err != nil {
 			return false, err

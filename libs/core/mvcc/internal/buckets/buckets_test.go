@@ -18,7 +18,9 @@ import (
 
 type testState struct{ *featuretest.Store }
 
-func (s testState) LastAt(int64) (feature.State, error) { return nil, errors.ErrUnsupported }
+func (s testState) LastAt(int64) (State, error) { return nil, errors.ErrUnsupported }
+
+func (s testState) SkipOwned(int64) feature.State { return s }
 
 // testKeys implements Store. Buckets own all its keys.
 type testKeys struct{ *featuretest.Store }

@@ -21,7 +21,10 @@ const pageEntries = 4096
 type State interface {
 	feature.State
 	// LastAt opens the last state with an earlier revision. The caller closes its view.
-	LastAt(revision int64) (feature.State, error)
+	LastAt(revision int64) (State, error)
+	// SkipOwned returns the same state, whose scans may leave out the keys that were created through a bucket and
+	// last written up to a revision.
+	SkipOwned(through int64) feature.State
 }
 
 // Snapshot answers reads of the buckets of one state.
@@ -50,11 +53,22 @@ func (s *Snapshot) reader(name string) (*reader, error) {
 		return nil, errNoBucket(name)
 	}
 	rule, err := b.rule(s.Rules)
-	return &reader{stored: b, Reader: retention.Reader(s.State, s.Rules), snapshot: s, rule: rule, newest: true}, err
+	if err != nil {
+		return nil, err
+	}
+	return &reader{stored: b, Reader: readerOf(s.State, s.Rules, rule), snapshot: s, rule: rule, newest: true}, nil
+}
+
+// readerOf returns a reader for one rule, which passes the keys that the rule hides without reading their values.
+func readerOf(state State, rules *retained.Rules, rule *retained.Rule) *retained.Reader {
+	if rule.Purging && rule.Adopting() { // with an index, they must count for the budget of a scan
+		return retention.Reader(state.SkipOwned(rule.Since.Revision), rules)
+	}
+	return retention.Reader(state, rules)
 }
 
 // rewind moves the reader to an earlier state, which has the given revision.
-func (b *reader) rewind(state feature.State, revision int64) error {
+func (b *reader) rewind(state State, revision int64) error {
 	then, err := readRow(state.View(), b.Name)
 	if err != nil {
 		return err
@@ -66,12 +80,11 @@ func (b *reader) rewind(state feature.State, revision int64) error {
 	if err != nil {
 		return err
 	}
-	b.Reader, b.newest = retention.Reader(state, rules), false
 	rule, err := b.stored.rule(rules)
 	if err != nil {
 		return err
 	}
-	b.rule = rule.Through(revision)
+	b.Reader, b.rule, b.newest = readerOf(state, rules, rule), rule.Through(revision), false
 	return nil
 }
 
