@@ -16,6 +16,7 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nkeys"
 
+	"github.com/kvorum/kvorum/internal/flow/fair"
 	"github.com/kvorum/kvorum/internal/protocol/usage"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/embedded"
@@ -66,7 +67,7 @@ func newLogins(cfg *ClientConfig, password string, connectionsMax int) (*logins,
 		leafs: leafGuard{pending: map[uint64]leafLogin{}},
 		max:   connectionsMax,
 	}
-	l.uploads = flowcontrol.NewUploads(l.backlog)
+	l.uploads = flowcontrol.NewUploads(fair.UploadBytes(), l.backlog)
 	return l, err
 }
 

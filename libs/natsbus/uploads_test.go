@@ -30,7 +30,7 @@ func TestLargeMessagesWaitInTheirSockets(t *testing.T) {
 			b := startClient(t, cfg)
 			var measuring atomic.Bool
 			measured := make(chan struct{})
-			b.logins.uploads = flowcontrol.NewUploads(func() int64 {
+			b.logins.uploads = flowcontrol.NewUploads(32<<20, func() int64 {
 				measuring.Store(true)
 				<-measured
 				return 0
@@ -54,5 +54,33 @@ func TestLargeMessagesWaitInTheirSockets(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// Other messages to a connection are no reply. So with room for one request, each follows the reply to the last.
+func TestLargeRequestKeepsItsTurnUntilItsReply(t *testing.T) {
+	const clients, size = 8, 100_000
+	b := startClient(t, clientConfig("a", "127.0.0.1:0"))
+	b.logins.uploads = flowcontrol.NewUploads(size, func() int64 { return 0 })
+	inside, large, neighbour := service(t, b), make(chan *nats.Msg, clients), dial(t, b)
+	must.Get(inside.ChanSubscribe("kv.put.large", large))
+	subscribe(t, inside, "kv.put.small", "", func(m *nats.Msg) {
+		inside.Publish("kvwatch.small", nil)
+		m.Respond(nil)
+	})
+	for range clients {
+		nc := dial(t, b)
+		subscribe(t, nc, "kvwatch.small", "", func(*nats.Msg) {})
+		go nc.Request("kv.put.large", make([]byte, size), waittest.Timeout)
+	}
+	for range clients {
+		m := first(t, large)
+		for range 50 {
+			must.Get(neighbour.Request("kv.put.small", nil, waittest.Timeout))
+		}
+		if len(large) > 1 { // one turn may have timed out
+			t.Fatalf("%d more requests were read before the reply", len(large))
+		}
+		must.OK(t, m.Respond(nil))
 	}
 }

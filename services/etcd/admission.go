@@ -14,7 +14,11 @@ import (
 
 	"github.com/kvorum/kvorum/internal/flow/fair"
 	"github.com/kvorum/kvorum/internal/protocol/timing"
+	"github.com/kvorum/kvorum/internal/system/hostmem"
 	"github.com/kvorum/kvorum/services/etcd/internal/budget"
+	"github.com/kvorum/kvorum/services/etcd/internal/convert"
+	"github.com/kvorum/kvorum/services/etcd/internal/mux"
+	"github.com/kvorum/kvorum/services/etcd/internal/uploads"
 )
 
 const (
@@ -28,12 +32,18 @@ const (
 	// bytesShare is what a single sender can take of each pool. For keys, it can take a third of the
 	// heap's limit if that is more.
 	bytesShare = 64 << 20
+
+	// uploadBytesMax keeps the leader's queue short, because the gateway repeats the writes whose replies are late.
+	uploadBytesMax = 8 << 20
+
+	// nodeBytes is what a node that stores large values needs of a container that it shares with the gateway.
+	nodeBytes = 80 << 20
 )
 
 // admission bounds the unary calls in progress, in bytes.
 //
-// Calls of keys beyond their sender's window wait, as they would in etcd's queue of proposals. gRPC
-// has read a call before the gateway sees it, so waiting takes memory. Only a sender that would
+// Calls of keys beyond their sender's window wait, as they would in etcd's queue of proposals. They
+// have been read by then, so waiting takes memory. Only a sender that would
 // take more than its share of that is refused.
 type admission struct {
 	keys   *fair.Pool // reads and writes of keys, including those that wait for the window
@@ -46,11 +56,33 @@ type admission struct {
 
 // newAdmission returns the admission of a process with so much memory.
 func newAdmission(memory int64) admission {
-	heap := min(memory/4*3, debug.SetMemoryLimit(-1))
 	return admission{
-		keys: fair.NewPool(max(heap/3, bytesShare)), waits: fair.NewPool(bytesShare), other: fair.NewPool(bytesShare),
+		keys: fair.NewPool(keysShare(memory)), waits: fair.NewPool(bytesShare), other: fair.NewPool(bytesShare),
 		window:    fair.NewGate(func(own, _, n int64) bool { return own == 0 || own+n <= windowBytes }),
 		responses: budget.New(memory, timing.Scale(0).Request()),
+	}
+}
+
+func keysShare(memory int64) int64 {
+	return max(min(memory/4*3, debug.SetMemoryLimit(-1))/3, bytesShare)
+}
+
+// newUploads returns the limit at which large writes wait before they are read and admitted.
+func newUploads(memory int64, st *store, m *metrics) *uploads.Limit {
+	share, window := keysShare(memory), streamWindowBytes
+	if st.node != "" {
+		share = min(share, max((memory-nodeBytes)/3, memory/16))
+	}
+	if hostmem.Scarce() {
+		window = mux.NarrowWindowBytes
+	}
+	return &uploads.Limit{
+		Turns: fair.NewUploads(min(fair.UploadBytes(), uploadBytesMax)), Waiting: fair.NewPool(share), Sender: uploader,
+		Failed: func(method string, err error) {
+			c := m.methods[method].start(nil)
+			c.end(err)
+		},
+		Codec: convert.NewCodec(), WindowBytes: window, MessageBytesMax: st.receiveBytes(),
 	}
 }
 

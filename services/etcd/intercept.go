@@ -14,6 +14,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/flow/fair"
 	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/internal/system/hostmem"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/services/etcd/internal/authn"
@@ -37,6 +38,10 @@ type interceptor struct {
 // options are the gRPC server's. How many streams a connection has is not
 // limited, as in etcd: an API server of Kubernetes opens thousands.
 func (i *interceptor) options() []grpc.ServerOption {
+	window, readBuffer := int32(streamWindowBytes), readBufferBytes
+	if hostmem.Scarce() {
+		window, readBuffer = mux.SmallestWindowBytes, smallReadBufferBytes
+	}
 	return []grpc.ServerOption{
 		grpc.Creds(mux.Credentials()), grpc.ForceServerCodecV2(convert.NewCodec()), grpc.MaxRecvMsgSize(i.leader.store.receiveBytes()), grpc.MaxSendMsgSize(sendBytesMax),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: 5 * time.Second, PermitWithoutStream: true}),
@@ -44,7 +49,7 @@ func (i *interceptor) options() []grpc.ServerOption {
 		grpc.ConnectionTimeout(mux.HelloTimeout),
 		grpc.WaitForHandlers(true), // they use connections that are closed next
 		grpc.NumStreamWorkers(streamWorkers),
-		grpc.StaticStreamWindowSize(streamWindowBytes), grpc.StaticConnWindowSize(connWindowBytes),
+		grpc.StaticStreamWindowSize(window), grpc.StaticConnWindowSize(connWindowBytes), grpc.ReadBufferSize(readBuffer),
 		grpc.ChainUnaryInterceptor(i.unary, i.countUnary, i.leader.redirect), grpc.ChainStreamInterceptor(i.stream, i.countStream),
 	}
 }

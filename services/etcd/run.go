@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc/health"
 	"google.golang.org/grpc/health/grpc_health_v1"
 
+	"github.com/kvorum/kvorum/internal/flow/fair"
 	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/internal/protocol/timing"
 	"github.com/kvorum/kvorum/internal/system/descriptors"
@@ -30,6 +31,7 @@ import (
 	"github.com/kvorum/kvorum/services/etcd/internal/convert"
 	"github.com/kvorum/kvorum/services/etcd/internal/httpgrpc"
 	"github.com/kvorum/kvorum/services/etcd/internal/mux"
+	"github.com/kvorum/kvorum/services/etcd/internal/uploads"
 )
 
 const (
@@ -47,6 +49,9 @@ const (
 	// requests.
 	streamWindowBytes = 256 << 10
 	connWindowBytes   = 16 << 20
+	// Each connection has a read buffer. The small one costs more system calls.
+	readBufferBytes      = 32 << 10
+	smallReadBufferBytes = 2 << 10
 	// connectPause is between attempts to connect at the start: a refusal comes at once.
 	connectPause = time.Second
 	// stopTimeout bounds the wait for the calls that are under way at the end.
@@ -155,6 +160,7 @@ func connect(ctx context.Context, cfg Config) *store {
 type servers struct {
 	calls   interceptor
 	grpc    *grpc.Server
+	uploads *uploads.Limit   // of grpc
 	mixed   *httpgrpc.Server // the same services, for connections that http serves
 	http    *http.Server
 	health  *health.Server
@@ -173,7 +179,8 @@ func newServers(cfg Config, st *store, m *metrics, self *mux.Loop, address net.A
 	s.calls.leader.partitioned = cfg.Partitioned
 	s.calls.logins = authn.NewLogins(st.authority())
 	s.calls.clients = newClients(st)
-	s.calls.admission = newAdmission(budget.MemoryBytes())
+	memory := budget.MemoryBytes()
+	s.calls.admission, s.uploads = newAdmission(memory), newUploads(memory, st, m)
 	s.grpc = grpc.NewServer(s.calls.options()...)
 	s.mixed = httpgrpc.New(st.receiveBytes(), &m.bytes.Received, &m.bytes.Sent, s.calls.options()...)
 	pb.RegisterKVServer(s, &kvServer{store: st})
@@ -190,6 +197,7 @@ func newServers(cfg Config, st *store, m *metrics, self *mux.Loop, address net.A
 	if err != nil {
 		return nil, err
 	}
+	handler = uploads.LimitJSON(fair.NewUploads(fair.UploadBytes()), handler)
 	s.http = newHTTPServer(s.mixed.Handler(s.calls.admission.responses.TrackJSON(handler)), cfg.Logger)
 	return s, nil
 }
@@ -197,7 +205,7 @@ func newServers(cfg Config, st *store, m *metrics, self *mux.Loop, address net.A
 // RegisterService implements grpc.ServiceRegistrar for both gRPC servers.
 func (s *servers) RegisterService(desc *grpc.ServiceDesc, impl any) {
 	desc = convert.WithTxnLimit(desc)
-	s.grpc.RegisterService(desc, impl)
+	s.grpc.RegisterService(s.uploads.Apply(desc), impl)
 	s.mixed.RegisterService(desc, impl)
 }
 

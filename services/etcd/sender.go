@@ -1,6 +1,7 @@
 package etcd
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"net/http"
@@ -32,17 +33,28 @@ func newCall(ctx context.Context) *fair.Call {
 	return fair.NewCall(ctx, name)
 }
 
-// identify makes a call count for the user of its session token, if it has one. The nodes' own
-// tokens start with the user's id; a JWT stands for itself.
+// identify makes a call count for the user of its session token, if it has one.
 func identify(ctx context.Context, call *fair.Call) {
-	token := client.TokenOf(ctx)
-	if token == "" || token == authn.NoToken {
-		return
+	if user := userOf(client.TokenOf(ctx)); user != "" {
+		call.Sender = fair.Named(user)
+	}
+}
+
+// uploader returns the sender of a call that has not been read, and whose token is not verified yet.
+func uploader(ctx context.Context) fair.Sender {
+	return fair.Named(cmp.Or(userOf(authn.TokenFrom(ctx)), newCall(ctx).Sender.Name))
+}
+
+// userOf names the user of a token, if there is one. The nodes' own tokens start with the user's id; a
+// JWT stands for itself.
+func userOf(token string) string {
+	if token == authn.NoToken {
+		return ""
 	}
 	if !strings.HasPrefix(token, "ey") {
 		token, _, _ = strings.Cut(token, ".")
 	}
-	call.Sender = fair.Named(token)
+	return token
 }
 
 // jsonSender names the connection of a request to the JSON API.

@@ -19,7 +19,16 @@ import (
 // Many clients put a large value at the same moment, in either NATS API. Each gets a reply, none is
 // refused for lack of room, and a neighbour's reads are answered meanwhile.
 func TestBurstOfLargePuts(t *testing.T) {
-	t.Setenv("GOMEMLIMIT", "1GiB")
+	// With the lower limit, the burst fits only if it waits in the clients' sockets.
+	for _, limit := range []string{"1GiB", "96MiB"} {
+		t.Run(limit, func(t *testing.T) {
+			t.Setenv("GOMEMLIMIT", limit)
+			burstOfLargePuts(t)
+		})
+	}
+}
+
+func burstOfLargePuts(t *testing.T) {
 	clients := 300
 	if testing.Short() {
 		clients = 60

@@ -39,11 +39,7 @@ func NewGate(fits func(own, all, n int64) bool) *Gate {
 // Enter waits until the sender may take n, which must be positive. It returns false if ctx ends first.
 func (g *Gate) Enter(ctx context.Context, s Sender, n int64) bool {
 	g.mu.Lock()
-	l := g.senders[s.ID]
-	if l == nil {
-		l = new(line)
-		g.senders[s.ID] = l
-	}
+	l := g.lineOf(s)
 	if l.waiters.Len() == 0 {
 		if g.take(l, n) {
 			g.mu.Unlock()
@@ -75,20 +71,25 @@ func (g *Gate) Enter(ctx context.Context, s Sender, n int64) bool {
 	return false
 }
 
-// TryEnter is Enter without waiting.
-func (g *Gate) TryEnter(s Sender, n int64) bool {
-	ended, cancel := context.WithCancel(context.Background())
-	cancel()
-	return g.Enter(ended, s, n)
-}
-
 // Leave gives back what Enter took.
-func (g *Gate) Leave(s Sender, n int64) {
+func (g *Gate) Leave(s Sender, n int64) { g.add(s, -n) }
+
+// add changes what a sender holds, whether or not that fits.
+func (g *Gate) add(s Sender, n int64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	l := g.senders[s.ID]
-	l.own, g.all = l.own-n, g.all-n
+	l := g.lineOf(s)
+	l.own, g.all = l.own+n, g.all+n
 	g.changed(s, l)
+}
+
+func (g *Gate) lineOf(s Sender) *line {
+	l := g.senders[s.ID]
+	if l == nil {
+		l = new(line)
+		g.senders[s.ID] = l
+	}
+	return l
 }
 
 func (g *Gate) take(l *line, n int64) bool {

@@ -5,6 +5,7 @@
 //	Queue      serves senders round-robin
 //	Semaphore  limits concurrency, and admits waiting senders round-robin
 //	Gate       does the same by a rule that depends on what each sender holds
+//	Uploads    is the Gate at which large requests wait before they are read
 //
 // It protects against faulty clients. While authentication is disabled, a client that wants to
 // can pose as many senders.

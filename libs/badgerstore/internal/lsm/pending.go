@@ -9,13 +9,14 @@ import (
 
 	"github.com/dgraph-io/badger/v4/table"
 
+	"github.com/kvorum/kvorum/internal/system/hostmem"
 	"github.com/kvorum/kvorum/libs/badgerstore/internal/datadir"
 	"github.com/kvorum/kvorum/libs/badgerstore/internal/keyindex"
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
 // handOverBytes of writes are given to Badger at once. Up to aheadBytes wait while the disk is
-// slow.
+// slow. Where memory is scarce, batches are half as large, and only one waits.
 const (
 	handOverBytes = 6 << 20
 	aheadBytes    = 4 * handOverBytes
@@ -41,6 +42,7 @@ type pending struct {
 	room      []byte                       // for what Badger gets, kept for the next hand-over
 	compactor *compactor
 	ready     int  // see Shape.ReadyBytes
+	scarce    bool // see hostmem.Scarce
 	many      bool // the last hand-over had so many
 	loaded    bool // Badger's memtable has writes
 
@@ -85,7 +87,7 @@ func newPending(c *committer, opts Options) *pending {
 	db := c.db
 	newest := store.TS(db.MaxVersion())
 	index := newIndex(opts, keysIn(db), newest)
-	p := &pending{space: opts.Space, ready: cmp.Or(opts.ReadyBytes, defaultReadyBytes), committer: c, compactor: newCompactor(c, opts, index), young: newWrites(), old: newWrites(), newest: newest, index: index, loaded: true}
+	p := &pending{scarce: hostmem.Scarce(), space: opts.Space, ready: cmp.Or(opts.ReadyBytes, defaultReadyBytes), committer: c, compactor: newCompactor(c, opts, index), young: newWrites(), old: newWrites(), newest: newest, index: index, loaded: true}
 	p.versions.Store(newVersionCache())
 	return p
 }
@@ -102,10 +104,14 @@ func (p *pending) add(muts []store.Mutation) (full, late, tied bool) {
 		p.young.add(m)
 	}
 	p.young.late, p.young.tied = p.young.late || late, p.young.tied || tied
-	return p.young.full(), late, tied
+	return p.full(), late, tied
 }
 
-func (ws *writes) full() bool { return ws.bytes >= handOverBytes || len(ws.list) >= handOverWrites }
+// full reports whether it is time to hand over. p.mu is locked.
+func (p *pending) full() bool {
+	ws := p.young
+	return ws.bytes >= handOverBytes || len(ws.list) >= handOverWrites || p.scarce && ws.bytes >= handOverBytes/2
+}
 
 // begin is called before Badger gets its first tables in another way.
 func (p *pending) begin(tables []*table.Table) {

@@ -164,7 +164,7 @@ func (s *State) Write(muts []store.Mutation) error {
 	// One hand-over at a time. If they do not keep up, the next one has more, and in the end
 	// the writer waits. A large delete waits at once: its small rows take several times their size in memory.
 	if !s.pending.handing.TryLock() {
-		if !tied && s.pending.held() < aheadBytes {
+		if !tied && s.pending.held() < aheadBytes && !s.pending.scarce {
 			return nil
 		}
 		s.pending.handing.Lock()

@@ -27,7 +27,7 @@ func (s *State) flushThrottled() error {
 func (p *pending) urgent() bool {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
-	return p.flushes.Load() > 0 || p.young.full()
+	return p.flushes.Load() > 0 || p.full()
 }
 
 func noPause() {}

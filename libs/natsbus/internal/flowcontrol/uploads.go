@@ -2,91 +2,130 @@ package flowcontrol
 
 import (
 	"context"
+	"math"
+	"net"
 	"sync"
-	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
 
 	"github.com/kvorum/kvorum/internal/flow/fair"
 	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/internal/system/hostmem"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
 )
 
+// Where memory is scarce, a connection that waits for its turn must hold little of it.
 const (
-	// A large message is read while fewer than uploadBytesMax are being read, and fewer than
-	// uploadBytesShare of its owner's.
-	uploadBytesMax   = 16 << 20
-	uploadBytesShare = 12 << 20
-	// After every backlogCheckBytes of large messages, the next ones wait for a backlog below backlogBytesMax.
-	backlogCheckBytes = 4 << 20
-	backlogBytesMax   = 16 << 20
-	// uploadDelayMax is how long a slow upload, or a slow route, can delay other uploads. It ends neither.
-	uploadDelayMax = time.Second
+	// smallReadBytes keeps the server's buffer at 8 KiB. It doubles up to 64 KiB whenever a read fills it.
+	smallReadBytes = 8<<10 - 1
+	// smallSocketBytes keeps the kernel, whose buffers count for a container, from receiving megabytes ahead.
+	// With less, uploads over loopback stall.
+	smallSocketBytes = 64 << 10
 )
 
-// Uploads bounds the large messages that a server reads at a time. The others wait in their clients'
-// sockets. Without it, the server would read a message from every connection at once, faster than the
-// node or a route can take them, and buffer them all.
+// Uploads bounds the large messages that a server is reading, or whose replies its clients await. The
+// others wait in their clients' sockets. Without it, the server would read a message from every
+// connection at once, and the leader would have to buffer or refuse them all.
 type Uploads struct {
 	// Reads is notified around each read from a client.
 	Reads wait.Signal
 
-	gate    *fair.Gate
-	backlog func() int64
+	turns      *fair.Uploads
+	unanswered unanswered
+	backlog    func() int64
+	backlogMax int64
+	scarce     bool
 
 	mu        sync.Mutex // held while waiting for the backlog
 	unchecked int64
 }
 
-// NewUploads returns the limit of one server. backlog returns the bytes of messages that it has read
-// and not yet passed on.
-func NewUploads(backlog func() int64) *Uploads {
-	fits := func(own, all, _ int64) bool { return own < uploadBytesShare && all < uploadBytesMax }
-	return &Uploads{Reads: wait.NewSignal(), gate: fair.NewGate(fits), backlog: backlog}
+// NewUploads returns a limit of bytes for one server. backlog returns the bytes of messages that it has
+// read and not yet passed on.
+func NewUploads(bytes int64, backlog func() int64) *Uploads {
+	return &Uploads{Reads: wait.NewSignal(), turns: fair.NewUploads(bytes), backlog: backlog, backlogMax: bytes / 2, scarce: hostmem.Scarce()}
 }
 
 // Limit applies the limit to a client that is logging in.
 func (u *Uploads) Limit(c server.ClientAuthentication, owner Owner) {
-	sender := fair.Named(owner.String())
-	var admitted *byte // the ID of the large message that is being read
-	var leave func()
-	natsx.InterceptReads(c, func(m natsx.Partial) {
-		u.Reads.Notify()
-		if admitted != nil && admitted != m.ID() {
-			admitted = nil
-			leave()
-		}
-		if admitted == nil && m.Size() > fair.LargeBytes {
-			leave = u.enter(sender, m)
-			admitted = m.ID()
-		}
-	})
+	conn := &uploader{uploads: u, client: c, sender: fair.Named(owner.String()), readBytes: math.MaxInt}
+	if socket, ok := natsx.Socket(c).(*net.TCPConn); ok && u.scarce {
+		conn.readBytes = smallReadBytes
+		_ = socket.SetReadBuffer(smallSocketBytes) // fails if it is closed
+	}
+	natsx.InterceptReads(c, conn.beforeRead)
 }
 
-// enter waits until the rest of a message may be read.
-func (u *Uploads) enter(sender fair.Sender, m natsx.Partial) (leave func()) {
-	size := int64(m.Size())
-	if !u.gate.TryEnter(sender, size) {
-		m.Without(func() { u.gate.Enter(context.Background(), sender, size) })
-	}
-	u.awaitBacklog(size)
-	slow := time.AfterFunc(uploadDelayMax, func() { u.gate.Leave(sender, size) })
-	return func() {
-		if slow.Stop() {
-			u.gate.Leave(sender, size)
-		}
-	}
+// uploader is a connection. Only the goroutine that reads it uses it.
+type uploader struct {
+	uploads   *Uploads
+	sender    fair.Sender
+	readBytes int
+	client    server.ClientAuthentication
+	inbox     natsx.Inbox // of its last large request
+	replies   *replies    // to that inbox
+
+	// The large message that is being read, if turn is not nil.
+	turn    *fair.Upload
+	id      *byte
+	size    int
+	request bool  // the connection awaits a reply to it
+	before  int64 // the messages to the inbox before its last part was read
 }
 
+func (c *uploader) beforeRead(m natsx.Partial) (bytesMax int) {
+	c.uploads.Reads.Notify()
+	if c.turn != nil && c.id != m.ID() {
+		if c.request && !m.Failed() {
+			c.turn.Arrived(c.size)
+			c.uploads.unanswered.add(c.replies, c.turn, c.before)
+		} else {
+			c.turn.End()
+		}
+		c.turn, c.id = nil, nil
+	}
+	if m.Failed() && c.replies != nil {
+		c.replies.closed.Store(true)
+	}
+	if c.turn == nil && m.Size() > fair.LargeBytes {
+		c.turn = c.uploads.begin(c.sender, m)
+		c.id, c.size, c.request = m.ID(), m.Size(), c.findInbox(m.Reply())
+	}
+	if c.turn != nil && c.request {
+		c.before = c.replies.delivered()
+	}
+	return c.readBytes
+}
+
+func (c *uploader) findInbox(reply string) bool {
+	inbox, found := natsx.InboxOf(c.client, reply)
+	if found && inbox != c.inbox {
+		c.inbox, c.replies = inbox, &replies{delivered: inbox.Delivered}
+	}
+	return found
+}
+
+// begin waits until the rest of a message may be read.
+func (u *Uploads) begin(sender fair.Sender, m natsx.Partial) *fair.Upload {
+	size := m.Size()
+	turn := u.turns.TryBegin(sender, size)
+	if turn == nil {
+		m.Without(func() { turn = u.turns.Begin(context.Background(), sender, size) })
+	}
+	u.awaitBacklog(int64(size))
+	return turn
+}
+
+// awaitBacklog slows down the messages whose turns end early, such as those without a reply subject.
 func (u *Uploads) awaitBacklog(size int64) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.unchecked += size
-	if u.unchecked < backlogCheckBytes {
+	if u.unchecked < u.backlogMax/4 {
 		return
 	}
 	u.unchecked = 0
-	ctx, cancel := context.WithTimeout(context.Background(), uploadDelayMax)
+	ctx, cancel := context.WithTimeout(context.Background(), fair.SlowUpload)
 	defer cancel()
-	wait.Until(ctx, func() bool { return u.backlog() < backlogBytesMax })
+	wait.Until(ctx, func() bool { return u.backlog() < u.backlogMax })
 }

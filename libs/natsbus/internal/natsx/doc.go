@@ -31,7 +31,8 @@
 // # Unexported fields (reads.go)
 //
 //   - client.nc, which the client's goroutine loads again after each read, and the field conn of Go's tls.Conn: InterceptReads.
-//   - client.msgBuf, which only that goroutine uses, and whose capacity is that of the whole message: Partial.
+//   - client.msgBuf, which only that goroutine uses, and whose capacity is that of the whole message, and client.pa.reply: Partial.
+//   - client.acc, and subscription.nm, which counts deliveries under the client's lock: Inbox.
 //   - client.out.mp and pb: SetMaxPending and Backlog.
 //
 // # Unexported fields (interest.go)

@@ -12,7 +12,13 @@ import (
 
 // Partial is the message of which the server has read only the beginning. It may be used only in the
 // callback of InterceptReads.
-type Partial struct{ buffer *[]byte }
+type Partial struct{ buffer, reply *[]byte }
+
+// Failed reports whether the last read has failed, in which case there is no message.
+func (p Partial) Failed() bool { return p.reply == nil }
+
+// Reply returns the message's reply subject, if it has one.
+func (p Partial) Reply() string { return string(*p.reply) }
 
 // Size returns about the size of the whole message, or 0 if there is none.
 func (p Partial) Size() int { return cap(*p.buffer) }
@@ -38,28 +44,29 @@ func (p Partial) Without(wait func()) {
 type interceptedConn struct {
 	*net.TCPConn
 	partial Partial
-	before  func(Partial)
+	before  func(Partial) (bytesMax int)
 }
 
 func (c *interceptedConn) Read(b []byte) (int, error) {
-	c.before(c.partial)
-	n, err := c.TCPConn.Read(b)
+	n, err := c.TCPConn.Read(b[:min(len(b), c.before(c.partial))])
 	if err != nil {
-		c.before(Partial{new([]byte)})
+		c.before(Partial{buffer: new([]byte)})
 	}
 	return n, err
 }
 
 // InterceptReads has the server call before ahead of each read of a connection's socket, and without a
-// message after a read that has failed. It must be called during the connection's login.
+// message after a read that has failed. before limits the size of the read. InterceptReads must be
+// called during the connection's login.
 //
 // It replaces the socket below TLS, because the server recognizes TLS by the type of the connection. It
 // does nothing if the server is writing to it, which a client can cause only by a PING before its CONNECT.
-func InterceptReads(c server.ClientAuthentication, before func(Partial)) {
+func InterceptReads(c server.ClientAuthentication, before func(Partial) (bytesMax int)) {
 	locked(c, func(client reflect.Value) {
 		slot := socketField(client)
 		if socket, ok := (*slot).(*net.TCPConn); ok && *field[int64](client.FieldByName("out"), "pb") == 0 {
-			*slot = &interceptedConn{socket, Partial{field[[]byte](client, "msgBuf")}, before}
+			partial := Partial{field[[]byte](client, "msgBuf"), field[[]byte](client.FieldByName("pa"), "reply")}
+			*slot = &interceptedConn{socket, partial, before}
 		}
 	})
 }

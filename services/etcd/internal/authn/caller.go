@@ -40,8 +40,8 @@ var errLoginOnHub = status.Error(codes.FailedPrecondition,
 
 var errLongToken = status.Errorf(codes.Unauthenticated, "kvorum: the token has more than %d bytes", api.MaxTokenBytes)
 
-// tokenFrom returns the token that a call presents, or "" if there is none.
-func tokenFrom(ctx context.Context) string {
+// TokenFrom returns the token that a call presents, or "" if there is none.
+func TokenFrom(ctx context.Context) string {
 	for _, name := range [...]string{rpctypes.TokenFieldNameGRPC, rpctypes.TokenFieldNameSwagger} {
 		if v := metadata.ValueFromIncomingContext(ctx, name); len(v) > 0 {
 			token := strings.TrimPrefix(v[0], "Bearer ")

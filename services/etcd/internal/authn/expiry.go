@@ -20,7 +20,7 @@ func (l *Logins) endAt(ctx context.Context, expiry time.Time) (_ context.Context
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	timer := time.AfterFunc(time.Until(expiry), func() { cancel(errExpired) })
-	call := &workloadCall{tokenFrom(ctx), cancel}
+	call := &workloadCall{TokenFrom(ctx), cancel}
 	l.workloadCalls.Store(call, nil)
 	return ctx, func() {
 		l.workloadCalls.Delete(call)

@@ -30,7 +30,7 @@ var MetadataSession = "kvorum-session-" + strings.ToLower(rand.Text())
 // sessionOf returns the session for the token that a call presents; its Token is "" if there is none.
 // With renew, a workload token is exchanged again, because its cached session may have been revoked.
 func (l *Logins) sessionOf(ctx context.Context, renew bool) (sessions.Session, error) {
-	token := tokenFrom(ctx)
+	token := TokenFrom(ctx)
 	if token == "" {
 		if v := metadata.ValueFromIncomingContext(ctx, MetadataSession); len(v) > 0 {
 			return sessions.Session{Token: v[0]}, nil
@@ -75,7 +75,7 @@ func (a Authority) session(ctx context.Context, token string) (sessions.Session,
 
 // Extending makes each request on a stream count as a use of the stream's token.
 func (l *Logins) Extending(ss grpc.ServerStream) grpc.ServerStream {
-	if token := tokenFrom(ss.Context()); token != "" {
+	if token := TokenFrom(ss.Context()); token != "" {
 		return extendingStream{ss, &l.sessions, token}
 	}
 	return ss

@@ -1,6 +1,12 @@
 package raftnode
 
-import "time"
+import (
+	"time"
+
+	"github.com/kvorum/kvorum/internal/protocol/timing"
+	"github.com/kvorum/kvorum/internal/system/hostmem"
+	"github.com/kvorum/kvorum/libs/core/replica"
+)
 
 const (
 	// probeEvery is how often a node that is behind checks whether it still is.
@@ -28,3 +34,14 @@ const (
 	// checkpointBytes of applied entries make a checkpoint due.
 	checkpointBytes = 16 << 20
 )
+
+// scarceWindowBytes bounds the entries on their way to a follower, and to the state machine, where memory is scarce.
+const scarceWindowBytes = 3 << 20
+
+func tuning(scale timing.Scale) replica.Tuning {
+	t := replica.Tuning{Timing: scale}
+	if hostmem.Scarce() {
+		t.InflightBytes, t.ApplyBytes = scarceWindowBytes, scarceWindowBytes
+	}
+	return t
+}

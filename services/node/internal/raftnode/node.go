@@ -122,7 +122,7 @@ func (n *Node) Start(m rules.Membership, transport bus.Transport, network Networ
 		ID: n.opts.ID, Nonce: binary.BigEndian.Uint64(nonce[:]), Log: watchedLog{n.opts.Store.Log(), n.damaged}, Applied: n.State().Index,
 		Replaced: m.State == rules.StateReplaced, MinTerm: m.MinTerm, Priority: n.opts.LeaderPriority,
 		Rand: rand.Uint64, WallClock: func() int64 { return time.Now().UnixNano() },
-		Logger: raftLogger{n.opts.Log}, DiskBusy: n.appender.began.Load, Tuning: replica.Tuning{Timing: n.opts.Timing},
+		Logger: raftLogger{n.opts.Log}, DiskBusy: n.appender.began.Load, Tuning: tuning(n.opts.Timing),
 	}, c.opened, n.Now())
 	if err != nil {
 		return err

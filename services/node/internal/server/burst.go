@@ -30,9 +30,10 @@ var (
 //
 // Invariant: while a write waits, all later writes of its source wait behind it, which keeps their order.
 type burstQueue struct {
-	memory *fair.Pool   // of the writes that wait
-	active atomic.Int64 // the bytes of large writes in progress
-	wake   wait.Signal
+	memory    *fair.Pool   // of the writes that wait
+	active    atomic.Int64 // the bytes of large writes in progress
+	activeMax int64
+	wake      wait.Signal
 
 	mu sync.Mutex
 	// waiting has the writes of each source in order. A write stays in it until it has been dispatched.
@@ -52,7 +53,7 @@ type waitingWrite struct {
 }
 
 func newBurstQueue(share int64) *burstQueue {
-	return &burstQueue{memory: fair.NewPool(share), wake: wait.NewSignal(), waiting: map[source][]waitingWrite{}}
+	return &burstQueue{memory: fair.NewPool(share), activeMax: min(fair.UploadBytes(), largeBytesMax), wake: wait.NewSignal(), waiting: map[source][]waitingWrite{}}
 }
 
 // receive dispatches a request that has arrived, at once or in its turn.
@@ -93,7 +94,7 @@ func (q *burstQueue) add(op *wire.Operation, r *request) (queued bool, err error
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	earlier := q.waiting[from]
-	if len(earlier) == 0 && (!r.large() || len(q.waiting) == 0 && q.active.Load() < largeBytesMax) {
+	if len(earlier) == 0 && (!r.large() || len(q.waiting) == 0 && q.active.Load() < q.activeMax) {
 		q.begin(r)
 		return false, nil
 	}
@@ -103,10 +104,16 @@ func (q *burstQueue) add(op *wire.Operation, r *request) (queued bool, err error
 	}
 	q.waiting[from] = append(earlier, waitingWrite{r, op, r.sender, r.out.term()})
 	if len(earlier) == 0 {
-		q.turns.Push(r.sender, from)
+		q.schedule(r.sender, from)
 		q.wake.Notify()
 	}
 	return true, nil
+}
+
+// schedule gives a source its next turn. New connections share their memory, but not a turn: the last of n
+// would wait for n rounds of all others, and its later writes behind it.
+func (q *burstQueue) schedule(sender fair.Sender, from source) {
+	q.turns.Push(fair.Named(sender.Name), from)
 }
 
 func (r *request) large() bool { return len(r.Msg.Data) > fair.LargeBytes }
@@ -120,7 +127,7 @@ func (q *burstQueue) begin(r *request) {
 }
 
 func (q *burstQueue) end(r *request) {
-	if r.largeBytes > 0 && q.active.Add(-r.largeBytes) < largeBytesMax && q.memory.Used() > 0 {
+	if r.largeBytes > 0 && q.active.Add(-r.largeBytes) < q.activeMax && q.memory.Used() > 0 {
 		q.wake.Notify()
 	}
 }
@@ -141,7 +148,7 @@ func (q *burstQueue) run(ctx context.Context, dispatch func(waitingWrite)) {
 func (q *burstQueue) advance(dispatch func(waitingWrite)) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	for q.turns.Len() > 0 && q.active.Load() < largeBytesMax {
+	for q.turns.Len() > 0 && q.active.Load() < q.activeMax {
 		from := q.turns.Pop()
 		w := q.waiting[from][0]
 		size := w.r.size()
@@ -153,7 +160,7 @@ func (q *burstQueue) advance(dispatch func(waitingWrite)) {
 		q.waiting[from][0] = waitingWrite{}
 		if rest := q.waiting[from][1:]; len(rest) > 0 {
 			q.waiting[from] = rest
-			q.turns.Push(rest[0].sender, from)
+			q.schedule(rest[0].sender, from)
 		} else {
 			delete(q.waiting, from)
 		}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/kvorum/kvorum/internal/flow/fair"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/services/node/internal/requestlog"
 	"github.com/kvorum/kvorum/services/node/wire"
@@ -58,4 +59,33 @@ func TestBurstWaitsInOrderWithinItsBounds(t *testing.T) {
 	if waited == 0 || refused == 0 || answered+refused != writes || q.active.Load()+q.memory.Used() != 0 || len(q.waiting) > 0 {
 		t.Errorf("%d writes waited, %d were refused and %d answered; %d sources are left", waited, refused, answered, len(q.waiting))
 	}
+}
+
+// The leader sees the connections of other nodes first with their writes, when its own may be busy already.
+func TestNewConnectionsAreServedInOneRound(t *testing.T) {
+	const connections = 20
+	q, put := newBurstQueue(1<<30), wire.Find(api.SubjectPut+"k")
+	out, value := &responder{term: func() uint64 { return 1 }}, make([]byte, 100_000)
+	send := func(name string) {
+		m := &nats.Msg{Header: nats.Header{api.HeaderSender: {name}}, Data: value}
+		if queued, err := q.add(put, &request{Request: requestlog.Request{Msg: m}, out: out}); !queued {
+			t.Fatalf("the write does not wait: %v", err)
+		}
+	}
+	q.active.Store(q.activeMax)
+	for range connections {
+		known := fair.Connection(fmt.Sprint("known", rand.Uint64())).Name
+		send(known)
+		send(known)
+		send(fmt.Sprint("new", rand.Uint64()))
+	}
+	q.active.Store(0)
+	served := map[string]bool{}
+	q.advance(func(w waitingWrite) {
+		if served[w.sender.Name] && len(served) < 2*connections {
+			t.Errorf("a connection has its second turn when only %d have had their first", len(served))
+		}
+		served[w.sender.Name] = true
+		q.end(w.r)
+	})
 }

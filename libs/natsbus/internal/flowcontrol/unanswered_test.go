@@ -1,0 +1,30 @@
+package flowcontrol
+
+import (
+	"testing"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/flow/fair"
+)
+
+func TestTurnEndsWithItsReplyTimeoutOrConnection(t *testing.T) {
+	var u unanswered
+	now, turns, delivered := time.Now(), fair.NewUploads(100), int64(7)
+	conn := &replies{delivered: func() int64 { return delivered }}
+	for i := range 4 {
+		u.requests = append(u.requests, largeRequest{conn, delivered, turns.TryBegin(fair.Named("a"), 1), now.Add(time.Duration(i + 1))})
+	}
+	expect := func(after string, want int) {
+		t.Helper()
+		if u.poll(now); len(u.requests) != want {
+			t.Fatalf("%d turns after %s, want %d", len(u.requests), after, want)
+		}
+	}
+	expect("earlier messages", 4)
+	delivered++
+	expect("one reply", 3)
+	now = now.Add(2)
+	expect("one timeout", 2)
+	conn.closed.Store(true)
+	expect("the end of the connection", 0)
+}

@@ -1,0 +1,45 @@
+package uploads
+
+import (
+	"cmp"
+	"io"
+	"net/http"
+	"strings"
+
+	"github.com/kvorum/kvorum/internal/flow/fair"
+)
+
+// LimitJSON makes large puts and transactions of the JSON API wait in their sockets. They become gRPC
+// calls, so turns must not be those of a Limit.
+//
+// HTTP/2 is exempt: in net/http, unread requests use up the window that their whole connection needs.
+func LimitJSON(turns *fair.Uploads, next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		write := strings.HasSuffix(r.URL.Path, "/kv/put") || strings.HasSuffix(r.URL.Path, "/kv/txn")
+		if size := int(r.ContentLength); write && r.ProtoMajor == 1 && size > fair.LargeBytes {
+			turn := turns.Begin(r.Context(), fair.Named(cmp.Or(r.Header.Get("Authorization"), r.RemoteAddr)), size)
+			if turn == nil {
+				w.WriteHeader(http.StatusRequestTimeout)
+				return
+			}
+			defer turn.End()
+			r.Body = &jsonBody{r.Body, turn, size}
+		}
+		next.ServeHTTP(w, r)
+	})
+}
+
+// jsonBody reports the arrival of a request.
+type jsonBody struct {
+	io.ReadCloser
+	turn *fair.Upload
+	size int
+}
+
+func (b *jsonBody) Read(p []byte) (int, error) {
+	n, err := b.ReadCloser.Read(p)
+	if err == io.EOF {
+		b.turn.Arrived(b.size)
+	}
+	return n, err
+}

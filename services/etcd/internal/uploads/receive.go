@@ -1,0 +1,124 @@
+package uploads
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"io"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/encoding"
+	"google.golang.org/grpc/mem"
+	"google.golang.org/grpc/status"
+
+	"github.com/kvorum/kvorum/internal/flow/fair"
+)
+
+// stream is grpc-go's transport stream. Its documented API cannot tell the size of a message without
+// receiving all of it. If a release changes these methods, there is no limit, and this package's tests fail.
+type stream interface {
+	Method() string
+	RecvCompress() string
+	ReadMessageHeader(header []byte) error
+	Read(n int) (mem.BufferSlice, error)
+}
+
+// call is a unary call in progress.
+type call struct {
+	limit  *Limit
+	stream stream
+	turn   *fair.Upload // nil for a small request
+	header [5]byte      // a flag for compression, and the size
+}
+
+// receive reads and decodes the request. Its errors have the codes that grpc-go would give them.
+func (c *call) receive(ctx context.Context, request any) error {
+	if err := c.stream.ReadMessageHeader(c.header[:]); err != nil {
+		return readError(err)
+	}
+	announced := binary.BigEndian.Uint32(c.header[1:])
+	if int64(announced) > int64(c.limit.MessageBytesMax) {
+		return status.Errorf(codes.ResourceExhausted, "grpc: received message larger than max (%d vs. %d)", announced, c.limit.MessageBytesMax)
+	}
+	size := int(announced)
+	if err := c.await(ctx, size, min(size, c.limit.WindowBytes)); err != nil {
+		return err
+	}
+	data, err := c.stream.Read(size)
+	if err != nil {
+		return readError(err)
+	}
+	defer data.Free()
+	flag := c.header[0]
+	if err := c.stream.ReadMessageHeader(c.header[:]); err == nil {
+		return status.Error(codes.Internal, "grpc: a unary call has several requests")
+	} else if !errors.Is(err, io.EOF) {
+		return readError(err)
+	}
+	if flag != 0 {
+		if data, err = c.decompress(ctx, flag, data); err != nil {
+			return err
+		}
+	}
+	if c.turn != nil {
+		c.turn.Arrived(data.Len())
+	}
+	if err := c.limit.Codec.Unmarshal(data, request); err != nil {
+		return status.Errorf(codes.Internal, "grpc: failed to unmarshal the received message: %v", err)
+	}
+	return nil
+}
+
+// await waits for a turn if the request is large and has none yet.
+func (c *call) await(ctx context.Context, size, buffered int) (err error) {
+	if size <= fair.LargeBytes || c.turn != nil {
+		return nil
+	}
+	if c.turn, err = c.limit.begin(ctx, size, buffered); err != nil {
+		c.limit.Failed(c.stream.Method(), err)
+	}
+	return err
+}
+
+// decompress returns buffers that need not be freed. A request that turns out to be large starts again in its turn.
+func (c *call) decompress(ctx context.Context, flag byte, data mem.BufferSlice) (mem.BufferSlice, error) {
+	compressor, bytesMax := encoding.GetCompressor(c.stream.RecvCompress()), c.limit.MessageBytesMax
+	if flag != 1 || compressor == nil {
+		return nil, status.Errorf(codes.Internal, "grpc: the compression flag %d does not match the encoding", flag)
+	}
+	plain, err := inflate(compressor, data, fair.LargeBytes+1)
+	if len(plain) > fair.LargeBytes {
+		if err := c.await(ctx, bytesMax, data.Len()); err != nil {
+			return nil, err
+		}
+		plain, err = inflate(compressor, data, bytesMax+1)
+	}
+	switch {
+	case err != nil:
+		return nil, status.Errorf(codes.Internal, "grpc: failed to decompress the message: %v", err)
+	case len(plain) > bytesMax:
+		return nil, status.Errorf(codes.ResourceExhausted, "grpc: received message after decompression larger than max %d", bytesMax)
+	}
+	return mem.BufferSlice{mem.SliceBuffer(plain)}, nil
+}
+
+// inflate returns up to the first n bytes of a compressed message.
+func inflate(compressor encoding.Compressor, data mem.BufferSlice, n int) ([]byte, error) {
+	compressed := data.Reader()
+	defer compressed.Close()
+	plain, err := compressor.Decompress(compressed)
+	if err != nil {
+		return nil, err
+	}
+	if pooled, ok := plain.(io.Closer); ok {
+		defer pooled.Close()
+	}
+	return io.ReadAll(io.LimitReader(plain, int64(n)))
+}
+
+func readError(err error) error {
+	if _, ok := status.FromError(err); ok {
+		return err
+	}
+	return status.Errorf(codes.Internal, "grpc: the request is incomplete: %v", err)
+}

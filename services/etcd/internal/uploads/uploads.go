@@ -1,0 +1,66 @@
+// Package uploads makes large writes wait for their turn before the gateway reads them. Flow control
+// keeps a waiting request in its client, except for one stream window, and holds up no other stream
+// of its connection.
+package uploads
+
+import (
+	"context"
+	"slices"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/encoding"
+	"google.golang.org/grpc/status"
+
+	"github.com/kvorum/kvorum/internal/flow/fair"
+)
+
+// Limit is the limit of one gRPC server.
+type Limit struct {
+	Turns *fair.Uploads
+	// Waiting bounds what gRPC has buffered of the requests that wait.
+	Waiting *fair.Pool
+	// Sender identifies a call that is not authenticated yet.
+	Sender func(context.Context) fair.Sender
+	// Failed is told of a call that gets no turn, and so reaches no interceptor.
+	Failed func(method string, err error)
+
+	// These equal the options of the server.
+	Codec                        encoding.CodecV2
+	WindowBytes, MessageBytesMax int
+}
+
+// Apply returns a service whose puts and transactions are subject to the limit.
+func (l *Limit) Apply(desc *grpc.ServiceDesc) *grpc.ServiceDesc {
+	limited := *desc
+	limited.Methods = slices.Clone(desc.Methods)
+	for i, m := range desc.Methods {
+		if name := "/" + desc.ServiceName + "/" + m.MethodName; name != pb.KV_Put_FullMethodName && name != pb.KV_Txn_FullMethodName {
+			continue
+		}
+		limited.Methods[i].Handler = func(srv any, ctx context.Context, decode func(any) error, interceptor grpc.UnaryServerInterceptor) (any, error) {
+			s, ok := grpc.ServerTransportStreamFromContext(ctx).(stream)
+			if !ok {
+				return m.Handler(srv, ctx, decode, interceptor)
+			}
+			c := &call{limit: l, stream: s}
+			defer func() { c.turn.End() }()
+			return m.Handler(srv, ctx, func(request any) error { return c.receive(ctx, request) }, interceptor)
+		}
+	}
+	return &limited
+}
+
+// begin waits for the turn of a request, of which the server buffers so many bytes meanwhile.
+func (l *Limit) begin(ctx context.Context, size, buffered int) (*fair.Upload, error) {
+	sender := l.Sender(ctx)
+	if _, ok := l.Waiting.Take(sender, int64(buffered)); !ok {
+		return nil, rpctypes.ErrGRPCRequestTooManyRequests
+	}
+	defer l.Waiting.Add(sender, -int64(buffered))
+	if turn := l.Turns.Begin(ctx, sender, size); turn != nil {
+		return turn, nil
+	}
+	return nil, status.FromContextError(ctx.Err()).Err()
+}

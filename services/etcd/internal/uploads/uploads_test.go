@@ -1,0 +1,137 @@
+package uploads
+
+import (
+	"context"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/encoding"
+	"google.golang.org/grpc/encoding/gzip"
+	"google.golang.org/grpc/status"
+
+	"github.com/kvorum/kvorum/internal/flow/fair"
+	"github.com/kvorum/kvorum/internal/testkit/must"
+	"github.com/kvorum/kvorum/services/etcd/internal/mux"
+)
+
+const window, valueBytes = 64 << 10, 250_000
+
+// store holds large puts until release is closed. Its revision is the size of the value.
+type store struct {
+	pb.UnimplementedKVServer
+	large, failed atomic.Int64
+	release       chan struct{}
+	conn          *grpc.ClientConn
+}
+
+func (s *store) Put(_ context.Context, r *pb.PutRequest) (*pb.PutResponse, error) {
+	if len(r.Value) > fair.LargeBytes {
+		s.large.Add(1)
+		<-s.release
+	}
+	return &pb.PutResponse{Header: &pb.ResponseHeader{Revision: int64(len(r.Value))}}, nil
+}
+
+// start serves a sender who has room for three large puts in progress, and for twenty that wait.
+func start(t *testing.T) *store {
+	loop := must.Get(mux.NewLoop(1<<30, 1<<30))
+	s := &store{release: make(chan struct{}), conn: loop.Conn}
+	limit := &Limit{
+		Turns: fair.NewUploads(1 << 20), Waiting: fair.NewPool(20 * window),
+		Sender: func(context.Context) fair.Sender { return fair.Named("a") }, Failed: func(string, error) { s.failed.Add(1) },
+		Codec: encoding.GetCodecV2("proto"), WindowBytes: window, MessageBytesMax: valueBytes + 100,
+	}
+	server := grpc.NewServer(grpc.StaticStreamWindowSize(window))
+	server.RegisterService(limit.Apply(&pb.KV_ServiceDesc), s)
+	go server.Serve(loop.Listener)
+	t.Cleanup(server.Stop)
+	t.Cleanup(loop.Close)
+	return s
+}
+
+func (s *store) put(ctx context.Context, t *testing.T, size int, want codes.Code, opts ...grpc.CallOption) {
+	resp, err := pb.NewKVClient(s.conn).Put(ctx, &pb.PutRequest{Value: make([]byte, size)}, opts...)
+	if status.Code(err) != want || err == nil && resp.Header.Revision != int64(size) {
+		t.Errorf("a put of %d bytes: %v, %v; want %v", size, resp, err, want)
+	}
+}
+
+func TestLargePutsWaitWhileSmallOnesOfTheirConnectionPass(t *testing.T) {
+	for _, compressor := range []string{encoding.Identity, gzip.Name} {
+		synctest.Test(t, func(t *testing.T) {
+			s, opt := start(t), grpc.UseCompressor(compressor)
+			for range 10 {
+				go s.put(t.Context(), t, valueBytes, codes.OK, opt)
+			}
+			synctest.Wait()
+			if n := s.large.Load(); n != 3 {
+				t.Errorf("%s: %d large puts are in progress, want 3", compressor, n)
+			}
+			s.put(t.Context(), t, 0, codes.OK, opt)
+			s.put(t.Context(), t, 100, codes.OK, opt)
+			close(s.release)
+			s.put(t.Context(), t, 2*valueBytes, codes.ResourceExhausted, opt)
+			synctest.Wait()
+		})
+	}
+}
+
+func TestWaitingPutsAreBounded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := start(t)
+		ctx, cancel := context.WithCancel(t.Context())
+		for range 3 + 20 {
+			go s.put(ctx, t, valueBytes, codes.Canceled)
+			synctest.Wait()
+		}
+		s.put(ctx, t, valueBytes, codes.ResourceExhausted)
+		cancel()
+		synctest.Wait()
+		close(s.release)
+		s.put(t.Context(), t, valueBytes, codes.OK)
+		if n := s.failed.Load(); n != 21 {
+			t.Errorf("%d failures were reported, want 21", n)
+		}
+	})
+}
+
+func TestPutNeedsExactlyOneRequest(t *testing.T) {
+	s := start(t)
+	for _, requests := range []int{0, 2} {
+		call := must.Get(s.conn.NewStream(t.Context(), &grpc.StreamDesc{ClientStreams: true}, pb.KV_Put_FullMethodName))
+		for range requests {
+			must.OK(t, call.SendMsg(&pb.PutRequest{}))
+		}
+		must.OK(t, call.CloseSend())
+		if err := call.RecvMsg(&pb.PutResponse{}); status.Code(err) != codes.Internal {
+			t.Errorf("%d requests: %v", requests, err)
+		}
+	}
+}
+
+func TestLargeJSONPutsWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var begun atomic.Int64
+		release := make(chan struct{})
+		h := LimitJSON(fair.NewUploads(1<<20), http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
+			begun.Add(1)
+			<-release
+		}))
+		for range 10 {
+			go h.ServeHTTP(httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, "/v3/kv/put", strings.NewReader(strings.Repeat(" ", valueBytes))))
+		}
+		synctest.Wait()
+		first := begun.Load()
+		close(release)
+		if synctest.Wait(); first != 3 || begun.Load() != 10 {
+			t.Errorf("%d puts began at once and %d in all, want 3 and 10", first, begun.Load())
+		}
+	})
+}
