@@ -110,6 +110,9 @@
 //   - memory: a new cluster is idle for --quiet, and then gets --keys keys. memory/put and
 //     memory/get follow, with 64 callers on as many connections. The peak is the kernel's
 //     figure for the resident memory of a node since its start.
+//   - uploads-memory/N: N clients put 1 MB in a loop, for four times --time, on servers with the
+//     soft memory limit of a container of 128 MiB. The row reports the peak, and sets no hard limit.
+//     uploads-fairness/600: 200 clients at each node put 100 kB, with a deadline of 5 s.
 //   - lease-grant/64; lease-keepalive/64, -leader/64, -follower/64: connections
 //     to all nodes, the leader, a follower. An operation is one renewed lease.
 //     Each client renews 100 leases at a time in the best way that its protocol

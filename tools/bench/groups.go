@@ -171,6 +171,7 @@ func groups() []tableOf {
 			spread("MiB resident, node", residentMiB), spread("MiB anonymous, node", anonymousMiB), spread("MiB at the peak, node", peakMiB), times("peak : etcd", peakMiB),
 		}, ratios)},
 		{"Writes", []string{"put/", "compare-and-put/", "txn-4/"}, slices.Concat(throughput, operations, ratios)},
+		{"Many large writes", []string{"uploads-"}, uploadColumns()},
 		{"Reads", []string{"get/", "get-serializable/", "range-100/"}, slices.Concat(throughput, operations, ratios, []column{ofLimit})},
 		{"Reads and locks in an aged store", []string{"aged-"}, slices.Concat(throughput, operations, ratios)},
 		{"Several stores behind one hub", []string{"stores/"}, throughput},

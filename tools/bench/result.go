@@ -7,7 +7,7 @@ import (
 	"github.com/kvorum/kvorum/tools/bench/internal/stats"
 )
 
-// result is what one measurement gave. Watch, Failover, Load, Scale and Command
+// result is what one measurement gave. Watch, Failover, Load, Scale, Command and Upload
 // are of the rows that those names say.
 type result struct {
 	Ops     int64         `json:"ops"`
@@ -23,6 +23,7 @@ type result struct {
 	Load       *loaded          `json:"load,omitempty"`
 	Scale      *scaled          `json:"scale,omitempty"`
 	Command    *spent           `json:"command,omitempty"`
+	Upload     *uploaded        `json:"upload,omitempty"`
 	// parts are shown as rows of their own, below this one.
 	parts []part
 }

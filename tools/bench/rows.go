@@ -43,6 +43,7 @@ func rowsOf(o options) (rows []row) {
 	rows = append(rows, sustainedRows()...)
 	rows = append(rows, lightRow())
 	rows = append(rows, memoryRow())
+	rows = append(rows, uploadRows()...)
 	rows = append(rows, scaleRows(o.watchers)...)
 	rows = append(rows, storesRows()...)
 	rows = append(rows, usersRows(o.clients)...)
