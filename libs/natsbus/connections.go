@@ -18,18 +18,18 @@ type Connection struct {
 
 // Connections lists the clients and leaf nodes of this server, except for in-process clients.
 func (b *ClientBus) Connections() (all []Connection) {
-	backlogged := b.logins.routeBacklogged()
+	backlogged := b.logins.plainBacklog() > 0
 	// Connz and Leafz fail only for invalid options.
 	if clients, err := b.server.NATS.Connz(&server.ConnzOptions{Limit: math.MaxInt}); err == nil {
 		for _, c := range clients.Conns {
 			if c.IP != "" {
-				all = append(all, Connection{c.Cid, c.IP, c.Name, backlogged && b.logins.owners.Paused(c.Cid)})
+				all = append(all, Connection{c.Cid, c.IP, c.Name, b.logins.publishers.Paused(c.Cid) || backlogged && b.logins.owners.Paused(c.Cid)})
 			}
 		}
 	}
 	if leafs, err := b.server.NATS.Leafz(nil); err == nil {
 		for _, l := range leafs.Leafs {
-			all = append(all, Connection{l.ID, l.IP, l.Name, false})
+			all = append(all, Connection{l.ID, l.IP, l.Name, b.logins.publishers.Paused(l.ID)})
 		}
 	}
 	return all
@@ -37,7 +37,12 @@ func (b *ClientBus) Connections() (all []Connection) {
 
 // Disconnect closes a connection, if it still exists, without an error message: the client
 // reconnects as after a network failure.
-func (b *ClientBus) Disconnect(id uint64) { _ = b.server.NATS.DisconnectClientByID(id) }
+func (b *ClientBus) Disconnect(id uint64) {
+	if b.logins.publishers.Paused(id) {
+		b.server.NATS.Warnf("closing a paused publisher: the KeyValue writes in its socket are lost")
+	}
+	_ = b.server.NATS.DisconnectClientByID(id)
+}
 
 // NotifyLameDuck advises a client to use another server, and leaves its connection open. It
 // does nothing if the client has left or has not completed its handshake.

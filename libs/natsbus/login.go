@@ -21,6 +21,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/embedded"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/flowcontrol"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/localroute"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
 )
 
@@ -38,6 +39,7 @@ type logins struct {
 	gateways   openGateways
 	owners     flowcontrol.Owners
 	uploads    *flowcontrol.Uploads
+	publishers *flowcontrol.Publishers
 	silence    silenceChecks
 	prepared   chan struct{}              // closed when clients may enter: see ClientBus.prepareForClients
 	route      atomic.Pointer[LocalRoute] // stored under mu
@@ -68,6 +70,7 @@ func newLogins(cfg *ClientConfig, password string, connectionsMax int) (*logins,
 		max:   connectionsMax,
 	}
 	l.uploads = flowcontrol.NewUploads(fair.UploadBytes(), l.backlog)
+	l.publishers = flowcontrol.NewPublishers(localroute.QueueBytes(), l.plainBacklog)
 	return l, err
 }
 
@@ -185,7 +188,7 @@ func (l *logins) withinShare(c server.ClientAuthentication, client Client, proof
 		owner.Name = fmt.Sprintf("%.64s", c.GetOpts().Name)
 	}
 	if c.Kind() == server.CLIENT {
-		l.uploads.Limit(c, owner)
+		l.uploads.Limit(c, owner, l.publishers.Of(c))
 	}
 	return l.owners.Admit(l.srv, c, owner, rank, l.max)
 }

@@ -55,6 +55,7 @@ func (b *ClientBus) openRoute(ctx context.Context, subjects []string, start func
 	id := "local-" + nuid.Next()
 	r := localroute.Start(conn, localroute.Config{
 		Greeting: b.routeGreeting(id), Subjects: subjects, DefaultAccount: accountKV, PrivateAccount: accountFeed, User: accountUser,
+		OnPlain:         b.logins.onPlain,
 		MessageBytesMax: 2 * leafInboundBytesMax, // a leaf node may send more than a client
 	}, start)
 
@@ -97,7 +98,14 @@ func (l *logins) localRoutes() (n int) {
 	return n
 }
 
-func (l *logins) routeBacklogged() bool { return localroute.Backlogged(l.route.Load()) }
+func (l *logins) plainBacklog() int64 { return localroute.Backlog(l.route.Load()) }
+
+// onPlain is called for each message without a reply subject that a local route gets.
+func (l *logins) onPlain(account string) {
+	if _, leaf := AccountPrincipal(account); leaf {
+		l.publishers.LimitLeafs(l.srv, account)
+	}
+}
 
 // extendRoute subscribes in a new account, before its first client can send a request.
 func (l *logins) extendRoute(account string) {

@@ -241,6 +241,7 @@ func (r *request) succeed(header, body []byte) {
 func (r *request) fail(err error) {
 	e := jsapi.ErrorOf(err)
 	r.Metrics.answered(r.op, e)
+	r.countLoss(e)
 	if r.op.status {
 		r.send(e.Header(), nil)
 		return
@@ -256,6 +257,7 @@ var (
 
 func (r *request) refuse() {
 	r.Metrics.answered(r.op, errExcess)
+	r.countLoss(errExcess)
 	if r.op.status {
 		r.send(excessHeader, nil)
 		return

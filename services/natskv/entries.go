@@ -30,6 +30,7 @@ func (r *request) write(subject string, header, data []byte) error {
 	}
 	to := r.to(api.SubjectBucketWrite, true)
 	r.bucket, to.Note = w.Bucket, w.Note
+	to.Plain = r.isPlainWrite() && r.hasVersion8()
 	if w.MsgID != "" { // each stream has its own ids, of any length
 		sum := sha256.Sum256([]byte(w.Bucket + " " + w.MsgID))
 		if r.hasVersion8() {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"log/slog"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -74,12 +73,12 @@ type service struct {
 	store    *backend.Backend
 	members  *members.Surveyor
 	internal *nats.Conn
-	backlog  atomic.Int64 // the bytes of unfinished writes without a reply subject
+	plain    plainWrites
 }
 
-// Start returns when requests are served. The service runs until ctx ends; wait returns when it has stopped.
-func Start(ctx context.Context, cfg Config) (wait func(), err error) {
-	s := &service{Config: cfg}
+// Start returns when requests are served. The service runs until ctx ends; await returns when it has stopped.
+func Start(ctx context.Context, cfg Config) (await func(), err error) {
+	s := &service{Config: cfg, plain: plainWrites{failed: wait.NewSignal()}}
 	if node, ok := cfg.Node.(interface{ ElectionTimeout() time.Duration }); ok { // optional for a Node
 		s.timing = timing.Scale(node.ElectionTimeout())
 	}
@@ -104,6 +103,7 @@ func Start(ctx context.Context, cfg Config) (wait func(), err error) {
 	var wg sync.WaitGroup
 	wg.Go(func() { s.store.Run(ctx) })
 	wg.Go(func() { s.run(ctx, first) })
+	wg.Go(func() { s.reportLosses(ctx) })
 	return wg.Wait, nil
 }
 
@@ -196,7 +196,7 @@ func (s *service) purged() int64 {
 	return 0
 }
 
-// hasVersion8 reports whether the store takes duplicate ids and bulk steps. ClusterVersion is optional for a Node.
+// hasVersion8 reports whether the store takes duplicate ids, id floors and bulk steps. ClusterVersion is optional for a Node.
 func (s *service) hasVersion8() bool {
 	node, ok := s.Node.(interface{ ClusterVersion() uint32 })
 	return ok && node.ClusterVersion() >= roster.Version8

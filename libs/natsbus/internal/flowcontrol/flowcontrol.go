@@ -1,9 +1,9 @@
 // Package flowcontrol keeps one client from taking what all clients of a NATS server share: its
 // connections (Owners), the route to the leader (window), and the memory for subscriptions (inboxes.go)
-// and for large messages (Uploads).
+// and for large messages (Uploads), and the queue of writes without a reply subject (Publishers).
 //
-// The server has no hooks for messages and subscriptions, so one loop polls its counters. Leaf nodes
-// are never paused or restricted, because that would hit all of their clients.
+// The server has no hooks for messages and subscriptions, so one loop polls its counters. It never
+// pauses or restricts leaf nodes, because that would hit all of their clients.
 package flowcontrol
 
 import (
@@ -31,16 +31,15 @@ type controller struct {
 	subscriptionsMax int // the limit of a connection that is not restricted
 	inboxShare       int // the inboxes that an owner may have
 
-	backlogged  bool
 	uninspected int64 // the messages and changes of subscriptions since the last inspection
 	inspected   int   // the number of connections that the last step has inspected
 	watchful    bool  // a connection was paused or had many inboxes at the last inspection
 }
 
 // Run pauses and restricts the connections of owners until the server has stopped. A connection may
-// have subscriptionsMax subscriptions, and an owner inboxShare inboxes. For backlogged, see traffic.
+// have subscriptionsMax subscriptions, and an owner inboxShare inboxes.
 // reads is notified when the server has read from a client.
-func Run(srv *server.Server, owners *Owners, reads wait.Signal, subscriptionsMax, inboxShare int, backlogged func() bool) {
+func Run(srv *server.Server, owners *Owners, reads wait.Signal, subscriptionsMax, inboxShare int) {
 	c := &controller{srv: srv, owners: owners, subscriptionsMax: subscriptionsMax, inboxShare: inboxShare}
 	count, poll := natsx.ClientMessages(srv), wait.Backoff{First: pollMin, Max: pollMax}
 	var last time.Time
@@ -48,7 +47,6 @@ func Run(srv *server.Server, owners *Owners, reads wait.Signal, subscriptionsMax
 	for srv.Running() {
 		now, messages, subscriptions := time.Now(), count(), int64(srv.NumSubscriptions())
 		events := messages - lastMessages + max(subscriptions-lastSubscriptions, lastSubscriptions-subscriptions)
-		c.backlogged = backlogged()
 		soon := c.step(now.Sub(last), events)
 		if soon {
 			poll.Reset()
@@ -85,7 +83,7 @@ func (c *controller) step(elapsed time.Duration, events int64) (soon bool) {
 		if conn.inboxes > 0 || conn.restricted {
 			subscribers = append(subscribers, conn)
 		}
-		t := traffic{elapsed: elapsed, sent: received - conn.received, replies: delivered - conn.delivered, subscribing: conn.subscribing(), backlogged: c.backlogged}
+		t := traffic{elapsed: elapsed, sent: received - conn.received, replies: delivered - conn.delivered, subscribing: conn.subscribing()}
 		t.fast = fast(min(t.sent, events), elapsed) // sent may include steps without an inspection
 		conn.received, conn.delivered = received, delivered
 		soon = conn.window.update(t) || soon

@@ -46,9 +46,9 @@ func NewUploads(bytes int64, backlog func() int64) *Uploads {
 	return &Uploads{Reads: wait.NewSignal(), turns: fair.NewUploads(bytes), backlog: backlog, backlogMax: bytes / 2, scarce: hostmem.Scarce()}
 }
 
-// Limit applies the limit to a client that is logging in.
-func (u *Uploads) Limit(c server.ClientAuthentication, owner Owner) {
-	conn := &uploader{uploads: u, client: c, sender: fair.Named(owner.String()), readBytes: math.MaxInt}
+// Limit applies the limit to a client that is logging in, and that of Publishers too.
+func (u *Uploads) Limit(c server.ClientAuthentication, owner Owner, publisher *Publisher) {
+	conn := &uploader{uploads: u, publisher: publisher, client: c, sender: fair.Named(owner.String()), readBytes: math.MaxInt}
 	if socket, ok := natsx.Socket(c).(*net.TCPConn); ok && u.scarce {
 		conn.readBytes = smallReadBytes
 		_ = socket.SetReadBuffer(smallSocketBytes) // fails if it is closed
@@ -59,6 +59,7 @@ func (u *Uploads) Limit(c server.ClientAuthentication, owner Owner) {
 // uploader is a connection. Only the goroutine that reads it uses it.
 type uploader struct {
 	uploads   *Uploads
+	publisher *Publisher
 	sender    fair.Sender
 	readBytes int
 	client    server.ClientAuthentication
@@ -87,11 +88,19 @@ func (c *uploader) beforeRead(m natsx.Partial) (bytesMax int) {
 	if m.Failed() && c.replies != nil {
 		c.replies.closed.Store(true)
 	}
-	if c.turn == nil && m.Size() > fair.LargeBytes {
+	if c.turn == nil && m.Size() <= fair.LargeBytes {
+		return min(c.readBytes, c.publisher.await(m))
+	}
+	if c.turn == nil {
 		c.turn = c.uploads.begin(c.sender, m)
+		for c.publisher.mustWait(m) { // without the turn, which requests need too
+			c.turn.End()
+			c.publisher.await(m)
+			c.turn = c.uploads.begin(c.sender, m)
+		}
 		c.id, c.size, c.request = m.ID(), m.Size(), c.findInbox(m.Reply())
 	}
-	if c.turn != nil && c.request {
+	if c.request {
 		c.before = c.replies.delivered()
 	}
 	return c.readBytes

@@ -36,7 +36,6 @@ type traffic struct {
 	sent, replies int64 // every message to the connection counts as a reply
 	fast          bool  // it sends more than a window per second
 	subscribing   bool  // it subscribes in a loop
-	backlogged    bool  // the node has many unfinished messages that get no reply, so none may be forgotten
 }
 
 func fast(messages int64, in time.Duration) bool {
@@ -58,7 +57,7 @@ func (w *window) update(t traffic) (soon bool) {
 		return t.fast
 	}
 	w.waited, w.replies = w.waited+t.elapsed, w.replies+t.replies
-	if w.waited >= patience<<w.doublings && !t.backlogged {
+	if w.waited >= patience<<w.doublings {
 		if !fast(w.replies, w.waited>>w.doublings) {
 			w.forget()
 		}

@@ -23,7 +23,7 @@ import (
 const (
 	// backlogMax bounds what waits to be written to a local route. Beyond it, Send drops all
 	// but messages of up to smallBytes, such as errors, and those too at twice the size.
-	// It is also a single sender's share of the queued requests, and of the queued replies, with half as much for small ones.
+	// It is also a single sender's share of the queued replies, with half as much for small ones.
 	backlogMax = 64 << 20
 	smallBytes = 1 << 10
 	// backlogBusy is the backlog from which AwaitRoom waits, and replies are queued by sender.
@@ -71,6 +71,7 @@ type Route struct {
 	conn    net.Conn
 	cfg     Config
 	handler Handler
+	in      input
 	done    chan struct{}
 	stopped sync.WaitGroup
 
@@ -94,6 +95,8 @@ type Config struct {
 	DefaultAccount, PrivateAccount string
 	// User returns the user whose share the messages of an account take, or the empty string.
 	User func(account string) string
+	// OnPlain, if not nil, is called for each message without a reply subject, and must not block.
+	OnPlain func(account string)
 	// MessageBytesMax bounds a message. A larger one ends the route.
 	MessageBytesMax int
 }
@@ -138,14 +141,22 @@ func Unsubscribe(r *Route, account string) {
 	r.pending.Signal()
 }
 
-// Backlogged reports whether the handler has many unfinished messages that get no reply. That is an
-// optional method of a Handler. r may be nil.
-func Backlogged(r *Route) bool {
+// Backlog returns the bytes of the messages without a reply subject that wait for the handler, or that it has not
+// finished. For the latter, a Handler may have a method Backlog. r may be nil.
+func Backlog(r *Route) int64 {
 	if r == nil {
-		return false
+		return 0
 	}
-	h, ok := r.handler.(interface{ Backlogged() bool })
-	return ok && h.Backlogged()
+	h, ok := r.handler.(interface{ Backlog() int64 })
+	if !ok {
+		return 0
+	}
+	select {
+	case <-r.done:
+		return 0
+	default:
+		return r.in.plainBytes.Load() + h.Backlog()
+	}
 }
 
 // Flush returns when the server has processed all that was sent.
@@ -297,10 +308,9 @@ func (r *Route) read() error {
 	if secure { // a read returns one TLS record, which has at most half of behindBytes
 		threshold /= 4
 	}
-	in := &input{
-		Handler: r.handler, user: r.cfg.User, behind: func() bool { return buffer.Buffered() > threshold },
-		start: r.stopped.Go, shares: fair.NewPool(backlogMax),
-	}
+	in := &r.in
+	in.Handler, in.user, in.onPlain, in.start = r.handler, r.cfg.User, r.cfg.OnPlain, r.stopped.Go
+	in.behind, in.shares = func() bool { return buffer.Buffered() > threshold }, fair.NewPool(QueueBytes())
 	defer in.close()
 	p := parser{cfg: r.cfg, in: buffer, handler: in}
 	for {

@@ -3,6 +3,7 @@ package localroute
 import (
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/kvorum/kvorum/internal/flow/fair"
@@ -18,6 +19,9 @@ const (
 	newSendersPerSecond = 1000
 )
 
+// QueueBytes returns a single sender's share of the queued requests, which is less where memory is scarce.
+func QueueBytes() int64 { return min(max(fair.BurstBytes(), backlogMax/4), backlogMax) }
+
 // Refuser is a Handler that answers the requests beyond their sender's share. Refuse must
 // be much cheaper than Message, and may run at the same time.
 type Refuser interface{ Refuse(*Msg) }
@@ -31,6 +35,9 @@ type input struct {
 	behind func() bool
 	start  func(func()) // runs a goroutine
 	shares *fair.Pool
+
+	onPlain    func(account string) // see Config.OnPlain
+	plainBytes atomic.Int64         // of the waiting messages without a reply subject
 
 	// Owned by the reading goroutine.
 	newSenders int
@@ -48,6 +55,9 @@ func (m *Msg) size() int64 {
 // Message implements Handler.
 func (in *input) Message(m *Msg) {
 	in.identify(m)
+	if m.Reply == "" && in.onPlain != nil {
+		in.onPlain(m.Account)
+	}
 	in.mu.Lock()
 	serving := in.serving
 	in.mu.Unlock()
@@ -60,6 +70,9 @@ func (in *input) Message(m *Msg) {
 			h.Refuse(m)
 		}
 		return
+	}
+	if m.Reply == "" {
+		in.plainBytes.Add(m.size())
 	}
 	kept := *m
 	if !m.owned {
@@ -92,6 +105,9 @@ func (in *input) serve() {
 	for m := in.next(); m != nil; m = in.next() {
 		in.Handler.Message(m)
 		in.shares.Add(m.Sender, -m.size())
+		if m.Reply == "" {
+			in.plainBytes.Add(-m.size())
+		}
 	}
 }
 

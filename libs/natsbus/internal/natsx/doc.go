@@ -26,12 +26,13 @@
 //
 //   - stats.inClientMsgs of the server, and stats.inMsgs and outMsgs of a client: ClientMessages and Counters.
 //   - client.in.subs and msgs, which are reset after each read: LastRead.
+//   - client.in.rts, which keeps the routes of a message until the next one: LastRoute.
 //   - A client's goroutine holds no lock while it reads from client.nc: PauseReading.
 //
 // # Unexported fields (reads.go)
 //
 //   - client.nc, which the client's goroutine loads again after each read, and the field conn of Go's tls.Conn: InterceptReads.
-//   - client.msgBuf, which only that goroutine uses, and whose capacity is that of the whole message, and client.pa.reply: Partial.
+//   - client.msgBuf, which only that goroutine uses, and whose capacity is that of the whole message, and client.pa.subject and reply: Partial.
 //   - client.acc, and subscription.nm, which counts deliveries under the client's lock: Inbox.
 //   - client.out.mp and pb: SetMaxPending and Backlog.
 //

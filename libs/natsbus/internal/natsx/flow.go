@@ -40,6 +40,18 @@ func LastRead(c server.ClientAuthentication) (subscriptions, messages int32) {
 	return *field[int32](in, "subs"), *field[int32](in, "msgs")
 }
 
+// LastRoute returns a function for the subject of the subscription by which a route got a client's last
+// message, or nil. Only the goroutine that reads the connection may call it.
+func LastRoute(c server.ClientAuthentication) func() []byte {
+	targets := reflect.ValueOf(c).Elem().FieldByName("in").FieldByName("rts")
+	return func() []byte {
+		if targets.Len() == 0 || targets.Index(0).FieldByName("sub").IsNil() {
+			return nil
+		}
+		return *field[[]byte](targets.Index(0).FieldByName("sub").Elem(), "subject")
+	}
+}
+
 // PauseReading keeps the server from reading a connection, for as long as wait returns true and the
 // connection is open. A read that is in progress ends first. Closing the connection waits for wait.
 //

@@ -12,13 +12,16 @@ import (
 
 // Partial is the message of which the server has read only the beginning. It may be used only in the
 // callback of InterceptReads.
-type Partial struct{ buffer, reply *[]byte }
+type Partial struct{ buffer, subject, reply *[]byte }
 
 // Failed reports whether the last read has failed, in which case there is no message.
 func (p Partial) Failed() bool { return p.reply == nil }
 
 // Reply returns the message's reply subject, if it has one.
 func (p Partial) Reply() string { return string(*p.reply) }
+
+// Subject returns the subject of the message.
+func (p Partial) Subject() []byte { return *p.subject }
 
 // Size returns about the size of the whole message, or 0 if there is none.
 func (p Partial) Size() int { return cap(*p.buffer) }
@@ -65,7 +68,7 @@ func InterceptReads(c server.ClientAuthentication, before func(Partial) (bytesMa
 	locked(c, func(client reflect.Value) {
 		slot := socketField(client)
 		if socket, ok := (*slot).(*net.TCPConn); ok && *field[int64](client.FieldByName("out"), "pb") == 0 {
-			partial := Partial{field[[]byte](client, "msgBuf"), field[[]byte](client.FieldByName("pa"), "reply")}
+			partial := Partial{field[[]byte](client, "msgBuf"), field[[]byte](client.FieldByName("pa"), "subject"), field[[]byte](client.FieldByName("pa"), "reply")}
 			*slot = &interceptedConn{socket, partial, before}
 		}
 	})

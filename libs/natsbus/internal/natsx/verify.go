@@ -76,6 +76,8 @@ var privateFields = []privateField{
 	fieldOf[int64]("routes.stats.outMsgs"),
 	fieldOf[int32]("routes.in.subs"),
 	fieldOf[int32]("routes.in.msgs"),
+	fieldOf[[]byte]("routes.in.rts.sub.subject"),
+	fieldOf[[]byte]("routes.pa.subject"),
 	fieldOf[int64]("routes.out.mp"),
 	fieldOf[int64]("routes.out.pb"),
 	fieldOf[time.Duration]("routes.out.wdl"),

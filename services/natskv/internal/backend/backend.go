@@ -34,6 +34,9 @@ type Request struct {
 	MsgID, Note string
 	// MayBeRepeat says that the body has an id of the client's, so an earlier copy may have taken effect.
 	MayBeRepeat bool
+	// Plain says that no client waits for a write, or would repeat it. It then outlasts an overload, and waits for a
+	// leader longer than message ids are remembered, so the cluster must check id floors.
+	Plain bool
 	// Timeout, if not 0, is how long the node in this process may work on a read. It does not extend
 	// the wait for a leader or for another node.
 	Timeout time.Duration
@@ -123,7 +126,7 @@ func (b *Backend) Go(r Request, ask proto.Message, done func(*nats.Msg, error)) 
 		done(nil, api.Errorf(api.KindBadRequest, "%v", err))
 		return
 	}
-	c := &call{Request: r, body: body, done: done, stamp: b.forwarder.stamp(), deadline: time.Now().Add(b.forwarder.patience)}
+	c := &call{Request: r, body: body, done: done, stamp: b.forwarder.stamp(), deadline: b.forwarder.deadline(r.Plain, time.Now())}
 	if c.ordered() || !b.local(c) {
 		b.forwarder.add(c)
 	}
@@ -133,7 +136,7 @@ func (b *Backend) Go(r Request, ask proto.Message, done func(*nats.Msg, error)) 
 // before its later ones begin. The function has a goroutine of its own, holds about bytes until then, and
 // gets a request that does not wait for its turn again. done is as for Go.
 func (b *Backend) Exclusively(r Request, bytes int, run func(Request) (*nats.Msg, error), done func(*nats.Msg, error)) {
-	b.forwarder.add(&call{Request: r, exclusive: run, exclusiveBytes: bytes, done: done, deadline: time.Now().Add(b.forwarder.patience)})
+	b.forwarder.add(&call{Request: r, exclusive: run, exclusiveBytes: bytes, done: done, deadline: b.forwarder.deadline(r.Plain, time.Now())})
 }
 
 func (b *Backend) local(c *call) bool {

@@ -19,11 +19,14 @@ import (
 
 const (
 	// forwardedBytesMax bounds the unanswered requests of a single sender, each with callBytes of overhead.
-	// Large ones may take fair.BurstBytes, if that is more.
+	// Large ones may take fair.BurstBytes, if that is more. If it is less, it bounds all, down to a quarter of this.
 	forwardedBytesMax = 64 << 20
 	callBytes         = 256
 	// submittedMax bounds the calls of a stream that this node has not answered. It is below a sender's share there.
 	submittedMax = 4096
+	// plainPatience is the patience of plain writes. It is below the time in which a paused publisher misses too many pings,
+	// and bounds how late a node that was partitioned can apply a write.
+	plainPatience = 30 * time.Second
 	// lastAttempt is the time that must be left for an attempt after a refusal.
 	lastAttempt = 400 * time.Millisecond
 	// retryPause precedes the attempt after a refusal.
@@ -73,13 +76,21 @@ type forwarder struct {
 
 func newForwarder(conn *nats.Conn, local func(*call) bool, term func() uint64, scale timing.Scale) (*forwarder, error) {
 	f := &forwarder{
-		conn: conn, local: local, term: term, inbox: nats.NewInbox() + ".", wake: wait.NewSignal(), bytes: fair.NewPool(max(forwardedBytesMax, fair.BurstBytes())),
+		conn: conn, local: local, term: term, inbox: nats.NewInbox() + ".", wake: wait.NewSignal(), bytes: fair.NewPool(max(forwardedBytesMax/4, fair.BurstBytes())),
 		patience: 2 * scale.LeaderWait(), silence: 2 * scale.Request(), repeatAfter: 2 * scale.Election(),
 		stamp:   func() stamp.Stamp { return stamp.Stamp{} },
 		streams: map[streamKey]*stream{}, outboxes: map[string]*outbox{}, sent: map[uint64]*message{},
 	}
 	_, err := conn.Subscribe(f.inbox+"*", f.receive)
 	return f, err
+}
+
+// deadline returns that of a call whose wait begins now.
+func (f *forwarder) deadline(plain bool, now time.Time) time.Time {
+	if plain {
+		return now.Add(max(f.patience, plainPatience))
+	}
+	return now.Add(f.patience)
 }
 
 func (c *call) size() int { return len(c.body) + c.exclusiveBytes + callBytes }
@@ -142,7 +153,7 @@ func (f *forwarder) submit(s *stream) {
 		}
 		c := s.start(true)
 		if waited && !c.retried { // the time in a queue that moves does not count
-			c.deadline = time.Now().Add(f.patience)
+			c.deadline = f.deadline(c.Plain, time.Now())
 		}
 		f.mu.Unlock()
 		taken := f.local(c)
@@ -186,9 +197,9 @@ func (f *forwarder) runExclusive(c *call) {
 	f.bytes.Add(c.Sender, -int64(c.size()))
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	s, deadline := c.stream, time.Now().Add(f.patience)
+	s, now := c.stream, time.Now()
 	for _, later := range s.waiting {
-		later.deadline = deadline
+		later.deadline = f.deadline(later.Plain, now)
 	}
 	s.pending, s.scheduled, s.exclusive = 0, false, false
 	f.schedule(s)
@@ -248,10 +259,12 @@ func (f *forwarder) settle(c *call, reply *nats.Msg, e *api.Error) {
 	}
 }
 
-// mayRepeat reports whether another attempt is safe and may help. An overloaded node is left alone.
+// mayRepeat reports whether another attempt is safe and may help. An overloaded node is left alone, unless
+// that would lose a write which no rate limit has refused.
 func (c *call) mayRepeat(e *api.Error) bool {
 	unsafe := c.Write && c.MsgID == "" && e.Kind.Unknown()
-	return e.Kind.Retryable() && e.Kind != api.KindOverloaded && !unsafe && time.Until(c.deadline) >= lastAttempt
+	shed := e.Kind == api.KindOverloaded && (!c.Plain || e.RetryAfter > 0)
+	return e.Kind.Retryable() && !shed && !unsafe && time.Until(c.deadline) >= lastAttempt
 }
 
 // pause gives a refused call that has no stream a stream of its own.

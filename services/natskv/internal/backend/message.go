@@ -46,8 +46,8 @@ func (f *forwarder) send(m *message) {
 				c.stamp.Floor = f.stamp().Floor
 			}
 		}
-		if !c.retried && answered.Add(f.patience).After(c.deadline) { // the time in a queue that moves does not count
-			c.deadline = now.Add(f.patience)
+		if !c.retried && f.deadline(c.Plain, answered).After(c.deadline) { // the time in a queue that moves does not count
+			c.deadline = f.deadline(c.Plain, now)
 		}
 	}
 	err := m.encode()
@@ -184,8 +184,8 @@ func (f *forwarder) repeat(now time.Time) {
 // expired reports whether a message has waited long enough for its answer. mu is locked.
 func (f *forwarder) expired(m *message, term uint64, now time.Time) bool {
 	waited, silent := now.Sub(m.sent), now.Sub(f.answered)
-	if term == 0 && silent > f.patience {
-		return !slices.ContainsFunc(m.calls, func(c *call) bool { return c.deadline.After(now) })
+	if term == 0 && silent > f.patience { // plain writes go on waiting in their stream
+		return !slices.ContainsFunc(m.calls, func(c *call) bool { return !c.Plain && c.deadline.After(now) })
 	}
 	return min(waited, silent) > f.silence || waited > busySilences*f.silence
 }

@@ -17,7 +17,7 @@ const (
 	graceFactor = 4
 	maxGrace    = int(time.Minute / Tick)
 	// backlogGrace is how much longer a backlogged connection may stay: about as long as its writes wait for a leader.
-	backlogGrace = int(3 * time.Second / Tick)
+	backlogGrace = int(30 * time.Second / Tick)
 	// scanTicks is the interval at which connections are listed.
 	scanTicks = int(time.Second / Tick)
 )

@@ -80,8 +80,8 @@ func TestEvictor(t *testing.T) {
 		t.Errorf("a new client is disconnected at %v s, want 3", got)
 	}
 	publisher := &stubborn{conn: natsbus.Connection{Backlogged: true}}
-	if got := publisher.endure(new(Evictor), 10).disconnected; !slices.Equal(got, []int{3}) {
-		t.Errorf("a backlogged client is disconnected at %v s, want 3", got)
+	if got := publisher.endure(new(Evictor), 40).disconnected; !slices.Equal(got, []int{30}) {
+		t.Errorf("a backlogged client is disconnected at %v s, want 30", got)
 	}
 	exempt := &stubborn{conn: natsbus.Connection{ID: 200, Name: "app " + api.SelfFailover}}
 	exempt.endure(&e, 100)

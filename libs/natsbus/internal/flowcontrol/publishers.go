@@ -1,0 +1,158 @@
+package flowcontrol
+
+import (
+	"bytes"
+	"math"
+	"math/rand/v2"
+	"sync"
+	"time"
+
+	"github.com/nats-io/nats-server/v2/server"
+
+	"github.com/kvorum/kvorum/internal/flow/fair"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
+)
+
+const (
+	// Clients are paused when the backlog takes 1/clientPart of its queue. Pausing a leaf link delays all
+	// of its clients, so that takes 1/leafPart.
+	clientPart = 16
+	leafPart   = 4
+	// unansweredMax is the number of unanswered messages above which a KeyValue client counts as a publisher.
+	unansweredMax = 32
+	// publisherReadBytes bounds what each publisher adds to a full backlog.
+	publisherReadBytes = 4 << 10
+	// leafPauseMax is below nats-server's default write_deadline, after which a hub would close the link.
+	leafPauseMax = 8 * time.Second
+)
+
+// Publishers pauses the senders of plain KeyValue writes, those without a reply subject, while the node has
+// many unfinished ones. The further writes then wait in their sockets: a refusal would lose them.
+type Publishers struct {
+	queueBytes int64
+	backlog    func() int64
+	paused     sync.Map // has the ids of connections
+	limited    sync.Map // has the accounts for which pauseLeafs runs
+}
+
+// NewPublishers returns the limit of one server. backlog returns the bytes of unfinished plain writes, for
+// which the node has queueBytes.
+func NewPublishers(queueBytes int64, backlog func() int64) *Publishers {
+	return &Publishers{queueBytes: queueBytes, backlog: backlog}
+}
+
+// Paused reports whether a client or a leaf link waits for the backlog.
+func (p *Publishers) Paused(id uint64) bool {
+	_, paused := p.paused.Load(id)
+	return paused
+}
+
+func (p *Publishers) exceeds(part int64) bool { return p.backlog() > p.queueBytes/part }
+
+// LimitLeafs is called for each plain message from the leaf links of an account. It does not block.
+func (p *Publishers) LimitLeafs(srv *server.Server, account string) {
+	if !p.exceeds(leafPart) {
+		return
+	}
+	if _, running := p.limited.LoadOrStore(account, nil); !running {
+		go p.pauseLeafs(srv, account)
+	}
+}
+
+// pauseLeafs pauses the links once. If that has not helped, they are read until the backlog shrinks.
+func (p *Publishers) pauseLeafs(srv *server.Server, account string) {
+	defer p.limited.Delete(account)
+	links, err := srv.Leafz(&server.LeafzOptions{Account: account})
+	if err != nil {
+		return // it fails only for invalid options
+	}
+	end := time.Now().Add(leafPauseMax)
+	for _, link := range links.Leafs {
+		c := srv.GetLeafNode(link.ID)
+		if c == nil {
+			continue
+		}
+		if _, pausing := p.paused.LoadOrStore(link.ID, nil); !pausing {
+			go func() {
+				defer p.paused.Delete(link.ID)
+				natsx.PauseReading(c, func() bool {
+					time.Sleep(pollMin)
+					return p.exceeds(clientPart) && time.Now().Before(end)
+				})
+			}()
+		}
+	}
+	for p.exceeds(leafPart) {
+		time.Sleep(pollMin)
+	}
+}
+
+// Publisher is the state of a client. Only the goroutine that reads the connection uses it.
+//
+// Nothing tells which connection has sent a write. So a client counts as a publisher if its last message went to the
+// KeyValue API, and either many of its messages are unanswered, or the last one that a read has split was a plain
+// write. The first finds slow publishers, and the second those that also subscribe, or send large values.
+type Publisher struct {
+	all       *Publishers
+	id        uint64
+	count     func() (received, delivered int64, subscriptions int)
+	lastRoute func() []byte
+
+	// These describe the time since the backlog was last empty.
+	counting            bool
+	balance, unanswered int64 // balance is received less delivered
+	splitPlain          bool
+}
+
+// Of returns the state of a client that is logging in.
+func (p *Publishers) Of(c server.ClientAuthentication) *Publisher {
+	return &Publisher{all: p, id: c.GetID(), count: natsx.Counters(c), lastRoute: natsx.LastRoute(c)}
+}
+
+// publishes reports whether the client seems to add to a backlog.
+func (c *Publisher) publishes(m natsx.Partial) bool {
+	if m.Failed() || c.all.backlog() == 0 {
+		c.counting, c.unanswered, c.splitPlain = false, 0, false
+		return false
+	}
+	received, delivered, _ := c.count()
+	if c.counting {
+		c.unanswered = max(0, c.unanswered+received-delivered-c.balance)
+	}
+	c.counting, c.balance = true, received-delivered
+	if m.Size() > 0 {
+		c.splitPlain = m.Reply() == "" && bytes.Contains(m.Subject(), []byte("$KV."))
+		return c.splitPlain
+	}
+	// Only the subjects of the KeyValue API begin with $.
+	return (c.splitPlain || c.unanswered > unansweredMax) && bytes.HasPrefix(c.lastRoute(), []byte("$"))
+}
+
+func (c *Publisher) mustWait(m natsx.Partial) bool {
+	return c.all.exceeds(clientPart) && c.publishes(m)
+}
+
+// await returns when the connection may be read, and how much of it.
+func (c *Publisher) await(m natsx.Partial) (bytesMax int) {
+	if !c.publishes(m) {
+		return math.MaxInt
+	}
+	large := m.Size() > fair.LargeBytes
+	switch {
+	case !c.mustWait(m):
+	case large:
+		m.Without(func() { c.pause(func() bool { return c.all.exceeds(clientPart) }) })
+	default:
+		c.pause(func() bool { return c.mustWait(m) })
+	}
+	return publisherReadBytes
+}
+
+// pause polls at random times, so that publishers resume one after another.
+func (c *Publisher) pause(while func() bool) {
+	c.all.paused.Store(c.id, nil)
+	defer c.all.paused.Delete(c.id)
+	for while() {
+		time.Sleep(pollMin + rand.N(pollMax))
+	}
+}

@@ -1,0 +1,32 @@
+package natskv
+
+import (
+	"log/slog"
+	"strings"
+	"testing"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/kvorum/kvorum/internal/protocol/natskv/jsapi"
+	"github.com/kvorum/kvorum/internal/testkit/must"
+)
+
+func TestLostWritesAreCountedAndLogged(t *testing.T) {
+	var log strings.Builder
+	s := &session{service: &service{Config: Config{Metrics: NewMetrics(), Logger: slog.New(slog.NewTextHandler(&log, nil))}}}
+	write, ack := &request{session: s, op: opWrite}, &request{session: s, op: opAck}
+	write.refuse()
+	write.fail(jsapi.Unavailable.Errorf("no leader"))
+	write.fail(jsapi.WrongLastSequence.Errorf("the key exists"))
+	ack.fail(errExcess)
+	s.logLosses()
+	s.logLosses()
+	if got := log.String(); strings.Count(got, "writes=2") != 1 || !strings.Contains(got, "no leader") {
+		t.Errorf("the log has %q", got)
+	}
+	registry := prometheus.NewRegistry()
+	registry.MustRegister(s.Metrics.lost)
+	if got := must.Get(registry.Gather())[0].Metric[0].Counter.GetValue(); got != 2 {
+		t.Errorf("%v writes are counted", got)
+	}
+}
