@@ -62,6 +62,9 @@ func (c *call) receive(ctx context.Context, request any) error {
 	}
 	if c.turn != nil {
 		c.turn.Arrived(data.Len())
+		if len(data) > 1 { // the codec would take a pooled buffer, and above 32 KiB those have at least 1 MiB
+			data = mem.BufferSlice{mem.SliceBuffer(data.Materialize())}
+		}
 	}
 	if err := c.limit.Codec.Unmarshal(data, request); err != nil {
 		return status.Errorf(codes.Internal, "grpc: failed to unmarshal the received message: %v", err)
