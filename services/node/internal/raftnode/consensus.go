@@ -77,6 +77,7 @@ func (c *consensus) step(in inputs) {
 		}
 	}
 	c.node.commit.Store(c.member.Replica.Commit())
+	c.node.leaderHeard.Store(now - c.member.Replica.LeaderSilence())
 	if now-c.measured >= replica.TickNanos {
 		c.measured = now
 		c.node.quorumLatency.Store(c.member.Replica.QuorumLatency())

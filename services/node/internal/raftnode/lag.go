@@ -30,7 +30,7 @@ func (n *Node) watchLag(ctx context.Context) {
 				}
 			}), n.Now()+int64(n.opts.Timing.LeaderWait())+usual)
 		}
-		n.promptness.check(time.Now(), n.Role().Leader != 0 && !n.Behind(), n.commit.Load(), n.State().Index)
+		n.checkPromptness(time.Duration(usual))
 		n.readers.expire(n.Now())
 	}
 }

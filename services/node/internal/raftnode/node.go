@@ -91,6 +91,7 @@ type Node struct {
 	// Copies of the replica's.
 	quorumLatency atomic.Int64
 	commit        atomic.Uint64
+	leaderHeard   atomic.Int64
 }
 
 // Open loads the state as of the last checkpoint. The node lives until ctx ends.

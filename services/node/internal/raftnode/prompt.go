@@ -3,19 +3,46 @@ package raftnode
 import (
 	"sync/atomic"
 	"time"
+
+	"github.com/kvorum/kvorum/internal/protocol/timing"
 )
 
-// lateFor is how long a node counts as late after it took more than a check's period to apply an entry. Otherwise,
-// a slow disk would delay the first event after each pause.
-const lateFor = 10 * time.Second
+const (
+	// lateFor is how long a node counts as late after it was slow to apply an entry. Otherwise,
+	// a slow disk would delay the first event after each pause.
+	lateFor = 10 * time.Second
+	// leaderSilenceMax is two heartbeats, however long the election timeout is.
+	leaderSilenceMax = timing.DefaultElection / 2
+	// lagSampleEvery is the interval of a lagSampler's reads while they are fast.
+	lagSampleEvery = 2 * time.Second
+	// sampleSlack is how much longer than usual such a read may take.
+	sampleSlack = 50 * time.Millisecond
+)
 
-// promptness tracks whether a node applies entries about as soon as they are committed. It needs no messages.
+// promptness tracks whether a node applies entries about as soon as they are committed.
 type promptness struct {
 	ended atomic.Pointer[chan struct{}] // nil while the node is not prompt
+	asked atomic.Bool                   // Prompt was called since the last check
 
 	// Owned by the caller of check.
 	commit    uint64 // at the last check
 	lateUntil time.Time
+	sampler   lagSampler
+}
+
+// checkPromptness is called periodically. usual is how long a read may take on a healthy node.
+func (n *Node) checkPromptness(usual time.Duration) {
+	p, now, role, commit := &n.promptness, time.Now(), n.Role(), n.commit.Load()
+	following := role.Leader != 0 && !n.Behind()
+	silent := following && !role.Leading && time.Duration(n.Now()-n.leaderHeard.Load()) > leaderSilenceMax
+	if p.sampler.lags(now, usual+sampleSlack) || silent {
+		p.lateUntil = now.Add(lateFor)
+	}
+	if p.asked.Swap(false) && following && commit != p.commit && p.sampler.due(now) {
+		took := p.sampler.begin(now)
+		n.Read(probe(func(error) { took <- time.Since(now) }), n.Now()+int64(n.opts.Timing.LeaderWait()+usual))
+	}
+	p.check(now, following, commit, n.State().Index)
 }
 
 // check is called periodically. following says that the node has a leader, and is not known to be behind it.
@@ -35,8 +62,44 @@ func (p *promptness) check(now time.Time, following bool, commit, applied uint64
 
 // Prompt reports whether this node has events about as early as its leader. If so, ended is closed when that changes.
 func (n *Node) Prompt() (ended <-chan struct{}, ok bool) {
+	n.promptness.asked.Store(true)
 	if c := n.promptness.ended.Load(); c != nil {
 		return *c, true
 	}
 	return nil, false
+}
+
+// lagSampler times linearizable reads, one at a time. They show what the node's own commit index does not: entries that
+// wait on a congested link, and a steady delay below a check's period.
+type lagSampler struct {
+	began time.Time
+	took  chan time.Duration // nil unless a read is under way
+	slow  int                // consecutive checks that found a slow read
+}
+
+func (s *lagSampler) due(now time.Time) bool {
+	return s.took == nil && (s.slow == 1 || now.Sub(s.began) >= lagSampleEvery)
+}
+
+// begin returns the channel for the duration of a read that begins now.
+func (s *lagSampler) begin(now time.Time) chan<- time.Duration {
+	s.began, s.took = now, make(chan time.Duration, 1)
+	return s.took
+}
+
+// lags reports whether the current read exceeds limit. A single slow one is tolerated if it ends by the next check.
+func (s *lagSampler) lags(now time.Time, limit time.Duration) bool {
+	select {
+	case took := <-s.took:
+		if s.took = nil; took <= limit {
+			s.slow = 0
+			return false
+		}
+	default:
+		if s.took == nil || now.Sub(s.began) <= limit {
+			return false
+		}
+	}
+	s.slow++
+	return s.slow > 1
 }

@@ -38,3 +38,40 @@ func TestPromptness(t *testing.T) {
 		}
 	}
 }
+
+func TestLagSampler(t *testing.T) {
+	const limit, check = 50 * time.Millisecond, 250 * time.Millisecond
+	var s lagSampler
+	var took chan<- time.Duration
+	now := time.Now()
+	for _, step := range []struct {
+		name        string
+		after, took time.Duration // took is 0 if no read ends
+		reads, lags bool
+	}{
+		{"a fast read", 0, limit, true, false},
+		{"soon after it", 0, 0, false, false},
+		{"one slow read", lagSampleEvery, 2 * limit, true, false},
+		{"its repetition is fast", 0, limit, true, false},
+		{"another slow read", lagSampleEvery, 2 * limit, true, false},
+		{"its repetition is slow", 0, 2 * limit, true, true},
+		{"no further repetition", 0, 0, false, false},
+		{"still slow", lagSampleEvery, 2 * limit, true, true},
+		{"recovered", lagSampleEvery, limit, true, false},
+		{"a read hangs", lagSampleEvery, 0, true, false},
+		{"it still hangs", 0, 0, false, true},
+	} {
+		now = now.Add(step.after)
+		reads := s.due(now)
+		if reads {
+			took = s.begin(now)
+		}
+		if step.took > 0 {
+			took <- step.took
+		}
+		now = now.Add(check)
+		if lags := s.lags(now, limit); reads != step.reads || lags != step.lags {
+			t.Fatalf("%s: reads is %v, and lags is %v", step.name, reads, lags)
+		}
+	}
+}
