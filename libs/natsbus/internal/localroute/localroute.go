@@ -23,7 +23,7 @@ import (
 const (
 	// backlogMax bounds what waits to be written to a local route. Beyond it, Send drops all
 	// but messages of up to smallBytes, such as errors, and those too at twice the size.
-	// It is also a single sender's share of the queued replies, with half as much for small ones.
+	// It is also a single sender's share of the queued requests, and of the queued replies, with half as much for small ones.
 	backlogMax = 64 << 20
 	smallBytes = 1 << 10
 	// backlogBusy is the backlog from which AwaitRoom waits, and replies are queued by sender.
@@ -310,7 +310,7 @@ func (r *Route) read() error {
 	}
 	in := &r.in
 	in.Handler, in.user, in.onPlain, in.start = r.handler, r.cfg.User, r.cfg.OnPlain, r.stopped.Go
-	in.behind, in.shares = func() bool { return buffer.Buffered() > threshold }, fair.NewPool(QueueBytes())
+	in.behind, in.shares = func() bool { return buffer.Buffered() > threshold }, fair.NewPool(backlogMax)
 	defer in.close()
 	p := parser{cfg: r.cfg, in: buffer, handler: in}
 	for {

@@ -19,7 +19,8 @@ const (
 	newSendersPerSecond = 1000
 )
 
-// QueueBytes returns a single sender's share of the queued requests, which is less where memory is scarce.
+// QueueBytes returns how much of the queue flow control plans for. Where memory is scarce, that is less than a
+// sender's share: publishers are paused earlier, but nothing is refused earlier.
 func QueueBytes() int64 { return min(max(fair.BurstBytes(), backlogMax/4), backlogMax) }
 
 // Refuser is a Handler that answers the requests beyond their sender's share. Refuse must

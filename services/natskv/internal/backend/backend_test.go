@@ -2,6 +2,7 @@ package backend
 
 import (
 	"fmt"
+	"runtime/debug"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -162,6 +163,17 @@ func TestBacklogIsBoundedAndShared(t *testing.T) {
 	writeAs(b, "neighbour", key)
 	if next := b.forwarder.dispatch(); len(next) != 2 || next[1].calls[0].Sender.Name != "neighbour" {
 		t.Error("the neighbour's write was refused, or waits behind the backlog")
+	}
+}
+
+func TestBacklogKeepsItsSizeUnderAMemoryLimit(t *testing.T) {
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(96 << 20))
+	b, _ := start(t, elsewhere)
+	c := &call{body: make([]byte, 10_000)}
+	for i := range forwardedBytesMax / c.size() {
+		if !b.forwarder.admit(c) {
+			t.Fatalf("write %d was refused", i)
+		}
 	}
 }
 

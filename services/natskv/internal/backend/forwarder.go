@@ -19,7 +19,7 @@ import (
 
 const (
 	// forwardedBytesMax bounds the unanswered requests of a single sender, each with callBytes of overhead.
-	// Large ones may take fair.BurstBytes, if that is more. If it is less, it bounds all, down to a quarter of this.
+	// Large ones may take fair.BurstBytes, if that is more.
 	forwardedBytesMax = 64 << 20
 	callBytes         = 256
 	// submittedMax bounds the calls of a stream that this node has not answered. It is below a sender's share there.
@@ -76,7 +76,7 @@ type forwarder struct {
 
 func newForwarder(conn *nats.Conn, local func(*call) bool, term func() uint64, scale timing.Scale) (*forwarder, error) {
 	f := &forwarder{
-		conn: conn, local: local, term: term, inbox: nats.NewInbox() + ".", wake: wait.NewSignal(), bytes: fair.NewPool(max(forwardedBytesMax/4, fair.BurstBytes())),
+		conn: conn, local: local, term: term, inbox: nats.NewInbox() + ".", wake: wait.NewSignal(), bytes: fair.NewPool(max(forwardedBytesMax, fair.BurstBytes())),
 		patience: 2 * scale.LeaderWait(), silence: 2 * scale.Request(), repeatAfter: 2 * scale.Election(),
 		stamp:   func() stamp.Stamp { return stamp.Stamp{} },
 		streams: map[streamKey]*stream{}, outboxes: map[string]*outbox{}, sent: map[uint64]*message{},
