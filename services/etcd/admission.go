@@ -67,6 +67,12 @@ func keysShare(memory int64) int64 {
 	return max(min(memory/4*3, debug.SetMemoryLimit(-1))/3, bytesShare)
 }
 
+// newTurns returns turns for so many bytes. Slow uploads can exceed that, because admission still bounds
+// what reaches the nodes.
+func newTurns(bytes int64) *fair.Uploads {
+	return fair.NewUploads(bytes).WithSpare(min(fair.BurstBytes(), hostmem.SurplusBytes()))
+}
+
 // newUploads returns the limit at which large writes wait before they are read and admitted.
 func newUploads(memory int64, st *store, m *metrics) *uploads.Limit {
 	share, window := keysShare(memory), streamWindowBytes
@@ -77,7 +83,7 @@ func newUploads(memory int64, st *store, m *metrics) *uploads.Limit {
 		window = mux.NarrowWindowBytes
 	}
 	return &uploads.Limit{
-		Turns: fair.NewUploads(min(fair.UploadBytes(), uploadBytesMax)), Waiting: fair.NewPool(share), Sender: uploader,
+		Turns: newTurns(min(fair.UploadBytes(), uploadBytesMax)), Waiting: fair.NewPool(share), Sender: uploader,
 		Failed: func(method string, err error) {
 			c := m.methods[method].start(nil)
 			c.end(err)

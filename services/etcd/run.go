@@ -197,7 +197,7 @@ func newServers(cfg Config, st *store, m *metrics, self *mux.Loop, address net.A
 	if err != nil {
 		return nil, err
 	}
-	handler = uploads.LimitJSON(fair.NewUploads(fair.UploadBytes()), handler)
+	handler = uploads.LimitJSON(newTurns(fair.UploadBytes()), handler)
 	s.http = newHTTPServer(s.mixed.Handler(s.calls.admission.responses.TrackJSON(handler)), cfg.Logger)
 	return s, nil
 }

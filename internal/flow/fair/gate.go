@@ -83,6 +83,17 @@ func (g *Gate) add(s Sender, n int64) {
 	g.changed(s, l)
 }
 
+// promoteLast makes the last waiter of the last sender the next.
+func (g *Gate) promoteLast() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if last := len(g.waiting) - 1; last >= 0 {
+		l := g.waiting[last]
+		l.waiters.MoveToFront(l.waiters.Back())
+		g.waiting = slices.Insert(g.waiting[:last], 0, l)
+	}
+}
+
 func (g *Gate) lineOf(s Sender) *line {
 	l := g.senders[s.ID]
 	if l == nil {

@@ -3,23 +3,35 @@ package fair
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
 // SlowUpload is how long a request that is still arriving can delay others.
 const SlowUpload = time.Second
 
+// promptUpload replaces SlowUpload while there is spare memory for the request.
+const promptUpload = 50 * time.Millisecond
+
 // Uploads bounds the bytes of large requests from before they are read until they are answered. The
 // others wait in their clients. No single sender can fill it.
 type Uploads struct {
 	gate  *Gate
 	bytes int64
+	spare atomic.Int64 // the bytes left for requests that arrive without a turn
+	slow  atomic.Int64 // how many requests have reached SlowUpload
 }
 
 // NewUploads returns a limit that admits requests while fewer than bytes are in progress.
 func NewUploads(bytes int64) *Uploads {
 	fits := func(own, all, n int64) bool { return all < bytes && WithinShare(own+n, bytes-own-n) }
-	return &Uploads{NewGate(fits), bytes}
+	return &Uploads{gate: NewGate(fits), bytes: bytes}
+}
+
+// WithSpare lets so many bytes of slow requests give up their turns early. They can all arrive at once.
+func (u *Uploads) WithSpare(bytes int64) *Uploads {
+	u.spare.Store(bytes)
+	return u
 }
 
 // weight is what a request counts. Even the largest leaves room for others.
@@ -29,10 +41,11 @@ func (u *Uploads) weight(size int) int64 { return min(int64(size), u.bytes/2) }
 type Upload struct {
 	uploads *Uploads
 	sender  Sender
-	slow    *time.Timer
 
 	mu      sync.Mutex
+	slow    *time.Timer
 	held    int64
+	spare   int64 // taken from Uploads.spare
 	arrived bool
 }
 
@@ -43,14 +56,41 @@ func (u *Uploads) Begin(ctx context.Context, s Sender, size int) *Upload {
 	if !u.gate.Enter(ctx, s, p.held) {
 		return nil
 	}
-	p.slow = time.AfterFunc(SlowUpload, func() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.unlessArrived(promptUpload, func() { p.useSpare(int64(size)) })
+	return p
+}
+
+// unlessArrived calls f after d. p.mu is locked, also during f.
+func (p *Upload) unlessArrived(d time.Duration, f func()) {
+	p.slow = time.AfterFunc(d, func() {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		if !p.arrived {
-			p.hold(0)
+			f()
 		}
 	})
-	return p
+}
+
+// useSpare exchanges the turn for spare memory, or keeps it until SlowUpload.
+func (p *Upload) useSpare(size int64) {
+	if p.uploads.spare.Add(-size) < 0 {
+		p.uploads.spare.Add(size)
+		p.unlessArrived(SlowUpload-promptUpload, p.expire)
+		return
+	}
+	p.spare = size
+	p.hold(0)
+}
+
+// expire takes the turn from a slow request. Those behind it may have stalled too, so every other
+// such turn goes to the end of the queue.
+func (p *Upload) expire() {
+	if p.uploads.slow.Add(1)%2 == 1 {
+		p.uploads.gate.promoteLast()
+	}
+	p.hold(0)
 }
 
 // TryBegin is Begin without waiting.
@@ -62,10 +102,11 @@ func (u *Uploads) TryBegin(s Sender, size int) *Upload {
 
 // Arrived makes a request that has been read count with this size until End.
 func (p *Upload) Arrived(size int) {
-	p.slow.Stop()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.arrived = true
+	p.slow.Stop()
+	p.uploads.spare.Add(p.spare)
+	p.arrived, p.spare = true, 0
 	p.hold(p.uploads.weight(size))
 }
 

@@ -1,6 +1,8 @@
 package fair
 
 import (
+	"strconv"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 )
@@ -32,6 +34,44 @@ func TestSlowUploadCountsAgainOnceItHasArrived(t *testing.T) {
 		slow.End()
 		if u.TryBegin(Named("other"), 1) == nil {
 			t.Error("an answered upload counts")
+		}
+	})
+}
+
+func TestUploadOvertakesStalledOnes(t *testing.T) {
+	for _, senders := range []int{1, 1000} {
+		synctest.Test(t, func(t *testing.T) {
+			u := NewUploads(100)
+			var begun atomic.Int64
+			for i := range 100 {
+				go func() {
+					u.Begin(t.Context(), Named(strconv.Itoa(i%senders)), 50)
+					begun.Add(1)
+				}()
+			}
+			synctest.Wait()
+			u.Begin(t.Context(), Named(strconv.Itoa(100%senders)), 50)
+			if n := begun.Load(); n > 5 {
+				t.Errorf("it waited for %d stalled uploads", n)
+			}
+		})
+	}
+}
+
+func TestStalledUploadsUseSpareMemory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		u := NewUploads(100).WithSpare(10 * 50)
+		for round := range int64(2) {
+			var stalled []*Upload
+			for range 12 { // ten fit, and the last waits until the eleventh expires
+				stalled = append(stalled, u.Begin(t.Context(), Named("a"), 50))
+			}
+			if n := u.slow.Load() - round; n != 1 {
+				t.Errorf("round %d: %d uploads kept their turns until they expired, want 1", round, n)
+			}
+			for _, p := range stalled {
+				p.End()
+			}
 		}
 	})
 }

@@ -8,3 +8,6 @@ const scarceBytes = 256 << 20
 // Scarce reports whether the process's soft memory limit is so low that it should give up some
 // throughput for smaller buffers.
 func Scarce() bool { return debug.SetMemoryLimit(-1) < scarceBytes }
+
+// SurplusBytes returns by how much the soft memory limit exceeds a scarce one.
+func SurplusBytes() int64 { return max(debug.SetMemoryLimit(-1)-scarceBytes, 0) }

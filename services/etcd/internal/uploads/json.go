@@ -23,7 +23,7 @@ func LimitJSON(turns *fair.Uploads, next http.Handler) http.Handler {
 				return
 			}
 			defer turn.End()
-			r.Body = &jsonBody{r.Body, turn, size}
+			r.Body, w = &jsonBody{r.Body, turn, size}, jsonResponse{w, turn}
 		}
 		next.ServeHTTP(w, r)
 	})
@@ -43,3 +43,17 @@ func (b *jsonBody) Read(p []byte) (int, error) {
 	}
 	return n, err
 }
+
+// jsonResponse ends the turn before it writes, which blocks for as long as the client does not read.
+type jsonResponse struct {
+	http.ResponseWriter
+	turn *fair.Upload
+}
+
+func (r jsonResponse) Write(p []byte) (int, error) {
+	r.turn.End()
+	return r.ResponseWriter.Write(p)
+}
+
+// Unwrap is for http.ResponseController.
+func (r jsonResponse) Unwrap() http.ResponseWriter { return r.ResponseWriter }

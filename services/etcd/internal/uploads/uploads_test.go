@@ -2,6 +2,7 @@ package uploads
 
 import (
 	"context"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -134,4 +135,16 @@ func TestLargeJSONPutsWait(t *testing.T) {
 			t.Errorf("%d puts began at once and %d in all, want 3 and 10", first, begun.Load())
 		}
 	})
+}
+
+func TestUnreadJSONResponseHoldsNoTurn(t *testing.T) {
+	turns := fair.NewUploads(2 * valueBytes)
+	turns.TryBegin(fair.Named("unanswered"), valueBytes).Arrived(valueBytes)
+	LimitJSON(turns, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		must.Get(io.Copy(io.Discard, r.Body))
+		must.Get(w.Write([]byte("{")))
+		if turns.TryBegin(fair.Named("other"), valueBytes) == nil {
+			t.Error("the request keeps its turn while its response is written")
+		}
+	})).ServeHTTP(httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, "/v3/kv/txn", strings.NewReader(strings.Repeat(" ", valueBytes))))
 }
