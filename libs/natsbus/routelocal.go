@@ -9,6 +9,7 @@ import (
 
 	"github.com/nats-io/nuid"
 
+	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/internal/protocol/identity"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/embedded"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/localroute"
@@ -99,6 +100,13 @@ func (l *logins) localRoutes() (n int) {
 }
 
 func (l *logins) plainBacklog() int64 { return localroute.Backlog(l.route.Load()) }
+
+// AwaitPlainWrites returns when the KeyValue API has finished the writes without a reply subject that the server has read, or
+// ctx ends. Nobody would repeat those after a stop.
+func (b *ClientBus) AwaitPlainWrites(ctx context.Context) {
+	route := b.logins.route.Load()
+	wait.Until(ctx, func() bool { return route == nil || route.Flush(ctx) != nil || localroute.Backlog(route) == 0 })
+}
 
 // onPlain is called for each message without a reply subject that a local route gets.
 func (l *logins) onPlain(account string) {

@@ -154,3 +154,10 @@ func (n *Node) startKeyValue() (wait func(), err error) {
 	}
 	return wait, nil
 }
+
+// finishPlainWrites delays a graceful stop for the KeyValue writes without a reply subject.
+func (n *Node) finishPlainWrites() {
+	ctx, cancel := context.WithTimeout(n.ctx, n.cfg.timing().Stop())
+	defer cancel()
+	n.clients.AwaitPlainWrites(ctx)
+}

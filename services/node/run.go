@@ -204,6 +204,7 @@ func serve(ctx context.Context, cfg *Config, view *cluster.View, m *metrics) (er
 	n.members.DelayShutdown(work)
 	n.members.LeaveIfScaledDown(work)
 	withdraw()
+	n.finishPlainWrites()
 	n.handOver(gateway)
 	stop(nil)
 	wg.Wait()

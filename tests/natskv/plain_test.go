@@ -32,6 +32,22 @@ func TestPlainPutOutlastsLossOfQuorum(t *testing.T) {
 	c.Until("the plain put", func(ctx context.Context) bool { return must.Err(kv.Get(ctx, "plain")) == nil })
 }
 
+func TestGracefulStopFinishesPlainPuts(t *testing.T) {
+	const puts = 10_000
+	c := start(t, harness.Options{Nodes: 1, NodeFlags: []string{"--election-timeout", "5s"}})
+	nc := connect(t, c.URLs[0])
+	kv := bucketOf(t, nc, jetstream.KeyValueConfig{Bucket: "b"})
+	for i := range puts {
+		must.OK(t, nc.Publish(fmt.Sprint("$KV.b.", i), nil))
+	}
+	must.OK(t, nc.FlushTimeout(waittest.Timeout))
+	c.Nodes[0].Terminate()
+	c.Nodes[0].Start()
+	if n := retried(t, kv.Status).Values(); n != puts {
+		t.Errorf("%d of %d puts are stored", n, puts)
+	}
+}
+
 // Many publishers fill a large bucket. Its purge takes effect with one request, and the leader finishes it.
 func TestLargeBucketIsFilledAndPurged(t *testing.T) {
 	if testing.Short() {
