@@ -312,6 +312,10 @@ func (b *ClientBus) AnswerAt(subjects []string, server string) error {
 	return b.mapRequests(subjects, atOrAny(server), atOrAny(server))
 }
 
+// AbandonUploads stops waiting for the replies to the large requests that the server has passed on, so
+// that it reads further ones.
+func (b *ClientBus) AbandonUploads() { b.logins.uploads.Abandon() }
+
 // mapRequests puts one prefix before the requests of anonymous clients, and another before those of principals.
 func (b *ClientBus) mapRequests(subjects []string, ofAnonymous, ofPrincipals string) error {
 	b.mu.Lock()

@@ -48,6 +48,15 @@ func (u *unanswered) add(to *replies, turn *fair.Upload, before int64) {
 	}
 }
 
+// expire makes the next poll end all present turns.
+func (u *unanswered) expire() {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	for i := range u.requests {
+		u.requests[i].expires = time.Time{}
+	}
+}
+
 // poll ends the turns that are over, and reports whether any remain.
 func (u *unanswered) poll(now time.Time) bool {
 	u.mu.Lock()

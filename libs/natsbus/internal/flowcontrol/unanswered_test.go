@@ -28,3 +28,15 @@ func TestTurnEndsWithItsReplyTimeoutOrConnection(t *testing.T) {
 	conn.closed.Store(true)
 	expect("the end of the connection", 0)
 }
+
+func TestAbandonedRequestGivesUpItsTurn(t *testing.T) {
+	none, sender, now := func() int64 { return 0 }, fair.Named("a"), time.Now()
+	u := NewUploads(100, none)
+	turn := u.turns.TryBegin(sender, 50)
+	turn.Arrived(50)
+	u.unanswered.requests = []largeRequest{{replies: &replies{delivered: none}, turn: turn, expires: now.Add(replyWaitMax)}}
+	u.Abandon()
+	if u.unanswered.poll(now) || u.turns.TryBegin(sender, 50) == nil {
+		t.Error("the request still has its turn")
+	}
+}

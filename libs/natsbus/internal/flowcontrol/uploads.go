@@ -56,6 +56,9 @@ func (u *Uploads) Limit(c server.ClientAuthentication, owner Owner, publisher *P
 	natsx.InterceptReads(c, conn.beforeRead)
 }
 
+// Abandon ends the turns of the requests that await their replies.
+func (u *Uploads) Abandon() { u.unanswered.expire() }
+
 // uploader is a connection. Only the goroutine that reads it uses it.
 type uploader struct {
 	uploads   *Uploads

@@ -280,6 +280,9 @@ func (s *Router) direct(now Standing) error {
 	if now.Reads && (now.Role.Leader != 0 || now.Standby) && !s.leaving {
 		reads = s.name
 	}
+	if former := s.writesAt.node; former != leader && former != s.name {
+		defer s.clients.AbandonUploads() // a leader that has failed sends no replies
+	}
 	err := errors.Join(
 		s.answerAt(&s.readsAt, destination{reads, now.Stamp}, false),
 		s.answerAt(&s.writesAt, destination{cmp.Or(leader, s.name), now.Stamp}, true),
