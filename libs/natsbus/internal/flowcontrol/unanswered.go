@@ -16,6 +16,10 @@ const replyWaitMax = 4 * time.Second
 // unanswered ends the turns of large requests when their replies arrive. The server has no hook for
 // that, so one goroutine polls its counters while there are such requests. The zero value is empty.
 type unanswered struct {
+	// onePerInbox lets only one request of a pipeline keep its turn. nats.go handles no replies while its
+	// writes block, so a deep pipeline that waited in its socket would time out as a whole.
+	onePerInbox bool
+
 	mu       sync.Mutex
 	requests []largeRequest // the oldest first
 }
@@ -38,6 +42,10 @@ type largeRequest struct {
 func (u *unanswered) add(to *replies, turn *fair.Upload, before int64) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
+	if u.onePerInbox && slices.ContainsFunc(u.requests, func(r largeRequest) bool { return r.replies == to }) {
+		turn.End()
+		return
+	}
 	u.requests = append(u.requests, largeRequest{to, before, turn, time.Now().Add(replyWaitMax)})
 	if len(u.requests) == 1 {
 		go func() {

@@ -40,3 +40,18 @@ func TestAbandonedRequestGivesUpItsTurn(t *testing.T) {
 		t.Error("the request still has its turn")
 	}
 }
+
+func TestPipelineKeepsOneTurn(t *testing.T) {
+	const size = 1 << 20
+	u, turns := unanswered{onePerInbox: true}, fair.NewUploads(8*size)
+	defer u.expire()
+	inbox := &replies{delivered: func() int64 { return 0 }}
+	for i := range 20 {
+		turn := turns.TryBegin(fair.Named("client"), size)
+		if turn == nil {
+			t.Fatalf("request %d has to wait", i)
+		}
+		turn.Arrived(size)
+		u.add(inbox, turn, 0)
+	}
+}

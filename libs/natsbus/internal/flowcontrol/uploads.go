@@ -43,7 +43,9 @@ type Uploads struct {
 // NewUploads returns a limit of bytes for one server. backlog returns the bytes of messages that it has
 // read and not yet passed on.
 func NewUploads(bytes int64, backlog func() int64) *Uploads {
-	return &Uploads{Reads: wait.NewSignal(), turns: fair.NewUploads(bytes), backlog: backlog, backlogMax: bytes / 2, scarce: hostmem.Scarce()}
+	u := &Uploads{Reads: wait.NewSignal(), turns: fair.NewUploads(bytes), backlog: backlog, backlogMax: bytes / 2, scarce: hostmem.Scarce()}
+	u.unanswered.onePerInbox = !u.scarce
+	return u
 }
 
 // Limit applies the limit to a client that is logging in, and that of Publishers too.
