@@ -75,7 +75,13 @@ func (b *Batch) Wire() (wire []byte, ends []int) {
 			return
 		}
 		b.ends = make([]int, len(b.events))
-		b.wire = make([]byte, 0, b.bytes) // enough, but for states before that are not wanted
+		size := b.bytes
+		if !b.prev {
+			for _, e := range b.events {
+				size -= e.PrevKv.DataBytes()
+			}
+		}
+		b.wire = make([]byte, 0, size)
 		for i, e := range b.events {
 			b.wire = b.appendEvent(b.wire, e)
 			b.ends[i] = len(b.wire)

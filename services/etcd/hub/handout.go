@@ -24,7 +24,15 @@ func (h *handouts) find(s *scope, from int64) *handout {
 	return nil
 }
 
-func (h *handouts) add(o handout) {
+// add keeps a handout, and the newest others that fit into bytesMax with it.
+func (h *handouts) add(o handout, bytesMax int) {
 	h.list[h.next] = o
+	for age, bytes := 1, o.batch.bytes; age < handoutsMax; age++ {
+		if older := &h.list[(h.next-age+handoutsMax)%handoutsMax]; older.batch != nil {
+			if bytes += older.batch.bytes; bytes > bytesMax {
+				*older = handout{}
+			}
+		}
+	}
 	h.next = (h.next + 1) % handoutsMax
 }

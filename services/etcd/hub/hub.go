@@ -42,6 +42,7 @@ type Hub struct {
 	reads  *fair.Semaphore // one for each question that is under way
 	share  atomic.Int64    // of each stream in queuesBytes
 	large  large
+	bounds bounds
 
 	generation atomic.Uint64 // written with mu held
 
@@ -69,7 +70,8 @@ var errUnused = errors.New("nobody watches")
 
 // New makes a hub; Run has to be called for it to do anything.
 func New(source Source, log *slog.Logger) *Hub {
-	return &Hub{source: source, log: log, needed: wait.NewSignal(), reads: fair.NewSemaphore(readsMax),
+	b := newBounds()
+	return &Hub{bounds: b, source: source, log: log, needed: wait.NewSignal(), reads: fair.NewSemaphore(b.reads),
 		index: newIndex(), begun: make(chan struct{}), asking: make(map[*Stream]struct{}),
 		open: make(map[*Stream]struct{}), unfollow: func(error) {}, large: newLarge()}
 }
@@ -197,7 +199,7 @@ func (h *Hub) give(events []*kvpb.Event, at int64) {
 // trim keeps many events only while watches may need them. The nodes have the recent ones too.
 func (h *Hub) trim() {
 	if time.Since(h.demanded) < demandLasts {
-		h.window.trim(windowBytes)
+		h.window.trim(h.bounds.window)
 		return
 	}
 	h.window.trim(windowBytesMin)

@@ -1,6 +1,10 @@
 package hub
 
-import "time"
+import (
+	"time"
+
+	"github.com/kvorum/kvorum/internal/system/hostmem"
+)
 
 const (
 	// windowBytes bounds the recent events that late watches catch up from, until demandLasts after a
@@ -50,3 +54,14 @@ const (
 	pauseMin = 10 * time.Millisecond
 	pauseMax = time.Second
 )
+
+// bounds are the limits that depend on the process's memory. Lower ones only make late watches slower.
+type bounds struct{ window, queues, reads int }
+
+func newBounds() bounds {
+	divisor := 1
+	if hostmem.Scarce() {
+		divisor = 16
+	}
+	return bounds{window: max(windowBytes/divisor, 2*windowBytesMin), queues: queuesBytes / divisor, reads: readsMax / divisor}
+}

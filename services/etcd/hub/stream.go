@@ -111,7 +111,7 @@ func (h *Hub) Stream(interval time.Duration) *Stream {
 func (h *Hub) count(n int) {
 	h.streams += n
 	h.unused = time.Now()
-	h.share.Store(int64(min(max(queuesBytes/max(h.streams, 1), queueBytesMin), queueBytesMax)))
+	h.share.Store(int64(min(max(h.bounds.queues/max(h.streams, 1), queueBytesMin), queueBytesMax)))
 }
 
 // Close ends the stream and its watches.

@@ -156,7 +156,7 @@ func (w *watch) join() (m Message, done bool) {
 	w.heard = true
 	b := newBatch(forget(events, compacted), w.prev)
 	if !cut {
-		h.handouts.add(handout{w.scope, from, upTo, b})
+		h.handouts.add(handout{w.scope, from, upTo, b}, h.bounds.window)
 	}
 	return w.events(b, upTo), done
 }
