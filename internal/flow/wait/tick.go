@@ -10,10 +10,13 @@ import (
 // whose period is a multiple of Tick run at the same moments.
 const Tick = 250 * time.Millisecond
 
-// epoch is the first of those moments.
-var epoch = time.Now()
+// epoch is the first of those moments. It is a round time, so that ticks are the same in every test with a virtual clock.
+var epoch = func() time.Time {
+	now := time.Now()
+	return now.Add(-time.Duration(now.Nanosecond()) % Tick) // unlike Truncate, Add keeps the monotonic clock
+}()
 
-// Aligned returns the pause before the next routine check. It moves a multiple of Tick by up to half a Tick, so that it ends
+// Aligned returns the pause before the next routine check. It shortens a multiple of Tick by less than a Tick, so that it ends
 // on a tick, and leaves other periods as they are. It does not suit a pause that must have a minimum length.
 func Aligned(period time.Duration) time.Duration { return aligned(time.Since(epoch), period) }
 
@@ -21,7 +24,7 @@ func aligned(now, period time.Duration) time.Duration {
 	if period <= 0 || period%Tick != 0 {
 		return period
 	}
-	return (now + period).Round(Tick) - now
+	return period - (now%Tick+Tick)%Tick // a virtual clock can be before epoch
 }
 
 // Idle is Sleep between two routine checks: see Aligned.

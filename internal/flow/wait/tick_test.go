@@ -10,9 +10,10 @@ func TestAligned(t *testing.T) {
 	for _, c := range []struct{ now, period, want time.Duration }{
 		{0, Tick, Tick},
 		{503 * ms, Tick, 247 * ms},
-		{499 * ms, Tick, 251 * ms},
+		{499 * ms, Tick, ms},
+		{-10 * ms, Tick, 10 * ms},
 		{100 * ms, time.Second, 900 * ms},
-		{200 * ms, time.Second, 1050 * ms},
+		{200 * ms, time.Second, 800 * ms},
 		{3 * ms, 100 * ms, 100 * ms},
 		{3 * ms, 0, 0},
 	} {

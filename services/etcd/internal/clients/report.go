@@ -27,7 +27,7 @@ func (r *Registry) Run(ctx context.Context) {
 			return
 		case <-r.opened:
 		}
-		for since, busy, pause := time.Now(), true, usage.Interval; busy && wait.Idle(ctx, pause); {
+		for since, busy, pause := time.Now(), true, usage.Interval; busy && wait.Sleep(ctx, pause); {
 			report := r.report(time.Since(since))
 			since, busy, pause = time.Now(), len(report.Connections) > 0, usage.Interval
 			if api.KindOf(r.exchange(ctx, report)) == api.KindUnknownOperation {
