@@ -59,13 +59,13 @@ func Delayed(s *Snapshot, delivered api.Position) *Snapshot {
 		return s
 	}
 	delayed := *s
-	delayed.compacted = min(s.previous, delivered.Revision+1)
+	delayed.compacted, delayed.delayed = min(s.previous, delivered.Revision+1), s.lastCompaction()
 	return &delayed
 }
 
 // WithoutPurged returns a snapshot that refuses the values from before a revision, even if their compaction does not count yet.
 func WithoutPurged(s *Snapshot, purged int64) *Snapshot {
-	if purged <= s.valuesFrom() {
+	if purged = min(purged, s.lastCompaction()); purged <= s.valuesFrom() {
 		return s
 	}
 	without := *s

@@ -1,6 +1,7 @@
 package fanout
 
 import (
+	"errors"
 	"slices"
 	"testing"
 	"time"
@@ -194,6 +195,8 @@ func TestDelayedCompactionHidesPurgedValues(t *testing.T) {
 		key, since := []byte(c.key), position.Wire(api.End(c.since))
 		if _, _, err := s.History(&kvpb.HistoryRequest{Since: since}, Range{Key: key}, HistoryBytes); (err != nil) != c.refused {
 			t.Errorf("history of %+v: %v", c, err)
+		} else if e, ok := errors.AsType[*api.Error](err); ok && e.Compacted != 9 {
+			t.Errorf("history of %+v: the error names the compaction %d", c, e.Compacted)
 		}
 		if got := s.CatchUp([]*kvpb.SyncRange{{Key: key, Since: since}}, nil, HistoryBytes); (len(got.Changed) > 0) != c.refused {
 			t.Errorf("sync of %+v: %v", c, got)

@@ -24,8 +24,12 @@ type Snapshot struct {
 	sequence  uint64
 	compacted int64
 	previous  int64 // the compaction before that: see Delayed
+	delayed   int64 // the compaction that does not count yet, if any
 	purged    int64 // see WithoutPurged
 }
+
+// lastCompaction is the revision that errors name. Unlike the other bounds, it is that of a real compaction.
+func (s *Snapshot) lastCompaction() int64 { return max(s.compacted, s.delayed) }
 
 // valuesFrom is the first revision whose values may be returned.
 func (s *Snapshot) valuesFrom() int64 { return max(s.compacted, s.purged) }
@@ -95,7 +99,7 @@ func (s *Snapshot) since(wire *kvpb.Position) (api.Position, error) {
 		return p, api.Errorf(api.KindBadRequest, "since %v is not a valid position: want REVISION.SUB, neither negative", p)
 	}
 	if p.Revision+1 < s.compacted {
-		return p, errCompacted(p, s.compacted)
+		return p, errCompacted(p, s.lastCompaction())
 	}
 	return p, nil
 }
@@ -108,7 +112,7 @@ func (s *Snapshot) checkCompacted(events []*kvpb.Event) error {
 			break
 		}
 		if len(e.Kv.Value) > 0 {
-			return errCompacted(api.End(e.Kv.ModRevision-1), s.valuesFrom())
+			return errCompacted(api.End(e.Kv.ModRevision-1), s.lastCompaction())
 		}
 	}
 	return nil
