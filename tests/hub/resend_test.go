@@ -45,6 +45,8 @@ func TestReturningLinkGetsTheNewestEvents(t *testing.T) {
 	put("/app/gone", "old")
 	put("/app/twice", "old")
 	must.OK(t, must.Err(root.Compact(ctx, put("/secret", "1"), true)))
+	must.OK(t, must.Err(root.Delete(ctx, "/app/gone"))) // not its newest delete
+	put("/app/gone", "again")
 	put("/app/twice", "new")
 	put("/secret", "2")
 	must.OK(t, must.Err(root.Delete(ctx, "/app/gone")))

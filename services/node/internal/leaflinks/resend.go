@@ -165,6 +165,9 @@ func ifNewest(p *mvcc.Published, e *kvpb.Event) (*kvpb.Event, error) {
 	switch kvs := now.GetKvs(); {
 	case err != nil:
 	case e.Type == kvpb.Event_DELETE && len(kvs) == 0:
+		if again, err := p.ExistedAfter(e.Kv.Key, e.Kv.ModRevision); err != nil || again {
+			return nil, err
+		}
 		return e, nil
 	case e.Type == kvpb.Event_PUT && len(kvs) == 1 && kvs[0].ModRevision == e.Kv.ModRevision:
 		return &kvpb.Event{Kv: kvs[0], Sub: e.Sub}, nil
