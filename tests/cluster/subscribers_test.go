@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -70,6 +71,47 @@ func TestPlainSubscribersGetEveryChange(t *testing.T) {
 	c.Fanouts[0].Start()
 	put("/cfg/a", "5")
 	expectValues(ctx, t, subs, "3", "4", "5")
+}
+
+// A fan-out skips events while nobody waits for them. A new subscriber and kv.history still get all of theirs.
+func TestSkippedEventsAreNotLost(t *testing.T) {
+	t.Parallel()
+	c := harness.Start(t, harness.Options{Nodes: 1, Fanouts: 1})
+	ctx, cl, fanOut := bounded(t), c.Client(), c.Fanouts[0]
+	fanOut.Restart("--log-level", "debug")
+	since := must.Get(cl.Put(ctx, "/start", nil)).Revision
+	var values []string
+	put := func(n int) {
+		for range n {
+			values = append(values, fmt.Sprint(len(values)))
+			must.OK(t, must.Err(cl.Put(ctx, "/a", []byte(values[len(values)-1]))))
+		}
+	}
+	for !strings.Contains(fanOut.Log(), "skipped events") {
+		fanOut.Signal(syscall.SIGSTOP) // so that a slow machine also writes enough between two polls
+		put(150)
+		fanOut.Signal(syscall.SIGCONT)
+		put(50)
+	}
+	fanOut.Signal(syscall.SIGSTOP)
+	sub, before := must.Get(cl.Conn().SubscribeSync("kvwatch.a")), len(values)
+	put(300)
+	fanOut.Signal(syscall.SIGCONT)
+	expectValues(ctx, t, []*nats.Subscription{sub}, values[before:]...)
+	events := 0
+	for after, more := fmt.Sprint(since), true; more; {
+		var page struct {
+			Events  []any
+			Through string
+			More    bool
+		}
+		reply := must.Get(cl.Conn().RequestWithContext(ctx, api.SubjectHistory, fmt.Appendf(nil, `{"key":"/a","since":%q}`, after)))
+		must.OK(t, json.Unmarshal(reply.Data, &page))
+		events, after, more = events+len(page.Events), page.Through, page.More
+	}
+	if events != len(values) {
+		t.Errorf("the history has %d of %d events", events, len(values))
+	}
 }
 
 func TestQueueGroupsGetEachEventOnce(t *testing.T) {

@@ -13,8 +13,9 @@ import (
 // hold. Prefixes are told apart by a 64-bit hash; two of the same hash share a
 // position, which is the later one and so a bound for both.
 type prefixes struct {
-	mu     sync.Mutex     // snapshots share the table, which is too large to copy
-	slots  []slot         // len(bounds) sets of setSlots
+	mu     sync.Mutex // snapshots share the table, which is too large to copy
+	sets   int
+	slots  []slot         // setSlots for each set; nil until the first use
 	bounds []api.Position // of what a set does not hold
 	// The table covers the events after floor, so no answer is before it. floor is start
 	// until a Backfill lowers it.
@@ -34,7 +35,16 @@ func newPrefixes(n int, start api.Position) *prefixes {
 	for sets*setSlots < n {
 		sets *= 2
 	}
-	return &prefixes{slots: make([]slot, sets*setSlots), bounds: make([]api.Position, sets), start: start, floor: start}
+	return &prefixes{sets: sets, start: start, floor: start}
+}
+
+// setOf returns the number and the slots of a tag's set. t.mu is locked.
+func (t *prefixes) setOf(tag uint64) (n int, set []slot) {
+	if t.slots == nil {
+		t.slots, t.bounds = make([]slot, t.sets*setSlots), make([]api.Position, t.sets)
+	}
+	n = int(tag % uint64(t.sets))
+	return n, t.slots[n*setSlots : (n+1)*setSlots]
 }
 
 // record notes an event at p under the prefix and gives the position of the one
@@ -42,8 +52,7 @@ func newPrefixes(n int, start api.Position) *prefixes {
 func (t *prefixes) record(tag uint64, p api.Position) (previous api.Position) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	n := int(tag % uint64(len(t.bounds)))
-	set := t.slots[n*setSlots : (n+1)*setSlots]
+	n, set := t.setOf(tag)
 	victim := &set[0]
 	for i := range set {
 		s := &set[i]
@@ -67,8 +76,7 @@ func (t *prefixes) record(tag uint64, p api.Position) (previous api.Position) {
 func (t *prefixes) recordOld(tag uint64, p api.Position) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	n := int(tag % uint64(len(t.bounds)))
-	set := t.slots[n*setSlots : (n+1)*setSlots]
+	n, set := t.setOf(tag)
 	oldest := &set[0]
 	for i := range set {
 		s := &set[i]
@@ -108,8 +116,8 @@ func (t *prefixes) extend(from api.Position) {
 func (t *prefixes) last(tag uint64) api.Position {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	n := int(tag % uint64(len(t.bounds)))
-	for _, s := range t.slots[n*setSlots : (n+1)*setSlots] {
+	n, set := t.setOf(tag)
+	for _, s := range set {
 		if s.tag == tag {
 			return later(s.last, t.floor)
 		}

@@ -21,14 +21,8 @@ import (
 	"github.com/kvorum/kvorum/libs/feed"
 )
 
-const (
-	// batchPause is the pause after a page while nobody waits for events. Few, large pages cost the leader less.
-	batchPause = 100 * time.Millisecond
-	// wantedFor is how long there are no such pauses after a call of Hurry.
-	wantedFor = 3 * time.Second
-	// quorumFor is how long requests are answered after a node last had a leader.
-	quorumFor = 4 * time.Second
-)
+// quorumFor is how long requests are answered after a node last had a leader.
+const quorumFor = 4 * time.Second
 
 // Options are the settings of a Follower.
 type Options struct {
@@ -62,12 +56,15 @@ type Follower struct {
 func Start(ctx context.Context, o Options) (*Follower, error) {
 	f := &Follower{Options: o, hurried: wait.NewSignal(), catchingUp: make(chan struct{}, 1), changed: make(chan struct{})}
 	f.stream.Conn = o.Nodes.Conn
-	f.feed = feed.NewFollower(feed.Named(streaming{f}, "the fan-out "+o.Name), feed.Internal, api.Position{}, o.Log)
+	f.feed = feed.NewFollower(f.named(streaming{f}), feed.Internal, api.Position{}, o.Log)
 	if _, err := o.Nodes.Subscribe(delivery.SubjectElected, func(*nats.Msg) { f.SawLeader(); f.PollAgain() }); err != nil {
 		return nil, fmt.Errorf("subscribe to %s: %w", delivery.SubjectElected, err)
 	}
 	return f, f.restart(ctx)
 }
+
+// named returns a connection for whose polls the nodes keep compacted history.
+func (f *Follower) named(nc feed.Conn) feed.Conn { return feed.Named(nc, "the fan-out "+f.Name) }
 
 // restart begins a new log at the end of the store.
 func (f *Follower) restart(ctx context.Context) error {
@@ -79,11 +76,16 @@ func (f *Follower) restart(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	f.startAfter(page)
+	f.Log.Info("following the store", "after", position.End(page.Revision))
+	return nil
+}
+
+// startAfter begins a new log at the revision of the node that has sent a page.
+func (f *Follower) startAfter(page *kvpb.FeedResponse) {
 	start := position.End(page.Revision)
 	f.feed.Restart(start)
 	f.update(page, func() { f.log = fanout.NewLog(f.Limits, start) })
-	f.Log.Info("following the store", "after", start)
-	return nil
 }
 
 // peek returns a page without events, for the store's revisions.
@@ -120,6 +122,10 @@ func (f *Follower) Run(ctx context.Context) error {
 	defer f.stream.Close()
 	for {
 		err := f.feed.Follow(ctx, func(page *kvpb.FeedResponse) error { return f.take(ctx, page) })
+		if errors.Is(err, errPause) {
+			f.pause(ctx)
+			continue
+		}
 		if api.KindOf(err) != api.KindCompacted || errors.Is(err, feed.ErrReplaced) {
 			return err
 		}
@@ -138,11 +144,7 @@ func (f *Follower) take(ctx context.Context, page *kvpb.FeedResponse) error {
 		f.paused = f.paused || pause
 	})
 	if pause {
-		select {
-		case <-f.hurried:
-		case <-time.After(batchPause):
-		case <-ctx.Done():
-		}
+		return errPause
 	}
 	return ctx.Err()
 }
@@ -185,39 +187,6 @@ func (f *Follower) Snapshot(ctx context.Context) (*fanout.Snapshot, error) {
 	}
 	s, _ := f.Latest()
 	return s, nil
-}
-
-func (f *Follower) wasPaused() bool {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return f.paused
-}
-
-func (f *Follower) catchUp(ctx context.Context) error {
-	limited, cancel := context.WithTimeout(ctx, Timeout)
-	defer cancel()
-	select {
-	case f.catchingUp <- struct{}{}:
-		defer func() { <-f.catchingUp }()
-	case <-limited.Done():
-		return limited.Err()
-	}
-	if !f.wasPaused() {
-		return nil
-	}
-	page, err := f.peek(ctx)
-	if err != nil {
-		return err
-	}
-	f.update(page, func() {})
-	wait.Until(limited, func() bool { // a longer delay is not that of the pause
-		s, _ := f.Latest()
-		return !position.End(page.Revision).After(s.Through())
-	})
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.paused = false
-	return nil
 }
 
 // Check returns an error while the fan-out cannot know whether its snapshots are current.

@@ -1,0 +1,87 @@
+package follow
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/internal/protocol/position"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/feed"
+)
+
+const (
+	// batchPause is the pause after a page while nobody waits for events. Few, large pages cost the leader less.
+	batchPause = 500 * time.Millisecond
+	// wantedFor is how long there are no such pauses after a call of Hurry.
+	wantedFor = 3 * time.Second
+	// skipRevisions is how many revisions during one pause are too many to read while nobody waits for them.
+	skipRevisions = 100
+)
+
+// errPause makes Run pause.
+var errPause = errors.New("nobody waits for events")
+
+// pause waits before the next page. While the store is busy, it moves the log forward instead of reading the events. That loses
+// none, because the log is only a cache: as after a start, streams and requests get earlier events from the nodes.
+func (f *Follower) pause(ctx context.Context) {
+	for {
+		select {
+		case <-time.After(batchPause):
+			if f.skip(ctx) {
+				continue
+			}
+		case <-f.hurried:
+		case <-ctx.Done():
+		}
+		return
+	}
+}
+
+// skip begins a new log at the end of the store if that is far ahead, and reports whether it has.
+func (f *Follower) skip(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, batchPause)
+	defer cancel()
+	s, _ := f.Latest()
+	page, err := feed.Ask(ctx, f.named(f.Nodes), feed.SubjectLeader, &kvpb.FeedRequest{After: position.Wire(s.Through()), MaxBytes: 1})
+	if err != nil || page.Revision < s.Through().Revision+skipRevisions {
+		return false
+	}
+	f.startAfter(page)
+	f.Log.Debug("skipped events that nobody waits for", "revision", page.Revision)
+	return true
+}
+
+func (f *Follower) wasPaused() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.paused
+}
+
+func (f *Follower) catchUp(ctx context.Context) error {
+	limited, cancel := context.WithTimeout(ctx, Timeout)
+	defer cancel()
+	select {
+	case f.catchingUp <- struct{}{}:
+		defer func() { <-f.catchingUp }()
+	case <-limited.Done():
+		return limited.Err()
+	}
+	if !f.wasPaused() {
+		return nil
+	}
+	page, err := f.peek(ctx)
+	if err != nil {
+		return err
+	}
+	f.update(page, func() {})
+	wait.Until(limited, func() bool { // a longer delay is not that of the pause
+		s, _ := f.Latest()
+		return !position.End(page.Revision).After(s.Through())
+	})
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.paused = false
+	return nil
+}
