@@ -9,8 +9,9 @@ func allPhases(tests inventory, c change) []phase {
 		tier("unit", unitPhases(g)),
 		tier("setup", setupPhases(g, c)),
 		tier("lint", lintPhases),
-		tier("system", systemPhases(g)),
+		// The longest suites come first. Once smaller phases have their slots, they would run last, and alone.
 		tier("integration", integrationPhases(g)),
+		tier("system", systemPhases(g)),
 		tier("changed", changedPhases(g, c)),
 		tier("race", racePhases(g)),
 		tier("stress", stressPhases(g)),
@@ -50,7 +51,7 @@ func groupPackages(tests inventory) groups {
 		}
 		*group = append(*group, dir)
 	}
-	g.unit = first(g.unit, "libs/natsbus", "services/watch")
+	g.unit = first(g.unit, "libs/natsbus", "services/watch", "libs/sim", "libs/core/mvcc", "services/console", "services/etcd", "tools/kvorum/cli")
 	g.suites = first(g.suites, "tests/cluster", "tests/conformance", "tests/manual", "tests/upgrade", "tests/etcd")
 	return g
 }

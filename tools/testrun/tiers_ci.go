@@ -16,7 +16,7 @@ const (
 // Many unit tests wait more than they compute, so more of them run at once than there are cores.
 func unitPhases(g groups) []phase {
 	return []phase{
-		{name: "unit-short", about: "unit tests with -short", slots: 5, steps: []step{{dirs: g.unit, env: noMount, flags: "-short -p 4", cached: true}}},
+		{name: "unit-short", about: "unit tests with -short", slots: 5, steps: []step{{dirs: g.unit, env: noMount + " " + largeHeap, flags: "-short -p 4", cached: true}}},
 		{name: "smoke", about: "a few real processes", slots: 1, steps: []step{{dirs: g.smoke, env: noMount, flags: "-short -p 1"}}},
 	}
 }

@@ -19,12 +19,12 @@ var (
 // setupPhases build what other phases need. Apart from caches and bin, they write only to the run's directory.
 func setupPhases(g groups, c change) []phase {
 	return []phase{
-		{name: "programs", about: "the programs as they ship, and nats-server", slots: 4, steps: script(`
+		{name: "programs", about: "the programs as they ship, and nats-server", slots: 4, steps: []step{{env: largeHeap, script: `
 			bin=$TESTRUN_WORK/bin
 			mkdir "$bin"
 			` + buildPrograms() + `
 			go build -ldflags=-w -o "$bin/nats-server" github.com/nats-io/nats-server/v2
-			echo "export KVORUM_BIN='$bin' KVORUM_TEST_NATS_SERVER='$bin/nats-server'" >>"$TESTRUN_EXPORTS"`)},
+			echo "export KVORUM_BIN='$bin' KVORUM_TEST_NATS_SERVER='$bin/nats-server'" >>"$TESTRUN_EXPORTS"`}}},
 		{name: "client-packages", about: "the Python and TypeScript packages", slots: 1,
 			steps: script(`sh tests/conformance/install.sh "$TESTRUN_WORK/clients" >"$TESTRUN_EXPORTS"`)},
 		installExample("c"), installExample("java"), installExample("rust"),
