@@ -98,10 +98,10 @@ func TestSameSeed(t *testing.T) {
 		return r
 	}
 	const count = 4
-	trace := func(seed uint64) string { return fmt.Sprintf("trace of %d: %d\n", seed, run(seed).Trace) }
+	trace := func(seed uint64, r sim.Report) string { return fmt.Sprintf("trace of %d: %d\n", seed, r.Trace) }
 	if os.Getenv(asked) != "" {
 		for seed := range uint64(count) {
-			fmt.Print(trace(seed))
+			fmt.Print(trace(seed, run(seed)))
 		}
 		return
 	}
@@ -117,7 +117,7 @@ func TestSameSeed(t *testing.T) {
 		if a != b {
 			t.Errorf("seed %d gave %+v and %+v", seed, a, b)
 		}
-		if !strings.Contains(string(elsewhere), trace(seed)) {
+		if !strings.Contains(string(elsewhere), trace(seed, a)) {
 			t.Errorf("seed %d gave another run in another process", seed)
 		}
 		seen[a.Trace] = true

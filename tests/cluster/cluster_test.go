@@ -36,7 +36,8 @@ type load struct {
 	unknown atomic.Int64
 	longest atomic.Int64 // longest time between two acknowledgements, nanoseconds
 	last    atomic.Int64
-	stop    func() // returns when all writers have ended
+	slow    atomic.Bool // writers pause between writes, which saves CPU time where no fault needs the load
+	stop    func()      // returns when all writers have ended
 	wg      sync.WaitGroup
 }
 
@@ -58,6 +59,9 @@ func startLoadWith(t *testing.T, clients []*client.Client) *load {
 	for w, cl := range clients {
 		l.wg.Go(func() {
 			for n := int64(1); ctx.Err() == nil; n++ {
+				if l.slow.Load() {
+					time.Sleep(100 * time.Millisecond)
+				}
 				_, err := cl.Put(ctx, l.key(w), []byte(fmt.Sprint(n)))
 				switch {
 				case err == nil:

@@ -26,9 +26,8 @@ func TestUpdatedNodeByNode(t *testing.T) {
 }
 
 func testUpdatedNodeByNode(t *testing.T, released string) {
-	// Building other releases must not count toward the deadline.
-	// These releases have times, notes and retention rules.
-	timed := released == harness.SixthRelease(t) || released == harness.FifthRelease(t) || released == harness.FourthRelease(t) || released == harness.ThirdRelease(t)
+	// Later releases have times, notes and retention rules.
+	timed := !harness.IsRelease(released, 1) && !harness.IsRelease(released, 2)
 	c := harness.StartFrom(t, released, harness.Options{Fanouts: 2, Gateways: 1})
 	ctx, cl := bounded(t), c.Client()
 	command(t, released, c.URLs[0], "put", "--ttl", "1h", "/kept/leased", "since the first release")
@@ -56,6 +55,7 @@ func testUpdatedNodeByNode(t *testing.T, released string) {
 		restartFrom(t, c.Nodes[step.node], step.programs)
 		c.AwaitStatus("the node to answer reads", cl, step.node, (*kvpb.StatusResponse).GetReady)
 		l.await(c, 200)
+		l.slow.Store(true)
 		for _, url := range c.URLs {
 			for _, programs := range []string{released, harness.Bin()} {
 				command(t, programs, url, "put", "/kept/written", url+programs)
@@ -64,6 +64,8 @@ func testUpdatedNodeByNode(t *testing.T, released string) {
 				}
 			}
 		}
+		l.slow.Store(false)
+		l.await(c, 50) // the next restart meets the full load
 	}
 	for _, p := range append(c.Fanouts, c.Gateways...) {
 		restartFrom(t, p, harness.Bin())

@@ -22,8 +22,6 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"os/exec"
-	"strings"
 	"testing"
 
 	"github.com/kvorum/kvorum/tests/harness"
@@ -46,27 +44,15 @@ func TestMain(m *testing.M) {
 	if err != nil {
 		panic(err)
 	}
-	if etcdPath, err = tool("go.etcd.io/etcd/server/v3"); err == nil {
-		etcdctlPath, err = tool("go.etcd.io/etcd/etcdctl/v3")
+	if etcdPath, err = harness.EtcdProgram("etcd"); err == nil {
+		etcdctlPath, err = harness.EtcdProgram("etcdctl")
 	}
 	if err == nil {
-		etcdutlPath, err = tool("go.etcd.io/etcd/etcdutl/v3")
+		etcdutlPath, err = harness.EtcdProgram("etcdutl")
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
 	harness.Main(m)
-}
-
-// tool builds a program, unless Go's cache has it, and says where it is.
-func tool(path string) (string, error) {
-	cmd := exec.Command("go", "-C", "../../tools/bench", "tool", "-n", path)
-	cmd.Env = append(os.Environ(), "GOWORK=off")
-	cmd.Stderr = os.Stderr
-	out, err := cmd.Output()
-	if err != nil {
-		return "", fmt.Errorf("building %s: %w", path, err)
-	}
-	return strings.TrimSpace(string(out)), nil
 }

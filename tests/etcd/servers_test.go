@@ -48,8 +48,8 @@ func startServers(t *testing.T) (pair [2]*server) {
 	return [2]*server{first(), ours}
 }
 
-// startEtcd starts an etcd with its default settings, apart from syncing. The
-// function waits for it.
+// startEtcd starts an etcd with its default settings, apart from syncing and the cost of password
+// hashes. The function waits for it.
 func startEtcd(t *testing.T, name string) func() *server {
 	t.Helper()
 	addresses := harness.FreePorts(t, 2*members)
@@ -62,7 +62,7 @@ func startEtcd(t *testing.T, name string) func() *server {
 	stop := make([]func(), members)
 	for i := range members {
 		node := fmt.Sprintf("node-%d", i+1)
-		stop[i] = startMember(t, name, filepath.Join(dir, node), peers[i], clients[i], "--name", node, "--initial-cluster", strings.Join(initial, ","))
+		stop[i] = startMember(t, name, filepath.Join(dir, node), peers[i], clients[i], "--bcrypt-cost=4", "--name", node, "--initial-cluster", strings.Join(initial, ","))
 	}
 	return func() *server {
 		s := &server{name: name, real: true, dir: dir}

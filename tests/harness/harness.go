@@ -8,7 +8,6 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -281,7 +280,7 @@ func run(m *testing.M) (code int, err error) {
 		return 1, err
 	}
 	defer os.RemoveAll(bin)
-	out, err := exec.Command("go", "build", "-o", bin+"/",
+	out, err := Go("build", "-ldflags=-w", "-o", bin+"/",
 		"github.com/kvorum/kvorum/services/node/cmd/kvorum-node",
 		"github.com/kvorum/kvorum/services/watch/cmd/kvorum-watch",
 		"github.com/kvorum/kvorum/services/etcd/cmd/kvorum-etcd",

@@ -12,18 +12,25 @@ import (
 
 const natsCLI = "github.com/nats-io/natscli/nats@v0.5.0"
 
-// NATSCLI builds the nats command line, or takes it from KVORUM_TEST_NATS_CLI.
+// NATSCLI builds the nats command line once, or takes it from KVORUM_TEST_NATS_CLI.
 func NATSCLI(t *testing.T) string {
 	defer setUp(t)()
 	if path := os.Getenv("KVORUM_TEST_NATS_CLI"); path != "" {
 		return path
 	}
-	dir := t.TempDir()
+	dir, unlock := cached(t, filepath.Base(natsCLI))
+	defer unlock()
+	program := filepath.Join(dir, "nats")
+	if _, err := os.Stat(program); err == nil {
+		return program
+	}
+	building := dir + ".new"
 	// With the module cache as the first proxy, only the first build needs a network.
 	env := strings.Split(strings.TrimSpace(string(must.Get(exec.Command("go", "env", "GOMODCACHE", "GOPROXY").Output()))), "\n")
 	proxies := "file://" + strings.Join(env, "/cache/download,")
-	cmd := exec.Command("go", "install", "-trimpath", "-ldflags", "-s -w", natsCLI)
-	cmd.Env = append(os.Environ(), "GOBIN="+dir, "CGO_ENABLED=0", "GOWORK=off", "GOPROXY="+proxies)
+	cmd := Go("install", "-trimpath", "-ldflags", "-s -w", natsCLI)
+	cmd.Env = append(cmd.Env, "GOBIN="+building, "CGO_ENABLED=0", "GOWORK=off", "GOPROXY="+proxies)
 	Output(t, cmd)
-	return filepath.Join(dir, "nats")
+	must.OK(t, os.Rename(building, dir))
+	return program
 }

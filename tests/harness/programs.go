@@ -54,7 +54,7 @@ func NATSServer(t testing.TB) string {
 	if os.Getenv("KVORUM_BIN") != "" { // that folder is not the test's
 		path = filepath.Join(t.TempDir(), "nats-server")
 	}
-	Output(t, exec.Command("go", "build", "-o", path, "github.com/nats-io/nats-server/v2"))
+	Output(t, Go("build", "-ldflags=-w", "-o", path, "github.com/nats-io/nats-server/v2"))
 	return path
 }
 

@@ -5,9 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/kvorum/kvorum/internal/testkit/must"
@@ -23,10 +21,12 @@ const (
 	sixthRelease  = "bf592eb8"
 )
 
+var releases = []string{firstRelease, secondRelease, thirdRelease, fourthRelease, fifthRelease, sixthRelease}
+
 // EachRelease runs a subtest with the programs of each release. With KVORUM_TEST_RELEASES=first-and-last,
 // as in CI, it leaves out those in between.
 func EachRelease(t *testing.T, test func(t *testing.T, programs string)) {
-	commits := []string{firstRelease, secondRelease, thirdRelease, fourthRelease, fifthRelease, sixthRelease}
+	commits := releases
 	if os.Getenv("KVORUM_TEST_RELEASES") == "first-and-last" {
 		commits = []string{commits[0], commits[len(commits)-1]}
 	}
@@ -49,35 +49,22 @@ func ThirdRelease(t testing.TB) string { return release(t, thirdRelease) }
 // FourthRelease is Released for the first release that has quotas.
 func FourthRelease(t testing.TB) string { return release(t, fourthRelease) }
 
+// IsRelease reports whether programs are those of the nth release, counted from 1, without building that one.
+func IsRelease(programs string, n int) bool {
+	return filepath.Base(programs) == "released-"+releases[n-1]
+}
+
 // FifthRelease is Released for the first release that has cluster version 7.
 func FifthRelease(t testing.TB) string { return release(t, fifthRelease) }
 
 // SixthRelease is Released for the first release that has standbys and workload tokens.
 func SixthRelease(t testing.TB) string { return release(t, sixthRelease) }
 
-// releasesDir keeps the programs of the releases between runs, because only the toolchain can change
-// them. Without a cache directory, they are kept beside today's programs.
-func releasesDir() string {
-	cache, err := os.UserCacheDir()
-	if err != nil {
-		return bin
-	}
-	dir := filepath.Join(cache, "kvorum-tests", runtime.Version()+"-"+runtime.GOARCH)
-	if os.MkdirAll(dir, 0o755) != nil {
-		return bin
-	}
-	return dir
-}
-
 func release(t testing.TB, commit string) string {
 	t.Helper()
 	defer setUp(t)()
-	programs := filepath.Join(releasesDir(), "released-"+commit)
-	// The tests of other packages wait for the one that builds.
-	lock, err := os.Create(programs + ".lock")
-	must.OK(t, err)
-	defer lock.Close()
-	must.OK(t, syscall.Flock(int(lock.Fd()), syscall.LOCK_EX))
+	programs, unlock := cached(t, "released-"+commit)
+	defer unlock()
 	if _, err := os.Stat(programs); err == nil {
 		return programs
 	}
@@ -94,10 +81,10 @@ func release(t testing.TB, commit string) string {
 		t.Fatalf("unpacking %s: %v", commit, err)
 	}
 	building := programs + ".new"
-	build := exec.Command("go", "build", "-trimpath", "-ldflags=-s -w", "-o", building+"/",
+	build := Go("build", "-trimpath", "-ldflags=-s -w", "-o", building+"/",
 		"./services/node/cmd/kvorum-node", "./services/watch/cmd/kvorum-watch", "./services/etcd/cmd/kvorum-etcd", "./tools/kvorum")
 	build.Dir = source
-	build.Env = append(os.Environ(), "CGO_ENABLED=0", "GOFLAGS=") // as "make build" does, which has compiled the dependencies
+	build.Env = append(build.Env, "CGO_ENABLED=0", "GOFLAGS=") // as "make build" does, which has compiled the dependencies
 	Output(t, build)
 	must.OK(t, os.Rename(building, programs))
 	return programs

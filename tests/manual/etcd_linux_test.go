@@ -2,7 +2,6 @@ package manual
 
 import (
 	"os"
-	"os/exec"
 	"path/filepath"
 	"testing"
 
@@ -14,16 +13,16 @@ import (
 // pins, unless KVORUM_TEST_ETCD names a directory that has them.
 func (l *lab) addEtcd() {
 	l.t.Helper()
-	dir := os.Getenv("KVORUM_TEST_ETCD")
+	dir, names := os.Getenv("KVORUM_TEST_ETCD"), []string{"etcd", "etcdctl", "etcdutl"}
 	if dir == "" {
 		dir = l.t.TempDir()
-		cmd := exec.Command("go", "build", "-trimpath", "-ldflags", "-s -w", "-o", dir+"/",
-			"go.etcd.io/etcd/server/v3", "go.etcd.io/etcd/etcdctl/v3", "go.etcd.io/etcd/etcdutl/v3")
-		cmd.Dir, cmd.Env = filepath.Join(repository, "tools/bench"), append(os.Environ(), "GOWORK=off", "CGO_ENABLED=0")
-		harness.Output(l.t, cmd)
-		must.OK(l.t, os.Rename(filepath.Join(dir, "server"), filepath.Join(dir, "etcd")))
+		for _, name := range names {
+			program, err := harness.EtcdProgram(name)
+			must.OK(l.t, err)
+			must.OK(l.t, os.Symlink(program, filepath.Join(dir, name)))
+		}
 	}
-	for _, name := range []string{"etcd", "etcdctl", "etcdutl"} {
+	for _, name := range names {
 		l.programs = append(l.programs, filepath.Join(dir, name))
 	}
 }

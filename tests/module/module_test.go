@@ -50,7 +50,9 @@ func TestFromAnotherModule(t *testing.T) {
 	env := []string{
 		"GIT_CONFIG_COUNT=1", "GIT_CONFIG_KEY_0=url.file://" + repo + ".insteadOf", "GIT_CONFIG_VALUE_0=https://" + product,
 		"GIT_ALLOW_PROTOCOL=file", "GOPRIVATE=" + product, "GOPROXY=file://" + cached, "GOSUMDB=off", "GOWORK=off",
-		"GOMODCACHE=" + t.TempDir(), "GOBIN=" + bin, "CGO_ENABLED=0", "GOFLAGS=-modcacherw -trimpath",
+		"GOMODCACHE=" + t.TempDir(), "GOBIN=" + bin, "CGO_ENABLED=0", "GOGC=300",
+		// Each commit is a new version of the module, which the build cache cannot have. Optimising it would only take time.
+		"GOFLAGS=-modcacherw -trimpath -ldflags=-w '-gcflags=" + product + "/...=-N -l -dwarf=false'",
 	}
 
 	must.WriteFile(t, filepath.Join(user, "main.go"), program)

@@ -1,0 +1,61 @@
+package harness
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/kvorum/kvorum/internal/testkit/must"
+)
+
+// Go prepares a go command that builds something. With a larger heap, the compiler takes less CPU time.
+func Go(args ...string) *exec.Cmd {
+	cmd := exec.Command("go", args...)
+	cmd.Env = append(os.Environ(), "GOGC=300")
+	return cmd
+}
+
+// cached returns a path for programs that only the toolchain can change, which are kept between runs.
+// Until unlock is called, the tests of all packages that ask for the same name wait.
+func cached(t testing.TB, name string) (path string, unlock func()) {
+	t.Helper()
+	path = filepath.Join(cacheDir(), name)
+	lock, err := os.Create(path + ".lock")
+	must.OK(t, err)
+	must.OK(t, syscall.Flock(int(lock.Fd()), syscall.LOCK_EX))
+	return path, func() { lock.Close() }
+}
+
+// cacheDir is in the user's cache directory. Without one, it is the directory of today's programs.
+func cacheDir() string {
+	cache, err := os.UserCacheDir()
+	if err != nil {
+		return bin
+	}
+	dir := filepath.Join(cache, "kvorum-tests", runtime.Version()+"-"+runtime.GOARCH)
+	if os.MkdirAll(dir, 0o755) != nil {
+		return bin
+	}
+	return dir
+}
+
+// EtcdProgram returns the path of etcd, etcdctl or etcdutl in Go's build cache, in the version that
+// tools/bench pins. The caller is a package directly below tests.
+func EtcdProgram(name string) (string, error) {
+	if name == "etcd" {
+		name = "server"
+	}
+	cmd := Go("-C", "../../tools/bench", "tool", "-n", "go.etcd.io/etcd/"+name+"/v3")
+	cmd.Env = append(cmd.Env, "GOWORK=off")
+	cmd.Stderr = os.Stderr
+	out, err := cmd.Output()
+	if err != nil {
+		return "", fmt.Errorf("%s: %w", cmd, err)
+	}
+	return strings.TrimSpace(string(out)), nil
+}
