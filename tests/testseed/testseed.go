@@ -36,3 +36,12 @@ func New(t testing.TB) *rand.Rand {
 	name.Write([]byte(t.Name()))
 	return rand.New(rand.NewPCG(seed, name.Sum64()))
 }
+
+// Runs returns how many seeds a unit test tries: few with -short, as in CI, and otherwise all. "make stress"
+// finds the tests by this call in their file.
+func Runs(few, all uint64) uint64 {
+	if testing.Short() {
+		return few
+	}
+	return all
+}

@@ -18,7 +18,7 @@ type test struct {
 	module, dir string // relative to the repository
 	tag         string // the build tag that it needs, if any
 	// These describe its file.
-	shortened, parallel, processes, releases bool
+	shortened, parallel, processes, releases, seeds bool
 }
 
 // notBuilt is the tag of a test that none of the known tags builds on this system.
@@ -29,6 +29,7 @@ const testFunctionPattern = `^func ((Test|Fuzz|Example)[A-Za-z0-9_]*)\(`
 var (
 	testFunction = regexp.MustCompile(`(?m)` + testFunctionPattern)
 	shortens     = regexp.MustCompile(`testing\.Short|harness\.SmallDisk`)
+	searches     = regexp.MustCompile(`testseed\.Runs\(`)
 	usesPrograms = regexp.MustCompile(`harness\.(Main|Start)\(`)
 	concurrency  = regexp.MustCompile(`(?m)^\s*go [a-z]|\.Go\(|chan[ <]|AfterFunc|"sync|"unsafe"`)
 )
@@ -50,7 +51,7 @@ func findTests(root string) (tests inventory, _ error) {
 		source, err := fs.ReadFile(files, file)
 		t := test{
 			dir: path.Dir(file), module: moduleOf(files, path.Dir(file)), tag: tagOf(filepath.Join(root, file)),
-			shortened: shortens.Match(source), processes: usesPrograms.Match(source),
+			shortened: shortens.Match(source), processes: usesPrograms.Match(source), seeds: searches.Match(source),
 			parallel: bytes.Contains(source, []byte(".Parallel()")), releases: bytes.Contains(source, []byte("harness.EachRelease(")),
 		}
 		for _, match := range testFunction.FindAllSubmatch(source, -1) {

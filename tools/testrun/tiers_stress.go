@@ -31,6 +31,7 @@ func stressPhases(g groups) []phase {
 		"power-all,power-one,flip-state,failing-disk,lost-disk,kill-fanout,kill-gateway,kill-gateways,stop-gateway,pause-gateway"
 	const planted = `sh tests/planted.sh "$KVORUM_TEST_SEED" `
 	upgrades := g.tests.in(g.suites...).where(func(t test) bool { return t.releases })
+	seeded := g.tests.in(g.unit...).where(func(t test) bool { return t.seeds })
 	mutants := g.tagged("mutants")
 	return []phase{
 		{name: "torture", about: "faults of nodes, disks, fan-outs and gateways", slots: 5, needs: programs, requires: linux, takes: 3 * time.Minute,
@@ -53,6 +54,8 @@ func stressPhases(g groups) []phase {
 			steps: []step{{dirs: []string{"tests/cluster"}, run: withUsers, env: "KVORUM_TEST_USERS=1", flags: "-parallel 4"}}},
 		{name: "gateway-inside", about: "etcd conformance of a gateway in a node", slots: 2, needs: programs,
 			steps: []step{{dirs: []string{"tests/etcd"}, run: "TestConformance", flags: "-inside"}}},
+		{name: "unit-seeds", about: "the unit tests that try many seeds, with all of them", slots: 2,
+			steps: []step{{dirs: seeded.dirs(), run: seeded.pattern(), env: largeHeap, flags: "-p 2"}}},
 		// Run n has the seed plus n, so the digits keep the rounds of a search apart.
 		{name: "sim", about: "120 simulations", slots: 4, steps: script(`go run ./tools/sim --seed "${KVORUM_TEST_SEED}000" --runs 120 --time 60`)},
 		{name: "mutants", about: "every planted bug must be found", slots: 4, steps: []step{

@@ -33,7 +33,7 @@ func TestEveryTestHasAPhase(t *testing.T) {
 			run := regexp.MustCompile(s.run)
 			left = slices.DeleteFunc(left, func(test test) bool {
 				built := s.script != "" || test.module == cmp.Or(s.module, ".") && (test.tag == "" || test.tag == s.tag)
-				whole := !test.shortened || !strings.Contains(s.flags, "-short")
+				whole := !test.shortened && !test.seeds || !strings.Contains(s.flags, "-short")
 				return p.tier != "race" && built && whole && slices.Contains(s.dirs, test.dir) && run.MatchString(test.name)
 			})
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/core/fanout"
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/tests/testseed"
 )
 
 // run plays a random history and gives the first thing that is wrong with what
@@ -91,11 +92,7 @@ func settle(w *world) error {
 }
 
 func TestWatchersGetEverythingOnceInOrder(t *testing.T) {
-	seeds := uint64(200)
-	if testing.Short() {
-		seeds = 50
-	}
-	for seed := range seeds {
+	for seed := range testseed.Runs(50, 200) {
 		if err := run(seed, nil); err != nil {
 			t.Fatalf("seed %d: %v", seed, err)
 		}

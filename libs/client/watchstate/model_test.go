@@ -9,6 +9,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client/watchstate"
+	"github.com/kvorum/kvorum/tests/testseed"
 )
 
 // model is a store and its fan-out, and the network to one watch. Keys are
@@ -357,18 +358,13 @@ func newModel(seed uint64, limits watchstate.Limits) *model {
 
 var limits = []watchstate.Limits{{}, {ReadyBytes: 2000, BufferBytes: 1500}, {ReadyBytes: 1, BufferBytes: 1}}
 
-func seeds(t *testing.T) uint64 {
-	if testing.Short() {
-		return 300
-	}
-	return 3000
-}
+func seeds() uint64 { return testseed.Runs(300, 3000) }
 
 // TestNothingMissedNothingRepeated loses, repeats and reorders in every way that
 // the bus can, and in some that it cannot: single messages vanish without a sign.
 func TestNothingMissedNothingRepeated(t *testing.T) {
 	for _, limits := range limits {
-		for seed := range seeds(t) {
+		for seed := range seeds() {
 			m := newModel(seed, limits)
 			m.silent, m.loss = true, m.rng.Float64()/2
 			for range 300 {
@@ -390,7 +386,7 @@ func TestNothingMissedNothingRepeated(t *testing.T) {
 // leave a sign or none: either nothing is missing, or the watch says so.
 func TestCompactedOrComplete(t *testing.T) {
 	ended := 0
-	for seed := range seeds(t) {
+	for seed := range seeds() {
 		m := newModel(seed, limits[seed%uint64(len(limits))])
 		m.silent, m.loss = seed%2 == 0, m.rng.Float64()/5
 		for range 300 {
@@ -411,7 +407,7 @@ func TestCompactedOrComplete(t *testing.T) {
 			ended++
 		}
 	}
-	if ended == 0 || ended == int(seeds(t)) {
-		t.Fatalf("%d of %d watches ended by compaction: the test tells nothing", ended, seeds(t))
+	if ended == 0 || ended == int(seeds()) {
+		t.Fatalf("%d of %d watches ended by compaction: the test tells nothing", ended, seeds())
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/stored"
 	"github.com/kvorum/kvorum/libs/core/store"
 	"github.com/kvorum/kvorum/libs/core/store/memstore"
+	"github.com/kvorum/kvorum/tests/testseed"
 )
 
 // packed is a machine with what it has told of its revisions.
@@ -166,11 +167,7 @@ func someEvents(p *Published, after api.Position, limit int) (events []*kvpb.Eve
 // TestPackedChanges: the revisions of large entries share records, and whatever
 // page of them is asked for, by whatever machine, it has their events.
 func TestPackedChanges(t *testing.T) {
-	seeds := uint64(8)
-	if testing.Short() {
-		seeds = 2
-	}
-	for seed := range seeds {
+	for seed := range testseed.Runs(2, 8) {
 		p := newPacked(t, seed)
 		p.apply(t, 1, store.MaxCommands)
 		for range 3 {

@@ -14,18 +14,15 @@ import (
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/stored"
 	"github.com/kvorum/kvorum/libs/core/store"
 	"github.com/kvorum/kvorum/libs/core/store/memstore"
+	"github.com/kvorum/kvorum/tests/testseed"
 )
 
 // TestCounts has many keys, so that segments split and join all the time. It looks at the
 // segments themselves, and at counts of every revision.
 func TestCounts(t *testing.T) {
-	seeds := 10
-	if testing.Short() {
-		seeds = 3
-	}
-	for seed := range seeds {
+	for seed := range testseed.Runs(3, 10) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			g := &generator{Rand: rand.New(rand.NewPCG(uint64(seed), 2)), revision: 1, bulk: 120}
+			g := &generator{Rand: rand.New(rand.NewPCG(seed, 2)), revision: 1, bulk: 120}
 			for i := range 600 {
 				g.keys = append(g.keys, fmt.Sprintf("k%03d", i))
 			}

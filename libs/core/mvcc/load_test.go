@@ -12,6 +12,7 @@ import (
 	"github.com/kvorum/kvorum/libs/core/command"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/stored"
 	"github.com/kvorum/kvorum/libs/core/store/memstore"
+	"github.com/kvorum/kvorum/tests/testseed"
 )
 
 // pagesOf is a backup of what a model says: the keys as of one revision, then events up to
@@ -86,13 +87,9 @@ func load(t *testing.T, l limits, pages []*kvpb.BackupPage, bump int64) *Machine
 // What was loaded from a backup is read like the state that it was made of, goes on like it,
 // and is the same each time.
 func TestLoad(t *testing.T) {
-	seeds := 40
-	if testing.Short() {
-		seeds = 10
-	}
-	for seed := range seeds {
+	for seed := range testseed.Runs(10, 40) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			g := &generator{Rand: rand.New(rand.NewPCG(uint64(seed), 3)), revision: 1}
+			g := &generator{Rand: rand.New(rand.NewPCG(seed, 3)), revision: 1}
 			if seed%2 == 0 {
 				g.keys, g.bulk = contenderKeys(30), 90
 			}

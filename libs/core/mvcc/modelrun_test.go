@@ -28,6 +28,7 @@ var (
 )
 
 const (
+	modelRuns    = 16
 	modelEntries = 600 // of one run
 	modelEpoch   = int64(1e18)
 )
@@ -53,15 +54,13 @@ func TestModel(t *testing.T) {
 		run(*modelSeed)
 		return
 	}
-	seeds, runs := testseed.New(t), 16
-	if testing.Short() {
-		runs = 8
-	}
-	for end := time.Now().Add(*modelTime); runs > 0 || time.Now().Before(end); runs-- {
+	seeds, end := testseed.New(t), time.Now().Add(*modelTime)
+	missing := func(name protoreflect.Name) bool { return !succeeded[name] }
+	for n := uint64(0); n < testseed.Runs(4, modelRuns) || n < modelRuns && slices.ContainsFunc(types, missing) || time.Now().Before(end); n++ {
 		run(seeds.Uint64())
 	}
 	for _, name := range types {
-		if !succeeded[name] {
+		if missing(name) {
 			t.Errorf("no command %s succeeded", name)
 		}
 	}

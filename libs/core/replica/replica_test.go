@@ -8,12 +8,13 @@ import (
 
 	"github.com/kvorum/kvorum/libs/core/bus/membus"
 	"github.com/kvorum/kvorum/libs/core/replica"
+	"github.com/kvorum/kvorum/tests/testseed"
 )
 
 // A cluster under random faults never loses an acknowledged command, never
 // serves a stale read, and goes on once it is healed.
 func TestRandomFaults(t *testing.T) {
-	for seed := range uint64(60) {
+	for seed := range testseed.Runs(20, 60) {
 		t.Run(fmt.Sprint("seed", seed), func(t *testing.T) { randomFaults(t, seed) })
 	}
 }
