@@ -78,7 +78,11 @@ func (c *Conn) Do(ctx context.Context, r Request) (*nats.Msg, error) {
 	if held.upload && result.err == nil {
 		c.interrupted.Store(0)
 	}
-	if !r.Slow && r.Wait == 0 {
+	switch {
+	case r.Slow || r.Wait > 0:
+	case result.reply == nil:
+		lane.tookAtLeast(time.Since(began))
+	default:
 		lane.took(time.Since(began))
 	}
 	return result.reply, result.err

@@ -25,6 +25,13 @@ func (p *pace) took(d time.Duration) {
 	p.nanos.Store(was + (int64(d)-was)/paceWeight)
 }
 
+// tookAtLeast counts a call that ended without a reply. Its end does not show that calls have become faster.
+func (p *pace) tookAtLeast(d time.Duration) {
+	if int64(d) > p.nanos.Load() {
+		p.took(d)
+	}
+}
+
 // interval is the first repeat interval of a call.
 func (p *pace) interval() time.Duration {
 	return min(max(paceFactor*time.Duration(p.nanos.Load()), retry.Quick), retry.Slow)

@@ -1,10 +1,14 @@
 package transport
 
 import (
+	"context"
 	"testing"
 	"time"
 
+	"github.com/nats-io/nats.go"
+
 	"github.com/kvorum/kvorum/internal/protocol/retry"
+	"github.com/kvorum/kvorum/libs/api"
 )
 
 func TestPace(t *testing.T) {
@@ -26,4 +30,16 @@ func TestPace(t *testing.T) {
 	if got := p.interval(); got > retry.Slow/2+retry.Quick {
 		t.Errorf("one slow call among quick ones has the next attempt waited for %v", got)
 	}
+}
+
+func TestUnansweredCallsDoNotShortenTheInterval(t *testing.T) {
+	atNode(t, func(*nats.Msg) *nats.Msg { return refuse(api.KindTimeout) }, func(t *testing.T, c *Conn) {
+		c.writes.took(time.Second)
+		want := c.writes.interval()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
+		defer cancel()
+		if err := send(ctx, c, api.SubjectPut, 0); err == nil || c.writes.interval() != want {
+			t.Errorf("after %v, the interval is %v, want %v", err, c.writes.interval(), want)
+		}
+	})
 }
