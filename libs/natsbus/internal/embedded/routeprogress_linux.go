@@ -33,8 +33,8 @@ func receivedSince(conn net.Conn, since time.Time) bool {
 	return info != nil && time.Duration(info.Last_data_recv)*time.Millisecond <= time.Since(since)+clockTick
 }
 
-// shortestRoundTrip returns what the kernel has measured, or 0.
-func shortestRoundTrip(conn net.Conn) time.Duration {
+// ShortestRoundTrip returns what the kernel has measured, or 0.
+func ShortestRoundTrip(conn net.Conn) time.Duration {
 	info := tcpInfo(conn)
 	if info == nil {
 		return 0

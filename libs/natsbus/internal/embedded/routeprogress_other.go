@@ -10,5 +10,5 @@ import (
 // keepBusyRoutes needs Linux's TCP statistics. Elsewhere, only a pong answers a ping.
 func (e *Server) keepBusyRoutes() {}
 
-// shortestRoundTrip needs them too.
-func shortestRoundTrip(net.Conn) time.Duration { return 0 }
+// ShortestRoundTrip needs them too.
+func ShortestRoundTrip(net.Conn) time.Duration { return 0 }

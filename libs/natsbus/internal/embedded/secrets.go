@@ -41,7 +41,7 @@ func (a *RouteAuth) Check(c server.ClientAuthentication) bool {
 		a.log.refused.Store(c.GetID(), true)
 		return false
 	}
-	time.Sleep(collisionDelay(a.srv, opts.Name, c.GetID(), shortestRoundTrip(natsx.Socket(c))))
+	time.Sleep(collisionDelay(a.srv, opts.Name, c.GetID(), ShortestRoundTrip(natsx.Socket(c))))
 	return true
 }
 

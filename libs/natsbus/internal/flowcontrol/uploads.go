@@ -11,17 +11,13 @@ import (
 	"github.com/kvorum/kvorum/internal/flow/fair"
 	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/internal/system/hostmem"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/embedded"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
 )
 
-// Where memory is scarce, a connection that waits for its turn must hold little of it.
-const (
-	// smallReadBytes keeps the server's buffer at 8 KiB. It doubles up to 64 KiB whenever a read fills it.
-	smallReadBytes = 8<<10 - 1
-	// smallSocketBytes keeps the kernel, whose buffers count for a container, from receiving megabytes ahead.
-	// With less, uploads over loopback stall.
-	smallSocketBytes = 64 << 10
-)
+// smallReadBytes keeps the server's buffer for a connection at 8 KiB where memory is scarce. It doubles
+// up to 64 KiB whenever a read fills it.
+const smallReadBytes = 8<<10 - 1
 
 // Uploads bounds the large messages that a server is reading, or whose replies its clients await. The
 // others wait in their clients' sockets. Without it, the server would read a message from every
@@ -35,6 +31,7 @@ type Uploads struct {
 	backlog    func() int64
 	backlogMax int64
 	scarce     bool
+	sockets    socketBuffers
 
 	mu        sync.Mutex // held while waiting for the backlog
 	unchecked int64
@@ -45,6 +42,7 @@ type Uploads struct {
 func NewUploads(bytes int64, backlog func() int64) *Uploads {
 	u := &Uploads{Reads: wait.NewSignal(), turns: fair.NewUploads(bytes), backlog: backlog, backlogMax: bytes / 2, scarce: hostmem.Scarce()}
 	u.unanswered.onePerInbox = !u.scarce
+	u.sockets.roundTrip = embedded.ShortestRoundTrip
 	return u
 }
 
@@ -53,7 +51,9 @@ func (u *Uploads) Limit(c server.ClientAuthentication, owner Owner, publisher *P
 	conn := &uploader{uploads: u, publisher: publisher, client: c, sender: fair.Named(owner.String()), readBytes: math.MaxInt}
 	if socket, ok := natsx.Socket(c).(*net.TCPConn); ok && u.scarce {
 		conn.readBytes = smallReadBytes
-		_ = socket.SetReadBuffer(smallSocketBytes) // fails if it is closed
+		if !u.sockets.limitNear(socket) {
+			conn.distant = socket
+		}
 	}
 	natsx.InterceptReads(c, conn.beforeRead)
 }
@@ -67,6 +67,7 @@ type uploader struct {
 	publisher *Publisher
 	sender    fair.Sender
 	readBytes int
+	distant   socket // nil once the size of its buffer is decided
 	client    server.ClientAuthentication
 	inbox     natsx.Inbox // of its last large request
 	replies   *replies    // to that inbox
@@ -95,6 +96,10 @@ func (c *uploader) beforeRead(m natsx.Partial) (bytesMax int) {
 	}
 	if c.turn == nil && m.Size() <= fair.LargeBytes {
 		return min(c.readBytes, c.publisher.await(m))
+	}
+	if c.distant != nil {
+		c.uploads.sockets.limitExcess(c.distant)
+		c.distant = nil
 	}
 	if c.turn == nil {
 		c.turn = c.uploads.begin(c.sender, m)
