@@ -102,11 +102,11 @@ func (c *uploader) beforeRead(m natsx.Partial) (bytesMax int) {
 		c.distant = nil
 	}
 	if c.turn == nil {
-		c.turn = c.uploads.begin(c.sender, m)
+		c.turn = c.begin(m)
 		for c.publisher.mustWait(m) { // without the turn, which requests need too
 			c.turn.End()
 			c.publisher.await(m)
-			c.turn = c.uploads.begin(c.sender, m)
+			c.turn = c.begin(m)
 		}
 		c.id, c.size, c.request = m.ID(), m.Size(), c.findInbox(m.Reply())
 	}
@@ -125,11 +125,13 @@ func (c *uploader) findInbox(reply string) bool {
 }
 
 // begin waits until the rest of a message may be read.
-func (u *Uploads) begin(sender fair.Sender, m natsx.Partial) *fair.Upload {
-	size := m.Size()
-	turn := u.turns.TryBegin(sender, size)
+func (c *uploader) begin(m natsx.Partial) *fair.Upload {
+	u, size := c.uploads, m.Size()
+	turn := u.turns.TryBegin(c.sender, size)
 	if turn == nil {
-		m.Without(func() { turn = u.turns.Begin(context.Background(), sender, size) })
+		natsx.WithoutPingLimit(c.client, func() { // its pongs are behind the message
+			m.Without(func() { turn = u.turns.Begin(context.Background(), c.sender, size) })
+		})
 	}
 	u.awaitBacklog(int64(size))
 	return turn

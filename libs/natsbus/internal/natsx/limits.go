@@ -123,6 +123,17 @@ func RequestPing(c server.ClientAuthentication) {
 	})
 }
 
+// WithoutPingLimit keeps the server from closing a client for unanswered pings during wait. It must
+// be called by the goroutine that reads the connection, because a PONG restores the limit.
+func WithoutPingLimit(c server.ClientAuthentication, wait func()) {
+	setUnanswered := func(n int) {
+		locked(c, func(client reflect.Value) { *field[int](client.FieldByName("ping"), "out") = n })
+	}
+	setUnanswered(math.MinInt)
+	wait()
+	setUnanswered(0)
+}
+
 // Answered reports whether a client has sent a PONG since RequestPing.
 func Answered(c server.ClientAuthentication) (answered bool) {
 	locked(c, func(client reflect.Value) { answered = *field[time.Duration](client, "rtt") != 0 })
