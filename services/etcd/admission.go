@@ -34,7 +34,8 @@ const (
 	bytesShare = 64 << 20
 
 	// uploadBytesMax keeps the leader's queue short, because the gateway repeats the writes whose replies are late.
-	uploadBytesMax = 8 << 20
+	// The writes of three gateways fit into what a leader has in progress, where a repeat joins its first copy.
+	uploadBytesMax = 4 << 20
 
 	// nodeBytes is what a node that stores large values needs of a container that it shares with the gateway.
 	nodeBytes = 80 << 20
@@ -73,22 +74,36 @@ func newTurns(bytes int64) *fair.Uploads {
 	return fair.NewUploads(bytes).WithSpare(min(fair.BurstBytes(), hostmem.SurplusBytes()))
 }
 
+// newWaiting returns the pool of the large writes that wait, and the most that one of them counts.
+func newWaiting(memory int64, inNode bool) (pool *fair.Pool, each int) {
+	share, free := keysShare(memory), max(memory-nodeBytes, memory/16*3)
+	windows := share // the bytes of one sender's stream windows
+	if inNode {
+		windows = min(share, free/3)
+	}
+	switch {
+	case !hostmem.Scarce():
+		return fair.NewPool(windows), streamWindowBytes
+	case windows == share:
+		return fair.NewPool(windows), mux.NarrowWindowBytes
+	}
+	// More writes can wait if the node could also hold them whole, because releases without turns served
+	// such bursts. With their goroutines, they take nearly all free memory, so the reserve is small.
+	size := min(memory/10*3, free/5*4)
+	share = min(share, size/16*15)
+	return fair.NewPoolWithReserve(share, size-share), int(mux.NarrowWindowBytes * share / windows)
+}
+
 // newUploads returns the limit at which large writes wait before they are read and admitted.
 func newUploads(memory int64, st *store, m *metrics) *uploads.Limit {
-	share, window := keysShare(memory), streamWindowBytes
-	if st.node != "" {
-		share = min(share, max((memory-nodeBytes)/3, memory/16))
-	}
-	if hostmem.Scarce() {
-		window = mux.NarrowWindowBytes
-	}
+	waiting, each := newWaiting(memory, st.node != "")
 	return &uploads.Limit{
-		Turns: newTurns(min(fair.UploadBytes(), uploadBytesMax)), Waiting: fair.NewPool(share), Sender: uploader,
+		Turns: newTurns(min(fair.UploadBytes(), uploadBytesMax)), Waiting: waiting, WaitingBytesMax: each, Sender: uploader,
 		Failed: func(method string, err error) {
 			c := m.methods[method].start(nil)
 			c.end(err)
 		},
-		Codec: convert.NewCodec(), WindowBytes: window, MessageBytesMax: st.receiveBytes(),
+		Codec: convert.NewCodec(), MessageBytesMax: st.receiveBytes(),
 	}
 }
 

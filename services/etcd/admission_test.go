@@ -4,7 +4,9 @@ import (
 	"context"
 	"io"
 	"net"
+	"runtime/debug"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -106,5 +108,22 @@ func TestLongTxnIsNotDecoded(t *testing.T) {
 	text := strings.NewReader(`{"success":[` + strings.Repeat("{},", 2*api.MaxRequestElements))
 	if _, err := io.Copy(io.Discard, convert.LimitJSON(io.NopCloser(text))); err != rpctypes.ErrTooManyOps || text.Len() == 0 {
 		t.Errorf("JSON: %v, with %d bytes left", err, text.Len())
+	}
+}
+
+// Release 0.6.0 serves the first burst in a container of 128 MiB. The last two would exhaust it.
+func TestWaitingWritesInASmallContainer(t *testing.T) {
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(96 << 20))
+	for _, c := range []struct {
+		senders, writes, size int
+		fits                  bool
+	}{{1, 2200, 17_000, true}, {1, 1200, 30_000, true}, {1, 1024, 1 << 20, true}, {1, 2700, 200_000, false}, {8, 2800, 17_000, false}} {
+		l, fits := newUploads(128<<20, &store{node: "a"}, nil), true
+		for i := range c.writes {
+			_, fits = l.Waiting.Take(fair.Named(strconv.Itoa(i%c.senders)), int64(min(c.size, l.WaitingBytesMax)))
+		}
+		if fits != c.fits {
+			t.Errorf("%d writes of %d bytes: the last one can wait: %t, want %t", c.writes, c.size, fits, c.fits)
+		}
 	}
 }

@@ -39,26 +39,34 @@ func (u *Usage) Halve() {
 	}
 }
 
-// Pool bounds the bytes or slots that are in use. A sender may hold at most three times what
+// Pool bounds the bytes or slots that are in use. By default, a sender may hold three times what
 // remains free, so one that floods is refused while the others still have room, and large requests
 // are refused before small ones. All methods may be called from any goroutine.
 type Pool struct {
-	size int64
-	used atomic.Int64
-	by   Usage
+	size   int64
+	factor int64 // how many times as much a sender may hold as remains free
+	used   atomic.Int64
+	by     Usage
 }
 
 // NewPool returns a pool of which a single sender can take share. Its size is a third more.
-func NewPool(share int64) *Pool { return &Pool{size: share + (share+shareFactor-1)/shareFactor} }
+func NewPool(share int64) *Pool { return NewPoolOfSize(share + (share+shareFactor-1)/shareFactor) }
 
 // NewPoolOfSize returns a pool for all of a bounded resource. A single sender can take three quarters of it.
-func NewPoolOfSize(size int64) *Pool { return &Pool{size: size} }
+func NewPoolOfSize(size int64) *Pool { return &Pool{size: size, factor: shareFactor} }
+
+// NewPoolWithReserve returns a pool of which a single sender can take share, and leaves at most reserve,
+// which must be positive, for the others.
+func NewPoolWithReserve(share, reserve int64) *Pool {
+	factor := (share + reserve - 1) / reserve
+	return &Pool{size: share + (share+factor-1)/factor, factor: factor}
+}
 
 // Take takes n for a sender, unless that exceeds its share. own is what the sender then holds. An
 // empty pool admits any n.
 func (p *Pool) Take(s Sender, n int64) (own int64, ok bool) {
 	own, used := p.by.Add(s, n), p.used.Add(n)
-	if used == n || WithinShare(own, p.size-used) {
+	if used == n || own <= p.factor*(p.size-used) {
 		return own, true
 	}
 	p.Add(s, -n)
@@ -68,7 +76,7 @@ func (p *Pool) Take(s Sender, n int64) (own int64, ok bool) {
 // Add adds n to what a sender holds, whatever its share, and reports whether it is within that.
 // A negative n releases.
 func (p *Pool) Add(s Sender, n int64) bool {
-	return WithinShare(p.by.Add(s, n), p.size-p.used.Add(n))
+	return p.by.Add(s, n) <= p.factor*(p.size-p.used.Add(n))
 }
 
 // Used returns what all senders hold.

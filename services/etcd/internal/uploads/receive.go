@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"io"
+	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/encoding"
@@ -25,10 +26,19 @@ type stream interface {
 
 // call is a unary call in progress.
 type call struct {
-	limit  *Limit
-	stream stream
-	turn   *fair.Upload // nil for a small request
-	header [5]byte      // a flag for compression, and the size
+	limit   *Limit
+	stream  stream
+	turn    *fair.Upload // nil for a small request
+	header  [5]byte      // a flag for compression, and the size
+	arrived time.Time    // zero until a large request has been read
+}
+
+// end ends the call's turn, if it has one.
+func (c *call) end(ctx context.Context) {
+	if !c.arrived.IsZero() {
+		c.limit.cutoff.observe(time.Since(c.arrived), ctx.Err() == nil)
+	}
+	c.turn.End()
 }
 
 // receive reads and decodes the request. Its errors have the codes that grpc-go would give them.
@@ -41,7 +51,7 @@ func (c *call) receive(ctx context.Context, request any) error {
 		return status.Errorf(codes.ResourceExhausted, "grpc: received message larger than max (%d vs. %d)", announced, c.limit.MessageBytesMax)
 	}
 	size := int(announced)
-	if err := c.await(ctx, size, min(size, c.limit.WindowBytes)); err != nil {
+	if err := c.await(ctx, size, min(size, c.limit.WaitingBytesMax)); err != nil {
 		return err
 	}
 	data, err := c.stream.Read(size)
@@ -62,6 +72,7 @@ func (c *call) receive(ctx context.Context, request any) error {
 	}
 	if c.turn != nil {
 		c.turn.Arrived(data.Len())
+		c.arrived = time.Now()
 		if len(data) > 1 { // the codec would take a pooled buffer, and above 32 KiB those have at least 1 MiB
 			data = mem.BufferSlice{mem.SliceBuffer(data.Materialize())}
 		}
@@ -73,11 +84,11 @@ func (c *call) receive(ctx context.Context, request any) error {
 }
 
 // await waits for a turn if the request is large and has none yet.
-func (c *call) await(ctx context.Context, size, buffered int) (err error) {
+func (c *call) await(ctx context.Context, size, counted int) (err error) {
 	if size <= fair.LargeBytes || c.turn != nil {
 		return nil
 	}
-	if c.turn, err = c.limit.begin(ctx, size, buffered); err != nil {
+	if c.turn, err = c.limit.begin(ctx, size, counted); err != nil {
 		c.limit.Failed(c.stream.Method(), err)
 	}
 	return err

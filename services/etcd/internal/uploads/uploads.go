@@ -19,16 +19,19 @@ import (
 // Limit is the limit of one gRPC server.
 type Limit struct {
 	Turns *fair.Uploads
-	// Waiting bounds what gRPC has buffered of the requests that wait.
-	Waiting *fair.Pool
+	// Waiting bounds the requests that wait. Each counts with its size, up to WaitingBytesMax, which is at least a stream window.
+	Waiting         *fair.Pool
+	WaitingBytesMax int
 	// Sender identifies a call that is not authenticated yet.
 	Sender func(context.Context) fair.Sender
 	// Failed is told of a call that gets no turn, and so reaches no interceptor.
 	Failed func(method string, err error)
 
 	// These equal the options of the server.
-	Codec                        encoding.CodecV2
-	WindowBytes, MessageBytesMax int
+	Codec           encoding.CodecV2
+	MessageBytesMax int
+
+	cutoff cutoff
 }
 
 // Apply returns a service whose puts and transactions are subject to the limit.
@@ -45,21 +48,26 @@ func (l *Limit) Apply(desc *grpc.ServiceDesc) *grpc.ServiceDesc {
 				return m.Handler(srv, ctx, decode, interceptor)
 			}
 			c := &call{limit: l, stream: s}
-			defer func() { c.turn.End() }()
+			defer c.end(ctx)
 			return m.Handler(srv, ctx, func(request any) error { return c.receive(ctx, request) }, interceptor)
 		}
 	}
 	return &limited
 }
 
-// begin waits for the turn of a request, of which the server buffers so many bytes meanwhile.
-func (l *Limit) begin(ctx context.Context, size, buffered int) (*fair.Upload, error) {
+// begin waits for the turn of a request, which counts with so many bytes meanwhile.
+func (l *Limit) begin(ctx context.Context, size, counted int) (*fair.Upload, error) {
 	sender := l.Sender(ctx)
-	if _, ok := l.Waiting.Take(sender, int64(buffered)); !ok {
+	if _, ok := l.Waiting.Take(sender, int64(counted)); !ok {
 		return nil, rpctypes.ErrGRPCRequestTooManyRequests
 	}
-	defer l.Waiting.Add(sender, -int64(buffered))
-	if turn := l.Turns.Begin(ctx, sender, size); turn != nil {
+	defer l.Waiting.Add(sender, -int64(counted))
+	turn := l.Turns.Begin(ctx, sender, size)
+	if turn != nil && l.cutoff.missed(ctx) { // it goes behind the calls that wait, if there are any
+		turn.End()
+		turn = l.Turns.Begin(ctx, sender, size)
+	}
+	if turn != nil {
 		return turn, nil
 	}
 	return nil, status.FromContextError(ctx.Err()).Err()

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
@@ -28,13 +29,17 @@ const window, valueBytes = 64 << 10, 250_000
 type store struct {
 	pb.UnimplementedKVServer
 	large, failed atomic.Int64
+	nearDeadline  atomic.Int64
 	release       chan struct{}
 	conn          *grpc.ClientConn
 }
 
-func (s *store) Put(_ context.Context, r *pb.PutRequest) (*pb.PutResponse, error) {
+func (s *store) Put(ctx context.Context, r *pb.PutRequest) (*pb.PutResponse, error) {
 	if len(r.Value) > fair.LargeBytes {
 		s.large.Add(1)
+		if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) <= time.Second {
+			s.nearDeadline.Add(1)
+		}
 		<-s.release
 	}
 	return &pb.PutResponse{Header: &pb.ResponseHeader{Revision: int64(len(r.Value))}}, nil
@@ -47,7 +52,7 @@ func start(t *testing.T) *store {
 	limit := &Limit{
 		Turns: fair.NewUploads(1 << 20), Waiting: fair.NewPool(20 * window),
 		Sender: func(context.Context) fair.Sender { return fair.Named("a") }, Failed: func(string, error) { s.failed.Add(1) },
-		Codec: encoding.GetCodecV2("proto"), WindowBytes: window, MessageBytesMax: valueBytes + 100,
+		Codec: encoding.GetCodecV2("proto"), WaitingBytesMax: window, MessageBytesMax: valueBytes + 100,
 	}
 	server := grpc.NewServer(grpc.StaticStreamWindowSize(window))
 	server.RegisterService(limit.Apply(&pb.KV_ServiceDesc), s)
@@ -99,6 +104,54 @@ func TestWaitingPutsAreBounded(t *testing.T) {
 		s.put(t.Context(), t, valueBytes, codes.OK)
 		if n := s.failed.Load(); n != 21 {
 			t.Errorf("%d failures were reported, want 21", n)
+		}
+	})
+}
+
+// Three calls time out in their turns. The next ones in the queue have even less time left.
+func TestPutsNearTheirDeadlineLetOthersPass(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := start(t)
+		within := func(d time.Duration) context.Context {
+			ctx, cancel := context.WithTimeout(t.Context(), d)
+			t.Cleanup(cancel)
+			return ctx
+		}
+		queue := func(ctx context.Context, calls int, want codes.Code) {
+			for range calls {
+				go s.put(ctx, t, valueBytes, want)
+			}
+			synctest.Wait()
+		}
+		first, late := within(4*time.Second), within(5*time.Second)
+		queue(first, 3, codes.DeadlineExceeded)
+		queue(late, 6, codes.DeadlineExceeded)
+		queue(within(time.Minute), 3, codes.OK)
+		<-first.Done()
+		synctest.Wait()
+		for range 3 {
+			s.release <- struct{}{}
+		}
+		synctest.Wait()
+		if n := s.nearDeadline.Load(); n != 0 {
+			t.Errorf("%d puts began with a second left while others waited", n)
+		}
+		<-late.Done()
+		synctest.Wait()
+		close(s.release)
+		synctest.Wait()
+	})
+}
+
+func TestPutNearItsDeadlineIsServedIfNoneWaits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := &Limit{Turns: fair.NewUploads(1 << 20), Waiting: fair.NewPool(window), Sender: fair.SenderOf}
+		l.cutoff.observe(time.Minute, false)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		must.Get(l.begin(ctx, valueBytes, window)).End()
+		if l.cutoff.observe(time.Millisecond, true); l.cutoff.missed(ctx) {
+			t.Error("a quick answer has not lowered the cutoff")
 		}
 	})
 }
