@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// cutoff is the time that a call must have left for its turn to be of use. It is zero until a call ends unanswered.
+// cutoff is the time that a call must have left for its turn to be of use. It is zero until a call fails in its turn.
 //
 // If calls wait for about as long as their timeout, each gets its turn just before its deadline. Without
 // the cutoff, nearly all would then fail, while the nodes are busy with writes that nobody awaits.
@@ -16,10 +16,10 @@ type cutoff struct {
 }
 
 // observe takes the time from the arrival of a request to the end of its call.
-func (c *cutoff) observe(took time.Duration, answered bool) {
+func (c *cutoff) observe(took time.Duration, succeeded bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if answered {
+	if succeeded {
 		c.left = min(c.left, 2*took)
 	} else {
 		c.left = max(c.left, 2*took)

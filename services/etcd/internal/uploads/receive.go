@@ -34,9 +34,9 @@ type call struct {
 }
 
 // end ends the call's turn, if it has one.
-func (c *call) end(ctx context.Context) {
+func (c *call) end(succeeded bool) {
 	if !c.arrived.IsZero() {
-		c.limit.cutoff.observe(time.Since(c.arrived), ctx.Err() == nil)
+		c.limit.cutoff.observe(time.Since(c.arrived), succeeded)
 	}
 	c.turn.End()
 }

@@ -42,13 +42,13 @@ func (l *Limit) Apply(desc *grpc.ServiceDesc) *grpc.ServiceDesc {
 		if name := "/" + desc.ServiceName + "/" + m.MethodName; name != pb.KV_Put_FullMethodName && name != pb.KV_Txn_FullMethodName {
 			continue
 		}
-		limited.Methods[i].Handler = func(srv any, ctx context.Context, decode func(any) error, interceptor grpc.UnaryServerInterceptor) (any, error) {
+		limited.Methods[i].Handler = func(srv any, ctx context.Context, decode func(any) error, interceptor grpc.UnaryServerInterceptor) (_ any, err error) {
 			s, ok := grpc.ServerTransportStreamFromContext(ctx).(stream)
 			if !ok {
 				return m.Handler(srv, ctx, decode, interceptor)
 			}
 			c := &call{limit: l, stream: s}
-			defer c.end(ctx)
+			defer func() { c.end(err == nil && ctx.Err() == nil) }()
 			return m.Handler(srv, ctx, func(request any) error { return c.receive(ctx, request) }, interceptor)
 		}
 	}

@@ -30,6 +30,8 @@ type store struct {
 	pb.UnimplementedKVServer
 	large, failed atomic.Int64
 	nearDeadline  atomic.Int64
+	refusing      atomic.Bool
+	limit         *Limit
 	release       chan struct{}
 	conn          *grpc.ClientConn
 }
@@ -41,6 +43,9 @@ func (s *store) Put(ctx context.Context, r *pb.PutRequest) (*pb.PutResponse, err
 			s.nearDeadline.Add(1)
 		}
 		<-s.release
+		if s.refusing.Load() {
+			return nil, status.Error(codes.Unavailable, "request timed out")
+		}
 	}
 	return &pb.PutResponse{Header: &pb.ResponseHeader{Revision: int64(len(r.Value))}}, nil
 }
@@ -54,6 +59,7 @@ func start(t *testing.T) *store {
 		Sender: func(context.Context) fair.Sender { return fair.Named("a") }, Failed: func(string, error) { s.failed.Add(1) },
 		Codec: encoding.GetCodecV2("proto"), WaitingBytesMax: window, MessageBytesMax: valueBytes + 100,
 	}
+	s.limit = limit
 	server := grpc.NewServer(grpc.StaticStreamWindowSize(window))
 	server.RegisterService(limit.Apply(&pb.KV_ServiceDesc), s)
 	go server.Serve(loop.Listener)
@@ -154,6 +160,20 @@ func TestPutNearItsDeadlineIsServedIfNoneWaits(t *testing.T) {
 			t.Error("a quick answer has not lowered the cutoff")
 		}
 	})
+}
+
+// A node refuses a write shortly before its deadline, which shows nothing of how long writes take.
+func TestQuickFailureKeepsTheCutoff(t *testing.T) {
+	s := start(t)
+	s.limit.cutoff.observe(time.Hour, false)
+	s.refusing.Store(true)
+	close(s.release)
+	s.put(t.Context(), t, valueBytes, codes.Unavailable)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+	defer cancel()
+	if !s.limit.cutoff.missed(ctx) {
+		t.Error("the failure has lowered the cutoff")
+	}
 }
 
 func TestPutNeedsExactlyOneRequest(t *testing.T) {
