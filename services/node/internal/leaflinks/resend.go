@@ -165,7 +165,7 @@ func ifNewest(p *mvcc.Published, e *kvpb.Event) (*kvpb.Event, error) {
 	switch kvs := now.GetKvs(); {
 	case err != nil:
 	case e.Type == kvpb.Event_DELETE && len(kvs) == 0:
-		if again, err := p.ExistedAfter(e.Kv.Key, e.Kv.ModRevision); err != nil || again {
+		if again, err := p.ChangedAfter(e.Kv.Key, e.Kv.ModRevision); err != nil || again {
 			return nil, err
 		}
 		return e, nil
