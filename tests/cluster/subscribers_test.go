@@ -114,6 +114,25 @@ func TestSkippedEventsAreNotLost(t *testing.T) {
 	}
 }
 
+// After a compaction, only a fan-out that has read all events can confirm that a quiet key has not changed.
+func TestSpareFanOutSkipsNothingWhileThereAreSubscribers(t *testing.T) {
+	t.Parallel()
+	c := harness.Start(t, harness.Options{Nodes: 1, Fanouts: 2})
+	ctx, cl := bounded(t), c.Client()
+	progress := must.Get(cl.Conn().SubscribeSync(api.SubjectProgress))
+	must.Get(progress.NextMsgWithContext(ctx))
+	spare := c.Fanouts[1]
+	spare.Restart("--log-level", "debug")
+	for beats := 0; beats < 24; beats, _, _ = progress.Pending() { // a dozen pauses of the spare
+		for range 100 {
+			must.OK(t, must.Err(cl.Put(ctx, "/busy", nil)))
+		}
+	}
+	if strings.Contains(spare.Log(), "skipped events") {
+		t.Error("the spare fan-out has skipped events")
+	}
+}
+
 func TestQueueGroupsGetEachEventOnce(t *testing.T) {
 	t.Parallel()
 	const events = 60

@@ -49,13 +49,14 @@ type Follower struct {
 	snapshot           *fanout.Snapshot
 	changed            chan struct{} // closed when snapshot is replaced
 	wantedAt, leaderAt time.Time
+	subscribersAt      time.Time
 	paused             bool // the snapshot may be out of date because of a pause
 }
 
 // Start waits until a node answers, and returns a follower of the events from then on.
 func Start(ctx context.Context, o Options) (*Follower, error) {
 	f := &Follower{Options: o, hurried: wait.NewSignal(), catchingUp: make(chan struct{}, 1), changed: make(chan struct{})}
-	f.stream.Conn = o.Nodes.Conn
+	f.stream.Conn, f.subscribersAt = o.Nodes.Conn, time.Now() // until the nodes have polled
 	f.feed = feed.NewFollower(f.named(streaming{f}), feed.Internal, api.Position{}, o.Log)
 	if _, err := o.Nodes.Subscribe(delivery.SubjectElected, func(*nats.Msg) { f.SawLeader(); f.PollAgain() }); err != nil {
 		return nil, fmt.Errorf("subscribe to %s: %w", delivery.SubjectElected, err)

@@ -23,8 +23,8 @@ const (
 // errPause makes Run pause.
 var errPause = errors.New("nobody waits for events")
 
-// pause waits before the next page. While the store is busy, it moves the log forward instead of reading the events. That loses
-// none, because the log is only a cache: as after a start, streams and requests get earlier events from the nodes.
+// pause waits before the next page. While the store is busy and nobody watches it, it moves the log forward instead of reading
+// the events. That loses none: as after a start, streams and requests get earlier events from the nodes.
 func (f *Follower) pause(ctx context.Context) {
 	for {
 		select {
@@ -39,13 +39,31 @@ func (f *Follower) pause(ctx context.Context) {
 	}
 }
 
+// SawSubscribers says that a node has subscribers, whichever fan-out serves them. They may come here, and after a compaction
+// only a log without gaps can confirm that their keys have not changed.
+func (f *Follower) SawSubscribers() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.subscribersAt = time.Now()
+}
+
+// unwatched reports whether the nodes have polled for wantedFor without subscribers. Their silence does not count.
+func (f *Follower) unwatched() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.leaderAt.Sub(f.subscribersAt) > wantedFor
+}
+
 // skip begins a new log at the end of the store if that is far ahead, and reports whether it has.
 func (f *Follower) skip(ctx context.Context) bool {
+	if !f.unwatched() {
+		return false
+	}
 	ctx, cancel := context.WithTimeout(ctx, batchPause)
 	defer cancel()
 	s, _ := f.Latest()
 	page, err := feed.Ask(ctx, f.named(f.Nodes), feed.SubjectLeader, &kvpb.FeedRequest{After: position.Wire(s.Through()), MaxBytes: 1})
-	if err != nil || page.Revision < s.Through().Revision+skipRevisions {
+	if err != nil || page.Revision < s.Through().Revision+skipRevisions || !f.unwatched() {
 		return false
 	}
 	f.startAfter(page)

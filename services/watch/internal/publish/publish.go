@@ -81,6 +81,9 @@ func (p *Publisher) Run(ctx context.Context) error {
 
 func (p *Publisher) answer(ctx context.Context, poll delivery.Poll) {
 	f := p.Follower
+	if poll.Stream != 0 {
+		f.SawSubscribers()
+	}
 	if poll.HasLeader {
 		f.SawLeader()
 	}
