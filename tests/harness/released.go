@@ -54,6 +54,9 @@ func IsRelease(programs string, n int) bool {
 	return filepath.Base(programs) == "released-"+releases[n-1]
 }
 
+// FifthRelease is Released for the first release that has cluster version 7.
+func FifthRelease(t testing.TB) string { return release(t, fifthRelease) }
+
 // SixthRelease is Released for the first release that has standbys and workload tokens.
 func SixthRelease(t testing.TB) string { return release(t, sixthRelease) }
 
