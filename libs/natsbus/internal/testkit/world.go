@@ -3,6 +3,8 @@ package testkit
 import (
 	"crypto/tls"
 	"log/slog"
+	"os"
+	"path/filepath"
 	"testing"
 
 	"github.com/kvorum/kvorum/internal/testkit/must"
@@ -33,6 +35,13 @@ func (w World) Source(kind certs.Kind, name string) *certs.Source {
 	}
 	files, err := w.CA.Issue(request, true)
 	must.OK(w.t, err)
+	// A source reloads its files, which the next certificate with that name would replace.
+	dir := w.t.TempDir()
+	for _, path := range []*string{&files.Cert, &files.Key} {
+		moved := filepath.Join(dir, filepath.Base(*path))
+		must.OK(w.t, os.Rename(*path, moved))
+		*path = moved
+	}
 	source, err := files.Load(slog.New(slog.DiscardHandler))
 	must.OK(w.t, err)
 	return source
