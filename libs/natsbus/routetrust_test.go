@@ -16,6 +16,7 @@ import (
 // A server closes its routes to a peer of a removed CA, whichever side dialed, even though the
 // peer still trusts both CAs.
 func TestRemovedCAClosesRoutes(t *testing.T) {
+	t.Parallel()
 	check := func(err error) {
 		t.Helper()
 		must.OK(t, err)

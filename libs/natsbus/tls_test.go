@@ -92,6 +92,7 @@ func plain(t *testing.T, conn net.Conn, connect string) string {
 // Servers of the client bus connect with node certificates of the same CA, which may be
 // exchanged while they run, and with nothing else; and they still need the secret.
 func TestRoutesWithTLS(t *testing.T) {
+	t.Parallel()
 	before, after := testkit.NewWorld(t), testkit.NewWorld(t)
 	var now atomic.Pointer[tls.Config]
 	now.Store(before.Node("a"))

@@ -19,6 +19,7 @@ type replayingNode struct {
 func (n *replayingNode) BucketID(string) (uint64, int64) { return 1, n.applied.Add(n.speed.Load()) }
 
 func TestUpdatesOnlyWatchWaitsForALaggingNode(t *testing.T) {
+	t.Parallel()
 	node := &replayingNode{fakeNode: fakeNode{feeds: make(chan func(*nats.Msg), 1000)}}
 	node.put("a", 3)
 	nc := serveNode(t, node, NewMetrics())

@@ -137,6 +137,7 @@ func expectPulls(t *testing.T, nc *nats.Conn, name, entries string) {
 }
 
 func TestBelowClusterVersion(t *testing.T) {
+	t.Parallel()
 	nc := serve(t, &fakeNode{unsupported: api.Errorf(api.KindUnavailable, "upgrade all nodes")})
 	for _, subject := range []string{"$JS.API.INFO", "$JS.API.STREAM.LIST", "$KV.b.a", "$JS.API.DIRECT.GET.KV_b.$KV.b.a", "$JS.API.CONSUMER.CREATE.KV_b"} {
 		if m := ask(t, nc, subject, ""); !strings.Contains(fmt.Sprint(m.Header, string(m.Data)), "upgrade all nodes") {

@@ -166,6 +166,7 @@ func TestSlowReaderBesideFast(t *testing.T) {
 }
 
 func TestReconnect(t *testing.T) {
+	t.Parallel()
 	n := startWatching(t)
 	list := []*client.Watcher{n.watch(t, client.Key("/x")), n.watch(t, client.Key("/x")), n.watch(t, client.Prefix("/"))}
 	for i := range int64(20) {
@@ -182,6 +183,7 @@ func TestReconnect(t *testing.T) {
 
 // What all watches of a client ask at the same time is asked once.
 func TestOneQuestion(t *testing.T) {
+	t.Parallel()
 	n := startWatching(t)
 	var list []*client.Watcher
 	for range 100 {

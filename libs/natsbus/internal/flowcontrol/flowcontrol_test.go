@@ -157,6 +157,7 @@ func TestEveryPauseEnds(t *testing.T) {
 }
 
 func TestPauseReading(t *testing.T) {
+	t.Parallel()
 	b := start(t, 1000)
 	nc, conn := b.dial(t, "7")
 	other, _ := b.dial(t, "7")

@@ -32,6 +32,7 @@ func (l turnLogin) Check(c server.ClientAuthentication) bool {
 
 // The pongs of a client wait behind its large message.
 func TestUploaderNeedNotAnswerPingsUntilItsTurn(t *testing.T) {
+	t.Parallel()
 	const size, pingsMax = 100_000, 100
 	u := NewUploads(size, func() int64 { return 0 })
 	turn := u.turns.TryBegin(fair.Sender{}, size)

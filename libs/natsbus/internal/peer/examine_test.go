@@ -49,6 +49,7 @@ func TestTroubleIsNamed(t *testing.T) {
 
 // What is wrong is forgotten when the peer is reached.
 func TestTroubleEnds(t *testing.T) {
+	t.Parallel()
 	configs := peerConfigs(t, 7, 2)
 	wrong := configs[2]
 	wrong.Secret = "guess"

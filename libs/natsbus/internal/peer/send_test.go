@@ -81,6 +81,7 @@ func TestAppendsReachAPeerWithoutBulkRoute(t *testing.T) {
 }
 
 func TestCallTimeoutFollowsTheRoundTrip(t *testing.T) {
+	t.Parallel()
 	const roundTrip = 1200 * time.Millisecond
 	one, _, _, r := startRelayedPeers(t, relay.Filter{})
 	r.SetLink(relay.Link{RoundTrip: roundTrip})

@@ -168,6 +168,7 @@ func TestSnapshotEndsWhenTheOtherSideDies(t *testing.T) {
 // A sender whose disk hangs gives up; a handler that works for longer than the
 // idle time is not given up.
 func TestSnapshotIdle(t *testing.T) {
+	t.Parallel()
 	buses, _ := startPeers(t, 2)
 	for _, b := range buses {
 		b.snapshotIdle = 2 * time.Second // for which a busy machine may not stand still
