@@ -13,7 +13,7 @@ import (
 const LogBytesMax = 1 << 20
 
 // LogItem is one piece of work on the log. What is to be done is done in the
-// order in which the items came, by Join and Write:
+// order in which the items came, except that a truncation may be late:
 //
 //	w := Join(items, LogBytesMax)
 //	err := w.Do(log, owner)       // an error ends the node
@@ -43,16 +43,17 @@ type LogOwner interface {
 }
 
 // Join takes as many items as can be one write, at least one, and no more once
-// their entries have bytesMax.
+// their entries have bytesMax. A truncation between appends follows their write: a sync
+// for the appends on each side of it would let the queue of a slow disk grow.
 func Join(items []LogItem, bytesMax int) Write {
-	if items[0].alone() {
+	if items[0].truncate > 0 || items[0].installs() {
 		return Write{Batch: items[0].batch, items: items[:1]}
 	}
 	var b store.Batch
 	n, size := 0, 0
 	for ; n < len(items); n++ {
 		it := items[n]
-		if it.alone() || size > bytesMax {
+		if it.installs() || size > bytesMax {
 			break
 		}
 		if !it.sync {
@@ -75,9 +76,6 @@ func Join(items []LogItem, bytesMax int) Write {
 	return Write{Batch: b, items: items[:n]}
 }
 
-// alone: an item shares its write with no other.
-func (it *LogItem) alone() bool { return it.truncate > 0 || it.installs() }
-
 func (it *LogItem) installs() bool { return it.task != nil && it.task.Snapshot != nil }
 
 // Len is how many items the write is made of.
@@ -91,15 +89,17 @@ func (w *Write) Durable() bool {
 	return w.Batch.Hard != nil || len(w.Batch.Entries) > 0 || w.Batch.Checkpoint > 0 || w.Batch.Install != nil
 }
 
-// Do performs the write, and then what had to wait for it. After an error nothing
-// of that was done, and nothing may be acknowledged any more.
+// Do performs the write, and then what had to wait for it. After an error,
+// nothing may be acknowledged any more.
 func (w *Write) Do(log store.Log, owner LogOwner) error {
 	if err := w.write(log, owner); err != nil {
 		return fmt.Errorf("writing the Raft log: %w", err)
 	}
 	var tasks []*replica.AppendTask
+	var truncate uint64
 	for i := range w.items {
 		it := &w.items[i]
+		truncate = max(truncate, it.truncate)
 		if it.task != nil {
 			owner.Send(it.task.Remote)
 			tasks = append(tasks, it.task)
@@ -110,6 +110,11 @@ func (w *Write) Do(log store.Log, owner LogOwner) error {
 	}
 	if len(tasks) > 0 {
 		owner.Appended(tasks)
+	}
+	if truncate > 0 {
+		if err := log.Truncate(truncate); err != nil {
+			return fmt.Errorf("writing the Raft log: %w", err)
+		}
 	}
 	return nil
 }
@@ -122,8 +127,6 @@ func (w *Write) write(log store.Log, owner LogOwner) error {
 			return fmt.Errorf("the snapshot of index %d was not received", it.task.Snapshot.GetIndex())
 		}
 		return owner.Install(w.Batch)
-	case it.truncate > 0:
-		return log.Truncate(it.truncate)
 	case w.Durable():
 		return log.Append(w.Batch)
 	}

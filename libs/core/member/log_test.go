@@ -2,6 +2,7 @@ package member
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"testing"
 
@@ -102,5 +103,38 @@ func TestWriteComesFirst(t *testing.T) {
 				t.Errorf("%s, disk error %v: %v, %v", name, failing, d.happened, err)
 			}
 		}
+	}
+}
+
+// loggedCalls is a log and its owner.
+type loggedCalls struct {
+	store.Log
+	LogOwner
+	calls []string
+}
+
+func (l *loggedCalls) add(call string, n any) error {
+	l.calls = append(l.calls, fmt.Sprint(call, " ", n))
+	return nil
+}
+
+func (l *loggedCalls) Append(b store.Batch) error           { return l.add("append", len(b.Entries)) }
+func (l *loggedCalls) Truncate(index uint64) error          { return l.add("truncate", index) }
+func (l *loggedCalls) Appended(tasks []*replica.AppendTask) { _ = l.add("acknowledge", len(tasks)) }
+func (l *loggedCalls) Send([]*raftpb.Message)               {}
+
+// While a disk is slow, each checkpoint queues another truncation.
+func TestTruncationsDoNotSplitAWrite(t *testing.T) {
+	items := []LogItem{{truncate: 1}, appendOf(5, 6), {truncate: 3}, appendOf(7, 8), {truncate: 2}, appendOf(9, 9)}
+	var log loggedCalls
+	for len(items) > 0 {
+		w := Join(items, LogBytesMax)
+		if err := w.Do(&log, &log); err != nil {
+			t.Fatal(err)
+		}
+		items = items[w.Len():]
+	}
+	if want := []string{"truncate 1", "append 5", "acknowledge 3", "truncate 3"}; !slices.Equal(log.calls, want) {
+		t.Errorf("got %q, want %q", log.calls, want)
 	}
 }
