@@ -49,7 +49,7 @@ func (j *job) execute(ctx context.Context, s step, read func(io.Reader) error, a
 	defer cancel()
 	cmd, mark := j.shell(limited, s, args...), "TESTRUN_"+rand.Text()+"=1"
 	cmd.Env = append(cmd.Env, mark)
-	if _, ok := ctx.Deadline(); ok { // killed tests do not remove their files
+	if _, ok := ctx.Deadline(); ok || s.ownTemp { // killed tests do not remove their files
 		tmp, err := os.MkdirTemp("", "kv")
 		if err = errors.Join(err, os.Chmod(tmp, 0o755)); err != nil { // some tests run programs as another user
 			return err

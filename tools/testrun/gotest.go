@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -15,20 +16,29 @@ import (
 // runTests runs the Go tests of a step, and records their results.
 func (j *job) runTests(ctx context.Context, s step) error {
 	events, err := j.goTest(ctx, s)
+	var failedAgain []event
+	var exit *exec.ExitError
 	if errors.Is(err, errStopped) {
 		j.unfinished = append(j.unfinished, unfinished(s.dirs, events)...)
-		if !slices.ContainsFunc(events, func(e event) bool { return e.Action == "fail" }) {
+		if !slices.ContainsFunc(events, event.failed) {
 			err = nil
 		}
-	} else if err != nil && rerun(events, func(e event) error {
+	} else if err == nil && slices.ContainsFunc(events, event.failed) {
+		err = errors.New("a test program has hidden a failure from go test")
+	} else if errors.As(err, &exit) && exit.ExitCode() == 1 && rerun(events, func(e event) bool { // a killed go test has not run all packages
 		fmt.Fprintln(j.out, "running once more:", e.Package, e.Test)
 		s.dirs, s.run = []string{e.dir()}, "^"+e.Test+"$"
-		_, err := j.goTest(ctx, s)
-		return err
+		again, err := j.goTest(ctx, s)
+		failedAgain = filter(again, event.failed)
+		return err == nil && slices.ContainsFunc(again, func(a event) bool { return a.Test == e.Test && a.Action == "pass" })
 	}) {
 		j.flaky, err = true, nil
 	}
-	for _, e := range events {
+	// The summary shows one failure of each test, and the second run may have got past the set-up.
+	for _, e := range slices.Concat(failedAgain, events) {
+		if e.Test != "" {
+			j.tested.Store(true)
+		}
 		if e.Action == "pass" || e.Action == "skip" {
 			_ = os.RemoveAll(e.Path) // what remains only takes space
 		} else if e.Test != "" && !strings.Contains(e.Test, "/") {
@@ -57,6 +67,7 @@ func (j *job) goTest(ctx context.Context, s step) (events []event, _ error) {
 	args = append(args, "-toolexec=env "+largeHeap)
 	if !s.cached || j.time > 0 {
 		args = append(args, "-count=1", "-artifacts", "-outputdir="+j.evidence)
+		s.ownTemp = true // a new TMPDIR would defeat the cache
 	}
 	for _, dir := range s.dirs {
 		relative, err := filepath.Rel(s.module, dir)

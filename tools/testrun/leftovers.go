@@ -45,8 +45,10 @@ func marked(mark string) (pids []int) {
 func removeTree(dir string) error {
 	mounts, _ := os.ReadFile("/proc/self/mounts")
 	for _, line := range slices.Backward(strings.Split(string(mounts), "\n")) {
-		if fields := strings.Fields(line); len(fields) > 1 && dir != "" && within(fields[1], dir) {
-			if err := exec.Command("umount", "--lazy", fields[1]).Run(); err != nil {
+		_, point, _ := strings.Cut(line, " ")
+		point, _, _ = strings.Cut(point, " ")
+		if point = strings.ReplaceAll(point, `\040`, " "); dir != "" && within(point, dir) {
+			if err := exec.Command("umount", "--lazy", point).Run(); err != nil {
 				return err
 			}
 		}

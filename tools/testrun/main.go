@@ -49,7 +49,7 @@ func main() {
 	seed := flag.String("seed", os.Getenv("KVORUM_TEST_SEED"), "0 draws a seed (default 1, with -time 0)")
 	flag.Parse()
 
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGPIPE)
 	err := o.setDefaults(*seed)
 	if err == nil {
 		err = run(ctx, o, flag.Args())

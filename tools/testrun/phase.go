@@ -43,6 +43,8 @@ type step struct {
 	flags    string
 	// cached lets Go reuse results. Its cache does not know the programs that a test starts, and keeps no artifacts.
 	cached bool
+	// ownTemp gives it a TMPDIR that is removed afterwards. A step with a deadline always has one.
+	ownTemp bool
 }
 
 // requirement is a condition in the syntax of the shell, with the function have PROGRAM..., and its description.

@@ -27,6 +27,8 @@ type event struct {
 
 func (e event) dir() string { return strings.TrimPrefix(e.Package, module) }
 
+func (e event) failed() bool { return e.Action == "fail" }
+
 // record reads the events of one go test, returns the results, and prints what go test prints without -json.
 func record(events io.Reader, log io.Writer) (results []event, _ error) {
 	running := map[string]map[string][]string{} // output by package and test; "" is the package itself
@@ -46,6 +48,17 @@ func record(events io.Reader, log io.Writer) (results []event, _ error) {
 	for lines := bufio.NewReader(events); ; {
 		line, err := lines.ReadBytes('\n')
 		if errors.Is(err, io.EOF) {
+			for pkg, tests := range running {
+				for _, test := range slices.Backward(slices.Sorted(maps.Keys(tests))) {
+					// go test was killed. Its events do not tell an error from another message, so the reader must.
+					output := strings.Join(tests[test], "")
+					if strings.Contains(output, "WARNING: DATA RACE") || hasFailedSubtest(pkg, test, results) {
+						finish("fail", pkg, test, 0)
+					} else if test != "" && output != "" {
+						fmt.Fprintf(log, "--- STOPPED: %s %s\n%s", pkg, test, output)
+					}
+				}
+			}
 			return results, nil
 		} else if err != nil {
 			return results, fmt.Errorf("output of go test: %w", err)
@@ -71,9 +84,13 @@ func record(events io.Reader, log io.Writer) (results []event, _ error) {
 			}
 		case e.Test != "" && (e.Action == "pass" || e.Action == "fail" || e.Action == "skip"):
 			finish(e.Action, e.Package, e.Test, e.Elapsed)
-		case e.Action == "pass" && len(tests[""]) > 0:
+		case e.Action == "pass" && !slices.Contains(tests[""], "PASS\n"):
+			tests[""] = append(tests[""], "the test program has exited with status 0, but its tests have not passed\n")
+			finish("fail", e.Package, "", 0)
+		case e.Action == "pass":
 			fmt.Fprint(log, tests[""][len(tests[""])-1]) // ok, the package and its duration
 			results = append(results, event{Action: "ok", Package: e.Package})
+			delete(running, e.Package)
 		case e.Action == "fail":
 			// A timeout or a crash leaves tests without a result. The package comes last.
 			for _, test := range slices.Backward(slices.Sorted(maps.Keys(tests))) {

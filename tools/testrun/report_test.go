@@ -35,6 +35,9 @@ func TestCheck(t *testing.T) { if first() { t.Error("stale") } }
 func TestSilent(t *testing.T) { if first() { t.Fail() } }
 func TestParent(t *testing.T) { if !t.Run("sub", setUp) { t.Error("stale") } }
 func TestSibling(t *testing.T) { if !t.Run("sub", setUp) { t.Run("other", func(t *testing.T) { t.Error("stale") }) } }
+func TestExits(t *testing.T) { if setUp(t); t.Failed() { os.Exit(1) } }
+func TestThenSkips(t *testing.T) { setUp(t); t.Skip() }
+func TestThenFails(t *testing.T) { if setUp(t); !t.Failed() { t.Error("stale") } }
 func TestPanic(t *testing.T) { if setUp(t); t.Failed() { t.Log("its log:\npanic: bug") } }
 `,
 	"logs/logs_test.go": `package logs
@@ -67,11 +70,15 @@ func TestRerun(t *testing.T) {
 	}{
 		{"TestBusy", true}, {"TestAlways", false}, {"TestCheck", false}, {"TestSilent", false},
 		{"TestParent", false}, {"TestSibling", false}, {"TestPanic", false},
+		{"TestExits", false}, {"TestThenSkips", false}, {"TestThenFails", false},
 	} {
 		t.Setenv("ONCE", filepath.Join(t.TempDir(), "failed"))
 		got, err := runPhases(t, t.Context(), phase{name: "p", slots: 1, steps: []step{{dirs: []string{"once"}, run: c.test}}})
 		if (err == nil) != c.passes || strings.Contains(got, "FAILED once") == c.passes || strings.Contains(got, "FLAKY once TestBusy/sub\n    once_test.go:4: SET-UP FAILED") != c.passes {
 			t.Errorf("%+v: %v\n%s", c, err, got)
+		}
+		if c.test == "TestThenFails" {
+			check(t, got, []string{"stale"}, nil)
 		}
 	}
 }

@@ -25,19 +25,25 @@ func failedInSetUp(test event, results []event) bool {
 	if strings.Contains(test.Output, setUpFailed) {
 		return true
 	}
-	return !message.MatchString(test.Output) && slices.ContainsFunc(results, func(e event) bool {
-		return e.Action == "fail" && e.Package == test.Package && strings.HasPrefix(e.Test, test.Test+"/")
+	return !message.MatchString(test.Output) && hasFailedSubtest(test.Package, test.Test, results)
+}
+
+func hasFailedSubtest(pkg, test string, results []event) bool {
+	return slices.ContainsFunc(results, func(e event) bool {
+		return e.Action == "fail" && e.Package == pkg && strings.HasPrefix(e.Test, test+"/")
 	})
 }
 
 // rerun runs the failed tests once more if all have failed in their set-up. If they pass, it marks their
 // results as flaky and returns true.
-func rerun(results []event, run func(event) error) bool {
+func rerun(results []event, run func(event) (passed bool)) bool {
 	var tests []event
 	for _, e := range results {
 		switch {
 		case e.Action != "fail":
 		case crash.MatchString(e.Output):
+			return false
+		case e.Test == "" && !strings.Contains("\n"+e.Output, "\nFAIL\n"): // The program has ended before its last test.
 			return false
 		case e.Test == "": // The package comes after its tests. Without a failed one, its build or setup failed.
 			if !slices.ContainsFunc(tests, func(t event) bool { return t.Package == e.Package }) {
@@ -53,7 +59,7 @@ func rerun(results []event, run func(event) error) bool {
 		return false
 	}
 	for _, e := range tests {
-		if run(e) != nil {
+		if !run(e) {
 			return false
 		}
 	}

@@ -38,7 +38,13 @@ func openResults(dir string) (_ *results, err error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return r, os.MkdirAll(dir, 0o755)
 	}
-	return r, errors.Join(err, json.Unmarshal(earlier, &r.events))
+	if err == nil {
+		err = json.Unmarshal(earlier, &r.events)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("the earlier results in %s: %w", r.dir, err)
+	}
+	return r, nil
 }
 
 func (r *results) add(e event) {

@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/kvorum/kvorum/internal/system/process"
@@ -30,7 +32,8 @@ type runner struct {
 	results   *results
 	work      string
 	started   time.Time
-	out       io.Writer // used by several goroutines
+	out       io.Writer   // used by several goroutines
+	tested    atomic.Bool // a Go test has a result
 }
 
 func newRunner(o options, all []phase, out io.Writer) (_ *runner, err error) {
@@ -46,6 +49,9 @@ func newRunner(o options, all []phase, out io.Writer) (_ *runner, err error) {
 func (r *runner) finish(ctx context.Context) error {
 	fmt.Fprintf(r.out, "\n== summary (after %.0f s)\n", time.Since(r.started).Seconds())
 	err := errors.Join(r.results.close(r.out), context.Cause(ctx), os.RemoveAll(r.work))
+	if err == nil && r.run != "" && !r.tested.Load() {
+		return fmt.Errorf("no test that matches %s has run to its end", r.run)
+	}
 	if err == nil {
 		fmt.Fprintln(r.out, "PASSED")
 	}
@@ -114,8 +120,9 @@ func (j *job) runSteps(ctx context.Context) (err error) {
 		}
 		cancel()
 	}
-	reports, _ := filepath.Glob(filepath.Join(j.evidence, raceReport+".*"))
-	for _, file := range reports {
+	reports, _ := fs.Glob(os.DirFS(j.evidence), raceReport+".*")
+	for _, name := range reports {
+		file := filepath.Join(j.evidence, name)
 		report, unreadable := os.ReadFile(file)
 		fmt.Fprintf(j.out, "%s", report)
 		err = errors.Join(err, unreadable, fmt.Errorf("a data race: see %s", file))
@@ -147,5 +154,12 @@ func (j *job) runScript(ctx context.Context, s step) error {
 
 // repeat returns the command that runs the phase again, with more flags.
 func (j *job) repeat(flags string) string {
-	return fmt.Sprintf("sh tests/run.sh -seed %d %s%s", j.seed, flags, j.phase.name)
+	if j.count > 0 {
+		flags = fmt.Sprintf("-count %d %s", j.count, flags)
+	}
+	var env string
+	if since := os.Getenv("KVORUM_TEST_SINCE"); since != "" && j.phase.tier == "changed" { // it selects the packages
+		env = "KVORUM_TEST_SINCE='" + since + "' "
+	}
+	return fmt.Sprintf("%ssh tests/run.sh -seed %d %s%s", env, j.seed, flags, j.phase.name)
 }
