@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"path"
@@ -50,7 +51,11 @@ func findChange(tests inventory) change {
 
 func findBase() string {
 	if since := os.Getenv("KVORUM_TEST_SINCE"); since != "" {
-		return git("rev-parse", "--verify", "--quiet", since+"^{commit}")
+		if base := git("rev-parse", "--verify", "--quiet", since+"^{commit}"); base != "" {
+			return base
+		}
+		// A workflow names such a base after a forced push.
+		fmt.Fprintf(os.Stderr, "KVORUM_TEST_SINCE=%s is not a commit: using the default base\n", since)
 	}
 	seconds, _ := strconv.ParseInt(git("log", "-1", "--format=%ct"), 10, 64)
 	before := time.Unix(seconds, 0).Add(-changeWindow).Format(time.RFC3339)

@@ -1,10 +1,14 @@
 package main
 
 import (
+	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/kvorum/kvorum/internal/testkit/must"
 )
@@ -71,4 +75,32 @@ func TestRepeatKeepsCountAndBase(t *testing.T) {
 	t.Setenv("KVORUM_TEST_SINCE", "main")
 	j := job{runner: &runner{options: options{seed: 7, count: 20}}, phase: phase{name: "p", tier: "changed"}}
 	check(t, j.repeat(""), []string{"KVORUM_TEST_SINCE='main' sh tests/run.sh -seed 7 -count 20 p"}, nil)
+}
+
+func TestHangingTestFailsAtTheStop(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, w := io.Pipe()
+		go func() {
+			defer w.Close()
+			fmt.Fprintln(w, `{"Action":"run","Package":"p","Test":"TestHangs"}`)
+			time.Sleep(hangAfter + time.Second)
+			fmt.Fprintln(w, `{"Action":"run","Package":"q","Test":"TestRuns"}`)
+		}()
+		var out strings.Builder
+		summarize(must.Get(record(r, &out)), &out)
+		check(t, out.String(), []string{"FAILED p TestHangs\n", "no progress"}, []string{"TestRuns"})
+	})
+}
+
+func TestUnknownBaseFallsBackToTheDefault(t *testing.T) {
+	t.Chdir(t.TempDir())
+	git("init")
+	for day := range changeCommitsMin + 1 {
+		t.Setenv("GIT_COMMITTER_DATE", fmt.Sprintf("2020-01-%02dT00:00:00Z", day+1))
+		git("-c", "user.name=test", "-c", "user.email=test@example.com", "commit", "--no-gpg-sign", "--allow-empty", "-m", "empty")
+	}
+	t.Setenv("KVORUM_TEST_SINCE", "no-such-commit")
+	if got, want := findBase(), git("rev-list", "--max-parents=0", "HEAD"); got != want || got == "" {
+		t.Errorf("the base is %q, want %q", got, want)
+	}
 }

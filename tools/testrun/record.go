@@ -9,6 +9,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 )
 
 // event is a line of go test -json; see go doc test2json. A result is an event with the action pass,
@@ -29,10 +30,15 @@ func (e event) dir() string { return strings.TrimPrefix(e.Package, module) }
 
 func (e event) failed() bool { return e.Action == "fail" }
 
+// hangAfter is the silence of a package after which its tests count as failed if they are stopped.
+// A search can end before the timeout of go test.
+const hangAfter = 10 * time.Minute
+
 // record reads the events of one go test, returns the results, and prints what go test prints without -json.
 func record(events io.Reader, log io.Writer) (results []event, _ error) {
 	running := map[string]map[string][]string{} // output by package and test; "" is the package itself
 	artifacts := map[[2]string]string{}         // directories by package and test
+	heard := map[string]time.Time{}             // the last event by package
 	finish := func(action, pkg, test string, elapsed float64) {
 		output := strings.Join(running[pkg][test], "")
 		delete(running[pkg], test)
@@ -54,6 +60,9 @@ func record(events io.Reader, log io.Writer) (results []event, _ error) {
 					output := strings.Join(tests[test], "")
 					if strings.Contains(output, "WARNING: DATA RACE") || hasFailedSubtest(pkg, test, results) {
 						finish("fail", pkg, test, 0)
+					} else if test != "" && time.Since(heard[pkg]) > hangAfter {
+						tests[test] = append(tests[test], fmt.Sprintf("the package's tests have made no progress for %v\n", hangAfter))
+						finish("fail", pkg, test, 0)
 					} else if test != "" && output != "" {
 						fmt.Fprintf(log, "--- STOPPED: %s %s\n%s", pkg, test, output)
 					}
@@ -71,6 +80,7 @@ func record(events io.Reader, log io.Writer) (results []event, _ error) {
 			running[e.Package] = map[string][]string{}
 		}
 		tests := running[e.Package]
+		heard[e.Package] = time.Now()
 		switch {
 		case e.Action == "build-output":
 			fmt.Fprint(log, e.Output)
