@@ -6,8 +6,8 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 )
 
-// putByTxn is a put whose key does not fit on a subject or whose answer has more
-// than a value.
+// putByTxn is a put whose key does not fit on a subject, whose options have no header, or
+// whose answer has more than a value.
 func (c *Client) putByTxn(ctx context.Context, key string, value []byte, o writeOptions) (*PutResult, error) {
 	cond, id := o.ifRevision, o.msgID
 	o.ifRevision, o.msgID = nil, ""

@@ -86,7 +86,7 @@ func (c *Client) Put(ctx context.Context, key string, value []byte, opts ...Writ
 		return nil, err
 	}
 	tokens, err := subject.Encode(s.key)
-	if err != nil || o.prev || o.keepLease {
+	if err != nil || o.prev || o.keepLease || o.bucketOwned {
 		return c.putByTxn(ctx, key, value, o)
 	}
 	msg, err := c.do(ctx, transport.Request{Subject: api.SubjectPut + tokens, Header: o.header(), Body: value, Write: true}, true)

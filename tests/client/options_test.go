@@ -69,6 +69,19 @@ func TestOptionsOfWrites(t *testing.T) {
 	}
 }
 
+func TestBucketOwnedKeysEndWithTheirBucket(t *testing.T) {
+	t.Parallel()
+	c, ctx := kvorumtest.Start(t).Client(), deadline(t)
+	must.OK(t, c.Call(ctx, api.SubjectBucketSet, &kvpb.BucketSetRequest{Name: "b"}, new(kvpb.BucketResponse)))
+	must.Get(c.Put(ctx, "/b/adopted", nil))
+	must.Get(c.Put(ctx, "/b/put", nil, client.WithBucketOwned()))
+	must.Get(c.Txn().Then(client.Put("/b/txn", nil, client.WithBucketOwned())).Commit(ctx))
+	must.OK(t, c.Call(ctx, api.SubjectBucketDelete, &kvpb.BucketDeleteRequest{Bucket: "b"}, new(kvpb.BucketPurgeResponse)))
+	if left := must.Get(c.Range(ctx, client.Prefix("/b/"))).KVs; len(left) != 1 || left[0].Key != "/b/adopted" {
+		t.Errorf("the bucket's deletion leaves %+v", left)
+	}
+}
+
 // These show only in the request.
 func TestPageLimitAndTraceAreSent(t *testing.T) {
 	t.Parallel()
