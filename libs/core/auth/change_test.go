@@ -22,6 +22,7 @@ func TestRefusedChanges(t *testing.T) {
 		{nkey("bob"), api.KindBadRequest},
 		{addRole("r"), api.KindRoleExists},
 		{grantRole("bob", "r"), api.KindUserNotFound},
+		{&kvpb.AuthChange{Change: &kvpb.AuthChange_SetLogin{SetLogin: &kvpb.Login{Name: "bob"}}}, api.KindUserNotFound},
 		{grantRole("alice", "none"), api.KindRoleNotFound},
 		{grant("none", kvpb.Permission_READ, "k", ""), api.KindRoleNotFound},
 		{&kvpb.AuthChange{Change: &kvpb.AuthChange_DeleteUser{DeleteUser: role(Root)}}, api.KindRootIsNeeded},
@@ -48,5 +49,12 @@ func TestRefusedChanges(t *testing.T) {
 		if err := Check(&kvpb.AuthChangeRequest{Changes: []*kvpb.AuthChange{c.change}}); api.KindOf(err) != c.kind {
 			t.Errorf("%v: %v, want %s", c.change, err, c.kind)
 		}
+	}
+}
+
+func TestRoleIsGrantedOnce(t *testing.T) {
+	s := build(t, addUser("alice"), addRole("r"), grantRole("alice", "r"), grantRole("alice", "r"))
+	if roles := s.Users["alice"].Roles; len(roles) != 1 {
+		t.Errorf("alice has the roles %q", roles)
 	}
 }

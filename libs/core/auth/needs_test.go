@@ -1,7 +1,10 @@
 package auth
 
 import (
+	"reflect"
 	"testing"
+
+	"google.golang.org/protobuf/proto"
 
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
@@ -16,6 +19,26 @@ func TestNeedsOfEveryOperationInTransactions(t *testing.T) {
 			if n.Root {
 				t.Errorf("what does %s need?", kinds.Get(i).Name())
 			}
+		}
+	}
+}
+
+func TestUnknownOperationInTransactionNeedsRoot(t *testing.T) {
+	if got := Needs(&kvpb.TxnRequest{Failure: []*kvpb.RequestOp{{}}}, false); len(got) != 1 || !got[0].Root {
+		t.Errorf("it needs %+v", got)
+	}
+}
+
+func TestNeedsOfFanoutRequests(t *testing.T) {
+	a, b, all := []byte("a"), []byte("b"), []byte{0}
+	for ask, want := range map[proto.Message]Need{
+		&kvpb.HistoryRequest{Key: a, RangeEnd: b}: {Key: a, End: b},
+		&kvpb.HistoryRequest{}:                    {Key: all, End: all},
+		&kvpb.SyncRequest{Key: a, RangeEnd: b}:    {Key: a, End: b},
+		&kvpb.SyncRequest{}:                       {Key: all, End: all},
+	} {
+		if got := Needs(ask, false); !reflect.DeepEqual(got, []Need{want}) {
+			t.Errorf("%T{%v} needs %+v, want %+v", ask, ask, got, want)
 		}
 	}
 }
