@@ -98,6 +98,39 @@ func TestReload(t *testing.T) {
 	}
 }
 
+// A changed entry keeps its keys, even unsaved ones, unless they now come from elsewhere.
+func TestReloadKeepsKeys(t *testing.T) {
+	a := issuertest.Start(t)
+	r := run(t, a.Entry("a"), t.TempDir())
+	r.stop()
+	must.OK(t, os.RemoveAll(r.dir))
+	for _, c := range []struct {
+		entry string
+		keys  int
+	}{
+		{a.Entry("renamed"), 1},
+		{a.Entry("a") + "  keys-url: " + a.URL + "/keys\n", 0},
+		{a.Entry("a") + "  keys-file: " + must.TempFile(t, "keys.json", a.Keys()) + "\n", 0},
+	} {
+		must.WriteFile(t, r.path, c.entry)
+		if got := len(must.Get(r.read(r.file.Load())).byIssuer[a.URL].current().all); got != c.keys {
+			t.Errorf("%d keys, want %d, for\n%s", got, c.keys, c.entry)
+		}
+	}
+}
+
+func TestCanName(t *testing.T) {
+	r := run(t, issuertest.Start(t).Entry("a"), t.TempDir())
+	for user, want := range map[string]bool{"a:web": true, "a": false, "ab:web": false, "b:a:web": false} {
+		if got := r.CanName(user); got != want {
+			t.Errorf("%q: %t, want %t", user, got, want)
+		}
+	}
+	if (*Set)(nil).CanName("a:web") {
+		t.Error("a token can name a user without any issuer")
+	}
+}
+
 // The bearer token goes only to the configured host and port, and keys never come without TLS.
 func TestFetch(t *testing.T) {
 	a := issuertest.Start(t)
@@ -138,6 +171,7 @@ func TestFetch(t *testing.T) {
 		{"redirect", ca, bearer, "so set keys-url"},
 		{"plain", ca, bearer, "without TLS"},
 		{"impostor", ca, bearer, "is for the issuer"},
+		{"incomplete", ca, bearer, "not a discovery document"},
 		{"html", ca, bearer, "not a JSON Web Key Set"},
 		{"large", ca, bearer, "more than 1048576 bytes"},
 	} {
