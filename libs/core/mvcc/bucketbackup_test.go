@@ -44,10 +44,12 @@ func TestBackupWithInvalidBucket(t *testing.T) {
 	b := newBucketMachine(t, defaultLimits)
 	b.must(bucketCommand(t, `bucket_set {name: "a" settings {history: 3}}`))
 	for name, damage := range map[string]func(*kvpb.Bucket){
-		"another name":    func(b *kvpb.Bucket) { b.Name = "b" },
-		"another history": func(b *kvpb.Bucket) { b.Settings.History = 4 },
-		"no settings":     func(b *kvpb.Bucket) { b.Settings = nil },
-		"a large config":  func(b *kvpb.Bucket) { b.Settings.Config = make([]byte, api.MaxBucketConfigBytes+1) },
+		"another name":       func(b *kvpb.Bucket) { b.Name = "b" },
+		"another history":    func(b *kvpb.Bucket) { b.Settings.History = 4 },
+		"deleting elsewhere": func(b *kvpb.Bucket) { b.DeletingFrom = []byte("/b/k") },
+		"purging elsewhere":  func(b *kvpb.Bucket) { b.PurgingFrom = []byte("/b/k") },
+		"no settings":        func(b *kvpb.Bucket) { b.Settings = nil },
+		"a large config":     func(b *kvpb.Bucket) { b.Settings.Config = make([]byte, api.MaxBucketConfigBytes+1) },
 	} {
 		page := proto.CloneOf(b.backup())
 		damage(page.Rules[0].Owner)
