@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
@@ -65,6 +66,44 @@ func TestDirGoesOnAfterACrash(t *testing.T) {
 		}
 		if got, err := read(path, Until{}); err != nil || got != want {
 			t.Fatalf("after %d of %d bytes: %q, %v; want %q", n, len(whole), got, err, want)
+		}
+	}
+}
+
+// halfWriter writes half of its input, as a disk does that becomes full.
+type halfWriter struct{ f *os.File }
+
+func (w halfWriter) Write(p []byte) (int, error) {
+	n, err := w.f.Write(p[:len(p)/2])
+	return n, errors.Join(err, syscall.ENOSPC)
+}
+
+// A failed write leaves the file as it was at the last Sync.
+func TestDirUndoesAFailedWrite(t *testing.T) {
+	for failsIn, size := range map[string]int{"Sync": 1, "Append": 2 * writeBufferBytes} {
+		path := t.TempDir()
+		d := openDir(t, path)
+		begin(t, d, 5)
+		must.OK(t, d.Add(page(6, 6)))
+		file := d.f.Name()
+		before := must.ReadFile(t, file)
+
+		d.buf.Reset(halfWriter{d.f})
+		must.OK(t, d.Append(page(7, 7)))
+		p := page(8, 8)
+		p.Events[0].Kv.Value = make([]byte, size)
+		if err := d.Add(p); !errors.Is(err, syscall.ENOSPC) {
+			t.Errorf("%s: %v", failsIn, err)
+		}
+		must.OK(t, d.Close())
+		if after := must.ReadFile(t, file); !bytes.Equal(after, before) {
+			t.Errorf("%s: the file has %d bytes, want %d", failsIn, len(after), len(before))
+		}
+
+		d = openDir(t, path)
+		must.OK(t, errors.Join(d.Add(page(7, 7)), d.Close()))
+		if got, err := read(path, Until{}); err != nil || got != "5+0 6+1 7+1" {
+			t.Errorf("%s: the backup has %q, %v", failsIn, got, err)
 		}
 	}
 }

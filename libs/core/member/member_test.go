@@ -324,6 +324,12 @@ func TestReceivedState(t *testing.T) {
 		s.must(err)
 		return r
 	}
+	aborted := receive()
+	s.must(aborted.Abort())
+	install := &store.Install{Snapshot: m.Snapshot.Metadata, State: aborted.state}
+	if _, _, err := Install(s.store, store.Batch{Install: install, Hard: &raftpb.HardState{Term: m.Term, Commit: &p.Index}}); err == nil {
+		t.Fatal("an aborted state is installed")
+	}
 	r := receive()
 	s.in.Calls = append(s.in.Calls, func() { s.member.SnapshotReceived(r) })
 	s.step(1)

@@ -3,7 +3,29 @@ package manifest
 import (
 	"encoding/binary"
 	"testing"
+
+	"github.com/kvorum/kvorum/internal/testkit/must"
 )
+
+func TestDrop(t *testing.T) {
+	const header, a, b = "Bdgr\x00\x00\x00\x08", "\x00\x00\x00\x01crc_a", "\x00\x00\x00\x02crc_bb"
+	after := func(drop func(string) error, file string) string {
+		path := must.TempFile(t, "MANIFEST", file)
+		must.OK(t, drop(path))
+		return string(must.ReadFile(t, path))
+	}
+	for _, c := range []struct{ earlier, last, torn string }{
+		{header, "", ""}, {header, "", a[:8]}, {header + a, b, ""}, {header, a, b[:3]}, {header, a, b[:9]},
+	} {
+		file := c.earlier + c.last + c.torn
+		if got := after(DropTorn, file); got != c.earlier+c.last {
+			t.Errorf("DropTorn leaves %q of %q", got, file)
+		}
+		if got := after(DropLast, file); got != c.earlier {
+			t.Errorf("DropLast leaves %q of %q", got, file)
+		}
+	}
+}
 
 // FuzzLastRecord: a record that is appended to any file is found if and only if it is complete.
 func FuzzLastRecord(f *testing.F) {
