@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"errors"
+	"iter"
 	"testing"
 	"time"
 
@@ -53,6 +54,11 @@ func TestElection(t *testing.T) {
 	expect("a, ready")
 	if l, err := e.Leader(deadline(t)); err != nil || l.Fence != fence {
 		t.Fatalf("%+v %v", l, err)
+	}
+	observed, stopObserving := iter.Pull2(e.Observe(ctx))
+	defer stopObserving()
+	if l, err, _ := observed(); err != nil || l.Fence != fence || string(l.Value) != "a, ready" {
+		t.Fatalf("the candidate observes %+v, %v", l, err)
 	}
 	if err := e.Resign(deadline(t)); err != nil {
 		t.Fatal(err)

@@ -76,6 +76,23 @@ func TestWatchFromHistory(t *testing.T) {
 	}
 }
 
+func TestWatchInParts(t *testing.T) {
+	t.Parallel()
+	f := newFan(t)
+	f.set(func() { f.value, f.limit = make([]byte, 600<<10), 1 })
+	f.commit(true, "/a", "/b", "/c")
+	expect(t, watch(t, f, client.All(), client.From(2)), "2 /a /b /c")
+	w := watch(t, f, client.All(), client.From(2), client.InParts())
+	for _, want := range []struct {
+		events int
+		more   bool
+	}{{2, true}, {1, false}} {
+		if r, err := w.Next(deadline(t)); err != nil || r.Revision != 2 || len(r.Events) != want.events || r.More != want.more {
+			t.Fatalf("revision %d has %d events and More %t, want %+v: %v", r.Revision, len(r.Events), r.More, want, err)
+		}
+	}
+}
+
 // TestWatchLosses loses events in the ways that the rules know of.
 func TestWatchLosses(t *testing.T) {
 	t.Parallel()
