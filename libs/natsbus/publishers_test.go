@@ -1,6 +1,7 @@
 package natsbus
 
 import (
+	"runtime"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -87,6 +88,7 @@ func TestBacklogPausesPublishers(t *testing.T) {
 }
 
 func TestBacklogPausesLeafLinks(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // the pause must begin without an idle processor
 	const subject = "$JS.kvorum.API.$KV.b.k"
 	_, b := bystander(t, false)
 	h := openBacklogged(t, b, subject)

@@ -1,7 +1,9 @@
 package flowcontrol
 
 import (
+	"math"
 	"math/rand/v2"
+	"runtime"
 	"sync"
 	"testing"
 	"time"
@@ -20,6 +22,7 @@ type bus struct{ controller }
 
 // Check implements server.Authentication.
 func (b *bus) Check(c server.ClientAuthentication) bool {
+	natsx.InterceptReads(c, func(natsx.Partial) int { return math.MaxInt })
 	return b.owners.Admit(b.srv, c, Owner{User: c.GetOpts().Username}, Ordinary, 1000)
 }
 
@@ -157,7 +160,7 @@ func TestEveryPauseEnds(t *testing.T) {
 }
 
 func TestPauseReading(t *testing.T) {
-	t.Parallel()
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // the pause must begin without an idle processor
 	b := start(t, 1000)
 	nc, conn := b.dial(t, "7")
 	other, _ := b.dial(t, "7")
@@ -166,8 +169,13 @@ func TestPauseReading(t *testing.T) {
 		held := make(chan struct{})
 		signal := sync.OnceFunc(func() { close(held) })
 		go natsx.PauseReading(conn.client, func() bool { signal(); return hold() })
+		count := natsx.Counters(conn.client)
+		before, _, _ := count()
 		eventually(t, "the pause", func() bool {
 			must.OK(t, nc.Publish("kv.put.a", nil))
+			if received, _, _ := count(); received > before+100 {
+				t.Fatal("the server keeps reading")
+			}
 			select {
 			case <-held:
 				return true

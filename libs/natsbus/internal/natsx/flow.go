@@ -1,12 +1,16 @@
 package natsx
 
 import (
+	"context"
 	"reflect"
 	"sync"
 	"sync/atomic"
 	"syscall"
+	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
+
+	"github.com/kvorum/kvorum/internal/flow/wait"
 )
 
 // ClientMessages returns a function that counts the messages that the server has received from clients.
@@ -52,11 +56,13 @@ func LastRoute(c server.ClientAuthentication) func() []byte {
 	}
 }
 
-// PauseReading keeps the server from reading a connection, for as long as wait returns true and the
-// connection is open. A read that is in progress ends first. Closing the connection waits for wait.
+// PauseReading keeps the server from reading a connection, for as long as hold returns true and the
+// connection is open. A read that is in progress ends first. Closing the connection waits for hold.
 //
 // The server has no such function. This takes the lock with which Go serializes the reads of a socket.
-func PauseReading(c server.ClientAuthentication, wait func() bool) {
+// That lock is not fair: without an idle processor, the reader always takes it again first. So something
+// else must block the reader between two reads.
+func PauseReading(c server.ClientAuthentication, hold func() bool) {
 	socket, ok := Socket(c).(syscall.Conn)
 	if !ok {
 		return
@@ -65,11 +71,38 @@ func PauseReading(c server.ClientAuthentication, wait func() bool) {
 	if err != nil {
 		return
 	}
+	pending, begin := context.WithTimeout(context.Background(), interruptFor)
+	defer begin()
+	if conn, ok := socket.(*interceptedConn); ok {
+		conn.gate.Lock()
+		defer conn.gate.Unlock()
+	} else {
+		go interruptReader(pending, c)
+	}
 	_ = raw.Read(func(uintptr) bool { // both calls fail only if the connection is closed
+		begin()
 		for {
-			if raw.Control(func(uintptr) {}) != nil || !wait() {
+			if raw.Control(func(uintptr) {}) != nil || !hold() {
 				return true
 			}
 		}
 	})
+}
+
+const (
+	interruptFor     = 10 * time.Second
+	interruptHoldMax = 10 * time.Millisecond
+)
+
+// interruptReader holds the connection's mutex, which its reader takes after each read, for a moment whenever messages
+// have arrived. It is for leaf links, whose reads cannot be intercepted: the server would reset their decompression.
+func interruptReader(ctx context.Context, c server.ClientAuthentication) {
+	count := Counters(c)
+	seen, _, _ := count()
+	for wait.Sleep(ctx, interruptHoldMax) {
+		if received, _, _ := count(); received != seen {
+			seen = received
+			locked(c, func(reflect.Value) { wait.Sleep(ctx, interruptHoldMax) })
+		}
+	}
 }

@@ -48,10 +48,15 @@ type interceptedConn struct {
 	*net.TCPConn
 	partial Partial
 	before  func(Partial) (bytesMax int)
+	gate    sync.Mutex // PauseReading holds it
 }
 
 func (c *interceptedConn) Read(b []byte) (int, error) {
-	n, err := c.TCPConn.Read(b[:min(len(b), c.before(c.partial))])
+	bytesMax := c.before(c.partial)
+	c.gate.Lock()
+	b = b[:min(len(b), bytesMax)]
+	c.gate.Unlock()
+	n, err := c.TCPConn.Read(b)
 	if err != nil {
 		c.before(Partial{buffer: new([]byte)})
 	}
@@ -69,7 +74,7 @@ func InterceptReads(c server.ClientAuthentication, before func(Partial) (bytesMa
 		slot := socketField(client)
 		if socket, ok := (*slot).(*net.TCPConn); ok && *field[int64](client.FieldByName("out"), "pb") == 0 {
 			partial := Partial{field[[]byte](client, "msgBuf"), field[[]byte](client.FieldByName("pa"), "subject"), field[[]byte](client.FieldByName("pa"), "reply")}
-			*slot = &interceptedConn{socket, partial, before}
+			*slot = &interceptedConn{TCPConn: socket, partial: partial, before: before}
 		}
 	})
 }
