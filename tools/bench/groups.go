@@ -205,7 +205,7 @@ func groups() []tableOf {
 			spread("restart s", restartTime), median("slowest s", restartMost), median("watch after s", watchTime), median("MB anonymous after", memoryAfter),
 		}},
 		{"Backup and restore, and the space of deleted keys", []string{"backup/"}, spentColumns()},
-		{"Idle", []string{"idle"}, []column{
+		{"Idle and light loads", []string{"idle", "light"}, []column{
 			spread("CPU % of a core", result.cpuPercent), median("MB anonymous, node", nodeMemory), median("MB resident, node", nodeResident),
 		}},
 	}
