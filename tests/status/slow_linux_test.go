@@ -112,6 +112,10 @@ func olderNodes(t *testing.T) {
 		c := harness.StartFrom(t, programs, harness.Options{Nodes: 1, Fanouts: 1})
 		await(t, healthy, via(c))
 		c.Fanouts[0].Kill()
-		await(t, `Warning: no fan-out is connected`, via(c))
+		level := "Warning"
+		if harness.IsRelease(programs, 6) { // its nodes report that they have had a fan-out
+			level = "Degraded"
+		}
+		await(t, level+`: no fan-out is connected`, via(c))
 	})
 }
