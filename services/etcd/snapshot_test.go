@@ -126,7 +126,7 @@ func TestWhoMaySaveSnapshots(t *testing.T) {
 	}
 	must.Get(s.etcd.RoleGrantPermission(ctx, "all", "\x00", "\x00", clientv3.PermissionType(clientv3.PermRead)))
 	for name, roles := range map[string][]string{"job": {auth.BackupRole, "all"}, "reader": {"all"}, "partial": {auth.BackupRole, "ann"}} {
-		must.Get(s.etcd.UserAdd(ctx, name, name))
+		addUser(t, s.etcd, name)
 		for _, role := range roles {
 			must.Get(s.etcd.UserGrantRole(ctx, name, role))
 		}

@@ -2,19 +2,29 @@ package etcd
 
 import (
 	"context"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"strings"
 	"testing"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v3lock/v3lockpb"
+	"golang.org/x/crypto/bcrypt"
 	"google.golang.org/grpc/metadata"
 
 	"github.com/kvorum/kvorum/internal/testkit/must"
 )
+
+// addUser adds a user whose password is the name. On a very slow machine, a hash at the default cost outlasts the request.
+func addUser(t *testing.T, c *clientv3.Client, name string) {
+	t.Helper()
+	hash := base64.StdEncoding.EncodeToString(must.Get(bcrypt.GenerateFromPassword([]byte(name), bcrypt.MinCost)))
+	must.OK(t, must.Err(clientv3.RetryAuthClient(c).UserAdd(testContext(t), &pb.AuthUserAddRequest{Name: name, HashedPassword: hash})))
+}
 
 // addUsers makes root, and ann, who may read and write what begins with a. Passwords are the
 // names.
@@ -22,7 +32,7 @@ func addUsers(t *testing.T, c *clientv3.Client) {
 	t.Helper()
 	ctx := testContext(t)
 	for _, name := range []string{"root", "ann"} {
-		must.OK(t, must.Err(c.UserAdd(ctx, name, name)))
+		addUser(t, c, name)
 		must.OK(t, must.Err(c.RoleAdd(ctx, name)))
 		must.OK(t, must.Err(c.UserGrantRole(ctx, name, name)))
 	}
