@@ -85,7 +85,7 @@ func (c *compactor) run() {
 			if !c.hasRoom(0) {
 				keep = 0 // writes wait for it
 			}
-			err := c.merge(level, keep)
+			err := c.mergePicked(level, keep, c.picker())
 			switch {
 			case err == nil:
 				warned = false
@@ -125,9 +125,14 @@ func (c *compactor) fullest() int {
 
 var errStopped = errors.New("badgerstore: the state was closed during a merge")
 
-// merge merges tables of a level into a lower one, and leaves keep bytes of the reserve. With keep 0
+// merge merges the oldest tables of a level. MergeDown relies on that order.
+func (c *compactor) merge(level int, keep uint64) error {
+	return c.mergePicked(level, keep, oldestTable)
+}
+
+// mergePicked merges tables of a level into a lower one, and leaves keep bytes of the reserve. With keep 0
 // it starts even without space for a full copy, because the output may be smaller.
-func (c *compactor) merge(level int, keep uint64) (err error) {
+func (c *compactor) mergePicked(level int, keep uint64, pick tablePicker) (err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	defer datadir.Guard(c.dir, &err)
@@ -135,7 +140,7 @@ func (c *compactor) merge(level int, keep uint64) (err error) {
 		return err
 	}
 	defer c.wakeWriters(false)
-	job := pickMerge(c.db, level)
+	job := pickMerge(c.db, level, pick)
 	if job == nil {
 		return nil
 	}

@@ -2,7 +2,6 @@ package lsm
 
 import (
 	"bytes"
-	"cmp"
 	"slices"
 
 	"github.com/dgraph-io/badger/v4"
@@ -48,8 +47,8 @@ func (m *mergeJob) advance(key []byte) {
 }
 
 // pickMerge returns the next merge of a level, or nil if the level is empty. It picks all of level 0,
-// whose tables overlap, and otherwise the oldest table with the rest of its run (see splitter).
-func pickMerge(db *badger.DB, level int) *mergeJob {
+// whose tables overlap, and otherwise one table with the rest of its run (see splitter).
+func pickMerge(db *badger.DB, level int, pick tablePicker) *mergeJob {
 	upper := badgerx.Tables(db, level)
 	if len(upper) == 0 {
 		return nil
@@ -60,8 +59,7 @@ func pickMerge(db *badger.DB, level int) *mergeJob {
 		m.to = slices.IndexFunc(levels, func(l badger.LevelInfo) bool { return l.IsBaseLevel })
 		slices.Reverse(m.upper) // the iterator needs the newest first
 	} else {
-		oldest := slices.MinFunc(upper, func(a, b *table.Table) int { return cmp.Compare(a.MaxVersion(), b.MaxVersion()) })
-		m.upper = rangeOf([]*table.Table{oldest}).overlapped(upper)
+		m.upper = rangeOf([]*table.Table{pick(upper, badgerx.Tables(db, m.to))}).overlapped(upper)
 	}
 	r := rangeOf(m.upper)
 	m.lower = r.overlapped(badgerx.Tables(db, m.to))

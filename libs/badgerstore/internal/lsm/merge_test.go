@@ -45,7 +45,8 @@ func TestMerges(t *testing.T) {
 		}
 		for level := range 6 {
 			if rng.IntN(3) == 0 {
-				ok(t, s.pending.compactor.merge(level, 0))
+				pick := []tablePicker{oldestTable, leastOverlappingTable}[round%2]
+				ok(t, s.pending.compactor.mergePicked(level, 0, pick))
 			}
 		}
 		deepest = max(deepest, checkLevels(t, s))

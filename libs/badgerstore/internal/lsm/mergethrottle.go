@@ -42,5 +42,10 @@ func (c *compactor) urgent() bool {
 		return true
 	}
 	c.space.Merges.RUnlock()
-	return c.stopped() || len(badgerx.Tables(c.db, 0)) > c.db.Opts().NumLevelZeroTables*5/4
+	return c.stopped() || c.hasBacklog()
+}
+
+// hasBacklog reports whether level 0 has grown well beyond the size at which its merge is due.
+func (c *compactor) hasBacklog() bool {
+	return len(badgerx.Tables(c.db, 0)) > c.db.Opts().NumLevelZeroTables*5/4
 }

@@ -11,7 +11,7 @@ import (
 // which the merge needs, and would wait forever for a compactor that has failed.
 
 // slowdownBytes of writes are delayed by a microsecond, times the square of the number of tables in
-// level 0 beyond those that start a merge. That allows about 6 MB/s just before a stall.
+// level 0 beyond those that start a merge.
 const slowdownBytes = 32 << 10
 
 // slowDown delays a large write while merges lag. A stall would block all requests for a whole merge of
@@ -20,16 +20,24 @@ func (c *compactor) slowDown(bytes int) {
 	if bytes < slowdownBytes {
 		return
 	}
-	excess := max(len(badgerx.Tables(c.db, 0))-c.db.Opts().NumLevelZeroTables, 0)
+	tables, trigger := len(badgerx.Tables(c.db, 0)), c.db.Opts().NumLevelZeroTables
+	excess := max(tables-trigger, 0)
 	delay := time.Duration(bytes/slowdownBytes*excess*excess) * time.Microsecond
+	// That delay alone would allow 6 MB/s just before a stall, which is more than a large store on a slow disk can merge.
+	if room := max(c.stallTables()-tables, 1); room < trigger {
+		delay = delay * time.Duration(trigger) / time.Duration(room)
+	}
 	if delay >= wait.PauseMin {
 		c.sleep(min(delay, wait.PauseMax))
 	}
 }
 
+// stallTables is the number of tables in level 0 at which writes stall.
+func (c *compactor) stallTables() int { return 3 * (c.db.Opts().NumLevelZeroTables + 1) }
+
 // hasRoom reports whether level 0 has fewer tables than its limit plus slack.
 func (c *compactor) hasRoom(slack int) bool {
-	return len(badgerx.Tables(c.db, 0)) < 3*(c.db.Opts().NumLevelZeroTables+1)+slack
+	return len(badgerx.Tables(c.db, 0)) < c.stallTables()+slack
 }
 
 // awaitRoom returns when level 0 has room or the compactor has exited.

@@ -30,7 +30,8 @@ func TestLargeWritesSlowDownBeforeAStall(t *testing.T) {
 			t.Fatalf("a small write is delayed by %v at %d tables", delay, tables)
 		}
 	}
-	if len(delays) != 4 || delays[0] != 0 || delays[1] != 0 || delays[2] == 0 || delays[3] != 4*delays[2] {
+	// The last write has twice the excess of the one before, and room for only 3 of 36 tables.
+	if len(delays) != 4 || delays[0] != 0 || delays[1] != 0 || delays[2] == 0 || delays[3] != 4*12*delays[2] {
 		t.Errorf("delays at multiples of %d tables: %v", DefaultNewTables, delays)
 	}
 }
