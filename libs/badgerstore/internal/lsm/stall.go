@@ -44,7 +44,10 @@ func (c *compactor) hasRoom(slack int) bool {
 func (c *compactor) awaitRoom() {
 	c.progress.L.Lock()
 	defer c.progress.L.Unlock()
-	for !c.exited && !c.hasRoom(0) {
+	for first := true; !c.exited && !c.hasRoom(0); first = false {
+		if first {
+			c.logger.Warn("writes are stalled until tables have been merged: the disk is too slow for the write rate, or full", "dir", c.dir)
+		}
 		c.notify()
 		c.progress.Wait()
 	}
