@@ -69,6 +69,10 @@ func (b *Bus) Reachable(id uint64) bool {
 	return p != nil && p.heard.Load() != 0 && b.silent(p) < b.cfg.timing().PeerSilence()+p.link.lastRoundTrip()
 }
 
+// needsProbe reports whether a peer has been silent for too long to wait for the next tick. The answer to the last
+// tick's probe is a little less than probeEvery old, and would be almost ReachableWithin old by then.
+func needsProbe(silent time.Duration) bool { return silent >= probeEvery*3/4 }
+
 // watch keeps an eye on one peer: it tells the handler once when the peer is
 // lost, and again only after it has been heard since.
 func (b *Bus) watch(p *peer) {
@@ -97,7 +101,7 @@ func (b *Bus) watch(p *peer) {
 		case <-tick.C:
 			tick.Reset(wait.Aligned(probeEvery))
 			now := time.Since(b.start)
-			if b.silent(p) >= probeEvery || asked == 0 || now-asked >= measureEvery || p.link.lastRoundTrip() > distantRoundTrip {
+			if needsProbe(b.silent(p)) || asked == 0 || now-asked >= measureEvery || p.link.lastRoundTrip() > distantRoundTrip {
 				asked = now
 				_ = b.goroutine(func() { b.measuredProbe(p) }) // fails while the bus closes
 			}
