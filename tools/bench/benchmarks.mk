@@ -49,7 +49,7 @@ backup: ## backup, restore and disk space beside etcd, for a million keys, in to
 
 GB ?= 20
 
-large: build ## a store of 20 GB under load: joins, maintenance, a backup, a restart; needs 80 GB of disk (make bench NAME=large GB=2)
+large: build ## a store of 20 GB under load: joins, maintenance, a backup, a restart; needs 95 GB of disk (make bench NAME=large GB=2)
 	mkdir -p bin/bench
 	cd tools/bench && GOWORK=off go run ./large --bin ../../bin --dir $(RESULTS) --gigabytes $(GB) --keys $(or $(LARGE_KEYS),0) \
 		--markdown $(RESULTS)/large.md $(FLAGS)

@@ -9,10 +9,10 @@ import (
 
 func TestCheckSpace(t *testing.T) {
 	o := options{gigabytes: 20}
-	if _, err := checkSpace(o, 80*giga); err != nil {
-		t.Errorf("with 80 GB free: %v", err)
+	if _, err := checkSpace(o, 95*giga); err != nil {
+		t.Errorf("with 95 GB free: %v", err)
 	}
-	if _, err := checkSpace(o, 40*giga); err == nil || !strings.Contains(err.Error(), "enough for 9.4 GB") {
+	if _, err := checkSpace(o, 40*giga); err == nil || !strings.Contains(err.Error(), "enough for 7.8 GB") {
 		t.Errorf("with 40 GB free: %v", err)
 	}
 }

@@ -28,8 +28,9 @@ type options struct {
 
 const (
 	giga = 1e9
-	// A node takes diskFactor times the data, and diskBase for its log, merges and --min-free-bytes.
-	diskFactor = 1.25
+	// A node takes diskFactor times the data, including the history of the steady load, and diskBase for its log, merges
+	// and --min-free-bytes.
+	diskFactor = 1.5
 	diskBase   = 1.5 * giga
 )
 
