@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
@@ -101,5 +102,28 @@ func TestBacklogPausesLeafLinks(t *testing.T) {
 		return anyPaused(b) && sent > h.plain.Load()+50
 	})
 	h.bytes.Store(0)
+	waittest.Until(t, "all messages", func() bool { return h.plain.Load() == sent })
+}
+
+// The hub's PINGs wait behind the unread writes, which would be lost if it closed the link.
+func TestPausedLeafLinkOutlastsTheHubsPings(t *testing.T) {
+	t.Parallel()
+	const subject = "$JS.kvorum.API.$KV.b.k"
+	_, b := bystander(t, false)
+	h := openBacklogged(t, b, subject)
+	hub := natstest.Start(t, &server.Options{LeafNode: natstest.LeafOf(b.cfg.Doors.Leaf), PingInterval: time.Second, MaxPingsOut: 4})
+	waittest.Until(t, "the link", func() bool { return hub.GlobalAccount().SubscriptionInterest(subject) })
+	link := must.Get(hub.Leafz(nil)).Leafs[0].ID
+	nc, sent := connect.NATS(t, hub.ClientURL()), int64(0)
+	waittest.Until(t, "a pause", func() bool {
+		must.OK(t, nc.Publish(subject, nil))
+		sent++
+		return anyPaused(b) && sent > h.plain.Load()+50
+	})
+	waittest.Until(t, "the end of the longest pause", func() bool { return !anyPaused(b) })
+	h.bytes.Store(0)
+	if hub.GetLeafNode(link) == nil {
+		t.Fatal("the hub has closed the link")
+	}
 	waittest.Until(t, "all messages", func() bool { return h.plain.Load() == sent })
 }

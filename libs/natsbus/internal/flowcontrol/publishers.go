@@ -2,6 +2,7 @@ package flowcontrol
 
 import (
 	"bytes"
+	"context"
 	"math"
 	"math/rand/v2"
 	"sync"
@@ -10,6 +11,7 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 
 	"github.com/kvorum/kvorum/internal/flow/fair"
+	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
 )
 
@@ -24,6 +26,8 @@ const (
 	publisherReadBytes = 4 << 10
 	// leafPauseMax is below nats-server's default write_deadline, after which a hub would close the link.
 	leafPauseMax = 8 * time.Second
+	// keepAliveEvery is well below the ping_interval that "kvorum nats-config" gives a hub.
+	keepAliveEvery = 250 * time.Millisecond
 )
 
 // Publishers pauses the senders of plain KeyValue writes, those without a reply subject, while the node has
@@ -75,16 +79,26 @@ func (p *Publishers) pauseLeafs(srv *server.Server, account string) {
 		if _, pausing := p.paused.LoadOrStore(link.ID, nil); !pausing {
 			go func() {
 				defer p.paused.Delete(link.ID)
-				natsx.PauseReading(c, func() bool {
-					time.Sleep(pollMin)
-					return p.exceeds(clientPart) && time.Now().Before(end)
-				})
+				p.pauseLeaf(c, end)
 			}()
 		}
 	}
 	for p.exceeds(leafPart) {
 		time.Sleep(pollMin)
 	}
+}
+
+// pauseLeaf returns when the backlog is small, or at end. If the link closed meanwhile, its unread writes would be lost.
+func (p *Publishers) pauseLeaf(c server.ClientAuthentication, end time.Time) {
+	paused, resume := context.WithDeadline(context.Background(), end)
+	defer resume()
+	go func() {
+		natsx.KeepAlive(c)
+		for wait.Sleep(paused, keepAliveEvery) {
+			natsx.KeepAlive(c)
+		}
+	}()
+	natsx.PauseReading(c, func() bool { return wait.Sleep(paused, pollMin) && p.exceeds(clientPart) })
 }
 
 // Publisher is the state of a client. Only the goroutine that reads the connection uses it.

@@ -102,12 +102,15 @@ func SetMaxSubscriptions(c server.ClientAuthentication, n int) {
 // Closing the connection sends it.
 func QueueError(c server.ClientAuthentication, refusal error) {
 	line := []byte("-ERR '" + refusal.Error() + "'\r\n")
-	locked(c, func(client reflect.Value) {
-		out := client.FieldByName("out")
-		pending := field[net.Buffers](out, "nb")
-		*pending = append(*pending, line)
-		*field[int64](out, "pb") += int64(len(line))
-	})
+	locked(c, func(client reflect.Value) { queueLine(client, line) })
+}
+
+// queueLine adds a line to the output of a locked client.
+func queueLine(client reflect.Value, line []byte) {
+	out := client.FieldByName("out")
+	pending := field[net.Buffers](out, "nb")
+	*pending = append(*pending, line)
+	*field[int64](out, "pb") += int64(len(line))
 }
 
 // RequestPing makes the server forget the round-trip time of a client. It then sends a PING as soon

@@ -82,6 +82,7 @@ var privateFields = []privateField{
 	fieldOf[int64]("routes.out.pb"),
 	fieldOf[time.Duration]("routes.out.wdl"),
 	fieldOf[net.Buffers]("routes.out.nb"),
+	fieldOf[*sync.Cond]("routes.out.sg"),
 	fieldOf[string]("routes.leaf.remoteAccName"),
 	fieldOf[string]("routes.leaf.remoteServer"),
 	fieldOf[*server.Account]("routes.acc"),
