@@ -28,6 +28,9 @@ const (
 	leafPauseMax = 8 * time.Second
 	// keepAliveEvery is well below the ping_interval that "kvorum nats-config" gives a hub.
 	keepAliveEvery = 250 * time.Millisecond
+	// keepAliveFor includes time after the pause: TCP may take as long again to resume, and the hub's PINGs are
+	// behind all that it has buffered.
+	keepAliveFor = 3 * leafPauseMax
 )
 
 // Publishers pauses the senders of plain KeyValue writes, those without a reply subject, while the node has
@@ -37,6 +40,7 @@ type Publishers struct {
 	backlog    func() int64
 	paused     sync.Map // has the ids of connections
 	limited    sync.Map // has the accounts for which pauseLeafs runs
+	keptAlive  sync.Map // has a *context.CancelFunc for the id of each link for which keepAlive runs
 }
 
 // NewPublishers returns the limit of one server. backlog returns the bytes of unfinished plain writes, for
@@ -79,7 +83,11 @@ func (p *Publishers) pauseLeafs(srv *server.Server, account string) {
 		if _, pausing := p.paused.LoadOrStore(link.ID, nil); !pausing {
 			go func() {
 				defer p.paused.Delete(link.ID)
-				p.pauseLeaf(c, end)
+				go p.keepAlive(c)
+				natsx.PauseReading(c, func() bool {
+					time.Sleep(pollMin)
+					return p.exceeds(clientPart) && time.Now().Before(end)
+				})
 			}()
 		}
 	}
@@ -88,17 +96,19 @@ func (p *Publishers) pauseLeafs(srv *server.Server, account string) {
 	}
 }
 
-// pauseLeaf returns when the backlog is small, or at end. If the link closed meanwhile, its unread writes would be lost.
-func (p *Publishers) pauseLeaf(c server.ClientAuthentication, end time.Time) {
-	paused, resume := context.WithDeadline(context.Background(), end)
-	defer resume()
-	go func() {
+// keepAlive keeps a paused link from being closed as stale, which would lose its unread writes. The link's next
+// pause takes over.
+func (p *Publishers) keepAlive(c server.ClientAuthentication) {
+	ctx, cancel := context.WithTimeout(context.Background(), keepAliveFor)
+	defer cancel()
+	if previous, found := p.keptAlive.Swap(c.GetID(), &cancel); found {
+		(*previous.(*context.CancelFunc))()
+	}
+	defer p.keptAlive.CompareAndDelete(c.GetID(), &cancel)
+	natsx.KeepAlive(c)
+	for wait.Sleep(ctx, keepAliveEvery) {
 		natsx.KeepAlive(c)
-		for wait.Sleep(paused, keepAliveEvery) {
-			natsx.KeepAlive(c)
-		}
-	}()
-	natsx.PauseReading(c, func() bool { return wait.Sleep(paused, pollMin) && p.exceeds(clientPart) })
+	}
 }
 
 // Publisher is the state of a client. Only the goroutine that reads the connection uses it.
