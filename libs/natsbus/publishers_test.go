@@ -16,6 +16,7 @@ import (
 	"github.com/kvorum/kvorum/internal/testkit/waittest"
 	"github.com/kvorum/kvorum/libs/certs"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/localroute"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/testkit"
 )
 
@@ -126,4 +127,17 @@ func TestPausedLeafLinkOutlastsTheHubsPings(t *testing.T) {
 		t.Fatal("the hub has closed the link")
 	}
 	waittest.Until(t, "all messages", func() bool { return h.plain.Load() == sent })
+}
+
+func TestKeepAliveEndsWithTheLink(t *testing.T) {
+	_, b := bystander(t, false)
+	srv := b.server.NATS
+	hub := natstest.Start(t, &server.Options{LeafNode: natstest.LeafOf(b.cfg.Doors.Leaf)})
+	waittest.Until(t, "the link", func() bool { return srv.NumLeafNodes() == 1 })
+	link := srv.GetLeafNode(must.Get(srv.Leafz(nil)).Leafs[0].ID)
+	if !natsx.KeepAlive(link) {
+		t.Fatal("an open link counts as closed")
+	}
+	hub.Shutdown()
+	waittest.Until(t, "a closed link", func() bool { return !natsx.KeepAlive(link) })
 }

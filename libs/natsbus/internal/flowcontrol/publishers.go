@@ -105,10 +105,7 @@ func (p *Publishers) keepAlive(c server.ClientAuthentication) {
 		(*previous.(*context.CancelFunc))()
 	}
 	defer p.keptAlive.CompareAndDelete(c.GetID(), &cancel)
-	natsx.KeepAlive(c)
-	for wait.Sleep(ctx, keepAliveEvery) {
-		natsx.KeepAlive(c)
-	}
+	wait.Poll(ctx, keepAliveEvery, func() bool { return !natsx.KeepAlive(c) })
 }
 
 // Publisher is the state of a client. Only the goroutine that reads the connection uses it.

@@ -27,7 +27,7 @@
 //   - stats.inClientMsgs of the server, and stats.inMsgs and outMsgs of a client: ClientMessages and Counters.
 //   - client.in.subs and msgs, which are reset after each read: LastRead.
 //   - client.in.rts, which keeps the routes of a message until the next one: LastRoute.
-//   - client.out.sg, which wakes the writer, and client.ping.out, which any PONG resets: KeepAlive.
+//   - client.out.sg, which wakes the writer and is nil after a close, and client.ping.out, which any PONG resets: KeepAlive.
 //   - A client's goroutine holds no lock while it reads from client.nc, and takes client.mu after each read: PauseReading.
 //
 // # Unexported fields (reads.go)

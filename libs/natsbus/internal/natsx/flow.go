@@ -110,11 +110,16 @@ func interruptReader(ctx context.Context, c server.ClientAuthentication) {
 // KeepAlive keeps both ends from closing a leaf link as stale, while PINGs and PONGs wait behind its unread
 // messages. It sends an unsolicited PONG, and counts at most one of the server's own PINGs as unanswered.
 // It must not be called by the hold function of PauseReading, which a close awaits under the same mutex.
-func KeepAlive(c server.ClientAuthentication) {
+func KeepAlive(c server.ClientAuthentication) (open bool) {
 	locked(c, func(client reflect.Value) {
+		writer := *field[*sync.Cond](client.FieldByName("out"), "sg")
+		if open = writer != nil; !open {
+			return
+		}
 		unanswered := field[int](client.FieldByName("ping"), "out")
 		*unanswered = min(*unanswered, 1)
 		queueLine(client, []byte("PONG\r\n"))
-		(*field[*sync.Cond](client.FieldByName("out"), "sg")).Signal()
+		writer.Signal()
 	})
+	return open
 }
