@@ -85,9 +85,11 @@ func TestClocks(t *testing.T) {
 		b.compareClocks(p, fmt.Sprint(sent.Add(d).UnixNano()), sent, 0)
 	}
 	for d, says := range map[time.Duration]string{time.Hour: "1h0m0s ahead", -time.Minute: "1m0s behind", clocksApart / 2: ""} {
-		tell(d)
-		if got := b.Trouble(2); !strings.Contains(got, says) || says == "" && got != "" {
-			t.Errorf("%s: %q", d, got)
-		}
+		// The answer to a regular probe may replace the offset before it is read.
+		mustEventually(t, fmt.Sprintf("an offset of %s is reported as %q", d, says), func() bool {
+			tell(d)
+			got := b.Trouble(2)
+			return strings.Contains(got, says) && (says != "" || got == "")
+		})
 	}
 }
