@@ -46,7 +46,7 @@ func (c *compactor) awaitRoom() {
 	defer c.progress.L.Unlock()
 	for first := true; !c.exited && !c.hasRoom(0); first = false {
 		if first {
-			c.logger.Warn("writes are stalled until tables have been merged: the disk is too slow for the write rate, or full", "dir", c.dir)
+			c.logger.Warn("writes are stalled until tables have been merged: check the disk's speed and free space, and the CPU load", "dir", c.dir)
 		}
 		c.notify()
 		c.progress.Wait()
