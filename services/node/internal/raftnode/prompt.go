@@ -23,6 +23,8 @@ const (
 type promptness struct {
 	ended atomic.Pointer[chan struct{}] // nil while the node is not prompt
 	asked atomic.Bool                   // Prompt was called since the last check
+	// backlog is set if the last check found unapplied entries that were already committed at the check before.
+	backlog atomic.Bool
 
 	// Owned by the caller of check.
 	commit    uint64 // at the last check
@@ -47,7 +49,9 @@ func (n *Node) checkPromptness(usual time.Duration) {
 
 // check is called periodically. following says that the node has a leader, and is not known to be behind it.
 func (p *promptness) check(now time.Time, following bool, commit, applied uint64) {
-	if applied < p.commit {
+	backlog := applied < p.commit
+	p.backlog.Store(backlog)
+	if backlog {
 		p.lateUntil = now.Add(lateFor)
 	}
 	p.commit = commit

@@ -13,16 +13,16 @@ func TestPromptness(t *testing.T) {
 		after           time.Duration
 		following       bool
 		commit, applied uint64
-		want            bool
+		want, backlog   bool
 	}{
-		{"at the start", 0, false, 0, 0, false},
-		{"with new entries", time.Second, true, 5, 3, true},
-		{"those are applied", time.Second, true, 9, 5, true},
-		{"without a leader", time.Second, false, 9, 9, false},
-		{"with a new leader", time.Second, true, 10, 9, true},
-		{"an entry waits", time.Second, true, 10, 9, false},
-		{"soon after that", lateFor / 2, true, 10, 10, false},
-		{"long after that", lateFor / 2, true, 10, 10, true},
+		{"at the start", 0, false, 0, 0, false, false},
+		{"with new entries", time.Second, true, 5, 3, true, false},
+		{"those are applied", time.Second, true, 9, 5, true, false},
+		{"without a leader", time.Second, false, 9, 9, false, false},
+		{"with a new leader", time.Second, true, 10, 9, true, false},
+		{"an entry waits", time.Second, true, 10, 9, false, true},
+		{"soon after that", lateFor / 2, true, 10, 10, false, false},
+		{"long after that", lateFor / 2, true, 10, 10, true, false},
 	} {
 		ended, was := n.Prompt()
 		now = now.Add(step.after)
@@ -35,6 +35,9 @@ func TestPromptness(t *testing.T) {
 		}
 		if _, got := n.Prompt(); got != step.want || closed != (was && !step.want) {
 			t.Errorf("%s: prompt is %v, and waiting polls end: %v", step.name, got, closed)
+		}
+		if got := n.promptness.backlog.Load(); got != step.backlog {
+			t.Errorf("%s: backlog is %v", step.name, got)
 		}
 	}
 }
