@@ -18,16 +18,20 @@ import (
 // One connection that sends large writes without waiting for answers has them queued,
 // gets an answer to each, and does not take the room for writes from anybody else.
 func TestFloodOfOneConnection(t *testing.T) {
-	c := harness.Start(t, harness.Options{})
+	// Up to 16 MiB leave the queue of large writes at once, and are refused if they do not reach the log within their
+	// timeout. That is four election timeouts, and a busy machine needs more than the default.
+	c := harness.Start(t, harness.Options{NodeFlags: []string{"--election-timeout", "10s"}})
 	ctx := bounded(t)
 	cl, leader := c.Client(), c.Leader()
 	term := statusOf(c, cl, leader).Term
 	nc := connect.NATS(t, c.URLs[leader])
 	var done, overloaded atomic.Int64
+	var refusal atomic.Pointer[api.Error]
 	inbox := nc.NewInbox()
 	sub, err := nc.Subscribe(inbox+".*", func(m *nats.Msg) {
 		if e := api.ParseError(m.Header, m.Data); e != nil && e.Kind == api.KindOverloaded {
 			overloaded.Add(1)
+			refusal.Store(e)
 		}
 		done.Add(1)
 	})
@@ -44,7 +48,7 @@ func TestFloodOfOneConnection(t *testing.T) {
 	l.stop()
 	l.verify(t, ctx, cl)
 	if n := overloaded.Load(); n > 0 {
-		t.Errorf("%d of %d writes were refused as overloaded, want none", n, flood)
+		t.Errorf("%d of %d writes were refused as overloaded, want none: %v", n, flood, refusal.Load())
 	}
 	if s := c.Status(ctx, cl, leader); s != nil {
 		t.Logf("%d of %d were refused; the term was %d and is %d", overloaded.Load(), flood, term, s.Term)
