@@ -86,7 +86,11 @@ func listed(t *testing.T, location string) string {
 func TestEveryProvider(t *testing.T) {
 	large := pageAt(7)
 	large.Kvs = []*kvpb.KeyValue{{Key: []byte("k"), Value: make([]byte, 1<<20)}}
-	for _, rule := range s3test.Rules {
+	rules := s3test.Rules
+	if testing.Short() {
+		rules = rules[:2]
+	}
+	for _, rule := range rules {
 		t.Run(rule.Name, func(t *testing.T) {
 			s3test.Use(t).Enforce(rule)
 			single := "s3://" + s3test.Bucket + "/" + s3test.Prefix + "monday.backup"

@@ -19,6 +19,9 @@ func TestBucket(t *testing.T) {
 			t.Fatalf("%v\n%s", err, strings.Join(o.Flags(), " "))
 		}
 		all.Add(r)
+		if testing.Short() {
+			return
+		}
 	}
 	if all.Duplicates < 50 || all.BulkSteps < 10 || all.Snapshots == 0 {
 		t.Errorf("the runs had %d duplicates, %d bulk steps and %d snapshots", all.Duplicates, all.BulkSteps, all.Snapshots)

@@ -74,6 +74,9 @@ func TestJourneys(t *testing.T) {
 		if led < 3 || len(beheaded) < 7 {
 			t.Errorf("seed %d: %d leaders were to go, the voters were %v", seed, led, beheaded)
 		}
+		if testing.Short() {
+			return
+		}
 	}
 	for i, n := range all.Faults {
 		if n == 0 {

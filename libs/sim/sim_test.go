@@ -28,7 +28,10 @@ var seeds = []struct {
 
 func TestSeeds(t *testing.T) {
 	var all sim.Report
-	for _, s := range seeds {
+	for i, s := range seeds {
+		if testing.Short() && i == 3 {
+			return
+		}
 		o := sim.Draw(s.seed, s.millis)
 		if s.found != "" {
 			o.Upgrade, o.Priority = 0, 0 // as when it was found
@@ -68,6 +71,9 @@ func TestSeeds(t *testing.T) {
 // is survived.
 func TestEveryFault(t *testing.T) {
 	for i, name := range sim.FaultNames() {
+		if testing.Short() && i%4 != 0 {
+			continue
+		}
 		o := sim.Draw(uint64(100+i), 15_000)
 		o.Nodes, o.HarmMillis, o.Faults = 3, 1000, sim.Weights{}
 		o.KV, o.Watchers, o.Leases, o.Locks, o.Members = 1, 1, 0, 0, 0
@@ -97,7 +103,10 @@ func TestSameSeed(t *testing.T) {
 		}
 		return r
 	}
-	const count = 4
+	count := 4
+	if testing.Short() {
+		count = 2
+	}
 	trace := func(seed uint64, r sim.Report) string { return fmt.Sprintf("trace of %d: %d\n", seed, r.Trace) }
 	if os.Getenv(asked) != "" {
 		for seed := range uint64(count) {
@@ -105,7 +114,7 @@ func TestSameSeed(t *testing.T) {
 		}
 		return
 	}
-	other := exec.Command(os.Args[0], "-test.run=^TestSameSeed$")
+	other := exec.Command(os.Args[0], "-test.run=^TestSameSeed$", fmt.Sprint("-test.short=", testing.Short()))
 	other.Env = append(os.Environ(), asked+"=1")
 	elsewhere, err := other.Output()
 	if err != nil {

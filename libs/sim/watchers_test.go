@@ -12,12 +12,15 @@ import (
 func TestWatches(t *testing.T) {
 	t.Run("streams", func(t *testing.T) {
 		all := runWatches(t, 0)
+		if testing.Short() {
+			return
+		}
 		if all.Streams < 300 || all.StoredPages < 20 || all.CompactedStreams == 0 || all.Subscriptions < 300 || all.Received < 5000 || all.Resent < 100 {
 			t.Errorf("too little happened: %+v", all)
 		}
 	})
 	t.Run("broadcast", func(t *testing.T) {
-		if all := runWatches(t, 1); all.Publishers < 30 || all.Handovers == 0 {
+		if all := runWatches(t, 1); !testing.Short() && (all.Publishers < 30 || all.Handovers == 0) {
 			t.Errorf("only %d publishers and %d handovers", all.Publishers, all.Handovers)
 		}
 	})
@@ -37,6 +40,9 @@ func runWatches(t *testing.T, broadcast int64) (all sim.Report) {
 			t.Errorf("%v\n%s", err, strings.Join(o.Flags(), " "))
 		}
 		all.Add(r)
+		if testing.Short() && seed == 2 {
+			return all
+		}
 	}
 	t.Logf("%+v", all)
 	// What does not happen shows nothing.
