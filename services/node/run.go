@@ -208,10 +208,12 @@ func serve(ctx context.Context, cfg *Config, view *cluster.View, m *metrics) (er
 	n.handOver(gateway)
 	stop(nil)
 	wg.Wait()
-	if errors.Is(context.Cause(work), context.Canceled) {
-		if err := n.raft.FinalCheckpoint(); err != nil {
-			cfg.Logger.Warn("no checkpoint at the stop: the next start replays the log", "error", err)
-		}
+	failure := context.Cause(work)
+	if errors.Is(failure, context.Canceled) {
+		failure = n.raft.FinalCheckpoint()
+	}
+	if failure != nil && !errors.Is(failure, cluster.ErrRemoved) {
+		cfg.Logger.Warn("no checkpoint at the stop: the next start replays the log", "error", failure)
 	}
 	return nil
 }

@@ -86,6 +86,7 @@ type Router struct {
 	readsHere, writesHere         atomic.Bool   // it is this node
 	writeTerm                     atomic.Uint64 // see WriteTerm
 	leaving                       bool
+	draining                      bool                 // the connections take no more subscriptions
 	writes                        []*nats.Subscription // while this node takes writes
 	leads                         []*nats.Subscription // while it serves as leader
 }
@@ -331,6 +332,9 @@ func (s *Router) follow() error {
 	if s.follows != nil && *s.follows == now {
 		return nil
 	}
+	if s.draining {
+		return s.direct(now)
+	}
 	if err := s.toggle(&s.shared, !now.Standby, s.subscribeShared); err != nil {
 		return err
 	}
@@ -428,6 +432,9 @@ func (s *Router) Leave() error {
 
 // Drain unsubscribes and waits until the requests that had arrived are handled.
 func (s *Router) Drain(ctx context.Context) error {
+	s.mu.Lock()
+	s.draining = true
+	s.mu.Unlock()
 	conns := []*nats.Conn{s.conn, s.reserved, s.writeConn}
 	done := make(chan struct{}, len(conns))
 	for _, conn := range conns {

@@ -152,3 +152,18 @@ func TestStandbyAnswersOnlyItsOwnClients(t *testing.T) {
 		}
 	}
 }
+
+// A leader that stops may learn of its successor only after its connections have closed. An error at that
+// point would stop the node as a failure, without its final checkpoint.
+func TestRoleChangesDuringTheDrain(t *testing.T) {
+	n := &node{}
+	n.standing.Store(&Standing{Role: replica.Role{Term: 5, Leader: 1, Leading: true, Serving: true}, Leader: "one", Reads: true})
+	r := must.Get(New("one", startClients(t), n))
+	must.OK(t, errors.Join(r.Start(), r.Leave(), r.Drain(t.Context())))
+
+	n.standing.Store(&Standing{Role: replica.Role{Term: 6, Leader: 2}, Leader: "two", Reads: true})
+	must.OK(t, r.follow())
+	if r.WriteTerm() != 6 || r.Local(api.SubjectPut+"x") != nil {
+		t.Errorf("writes go to the term %d, or stay at this node", r.WriteTerm())
+	}
+}
