@@ -25,6 +25,8 @@ func (j *job) runTests(ctx context.Context, s step) error {
 		}
 	} else if err == nil && slices.ContainsFunc(events, event.failed) {
 		err = errors.New("a test program has hidden a failure from go test")
+	} else if left := unfinished(s.dirs, events); err == nil && len(left) > 0 {
+		err = fmt.Errorf("a test program has exited with status 0 during a test: %s", strings.Join(left, ", "))
 	} else if errors.As(err, &exit) && exit.ExitCode() == 1 && rerun(events, func(e event) bool { // a killed go test has not run all packages
 		fmt.Fprintln(j.out, "running once more:", e.Package, e.Test)
 		s.dirs, s.run = []string{e.dir()}, "^"+e.Test+"$"
@@ -39,14 +41,20 @@ func (j *job) runTests(ctx context.Context, s step) error {
 		if e.Test != "" {
 			j.tested.Store(true)
 		}
-		if e.Action == "pass" || e.Action == "skip" {
+		if passed := e.Action == "pass" || e.Action == "skip"; passed && !hasFailedParent(e, events) {
 			_ = os.RemoveAll(e.Path) // what remains only takes space
-		} else if e.Test != "" && !strings.Contains(e.Test, "/") {
+		} else if !passed && e.Test != "" && !strings.Contains(e.Test, "/") {
 			e.Repeat = j.repeat(fmt.Sprintf("-package %s -run '^%s$' ", e.dir(), e.Test))
 		}
 		j.results.add(e)
 	}
 	return err
+}
+
+func hasFailedParent(test event, events []event) bool {
+	return slices.ContainsFunc(events, func(e event) bool {
+		return e.failed() && e.Package == test.Package && strings.HasPrefix(test.Test, e.Test+"/")
+	})
 }
 
 // unfinished returns the packages without a result, each with the number of tests that have passed in it.
@@ -65,7 +73,7 @@ func (j *job) goTest(ctx context.Context, s step) (events []event, _ error) {
 	// The timeout ends a test that hangs, and leaves room for a busy machine. The lint tier runs vet.
 	args := []string{"-C", cmp.Or(s.module, "."), "-json", "-vet=off", "-timeout=30m", "-tags=" + s.tag, "-run=" + s.run}
 	args = append(args, "-toolexec=env "+largeHeap)
-	if !s.cached || j.time > 0 {
+	if !s.cached || j.time > 0 || j.run != "" { // whoever names tests wants them to run, as when repeating a failure
 		args = append(args, "-count=1", "-artifacts", "-outputdir="+j.evidence)
 		s.ownTemp = true // a new TMPDIR would defeat the cache
 	}

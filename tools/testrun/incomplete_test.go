@@ -104,3 +104,31 @@ func TestUnknownBaseFallsBackToTheDefault(t *testing.T) {
 		t.Errorf("the base is %q, want %q", got, want)
 	}
 }
+
+// go test reports the test that was running as passed, and nothing about its package.
+func TestExitDuringATestFails(t *testing.T) {
+	enterSample(t)
+	summary, err := runPhases(t, t.Context(), phase{name: "p", slots: 1, steps: []step{{dirs: []string{"quits"}}}})
+	if err == nil {
+		t.Errorf("the run has passed:\n%s", summary)
+	}
+}
+
+func TestPackageWithoutTestsPasses(t *testing.T) {
+	if summary, err := runPhases(t, t.Context(), fakeGo(t, "emit skip")); err != nil {
+		t.Errorf("the run ends with %v:\n%s", err, summary)
+	}
+}
+
+func TestNamedTestsAreNotTakenFromTheCache(t *testing.T) {
+	p := fakeGo(t, `echo "$@" >arguments`)
+	p.steps[0].cached = true
+	for _, run := range []string{"", "TestA"} {
+		r := testRunner(t)
+		r.run = run
+		r.schedule(t.Context(), []phase{p})
+		if args := string(must.ReadFile(t, "arguments")); strings.Contains(args, "-count=1") != (run != "") {
+			t.Errorf("with -run %q, the arguments are: %s", run, args)
+		}
+	}
+}

@@ -101,6 +101,8 @@ func record(events io.Reader, log io.Writer) (results []event, _ error) {
 			fmt.Fprint(log, tests[""][len(tests[""])-1]) // ok, the package and its duration
 			results = append(results, event{Action: "ok", Package: e.Package})
 			delete(running, e.Package)
+		case e.Action == "skip": // the package has no tests with these build tags
+			results = append(results, event{Action: "ok", Package: e.Package})
 		case e.Action == "fail":
 			// A timeout or a crash leaves tests without a result. The package comes last.
 			for _, test := range slices.Backward(slices.Sorted(maps.Keys(tests))) {

@@ -25,6 +25,10 @@ func TestFailsOnce(t *testing.T) { if testing.Short() { t.Error("wrong value") }
 import ("os"; "testing")
 func TestExit(t *testing.T) { t.Log("last words"); os.Exit(3) }
 `,
+	"quits/quits_test.go": `package quits
+import ("syscall"; "testing")
+func TestQuits(t *testing.T) { t.Error("wrong value"); syscall.Exit(0) }
+`,
 	"once/once_test.go": `package once
 import ("os"; "testing")
 func first() bool { return os.Mkdir(os.Getenv("ONCE"), 0o700) == nil }
@@ -44,6 +48,7 @@ func TestPanic(t *testing.T) { if setUp(t); t.Failed() { t.Log("its log:\npanic:
 import ("os"; "testing"; "time")
 func log(t *testing.T) { os.WriteFile(t.ArtifactDir()+"/node.log", []byte(t.Name()+" "+os.Getenv("KVORUM_TEST_SEED")), 0o600) }
 func TestGood(t *testing.T) { log(t) }
+func TestParent(t *testing.T) { t.Run("sub", log); t.Error("lost write") }
 func TestBad(t *testing.T) { log(t); t.Error("lost write") }
 func TestHangs(t *testing.T) { os.WriteFile(os.Getenv("HANGS"), []byte(t.TempDir()), 0o600); time.Sleep(10 * time.Minute) }
 `,

@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"runtime"
@@ -86,6 +87,15 @@ func TestEvidenceOfFailedTestsIsKept(t *testing.T) {
 	check(t, string(must.ReadFile(t, filepath.Join(dirs[1][1], "node.log"))), []string{"TestBad 7"}, nil)
 	if kept := must.Get(os.ReadDir(filepath.Dir(dirs[1][1]))); len(kept) != 1 {
 		t.Errorf("the artifacts are %v", kept)
+	}
+}
+
+func TestFailedTestKeepsTheEvidenceOfItsSubtests(t *testing.T) {
+	enterSample(t)
+	summary, _ := runPhases(t, t.Context(), phase{name: "p", slots: 1, steps: []step{{dirs: []string{"logs"}, run: "Parent"}}})
+	dir := regexp.MustCompile(`evidence: (.*)`).FindStringSubmatch(summary)[1]
+	if out, _ := exec.Command("grep", "-r", "TestParent/sub 7", dir).CombinedOutput(); !strings.Contains(string(out), "node.log") {
+		t.Errorf("the subtest's log is not in %s: %s", dir, out)
 	}
 }
 
