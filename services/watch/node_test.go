@@ -35,17 +35,18 @@ type node struct {
 	bus  *natsbus.ClientBus
 	leaf string // address for leaf nodes
 
-	mu        sync.Mutex
-	events    []*kvpb.Event
-	revision  int64
-	compacted int64
-	changed   chan struct{} // closed and replaced on a commit
-	grants    grant.Leader
-	granted   api.Epoch // the newest grant
-	polls     int       // of the feed, that wait
-	unheeded  api.Position
-	users     uint64       // their revision
-	late      atomic.Int64 // how many of the next answers come late
+	mu         sync.Mutex
+	events     []*kvpb.Event
+	revision   int64
+	compacted  int64
+	changed    chan struct{} // closed and replaced on a commit
+	grants     grant.Leader
+	granted    api.Epoch // the newest grant
+	polls      int       // of the feed, that wait
+	unheeded   api.Position
+	users      uint64       // their revision
+	late       atomic.Int64 // how many of the next answers come late
+	lateEvents atomic.Bool  // the next poll that waits for events gets them late
 }
 
 // lateBy is less than the fan-out waits for an answer; two of them are more than a grant lasts.
@@ -179,6 +180,9 @@ func (n *node) poll(m *nats.Msg) {
 			}
 			n.waits(-1)
 			continue
+		}
+		if req.WaitMillis > 0 && len(resp.Events) > 0 && n.lateEvents.Swap(false) {
+			time.Sleep(lateBy)
 		}
 		body, err := proto.Marshal(resp)
 		if err != nil {

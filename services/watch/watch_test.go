@@ -77,10 +77,15 @@ func TestHistory(t *testing.T) {
 	start(t, n, "watch-1", 0)
 	nc := dial(t, n)
 	history(t, nc, api.SubjectHistory, &kvpb.HistoryRequest{}) // serves
+	n.lateEvents.Store(true)
 	n.commit("/a/1", "/b/3")
 	w := follow(t, n)
 	w.until(4)
 	w.complete(n)
+	// The watcher may have its events from the node, and the fan-out not yet.
+	waittest.Until(t, "the fan-out to read revision 4", func() bool {
+		return feed.Position(history(t, nc, api.SubjectHistory, &kvpb.HistoryRequest{}).Through) == api.End(4)
+	})
 
 	for name, c := range map[string]struct{ subject, body, want string }{
 		"from the store": {"kv.history.b", `{"since":"1.0"}`, "1.1 2.1 3.1 4.1"},
