@@ -7,17 +7,17 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kvorum/kvorum/internal/system/freeport"
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/certs"
 )
 
-// unusedPort is one where nothing listens, also while a cluster runs on this machine.
-const unusedPort = 1
-
 // Every process of a secure cluster gets files with which it can do its part, at each
 // start and when nodes are added; the CA and the password stay. Later devs need no flag.
 func TestSecure(t *testing.T) {
-	dir := t.TempDir()
+	var ports freeport.Set
+	defer ports.Close()
+	dir, unusedPort := t.TempDir(), must.Get(ports.Choose())
 	if l := open(t, options{dataDir: dir, nodes: 1, fanouts: 1, etcdPort: unusedPort, clientHost: "127.0.0.1"}); l.tlsFlags("node-1") != nil || strings.Contains(l.announce(), "tls:") {
 		t.Error("TLS without --secure")
 	}
@@ -54,7 +54,7 @@ func TestSecure(t *testing.T) {
 		if info, err := os.Stat(l.password()); err != nil || info.Mode() != 0o600 {
 			t.Error(info.Mode(), err)
 		}
-		for _, part := range []string{"export NATS_URL=tls://127.0.0.1:", "https://127.0.0.1:1", "kvorum --ca-file " + l.tls("").CA} {
+		for _, part := range []string{"export NATS_URL=tls://127.0.0.1:", "https://" + freeport.Address(unusedPort), "kvorum --ca-file " + l.tls("").CA} {
 			if !strings.Contains(l.announce(), part) || strings.Contains(l.announce(), strings.TrimSpace(password)) {
 				t.Errorf("%q is not in, or the password is: %s", part, l.announce())
 			}
