@@ -48,7 +48,7 @@ func TestPanic(t *testing.T) { if setUp(t); t.Failed() { t.Log("its log:\npanic:
 import ("os"; "testing"; "time")
 func log(t *testing.T) { os.WriteFile(t.ArtifactDir()+"/node.log", []byte(t.Name()+" "+os.Getenv("KVORUM_TEST_SEED")), 0o600) }
 func TestGood(t *testing.T) { log(t) }
-func TestParent(t *testing.T) { t.Run("sub", log); t.Error("lost write") }
+func TestParent(t *testing.T) { t.Run("sub", log); t.Error("wrong sum") }
 func TestBad(t *testing.T) { log(t); t.Error("lost write") }
 func TestHangs(t *testing.T) { os.WriteFile(os.Getenv("HANGS"), []byte(t.TempDir()), 0o600); time.Sleep(10 * time.Minute) }
 `,

@@ -133,7 +133,7 @@ func TestFailureBeforeTheStopCounts(t *testing.T) {
 			stop()
 		}
 	})
-	r.schedule(ctx, []phase{{name: "p", slots: 1, steps: []step{{dirs: []string{"logs"}}}}})
+	r.schedule(ctx, []phase{{name: "p", slots: 1, steps: []step{{dirs: []string{"logs"}, run: "Bad|Hangs"}}}})
 	summary, _ := summaryOf(t, r)
 	check(t, summary, []string{"FAILED p\n", "FAILED logs TestBad\n"}, []string{"TestHangs"})
 }
