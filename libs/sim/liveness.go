@@ -3,6 +3,7 @@ package sim
 import (
 	"fmt"
 
+	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/command"
 	"github.com/kvorum/kvorum/libs/core/mvcc"
@@ -69,9 +70,17 @@ func (w *world) leaveOutside(count int) {
 func (w *world) mustServe() {
 	served := false
 	put := &kvpb.PutRequest{Key: []byte("/alive"), Value: []byte{}}
-	w.newClient().write(&command.Command{Op: &command.Command_Put{Put: put}}, func(res mvcc.Result, _ int64) {
-		served = res.Err == nil
-	})
+	c := w.newClient()
+	var write func()
+	write = func() {
+		c.write(&command.Command{Op: &command.Command_Put{Put: put}}, func(res mvcc.Result, _ int64) {
+			served = res.Err == nil
+			if !served && res.Err.Kind == api.KindOverloaded { // the window of message ids may be full, and clients retry then
+				w.after(100*ms, write)
+			}
+		})
+	}
+	write()
 	w.until(serveMillis, func() error {
 		if !served {
 			return fmt.Errorf("no write was acknowledged")
