@@ -38,9 +38,7 @@ func (b *backlog) RequestMsgWithContext(ctx context.Context, m *nats.Msg) (*nats
 		kv := &kvpb.KeyValue{ModRevision: revision, Value: make([]byte, valueBytes)}
 		page.Events = append(page.Events, &kvpb.Event{Kv: kv, PrevKv: kv, Last: true})
 	}
-	if m.Header.Get(largepage.Header) != "" {
-		largepage.Withhold(page, poll)
-	}
+	largepage.Withhold(page, poll, m.Header)
 	wait.Sleep(ctx, roundTrip)
 	return &nats.Msg{Data: must.Get(proto.Marshal(page))}, ctx.Err()
 }

@@ -30,7 +30,7 @@ func (f *Follower) askFirst(ctx context.Context, r *kvpb.FeedRequest) (*kvpb.Fee
 		return askAt(ctx, f.nc, f.at.First, r)
 	}
 	page, err := askAt(ctx, withHeader{f.nc, largepage.Header, "true"}, f.at.First, r)
-	if err != nil || len(page.Events) > 0 || !endsEarly(page) {
+	if err != nil || !largepage.Withheld(page) {
 		return page, err
 	}
 	page, err = askAt(ctx, f.nc, f.at.Second, r)

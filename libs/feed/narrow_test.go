@@ -32,7 +32,7 @@ func (l *narrowLink) RequestMsgWithContext(ctx context.Context, m *nats.Msg) (*n
 	page := &kvpb.FeedResponse{Revision: next, Through: Wire(End(next)), Events: []*kvpb.Event{event}}
 	switch {
 	case m.Header.Get(largepage.Header) != "":
-		largepage.Withhold(page, poll)
+		largepage.Withhold(page, poll, m.Header)
 	case m.Subject == Public.First:
 		l.crossed++
 		wait.Sleep(ctx, time.Second)

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -9,12 +10,15 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/internal/testkit/must/connect"
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/libs/core/roster"
 	"github.com/kvorum/kvorum/tests/harness"
 )
@@ -111,6 +115,31 @@ func TestSkippedEventsAreNotLost(t *testing.T) {
 	}
 	if events != len(values) {
 		t.Errorf("the history has %d of %d events", events, len(values))
+	}
+}
+
+// A fan-out without subscribers does not read large values, however few they are. A watch still gets all of them.
+func TestLargeValuesAreSkippedWithoutSubscribers(t *testing.T) {
+	t.Parallel()
+	c := harness.Start(t, harness.Options{Nodes: 1, Fanouts: 1})
+	ctx, cl, fanOut := bounded(t), c.Client(), c.Fanouts[0]
+	fanOut.Restart("--log-level", "debug")
+	since := must.Get(cl.Put(ctx, "/start", nil)).Revision
+	value, puts := bytes.Repeat([]byte("x"), 200_000), 0
+	for range wait.Every(ctx, time.Second) { // far too few writes for a busy store
+		if strings.Count(fanOut.Log(), "skipped events") >= 2 {
+			break
+		}
+		must.OK(t, must.Err(cl.Put(ctx, "/large", value)))
+		puts++
+	}
+	must.OK(t, ctx.Err())
+	w := must.Get(cl.Watch(ctx, client.Key("/large"), client.From(since)))
+	must.OK(t, must.Err(cl.Put(ctx, "/large", value)))
+	for i := range int64(puts + 1) {
+		if got := must.Get(w.Next(ctx)); got.Revision != since+1+i || !bytes.Equal(got.Events[0].KV.Value, value) {
+			t.Fatalf("got revision %d with %d bytes, want %d with %d", got.Revision, len(got.Events[0].KV.Value), since+1+i, len(value))
+		}
 	}
 }
 

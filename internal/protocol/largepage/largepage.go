@@ -1,8 +1,11 @@
-// Package largepage lets a follower of the feed take large pages from its own node instead of the leader.
-// The log has carried their values across the link between the two already.
+// Package largepage lets a follower of the feed decline the leader's large pages. A gateway then takes them from its own
+// node, to which the log has carried the values already. A fan-out without subscribers skips them.
 package largepage
 
 import (
+	"github.com/nats-io/nats.go"
+
+	"github.com/kvorum/kvorum/internal/protocol/position"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
@@ -22,9 +25,14 @@ func Is(page *kvpb.FeedResponse) bool {
 	return size >= bytesMin
 }
 
-// Withhold turns a large page into an empty one that does not advance beyond the poll's position.
-func Withhold(page *kvpb.FeedResponse, poll *kvpb.FeedRequest) {
-	if Is(page) {
+// Withhold turns a large page into an empty one that does not advance beyond the poll's position, if the poll has the Header.
+func Withhold(page *kvpb.FeedResponse, poll *kvpb.FeedRequest, header nats.Header) {
+	if header.Get(Header) == "true" && Is(page) {
 		page.Events, page.Through = nil, poll.GetAfter()
 	}
+}
+
+// Withheld reports whether a page is empty although the node has later revisions.
+func Withheld(page *kvpb.FeedResponse) bool {
+	return len(page.Events) == 0 && position.End(page.Revision).After(position.Clamped(page.Through))
 }

@@ -66,9 +66,7 @@ func (s *Server) poll(r *request) {
 	}
 	s.recordFollower(r)
 	s.feed.serve(r, nil, l, func(page *kvpb.FeedResponse) {
-		if r.Msg.Header.Get(largepage.Header) == "true" {
-			largepage.Withhold(page, r.Parsed.Ask.(*kvpb.FeedRequest))
-		}
+		largepage.Withhold(page, r.Parsed.Ask.(*kvpb.FeedRequest), r.Msg.Header)
 		r.answerPage(page)
 	})
 }
@@ -98,6 +96,7 @@ func (r *request) answerPage(page *kvpb.FeedResponse) { r.answer(page, page.Revi
 // serveStream answers a fan-out's poll, and then each further poll of its stream, if it has one, as a request of its own.
 func (s *Server) serveStream(r *request, stream *feedstream.Sender) {
 	s.feed.serve(r, nil, s.feed.fanouts, func(page *kvpb.FeedResponse) {
+		largepage.Withhold(page, r.Parsed.Ask.(*kvpb.FeedRequest), r.Msg.Header)
 		a, err := r.Parsed.Answer(page, page.Revision)
 		if err != nil {
 			r.Fail(err)

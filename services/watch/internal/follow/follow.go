@@ -15,6 +15,7 @@ import (
 	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/internal/protocol/delivery"
 	"github.com/kvorum/kvorum/internal/protocol/feedstream"
+	"github.com/kvorum/kvorum/internal/protocol/largepage"
 	"github.com/kvorum/kvorum/internal/protocol/position"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -122,8 +123,15 @@ func (f *Follower) update(page *kvpb.FeedResponse, change func()) {
 func (f *Follower) Run(ctx context.Context) error {
 	defer f.stream.Close()
 	for {
-		err := f.feed.Follow(ctx, func(page *kvpb.FeedResponse) error { return f.take(ctx, page) })
+		var last *kvpb.FeedResponse
+		err := f.feed.Follow(ctx, func(page *kvpb.FeedResponse) error {
+			last = page
+			return f.take(ctx, page)
+		})
 		if errors.Is(err, errPause) {
+			if largepage.Withheld(last) {
+				f.skipTo(last)
+			}
 			f.pause(ctx)
 			continue
 		}
@@ -138,7 +146,8 @@ func (f *Follower) Run(ctx context.Context) error {
 }
 
 func (f *Follower) take(ctx context.Context, page *kvpb.FeedResponse) error {
-	pause := len(page.Events) > 0 && !position.End(page.Revision).After(position.From(page.Through))
+	caughtUp := len(page.Events) > 0 && !position.End(page.Revision).After(position.From(page.Through))
+	pause := caughtUp || largepage.Withheld(page) && f.unwatched()
 	f.update(page, func() {
 		f.log.Add(page)
 		pause = pause && time.Since(f.wantedAt) > wantedFor
@@ -212,5 +221,8 @@ func (s streaming) RequestMsgWithContext(ctx context.Context, m *nats.Msg) (*nat
 		return s.Nodes.Checked(s.stream.Poll(ctx, m))
 	}
 	s.stream.Close()
+	if !wanted && s.unwatched() {
+		return smallPages{s.Nodes}.RequestMsgWithContext(ctx, m)
+	}
 	return s.Nodes.RequestMsgWithContext(ctx, m)
 }

@@ -5,7 +5,10 @@ import (
 	"errors"
 	"time"
 
+	"github.com/nats-io/nats.go"
+
 	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/internal/protocol/largepage"
 	"github.com/kvorum/kvorum/internal/protocol/position"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/feed"
@@ -54,7 +57,16 @@ func (f *Follower) unwatched() bool {
 	return f.leaderAt.Sub(f.subscribersAt) > wantedFor
 }
 
-// skip begins a new log at the end of the store if that is far ahead, and reports whether it has.
+// smallPages is a connection on which the nodes withhold large pages. Those would take the bandwidth that Raft needs on a narrow link.
+type smallPages struct{ feed.Conn }
+
+// RequestMsgWithContext implements feed.Conn.
+func (c smallPages) RequestMsgWithContext(ctx context.Context, m *nats.Msg) (*nats.Msg, error) {
+	m.Header.Set(largepage.Header, "true")
+	return c.Conn.RequestMsgWithContext(ctx, m)
+}
+
+// skip begins a new log at the end of the store if that is far ahead or the next event is large, and reports whether it has.
 func (f *Follower) skip(ctx context.Context) bool {
 	if !f.unwatched() {
 		return false
@@ -62,13 +74,17 @@ func (f *Follower) skip(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, batchPause)
 	defer cancel()
 	s, _ := f.Latest()
-	page, err := feed.Ask(ctx, f.named(f.Nodes), feed.SubjectLeader, &kvpb.FeedRequest{After: position.Wire(s.Through()), MaxBytes: 1})
-	if err != nil || page.Revision < s.Through().Revision+skipRevisions || !f.unwatched() {
+	page, err := feed.Ask(ctx, f.named(smallPages{f.Nodes}), feed.SubjectLeader, &kvpb.FeedRequest{After: position.Wire(s.Through()), MaxBytes: 1})
+	if err != nil || page.Revision < s.Through().Revision+skipRevisions && !largepage.Withheld(page) || !f.unwatched() {
 		return false
 	}
+	f.skipTo(page)
+	return true
+}
+
+func (f *Follower) skipTo(page *kvpb.FeedResponse) {
 	f.startAfter(page)
 	f.Log.Debug("skipped events that nobody waits for", "revision", page.Revision)
-	return true
 }
 
 func (f *Follower) wasPaused() bool {
