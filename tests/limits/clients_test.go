@@ -41,7 +41,11 @@ func TestCulprit(t *testing.T) {
 	stop()
 	harness.Run(t, "kvorum", "--server", c.URLs[0], "clients", "close", id)
 	c.Until("a reconnect", func(context.Context) bool { return native.Conn().Stats().Reconnects > 0 })
-	for _, gone := range []string{id, "node-1:1", "none:5", "none.etcd:5"} { // the second is one of the node's own
+	// A node's first connections are its own, but a client can connect before or between them.
+	for _, gone := range []string{id, "node-1:1", "node-1:2", "node-1:3", "none:5", "none.etcd:5"} {
+		if gone != id && strings.Contains(out, gone+" ") {
+			continue
+		}
 		if err := operator.Disconnect(ctx, gone); !errors.Is(err, client.ErrNotFound) {
 			t.Errorf("closing %s: %v", gone, err)
 		}
