@@ -97,6 +97,9 @@ func (r *request) answerPage(page *kvpb.FeedResponse) { r.answer(page, page.Revi
 func (s *Server) serveStream(r *request, stream *feedstream.Sender) {
 	s.feed.serve(r, nil, s.feed.fanouts, func(page *kvpb.FeedResponse) {
 		largepage.Withhold(page, r.Parsed.Ask.(*kvpb.FeedRequest), r.Msg.Header)
+		if r.Msg.Header.Get(delivery.HeaderKeysOnly) == "true" {
+			delivery.OmitValues(page)
+		}
 		a, err := r.Parsed.Answer(page, page.Revision)
 		if err != nil {
 			r.Fail(err)

@@ -221,8 +221,8 @@ func (s streaming) RequestMsgWithContext(ctx context.Context, m *nats.Msg) (*nat
 		return s.Nodes.Checked(s.stream.Poll(ctx, m))
 	}
 	s.stream.Close()
-	if !wanted && s.unwatched() {
-		return smallPages{s.Nodes}.RequestMsgWithContext(ctx, m)
+	if !wanted && s.unwatched() { // on a narrow link, large pages would take the bandwidth that Raft needs
+		return s.Nodes.With(largepage.Header).RequestMsgWithContext(ctx, m)
 	}
 	return s.Nodes.RequestMsgWithContext(ctx, m)
 }

@@ -32,6 +32,20 @@ func (n *Nodes) RequestMsgWithContext(ctx context.Context, m *nats.Msg) (*nats.M
 	return n.Checked(n.Conn.RequestMsgWithContext(ctx, m))
 }
 
+// With returns a connection whose requests have a header with the value "true".
+func (n *Nodes) With(header string) feed.Conn { return withHeader{n, header} }
+
+type withHeader struct {
+	nodes  *Nodes
+	header string
+}
+
+// RequestMsgWithContext implements feed.Conn.
+func (c withHeader) RequestMsgWithContext(ctx context.Context, m *nats.Msg) (*nats.Msg, error) {
+	m.Header.Set(c.header, "true")
+	return c.nodes.RequestMsgWithContext(ctx, m)
+}
+
 // Checked passes on a reply if it belongs to the store.
 func (n *Nodes) Checked(reply *nats.Msg, err error) (*nats.Msg, error) {
 	if err != nil {

@@ -5,8 +5,6 @@ import (
 	"errors"
 	"time"
 
-	"github.com/nats-io/nats.go"
-
 	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/internal/protocol/largepage"
 	"github.com/kvorum/kvorum/internal/protocol/position"
@@ -57,15 +55,6 @@ func (f *Follower) unwatched() bool {
 	return f.leaderAt.Sub(f.subscribersAt) > wantedFor
 }
 
-// smallPages is a connection on which the nodes withhold large pages. Those would take the bandwidth that Raft needs on a narrow link.
-type smallPages struct{ feed.Conn }
-
-// RequestMsgWithContext implements feed.Conn.
-func (c smallPages) RequestMsgWithContext(ctx context.Context, m *nats.Msg) (*nats.Msg, error) {
-	m.Header.Set(largepage.Header, "true")
-	return c.Conn.RequestMsgWithContext(ctx, m)
-}
-
 // skip begins a new log at the end of the store if that is far ahead or the next event is large, and reports whether it has.
 func (f *Follower) skip(ctx context.Context) bool {
 	if !f.unwatched() {
@@ -74,7 +63,8 @@ func (f *Follower) skip(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, batchPause)
 	defer cancel()
 	s, _ := f.Latest()
-	page, err := feed.Ask(ctx, f.named(smallPages{f.Nodes}), feed.SubjectLeader, &kvpb.FeedRequest{After: position.Wire(s.Through()), MaxBytes: 1})
+	request := &kvpb.FeedRequest{After: position.Wire(s.Through()), MaxBytes: 1}
+	page, err := feed.Ask(ctx, f.named(f.Nodes.With(largepage.Header)), feed.SubjectLeader, request)
 	if err != nil || page.Revision < s.Through().Revision+skipRevisions && !largepage.Withheld(page) || !f.unwatched() {
 		return false
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/core/fanout"
 	"github.com/kvorum/kvorum/internal/flow/fair"
+	"github.com/kvorum/kvorum/internal/protocol/delivery"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/feed"
 	"github.com/kvorum/kvorum/services/watch/internal/follow"
@@ -38,7 +39,7 @@ func (q *Server) backfill(s *fanout.Snapshot, ranges []*kvpb.SyncRange) {
 		var err error
 		for _, subject := range []string{feed.SubjectAny, feed.SubjectLeader} {
 			var page *kvpb.FeedResponse
-			if page, err = feed.Ask(ctx, q.Nodes, subject, b.Request()); err == nil {
+			if page, err = feed.Ask(ctx, q.Nodes.With(delivery.HeaderKeysOnly), subject, b.Request()); err == nil {
 				q.scan(fair.Sender{}, func() { done, err = b.Add(page) })
 			}
 			if err == nil {
