@@ -27,7 +27,15 @@ type Doors struct {
 	// LeafMaxPayload is the smallest max_payload of the servers behind Leaf; 0 is
 	// DefaultLeafMaxPayload. The smallest of all nodes counts for the whole cluster.
 	LeafMaxPayload int
+	// LeafOldServers lets nats-server before 2.15 connect to Leaf. All leaf nodes then log a
+	// harmless error when they connect.
+	LeafOldServers bool
 }
+
+// leafPlaceholder is advertised for nats-server before 2.15, which refuses a leaf port that advertises
+// no address. It is not a valid URL, so leaf nodes log it and never dial it. A real address could lead
+// them to another store, such as the origin of a restored copy.
+const leafPlaceholder = "ignore this error - Kvorum advertises no address:0"
 
 // CheckOrigins validates Origins.
 func (d *Doors) CheckOrigins() error {
@@ -83,6 +91,9 @@ func (d *Doors) open(opts *server.Options, c *tls.Config) error {
 			Host: host, Port: port, TLSConfig: c, NoAdvertise: true, IsolateLeafnodeInterest: true,
 			// The server bounds what waits for a leaf node by nothing but this time.
 			WriteDeadline: ClientWriteDeadline, WriteTimeout: server.WriteTimeoutPolicyClose,
+		}
+		if d.LeafOldServers {
+			opts.LeafNode.NoAdvertise, opts.LeafNode.Advertise = false, leafPlaceholder
 		}
 	}
 	return nil

@@ -46,6 +46,7 @@ type Options struct {
 	Servers  int    // 0: three
 	Operator bool   // accounts are JWTs, and users have .creds files
 	Config   string // merged into every server's configuration last
+	Program  string // the path of nats-server; empty: the version of go.mod
 }
 
 // Hub is a running hub. Each account has JetStream and one user.
@@ -65,7 +66,10 @@ func Start(t testing.TB, o Options) *Hub {
 	ports := harness.FreePorts(t, 2*n)
 	h := &Hub{Addresses: ports[:n], t: t, stores: o.Stores}
 	shared := h.sharedConfig(o, dir)
-	program := harness.NATSServer(t)
+	program := o.Program
+	if program == "" {
+		program = harness.NATSServer(t)
+	}
 	for i, address := range h.Addresses {
 		name := fmt.Sprintf("hub-%d", i+1)
 		config := map[string]any{"server_name": name, "listen": address, "jetstream": map[string]any{"store_dir": filepath.Join(dir, name)}}

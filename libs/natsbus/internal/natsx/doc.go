@@ -89,4 +89,5 @@
 //   - inboxguard.go: RegisterUser without an account only replaces a connection's permissions.
 //   - leafguard.go: a leaf node's cluster name goes into the route protocol unquoted.
 //   - listeners.go: isolated leaf nodes get imported messages, and from 2.15.4 on no others from each other.
+//   - listeners.go: Advertise may have spaces in its host, and a leaf node skips an address that it cannot parse.
 package natsx

@@ -97,6 +97,7 @@ func (c *Config) server(w *writer, urls []string) {
 	w.line(`ping_interval: "2s"`)
 	w.line("ping_max: 2")
 	w.line("")
+	w.line("# If these servers are older than 2.15, start the nodes with --leaf-old-servers.")
 	w.line("leafnodes {")
 	w.line("  remotes: [{")
 	w.line("    urls: %s", list(urls))
