@@ -148,6 +148,7 @@ func (c *Config) accounts(w *writer) {
 		}
 		w.line("    ]")
 		w.line("    # Clients cannot forge events, by publishing or with a reply subject.")
+		w.line("    # A stream of this account can: disable its JetStream, or deny $JS.> to untrusted clients.")
 		w.line("    mappings: {")
 		for _, e := range events {
 			w.line("      %s: %s", quote(c.local(e)), quote(discarded+"."+c.local(e)))
