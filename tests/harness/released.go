@@ -19,9 +19,11 @@ const (
 	fourthRelease = "fcea0fb"
 	fifthRelease  = "340123f8"
 	sixthRelease  = "bf592eb8"
+	// previousRelease is the only one whose servers can run beside today's.
+	previousRelease = "1d4e7cf6"
 )
 
-var releases = []string{firstRelease, secondRelease, thirdRelease, fourthRelease, fifthRelease, sixthRelease}
+var releases = []string{firstRelease, secondRelease, thirdRelease, fourthRelease, fifthRelease, sixthRelease, previousRelease}
 
 // EachRelease runs a subtest with the programs of each release. With KVORUM_TEST_RELEASES=first-and-last,
 // as in CI, it leaves out those in between.
@@ -59,6 +61,9 @@ func FifthRelease(t testing.TB) string { return release(t, fifthRelease) }
 
 // SixthRelease is Released for the first release that has standbys and workload tokens.
 func SixthRelease(t testing.TB) string { return release(t, sixthRelease) }
+
+// PreviousRelease is Released for the release from which a rolling upgrade starts.
+func PreviousRelease(t testing.TB) string { return release(t, previousRelease) }
 
 func release(t testing.TB, commit string) string {
 	t.Helper()
