@@ -1,11 +1,9 @@
 package natskv
 
 import (
-	"context"
 	"errors"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -28,10 +26,6 @@ const (
 	earlierSettings = "fields that this version of BucketSetRequest does not know"
 	// throttledMax bounds how long a step of a deletion or purge waits for its user's rate limit.
 	throttledMax = time.Minute
-	// A deletion is answered before its last step once it has exceeded both of these, and a purge in the background
-	// after that time. Clients wait five seconds.
-	awaitedKeys = 50_000
-	awaitedFor  = 3 * time.Second
 )
 
 func (r *request) accountInfo([]byte) (any, error) {
@@ -111,34 +105,22 @@ func (r *request) setBucket(body []byte, update bool) (any, error) {
 	return info, nil
 }
 
-// deleteBucket and purgeBucket go on when their client stops waiting.
+// deleteBucket and purgeBucket answer after their last step, and go on when their client stops waiting.
 func (r *request) deleteBucket([]byte) (any, error) {
-	outcome, due := make(chan error, 2), time.Now().Add(awaitedFor)
-	large := sync.OnceFunc(func() { time.AfterFunc(time.Until(due), func() { outcome <- nil }) })
-	go func() { outcome <- r.deleteInSteps(large) }()
-	return jsapi.Success{Type: r.responseType(), Success: true}, <-outcome
-}
-
-// deleteInSteps calls large once the bucket is gone, and more than awaitedKeys of its keys.
-func (r *request) deleteInSteps(large func()) error {
 	ask := &kvpb.BucketDeleteRequest{Bucket: r.bucket, Bulk: r.hasVersion8()}
-	for deleted := int64(0); ; {
+	for {
 		var step kvpb.BucketPurgeResponse
-		err := r.step(api.SubjectBucketDelete, len(ask.From) > 0, ask, &step)
-		if ask.Bulk && api.KindOf(err) == api.KindNoSpace {
+		begun := len(ask.From) > 0
+		err := r.step(api.SubjectBucketDelete, begun, ask, &step)
+		switch {
+		case ask.Bulk && api.KindOf(err) == api.KindNoSpace:
 			ask.Bulk = false
-			continue
-		}
-		// Once the first step has taken effect, the leader finishes the deletion.
-		if err != nil && (len(ask.From) == 0 || !r.bucketIsGone()) {
-			return err
-		}
-		ask.From, deleted = step.Next, deleted+step.Purged
-		if len(step.Next) == 0 {
-			return nil
-		}
-		if deleted > awaitedKeys && r.hasVersion8() {
-			large()
+		case err != nil && begun:
+			return nil, jsapi.Unavailable.Errorf("the deletion has begun, but not all keys are removed yet: %v", err)
+		case err != nil || len(step.Next) == 0:
+			return jsapi.Success{Type: r.responseType(), Success: true}, err
+		default:
+			ask.From = step.Next
 		}
 	}
 }
@@ -163,11 +145,6 @@ func (r *request) throttled(call func() error) error {
 	}
 }
 
-func (r *request) bucketIsGone() bool {
-	_, err := r.bucketInfo(nil)
-	return api.KindOf(err) == api.KindNotFound
-}
-
 func (r *request) purgeBucket(body []byte) (any, error) {
 	var purge jsapi.PurgeRequest
 	if err := jsapi.Decode(body, &purge, jsapi.BadRequest); err != nil {
@@ -189,7 +166,7 @@ func (r *request) purgeBucket(body []byte) (any, error) {
 
 // purge makes the steps of a purge, and returns how many entries they have removed. begun is as for step.
 func (r *request) purge(ask *kvpb.BucketPurgeRequest, begun bool) (purged int64, err error) {
-	due := time.Now().Add(awaitedFor)
+	counted := false // an answer has counted all entries, also those of adopted keys
 	for ask.Bulk = r.hasVersion8(); ; {
 		ask.Background = ask.Bulk && len(ask.From) == 0
 		var step kvpb.BucketPurgeResponse
@@ -201,33 +178,20 @@ func (r *request) purge(ask *kvpb.BucketPurgeRequest, begun bool) (purged int64,
 		if err != nil {
 			return purged, err
 		}
-		purged, ask.From = purged+step.Purged, step.Next
-		if len(step.Next) == 0 {
-			return purged, nil
+		if counted {
+			purged -= step.Adopted
+		} else {
+			purged, counted = purged+step.Purged, step.Background
 		}
+		if len(step.Next) == 0 {
+			return max(0, purged), nil
+		}
+		ask.From = step.Next
 		// What is written from now on stays, also in a new bucket with this name.
 		if ask.Keep == 0 && (ask.Before == 0 || ask.Before > step.Revision) {
 			ask.Before = step.Revision + 1
 		}
-		if step.Background {
-			return max(0, purged-r.deletePurged(ask, due)), nil
-		}
 	}
-}
-
-// deletePurged continues a purge that has taken effect, so that other APIs too find its keys gone if there is time.
-// After due or an error, it leaves the rest to the leader. It returns how many adopted keys it has passed.
-func (r *request) deletePurged(ask *kvpb.BucketPurgeRequest, due time.Time) (adopted int64) {
-	ctx, cancel := context.WithDeadline(r.ctx, due)
-	defer cancel()
-	for ask.Background = false; len(ask.From) > 0; {
-		var step kvpb.BucketPurgeResponse
-		if r.store.Call(ctx, r.to(api.SubjectBucketPurge, true), ask, &step) != nil {
-			break
-		}
-		adopted, ask.From = adopted+step.Adopted, step.Next
-	}
-	return adopted
 }
 
 // list returns a page of the buckets that have a subject, or of all.
