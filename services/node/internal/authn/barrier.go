@@ -18,7 +18,7 @@ import (
 // appliedMessage asks whether a node has applied an entry. The reply has its applied index.
 type appliedMessage struct {
 	Index uint64 `json:"index"`
-	// Enforced asks for an authEpoch instead: see awaitMembers. Older nodes ignore it.
+	// Enforced asks for an authEpoch instead: see awaitMembers.
 	Enforced uint64 `json:"enforced,omitempty"`
 }
 

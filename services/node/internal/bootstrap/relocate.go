@@ -78,13 +78,11 @@ func locateAt(ctx context.Context, v *cluster.View, at string) error {
 func addressesIn(status *kvpb.StatusResponse) map[uint64]string {
 	found := map[uint64]string{}
 	for _, m := range status.Members {
-		if m.Leader || m.Id == status.NodeId && status.Leader != "" {
+		if m.Leader {
 			found[m.Id] = m.PeerAddress
 		}
 	}
-	if status.PeerAddress != "" { // releases up to 0.5.0 send none
-		found[status.NodeId] = status.PeerAddress
-	}
+	found[status.NodeId] = status.PeerAddress
 	return found
 }
 

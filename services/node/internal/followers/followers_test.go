@@ -30,11 +30,11 @@ func TestHistoryIsReleasedAsFollowersAdvance(t *testing.T) {
 		{fanout: 15, backup: 30, compacted: 20, want: 10},
 		{fanout: 19, backup: 30, compacted: 30, want: 10},
 		{fanout: 50, backup: 25, compacted: 40, want: 20},
-		{fanout: 15, backup: 39, compacted: 40, want: 30}, // a late report does not move the fan-out back
+		{fanout: 50, backup: 39, compacted: 40, want: 30},
 		{fanout: 50, backup: 40, compacted: 40, want: 40},
 		{fanout: 50, backup: 5, compacted: 50, want: 50}, // the backup has lost its events already
 	} {
-		r.Published(api.End(step.fanout), now)
+		r.Polled("fan-out", api.End(step.fanout), now)
 		r.Polled("backup", api.End(step.backup), now)
 		got := h.Release(horizon(step.compacted), Disk{}, now)
 		if got != horizon(step.want) {
@@ -69,24 +69,18 @@ func TestBoundsOverrideAFollower(t *testing.T) {
 	}
 }
 
-// Another node keeps the history too, and knows where the fan-out resumes, whatever its clock shows.
+// Another node keeps the history too, whatever its clock shows.
 func TestReportsReachOtherNodes(t *testing.T) {
 	leader, now, skewed := NewRegistry(), time.Unix(1e9, 0), time.Unix(2e9, 0)
 	h, other := newHistory()
 	other.Polled("backup", api.End(11), skewed.Add(-5*time.Second))
 	leader.Polled("backup", api.End(25), now.Add(-time.Second))
-	leader.Published(api.End(40), now)
 	other.Merge(leader.Reports(now), skewed)
 	if h.Release(horizon(20), Disk{}, skewed) != horizon(20) || h.Release(horizon(30), Disk{}, skewed) != horizon(20) {
 		t.Error("the other node does not use the backup's latest position")
 	}
 	if h.Releasable(skewed) || !h.Releasable(skewed.Add(SilenceMax)) {
 		t.Error("the report does not expire with the backup's last poll")
-	}
-	after, known := other.Resume(skewed.Add(ResumeMax / 2))
-	_, knownLater := other.Resume(skewed.Add(ResumeMax))
-	if after != api.End(40) || !known || knownLater {
-		t.Errorf("the fan-out resumes after %v: %v, and later: %v", after, known, knownLater)
 	}
 }
 

@@ -15,9 +15,9 @@ import (
 // announceEvery is how often a node that is short of space tells the others what is left.
 const announceEvery = 200 * time.Millisecond
 
-// report is a node's space, as it tells the others. Older releases send only OverQuota.
+// report is a node's space, as it tells the others.
 type report struct {
-	// OverQuota is the alarm, whatever its cause: an older leader refuses writes for this field alone.
+	// OverQuota is the alarm, whatever its cause.
 	OverQuota bool `json:"over_quota,omitempty"`
 	LowDisk   bool `json:"low_disk,omitempty"`
 	// Applied is the index of the state that was measured. The bytes are those of mvcc.Space.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 
-	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
 	"github.com/kvorum/kvorum/services/node/internal/shutdown"
 	"github.com/kvorum/kvorum/services/node/statefulset"
@@ -49,11 +48,6 @@ func (j *Manager) peerReady(ctx context.Context, id uint64) bool {
 	m, err := j.peers.Forward(ctx, id, cluster.SubjectReady, nil, nil)
 	if err != nil {
 		return false
-	}
-	if e := api.ParseError(m.Header, m.Data); e != nil {
-		// Earlier releases do not know the subject. They answer "internal" once they have
-		// started, and "unavailable" before that or with damaged data.
-		return api.KindOf(e) == api.KindInternal
 	}
 	var ready bool
 	return json.Unmarshal(m.Data, &ready) == nil && ready

@@ -96,14 +96,8 @@ func (j *Manager) handshake(ctx context.Context, id uint64) (r rules.Reply, err 
 	switch r, err = cluster.Call[rules.Reply](ctx, j.peers, id, cluster.SubjectHello, hello); {
 	case err != nil:
 		return r, err
-	case hello.OtherCluster(r):
-		// The peer runs an earlier release, or the bus would have refused it.
-		// Only the side without a leader gives way. A removed node is stopped by the peer bus.
-		if !r.Leading || j.raft.Role().Leader != 0 || slices.Contains(r.Roster.Removed, j.data.NodeID) {
-			return r, cluster.ErrOtherCluster
-		}
-		err = fmt.Errorf("%w: its UID is %s, but %s leads the cluster %s; start this node with its own data directory, or with an empty one",
-			cluster.ErrOtherCluster, hello.UID, j.data.NameOf(id), r.Roster.Uid)
+	case hello.OtherCluster(r): // the bus is about to close that route
+		return r, cluster.ErrOtherCluster
 	case st.Lineage().Chain.Outdated(r.Heard):
 		err = fmt.Errorf("%w: %s has heard of newer data; if all nodes were put back together, from copies that were made while they ran, stop them and remove the files LINEAGE and DAMAGED of each", cluster.ErrRolledBack, j.data.NameOf(id))
 	case r.Forgotten(applied, term):

@@ -115,7 +115,7 @@ func TestHandshake(t *testing.T) {
 		"the leader has all entries":       {rules.Reply{Leading: true, Term: 5, Committed: 100}, nil, false},
 		"the leader lacks applied entries": {rules.Reply{Leading: true, Term: 5, Committed: 99}, cluster.ErrForgotten, true},
 		"a deposed leader lacks them":      {rules.Reply{Leading: true, Term: 4, Committed: 99}, nil, false},
-		"a leader of another cluster":      {rules.Reply{Membership: foreign, Leading: true}, cluster.ErrOtherCluster, true},
+		"a leader of another cluster":      {rules.Reply{Membership: foreign, Leading: true}, cluster.ErrOtherCluster, false},
 		"a follower of another cluster":    {rules.Reply{Membership: foreign}, cluster.ErrOtherCluster, false},
 	} {
 		p.replyWith(t, c.reply)

@@ -31,7 +31,6 @@ func (*node) ServeStatus(*nats.Msg)                   {}
 func (*node) ServeFanout(*nats.Msg)                   {}
 func (*node) ServeFloor(*nats.Msg)                    {}
 func (*node) ServeUsers(*nats.Msg)                    {}
-func (*node) ServeGrant(*nats.Msg)                    {}
 
 func startClients(t *testing.T) *natsbus.ClientBus {
 	t.Helper()

@@ -26,7 +26,7 @@ func TestAnswersToPolls(t *testing.T) {
 	poll := func(l lane) (answered func() bool) {
 		r := newTestReads().read(time.Hour, 0, nil).request
 		r.Parsed = &wire.Request{Ask: &kvpb.FeedRequest{}}
-		f.serve(r, nil, l, r.answerPage)
+		f.serve(r, l, r.answerPage)
 		return r.answered.Load
 	}
 	for range pollAnswersMax {

@@ -11,7 +11,7 @@ import (
 const nodeHeaderBytes = 224
 
 // fit returns an answer that the reply's path carries: a larger one would close a leaf link.
-// Handlers shorten what they can, so this is for errors, and for the answers of older nodes.
+// Handlers shorten what they can, so this is for errors.
 func (r *request) fit(a wire.Answer, err error) (wire.Answer, error) {
 	limit := max(cmp.Or(r.replyLimit, api.MaxPayloadBytes), r.largeLimit)
 	room := limit - nodeHeaderBytes - 3*len(r.out.node) // any byte of the name may be escaped
