@@ -17,22 +17,10 @@ import (
 	"github.com/kvorum/kvorum/internal/protocol/identity"
 	"github.com/kvorum/kvorum/internal/protocol/timing"
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/accounts"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/embedded"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/flowcontrol"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
-)
-
-// The accounts and users of the client bus. Clients without a principal are
-// userAnonymous, and principals have accounts of their own. The other users can only
-// be had from inside a process that runs a server of the bus.
-const (
-	accountKV   = "KV"
-	accountFeed = "FEED"
-
-	userAnonymous = "anonymous"
-	userService   = "service"
-	userDelegate  = "delegate"
-	userInternal  = "internal"
 )
 
 // ClientConfig says how a process joins the client bus.
@@ -143,7 +131,7 @@ func StartClient(cfg ClientConfig) (*ClientBus, error) {
 
 // prepareForClients does what must precede the first login, but needs a running server.
 func (b *ClientBus) prepareForClients() error {
-	acc, err := b.server.NATS.LookupAccount(accountKV)
+	acc, err := b.server.NATS.LookupAccount(accounts.KV)
 	if err != nil {
 		return err
 	}
@@ -202,7 +190,7 @@ func (b *ClientBus) options(password string) (*server.Options, error) {
 			Username: embedded.RouteUser, Password: embedded.RoutePassword("client", cfg.Secret),
 			TLSConfig: cfg.RouteTLS,
 			// The feed has a connection of its own, the clients what is left.
-			NoAdvertise: true, PoolSize: 1, PinnedAccounts: []string{accountFeed},
+			NoAdvertise: true, PoolSize: 1, PinnedAccounts: []string{accounts.Feed},
 		},
 	}
 	natsx.LimitConnectLine(opts)
@@ -235,7 +223,7 @@ func connectionsMax(cfg *ClientConfig) int {
 
 // addAccounts defines who may connect and do what.
 func (b *ClientBus) addAccounts(opts *server.Options) error {
-	kv, feed := server.NewAccount(accountKV), server.NewAccount(accountFeed)
+	kv, feed := server.NewAccount(accounts.KV), server.NewAccount(accounts.Feed)
 	opts.Accounts = []*server.Account{kv, feed}
 	opts.CustomClientAuthentication, opts.AlwaysEnableNonce = b.logins, true
 	// With an operator, the server leaves all accounts alone when its options change. This
@@ -247,12 +235,12 @@ func (b *ClientBus) addAccounts(opts *server.Options) error {
 	if !b.required {
 		// Tells clients that they need no credentials; some send theirs only if they do. What
 		// they may is for logins to decide.
-		opts.Users, opts.NoAuthUser = []*server.User{{Username: userAnonymous, Account: kv}}, userAnonymous
+		opts.Users, opts.NoAuthUser = []*server.User{{Username: accounts.UserAnonymous, Account: kv}}, accounts.UserAnonymous
 	}
 	if err := mapUnknown(kv); err != nil {
 		return fmt.Errorf("map unknown operations: %w", err)
 	}
-	if err := export(kv); err != nil {
+	if err := accounts.Export(kv); err != nil {
 		return fmt.Errorf("export to principals: %w", err)
 	}
 	return nil
@@ -261,17 +249,17 @@ func (b *ClientBus) addAccounts(opts *server.Options) error {
 // Service opens a connection of this process to the clients' account, to answer
 // requests there and to publish. It may do all but ask for a principal, since who asks
 // chooses the subject of the answer. Close closes it.
-func (b *ClientBus) Service() (*nats.Conn, error) { return b.connect(userService) }
+func (b *ClientBus) Service() (*nats.Conn, error) { return b.connect(accounts.UserService) }
 
 // Delegate opens a connection of this process to the clients' account that may ask for a
 // principal, on As(principal) + subject. Nothing must be answered with it: see Service.
 // Close closes it.
-func (b *ClientBus) Delegate() (*nats.Conn, error) { return b.connect(userDelegate) }
+func (b *ClientBus) Delegate() (*nats.Conn, error) { return b.connect(accounts.UserDelegate) }
 
 // Internal opens a connection of this process to the account of the feed,
 // which no client can reach and which has route connections of its own. Close
 // closes it.
-func (b *ClientBus) Internal() (*nats.Conn, error) { return b.connect(userInternal) }
+func (b *ClientBus) Internal() (*nats.Conn, error) { return b.connect(accounts.UserInternal) }
 
 // InProcessConn implements nats.InProcessConnProvider, for clients in this process. They log
 // in as all clients do, with a token, and Login is asked about them; without one they are
@@ -297,7 +285,7 @@ func (b *ClientBus) connect(user string) (*nats.Conn, error) {
 
 // At is what stands before the subject of a request that AnswerAt sends to a
 // server's process.
-func At(server string) string { return fmt.Sprintf("%s%x.", subjectAt, server) }
+func At(server string) string { return fmt.Sprintf("%s%x.", accounts.SubjectAt, server) }
 
 // AnswerAt has the server send requests on the subjects, which are those of known
 // operations, that its own clients publish to the process of one server, on
@@ -320,7 +308,7 @@ func (b *ClientBus) AbandonUploads() { b.logins.uploads.Abandon() }
 func (b *ClientBus) mapRequests(subjects []string, ofAnonymous, ofPrincipals string) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	acc, err := b.server.NATS.LookupAccount(accountKV)
+	acc, err := b.server.NATS.LookupAccount(accounts.KV)
 	if err != nil {
 		return fmt.Errorf("client bus: %w", err)
 	}
@@ -370,7 +358,7 @@ func (b *ClientBus) setRoutes(addresses []string) error {
 // Interest reports whether this server knows of a subscription of the clients'
 // account, anywhere on the bus, that a message on the subject would reach.
 func (b *ClientBus) Interest(subject string) bool {
-	acc, err := b.server.NATS.LookupAccount(accountKV)
+	acc, err := b.server.NATS.LookupAccount(accounts.KV)
 	return err != nil || acc.SubscriptionInterest(subject)
 }
 

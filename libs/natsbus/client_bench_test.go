@@ -12,6 +12,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/testkit/must/connect"
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/accounts"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/embedded"
 )
 
@@ -26,7 +27,7 @@ func BenchmarkPublish(b *testing.B) {
 		}
 		kv := opts.Accounts[0]
 		if !mapped {
-			for _, s := range append(mappedSubjects(), "kv.>", subjectAt+">") {
+			for _, s := range append(mappedSubjects(), "kv.>", accounts.SubjectAt+">") {
 				kv.RemoveMapping(s)
 			}
 		}
@@ -35,7 +36,7 @@ func BenchmarkPublish(b *testing.B) {
 			b.Fatal(err)
 		}
 		close(bus.logins.prepared)
-		inside, err := e.Connect(userService, "bench")
+		inside, err := e.Connect(accounts.UserService, "bench")
 		if err != nil {
 			b.Fatal(err)
 		}

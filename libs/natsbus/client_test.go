@@ -11,6 +11,7 @@ import (
 	"github.com/kvorum/kvorum/internal/protocol/ops"
 	"github.com/kvorum/kvorum/internal/testkit/must/connect"
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/accounts"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/embedded"
 )
 
@@ -91,7 +92,7 @@ func TestAnonymousCannotSpeakForTheCluster(t *testing.T) {
 
 func TestInternalUsersAreNotForClients(t *testing.T) {
 	b := startClient(t, clientConfig("a", "127.0.0.1:0"))
-	for _, user := range []string{userService, userInternal} {
+	for _, user := range []string{accounts.UserService, accounts.UserInternal} {
 		for _, password := range []string{"", "guess", b.server.Password} {
 			if nc, err := nats.Connect(b.URL(), nats.UserInfo(user, password)); err == nil {
 				nc.Close()

@@ -16,6 +16,7 @@ import (
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/internal/testkit/must/connect"
 	"github.com/kvorum/kvorum/internal/testkit/must/natstest"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/accounts"
 	"github.com/kvorum/kvorum/tests/harness"
 )
 
@@ -73,7 +74,7 @@ func TestLeafNodes(t *testing.T) {
 	for _, c := range []struct {
 		users         bool
 		user, as, see string
-	}{{true, "7", "7", "kvwatch.db.first kvwatch.db.last "}, {false, "", principalLeaf, all}} {
+	}{{true, "7", "7", "kvwatch.db.first kvwatch.db.last "}, {false, "", accounts.PrincipalLeaf, all}} {
 		t.Run("users="+fmt.Sprint(c.users), func(t *testing.T) {
 			_, b := bystander(t, c.users)
 			nc := far(t, b, c.user, nil)

@@ -8,6 +8,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/accounts"
 )
 
 // A NATS server closes a leaf link that brings it a message above its max_payload, and the
@@ -62,7 +63,7 @@ func (b *ClientBus) LeafLimitBelow(size int) int {
 	if size <= leafPayloadStep {
 		return 0
 	}
-	acc, err := b.server.NATS.LookupAccount(accountFeed)
+	acc, err := b.server.NATS.LookupAccount(accounts.Feed)
 	if err != nil {
 		return 0 // the server has stopped
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/kvorum/kvorum/internal/flow/fair"
 	"github.com/kvorum/kvorum/internal/protocol/usage"
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/accounts"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/embedded"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/flowcontrol"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/localroute"
@@ -159,7 +160,7 @@ func (l *logins) enter(c server.ClientAuthentication, client Client, proof Crede
 	report := client.Admitted
 	client.Admitted = nil // the grants outlive the login, and must not keep its credentials
 	if c.Kind() == server.LEAF {
-		client = atLeaf(client)
+		client = accounts.AtLeaf(client)
 	}
 	if l.withinShare(c, client, proof) {
 		in, err = l.admitWithinLimit(c, client, revision)
@@ -242,7 +243,7 @@ func (l *logins) ask(proof Credentials) (Client, error) {
 	if l.cfg.Login != nil {
 		return l.cfg.Login(proof)
 	}
-	if (proof.User != "" && proof.User != userAnonymous) || proof.Password != "" || proof.Token != "" || proof.Proven != "" {
+	if (proof.User != "" && proof.User != accounts.UserAnonymous) || proof.Password != "" || proof.Token != "" || proof.Proven != "" {
 		return Client{}, api.Errorf(api.KindLoginFailed, "authentication is disabled on this server: connect without credentials")
 	}
 	return Client{}, nil
@@ -275,7 +276,7 @@ func (l *logins) admit(c server.ClientAuthentication, client Client, revision ui
 		natsx.SetMaxPayload(c, leafInboundBytesMax)
 	}
 	grants := l.granted[client.Principal]
-	if !slices.ContainsFunc(grants, client.equal) {
+	if !slices.ContainsFunc(grants, func(g Client) bool { return equal(client, g) }) {
 		l.granted[client.Principal] = append(grants, client)
 	}
 	return true, nil
@@ -286,7 +287,7 @@ func (l *logins) admitInternal(c server.ClientAuthentication) bool {
 	if !embedded.Equal(opts.Password, l.password) {
 		return false
 	}
-	user, err := l.internal(opts.Username)
+	user, err := accounts.Internal(l.srv, opts.Username)
 	if err != nil {
 		return false
 	}

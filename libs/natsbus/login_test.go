@@ -15,6 +15,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/accounts"
 )
 
 // directory is a Login for tests: it knows clients by what they prove. Who proves nothing
@@ -30,7 +31,7 @@ type directory struct {
 func users(principals ...string) *directory {
 	d := &directory{clients: map[string]Client{}}
 	for _, p := range principals {
-		d.clients[p] = Client{Principal: p, Since: 1, Allow: events}
+		d.clients[p] = Client{Principal: p, Since: 1, Allow: accounts.Events}
 	}
 	return d
 }
@@ -114,7 +115,7 @@ func TestWaysToLogIn(t *testing.T) {
 	must.OK(t, err)
 	d := users("7", "token", "system", "gateway")
 	d.set(key, Client{Principal: "8"})
-	d.set("mistake", Client{Principal: accountKV})
+	d.set("mistake", Client{Principal: accounts.KV})
 	b := startClient(t, d.config("a"))
 	mirror(t, b)
 	for principal, how := range map[string]nats.Option{
@@ -129,7 +130,7 @@ func TestWaysToLogIn(t *testing.T) {
 		"nothing": nil, "a wrong password": {nats.UserInfo("7", "")}, "the key of another": {nats.Nkey(key, other.Sign)},
 		"another secret": {nats.Token(SecretToken("system", "trout"))}, "the name of a principal": {nats.UserInfo("system", "")},
 		"a principal called like the clients' account": {as("mistake")},
-		"the password of the process":                  {nats.UserInfo(userDelegate, b.server.Password)},
+		"the password of the process":                  {nats.UserInfo(accounts.UserDelegate, b.server.Password)},
 	} {
 		if nc, err := nats.Connect(b.URL(), how...); !errors.Is(err, nats.ErrAuthorization) {
 			t.Errorf("%s: %v", what, err)

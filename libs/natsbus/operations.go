@@ -4,9 +4,11 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/nats-io/nats-server/v2/server"
+
 	"github.com/kvorum/kvorum/internal/protocol/ops"
 	"github.com/kvorum/kvorum/libs/api"
-	"github.com/nats-io/nats-server/v2/server"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/accounts"
 )
 
 // SubjectUnknown is where a request arrives that is on no known operation's
@@ -16,7 +18,7 @@ import (
 // without it such a request would get the same "no responders" as a known one
 // while nobody can serve it. Sender takes what follows SubjectUnknown apart: a
 // principal's kv.frobnicate.x arrives on kvunknown.kvas.PRINCIPAL.kv.frobnicate.x.
-const SubjectUnknown = "kvunknown."
+const SubjectUnknown = accounts.SubjectUnknown
 
 // Operations are the subjects of all requests. One that ends in a dot takes a
 // key or the name of a lock; some others may be followed by a prefix.
@@ -31,22 +33,11 @@ var Operations = func() (subjects []string) {
 // so that the first ones are found soonest.
 var hot = []string{api.SubjectBatch, api.SubjectBatchLeader, api.SubjectGet, api.SubjectPut, api.SubjectTxn, api.SubjectRange, api.SubjectList}
 
-// subjectInbox is where answers go, and subjectReply where those to principals go on
-// their way.
-const (
-	subjectInbox = "_INBOX."
-	subjectReply = "_R_."
-)
-
-// subjectAt is followed by a server's token and the subject of a request that the
-// server's own process answers; see AnswerAt.
-const subjectAt = "kvat."
-
 // anyone stands in a mapping's source for a principal; mapped makes the destination of it.
-const anyone = subjectAs + "*."
+const anyone = accounts.SubjectAs + "*."
 
 func mapped(source string) string {
-	return strings.Replace(source, anyone, subjectAs+"{{wildcard(1)}}.", 1)
+	return strings.Replace(source, anyone, accounts.SubjectAs+"{{wildcard(1)}}.", 1)
 }
 
 // mapUnknown sets up the account so that requests on unknown subjects arrive
@@ -59,7 +50,7 @@ func mapUnknown(acc *server.Account) error {
 			return err
 		}
 	}
-	for _, subject := range []string{"kv.>", subjectAs + ">", subjectAt + ">"} {
+	for _, subject := range []string{"kv.>", accounts.SubjectAs + ">", accounts.SubjectAt + ">"} {
 		if err := acc.AddMapping(subject, SubjectUnknown+subject); err != nil {
 			return err
 		}
@@ -79,7 +70,7 @@ func mappedSubjects() (known []string) {
 			seldom = append(seldom, op.Patterns()...)
 		}
 	}
-	known = slices.Concat(often, []string{subjectInbox + ">", subjectReply + ">"}, keyValueSubjects)
+	known = slices.Concat(often, []string{accounts.SubjectInbox + ">", accounts.SubjectReply + ">"}, accounts.KeyValueSubjects)
 	for _, s := range often {
 		known = append(known, anyone+s)
 	}

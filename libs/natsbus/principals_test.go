@@ -12,6 +12,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/accounts"
 )
 
 // onRoutes starts servers with the same directory and waits until all are connected.
@@ -92,7 +93,7 @@ func TestAnonymousStaysOutOfPrincipals(t *testing.T) {
 	heard := make(chan string, 10_000)
 	subscribe(t, inside, ">", "", func(m *nats.Msg) { heard <- m.Subject })
 	victims := func(s string) bool {
-		for _, before := range []string{subjectAs, subjectAt + "61." + subjectAs, SubjectUnknown + subjectAs, subjectReply + "abcdef", subjectReply + "*"} {
+		for _, before := range []string{accounts.SubjectAs, accounts.SubjectAt + "61." + accounts.SubjectAs, SubjectUnknown + accounts.SubjectAs, accounts.SubjectReply + "abcdef", accounts.SubjectReply + "*"} {
 			if strings.HasPrefix(s, before) {
 				return !strings.HasSuffix(s, ".victims") // it asks for itself
 			}
@@ -147,7 +148,7 @@ func TestAnonymousStaysOutOfPrincipals(t *testing.T) {
 	}
 	settle(t, inside, buses, as(""))
 	for _, m := range all(t, spied, spies...) {
-		if strings.HasPrefix(m.Subject, subjectAs) || strings.Contains(m.Subject, "kv.get") || string(m.Data) == "secret" {
+		if strings.HasPrefix(m.Subject, accounts.SubjectAs) || strings.Contains(m.Subject, "kv.get") || string(m.Data) == "secret" {
 			t.Errorf("an anonymous client on %s heard %s %s", m.Sub.Subject, m.Subject, m.Data)
 		}
 	}
@@ -219,7 +220,7 @@ func TestPrincipalsAreApart(t *testing.T) {
 	})
 	asked := make(chan string, 10_000)
 	subscribe(t, inside, ">", "", func(m *nats.Msg) {
-		if !strings.HasPrefix(m.Subject, subjectReply) {
+		if !strings.HasPrefix(m.Subject, accounts.SubjectReply) {
 			asked <- m.Subject
 		}
 	})
@@ -296,7 +297,7 @@ func TestDiscoveryForPrincipals(t *testing.T) {
 		must.OK(t, must.Err(Announce(service(t, b), ServiceInfo{Name: "kvorum", ID: b.cfg.Name}, func() []EndpointStats { return nil })))
 	}
 	nc := dial(t, buses[0], as("7"))
-	kv, err := buses[0].server.NATS.LookupAccount(accountKV)
+	kv, err := buses[0].server.NATS.LookupAccount(accounts.KV)
 	must.OK(t, err)
 	// Announce does not flush, so the local subscription may arrive after the remote one.
 	mustEventually(t, "both subscriptions", func() bool { return kv.Interest("$SRV.PING") == 2 })

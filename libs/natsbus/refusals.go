@@ -6,6 +6,7 @@ import (
 
 	"github.com/nats-io/nats-server/v2/server"
 
+	"github.com/kvorum/kvorum/libs/natsbus/internal/accounts"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
 )
 
@@ -47,7 +48,7 @@ func (l *refusalLog) principal(id uint64) string {
 	l.lookup.Lock()
 	defer l.lookup.Unlock()
 	found, err := l.srv.Connz(&server.ConnzOptions{CID: id, Username: true})
-	if err != nil || len(found.Conns) != 1 || found.Conns[0].Account == accountKV {
+	if err != nil || len(found.Conns) != 1 || found.Conns[0].Account == accounts.KV {
 		return ""
 	}
 	return found.Conns[0].Account

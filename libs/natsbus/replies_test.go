@@ -13,6 +13,7 @@ import (
 	"github.com/kvorum/kvorum/internal/testkit/must/connect"
 	"github.com/kvorum/kvorum/internal/testkit/must/natstest"
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/accounts"
 	"github.com/kvorum/kvorum/tests/harness"
 )
 
@@ -64,7 +65,7 @@ func TestRepliesAreNoEvents(t *testing.T) {
 	}
 	for _, principal := range []string{"", "7"} {
 		heard, watcher, nc := make(chan *nats.Msg, 100), dial(t, b, as(principal)), dial(t, b, as(principal))
-		for _, subject := range events {
+		for _, subject := range accounts.Events {
 			listen(t, watcher, subject, "", heard)
 		}
 		for _, reply := range []string{"kvwatch.x", "kvtail.under", "kvprogress"} {
@@ -93,10 +94,10 @@ func TestCheckReply(t *testing.T) {
 // The reply subscription of imported requests exists before the first client asks.
 func TestRepliesArePrimed(t *testing.T) {
 	b := startClient(t, users("7").config("a"))
-	subs, err := b.server.NATS.Subsz(&server.SubszOptions{Account: accountKV, Subscriptions: true})
+	subs, err := b.server.NATS.Subsz(&server.SubszOptions{Account: accounts.KV, Subscriptions: true})
 	must.OK(t, err)
 	for _, sub := range subs.Subs {
-		if strings.HasPrefix(sub.Subject, subjectReply) {
+		if strings.HasPrefix(sub.Subject, accounts.SubjectReply) {
 			return
 		}
 	}
@@ -119,7 +120,7 @@ func TestLeafInboxes(t *testing.T) {
 	if got := until(t, heard); strings.Contains(got, "other") {
 		t.Errorf("it sees %q", got)
 	}
-	if _, imports := accountOf(Client{Principal: "7", Allow: []string{"a.>", "a.b", "a.c.>", "a", "a"}}, true); strings.Join(imports, " ") != "a a.>" {
+	if _, imports := accounts.Of(Client{Principal: "7", Allow: []string{"a.>", "a.b", "a.c.>", "a", "a"}}, true); strings.Join(imports, " ") != "a a.>" {
 		t.Errorf("imports: %q", imports)
 	}
 }

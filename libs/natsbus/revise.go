@@ -6,6 +6,8 @@ import (
 	"sync"
 
 	"github.com/nats-io/nats-server/v2/server"
+
+	"github.com/kvorum/kvorum/libs/natsbus/internal/accounts"
 )
 
 // closersMax is how many goroutines end connections at once.
@@ -80,7 +82,7 @@ func (l *logins) revise(now func(string) (Client, bool)) (ended []uint64, requir
 			continue
 		}
 		client, ok := whoIs(principal, now)
-		if ok && client.Principal == principal && !slices.ContainsFunc(grants, client.lacks) {
+		if ok && client.Principal == principal && !slices.ContainsFunc(grants, func(before Client) bool { return lacks(client, before) }) {
 			l.granted[principal] = []Client{client}
 			continue
 		}
@@ -95,7 +97,7 @@ func (l *logins) revise(now func(string) (Client, bool)) (ended []uint64, requir
 func (l *logins) connections(principal string) (ids []uint64) {
 	account := principal
 	if principal == "" {
-		account = accountKV
+		account = accounts.KV
 	}
 	all, err := l.srv.Connz(&server.ConnzOptions{Account: account, Limit: math.MaxInt})
 	if err != nil {
@@ -110,29 +112,33 @@ func (l *logins) connections(principal string) (ids []uint64) {
 }
 
 // equal reports whether two clients got the same.
-func (c Client) equal(other Client) bool {
+func equal(c, other Client) bool {
 	return c.Since == other.Since && slices.Equal(c.Allow, other.Allow) && slices.Equal(c.Deny, other.Deny)
 }
 
 // lacks reports whether a client that got before must log in again or could subscribe to
 // something that c cannot. It may also say so of one that could not, where several subjects
 // together cover another.
-func (c Client) lacks(before Client) bool {
+func lacks(c, before Client) bool {
 	if c.Since != before.Since {
 		return true
 	}
 	for _, subject := range before.Allow {
-		if !covered(subject, c.Allow) {
+		if !accounts.Covered(subject, c.Allow) {
 			return true
 		}
 	}
 	return slices.ContainsFunc(c.Deny, func(denied string) bool {
-		return !covered(denied, before.Deny) &&
+		return !accounts.Covered(denied, before.Deny) &&
 			slices.ContainsFunc(before.Allow, func(s string) bool { return server.SubjectsCollide(s, denied) })
 	})
 }
 
-// covered reports whether one of the subjects contains all of another.
-func covered(subject string, by []string) bool {
-	return slices.ContainsFunc(by, func(s string) bool { return server.SubjectMatchesFilter(subject, s) })
+// whoIs asks now about a principal, and of leaf nodes without one about anonymous clients.
+func whoIs(principal string, now func(string) (Client, bool)) (Client, bool) {
+	if principal != accounts.PrincipalLeaf {
+		return now(principal)
+	}
+	client, ok := now("")
+	return accounts.AtLeaf(client), ok
 }

@@ -10,7 +10,9 @@ import (
 
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/accounts"
 )
+
 
 // Revise ends the connections of those who lost something, and of nobody else.
 func TestRevise(t *testing.T) {
@@ -95,7 +97,7 @@ func TestRevise(t *testing.T) {
 
 // Between a change and its revision, clients may log in with more or less than others have.
 func TestReviseAfterALaterLogin(t *testing.T) {
-	more, less := Client{Principal: "7", Allow: events}, Client{Principal: "7"}
+	more, less := Client{Principal: "7", Allow: accounts.Events}, Client{Principal: "7"}
 	for _, order := range [][]Client{{more, less}, {less, more}} {
 		d := users()
 		b := startClient(t, d.config("a"))
@@ -177,7 +179,7 @@ func BenchmarkRevise(b *testing.B) {
 			must.OK(b, must.Err(nc.Subscribe(fmt.Sprint("kvwatch.", i), func(*nats.Msg) {})))
 		}
 		b.StartTimer()
-		d.set("7", Client{Principal: "7", Since: i + 2, Allow: events})
+		d.set("7", Client{Principal: "7", Since: i + 2, Allow: accounts.Events})
 		bus.Revise(d.now)
 		if n := len(bus.logins.connections("7")); n > 0 {
 			b.Fatalf("%d are left", n)

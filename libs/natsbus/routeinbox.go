@@ -5,9 +5,6 @@ import "strings"
 // MaxInboxBytes bounds a subject that ValidInbox accepts.
 const MaxInboxBytes = 512
 
-// keyValueSubjects are those of requests to the NATS KeyValue API.
-var keyValueSubjects = []string{"$JS.>", "$KV.>"}
-
 // ValidInbox reports whether a local route may send to a reply or delivery subject that a
 // client in an account chose. A route has no permissions, so a client could otherwise have it publish
 // requests in another's name, or events.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/internal/protocol/identity"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/accounts"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/embedded"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/localroute"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
@@ -38,7 +39,7 @@ func (b *ClientBus) OpenRoute(ctx context.Context, subjects []string, start func
 		l := b.logins
 		l.mu.Lock()
 		l.route.Store(r)
-		localroute.Subscribe(r, accountKV)
+		localroute.Subscribe(r, accounts.KV)
 		for account := range l.accounts {
 			localroute.Subscribe(r, account)
 		}
@@ -55,7 +56,7 @@ func (b *ClientBus) openRoute(ctx context.Context, subjects []string, start func
 	}
 	id := "local-" + nuid.Next()
 	r := localroute.Start(conn, localroute.Config{
-		Greeting: b.routeGreeting(id), Subjects: subjects, DefaultAccount: accountKV, PrivateAccount: accountFeed, User: accountUser,
+		Greeting: b.routeGreeting(id), Subjects: subjects, DefaultAccount: accounts.KV, PrivateAccount: accounts.Feed, User: accounts.User,
 		OnPlain:         b.logins.onPlain,
 		MessageBytesMax: 2 * leafInboundBytesMax, // a leaf node may send more than a client
 	}, start)
@@ -123,13 +124,4 @@ func (l *logins) extendRoute(account string) {
 		defer cancel()
 		_ = r.Flush(ctx) // the client is let in anyway, and may see "no responders" for a moment
 	}
-}
-
-// accountUser returns the principal of an account, or the empty string if its clients are anonymous.
-func accountUser(account string) string {
-	principal, _ := AccountPrincipal(account)
-	if Anonymous(principal) {
-		return ""
-	}
-	return principal
 }

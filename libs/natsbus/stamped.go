@@ -1,31 +1,32 @@
 package natsbus
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/kvorum/kvorum/libs/natsbus/internal/accounts"
+)
 
 // anyServer takes the place of a server's token, which is in hex.
 const anyServer = "any."
 
-// tokenStamp precedes a stamp in a subject.
-const tokenStamp = "s."
-
 // Stamped is what stands before the subject of a request that StampAt sends to a server's process, or to any if
 // server is empty: kvat.SERVER.s.STAMP. Subscribe with the stamp "*".
 func Stamped(server, stamp string) string {
-	at := subjectAt + anyServer
+	at := accounts.SubjectAt + anyServer
 	if server != "" {
 		at = At(server)
 	}
-	return at + tokenStamp + stamp + "."
+	return at + accounts.TokenStamp + stamp + "."
 }
 
 // CutStamp removes what At or Stamped have put before a subject. The stamp is empty if there is none.
 func CutStamp(arrived string) (stamp, subject string) {
-	subject, found := strings.CutPrefix(arrived, subjectAt)
+	subject, found := strings.CutPrefix(arrived, accounts.SubjectAt)
 	if !found {
 		return "", arrived
 	}
 	_, subject, _ = strings.Cut(subject, ".")
-	if rest, found := strings.CutPrefix(subject, tokenStamp); found {
+	if rest, found := strings.CutPrefix(subject, accounts.TokenStamp); found {
 		stamp, subject, _ = strings.Cut(rest, ".")
 	}
 	return stamp, subject

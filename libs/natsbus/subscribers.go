@@ -5,11 +5,11 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"strings"
 
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/accounts"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
 )
 
@@ -23,13 +23,7 @@ func (b *ClientBus) SubscribedAt(serverName, subject string) bool {
 }
 
 // HasSubscribers reports whether Subscribed is true for any event, tail or progress. It may look at every subscription.
-func (b *ClientBus) HasSubscribers() bool { return b.interest.AnyLocal(getsEvents) }
-
-// getsEvents reports whether a subscription may match events, tails or progress.
-func getsEvents(subject string) bool {
-	first, _, _ := strings.Cut(subject, ".")
-	return first == ">" || first == "*" || isEventToken(first)
-}
+func (b *ClientBus) HasSubscribers() bool { return b.interest.AnyLocal(accounts.GetsEvents) }
 
 // DisconnectSubscribers closes the connections for which HasSubscribers is true, and returns their number.
 func (b *ClientBus) DisconnectSubscribers() (closed int) {
@@ -39,7 +33,7 @@ func (b *ClientBus) DisconnectSubscribers() (closed int) {
 			continue
 		}
 		for subject := range natsx.Subjects(conn) {
-			if getsEvents(string(subject)) {
+			if accounts.GetsEvents(string(subject)) {
 				b.Disconnect(c.ID)
 				closed++
 				break
@@ -77,7 +71,7 @@ func (eventInterest) Message(*RouteMsg) {}
 
 // Interest implements RouteHandler.
 func (subscribed eventInterest) Interest(account, subject string, present bool) {
-	if present && account == "" && getsEvents(subject) {
+	if present && account == "" && accounts.GetsEvents(subject) {
 		subscribed()
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/accounts"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
 )
 
@@ -38,16 +39,16 @@ func (b *ClientBus) Traffic(subscriptions bool) []Traffic { return b.traffic("",
 
 // TrafficOf is Traffic for the principals that match, by principal. match must not call the bus.
 func (b *ClientBus) TrafficOf(match func(principal string) bool, subscriptions bool) map[string][]Traffic {
-	var accounts []string
+	var names []string
 	b.logins.mu.Lock()
 	for name := range b.logins.accounts {
 		if principal, _ := AccountPrincipal(name); match(principal) {
-			accounts = append(accounts, name)
+			names = append(names, name)
 		}
 	}
 	b.logins.mu.Unlock()
 	all := map[string][]Traffic{}
-	for _, name := range accounts {
+	for _, name := range names {
 		principal, _ := AccountPrincipal(name)
 		all[principal] = append(all[principal], b.traffic(name, subscriptions)...)
 	}
@@ -68,7 +69,7 @@ func (b *ClientBus) traffic(account string, subscriptions bool) (all []Traffic) 
 			Messages: c.InMsgs, ReceivedBytes: c.InBytes, SentBytes: c.OutBytes,
 		}
 		t.Principal, t.Leaf = AccountPrincipal(c.Account)
-		if c.Account == accountKV || Anonymous(t.Principal) {
+		if c.Account == accounts.KV || Anonymous(t.Principal) {
 			t.Principal = ""
 		}
 		if subscriptions && c.NumSubs > 0 {
@@ -106,7 +107,7 @@ func (c *subscriptionCount) add(subject []byte) {
 	switch {
 	case bytes.HasPrefix(subject, []byte(api.SubjectWatch)), string(first) == "*", string(first) == ">":
 		c.watches++
-	case slices.Contains(reservedTokens, string(first)):
+	case slices.Contains(accounts.ReservedTokens, string(first)):
 	case bytes.HasSuffix(subject, []byte(".*")):
 		c.inboxes = slices.Insert(c.inboxes[:min(len(c.inboxes), inboxesMax-1)], 0, string(subject))
 	case len(c.inboxes) < inboxesMax:

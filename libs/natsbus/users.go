@@ -2,9 +2,11 @@ package natsbus
 
 import (
 	"strings"
-	"time"
+
+	"github.com/nats-io/nats.go"
 
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/accounts"
 )
 
 // Credentials are what a client has proved when it connects. Nothing else that it says of
@@ -20,44 +22,9 @@ type Credentials struct {
 	Proven string
 }
 
-// Client is a client's identity. The zero value is anonymous, as all clients are while authentication is
-// disabled.
-type Client struct {
-	// Principal is a token of subjects, and the name of an account.
-	Principal string
-	// Since changes when the client must log in again.
-	Since uint64
-	// Allow and Deny are the subjects of events that it may subscribe to, and of those the
-	// ones that it may not.
-	Allow, Deny []string
-	// InboxPrefixes are added to ClientConfig.InboxPrefixes for this client. Invalid ones are ignored.
-	InboxPrefixes []string
-	// Name is the user's, for the log.
-	Name string
-	// Administrator lets the client use connections that are reserved.
-	Administrator bool
-	// Expiry, unless zero, is when the connection is closed. The client may then log in again.
-	Expiry time.Time
-	// Admitted may be set by Login. It is called with nil once the connection is admitted, or with the
-	// reason for which it is refused although its credentials are right.
-	Admitted func(error)
-}
-
-// subjectAs is followed by a principal and the subject of its request.
-const subjectAs = "kvas."
-
-// As is what stands before the subject of a principal's request, where it arrives; empty
-// for an anonymous one.
-func As(principal string) string {
-	if principal == "" {
-		return ""
-	}
-	return subjectAs + principal + "."
-}
-
 // Sender splits the subject of a received request into its principal and the original subject.
 func Sender(arrived string) (principal, subject string) {
-	rest, known := strings.CutPrefix(arrived, subjectAs)
+	rest, known := strings.CutPrefix(arrived, accounts.SubjectAs)
 	if !known {
 		return "", arrived
 	}
@@ -67,3 +34,23 @@ func Sender(arrived string) (principal, subject string) {
 
 // SecretToken is api.SecretToken.
 func SecretToken(principal, secret string) string { return api.SecretToken(principal, secret) }
+
+// Client is a client's identity. The zero value is anonymous, as all clients are while authentication is
+// disabled.
+type Client = accounts.Client
+
+// As is what stands before the subject of a principal's request, where it arrives; empty
+// for an anonymous one.
+func As(principal string) string { return accounts.As(principal) }
+
+// Anonymous reports whether a principal stands for clients or leaf nodes that connected
+// while users were disabled.
+func Anonymous(principal string) bool { return accounts.Anonymous(principal) }
+
+// AccountPrincipal returns the principal of an account, and whether the account is one of leaf nodes.
+func AccountPrincipal(account string) (principal string, leaf bool) {
+	return accounts.Principal(account)
+}
+
+// ViaLeaf reports whether a principal's request came over a leaf link.
+func ViaLeaf(principal string, h nats.Header) bool { return accounts.ViaLeaf(principal, h) }

@@ -1,0 +1,119 @@
+// Package accounts defines the accounts of the client bus: their names, the subjects that pass
+// between them, and what their users may publish and subscribe to. It keeps no state.
+//
+// Each principal has an account of its own, with its name. What its clients ask on kv.x
+// arrives in the clients' account on kvas.PRINCIPAL.kv.x, and they see nothing of that
+// account but answers to them and events.
+package accounts
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/nats-io/nats-server/v2/server"
+	"github.com/nats-io/nats.go"
+)
+
+// The accounts and users of the client bus. Clients without a principal are
+// UserAnonymous, and principals have accounts of their own. The other users can only
+// be had from inside a process that runs a server of the bus.
+const (
+	KV   = "KV"
+	Feed = "FEED"
+
+	UserAnonymous = "anonymous"
+	UserService   = "service"
+	UserDelegate  = "delegate"
+	UserInternal  = "internal"
+)
+
+// PrincipalLeaf is the principal of all leaf nodes while authentication is disabled. In the account of
+// anonymous clients, a leaf node would get the replies to all others, and would forward every reply among its
+// own clients.
+const PrincipalLeaf = "leaf"
+
+// AtLeaf returns the identity of a leaf node that logs in as a client.
+func AtLeaf(client Client) Client {
+	if client.Principal == "" {
+		return Client{Principal: PrincipalLeaf, Since: client.Since, Allow: Events}
+	}
+	return client
+}
+
+// Client is a client's identity. The zero value is anonymous, as all clients are while authentication is
+// disabled.
+type Client struct {
+	// Principal is a token of subjects, and the name of an account.
+	Principal string
+	// Since changes when the client must log in again.
+	Since uint64
+	// Allow and Deny are the subjects of events that it may subscribe to, and of those the
+	// ones that it may not.
+	Allow, Deny []string
+	// InboxPrefixes are added to ClientConfig.InboxPrefixes for this client. Invalid ones are ignored.
+	InboxPrefixes []string
+	// Name is the user's, for the log.
+	Name string
+	// Administrator lets the client use connections that are reserved.
+	Administrator bool
+	// Expiry, unless zero, is when the connection is closed. The client may then log in again.
+	Expiry time.Time
+	// Admitted may be set by Login. It is called with nil once the connection is admitted, or with the
+	// reason for which it is refused although its credentials are right.
+	Admitted func(error)
+}
+
+// A user's leaf nodes have an account apart from the user's clients. It imports only the events
+// that the user may see, so the link can be allowed any inbox. Imports cannot be removed, so each
+// set of events has its own account, named PRINCIPAL@HASH.
+const leafAccountSeparator = "@"
+
+// Of returns the name of a client's account and the events that it imports.
+func Of(client Client, leaf bool) (name string, imports []string) {
+	if !leaf || client.Principal == PrincipalLeaf {
+		return client.Principal, Events
+	}
+	allow := slices.Compact(slices.Sorted(slices.Values(client.Allow)))
+	// Overlapping imports would deliver an event twice. Only a wildcard covers another subject.
+	wildcards := slices.DeleteFunc(slices.Clone(allow), server.IsValidLiteralSubject)
+	for _, subject := range allow {
+		if !slices.ContainsFunc(wildcards, func(w string) bool { return w != subject && server.SubjectMatchesFilter(subject, w) }) {
+			imports = append(imports, subject)
+		}
+	}
+	sum := sha256.Sum256([]byte(strings.Join(imports, " ")))
+	return fmt.Sprintf("%s%s%x", client.Principal, leafAccountSeparator, sum[:16]), imports
+}
+
+// Principal returns the principal of an account, and whether the account is one of leaf nodes.
+func Principal(account string) (principal string, leaf bool) {
+	principal, _, leaf = strings.Cut(account, leafAccountSeparator)
+	return principal, leaf || principal == PrincipalLeaf
+}
+
+// Anonymous reports whether a principal stands for clients or leaf nodes that connected
+// while users were disabled.
+func Anonymous(principal string) bool { return principal == "" || principal == PrincipalLeaf }
+
+// User returns the principal of an account, or the empty string if its clients are anonymous.
+func User(account string) string {
+	principal, _ := Principal(account)
+	if Anonymous(principal) {
+		return ""
+	}
+	return principal
+}
+
+// ViaLeaf reports whether a principal's request came over a leaf link. The server names the account
+// in a header when it imports a request, and replaces what the client had put there.
+func ViaLeaf(principal string, h nats.Header) bool {
+	if principal == "" || principal == PrincipalLeaf {
+		return principal != ""
+	}
+	return slices.ContainsFunc(h[server.ClientInfoHdr], func(info string) bool {
+		return strings.Contains(info, `"acc":"`+principal+leafAccountSeparator)
+	})
+}

@@ -1,0 +1,83 @@
+package accounts
+
+import (
+	"strings"
+
+	"github.com/nats-io/nats-server/v2/server"
+
+	"github.com/kvorum/kvorum/libs/api"
+)
+
+// Export lets the accounts of principals import what they need from the clients' account.
+func Export(kv *server.Account) error {
+	err := kv.AddServiceExport(SubjectAs+"*.kv.>", nil)
+	if err == nil { // several answer
+		err = kv.AddServiceExportWithResponse(subjectDiscovery, server.Streamed, nil)
+	}
+	for _, subject := range Events {
+		if err == nil {
+			err = kv.AddStreamExport(subject, nil)
+		}
+	}
+	return err
+}
+
+// Create sets up the account of a principal's clients or leaf nodes.
+func Create(srv *server.Server, client Client, leaf bool) (*server.Account, error) {
+	principal := client.Principal
+	name, imports := Of(client, leaf)
+	if strings.ContainsAny(principal, " .*>\t\r\n"+leafAccountSeparator) {
+		return nil, api.Errorf(api.KindInternal, "invalid principal %q: not a subject token", principal)
+	}
+	kv, err := srv.LookupAccount(KV)
+	if err != nil {
+		return nil, api.Errorf(api.KindInternal, "the clients' account: %v", err)
+	}
+	if name == KV || name == Feed || strings.HasPrefix(name, "$") {
+		return nil, api.Errorf(api.KindInternal, "invalid principal %q: the server has an account with that name", principal)
+	}
+	acc, _ := srv.LookupOrRegisterAccount(name) // it exists if it has been released
+	err = divertReplies(acc)
+	if err == nil {
+		err = importRequests(acc, kv, principal, leaf)
+	}
+	for _, subject := range imports {
+		if err == nil {
+			err = acc.AddStreamImport(kv, subject, "")
+		}
+	}
+	if err != nil {
+		return nil, api.Errorf(api.KindInternal, "create the account of principal %q: %v", principal, err)
+	}
+	return acc, nil
+}
+
+// importRequests passes a principal's requests to the clients' account. A leaf node cannot be denied
+// subscriptions to the subjects that it sends on, so its requests are first mapped to a denied one:
+// otherwise the principal's other leaf nodes could subscribe to them.
+func importRequests(acc, kv *server.Account, principal string, leaf bool) error {
+	for _, s := range []struct{ from, to string }{{"kv.>", As(principal) + "kv.>"}, {subjectDiscovery, subjectDiscovery}} {
+		if leaf {
+			if err := acc.AddMapping(s.from, As(principal)+s.from); err != nil {
+				return err
+			}
+			s.from = As(principal) + s.from
+		}
+		if err := acc.AddServiceImport(kv, s.from, s.to); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// divertReplies keeps replies away from the event subjects of a principal's account. The server
+// rewrites a principal's reply subject, so CheckReply never sees it. Mappings apply to replies,
+// but not to imported events.
+func divertReplies(acc *server.Account) error {
+	for _, subject := range Events {
+		if err := acc.AddMapping(subject, SubjectUnknown+subject); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,79 @@
+package accounts
+
+import (
+	"slices"
+
+	"github.com/nats-io/nats-server/v2/server"
+
+	"github.com/kvorum/kvorum/libs/api"
+)
+
+// Permissions returns those of a principal's client or leaf node. inboxPrefixes are allowed to all clients.
+func Permissions(client Client, leaf bool, inboxPrefixes []string) *server.Permissions {
+	return &server.Permissions{
+		Publish:   &server.SubjectPermission{Allow: slices.Clone(requestSubjects)},
+		Subscribe: subscribePermission(client, leaf, inboxPrefixes),
+	}
+}
+
+// subscribePermission allows a principal its events and its inboxes. NATS cannot express "every
+// subject except the events of other keys", so a client that may see only some events is limited
+// to a list of inbox prefixes. A leaf node is not: its account imports only its events.
+func subscribePermission(client Client, leaf bool, inboxPrefixes []string) *server.SubjectPermission {
+	if leaf || seesAllEvents(client) {
+		deny := slices.Clone(client.Deny)
+		for _, token := range ReservedTokens {
+			// A leaf node would not send on denied subjects either: see importRequests.
+			if subject := token + ".>"; !isEventToken(token) && (!leaf || !slices.Contains(requestSubjects, subject)) {
+				deny = append(deny, subject)
+			}
+		}
+		return &server.SubjectPermission{Deny: deny}
+	}
+	allow := append([]string{SubjectInbox + ">"}, client.Allow...)
+	for _, prefix := range slices.Concat(client.InboxPrefixes, inboxPrefixes) {
+		if CheckInboxPrefix(prefix) == nil { // the name of a user or role can be any text
+			allow = append(allow, prefix+".>")
+		}
+	}
+	return &server.SubjectPermission{Allow: allow, Deny: client.Deny}
+}
+
+func seesAllEvents(client Client) bool {
+	return !slices.ContainsFunc(Events, func(s string) bool { return !Covered(s, client.Allow) })
+}
+
+// AnonymousPermissions keep a client from speaking or answering in the name of
+// the cluster or of a principal. They are coarse on purpose: what NATS denies looks like a
+// timeout to the client.
+func AnonymousPermissions() *server.Permissions {
+	return &server.Permissions{
+		Publish: &server.SubjectPermission{Deny: append([]string{
+			api.SubjectWatch + ">", "kvtail.>", api.SubjectProgress, api.SubjectProgress + ".>",
+			"$SYS.>", SubjectReply + ">", "$GR.>",
+		}, forPrincipals...)},
+		Subscribe: &server.SubjectPermission{Deny: append([]string{
+			"kv.>", SubjectUnknown + ">", SubjectAt + ">", SubjectAs + ">", SubjectReply + ">",
+		}, KeyValueSubjects...)},
+	}
+}
+
+// Internal is a user that only connections from inside this process can be.
+func Internal(srv *server.Server, name string) (*server.User, error) {
+	account, permissions := KV, (*server.Permissions)(nil)
+	switch name {
+	case UserInternal:
+		account = Feed
+	case UserService:
+		// The client chooses the reply subject, which must not be that of a principal's requests.
+		permissions = &server.Permissions{Publish: &server.SubjectPermission{Deny: forPrincipals}}
+	case UserDelegate:
+	default:
+		return nil, api.Errorf(api.KindInternal, "%q is not an internal user", name)
+	}
+	acc, err := srv.LookupAccount(account)
+	if err != nil {
+		return nil, api.Errorf(api.KindInternal, "account %s: %v", account, err)
+	}
+	return &server.User{Account: acc, Permissions: permissions}, nil
+}
