@@ -392,7 +392,7 @@ func (b *ClientBus) RouteSet() uint64 {
 // closes the connections of this process: what they still have to answer must
 // be answered before.
 func (b *ClientBus) LameDuck() {
-	b.logins.leafs.close()
+	b.logins.leafs.Close()
 	embedded.Within(LameDuckWithin+embedded.StopWithin, b.server.NATS.LameDuckShutdown)
 }
 

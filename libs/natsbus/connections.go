@@ -27,8 +27,8 @@ func (b *ClientBus) Connections() (all []Connection) {
 			}
 		}
 	}
-	if leafs, err := b.server.NATS.Leafz(nil); err == nil {
-		for _, l := range leafs.Leafs {
+	if links, err := b.server.NATS.Leafz(nil); err == nil {
+		for _, l := range links.Leafs {
 			all = append(all, Connection{l.ID, l.IP, l.Name, b.logins.publishers.Paused(l.ID)})
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 
 	"github.com/kvorum/kvorum/libs/natsbus/internal/embedded"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/leafs"
 )
 
 // Doors are the optional WebSocket and leaf node listeners of the client bus. Their clients
@@ -101,3 +102,11 @@ func (d *Doors) open(opts *server.Options, c *tls.Config) error {
 
 // WebsocketURL is where browsers connect, ws://host:port or wss://host:port.
 func (b *ClientBus) WebsocketURL() string { return b.server.NATS.WebsocketURL() }
+
+// CheckLeafMaxPayload validates LeafMaxPayload.
+func (d *Doors) CheckLeafMaxPayload() error {
+	if d.LeafMaxPayload != 0 && d.LeafMaxPayload < leafs.PayloadStep {
+		return fmt.Errorf("%d bytes is too small: want at least 64KiB", d.LeafMaxPayload)
+	}
+	return nil
+}

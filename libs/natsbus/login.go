@@ -22,6 +22,7 @@ import (
 	"github.com/kvorum/kvorum/libs/natsbus/internal/accounts"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/embedded"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/flowcontrol"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/leafs"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/localroute"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
 )
@@ -35,7 +36,7 @@ type logins struct {
 	operator   string // the public key of nobody: see ClientBus.addAccounts
 	srv        *server.Server
 	reloader   natsx.Reloader
-	leafs      leafGuard
+	leafs      *leafs.Guard
 	refusals   refusalLog
 	gateways   openGateways
 	owners     flowcontrol.Owners
@@ -67,8 +68,7 @@ func newLogins(cfg *ClientConfig, password string, connectionsMax int) (*logins,
 	l := &logins{
 		cfg: cfg, password: password, operator: key, accounts: map[string]*server.Account{}, granted: map[string][]Client{},
 		own: map[uint64]bool{}, gateways: openGateways{addresses: map[uint64]string{}}, prepared: make(chan struct{}),
-		leafs: leafGuard{pending: map[uint64]leafLogin{}},
-		max:   connectionsMax,
+		max: connectionsMax,
 	}
 	l.uploads = flowcontrol.NewUploads(fair.UploadBytes(), l.backlog)
 	l.publishers = flowcontrol.NewPublishers(localroute.QueueBytes(), l.plainBacklog)
@@ -125,7 +125,7 @@ func (l *logins) Check(c server.ClientAuthentication) bool {
 			tellRefusal(c, err)
 			break
 		}
-		if in && c.Kind() == server.LEAF && !l.leafs.enter(c) {
+		if in && c.Kind() == server.LEAF && !l.leafs.Enter(c) {
 			break
 		}
 		if in {
@@ -273,7 +273,7 @@ func (l *logins) admit(c server.ClientAuthentication, client Client, revision ui
 	}
 	l.reloader.Register(c, user)
 	if c.Kind() == server.LEAF {
-		natsx.SetMaxPayload(c, leafInboundBytesMax)
+		natsx.SetMaxPayload(c, leafs.InboundBytesMax)
 	}
 	grants := l.granted[client.Principal]
 	if !slices.ContainsFunc(grants, func(g Client) bool { return equal(client, g) }) {
@@ -303,7 +303,7 @@ var _ embedded.Authenticator = (*logins)(nil)
 // SetServer implements embedded.Authenticator.
 func (l *logins) SetServer(srv *server.Server) {
 	l.srv = srv
-	l.leafs.Logger, l.leafs.srv = srv.Logger(), srv
-	l.refusals.Logger, l.refusals.srv = &inboxGuard{&l.leafs, l}, srv
+	l.leafs = leafs.NewGuard(srv)
+	l.refusals.Logger, l.refusals.srv = &inboxGuard{l.leafs, l}, srv
 	natsx.SetLogger(srv, &l.refusals)
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 
 	"github.com/kvorum/kvorum/libs/natsbus/internal/accounts"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/leafs"
 )
 
 // closersMax is how many goroutines end connections at once.
@@ -74,9 +75,9 @@ func (l *logins) revise(now func(string) (Client, bool)) (ended []uint64, requir
 	if _, ok := l.granted[""]; !ok {
 		l.granted[""] = nil
 	}
-	leafs := leafsByPrincipal(l.srv)
+	links := leafs.ByPrincipal(l.srv)
 	for principal, grants := range l.granted {
-		connected := append(l.connections(principal), leafs[principal]...)
+		connected := append(l.connections(principal), links[principal]...)
 		if len(connected) == 0 && principal != "" {
 			delete(l.granted, principal)
 			continue

@@ -13,7 +13,6 @@ import (
 	"github.com/kvorum/kvorum/libs/natsbus/internal/accounts"
 )
 
-
 // Revise ends the connections of those who lost something, and of nobody else.
 func TestRevise(t *testing.T) {
 	client := func(p string, since uint64, allow ...string) Client {

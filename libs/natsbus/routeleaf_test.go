@@ -10,6 +10,7 @@ import (
 	"github.com/kvorum/kvorum/internal/testkit/must/connect"
 	"github.com/kvorum/kvorum/internal/testkit/must/natstest"
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/leafs"
 )
 
 // A leaf node may send more than a client, which must not end the route and so all watches.
@@ -20,7 +21,7 @@ func TestLocalRouteTakesLargeLeafMessages(t *testing.T) {
 	r, err := b.OpenRoute(t.Context(), []string{subject}, func(*LocalRoute) RouteHandler { return got })
 	must.OK(t, err)
 	defer r.Close()
-	srv := natstest.Start(t, &server.Options{MaxPayload: leafInboundBytesMax, LeafNode: natstest.LeafOf(b.cfg.Doors.Leaf)})
+	srv := natstest.Start(t, &server.Options{MaxPayload: leafs.InboundBytesMax, LeafNode: natstest.LeafOf(b.cfg.Doors.Leaf)})
 	mustEventually(t, "the link", func() bool { return srv.GlobalAccount().SubscriptionInterest(subject) })
 	nc := connect.NATS(t, srv.ClientURL())
 	must.OK(t, nc.Publish(subject, make([]byte, size)))

@@ -13,6 +13,7 @@ import (
 	"github.com/kvorum/kvorum/internal/protocol/identity"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/accounts"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/embedded"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/leafs"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/localroute"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
 )
@@ -58,7 +59,7 @@ func (b *ClientBus) openRoute(ctx context.Context, subjects []string, start func
 	r := localroute.Start(conn, localroute.Config{
 		Greeting: b.routeGreeting(id), Subjects: subjects, DefaultAccount: accounts.KV, PrivateAccount: accounts.Feed, User: accounts.User,
 		OnPlain:         b.logins.onPlain,
-		MessageBytesMax: 2 * leafInboundBytesMax, // a leaf node may send more than a client
+		MessageBytesMax: 2 * leafs.InboundBytesMax, // a leaf node may send more than a client
 	}, start)
 
 	register(r)

@@ -10,6 +10,7 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 
 	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/leafs"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
 )
 
@@ -103,7 +104,7 @@ func ping(srv *server.Server, principal string) unanswered {
 		}
 	}
 	_, _ = srv.Connz(options) // sends the PINGs
-	for _, id := range leafsByPrincipal(srv)[principal] {
+	for _, id := range leafs.ByPrincipal(srv)[principal] {
 		c := srv.GetLeafNode(id)
 		if c != nil {
 			waiting.add(c)

@@ -16,6 +16,7 @@ import (
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/internal/testkit/must/natstest"
 	"github.com/kvorum/kvorum/internal/testkit/relay"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/leafs"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
 )
 
@@ -100,7 +101,7 @@ func TestDeadLeafLinkIsClosed(t *testing.T) {
 	_, b := bystander(t, true)
 	links := func(n int) (ids []uint64) {
 		mustEventually(t, "a link", func() bool {
-			ids = slices.Sorted(slices.Values(leafsByPrincipal(b.server.NATS)["7"]))
+			ids = slices.Sorted(slices.Values(leafs.ByPrincipal(b.server.NATS)["7"]))
 			return len(ids) == n
 		})
 		return ids

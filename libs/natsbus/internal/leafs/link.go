@@ -1,4 +1,6 @@
-package natsbus
+// Package leafs handles the links of leaf nodes to a server of the client bus: it checks their
+// handshakes, tells what they subscribe to, and knows the largest message that they carry.
+package leafs
 
 import (
 	"context"
@@ -13,43 +15,45 @@ import (
 	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/subject"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/accounts"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
 )
 
-// LeafLink is one connection of a leaf node.
-type LeafLink struct {
+// Link is one connection of a leaf node.
+type Link struct {
 	ID uint64
 	// Server is the leaf node's name. Identity is the same at every node: a hash of that name and its account, a dot, and the principal.
 	Server, Identity string
 	// Account is the link's account on this server, which it shares with the links that may see the same events.
 	Account string
 
-	bus  *ClientBus
-	conn server.ClientAuthentication
+	srv      *server.Server
+	interest natsx.Interest // in the clients' account
+	conn     server.ClientAuthentication
 }
 
-// OnLeafLink calls login whenever a leaf node has logged in, which waits for it. The result of login, which must not block, gets
+// OnLink calls login whenever a leaf node has logged in, which waits for it. The result of login, which must not block, gets
 // the link if the handshake succeeds. Both calls precede the link's first subscription.
-func (b *ClientBus) OnLeafLink(login func() (connected func(LeafLink))) {
-	b.logins.leafs.onLogin.Store(new(func(conn server.ClientAuthentication) func() {
+func (g *Guard) OnLink(interest natsx.Interest, login func() (connected func(Link))) {
+	g.onLogin.Store(new(func(conn server.ClientAuthentication) func() {
 		connected := login()
 		return func() {
 			name, account := natsx.LeafNames(conn)
-			principal, _ := AccountPrincipal(account)
+			principal, _ := accounts.Principal(account)
 			sum := sha256.Sum256(fmt.Appendf(nil, "%q %q", name, natsx.LeafAccount(conn)))
-			connected(LeafLink{conn.GetID(), name, hex.EncodeToString(sum[:16]) + "." + principal, account, b, conn})
+			connected(Link{conn.GetID(), name, hex.EncodeToString(sum[:16]) + "." + principal, account, g.srv, interest, conn})
 		}
 	}))
 }
 
 // Closed reports whether the link has ended.
-func (l LeafLink) Closed() bool { return l.bus.server.NATS.GetLeafNode(l.ID) == nil }
+func (l Link) Closed() bool { return l.srv.GetLeafNode(l.ID) == nil }
 
 // Subscribed reports whether the link subscribes to the subject of an event that its account imports.
-func (l LeafLink) Subscribed(subject string) bool { return l.bus.interest.Of(l.conn, subject) }
+func (l Link) Subscribed(subject string) bool { return l.interest.Of(l.conn, subject) }
 
 // Keys returns the keys whose events the link subscribes to without a wildcard, and imports.
-func (l LeafLink) Keys() (keys [][]byte) {
+func (l Link) Keys() (keys [][]byte) {
 	for s := range natsx.Subjects(l.conn) {
 		if tokens, ok := strings.CutPrefix(string(s), api.SubjectWatch); ok && server.IsValidLiteralSubject(tokens) && l.Subscribed(string(s)) {
 			if key, err := subject.Decode(tokens); err == nil {
@@ -61,7 +65,21 @@ func (l LeafLink) Keys() (keys [][]byte) {
 }
 
 // Flush waits until the leaf node has read all that the server has queued for it, and reports false if ctx ends first.
-func (l LeafLink) Flush(ctx context.Context) bool {
+func (l Link) Flush(ctx context.Context) bool {
 	const pause = 10 * time.Millisecond
 	return wait.Poll(ctx, pause, func() bool { return natsx.Ping(l.conn) }) && wait.Poll(ctx, pause, func() bool { return natsx.Answered(l.conn) })
+}
+
+// ByPrincipal returns the connection ids of all leaf nodes.
+func ByPrincipal(srv *server.Server) map[string][]uint64 {
+	all, err := srv.Leafz(nil)
+	if err != nil {
+		return nil // it fails only for invalid options
+	}
+	ids := map[string][]uint64{}
+	for _, leaf := range all.Leafs {
+		principal, _ := accounts.Principal(leaf.Account)
+		ids[principal] = append(ids[principal], leaf.ID)
+	}
+	return ids
 }

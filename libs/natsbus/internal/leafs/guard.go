@@ -1,4 +1,4 @@
-package natsbus
+package leafs
 
 import (
 	"sync"
@@ -10,50 +10,55 @@ import (
 	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
 )
 
-// leafHandshakeMax is how long a leaf node stays in leafGuard if its CONNECT fails after the login.
-const leafHandshakeMax = time.Minute
+// handshakeMax is how long a leaf node stays in Guard if its CONNECT fails after the login.
+const handshakeMax = time.Minute
 
-// leafGuard disconnects leaf nodes whose cluster name contains a tab or a line break. The server
+// Guard disconnects leaf nodes whose cluster name contains a tab or a line break. The server
 // writes that name into the route protocol, so it could carry requests in any principal's name to
 // the other servers. nats-server refuses such names itself from 2.15.4 on.
 //
 // The server stores the name after the login. The guard checks it at the notice that follows, before
 // the server reads the leaf node's next message.
-type leafGuard struct {
+type Guard struct {
 	server.Logger
 	srv     *server.Server
-	onLogin atomic.Pointer[func(server.ClientAuthentication) (connected func())] // see ClientBus.OnLeafLink
+	onLogin atomic.Pointer[func(server.ClientAuthentication) (connected func())] // see OnLink
 
 	mu      sync.Mutex
-	pending map[uint64]leafLogin // logged in, but not checked yet
+	pending map[uint64]login // logged in, but not checked yet
 	closed  bool
 }
 
-type leafLogin struct {
+type login struct {
 	conn      server.ClientAuthentication
 	connected func() // may be nil
 }
 
-// enter is called at a leaf node's login, and reports whether it may go on.
-func (g *leafGuard) enter(c server.ClientAuthentication) bool {
+// NewGuard returns the guard of a server, which must log through it.
+func NewGuard(srv *server.Server) *Guard {
+	return &Guard{Logger: srv.Logger(), srv: srv, pending: map[uint64]login{}}
+}
+
+// Enter is called at a leaf node's login, and reports whether it may go on.
+func (g *Guard) Enter(c server.ClientAuthentication) bool {
 	natsx.FreezeLeafInfo(c)
 	id := c.GetID()
 	connected := g.srv.GetLeafNode(id) != nil // a second CONNECT could rename it
-	login := leafLogin{conn: c}
+	entered := login{conn: c}
 	if onLogin := g.onLogin.Load(); onLogin != nil {
-		login.connected = (*onLogin)(c)
+		entered.connected = (*onLogin)(c)
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.closed || connected {
 		return false
 	}
-	g.pending[id] = login
-	time.AfterFunc(leafHandshakeMax, func() { g.take(id) })
+	g.pending[id] = entered
+	time.AfterFunc(handshakeMax, func() { g.take(id) })
 	return true
 }
 
-func (g *leafGuard) take(id uint64) leafLogin {
+func (g *Guard) take(id uint64) login {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	defer delete(g.pending, id)
@@ -61,7 +66,7 @@ func (g *leafGuard) take(id uint64) leafLogin {
 }
 
 // Noticef implements server.Logger.
-func (g *leafGuard) Noticef(format string, v ...any) {
+func (g *Guard) Noticef(format string, v ...any) {
 	if id, ok := natsx.LeafConnected(format); ok {
 		if login := g.take(id); login.conn != nil && natsx.ClearInvalidCluster(login.conn) {
 			g.Warnf("a leaf node's cluster name contains white space, so its link is closed")
@@ -74,9 +79,9 @@ func (g *leafGuard) Noticef(format string, v ...any) {
 	g.Logger.Noticef(format, v...)
 }
 
-// close refuses further leaf nodes, and gives those that have logged in a second to be checked.
+// Close refuses further leaf nodes, and gives those that have logged in a second to be checked.
 // It must precede lame duck mode, in which the server stores the name but logs no notice.
-func (g *leafGuard) close() {
+func (g *Guard) Close() {
 	for range 100 {
 		g.mu.Lock()
 		g.closed = true

@@ -1,0 +1,62 @@
+package natsbus
+
+import (
+	"cmp"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/leafs"
+)
+
+// DefaultLeafMaxPayload is NATS's default max_payload.
+const DefaultLeafMaxPayload = leafs.DefaultMaxPayload
+
+// LeafLink is one connection of a leaf node.
+type LeafLink = leafs.Link
+
+// OnLeafLink calls login whenever a leaf node has logged in, which waits for it. The result of login, which must not block, gets
+// the link if the handshake succeeds. Both calls precede the link's first subscription.
+func (b *ClientBus) OnLeafLink(login func() (connected func(LeafLink))) {
+	b.logins.leafs.OnLink(b.interest, login)
+}
+
+// LeafLimitBelow returns the smallest limit of any node's leaf port if a message of this size,
+// headers included, exceeds it. Otherwise it returns 0.
+func (b *ClientBus) LeafLimitBelow(size int) int { return leafs.LimitBelow(b.server.NATS, size) }
+
+// announceLeafMaxPayload tells all servers this one's limit, if it has a leaf port.
+func (b *ClientBus) announceLeafMaxPayload() error {
+	if b.cfg.Doors.Leaf == "" {
+		return nil
+	}
+	nc, err := b.Internal()
+	if err != nil {
+		return err
+	}
+	return leafs.AnnouncePayload(nc, b.cfg.Doors.LeafMaxPayload)
+}
+
+// LeafMaxPayload returns the size of the largest message, headers included, that may be sent
+// over a leaf link.
+func (b *ClientBus) LeafMaxPayload() int {
+	return cmp.Or(b.LeafLimitBelow(api.MaxPayloadBytes+1), DefaultLeafMaxPayload) // older nodes announce nothing
+}
+
+// ReplyLimit returns the size of the largest reply to a principal's request, headers included.
+func (b *ClientBus) ReplyLimit(principal string, h nats.Header) int {
+	limit := api.ReplyMaxBytes(h)
+	if ViaLeaf(principal, h) {
+		limit = min(limit, b.LeafMaxPayload())
+	}
+	return limit
+}
+
+// LargeReplyLimit is ReplyLimit for a reply with values above api.MaxRequestBytes. Leaf links
+// carry no more for them.
+func (b *ClientBus) LargeReplyLimit(principal string, h nats.Header) int {
+	if ViaLeaf(principal, h) {
+		return b.ReplyLimit(principal, h)
+	}
+	return api.LargeReplyMaxBytes(h)
+}
