@@ -121,7 +121,7 @@ func StartClient(cfg ClientConfig) (*ClientBus, error) {
 	}
 	if cfg.Listen != "" {
 		limit := cmp.Or(cfg.MaxSubscriptions, MaxSubscriptions)
-		go flowcontrol.Run(b.server.NATS, &b.logins.owners, b.logins.uploads.Reads, limit, max(limit, MaxSubscriptions)/inboxesPart)
+		go flowcontrol.Run(b.server.NATS, &b.logins.conns.Owners, b.logins.uploads.Reads, limit, max(limit, MaxSubscriptions)/inboxesPart)
 	}
 	if cfg.SecondarySecret != "" {
 		b.server.Log.Warn("accepting two cluster secrets: remove the second line of --secret-file to complete the rotation")

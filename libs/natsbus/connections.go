@@ -1,49 +1,64 @@
 package natsbus
 
-import (
-	"math"
+import "github.com/kvorum/kvorum/libs/natsbus/internal/connections"
 
-	"github.com/nats-io/nats-server/v2/server"
+type (
+	// Connection is a network connection of a client or a leaf node.
+	Connection = connections.Connection
+	// Traffic is what such a connection has caused since it was opened.
+	Traffic = connections.Traffic
+	// SilenceCheck finds the dead connections of a principal that has reached a limit.
+	SilenceCheck = connections.SilenceCheck
 )
 
-// Connection is a network connection of a client or a leaf node.
-type Connection struct {
-	ID   uint64
-	Host string // the remote IP address
-	Name string // chosen by the client; the server name of a leaf node
-	// Backlogged says that the server has stopped reading it while writes without a reply subject wait. Closing it would
-	// lose any such writes in its socket, and nobody would know.
-	Backlogged bool
-}
-
 // Connections lists the clients and leaf nodes of this server, except for in-process clients.
-func (b *ClientBus) Connections() (all []Connection) {
-	backlogged := b.logins.plainBacklog() > 0
-	// Connz and Leafz fail only for invalid options.
-	if clients, err := b.server.NATS.Connz(&server.ConnzOptions{Limit: math.MaxInt}); err == nil {
-		for _, c := range clients.Conns {
-			if c.IP != "" {
-				all = append(all, Connection{c.Cid, c.IP, c.Name, b.logins.publishers.Paused(c.Cid) || backlogged && b.logins.owners.Paused(c.Cid)})
-			}
-		}
-	}
-	if links, err := b.server.NATS.Leafz(nil); err == nil {
-		for _, l := range links.Leafs {
-			all = append(all, Connection{l.ID, l.IP, l.Name, b.logins.publishers.Paused(l.ID)})
-		}
-	}
-	return all
-}
+func (b *ClientBus) Connections() []Connection { return b.logins.conns.List() }
 
 // Disconnect closes a connection, if it still exists, without an error message: the client
 // reconnects as after a network failure.
-func (b *ClientBus) Disconnect(id uint64) {
-	if b.logins.publishers.Paused(id) {
-		b.server.NATS.Warnf("closing a paused publisher: the KeyValue writes in its socket are lost")
-	}
-	_ = b.server.NATS.DisconnectClientByID(id)
+func (b *ClientBus) Disconnect(id uint64) { b.logins.conns.Disconnect(id) }
+
+// DisconnectSubscribers closes the connections for which HasSubscribers is true, and returns their number.
+func (b *ClientBus) DisconnectSubscribers() (closed int) {
+	return b.logins.conns.DisconnectSubscribers()
 }
 
 // NotifyLameDuck advises a client to use another server, and leaves its connection open. It
 // does nothing if the client has left or has not completed its handshake.
 func (b *ClientBus) NotifyLameDuck(id uint64) { _ = b.server.NATS.LDMClientByID(id) }
+
+// CheckSilence starts a check of a principal's connections, or returns the one that is running. It does not block.
+func (b *ClientBus) CheckSilence(principal string) SilenceCheck {
+	return b.logins.conns.CheckSilence(principal)
+}
+
+// OpenGateways returns the sorted addresses of up to 16 connected etcd gateways that listen beyond
+// loopback and require no client certificate.
+func (b *ClientBus) OpenGateways() []string { return b.logins.conns.OpenGateways() }
+
+// HasGateway reports whether an etcd gateway is connected to this server.
+func (b *ClientBus) HasGateway() bool { return b.logins.conns.HasGateway() }
+
+// Traffic lists all connections, the oldest first. Watches and Inboxes are only set with
+// subscriptions. That takes time in proportion to their number, but does not hold up a connection.
+func (b *ClientBus) Traffic(subscriptions bool) []Traffic {
+	return b.logins.conns.Traffic("", subscriptions)
+}
+
+// TrafficOf is Traffic for the principals that match, by principal. match must not call the bus.
+func (b *ClientBus) TrafficOf(match func(principal string) bool, subscriptions bool) map[string][]Traffic {
+	var names []string
+	b.logins.mu.Lock()
+	for name := range b.logins.accounts {
+		if principal, _ := AccountPrincipal(name); match(principal) {
+			names = append(names, name)
+		}
+	}
+	b.logins.mu.Unlock()
+	all := map[string][]Traffic{}
+	for _, name := range names {
+		principal, _ := AccountPrincipal(name)
+		all[principal] = append(all[principal], b.logins.conns.Traffic(name, subscriptions)...)
+	}
+	return all
+}

@@ -20,10 +20,10 @@ import (
 	"github.com/kvorum/kvorum/internal/protocol/usage"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/accounts"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/connections"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/embedded"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/flowcontrol"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/leafs"
-	"github.com/kvorum/kvorum/libs/natsbus/internal/localroute"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
 )
 
@@ -38,11 +38,8 @@ type logins struct {
 	reloader   natsx.Reloader
 	leafs      *leafs.Guard
 	refusals   refusalLog
-	gateways   openGateways
-	owners     flowcontrol.Owners
+	conns      *connections.Table
 	uploads    *flowcontrol.Uploads
-	publishers *flowcontrol.Publishers
-	silence    silenceChecks
 	prepared   chan struct{}              // closed when clients may enter: see ClientBus.prepareForClients
 	route      atomic.Pointer[LocalRoute] // stored under mu
 	eventRoute atomic.Pointer[LocalRoute]
@@ -67,11 +64,10 @@ func newLogins(cfg *ClientConfig, password string, connectionsMax int) (*logins,
 	key, err := operator.PublicKey()
 	l := &logins{
 		cfg: cfg, password: password, operator: key, accounts: map[string]*server.Account{}, granted: map[string][]Client{},
-		own: map[uint64]bool{}, gateways: openGateways{addresses: map[uint64]string{}}, prepared: make(chan struct{}),
+		own: map[uint64]bool{}, prepared: make(chan struct{}),
 		max: connectionsMax,
 	}
 	l.uploads = flowcontrol.NewUploads(fair.UploadBytes(), l.backlog)
-	l.publishers = flowcontrol.NewPublishers(localroute.QueueBytes(), l.plainBacklog)
 	return l, err
 }
 
@@ -129,7 +125,7 @@ func (l *logins) Check(c server.ClientAuthentication) bool {
 			break
 		}
 		if in {
-			l.gateways.note(l.srv, c)
+			l.conns.NoteGateway(c)
 		}
 		if in && !client.Expiry.IsZero() {
 			l.closeAt(c, client.Expiry)
@@ -189,9 +185,9 @@ func (l *logins) withinShare(c server.ClientAuthentication, client Client, proof
 		owner.Name = fmt.Sprintf("%.64s", c.GetOpts().Name)
 	}
 	if c.Kind() == server.CLIENT {
-		l.uploads.Limit(c, owner, l.publishers.Of(c))
+		l.uploads.Limit(c, owner, l.conns.Publishers.Of(c))
 	}
-	return l.owners.Admit(l.srv, c, owner, rank, l.max)
+	return l.conns.Owners.Admit(l.srv, c, owner, rank, l.max)
 }
 
 // reload changes the server's options.
@@ -303,6 +299,7 @@ var _ embedded.Authenticator = (*logins)(nil)
 // SetServer implements embedded.Authenticator.
 func (l *logins) SetServer(srv *server.Server) {
 	l.srv = srv
+	l.conns = connections.New(srv, l.plainBacklog)
 	l.leafs = leafs.NewGuard(srv)
 	l.refusals.Logger, l.refusals.srv = &inboxGuard{l.leafs, l}, srv
 	natsx.SetLogger(srv, &l.refusals)

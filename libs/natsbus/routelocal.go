@@ -113,7 +113,7 @@ func (b *ClientBus) AwaitPlainWrites(ctx context.Context) {
 // onPlain is called for each message without a reply subject that a local route gets.
 func (l *logins) onPlain(account string) {
 	if _, leaf := AccountPrincipal(account); leaf {
-		l.publishers.LimitLeafs(l.srv, account)
+		l.conns.Publishers.LimitLeafs(l.srv, account)
 	}
 }
 

@@ -2,7 +2,6 @@ package natsbus
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"slices"
 
@@ -10,7 +9,6 @@ import (
 
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/accounts"
-	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
 )
 
 // Subscribed reports whether a client or leaf link of this server subscribes to a subject. It is exact: a subscription counts
@@ -24,24 +22,6 @@ func (b *ClientBus) SubscribedAt(serverName, subject string) bool {
 
 // HasSubscribers reports whether Subscribed is true for any event, tail or progress. It may look at every subscription.
 func (b *ClientBus) HasSubscribers() bool { return b.interest.AnyLocal(accounts.GetsEvents) }
-
-// DisconnectSubscribers closes the connections for which HasSubscribers is true, and returns their number.
-func (b *ClientBus) DisconnectSubscribers() (closed int) {
-	for _, c := range b.Connections() {
-		conn := cmp.Or(b.server.NATS.GetClient(c.ID), b.server.NATS.GetLeafNode(c.ID))
-		if conn == nil {
-			continue
-		}
-		for subject := range natsx.Subjects(conn) {
-			if accounts.GetsEvents(string(subject)) {
-				b.Disconnect(c.ID)
-				closed++
-				break
-			}
-		}
-	}
-	return closed
-}
 
 // OpenEventRoute opens a local route on which events reach the subscribers of this server, and of no other. subscribed, which
 // must not block, is called soon after a subject of events, tails or progress gets its first subscriber, unless that uses a wildcard.

@@ -1,4 +1,4 @@
-package natsbus
+package connections
 
 import (
 	"maps"
@@ -25,8 +25,9 @@ type openGateways struct {
 	all       []uint64          // the ids of the connections of any gateway, open or not
 }
 
-// note records a client that has logged in, if it is such a gateway.
-func (g *openGateways) note(srv *server.Server, c server.ClientAuthentication) {
+// NoteGateway records a client that has logged in, if it is such a gateway.
+func (t *Table) NoteGateway(c server.ClientAuthentication) {
+	g, srv := &t.gateways, t.srv
 	if strings.HasPrefix(c.GetOpts().Name, gatewayName) {
 		g.mu.Lock()
 		g.all = slices.DeleteFunc(g.all, func(id uint64) bool { return srv.GetClient(id) == nil })
@@ -64,18 +65,18 @@ func (g *openGateways) prune(srv *server.Server) {
 
 // OpenGateways returns the sorted addresses of up to 16 connected etcd gateways that listen beyond
 // loopback and require no client certificate.
-func (b *ClientBus) OpenGateways() []string {
-	g := &b.logins.gateways
+func (t *Table) OpenGateways() []string {
+	g := &t.gateways
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.prune(b.server.NATS)
+	g.prune(t.srv)
 	return slices.Compact(slices.Sorted(maps.Values(g.addresses)))
 }
 
 // HasGateway reports whether an etcd gateway is connected to this server.
-func (b *ClientBus) HasGateway() bool {
-	g := &b.logins.gateways
+func (t *Table) HasGateway() bool {
+	g := &t.gateways
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return slices.ContainsFunc(g.all, func(id uint64) bool { return b.server.NATS.GetClient(id) != nil })
+	return slices.ContainsFunc(g.all, func(id uint64) bool { return t.srv.GetClient(id) != nil })
 }

@@ -1,10 +1,9 @@
-package natsbus
+package connections
 
 import (
 	"maps"
 	"math"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
@@ -58,30 +57,23 @@ func (c *silenceCheck) Done() bool {
 }
 
 // CheckSilence starts a check of a principal's connections, or returns the one that is running. It does not block.
-func (b *ClientBus) CheckSilence(principal string) SilenceCheck {
-	return b.logins.silence.check(b.server.NATS, principal)
-}
-
-// silenceChecks has the running checks, by principal.
-type silenceChecks struct{ running sync.Map }
-
-func (s *silenceChecks) check(srv *server.Server, principal string) SilenceCheck {
+func (t *Table) CheckSilence(principal string) SilenceCheck {
 	c := &silenceCheck{answered: make(chan struct{}), done: make(chan struct{})}
-	running, found := s.running.LoadOrStore(principal, c)
+	running, found := t.silence.LoadOrStore(principal, c)
 	if found {
 		return running.(SilenceCheck)
 	}
 	go func() {
-		waiting := ping(srv, principal)
-		waiting.await(srv, answerWithin)
+		waiting := ping(t.srv, principal)
+		waiting.await(t.srv, answerWithin)
 		c.silent = slices.Sorted(maps.Keys(waiting))
 		close(c.answered)
-		waiting.await(srv, silenceMax-answerWithin)
+		waiting.await(t.srv, silenceMax-answerWithin)
 		for id := range waiting {
-			_ = srv.DisconnectClientByID(id) // fails if it has left
+			_ = t.srv.DisconnectClientByID(id) // fails if it has left
 		}
 		time.Sleep(answerWithin / 2) // this also bounds the rate of PINGs while newcomers are refused
-		s.running.Delete(principal)
+		t.silence.Delete(principal)
 		close(c.done)
 	}()
 	return c

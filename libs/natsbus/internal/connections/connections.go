@@ -1,0 +1,91 @@
+// Package connections lists, measures and closes the connections of clients and leaf nodes to a
+// server of the client bus.
+package connections
+
+import (
+	"cmp"
+	"math"
+	"sync"
+
+	"github.com/nats-io/nats-server/v2/server"
+
+	"github.com/kvorum/kvorum/libs/natsbus/internal/accounts"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/flowcontrol"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/localroute"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
+)
+
+// Table gives access to the connections of one server. Its methods may be called from any goroutine.
+type Table struct {
+	Owners     flowcontrol.Owners
+	Publishers *flowcontrol.Publishers
+
+	srv          *server.Server
+	plainBacklog func() int64
+	gateways     openGateways
+	silence      sync.Map // the running checks, by principal
+}
+
+// New returns the table of a server. plainBacklog returns the bytes of the waiting writes that have no reply subject.
+func New(srv *server.Server, plainBacklog func() int64) *Table {
+	return &Table{
+		Publishers: flowcontrol.NewPublishers(localroute.QueueBytes(), plainBacklog),
+		srv:        srv, plainBacklog: plainBacklog, gateways: openGateways{addresses: map[uint64]string{}},
+	}
+}
+
+// Connection is a network connection of a client or a leaf node.
+type Connection struct {
+	ID   uint64
+	Host string // the remote IP address
+	Name string // chosen by the client; the server name of a leaf node
+	// Backlogged says that the server has stopped reading it while writes without a reply subject wait. Closing it would
+	// lose any such writes in its socket, and nobody would know.
+	Backlogged bool
+}
+
+// List lists the clients and leaf nodes of this server, except for in-process clients.
+func (t *Table) List() (all []Connection) {
+	backlogged := t.plainBacklog() > 0
+	// Connz and Leafz fail only for invalid options.
+	if clients, err := t.srv.Connz(&server.ConnzOptions{Limit: math.MaxInt}); err == nil {
+		for _, c := range clients.Conns {
+			if c.IP != "" {
+				all = append(all, Connection{c.Cid, c.IP, c.Name, t.Publishers.Paused(c.Cid) || backlogged && t.Owners.Paused(c.Cid)})
+			}
+		}
+	}
+	if links, err := t.srv.Leafz(nil); err == nil {
+		for _, l := range links.Leafs {
+			all = append(all, Connection{l.ID, l.IP, l.Name, t.Publishers.Paused(l.ID)})
+		}
+	}
+	return all
+}
+
+// Disconnect closes a connection, if it still exists, without an error message: the client
+// reconnects as after a network failure.
+func (t *Table) Disconnect(id uint64) {
+	if t.Publishers.Paused(id) {
+		t.srv.Warnf("closing a paused publisher: the KeyValue writes in its socket are lost")
+	}
+	_ = t.srv.DisconnectClientByID(id)
+}
+
+// DisconnectSubscribers closes the connections that subscribe to events, tails or progress, and returns their number.
+func (t *Table) DisconnectSubscribers() (closed int) {
+	for _, c := range t.List() {
+		conn := cmp.Or(t.srv.GetClient(c.ID), t.srv.GetLeafNode(c.ID))
+		if conn == nil {
+			continue
+		}
+		for subject := range natsx.Subjects(conn) {
+			if accounts.GetsEvents(string(subject)) {
+				t.Disconnect(c.ID)
+				closed++
+				break
+			}
+		}
+	}
+	return closed
+}
