@@ -8,6 +8,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -20,6 +21,7 @@ import (
 	"github.com/kvorum/kvorum/libs/natsbus/internal/accounts"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/embedded"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/flowcontrol"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/logins"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
 )
 
@@ -74,9 +76,10 @@ type ClientConfig struct {
 // ClientBus is one server of the client bus. All methods may be called from
 // any goroutine.
 type ClientBus struct {
-	server   *embedded.Server
-	logins   *logins
-	interest natsx.Interest // in the clients' account
+	server     *embedded.Server
+	logins     *logins.Logins
+	eventRoute atomic.Pointer[LocalRoute]
+	interest   natsx.Interest // in the clients' account
 
 	mu    sync.Mutex // held while the server's options change
 	cfg   ClientConfig
@@ -111,7 +114,7 @@ func StartClient(cfg ClientConfig) (*ClientBus, error) {
 		err = b.prepareForClients()
 	}
 	if b.logins != nil {
-		close(b.logins.prepared)
+		b.logins.Open()
 	}
 	if err != nil && b.server != nil {
 		b.Close()
@@ -121,7 +124,7 @@ func StartClient(cfg ClientConfig) (*ClientBus, error) {
 	}
 	if cfg.Listen != "" {
 		limit := cmp.Or(cfg.MaxSubscriptions, MaxSubscriptions)
-		go flowcontrol.Run(b.server.NATS, &b.logins.conns.Owners, b.logins.uploads.Reads, limit, max(limit, MaxSubscriptions)/inboxesPart)
+		go flowcontrol.Run(b.server.NATS, &b.logins.Connections.Owners, b.logins.Uploads.Reads, limit, max(limit, MaxSubscriptions)/inboxesPart)
 	}
 	if cfg.SecondarySecret != "" {
 		b.server.Log.Warn("accepting two cluster secrets: remove the second line of --secret-file to complete the rotation")
@@ -167,8 +170,13 @@ func (b *ClientBus) options(password string) (*server.Options, error) {
 	if err != nil {
 		return nil, err
 	}
+	secrets := embedded.Secrets{Primary: cfg.Secret, Secondary: cfg.SecondarySecret}
 	if b.logins == nil {
-		if b.logins, err = newLogins(cfg, password, cmp.Or(b.max, MaxConnections)); err != nil {
+		b.logins, err = logins.New(logins.Config{
+			Listening: cfg.Listen != "", Password: password, Secrets: secrets,
+			InboxPrefixes: cfg.InboxPrefixes, MaxControlLineBytes: MaxControlLineBytes, Login: cfg.Login,
+		}, cmp.Or(b.max, MaxConnections))
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -194,7 +202,7 @@ func (b *ClientBus) options(password string) (*server.Options, error) {
 		},
 	}
 	natsx.LimitConnectLine(opts)
-	opts.CustomRouterAuthentication = &embedded.RouteAuth{Bus: "client", Secrets: embedded.Secrets{Primary: cfg.Secret, Secondary: cfg.SecondarySecret}}
+	opts.CustomRouterAuthentication = &embedded.RouteAuth{Bus: "client", Secrets: secrets}
 	if err := cfg.Doors.open(opts, cfg.TLS); err != nil {
 		return nil, err
 	}
@@ -228,7 +236,7 @@ func (b *ClientBus) addAccounts(opts *server.Options) error {
 	opts.CustomClientAuthentication, opts.AlwaysEnableNonce = b.logins, true
 	// With an operator, the server leaves all accounts alone when its options change. This
 	// one has signed nothing.
-	opts.TrustedKeys = []string{b.logins.operator}
+	opts.TrustedKeys = []string{b.logins.Operator}
 	if b.cfg.Listen == "" {
 		return nil
 	}
@@ -302,7 +310,7 @@ func (b *ClientBus) AnswerAt(subjects []string, server string) error {
 
 // AbandonUploads stops waiting for the replies to the large requests that the server has passed on, so
 // that it reads further ones.
-func (b *ClientBus) AbandonUploads() { b.logins.uploads.Abandon() }
+func (b *ClientBus) AbandonUploads() { b.logins.Uploads.Abandon() }
 
 // mapRequests puts one prefix before the requests of anonymous clients, and another before those of principals.
 func (b *ClientBus) mapRequests(subjects []string, ofAnonymous, ofPrincipals string) error {
@@ -346,7 +354,7 @@ func (b *ClientBus) setRoutes(addresses []string) error {
 	}
 	if err == nil {
 		b.cfg.Routes = slices.Clone(addresses)
-		err = b.logins.reload(opts)
+		err = b.logins.Reload(opts)
 		b.server.Guard.CheckRoutes()
 	}
 	if err != nil {
@@ -369,7 +377,7 @@ func (b *ClientBus) URL() string { return "nats://" + b.server.NATS.Addr().Strin
 func (b *ClientBus) RouteAddress() string { return b.server.NATS.ClusterAddr().String() }
 
 // Routes is the number of other servers that this one is connected to.
-func (b *ClientBus) Routes() int { return max(0, b.server.NATS.NumRemotes()-b.logins.localRoutes()) }
+func (b *ClientBus) Routes() int { return max(0, b.server.NATS.NumRemotes()-b.localRoutes()) }
 
 // RouteSet is a number that is another one than at an earlier call if a route to
 // another server was lost or came since; what was under way on a lost one may not
@@ -392,7 +400,7 @@ func (b *ClientBus) RouteSet() uint64 {
 // closes the connections of this process: what they still have to answer must
 // be answered before.
 func (b *ClientBus) LameDuck() {
-	b.logins.leafs.Close()
+	b.logins.Leafs.Close()
 	embedded.Within(LameDuckWithin+embedded.StopWithin, b.server.NATS.LameDuckShutdown)
 }
 

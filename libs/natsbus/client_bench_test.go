@@ -35,7 +35,7 @@ func BenchmarkPublish(b *testing.B) {
 		if err != nil {
 			b.Fatal(err)
 		}
-		close(bus.logins.prepared)
+		bus.logins.Open()
 		inside, err := e.Connect(accounts.UserService, "bench")
 		if err != nil {
 			b.Fatal(err)

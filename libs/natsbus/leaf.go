@@ -18,7 +18,7 @@ type LeafLink = leafs.Link
 // OnLeafLink calls login whenever a leaf node has logged in, which waits for it. The result of login, which must not block, gets
 // the link if the handshake succeeds. Both calls precede the link's first subscription.
 func (b *ClientBus) OnLeafLink(login func() (connected func(LeafLink))) {
-	b.logins.leafs.OnLink(b.interest, login)
+	b.logins.Leafs.OnLink(b.interest, login)
 }
 
 // LeafLimitBelow returns the smallest limit of any node's leaf port if a message of this size,

@@ -1,6 +1,7 @@
 package natsbus
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/kvorum/kvorum/internal/testkit/must"
@@ -18,11 +19,11 @@ func TestReleaseAccounts(t *testing.T) {
 	deleted := must.Get(b.server.NATS.LookupAccount("7"))
 	mustEventually(t, "the release", func() bool {
 		b.ReleaseAccounts(func(principal string) bool { return principal == "9" })
-		return b.logins.accounts["7"] == nil
+		return !slices.Contains(b.logins.Accounts(), "7")
 	})
 	must.OK(t, route.Flush(t.Context()))
-	if deleted.NumServiceImports() != 0 || deleted.TotalSubs() != 0 || len(b.logins.accounts) != 2 {
-		t.Errorf("%d imports and %d subscriptions are left, and %d accounts", deleted.NumServiceImports(), deleted.TotalSubs(), len(b.logins.accounts))
+	if deleted.NumServiceImports() != 0 || deleted.TotalSubs() != 0 || len(b.logins.Accounts()) != 2 {
+		t.Errorf("%d imports and %d subscriptions are left, and %d accounts", deleted.NumServiceImports(), deleted.TotalSubs(), len(b.logins.Accounts()))
 	}
 	if got := answer(t, connected, "kv.get.a"); got != As("8")+"kv.get.a" {
 		t.Errorf("a client that was still connected asks on %s", got)

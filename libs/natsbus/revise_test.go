@@ -159,7 +159,7 @@ func TestReviseUnderLogins(t *testing.T) {
 	delete(d.clients, "7")
 	d.mu.Unlock()
 	b.Revise(d.now)
-	if left := b.logins.connections("7"); len(left) > 0 {
+	if left := b.logins.Connections.Traffic("7", false); len(left) > 0 {
 		t.Errorf("%d are still connected", len(left))
 	}
 }
@@ -180,7 +180,7 @@ func BenchmarkRevise(b *testing.B) {
 		b.StartTimer()
 		d.set("7", Client{Principal: "7", Since: i + 2, Allow: accounts.Events})
 		bus.Revise(d.now)
-		if n := len(bus.logins.connections("7")); n > 0 {
+		if n := len(bus.logins.Connections.Traffic("7", false)); n > 0 {
 			b.Fatalf("%d are left", n)
 		}
 	}

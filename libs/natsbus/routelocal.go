@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"fmt"
 	"net"
-	"time"
 
 	"github.com/nats-io/nuid"
 
@@ -36,16 +35,7 @@ type (
 // OpenRoute opens the local route, and subscribes to the subjects for all present and future
 // principals. A server has one at a time. start gets the route before h gets anything.
 func (b *ClientBus) OpenRoute(ctx context.Context, subjects []string, start func(*LocalRoute) RouteHandler) (*LocalRoute, error) {
-	return b.openRoute(ctx, subjects, start, func(r *LocalRoute) {
-		l := b.logins
-		l.mu.Lock()
-		l.route.Store(r)
-		localroute.Subscribe(r, accounts.KV)
-		for account := range l.accounts {
-			localroute.Subscribe(r, account)
-		}
-		l.mu.Unlock()
-	})
+	return b.openRoute(ctx, subjects, start, b.logins.SetRoute)
 }
 
 func (b *ClientBus) openRoute(ctx context.Context, subjects []string, start func(*LocalRoute) RouteHandler, register func(*LocalRoute)) (*LocalRoute, error) {
@@ -58,7 +48,7 @@ func (b *ClientBus) openRoute(ctx context.Context, subjects []string, start func
 	id := "local-" + nuid.Next()
 	r := localroute.Start(conn, localroute.Config{
 		Greeting: b.routeGreeting(id), Subjects: subjects, DefaultAccount: accounts.KV, PrivateAccount: accounts.Feed, User: accounts.User,
-		OnPlain:         b.logins.onPlain,
+		OnPlain:         b.onPlain,
 		MessageBytesMax: 2 * leafs.InboundBytesMax, // a leaf node may send more than a client
 	}, start)
 
@@ -92,8 +82,8 @@ func (b *ClientBus) dialSelf(ctx context.Context) (net.Conn, error) {
 }
 
 // localRoutes returns the number of local routes, each of which the server counts as another server.
-func (l *logins) localRoutes() (n int) {
-	for _, r := range []*LocalRoute{l.route.Load(), l.eventRoute.Load()} {
+func (b *ClientBus) localRoutes() (n int) {
+	for _, r := range []*LocalRoute{b.logins.Route(), b.eventRoute.Load()} {
 		if r != nil && r.Err() == nil {
 			n++
 		}
@@ -101,28 +91,16 @@ func (l *logins) localRoutes() (n int) {
 	return n
 }
 
-func (l *logins) plainBacklog() int64 { return localroute.Backlog(l.route.Load()) }
-
 // AwaitPlainWrites returns when the KeyValue API has finished the writes without a reply subject that the server has read, or
 // ctx ends. Nobody would repeat those after a stop.
 func (b *ClientBus) AwaitPlainWrites(ctx context.Context) {
-	route := b.logins.route.Load()
+	route := b.logins.Route()
 	wait.Until(ctx, func() bool { return route == nil || route.Flush(ctx) != nil || localroute.Backlog(route) == 0 })
 }
 
 // onPlain is called for each message without a reply subject that a local route gets.
-func (l *logins) onPlain(account string) {
+func (b *ClientBus) onPlain(account string) {
 	if _, leaf := AccountPrincipal(account); leaf {
-		l.conns.Publishers.LimitLeafs(l.srv, account)
-	}
-}
-
-// extendRoute subscribes in a new account, before its first client can send a request.
-func (l *logins) extendRoute(account string) {
-	if r := l.route.Load(); r != nil {
-		localroute.Subscribe(r, account)
-		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
-		defer cancel()
-		_ = r.Flush(ctx) // the client is let in anyway, and may see "no responders" for a moment
+		b.logins.Connections.Publishers.LimitLeafs(b.server.NATS, account)
 	}
 }

@@ -20,7 +20,7 @@ func TestLeakedConnectionsLeaveRoom(t *testing.T) {
 	cfg := d.config("a")
 	cfg.Logger = log.Logger()
 	b := startClient(t, cfg)
-	b.logins.max = 12 * flowcontrol.ReservedPart
+	b.logins.Max = 12 * flowcontrol.ReservedPart
 	open := 0
 	leak := func(opts ...nats.Option) (all []*nats.Conn) {
 		for {

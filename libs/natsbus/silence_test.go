@@ -2,7 +2,6 @@ package natsbus
 
 import (
 	"bufio"
-	"errors"
 	"fmt"
 	"net"
 	"net/url"
@@ -88,7 +87,7 @@ func TestDeadConnectionsMakeRoom(t *testing.T) {
 			for len(outcomes) > 0 {
 				last = <-outcomes
 			}
-			if !errors.Is(last, errConnectionLimit) {
+			if last == nil || !strings.Contains(last.Error(), "the user has reached its limit") {
 				t.Errorf("the refused login was reported as %v", last)
 			}
 		})

@@ -21,7 +21,7 @@ func startImpatient(t *testing.T, d time.Duration) *ClientBus {
 	opts.WriteDeadline = d
 	b.server, err = embedded.Start(opts, nil, embedded.NewLog(nil, nil), "password", &embedded.Guard{})
 	must.OK(t, err)
-	close(b.logins.prepared)
+	b.logins.Open()
 	t.Cleanup(b.Close)
 	return b
 }

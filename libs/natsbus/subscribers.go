@@ -26,7 +26,7 @@ func (b *ClientBus) HasSubscribers() bool { return b.interest.AnyLocal(accounts.
 // OpenEventRoute opens a local route on which events reach the subscribers of this server, and of no other. subscribed, which
 // must not block, is called soon after a subject of events, tails or progress gets its first subscriber, unless that uses a wildcard.
 func (b *ClientBus) OpenEventRoute(ctx context.Context, subscribed func()) (*LocalRoute, error) {
-	return b.openRoute(ctx, nil, func(*LocalRoute) RouteHandler { return eventInterest(subscribed) }, b.logins.eventRoute.Store)
+	return b.openRoute(ctx, nil, func(*LocalRoute) RouteHandler { return eventInterest(subscribed) }, b.eventRoute.Store)
 }
 
 // QueueGroups returns Outgoing.QueueGroups for an event that every node delivers. Of the nodes at which a group has members, the one

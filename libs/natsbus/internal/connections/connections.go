@@ -89,3 +89,25 @@ func (t *Table) DisconnectSubscribers() (closed int) {
 	}
 	return closed
 }
+
+// closersMax is how many goroutines end connections at once.
+const closersMax = 16
+
+// DisconnectAll closes connections, and returns when they are closed.
+func (t *Table) DisconnectAll(ids []uint64) {
+	next := make(chan uint64)
+	var wg sync.WaitGroup
+	for range min(closersMax, len(ids)) {
+		wg.Go(func() {
+			for id := range next {
+				_ = t.srv.DisconnectClientByID(id) // fails if it has left
+			}
+		})
+	}
+	for _, id := range ids {
+		next <- id
+	}
+	close(next)
+	wg.Wait()
+}
+

@@ -84,9 +84,9 @@
 //   - neighbours.go: the server drops a route to its own port at any address of its machine.
 //   - accounts/imports.go, replies.go: mappings precede imports and apply to replies; replies to imported
 //     requests travel below _R_; the first imported request can lose its reply.
-//   - principals.go: empty claims remove the imports and mappings of an account, and leave it usable.
+//   - logins/accounts.go: empty claims remove the imports and mappings of an account, and leave it usable.
 //   - accounts/accounts.go: an imported request names its account in the header Nats-Request-Info.
-//   - inboxguard.go: RegisterUser without an account only replaces a connection's permissions.
+//   - logins/inboxguard.go: RegisterUser without an account only replaces a connection's permissions.
 //   - leafs/guard.go: a leaf node's cluster name goes into the route protocol unquoted.
 //   - listeners.go: isolated leaf nodes get imported messages, and from 2.15.4 on no others from each other.
 //   - listeners.go: Advertise may have spaces in its host, and a leaf node skips an address that it cannot parse.

@@ -1,4 +1,4 @@
-package natsbus
+package logins
 
 import (
 	"sync"
@@ -18,9 +18,8 @@ type Refusal struct {
 	Principal string // empty if the client is anonymous or already disconnected
 }
 
-// OnRefusal has the server report every refusal to f, which must not block. Call it at most
-// once. Leaf nodes enforce permissions on their own side and report nothing.
-func (b *ClientBus) OnRefusal(f func(Refusal)) { b.logins.refusals.report.Store(&f) }
+// OnRefusal has the server report every refusal to f, which must not block.
+func (l *Logins) OnRefusal(f func(Refusal)) { l.refusals.report.Store(&f) }
 
 // refusalLog finds refusals in the server's log, the only place where it reports them.
 type refusalLog struct {

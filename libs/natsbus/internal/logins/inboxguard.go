@@ -1,4 +1,4 @@
-package natsbus
+package logins
 
 import (
 	"regexp"
@@ -6,6 +6,7 @@ import (
 
 	"github.com/nats-io/nats-server/v2/server"
 
+	"github.com/kvorum/kvorum/libs/natsbus/internal/accounts"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
 )
 
@@ -14,7 +15,7 @@ import (
 // so before it reads the connection's next message.
 type inboxGuard struct {
 	server.Logger
-	logins *logins
+	logins *Logins
 }
 
 // inboxLike matches the inboxes of NATS's client libraries: a prefix, and then a NUID.
@@ -23,7 +24,7 @@ var inboxLike = regexp.MustCompile(`^[^*>]+\.[0-9A-Za-z]{22}(\.[^.]+)?$`)
 // Errorf implements server.Logger.
 func (g *inboxGuard) Errorf(format string, v ...any) {
 	if r, ok := natsx.ParseViolation(format, v); ok && !r.Publish {
-		if inboxLike.MatchString(r.Subject) && CheckReply(r.Subject) == nil && g.logins.block(r.Connection) {
+		if inboxLike.MatchString(r.Subject) && accounts.CheckReply(r.Subject) == nil && g.logins.block(r.Connection) {
 			g.Warnf("a client's inbox prefix is not allowed, so its requests are refused: add the prefix to --inbox-prefixes")
 		}
 	}
@@ -32,7 +33,7 @@ func (g *inboxGuard) Errorf(format string, v ...any) {
 
 // block refuses all further messages and subscriptions of a connection that is limited to a list
 // of inbox prefixes. It reports whether it has.
-func (l *logins) block(id uint64) bool {
+func (l *Logins) block(id uint64) bool {
 	c := l.srv.GetClient(id)
 	if c == nil {
 		return false
@@ -41,7 +42,7 @@ func (l *logins) block(id uint64) bool {
 	defer l.mu.Unlock()
 	grants := l.granted[c.Account().GetName()]
 	// New permissions would end the filter that keeps denied events from existing subscriptions.
-	if len(grants) == 0 || slices.ContainsFunc(grants, func(g Client) bool { return len(g.Deny) > 0 }) {
+	if len(grants) == 0 || slices.ContainsFunc(grants, func(g accounts.Client) bool { return len(g.Deny) > 0 }) {
 		return false
 	}
 	nothing := &server.SubjectPermission{Deny: []string{">"}}

@@ -1,4 +1,4 @@
-package natsbus
+package logins
 
 import (
 	"encoding/base64"

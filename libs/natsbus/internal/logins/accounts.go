@@ -1,4 +1,4 @@
-package natsbus
+package logins
 
 import (
 	"maps"
@@ -13,7 +13,7 @@ import (
 )
 
 // account is that of a principal's clients or leaf nodes. l.mu is locked.
-func (l *logins) account(client Client, leaf bool) (*server.Account, error) {
+func (l *Logins) account(client accounts.Client, leaf bool) (*server.Account, error) {
 	name, _ := accounts.Of(client, leaf)
 	if acc := l.accounts[name]; acc != nil {
 		return acc, nil
@@ -27,23 +27,17 @@ func (l *logins) account(client Client, leaf bool) (*server.Account, error) {
 	return acc, nil
 }
 
-// ReleaseAccounts frees the accounts of the principals that no longer exist and have no connections:
-// their imports, mappings, and subscriptions on all routes. nats-server cannot remove an account, so
-// an empty one stays until the process ends. exists must not call the bus.
-func (b *ClientBus) ReleaseAccounts(exists func(principal string) bool) {
-	l := b.logins
-	l.mu.Lock()
-	names := slices.Collect(maps.Keys(l.accounts))
-	l.mu.Unlock()
-	for _, name := range names {
-		principal, _ := AccountPrincipal(name)
+// ReleaseAccounts frees the accounts of the principals that no longer exist and have no connections.
+func (l *Logins) ReleaseAccounts(exists func(principal string) bool) {
+	for _, name := range l.Accounts() {
+		principal, _ := accounts.Principal(name)
 		if principal != accounts.PrincipalLeaf && !exists(principal) {
 			l.release(name)
 		}
 	}
 }
 
-func (l *logins) release(name string) {
+func (l *Logins) release(name string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	acc := l.accounts[name]
@@ -59,7 +53,7 @@ func (l *logins) release(name string) {
 }
 
 // user is what the server needs to know of a client. l.mu is locked.
-func (l *logins) user(client Client, leaf bool) (*server.User, error) {
+func (l *Logins) user(client accounts.Client, leaf bool) (*server.User, error) {
 	if client.Principal == "" {
 		kv, err := l.srv.LookupAccount(accounts.KV)
 		if err != nil {
@@ -72,4 +66,11 @@ func (l *logins) user(client Client, leaf bool) (*server.User, error) {
 		return nil, err
 	}
 	return &server.User{Account: acc, Permissions: accounts.Permissions(client, leaf, l.cfg.InboxPrefixes)}, nil
+}
+
+// Accounts returns the names of the accounts of principals.
+func (l *Logins) Accounts() []string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.Collect(maps.Keys(l.accounts))
 }

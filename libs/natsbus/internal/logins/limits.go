@@ -1,0 +1,86 @@
+package logins
+
+import (
+	"cmp"
+	"fmt"
+	"net"
+
+	"github.com/nats-io/nats-server/v2/server"
+
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/accounts"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/flowcontrol"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
+)
+
+var errNodeFull = api.Errorf(api.KindOverloaded, "the node is near its limit of connections")
+
+// withinShare reports whether the owner of a connection may have another, and otherwise tells the client why not.
+func (l *Logins) withinShare(c server.ClientAuthentication, client accounts.Client, proof Credentials) bool {
+	if proof.Address == "pipe" { // this process takes no descriptor
+		return true
+	}
+	owner, rank := flowcontrol.Owner{User: cmp.Or(proof.Proven, client.Name, client.Principal)}, flowcontrol.Ordinary
+	if proof.Proven != "" {
+		rank = flowcontrol.Service
+	} else if client.Administrator {
+		rank = flowcontrol.Administrator
+	}
+	if accounts.Anonymous(client.Principal) || rank != flowcontrol.Ordinary {
+		owner.Host, _, _ = net.SplitHostPort(proof.Address)
+		owner.Name = fmt.Sprintf("%.64s", c.GetOpts().Name)
+	}
+	if c.Kind() == server.CLIENT {
+		l.Uploads.Limit(c, owner, l.Connections.Publishers.Of(c))
+	}
+	return l.Connections.Owners.Admit(l.srv, c, owner, rank, l.Max)
+}
+
+// LimitConnections has admit decide on each client of a principal that has logged in. admit must not call the bus.
+func (l *Logins) LimitConnections(admit func(principal string, open int) bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.admitConnection = admit
+}
+
+// OnConnectionLimit has the server tell f the principal of each client that it refuses for LimitConnections.
+func (l *Logins) OnConnectionLimit(f func(principal string)) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.refusedConnection = f
+}
+
+var errConnectionLimit = api.Errorf(api.KindOverloaded, "the user has reached its limit of connections")
+
+// withinConnectionLimit reports whether LimitConnections admits a client, if the silent connections
+// of its principal do not count. l.mu is locked.
+func (l *Logins) withinConnectionLimit(c server.ClientAuthentication, principal string, user *server.User, silent []uint64) bool {
+	if principal == "" || c.Kind() != server.CLIENT || l.admitConnection == nil {
+		return true
+	}
+	open := user.Account.NumLocalConnections()
+	for _, id := range silent {
+		if l.srv.GetClient(id) != nil {
+			open--
+		}
+	}
+	return l.admitConnection(principal, open)
+}
+
+// admitWithinLimit is admit, but checks the principal's connections before it refuses a client for their number.
+func (l *Logins) admitWithinLimit(c server.ClientAuthentication, client accounts.Client, revision uint64) (bool, error) {
+	in, err := l.admit(c, client, revision, nil)
+	if err == errConnectionLimit {
+		in, err = l.admit(c, client, revision, l.Connections.CheckSilence(client.Principal).Silent())
+	}
+	if err == errConnectionLimit {
+		natsx.QueueError(c, server.ErrTooManyAccountConnections)
+		l.mu.Lock()
+		refused := l.refusedConnection
+		l.mu.Unlock()
+		if refused != nil {
+			refused(client.Principal)
+		}
+	}
+	return in, err
+}

@@ -1,0 +1,268 @@
+// Package logins admits clients and leaf nodes to a server of the client bus, creates the accounts
+// of their principals, and ends the connections whose permissions have changed.
+package logins
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/nats-io/nats-server/v2/server"
+	"github.com/nats-io/nkeys"
+
+	"github.com/kvorum/kvorum/internal/flow/fair"
+	"github.com/kvorum/kvorum/internal/protocol/usage"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/accounts"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/connections"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/embedded"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/flowcontrol"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/leafs"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/localroute"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
+)
+
+// Config says whom a server admits.
+type Config struct {
+	Listening           bool   // false admits only the internal users
+	Password            string // of the internal users
+	Secrets             embedded.Secrets
+	InboxPrefixes       []string
+	MaxControlLineBytes int32                                      // of a connection that has sent CONNECT
+	Login               func(Credentials) (accounts.Client, error) // may be nil
+}
+
+// Logins authenticates the connections to a server of the client bus. It keeps no state per connection: the
+// server has its account and permissions.
+type Logins struct {
+	Max         int    // connections
+	Operator    string // the public key of an operator that signs nothing
+	Uploads     *flowcontrol.Uploads
+	Leafs       *leafs.Guard       // set by SetServer
+	Connections *connections.Table // set by SetServer
+
+	cfg      Config
+	srv      *server.Server
+	reloader natsx.Reloader
+	refusals refusalLog
+	prepared chan struct{}                    // closed when clients may enter: see Open
+	route    atomic.Pointer[localroute.Route] // stored under mu
+
+	// mu ensures that a client admitted after a change of users was also checked after it. It is never held while
+	// Login runs.
+	mu       sync.Mutex
+	revision uint64
+	accounts map[string]*server.Account   // of principals, by name: see ReleaseAccounts
+	granted  map[string][]accounts.Client // the grants of clients that may be connected, by principal
+	own      map[uint64]bool              // the ids of connections that internal users have had
+
+	admitConnection   func(principal string, open int) bool // see LimitConnections
+	refusedConnection func(principal string)                // see OnConnectionLimit
+}
+
+// New returns logins at which clients wait until Open is called.
+func New(cfg Config, connectionsMax int) (*Logins, error) {
+	operator, err := nkeys.CreateOperator()
+	if err != nil {
+		return nil, fmt.Errorf("create an operator key: %w", err)
+	}
+	key, err := operator.PublicKey()
+	l := &Logins{
+		cfg: cfg, Operator: key, accounts: map[string]*server.Account{}, granted: map[string][]accounts.Client{},
+		own: map[uint64]bool{}, prepared: make(chan struct{}),
+		Max: connectionsMax,
+	}
+	l.Uploads = flowcontrol.NewUploads(fair.UploadBytes(), l.backlog)
+	return l, err
+}
+
+// Open lets clients enter.
+func (l *Logins) Open() { close(l.prepared) }
+
+// backlog returns the most bytes that wait for one of this process's own connections, or for a route.
+func (l *Logins) backlog() int64 {
+	l.mu.Lock()
+	own := slices.Collect(maps.Keys(l.own))
+	l.mu.Unlock()
+	return natsx.Backlog(l.srv, own)
+}
+
+// ownPendingBytes replaces the clients' limit for this process's own connections, since closing one loses
+// the requests of all clients. It has room for what routes and leaf links deliver, which are never paused.
+const ownPendingBytes = 256 << 20
+
+// loginAttempts is how often Login is asked for one connection while the users change.
+const loginAttempts = 5
+
+// Check implements server.Authentication. The server calls it without locks on the connection's reading
+// goroutine, when the client sends CONNECT. Each reload of its options also calls it for all connections, even
+// those without CONNECT; those calls change nothing.
+func (l *Logins) Check(c server.ClientAuthentication) bool {
+	if l.reloader.InReload() {
+		return true
+	}
+	from := c.RemoteAddress()
+	if c.Kind() != server.CLIENT && c.Kind() != server.LEAF || from == nil {
+		return false
+	}
+	natsx.SetMaxControlLine(c, l.cfg.MaxControlLineBytes)
+	natsx.DropTokenAsUser(c)
+	if from.Network() == "pipe" && c.GetOpts().Token == "" { // only this process can open one
+		in := l.admitInternal(c)
+		natsx.SetMaxPayload(c, api.PayloadBytesCeiling)
+		natsx.SetMaxPending(c, ownPendingBytes)
+		return in
+	}
+	if !l.cfg.Listening {
+		return false
+	}
+	<-l.prepared
+	proof := l.credentials(c)
+	for range loginAttempts {
+		revision := l.revised()
+		client, err := l.ask(proof)
+		in := false
+		if err == nil {
+			in, err = l.enter(c, client, proof, revision)
+		}
+		if kind := api.KindOf(err); kind == api.KindUnavailable || kind == api.KindOverloaded {
+			tellRefusal(c, err)
+			break
+		}
+		if in && c.Kind() == server.LEAF && !l.Leafs.Enter(c) {
+			break
+		}
+		if in {
+			l.Connections.NoteGateway(c)
+		}
+		if in && !client.Expiry.IsZero() {
+			l.closeAt(c, client.Expiry)
+		}
+		if in || err != nil {
+			return in
+		}
+	}
+	// Clients reconnect forever, except after two authorization errors.
+	_ = l.srv.DisconnectClientByID(c.GetID()) // fails if it has left
+	return false
+}
+
+// tellRefusal tells a client why its login cannot be checked now. Otherwise it sees only a closed
+// connection, which looks like a rejected certificate. The limits of connections have NATS's own errors.
+func tellRefusal(c server.ClientAuthentication, err error) {
+	var refusal *api.Error
+	if c.Kind() == server.CLIENT && errors.As(err, &refusal) && refusal != errNodeFull && refusal != errConnectionLimit {
+		natsx.QueueError(c, errors.New(usage.LoginDeferred+strings.Join(strings.Fields(refusal.Message), " ")))
+	}
+}
+
+// enter admits a client that Login has accepted, unless a limit refuses it, and reports the outcome
+// to the client's Admitted. It returns false and no error if Login must be asked again.
+func (l *Logins) enter(c server.ClientAuthentication, client accounts.Client, proof Credentials, revision uint64) (in bool, err error) {
+	report := client.Admitted
+	client.Admitted = nil // the grants outlive the login, and must not keep its credentials
+	if c.Kind() == server.LEAF {
+		client = accounts.AtLeaf(client)
+	}
+	if l.withinShare(c, client, proof) {
+		in, err = l.admitWithinLimit(c, client, revision)
+	} else {
+		err = errNodeFull
+	}
+	if report != nil && (in || err != nil) {
+		report(err)
+	}
+	return in, err
+}
+
+// Reload changes the server's options.
+func (l *Logins) Reload(opts *server.Options) error { return l.reloader.Reload(l.srv, opts) }
+
+// ask calls Login. Without one, it admits every client that presents no identity.
+func (l *Logins) ask(proof Credentials) (accounts.Client, error) {
+	if l.cfg.Login != nil {
+		return l.cfg.Login(proof)
+	}
+	if (proof.User != "" && proof.User != accounts.UserAnonymous) || proof.Password != "" || proof.Token != "" || proof.Proven != "" {
+		return accounts.Client{}, api.Errorf(api.KindLoginFailed, "authentication is disabled on this server: connect without credentials")
+	}
+	return accounts.Client{}, nil
+}
+
+func (l *Logins) revised() uint64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.revision
+}
+
+// admit makes a connection the client's. It does nothing if the users were revised since
+// the revision at which Login was asked.
+func (l *Logins) admit(c server.ClientAuthentication, client accounts.Client, revision uint64, silent []uint64) (bool, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.revision != revision {
+		return false, nil
+	}
+	user, err := l.user(client, c.Kind() == server.LEAF)
+	if err != nil {
+		l.srv.Errorf("client of principal %q: %v", client.Principal, err)
+		return false, err
+	}
+	if !l.withinConnectionLimit(c, client.Principal, user, silent) {
+		return false, errConnectionLimit
+	}
+	l.reloader.Register(c, user)
+	if c.Kind() == server.LEAF {
+		natsx.SetMaxPayload(c, leafs.InboundBytesMax)
+	}
+	grants := l.granted[client.Principal]
+	if !slices.ContainsFunc(grants, func(g accounts.Client) bool { return equal(client, g) }) {
+		l.granted[client.Principal] = append(grants, client)
+	}
+	return true, nil
+}
+
+func (l *Logins) admitInternal(c server.ClientAuthentication) bool {
+	opts := c.GetOpts()
+	if !embedded.Equal(opts.Password, l.cfg.Password) {
+		return false
+	}
+	user, err := accounts.Internal(l.srv, opts.Username)
+	if err != nil {
+		return false
+	}
+	l.mu.Lock()
+	l.own[c.GetID()] = true
+	l.mu.Unlock()
+	l.reloader.Register(c, user)
+	return true
+}
+
+var _ embedded.Authenticator = (*Logins)(nil)
+
+// SetServer implements embedded.Authenticator.
+func (l *Logins) SetServer(srv *server.Server) {
+	l.srv = srv
+	l.Connections = connections.New(srv, l.plainBacklog)
+	l.Leafs = leafs.NewGuard(srv)
+	l.refusals.Logger, l.refusals.srv = &inboxGuard{l.Leafs, l}, srv
+	natsx.SetLogger(srv, &l.refusals)
+}
+
+// closeAt closes a connection when its login expires. Unlike the server's own deadline, it sends
+// no error: clients count that as an authorization error, and give up after two.
+func (l *Logins) closeAt(c server.ClientAuthentication, expiry time.Time) {
+	natsx.SetLoginTimer(c, time.Until(expiry), func() {
+		if l.srv.DisconnectClientByID(c.GetID()) == nil {
+			return
+		}
+		if socket := natsx.Socket(c); socket != nil { // a leaf node that the server has not listed yet
+			_ = socket.Close()
+		}
+	})
+}

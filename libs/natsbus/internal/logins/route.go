@@ -1,0 +1,35 @@
+package logins
+
+import (
+	"context"
+	"time"
+
+	"github.com/kvorum/kvorum/libs/natsbus/internal/accounts"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/localroute"
+)
+
+// SetRoute has a local route subscribe in the accounts of all present and future principals.
+func (l *Logins) SetRoute(r *localroute.Route) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.route.Store(r)
+	localroute.Subscribe(r, accounts.KV)
+	for account := range l.accounts {
+		localroute.Subscribe(r, account)
+	}
+}
+
+// Route returns the route of SetRoute, or nil.
+func (l *Logins) Route() *localroute.Route { return l.route.Load() }
+
+func (l *Logins) plainBacklog() int64 { return localroute.Backlog(l.route.Load()) }
+
+// extendRoute subscribes in a new account, before its first client can send a request.
+func (l *Logins) extendRoute(account string) {
+	if r := l.route.Load(); r != nil {
+		localroute.Subscribe(r, account)
+		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+		defer cancel()
+		_ = r.Flush(ctx) // the client is let in anyway, and may see "no responders" for a moment
+	}
+}
