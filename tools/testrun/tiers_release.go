@@ -26,7 +26,7 @@ func releasePhases(g groups) []phase {
 		{name: "bench", about: "the benchmark's own tests", slots: 4, needs: programs,
 			inputs: []string{"tools/bench", "internal/testkit/network", "internal/testkit/probe", ":!*.md"}, steps: g.module("tools/bench")},
 		{name: "status", about: "the faults that kvorum status takes long to show, and every release", slots: 4, needs: programs, requires: linux,
-			inputs: []string{"internal/programs/diagnosis", "tests/status", "services/node/internal/server/diagnostics.go"},
+			inputs: []string{"internal/programs/diagnosis", "tests/status", "services/node/internal/status/diagnostics.go"},
 			steps:  []step{{dirs: []string{"tests/status"}, run: "TestReleaseCheck", flags: "-status.slow"}}},
 		{name: "examples", about: "the conformance suite with the examples in Java and Rust", slots: 4, needs: []string{"programs", "java-example", "rust-example"},
 			inputs: []string{"examples/java", "examples/rust", "*/Driver.java", "*/driver.rs", "*/install-examples.sh", ":!*.md"},

@@ -9,6 +9,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/protocol/stamp"
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/auth"
 	"github.com/kvorum/kvorum/libs/natsbus"
 	"github.com/kvorum/kvorum/services/node/internal/requestlog"
@@ -56,6 +57,20 @@ func (s *Server) ServeForwarded(m *nats.Msg) {
 	r := s.fromBus(op, m)
 	r.forwarded, r.stamp = true, stamp.Stamp{} // its stamp is in a header
 	s.receive(op, r)
+}
+
+// ServeStatus answers at once, with or without a quorum.
+func (s *Server) ServeStatus(m *nats.Msg) {
+	r := s.fromBus(wire.Status, m)
+	err := r.admit(wire.Status, r.From, s.Raft.State().Judge)
+	if err == nil {
+		r.Parsed, err = wire.Status.Parse(m, r.From)
+	}
+	if err != nil {
+		r.Fail(err)
+		return
+	}
+	s.Status.Ask(r.Parsed.Ask.(*kvpb.StatusRequest), func(resp *kvpb.StatusResponse, err error) { r.answer(resp, resp.GetRevision(), err) })
 }
 
 // fromBus makes a request of a message whose subject starts with its destination, its stamp and its sender.

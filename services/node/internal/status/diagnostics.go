@@ -1,4 +1,4 @@
-package server
+package status
 
 import (
 	"context"
@@ -13,7 +13,7 @@ import (
 
 // gatherDiagnostics is gatherStatus with diagnostics. It may wait for connection attempts, so it has
 // its own goroutine, and does not delay the statuses by which clients choose a node.
-func (s *Server) gatherDiagnostics() (*kvpb.StatusResponse, error) {
+func (s *Reporter) gatherDiagnostics() (*kvpb.StatusResponse, error) {
 	addresses := s.prober.Probe(s.ctx, s.Peers.Members(s.Data.Roster(), 0), 2*s.Timing.Election())
 	measured := make(chan replica.Latencies, 1)
 	s.Raft.Do(func(on *member.Member) { measured <- on.Replica.Latencies() })
@@ -57,7 +57,7 @@ func (s *Server) gatherDiagnostics() (*kvpb.StatusResponse, error) {
 }
 
 // deliveryReport first gives a fan-out that has only just connected the time to answer.
-func (s *Server) deliveryReport() *kvpb.Delivery {
+func (s *Reporter) deliveryReport() *kvpb.Delivery {
 	if s.Clients.Interest(subjectFanOutPing) {
 		ctx, cancel := context.WithTimeout(s.ctx, s.Timing.Election())
 		defer cancel()

@@ -1,4 +1,4 @@
-package server
+package status
 
 import (
 	"slices"
@@ -10,11 +10,11 @@ import (
 )
 
 // allowsAnonymous reports whether authentication is disabled. A node that is catching up cannot know.
-func (s *Server) allowsAnonymous() bool { return s.Raft.State().Judge == nil && !s.Raft.Behind() }
+func (s *Reporter) allowsAnonymous() bool { return s.Raft.State().Judge == nil && !s.Raft.Behind() }
 
 // openListeners returns the listeners beyond loopback that accept anonymous writes: this node's,
 // and those of the gateways connected to it.
-func (s *Server) openListeners() []string {
+func (s *Reporter) openListeners() []string {
 	if !s.allowsAnonymous() {
 		return nil
 	}
@@ -27,7 +27,7 @@ func (s *Server) openListeners() []string {
 
 // warnIfOpen logs this node's open listeners once it is ready, and again whenever authentication
 // is disabled.
-func (s *Server) warnIfOpen() {
+func (s *Reporter) warnIfOpen() {
 	for warned, more := false, len(s.Exposed) > 0; more; more = wait.Idle(s.ctx, time.Second) {
 		if s.Readiness() == nil {
 			open := s.allowsAnonymous()

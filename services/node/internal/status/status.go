@@ -1,4 +1,4 @@
-package server
+package status
 
 import (
 	"encoding/hex"
@@ -6,55 +6,14 @@ import (
 	"slices"
 	"time"
 
-	"github.com/nats-io/nats.go"
-
-	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/member"
 	"github.com/kvorum/kvorum/libs/core/replica"
-	"github.com/kvorum/kvorum/services/node/wire"
 )
 
-// ServeStatus answers at once, with or without a quorum.
-func (s *Server) ServeStatus(m *nats.Msg) {
-	r := s.fromBus(wire.Status, m)
-	err := r.admit(wire.Status, r.From, s.Raft.State().Judge)
-	if err == nil {
-		r.Parsed, err = wire.Status.Parse(m, r.From)
-	}
-	if err != nil {
-		r.Fail(err)
-		return
-	}
-	if r.Parsed.Ask.(*kvpb.StatusRequest).GetDiagnostics() {
-		s.diagnoses.Put(r)
-		return
-	}
-	s.statuses.Put(r)
-}
-
-// answerStatuses gathers one status for all requests that wait, until the server stops. So a
-// flood of them costs the consensus goroutine at most one call per step.
-func (s *Server) answerStatuses(gather func() (*kvpb.StatusResponse, error)) {
-	s.answerTogether(s.statuses, gather)
-}
-
-func (s *Server) answerTogether(queue *wait.Queue[*request], gather func() (*kvpb.StatusResponse, error)) {
-	for all := queue.Take(s.ctx); all != nil; all = queue.Take(s.ctx) {
-		resp, err := gather()
-		for _, r := range all {
-			own := resp
-			if ask, _ := r.Parsed.Ask.(*kvpb.StatusRequest); ask.GetMeasurements() && err == nil {
-				own = s.withMeasurements(resp)
-			}
-			r.answer(own, resp.GetRevision(), err)
-		}
-	}
-}
-
 // gatherStatus adds what is too slow for the consensus goroutine.
-func (s *Server) gatherStatus() (*kvpb.StatusResponse, error) {
+func (s *Reporter) gatherStatus() (*kvpb.StatusResponse, error) {
 	done := make(chan *kvpb.StatusResponse, 1)
 	s.Raft.Do(func(on *member.Member) { done <- s.status(on.Replica) })
 	select {
@@ -70,7 +29,7 @@ func (s *Server) gatherStatus() (*kvpb.StatusResponse, error) {
 }
 
 // status is gathered on the consensus goroutine.
-func (s *Server) status(r *replica.Replica) *kvpb.StatusResponse {
+func (s *Reporter) status(r *replica.Replica) *kvpb.StatusResponse {
 	role, p, log := s.Raft.Role(), s.Raft.State(), s.Data.Store.Log()
 	first, _ := log.FirstIndex()
 	last, _ := log.LastIndex()
@@ -95,16 +54,14 @@ func (s *Server) status(r *replica.Replica) *kvpb.StatusResponse {
 		QuotaBytes:      s.Maintenance.Space.QuotaBytes,
 		MinFreeBytes:    s.Maintenance.Space.MinFreeBytes,
 		SlowClients:     s.Clients.SlowClients(),
-		LocksWaiting:    uint64(s.locks.count.Load()),
+		LocksWaiting:    uint64(s.LocksWaiting()),
 		EtcdUrls:        s.EtcdURLs,
 		RaisedAlarms:    p.Roster.GetAlarms(),
 		LeaderPriority:  s.LeaderPriority,
 		Alarms:          s.Alarms(),
 	}
 	resp.ElectionTimeoutMillis = uint64(s.Timing.Election().Milliseconds())
-	if s.IssuersDigest != nil {
-		resp.IssuersDigest = s.IssuersDigest()
-	}
+	resp.IssuersDigest = s.IssuersDigest()
 	resp.PeerAddress = s.Members.PeerAddress()
 	if s.Data.Standby() {
 		resp.LeaderSilenceMillis = uint64(time.Duration(r.LeaderSilence()).Milliseconds())
@@ -124,7 +81,7 @@ func (s *Server) status(r *replica.Replica) *kvpb.StatusResponse {
 }
 
 // Alarms are the kinds of errors that clients of this node meet now.
-func (s *Server) Alarms() (kinds []string) {
+func (s *Reporter) Alarms() (kinds []string) {
 	if role := s.Raft.Role(); role.Leader == 0 || role.Leading && !role.Serving {
 		kinds = append(kinds, string(api.KindNoLeader))
 	}
@@ -150,14 +107,4 @@ func readiness(alarms []string) error {
 }
 
 // Readiness is nil if the node serves linearizable requests, as far as it knows.
-func (s *Server) Readiness() error { return readiness(s.Alarms()) }
-
-// Load is the work in progress, for metrics.
-type Load struct{ Taken, Unanswered, WriteBytes, LocksWaiting int64 }
-
-// Load returns the current figures.
-func (s *Server) Load() Load {
-	answered := s.out.answered.Load() // first, since it follows the other
-	taken := s.out.taken.Load()
-	return Load{taken, taken - answered, s.out.pools.writes.Used(), s.locks.count.Load()}
-}
+func (s *Reporter) Readiness() error { return readiness(s.Alarms()) }

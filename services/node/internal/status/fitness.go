@@ -1,4 +1,4 @@
-package server
+package status
 
 import (
 	"context"
@@ -19,7 +19,7 @@ type fitness struct {
 }
 
 // ReportFitness keeps Raft informed whether this node is fit to lead, and withdraws that when ctx ends.
-func (s *Server) ReportFitness(ctx context.Context) {
+func (s *Reporter) ReportFitness(ctx context.Context) {
 	var reported fitness
 	report := func(f fitness) {
 		if f == reported {

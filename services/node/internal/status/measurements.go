@@ -1,4 +1,4 @@
-package server
+package status
 
 import (
 	"math"
@@ -10,7 +10,7 @@ import (
 )
 
 // Measurements describe the node's disk and its links to the other members.
-func (s *Server) Measurements() *kvpb.Measurements {
+func (s *Reporter) Measurements() *kvpb.Measurements {
 	m := &kvpb.Measurements{}
 	m.LogWrites, m.Checkpoints = s.Raft.DiskTimes()
 	for _, other := range s.Data.Others() {
@@ -33,7 +33,7 @@ func roundTrips(of natsbus.Histogram) *kvpb.Histogram {
 }
 
 // withMeasurements returns a copy of a status, which other requests share.
-func (s *Server) withMeasurements(status *kvpb.StatusResponse) *kvpb.StatusResponse {
+func (s *Reporter) withMeasurements(status *kvpb.StatusResponse) *kvpb.StatusResponse {
 	status = proto.CloneOf(status)
 	status.Measurements = s.Measurements()
 	return status

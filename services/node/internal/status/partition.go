@@ -1,4 +1,4 @@
-package server
+package status
 
 import (
 	"github.com/kvorum/kvorum/libs/api"
@@ -7,9 +7,9 @@ import (
 )
 
 // Partitioned reports whether the node has no usable leader while other nodes may have one.
-func (s *Server) Partitioned() bool { return s.partitioned.Load() }
+func (s *Reporter) Partitioned() bool { return s.partitioned.Load() }
 
-func (s *Server) partitionView() partition.View {
+func (s *Reporter) partitionView() partition.View {
 	role, roster := s.Raft.Role(), s.Data.Roster()
 	routed := func(node string) bool { return s.Clients.Interest(api.SubjectStatus + "." + node) }
 	v := partition.View{Leader: role.Serving || role.Leader != 0 && !role.Leading, Voter: cluster.IsVoter(roster, s.Data.NodeID)}

@@ -1,0 +1,104 @@
+// Package status reports on a node: its status and diagnostics to clients, its readiness to probes,
+// and its fitness to lead to Raft. None of that needs a quorum.
+package status
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+
+	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/internal/protocol/timing"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/certs"
+	"github.com/kvorum/kvorum/libs/natsbus"
+	"github.com/kvorum/kvorum/services/node/internal/addressprobe"
+	"github.com/kvorum/kvorum/services/node/internal/clients"
+	"github.com/kvorum/kvorum/services/node/internal/cluster"
+	"github.com/kvorum/kvorum/services/node/internal/maintenance"
+	"github.com/kvorum/kvorum/services/node/internal/membership"
+	"github.com/kvorum/kvorum/services/node/internal/partition"
+	"github.com/kvorum/kvorum/services/node/internal/policies"
+	"github.com/kvorum/kvorum/services/node/internal/raftnode"
+	"github.com/kvorum/kvorum/services/node/internal/subscribers"
+)
+
+// Options are the settings and the components that a Reporter reports on.
+type Options struct {
+	Version        string
+	EtcdURLs       []string // of the gateway in this process
+	Exposed        []string // listeners beyond loopback that require no certificate
+	LeaderPriority uint64
+	Timing         timing.Scale
+	Certs          *certs.Source // nil without TLS
+	OtherAPIs      bool
+	Log            *slog.Logger
+
+	IssuersDigest func() string
+	LocksWaiting  func() int64
+	LastBackup    func() int64 // Unix time, or 0
+
+	Raft        *raftnode.Node
+	Data        *cluster.Metadata
+	Peers       *cluster.Peers
+	Clients     *natsbus.ClientBus
+	Members     *membership.Manager
+	Maintenance *maintenance.Tasks
+	Usage       clients.Members
+	Policies    *policies.Registry
+	Subscribers *subscribers.Delivery
+}
+
+// Reporter gathers the status of one node. Its methods may be called from any goroutine.
+type Reporter struct {
+	Options
+	ctx                 context.Context
+	statuses, diagnoses *wait.Queue[question] // bounded by the admission of their requests
+	prober              addressprobe.Prober
+	partitioned         atomic.Bool
+	fanOutSeen          atomic.Int64 // when there last was a route to a fan-out: Unix milliseconds, or 0
+}
+
+// question is a request that waits for a status.
+type question struct {
+	ask    *kvpb.StatusRequest
+	answer func(*kvpb.StatusResponse, error)
+}
+
+// New returns a reporter that lives until ctx ends.
+func New(ctx context.Context, o Options) *Reporter {
+	return &Reporter{Options: o, ctx: ctx, statuses: wait.NewQueue[question](), diagnoses: wait.NewQueue[question]()}
+}
+
+// Start starts the reporter's goroutines in wg.
+func (s *Reporter) Start(wg *sync.WaitGroup) {
+	wg.Go(func() { s.answerTogether(s.statuses, s.gatherStatus) })
+	wg.Go(func() { s.answerTogether(s.diagnoses, s.gatherDiagnostics) })
+	wg.Go(func() { partition.Watch(s.ctx, s.Timing, s.partitioned.Store, s.partitionView, s.Clients, s.Log) })
+	wg.Go(s.warnIfOpen)
+}
+
+// Ask has answer called with a status that is gathered after this call. answer must neither block nor change the status.
+func (s *Reporter) Ask(ask *kvpb.StatusRequest, answer func(*kvpb.StatusResponse, error)) {
+	queue := s.statuses
+	if ask.GetDiagnostics() {
+		queue = s.diagnoses
+	}
+	queue.Put(question{ask, answer})
+}
+
+// answerTogether gathers one status for all requests that wait, until the node stops. So a
+// flood of them costs the consensus goroutine at most one call per step.
+func (s *Reporter) answerTogether(queue *wait.Queue[question], gather func() (*kvpb.StatusResponse, error)) {
+	for all := queue.Take(s.ctx); all != nil; all = queue.Take(s.ctx) {
+		resp, err := gather()
+		for _, q := range all {
+			own := resp
+			if q.ask.GetMeasurements() && err == nil {
+				own = s.withMeasurements(resp)
+			}
+			q.answer(own, err)
+		}
+	}
+}
