@@ -106,7 +106,7 @@ func (h KeyValueHost) AllowsTTL(bucket string) bool {
 func (h KeyValueHost) Term() uint64 { return h.node.server.WriteTerm() }
 
 // Stamp returns the stamp of a request that arrives now.
-func (h KeyValueHost) Stamp() stamp.Stamp { return h.node.server.Stamp() }
+func (h KeyValueHost) Stamp() stamp.Stamp { return h.node.server.Stamper.Stamp() }
 
 // Current reports whether the node follows a leader, and keeps up with it.
 func (h KeyValueHost) Current() bool {

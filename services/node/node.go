@@ -136,7 +136,7 @@ func (n *Node) connect(starting context.Context, admitted <-chan struct{}, m *me
 
 // admitClients calls admit when the node knows what its first clients need, and then follows its leaf links until it stops.
 func (n *Node) admitClients(starting context.Context, admit func()) {
-	n.server.AwaitStamp(starting)
+	n.server.Stamper.AwaitLeader(starting)
 	n.subscribers.SkipDowntime(starting)
 	if n.cfg.Doors.Leaf == "" {
 		admit()
@@ -179,7 +179,11 @@ func (n *Node) startWorkers(wg *sync.WaitGroup) {
 	wg.Go(func() { n.members.Run(n.ctx, n.clients, n.server.Refresh) })
 	wg.Go(func() { n.enforcer.Run(n.ctx, n.server) })
 	wg.Go(func() { n.users.Run(n.ctx, n.internal) })
-	wg.Go(func() { n.server.KeepStamp(n.internal) })
+	wg.Go(func() {
+		if err := n.server.Stamper.Run(n.ctx, n.internal); err != nil {
+			n.fail(err)
+		}
+	})
 	wg.Go(func() { n.cfg.issuers.Run(n.ctx, func(prefix string) { n.enforcer.Disconnect(n.ctx, prefix) }) })
 	wg.Go(func() { n.cfg.saveRevocations(n.ctx) })
 	wg.Go(func() { n.policies.Run(n.ctx, n.cfg.Logger) })

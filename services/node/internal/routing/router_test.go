@@ -29,8 +29,6 @@ func (n *node) Standing() Standing                    { return *n.standing.Load(
 func (*node) ServeRequest(*wire.Operation, *nats.Msg) {}
 func (*node) ServeStatus(*nats.Msg)                   {}
 func (*node) ServeFanout(*nats.Msg)                   {}
-func (*node) ServeFloor(*nats.Msg)                    {}
-func (*node) ServeUsers(*nats.Msg)                    {}
 
 func startClients(t *testing.T) *natsbus.ClientBus {
 	t.Helper()

@@ -73,7 +73,8 @@ func (s *Server) servePart(p *kvpb.BatchPart, at part) {
 	}
 	r := s.newRequest(m, op.Name)
 	r.part, r.From, r.ReplyTo = at, at.in.From, at.in.ReplyTo
-	r.replyLimit, r.largeLimit, r.stamp = at.in.replyLimit, at.in.largeLimit, at.in.stamp
+	r.replyLimit, r.largeLimit = at.in.replyLimit, at.in.largeLimit
+	r.stamp.Stamp = at.in.stamp.Stamp
 	s.dispatch(op, r)
 }
 

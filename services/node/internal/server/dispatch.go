@@ -22,7 +22,7 @@ func (s *Server) newRequest(m *nats.Msg, endpoint string) *request {
 	timeout := cmp.Or(timeoutOf(m.Header), s.Timing.SlowReply(s.Raft.QuorumLatency()))
 	return &request{
 		Request: requestlog.Request{Msg: m, ReplyTo: m.Reply, Endpoint: endpoint, Began: time.Now()},
-		stamp:   s.Stamp(),
+		stamp:   requestStamp{Stamp: s.Stamper.Stamp()},
 		out:     &s.out, largeLimit: api.PayloadBytesCeiling, timeout: timeout, deadline: s.Raft.Now() + int64(min(timeout, s.Timing.Request())),
 	}
 }
@@ -55,7 +55,7 @@ func (s *Server) ServeForwarded(m *nats.Msg) {
 		return
 	}
 	r := s.fromBus(op, m)
-	r.forwarded, r.stamp = true, stamp.Stamp{} // its stamp is in a header
+	r.forwarded, r.stamp = true, requestStamp{} // its stamp is in a header
 	s.receive(op, r)
 }
 
@@ -78,7 +78,7 @@ func (s *Server) fromBus(op *wire.Operation, m *nats.Msg) *request {
 	r := s.newRequest(m, op.Name)
 	stamped, subject := natsbus.CutStamp(m.Subject)
 	if stamped != "" {
-		r.stamp = stamp.Parse(stamped)
+		r.stamp.Stamp = stamp.Parse(stamped)
 	}
 	r.From, m.Subject = natsbus.Sender(subject)
 	r.replyLimit, r.largeLimit = s.Clients.ReplyLimit(r.From, m.Header), s.Clients.LargeReplyLimit(r.From, m.Header)
@@ -154,7 +154,8 @@ func (s *Server) dispatch(op *wire.Operation, r *request) {
 		err = s.checkReplyPrivate(r)
 	}
 	if err == nil {
-		if s.completeStamp(r, p); s.asksForFloor(r) {
+		r.completeStamp(p)
+		if s.asksForFloor(r) {
 			return
 		}
 		err = s.admitParsed(r)

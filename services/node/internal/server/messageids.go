@@ -8,9 +8,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/flow/fair"
 	"github.com/kvorum/kvorum/internal/flow/wait"
-	"github.com/kvorum/kvorum/internal/protocol/stamp"
 	"github.com/kvorum/kvorum/libs/api"
-	"github.com/kvorum/kvorum/libs/core/command"
 	"github.com/kvorum/kvorum/libs/core/mvcc"
 	"github.com/kvorum/kvorum/libs/core/replica"
 )
@@ -24,31 +22,10 @@ const (
 	idSharedBelow = mvcc.IDRoomMax / 4 * 3
 )
 
-func newSchedule() *stamp.Schedule { return &stamp.Schedule{Retention: idRetention} }
-
-// forgetIDs advances the id floor, and has the leader evict the message ids that exceed the window, once they are old enough.
-func (s *Server) forgetIDs(ctx context.Context) {
-	schedule := newSchedule()
-	var halved int64
-	for range wait.Every(ctx, wait.Tick) {
-		p := s.Raft.State()
-		now := s.Raft.Now() // after the state
-		floor, evictable := schedule.Observe(stamp.Observation{
-			Now: time.Duration(now), IDs: p.NextID(), Serving: s.Raft.Role().Serving, Crowded: p.IDRoom() < mvcc.IDRoomMax/2,
-		})
-		s.floor.Store(floor)
-		if c := p.ForgetIDs(evictable); c != nil {
-			entry, err := command.Encode(c, "", "")
-			if err != nil {
-				s.Fail(err)
-				return
-			}
-			s.Raft.Submit(entry)
-		}
-		if now-halved >= int64(idRetention/2) {
-			halved = now
-			s.out.ids.Halve()
-		}
+// ageIDs halves what senders have used of the window, twice in each retention period, until ctx ends.
+func (o *responder) ageIDs(ctx context.Context) {
+	for wait.Idle(ctx, idRetention/2) {
+		o.ids.Halve()
 	}
 }
 

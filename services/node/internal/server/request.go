@@ -32,10 +32,8 @@ type request struct {
 	forwarded    bool          // by another node, so it is not forwarded again
 	current      bool          // the node has caught up since it arrived, so a refusal is final
 	sender       fair.Sender   // set once it is authenticated
-	stamp        stamp.Stamp   // see stamps.go
-	logsStamp    bool          // the cluster version allows the stamp in its commands
-	ownFloor     bool          // its client has sent the floor
-	uncounted    bool          // it appears in no metric and no log
+	stamp        requestStamp
+	uncounted    bool // it appears in no metric and no log
 	admitted     admission
 	largeBytes   int64                   // what it counts among the large writes in progress
 	penaltyBytes int64                   // what counts against its sender while its reply is delayed; 0 without a penalty
@@ -101,7 +99,7 @@ func (r *request) finish(a wire.Answer, err error) {
 		r.out.release(r.reservation, err == nil)
 	}
 	a, err = r.fit(a, err)
-	if r.ownFloor {
+	if r.stamp.ownFloor {
 		a = r.out.tellFloor(r, a, err)
 	}
 	if r.uncounted {

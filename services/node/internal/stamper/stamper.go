@@ -84,9 +84,9 @@ func (s *Stamper) raise(to stamp.Stamp) {
 	}
 }
 
-// Run asks the leader once in each interval, until ctx ends. nc belongs to the internal account.
-func (s *Stamper) Run(ctx context.Context, nc *nats.Conn, interval time.Duration) error {
-	inbox := nc.NewInbox()
+// Run asks the leader regularly, until ctx ends. nc belongs to the internal account.
+func (s *Stamper) Run(ctx context.Context, nc *nats.Conn) error {
+	inbox, interval := nc.NewInbox(), newSchedule().Interval()
 	sub, err := nc.Subscribe(inbox, func(m *nats.Msg) {
 		var r Reply
 		if json.Unmarshal(m.Data, &r) == nil { // "no responders" has no body

@@ -1,0 +1,61 @@
+package stamper
+
+import (
+	"context"
+	"encoding/json"
+	"sync/atomic"
+	"time"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/internal/protocol/stamp"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/core/command"
+	"github.com/kvorum/kvorum/libs/core/mvcc"
+	"github.com/kvorum/kvorum/services/node/internal/raftnode"
+)
+
+func newSchedule() *stamp.Schedule {
+	return &stamp.Schedule{Retention: api.DedupMinMillis * time.Millisecond}
+}
+
+// Floor is the leader's side: the id floor that it announces to the stampers of all nodes.
+type Floor struct {
+	Raft *raftnode.Node
+	// AuthEpoch returns the epoch of this node's users.
+	AuthEpoch func() uint64
+
+	scheduled atomic.Uint64
+}
+
+// Of returns the floor that a leader with this state announces.
+func (f *Floor) Of(p *mvcc.Published) uint64 { return max(f.scheduled.Load(), p.OldestFloor()) }
+
+// Answer answers a question on stamp.SubjectFloor.
+func (f *Floor) Answer(m *nats.Msg) {
+	p := f.Raft.State()
+	body, _ := json.Marshal(Reply{Floor: f.Of(p), Oldest: p.OldestFloor(), AuthEpoch: f.AuthEpoch()}) // only numbers
+	_ = m.Respond(body)                                                                               // the node asks again
+}
+
+// Run advances the floor until ctx ends. It has the leader evict the message ids that exceed the window, once they are old enough.
+func (f *Floor) Run(ctx context.Context) error {
+	schedule := newSchedule()
+	for range wait.Every(ctx, wait.Tick) {
+		p := f.Raft.State()
+		now := f.Raft.Now() // after the state
+		floor, evictable := schedule.Observe(stamp.Observation{
+			Now: time.Duration(now), IDs: p.NextID(), Serving: f.Raft.Role().Serving, Crowded: p.IDRoom() < mvcc.IDRoomMax/2,
+		})
+		f.scheduled.Store(floor)
+		if c := p.ForgetIDs(evictable); c != nil {
+			entry, err := command.Encode(c, "", "")
+			if err != nil {
+				return err
+			}
+			f.Raft.Submit(entry)
+		}
+	}
+	return nil
+}
