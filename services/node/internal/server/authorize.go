@@ -38,7 +38,7 @@ func (s *Server) refuse(r *request, err error, again func()) {
 		return
 	}
 	r.current = true
-	s.out.order.delay(r)
+	r.keepPlace()
 	s.Raft.Read(caughtUp{r, again}, r.deadline)
 }
 

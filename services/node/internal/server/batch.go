@@ -17,22 +17,28 @@ import (
 type batch struct {
 	*request
 	answers []*kvpb.BatchPart
-	held    []held // of responder.gathered, by each answer
-	room    int64  // for the answers
+	parts   []part
+	room    int64 // for the answers
 	left    atomic.Int64
 	bytes   atomic.Int64 // of the answers
 	refused atomic.Int64 // parts past a quota
 }
 
-type held struct {
+// part is a request's place in a batch, and the destination of its answer.
+type part struct {
+	in *batch
+	at int
+	// The answer takes bytes of its sender's share of responder.gathered until the batch is answered.
 	sender fair.Sender
 	bytes  int64
 }
 
-// part is a request's place in a batch; in is nil for one that came by itself.
-type part struct {
-	in *batch
-	at int
+// batch returns the batch that contains the request, or nil if it came by itself.
+func (r *request) batch() *batch {
+	if p, ok := r.to.(*part); ok {
+		return p.in
+	}
+	return nil
 }
 
 // noRoomBytes bounds the error that replaces an answer for which a batch has no room.
@@ -45,18 +51,19 @@ func (s *Server) batch(r *request) {
 		return
 	}
 	ask := r.Parsed.Ask.(*kvpb.Batch)
-	b := &batch{request: r, answers: make([]*kvpb.BatchPart, len(ask.Parts)), held: make([]held, len(ask.Parts))}
+	b := &batch{request: r, answers: make([]*kvpb.BatchPart, len(ask.Parts)), parts: make([]part, len(ask.Parts))}
 	b.room = int64(r.Parsed.BodyBytesMax(nil) - noRoomBytes*len(ask.Parts))
 	b.left.Store(int64(len(ask.Parts)))
 	s.Raft.Together(func() {
 		for i, p := range ask.Parts {
-			s.servePart(p, part{b, i})
+			b.parts[i] = part{in: b, at: i}
+			s.servePart(p, &b.parts[i])
 		}
 	})
 }
 
 // servePart serves one request of a batch.
-func (s *Server) servePart(p *kvpb.BatchPart, at part) {
+func (s *Server) servePart(p *kvpb.BatchPart, at *part) {
 	m := &nats.Msg{Subject: p.Subject, Header: p.Header(), Data: p.Body}
 	if wait := at.in.Msg.Header[api.HeaderTimeout]; wait != nil && m.Header[api.HeaderTimeout] == nil {
 		if m.Header == nil {
@@ -67,24 +74,23 @@ func (s *Server) servePart(p *kvpb.BatchPart, at part) {
 	op := wire.Find(p.Subject)
 	if op == nil {
 		r := s.newRequest(m, "")
-		r.part, r.ReplyTo = at, at.in.ReplyTo
+		r.to, r.ReplyTo = at, at.in.ReplyTo
 		r.Fail(wire.ErrUnknownOperation(p.Subject))
 		return
 	}
 	r := s.newRequest(m, op.Name)
-	r.part, r.From, r.ReplyTo = at, at.in.From, at.in.ReplyTo
+	r.to, r.From, r.ReplyTo = at, at.in.From, at.in.ReplyTo
 	r.replyLimit, r.largeLimit = at.in.replyLimit, at.in.largeLimit
 	r.stamp.Stamp = at.in.stamp.Stamp
 	s.dispatch(op, r)
 }
 
-// collect takes the answer to one request, and sends all with the last one.
-func (p part) collect(a wire.Answer, sender fair.Sender) {
-	b, part := p.in, kvpb.NewBatchPart("", a.Header, a.Body)
-	size := int64(proto.Size(part))
-	b.held[p.at] = held{sender, size}
-	b.out.gathered.Add(sender, size)
-	if b.bytes.Add(size) > b.room {
+// deliver takes the answer to one request, and sends all with the last one.
+func (p *part) deliver(r *request, a wire.Answer) {
+	b, part := p.in, kvpb.NewBatchPart("", r.out.withNode(a.Header), a.Body)
+	p.sender, p.bytes = r.Sender(), int64(proto.Size(part))
+	b.out.gathered.Add(p.sender, p.bytes)
+	if b.bytes.Add(p.bytes) > b.room {
 		e := api.Errorf(api.KindTimeout, "the reply does not fit into the batch's reply: repeat the request by itself")
 		part = kvpb.NewBatchPart("", e.Header(), e.Body())
 	}
@@ -93,8 +99,8 @@ func (p part) collect(a wire.Answer, sender fair.Sender) {
 		return
 	}
 	defer func() {
-		for _, h := range b.held {
-			b.out.gathered.Add(h.sender, -h.bytes)
+		for _, held := range b.parts {
+			b.out.gathered.Add(held.sender, -held.bytes)
 		}
 	}()
 	all, err := proto.Marshal(&kvpb.Batch{Parts: b.answers})

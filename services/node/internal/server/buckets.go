@@ -21,7 +21,7 @@ func (s *Server) changeBucket(r *request) {
 	}
 	if ask, ok := r.Parsed.Ask.(*kvpb.BucketWriteRequest); ok && ask.Operation != kvpb.BucketWriteRequest_PUT {
 		if _, full := s.Maintenance.Space.Admit(anyPut, 0, func() bool { return false }); full != nil {
-			s.out.order.delay(r)
+			r.keepPlace()
 			s.Raft.Read(deleteWhileFull{r, s, ask.Key, full}, r.deadline)
 			return
 		}

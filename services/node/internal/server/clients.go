@@ -26,7 +26,7 @@ func (r *request) count(a wire.Answer, err error) {
 	if r.Parsed != nil {
 		c.Principal, c.Ask = r.Parsed.Principal, r.Parsed.Ask
 	} else if r.From == auth.Gateway {
-		c.Principal = r.sender.Name
+		c.Principal = r.Sender().Name
 	}
 	switch c.Ask.(type) {
 	case *kvpb.Batch, *kvpb.GatewayRequest:
@@ -44,10 +44,10 @@ func (r *request) connection() string {
 	if name := r.Msg.Header[api.HeaderSender]; len(name) > 0 {
 		return name[0]
 	}
-	if r.part.in != nil {
-		return r.part.in.connection()
+	if b := r.batch(); b != nil {
+		return b.connection()
 	}
-	if r.done == nil && r.From != auth.Anonymous { // the NATS server has replaced the reply subject
+	if _, inProcess := r.to.(toService); !inProcess && r.From != auth.Anonymous { // the NATS server has replaced the reply subject
 		return ""
 	}
 	return fair.Inbox(r.ReplyTo)

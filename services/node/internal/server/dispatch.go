@@ -23,6 +23,8 @@ func (s *Server) newRequest(m *nats.Msg, endpoint string) *request {
 	return &request{
 		Request: requestlog.Request{Msg: m, ReplyTo: m.Reply, Endpoint: endpoint, Began: time.Now()},
 		stamp:   requestStamp{Stamp: s.Stamper.Stamp()},
+		ticket:  s.admission.Ticket(),
+		to:      toBus{},
 		out:     &s.out, largeLimit: api.PayloadBytesCeiling, timeout: timeout, deadline: s.Raft.Now() + int64(min(timeout, s.Timing.Request())),
 	}
 }
@@ -104,13 +106,14 @@ func (s *Server) ServeLocal(ctx context.Context, m *nats.Msg, timeout <-chan tim
 		return nil, nats.ErrNoResponders
 	}
 	r := s.newRequest(&nats.Msg{Subject: m.Subject, Reply: auth.Gateway, Header: m.Header, Data: m.Data}, op.Name)
-	r.local = make(chan *nats.Msg, 1)
+	replies := make(toGateway, 1)
+	r.to = replies
 	if s.Raft.State().Judge != nil {
 		r.From = auth.Gateway
 	}
 	s.receive(op, r)
 	select {
-	case reply := <-r.local:
+	case reply := <-replies:
 		if late != nil && reply.Header.Get(api.HeaderError) != "" { // the leader may have more history
 			return nil, nats.ErrNoResponders
 		}
@@ -133,7 +136,6 @@ func (s *Server) dispatch(op *wire.Operation, r *request) {
 		r.Users = p.Judge
 	}
 	principal, err := s.Auth.Principal(r.From, r.Msg.Header, r.Msg.Subject == api.SubjectLogin)
-	r.leave() // if this is the second call, the sender may have changed
 	if err := r.admit(op, principal, s.Raft.State().Judge); err != nil {
 		r.Fail(err)
 		return
@@ -147,7 +149,7 @@ func (s *Server) dispatch(op *wire.Operation, r *request) {
 	if err == nil {
 		r.Parsed, err = op.ParseWithin(r.Msg, principal, s.Limits, s.Raft.State().Roster)
 	}
-	if err == nil && r.part.in != nil && r.Parsed.Alone() {
+	if err == nil && r.batch() != nil && r.Parsed.Alone() {
 		err = api.Errorf(api.KindBadRequest, "%s is not allowed in a batch: send it by itself", r.Msg.Subject)
 	}
 	if err == nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/kvorum/kvorum/libs/core/mvcc"
 	"github.com/kvorum/kvorum/libs/core/store"
 	"github.com/kvorum/kvorum/libs/natsbus"
+	"github.com/kvorum/kvorum/services/node/internal/admission"
 	"github.com/kvorum/kvorum/services/node/internal/requestlog"
 	"github.com/kvorum/kvorum/services/node/internal/routing"
 	"github.com/kvorum/kvorum/services/node/wire"
@@ -27,12 +28,12 @@ type testReads struct {
 
 func newTestReads() *testReads {
 	stats := natsbus.NewStats(routing.Endpoints())
-	return &testReads{stats, &responder{stats: stats, pools: newPools(), gathered: fair.NewPool(gatheredShare), term: func() uint64 { return 1 }, damaged: func(error) {}}}
+	return &testReads{stats, &responder{stats: stats, uid: func() string { return "" }, gathered: fair.NewPool(gatheredShare), term: func() uint64 { return 1 }, damaged: func(error) {}}}
 }
 
 // read is a read that looks at so many times what it asks to go on for.
 func (t *testReads) read(timeout time.Duration, steps int, serve func() error) *readRequest {
-	r := &readRequest{request: &request{Request: requestlog.Request{Msg: &nats.Msg{}, Endpoint: "get", Began: time.Now()}, timeout: timeout, out: t.out}}
+	r := &readRequest{request: &request{Request: requestlog.Request{Msg: &nats.Msg{}, Endpoint: "get", Began: time.Now()}, timeout: timeout, out: t.out, to: toBus{}, ticket: admission.New().Ticket()}}
 	r.serve = func(*request, *mvcc.Published) (wire.Answer, error) {
 		for range steps {
 			if err := r.Spend(0); err != nil {
@@ -127,7 +128,7 @@ func TestDamagedDataStopsTheNode(t *testing.T) {
 	} {
 		stopped := false
 		out := &responder{gathered: fair.NewPool(gatheredShare), stats: natsbus.NewStats(routing.Endpoints()), term: func() uint64 { return 1 }, damaged: func(error) { stopped = true }}
-		r := &readRequest{request: &request{Request: requestlog.Request{Msg: &nats.Msg{}, Endpoint: "get", Began: time.Now()}, timeout: time.Hour, out: out},
+		r := &readRequest{request: &request{Request: requestlog.Request{Msg: &nats.Msg{}, Endpoint: "get", Began: time.Now()}, timeout: time.Hour, out: out, to: toBus{}, ticket: admission.New().Ticket()},
 			serve: func(*request, *mvcc.Published) (wire.Answer, error) { return wire.Answer{}, c.err }}
 		r.Run(nil)
 		if stopped != c.stops {

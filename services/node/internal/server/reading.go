@@ -35,11 +35,11 @@ var errExpensive = errors.New("the read looks at many keys")
 // Run answers, unless the read turns out to be expensive.
 func (r *readRequest) Run(p *mvcc.Published) {
 	defer func() {
-		r.out.gathered.Add(r.sender, -r.gathered)
+		r.out.gathered.Add(r.Sender(), -r.gathered)
 		r.gathered = 0
 	}()
 	err := r.Spend(0)
-	if err == nil && r.part.in != nil {
+	if err == nil && r.batch() != nil {
 		err = r.gather(0) // its reply waits for the rest of the batch
 	}
 	if err == nil {
@@ -92,7 +92,7 @@ func (r *readRequest) Spend(bytes int) error {
 
 // gather reserves memory for a reply. The caller releases it, even after an error.
 func (r *request) gather(bytes int64) error {
-	if !r.out.gathered.Add(r.sender, bytes) {
+	if !r.out.gathered.Add(r.Sender(), bytes) {
 		return api.Errorf(api.KindOverloaded, "the reads of this user or connection use more than their share of this node's memory: try again later, or request less data")
 	}
 	return nil

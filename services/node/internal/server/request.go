@@ -1,10 +1,8 @@
 package server
 
 import (
-	"cmp"
 	"errors"
 	"maps"
-	"strconv"
 	"sync/atomic"
 	"time"
 
@@ -18,6 +16,7 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 	"github.com/kvorum/kvorum/libs/monitor"
 	"github.com/kvorum/kvorum/libs/natsbus"
+	"github.com/kvorum/kvorum/services/node/internal/admission"
 	"github.com/kvorum/kvorum/services/node/internal/clients"
 	"github.com/kvorum/kvorum/services/node/internal/maintenance"
 	"github.com/kvorum/kvorum/services/node/internal/requestlog"
@@ -27,26 +26,19 @@ import (
 // request is one client's request, to be answered once.
 type request struct {
 	requestlog.Request
-	timeout      time.Duration // how long it may take, from Began on
-	deadline     int64         // of the node's clock: no later than that
-	forwarded    bool          // by another node, so it is not forwarded again
-	current      bool          // the node has caught up since it arrived, so a refusal is final
-	sender       fair.Sender   // set once it is authenticated
-	stamp        requestStamp
-	uncounted    bool // it appears in no metric and no log
-	admitted     admission
-	largeBytes   int64                   // what it counts among the large writes in progress
-	penaltyBytes int64                   // what counts against its sender while its reply is delayed; 0 without a penalty
-	chargesID    bool                    // its reply counts toward its sender's share of message ids
-	reservation  maintenance.Reservation // what it may add to the store
-	replyLimit   int                     // bytes that the reply's path carries, headers included; 0: those of the bus
-	largeLimit   int                     // replaces it for a reply with values above api.MaxRequestBytes
-	part         part                    // of a batch
-	place        *place                  // among its sender's writes, if it or an earlier one is delayed
-	answered     atomic.Bool
-	local        chan *nats.Msg  // where the answer goes, if not to the bus; it has room for it
-	done         func(*nats.Msg) // or a callback for it
-	out          *responder
+	timeout     time.Duration // how long it may take, from Began on
+	deadline    int64         // of the node's clock: no later than that
+	forwarded   bool          // by another node, so it is not forwarded again
+	current     bool          // the node has caught up since it arrived, so a refusal is final
+	uncounted   bool          // it appears in no metric and no log
+	stamp       requestStamp
+	ticket      admission.Ticket
+	reservation maintenance.Reservation // what it may add to the store
+	to          destination
+	replyLimit  int // bytes that the reply's path carries, headers included; 0: those of the bus
+	largeLimit  int // replaces it for a reply with values above api.MaxRequestBytes
+	answered    atomic.Bool
+	out         *responder
 	// later, if not nil, gets the result of a command that succeeded. It answers, or calls Done again.
 	later func(mvcc.Result)
 }
@@ -59,10 +51,6 @@ type responder struct {
 	uid   func() string // of the cluster; empty if the state has none
 	// taken and answered count requests.
 	taken, answered atomic.Int64
-	pools           pools
-	bursts          *burstQueue
-	order           writeOrder
-	ids             fair.Usage // of the window of message ids, while that is short of room
 	release         func(r maintenance.Reservation, succeeded bool)
 	audit           *requestlog.Audit // nil: nobody wants one
 	requests        *monitor.Requests
@@ -92,9 +80,7 @@ func (r *request) finish(a wire.Answer, err error) {
 	if !r.answered.CompareAndSwap(false, true) {
 		return
 	}
-	r.leave()
-	r.out.bursts.end(r)
-	r.out.order.release(r, nil)
+	r.ticket.Release()
 	if r.reservation != (maintenance.Reservation{}) {
 		r.out.release(r.reservation, err == nil)
 	}
@@ -112,43 +98,36 @@ func (r *request) finish(a wire.Answer, err error) {
 	r.count(a, err)
 	r.out.slow.Answered(&r.Request, took, err)
 	r.out.audit.Answered(&r.Request, a, err)
-	if r.penaltyBytes > 0 {
+	if r.ticket.Penalized() {
 		r.sendAfterPenalty(a)
 		return
 	}
 	r.send(a)
 }
 
-// send passes the answer of a finished request to its client, or to its batch.
+// send passes the answer of a finished request to its destination.
 func (r *request) send(a wire.Answer) {
 	defer r.out.answered.Add(1)
-	if r.done != nil { // a service in this process needs neither the node nor the term
-		r.done(&nats.Msg{Header: a.Header, Data: a.Body})
-		return
+	r.to.deliver(r, a)
+}
+
+// penalize marks a write that a quota has refused. A batch has one reply, which is delayed only if
+// all of its parts are refused.
+func (r *request) penalize() {
+	b := r.batch()
+	switch {
+	case b == nil:
+		r.ticket.Penalize()
+	case b.refused.Add(1) == int64(len(b.parts)):
+		b.ticket.PenalizeBatch(len(b.Msg.Data), len(b.parts))
 	}
-	if r.Msg.Reply == "" && r.part.in == nil {
-		return
-	}
-	if a.Header == nil {
-		a.Header = nats.Header{}
-	}
-	if a.Header[api.HeaderNode] == nil { // else it is another node's answer
-		a.Header[api.HeaderNode] = []string{api.HeaderText(r.out.node)}
-		a.Header[api.HeaderTerm] = []string{strconv.FormatUint(r.out.term(), 10)}
-	}
-	if r.part.in != nil {
-		r.part.collect(a, r.sender)
-		return
-	}
-	if r.out.uid != nil { // once for a batch
-		a.Header[api.HeaderClusterUID] = []string{cmp.Or(r.out.uid(), api.NoClusterUID)}
-	}
-	answer := &nats.Msg{Header: a.Header, Data: a.Body}
-	if r.local != nil {
-		r.local <- answer
-		return
-	}
-	_ = r.Msg.RespondMsg(answer) // fails only if the connection is closing
+}
+
+// sendAfterPenalty sends the reply from a copy of the request, which does not keep the value in memory.
+func (r *request) sendAfterPenalty(a wire.Answer) {
+	reply := &request{out: r.out, to: r.to}
+	reply.Msg = &nats.Msg{Reply: r.Msg.Reply, Sub: r.Msg.Sub}
+	r.ticket.AfterPenalty(r.Left(), func() { reply.send(a) })
 }
 
 // Done answers with the outcome of the request's command.
@@ -158,7 +137,7 @@ func (r *request) Done(res mvcc.Result) {
 		later(res)
 		return
 	}
-	r.chargeID(res)
+	r.ticket.ChargeID(r.Parsed.MsgID, res)
 	if res.Err != nil && res.Err.Kind == api.KindQuotaExceeded {
 		r.penalize()
 	}
@@ -184,7 +163,7 @@ func (r *request) settle(a wire.Answer, err error) {
 
 // Message implements raftnode.Forwardable.
 func (r *request) Message() *nats.Msg {
-	header := nats.Header{api.HeaderSender: {api.HeaderText(r.sender.Name)}}
+	header := nats.Header{api.HeaderSender: {api.HeaderText(r.Sender().Name)}}
 	maps.Copy(header, r.Msg.Header)
 	header[stamp.Header] = []string{r.stamp.String()}
 	return &nats.Msg{Subject: natsbus.As(r.From) + r.Msg.Subject, Header: header, Data: r.Msg.Data}

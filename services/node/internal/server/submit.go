@@ -21,7 +21,8 @@ func (s *Server) Submit(principal string, m *nats.Msg, done func(*nats.Msg)) boo
 		return false
 	}
 	r := s.newRequest(m, op.Name)
-	r.From, r.done, r.Own = principal, done, feed && principal == auth.System
+	r.From, r.to = principal, toService(done)
+	r.Own = feed && principal == auth.System
 	s.receive(op, r)
 	return true
 }

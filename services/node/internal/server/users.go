@@ -14,8 +14,8 @@ import (
 // hashing runs fn in a goroutine, with a context that ends when the client stops waiting. source is
 // the request's share of password hashing: its sender.
 func (s *Server) hashing(r *request, fn func(ctx context.Context, source string)) {
-	source := r.sender.Name
-	if r.sender.New() {
+	source := r.Sender().Name
+	if r.Sender().New() {
 		source = ""
 	}
 	go func() {

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"slices"
 	"time"
 
 	"github.com/kvorum/kvorum/libs/api"
@@ -33,7 +34,7 @@ const recallBytesMin = 128 << 10
 // recallOrPropose answers the repeat of an applied write without a log entry. On a narrow link, a repeat
 // often arrives just too late to join its first copy in flight.
 func (s *Server) recallOrPropose(r *request) {
-	s.out.order.delay(r)
+	r.keepPlace()
 	s.Raft.Recall(r.Parsed.Command, func(res mvcc.Result, found bool, err error) {
 		switch {
 		case err != nil || !found || res.Omitted:
@@ -50,7 +51,27 @@ func (s *Server) recallOrPropose(r *request) {
 func (s *Server) propose(r *request) {
 	p := r.proposal(r.Parsed.Entry, r.deadline, r)
 	p.Client, p.MsgID = r.waitsForLeader(), r.Parsed.MsgID
-	s.out.order.inTurn(r, func() { s.Raft.Propose(p) })
+	if r.keepsOrder() {
+		r.ticket.InTurn(func() { s.Raft.Propose(p) })
+	} else {
+		s.Raft.Propose(p)
+	}
+}
+
+// keepsOrder reports whether the request is a write that no later one of its sender may overtake.
+func (r *request) keepsOrder() bool { return r.Parsed.Operation.Ordered && r.Parsed.Command != nil }
+
+// keepPlace must be called before a request that may be a write continues on another goroutine.
+func (r *request) keepPlace() {
+	if r.keepsOrder() {
+		r.ticket.Delay()
+	}
+}
+
+// waitsForLeader reports whether a node that does not lead may hold the write, or pass it on. A later
+// write can overtake it then, so a client can ask for no_leader instead.
+func (r *request) waitsForLeader() bool {
+	return !slices.Contains(r.Msg.Header[api.HeaderOrdered], "true")
 }
 
 // txn serves a transaction that writes nothing as a read.

@@ -1,4 +1,4 @@
-package server
+package admission
 
 import (
 	"testing"
@@ -8,18 +8,16 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/mvcc"
 	"github.com/kvorum/kvorum/libs/core/replica"
-	"github.com/kvorum/kvorum/services/node/wire"
 )
 
 // A flood of large replies is refused while the window still has room for others.
 func TestIDsAreShared(t *testing.T) {
-	out, room := &responder{}, int64(mvcc.IDRoomMax)
+	c, room := New(), int64(mvcc.IDRoomMax)
 	write := func(sender string, priority replica.Priority) error {
-		r := &request{out: out, sender: fair.Named(sender), admitted: admission{priority: priority}}
-		r.Parsed = &wire.Request{MsgID: "id"}
-		err := r.admitID(room)
+		r := &Ticket{control: c, sender: fair.Named(sender), priority: priority}
+		err := r.AdmitID(room)
 		if err == nil {
-			r.chargeID(mvcc.Result{Response: &kvpb.PutResponse{PrevKv: &kvpb.KeyValue{Value: make([]byte, 3800)}}})
+			r.ChargeID("id", mvcc.Result{Response: &kvpb.PutResponse{PrevKv: &kvpb.KeyValue{Value: make([]byte, 3800)}}})
 			room -= 3900
 		}
 		return err

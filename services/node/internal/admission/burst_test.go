@@ -1,15 +1,12 @@
-package server
+package admission
 
 import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
 
-	"github.com/nats-io/nats.go"
-
 	"github.com/kvorum/kvorum/internal/flow/fair"
 	"github.com/kvorum/kvorum/libs/api"
-	"github.com/kvorum/kvorum/services/node/internal/requestlog"
 	"github.com/kvorum/kvorum/services/node/wire"
 )
 
@@ -17,28 +14,33 @@ import (
 func TestBurstWaitsInOrderWithinItsBounds(t *testing.T) {
 	const share, writes, neighbour = 30 << 20, 5000, "3"
 	rng, q, put := rand.New(rand.NewPCG(1, 1)), newBurstQueue(share), wire.Find(api.SubjectPut+"k")
-	out, value := &responder{term: func() uint64 { return 1 }}, make([]byte, 1<<20)
-	numbers, last := map[*request]int{}, map[string]int{}
-	var inProgress []*request
-	dispatch := func(w waitingWrite) {
-		if numbers[w.r] < last[w.r.From] {
-			t.Fatalf("write %d follows %d", numbers[w.r], last[w.r.From])
-		}
-		last[w.r.From], inProgress = numbers[w.r], append(inProgress, w.r)
-	}
+	c, value := &Control{bursts: q}, make([]byte, 1<<20)
+	numbers, last := map[*Ticket]int{}, map[string]int{}
+	var inProgress []*Ticket
 	answered, waited, refused := 0, 0, 0
 	for len(numbers) < writes || len(inProgress)+len(q.wake) > 0 {
 		switch n := rng.IntN(10); {
 		case n < 5 && len(numbers) < writes:
-			r := &request{Request: requestlog.Request{Msg: &nats.Msg{}, From: fmt.Sprint(rng.IntN(4))}, out: out}
-			if r.From != neighbour && rng.IntN(3) > 0 {
-				r.Msg.Data = value
+			r, user := &Ticket{control: c}, fmt.Sprint(rng.IntN(4))
+			w := Write{Request: Request{Op: put}, Source: Source{Principal: user}, Identify: func() fair.Sender { return fair.Named(user) }}
+			w.Dispatch = func() {
+				if numbers[r] < last[user] {
+					t.Fatalf("write %d follows %d", numbers[r], last[user])
+				}
+				last[user], inProgress = numbers[r], append(inProgress, r)
+			}
+			if user != neighbour && rng.IntN(3) > 0 {
+				w.Body = value
 			}
 			numbers[r] = len(numbers)
-			switch queued, err := q.add(put, r); {
+			if !c.MayWait(w.Request) {
+				w.Dispatch()
+				break
+			}
+			switch queued, err := r.Queue(w); {
 			case !queued && err == nil:
-				dispatch(waitingWrite{r: r})
-			case r.From == neighbour:
+				w.Dispatch()
+			case user == neighbour:
 				t.Fatalf("the neighbour's write waits, or is refused: %v", err)
 			case queued:
 				waited++
@@ -46,11 +48,11 @@ func TestBurstWaitsInOrderWithinItsBounds(t *testing.T) {
 				refused++
 			}
 		case n < 9 && len(inProgress) > 0:
-			q.end(inProgress[0])
+			inProgress[0].Release()
 			inProgress, answered = inProgress[1:], answered+1
 		case len(q.wake) > 0:
 			<-q.wake
-			q.advance(dispatch)
+			q.advance()
 		}
 		if q.active.Load() > writeBytesShare || q.memory.Used() > share*4/3 {
 			t.Fatalf("%d bytes are in progress, and %d wait", q.active.Load(), q.memory.Used())
@@ -65,10 +67,19 @@ func TestBurstWaitsInOrderWithinItsBounds(t *testing.T) {
 func TestNewConnectionsAreServedInOneRound(t *testing.T) {
 	const connections = 20
 	q, put := newBurstQueue(1<<30), wire.Find(api.SubjectPut+"k")
-	out, value := &responder{term: func() uint64 { return 1 }}, make([]byte, 100_000)
+	c, value := &Control{bursts: q}, make([]byte, 100_000)
+	served := map[string]bool{}
 	send := func(name string) {
-		m := &nats.Msg{Header: nats.Header{api.HeaderSender: {name}}, Data: value}
-		if queued, err := q.add(put, &request{Request: requestlog.Request{Msg: m}, out: out}); !queued {
+		r := c.Ticket()
+		w := Write{Request: Request{Op: put, Body: value}, Source: Source{Connection: name}, Identify: func() fair.Sender { return fair.Connection(name) }}
+		w.Dispatch = func() {
+			if served[name] && len(served) < 2*connections {
+				t.Errorf("a connection has its second turn when only %d have had their first", len(served))
+			}
+			served[name] = true
+			r.Release()
+		}
+		if queued, err := r.Queue(w); !queued {
 			t.Fatalf("the write does not wait: %v", err)
 		}
 	}
@@ -80,12 +91,8 @@ func TestNewConnectionsAreServedInOneRound(t *testing.T) {
 		send(fmt.Sprint("new", rand.Uint64()))
 	}
 	q.active.Store(0)
-	served := map[string]bool{}
-	q.advance(func(w waitingWrite) {
-		if served[w.sender.Name] && len(served) < 2*connections {
-			t.Errorf("a connection has its second turn when only %d have had their first", len(served))
-		}
-		served[w.sender.Name] = true
-		q.end(w.r)
-	})
+	q.advance()
+	if len(served) != 2*connections {
+		t.Errorf("%d connections were served", len(served))
+	}
 }

@@ -1,4 +1,4 @@
-package server
+package admission
 
 import (
 	"context"
@@ -23,30 +23,30 @@ const (
 )
 
 // ageIDs halves what senders have used of the window, twice in each retention period, until ctx ends.
-func (o *responder) ageIDs(ctx context.Context) {
+func (c *Control) ageIDs(ctx context.Context) {
 	for wait.Idle(ctx, idRetention/2) {
-		o.ids.Halve()
+		c.ids.Halve()
 	}
 }
 
-// admitID fails if a write's sender has used its share of the window, of which room is left.
-func (r *request) admitID(room int64) error {
-	if room >= idSharedBelow || r.Priority() == replica.Urgent {
+// AdmitID fails if a write's sender has used its share of the window, of which room is left.
+func (t *Ticket) AdmitID(room int64) error {
+	if room >= idSharedBelow || t.priority == replica.Urgent {
 		return nil
 	}
 	// Each of the sender's writes in flight may have the largest reply.
-	room -= idReserveBytes + r.admitted.own/requestBytes*api.DedupResultBytes
-	if !fair.WithinShare(r.out.ids.Of(r.sender), room) {
+	room -= idReserveBytes + t.own/requestBytes*api.DedupResultBytes
+	if !fair.WithinShare(t.control.ids.Of(t.sender), room) {
 		return api.Errorf(api.KindOverloaded, "this user or connection has used its share of the message ids of the last %v: write more slowly, or ask for smaller replies", idRetention)
 	}
-	r.out.ids.Add(r.sender, mvcc.IDBytesMin)
-	r.chargesID = true
+	t.control.ids.Add(t.sender, mvcc.IDBytesMin)
+	t.chargesID = true
 	return nil
 }
 
-// chargeID adds the reply that is remembered with the request's id to its sender's usage.
-func (r *request) chargeID(res mvcc.Result) {
-	if !r.chargesID || res.Duplicate {
+// ChargeID adds the reply that is remembered with the request's id to its sender's usage.
+func (t *Ticket) ChargeID(id string, res mvcc.Result) {
+	if !t.chargesID || res.Duplicate {
 		return
 	}
 	size := proto.Size(res.Response)
@@ -56,5 +56,5 @@ func (r *request) chargeID(res mvcc.Result) {
 	if res.Err != nil {
 		size = len(res.Err.Message)
 	}
-	r.out.ids.Add(r.sender, int64(max(size+len(r.Parsed.MsgID)-mvcc.IDBytesMin/2, 0)))
+	t.control.ids.Add(t.sender, int64(max(size+len(id)-mvcc.IDBytesMin/2, 0)))
 }

@@ -1,11 +1,9 @@
-package server
+package admission
 
 import (
-	"slices"
 	"sync"
 	"sync/atomic"
 
-	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/core/replica"
 )
 
@@ -37,49 +35,51 @@ type place struct {
 	propose func()
 }
 
-// delay must be called before a write continues on another goroutine.
-func (o *writeOrder) delay(r *request) {
-	if !r.keepsOrder() || r.place != nil {
+// Delay keeps the place of a write among those of its sender. It must be called before the write continues on another goroutine.
+func (t *Ticket) Delay() {
+	if t.priority == replica.Urgent || t.place != nil {
 		return
 	}
+	o := &t.control.order
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	q := o.queues[r.sender.Name]
+	q := o.queues[t.sender.Name]
 	if q == nil {
 		if o.queues == nil {
 			o.queues = map[string]*orderQueue{}
 		}
-		q = &orderQueue{sender: r.sender.Name}
+		q = &orderQueue{sender: t.sender.Name}
 		o.queues[q.sender] = q
 		o.senders.Add(1)
 	}
-	r.place = &place{queue: q}
-	q.places = append(q.places, r.place)
+	t.place = &place{queue: q}
+	q.places = append(q.places, t.place)
 }
 
-// inTurn calls propose once the sender's earlier writes have been proposed or answered.
-func (o *writeOrder) inTurn(r *request, propose func()) {
-	if o.senders.Load() == 0 || !r.keepsOrder() {
+// InTurn calls propose once the sender's earlier writes have been proposed or answered. An urgent write overtakes them.
+func (t *Ticket) InTurn(propose func()) {
+	o := &t.control.order
+	if o.senders.Load() == 0 || t.priority == replica.Urgent {
 		propose()
 		return
 	}
-	o.delay(r)
-	o.release(r, propose)
+	t.Delay()
+	o.release(t, propose)
 }
 
 // release lets the writes behind a delayed one continue, after propose unless that is nil. Only the
 // first call for a request has an effect.
-func (o *writeOrder) release(r *request, propose func()) {
-	if r.place == nil {
+func (o *writeOrder) release(t *Ticket, propose func()) {
+	if t.place == nil {
 		return
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if r.place.ready {
+	if t.place.ready {
 		return
 	}
-	r.place.ready, r.place.propose = true, propose
-	q := r.place.queue
+	t.place.ready, t.place.propose = true, propose
+	q := t.place.queue
 	if q.advancing {
 		return
 	}
@@ -98,15 +98,4 @@ func (o *writeOrder) release(r *request, propose func()) {
 		delete(o.queues, q.sender)
 		o.senders.Add(-1)
 	}
-}
-
-// keepsOrder reports whether the request is a write that no later one of its sender may overtake.
-func (r *request) keepsOrder() bool {
-	return r.Parsed.Operation.Ordered && r.Parsed.Command != nil && r.Priority() != replica.Urgent
-}
-
-// waitsForLeader reports whether a node that does not lead may hold the write, or pass it on. A later
-// write can overtake it then, so a client can ask for no_leader instead.
-func (r *request) waitsForLeader() bool {
-	return !slices.Contains(r.Msg.Header[api.HeaderOrdered], "true")
 }

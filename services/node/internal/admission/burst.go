@@ -1,0 +1,137 @@
+package admission
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+
+	"github.com/kvorum/kvorum/internal/flow/fair"
+	"github.com/kvorum/kvorum/internal/flow/wait"
+)
+
+// largeBytesMax bounds the large writes in progress. It is below writeBytesShare, so the pool of writes
+// admits them, and still has room for small ones.
+const largeBytesMax = 16 << 20
+
+// burstQueue makes large writes wait for each other, where the pool of writes would refuse them. They
+// wait unparsed, because a write in progress takes several times its size. Senders take turns.
+//
+// Invariant: while a write waits, all later writes of its source wait behind it, which keeps their order.
+type burstQueue struct {
+	memory    *fair.Pool   // of the writes that wait
+	active    atomic.Int64 // the bytes of large writes in progress
+	activeMax int64
+	wake      wait.Signal
+
+	mu sync.Mutex
+	// waiting has the writes of each source in order. A write stays in it until it has been dispatched.
+	waiting map[Source][]waitingWrite
+	// turns has each source in waiting once, except the one whose write is being dispatched.
+	turns fair.Queue[Source]
+}
+
+// Source is a connection, or a user whose connections cannot be told apart.
+type Source struct{ Principal, Connection string }
+
+// Write is a write that may have to wait.
+type Write struct {
+	Request
+	Source Source
+	// Identify returns its sender, and Dispatch continues it in its turn. Both are called only if it waits.
+	Identify func() fair.Sender
+	Dispatch func()
+}
+
+type waitingWrite struct {
+	Write
+	ticket *Ticket
+	sender fair.Sender // at its arrival
+}
+
+func newBurstQueue(share int64) *burstQueue {
+	return &burstQueue{memory: fair.NewPool(share), activeMax: min(fair.UploadBytes(), largeBytesMax), wake: wait.NewSignal(), waiting: map[Source][]waitingWrite{}}
+}
+
+// MayWait reports whether a request must pass Queue. Most need not.
+func (c *Control) MayWait(r Request) bool {
+	return r.Op.Ordered && (r.large() || c.bursts.memory.Used() > 0) && !r.reserved()
+}
+
+// Queue queues a write if it must wait. Otherwise the caller dispatches it, or fails it with the error.
+func (t *Ticket) Queue(w Write) (queued bool, err error) {
+	q := t.control.bursts
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	earlier := q.waiting[w.Source]
+	hasRoom := len(q.waiting) == 0 && q.active.Load() < q.activeMax
+	if len(earlier) == 0 && (!w.large() || hasRoom) {
+		q.begin(t, w.Request)
+		return false, nil
+	}
+	t.SetSender(w.Identify())
+	if _, ok := q.memory.Take(t.sender, w.size()); !ok {
+		return false, ErrShare("writes")
+	}
+	q.waiting[w.Source] = append(earlier, waitingWrite{w, t, t.sender})
+	if len(earlier) == 0 {
+		q.schedule(t.sender, w.Source)
+		q.wake.Notify()
+	}
+	return true, nil
+}
+
+// schedule gives a source its next turn. New connections share their memory, but not a turn: the last of n
+// would wait for n rounds of all others, and its later writes behind it.
+func (q *burstQueue) schedule(sender fair.Sender, from Source) {
+	q.turns.Push(fair.Named(sender.Name), from)
+}
+
+func (r Request) large() bool { return len(r.Body) > fair.LargeBytes }
+
+// begin counts a large write as in progress, until end.
+func (q *burstQueue) begin(t *Ticket, r Request) {
+	if r.large() {
+		t.largeBytes = r.size()
+		q.active.Add(t.largeBytes)
+	}
+}
+
+func (q *burstQueue) end(t *Ticket) {
+	if t.largeBytes > 0 && q.active.Add(-t.largeBytes) < q.activeMax && q.memory.Used() > 0 {
+		q.wake.Notify()
+	}
+}
+
+// run dispatches the waiting writes until ctx ends.
+func (q *burstQueue) run(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-q.wake:
+		}
+		q.advance()
+	}
+}
+
+// advance dispatches writes while there is room for them.
+func (q *burstQueue) advance() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for q.turns.Len() > 0 && q.active.Load() < q.activeMax {
+		from := q.turns.Pop()
+		w := q.waiting[from][0]
+		q.begin(w.ticket, w.Request)
+		q.mu.Unlock()
+		w.Dispatch()
+		q.mu.Lock()
+		q.memory.Add(w.sender, -w.size())
+		q.waiting[from][0] = waitingWrite{}
+		if rest := q.waiting[from][1:]; len(rest) > 0 {
+			q.waiting[from] = rest
+			q.schedule(rest[0].sender, from)
+		} else {
+			delete(q.waiting, from)
+		}
+	}
+}

@@ -1,0 +1,57 @@
+package server
+
+import (
+	"cmp"
+	"strconv"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/services/node/wire"
+)
+
+// destination is where the reply to a request goes: one of the types below, or a part of a batch.
+type destination interface {
+	// deliver must not block.
+	deliver(*request, wire.Answer)
+}
+
+// toBus is the request's reply subject.
+type toBus struct{}
+
+func (toBus) deliver(r *request, a wire.Answer) {
+	if r.Msg.Reply != "" {
+		_ = r.Msg.RespondMsg(r.out.message(a)) // fails only if the connection is closing
+	}
+}
+
+// toGateway is the gateway in this process. The channel has room for the reply.
+type toGateway chan *nats.Msg
+
+func (c toGateway) deliver(r *request, a wire.Answer) { c <- r.out.message(a) }
+
+// toService is a service in this process, which needs neither the node nor the term.
+type toService func(*nats.Msg)
+
+func (done toService) deliver(_ *request, a wire.Answer) {
+	done(&nats.Msg{Header: a.Header, Data: a.Body})
+}
+
+// message returns an answer as a message that names the node and the cluster.
+func (o *responder) message(a wire.Answer) *nats.Msg {
+	header := o.withNode(a.Header)
+	header[api.HeaderClusterUID] = []string{cmp.Or(o.uid(), api.NoClusterUID)}
+	return &nats.Msg{Header: header, Data: a.Body}
+}
+
+// withNode adds this node and its term to the header of an answer, unless that comes from another node.
+func (o *responder) withNode(header nats.Header) nats.Header {
+	if header == nil {
+		header = nats.Header{}
+	}
+	if header[api.HeaderNode] == nil {
+		header[api.HeaderNode] = []string{api.HeaderText(o.node)}
+		header[api.HeaderTerm] = []string{strconv.FormatUint(o.term(), 10)}
+	}
+	return header
+}
