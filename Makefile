@@ -135,10 +135,10 @@ bench-%:
 tidy: stale ## the repository's own rules, and generated code up to date
 	go run ./tools/tidy
 
-# The Go module proxy has the linter's source, and Go's build cache keeps the program.
-LINTER := go run github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
+# The Go module proxy has the linter's source. With the module cache as the first proxy, only the first run needs the network.
+LINTER = GOPROXY="file://$$(go env GOMODCACHE)/cache/download,$$(go env GOPROXY)" go run github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
 # Lines from before the first release stay as they are.
-LINT   := $(LINTER) run --new-from-rev df563af
+LINT   = $(LINTER) run --new-from-rev df563af
 
 lint: ## golangci-lint on everything that has changed since the first release
 	$(LINT)
@@ -148,10 +148,10 @@ lint: ## golangci-lint on everything that has changed since the first release
 	cd tests/external && GOWORK=off $(LINT)
 	cd tests/kubernetes && GOWORK=off $(LINT)
 
-RELEASE := bf592eb8
+RELEASE := 1d4e7cf6
 
 # It compiles like "make build", so that both use the same entries of the build cache.
-api: ## exported Go names of the last release must still compile
+api: ## exported Go names of the last release must still compile, and the implementation exports no new ones
 	@tmp=$$(mktemp -d) && trap 'rm -rf "$$tmp"' EXIT && mkdir "$$tmp/old" && \
 	git archive -o "$$tmp/old.tar" $(RELEASE) && tar -xf "$$tmp/old.tar" -C "$$tmp/old" && \
 	GOWORK=off go build -C tools/apicheck -o "$$tmp/apicheck" && \

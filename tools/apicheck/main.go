@@ -1,5 +1,6 @@
 // Command apicheck compares the exported Go API of two source trees with apidiff, and
 // fails if a program that compiles against the old one could fail against the new one.
+// It also fails if the implementation in libs exports a new name that allowed.txt does not list.
 //
 //	apicheck OLD NEW
 //
@@ -15,6 +16,7 @@ import (
 	"go/types"
 	"os"
 	"path"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -28,9 +30,9 @@ func main() {
 		fmt.Fprintln(os.Stderr, "usage: apicheck OLD NEW")
 		os.Exit(2)
 	}
-	changes, err := incompatible(os.Args[1], os.Args[2])
+	changes, err := check(os.Args[1], os.Args[2])
 	if err == nil && len(changes) > 0 {
-		err = fmt.Errorf("incompatible changes:\n%s", strings.Join(changes, "\n"))
+		err = fmt.Errorf("refused changes:\n%s", strings.Join(changes, "\n"))
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "apicheck:", err)
@@ -42,7 +44,10 @@ func main() {
 // protocol's subjects and headers, and may not.
 var protocolText = regexp.MustCompile(`^\./libs/api[./].*: value changed from "`)
 
-func incompatible(oldDir, newDir string) (changes []string, err error) {
+// allowedFile is in the new tree.
+const allowedFile = "tools/apicheck/allowed.txt"
+
+func check(oldDir, newDir string) ([]string, error) {
 	old, err := load(oldDir)
 	if err != nil {
 		return nil, err
@@ -51,6 +56,15 @@ func incompatible(oldDir, newDir string) (changes []string, err error) {
 	if err != nil {
 		return nil, err
 	}
+	allowed, err := os.ReadFile(filepath.Join(newDir, allowedFile))
+	if err != nil {
+		return nil, err
+	}
+	additions := refusedAdditions(implementationNames(old), implementationNames(current), string(allowed))
+	return append(incompatible(asModule(old), asModule(current)), additions...), nil
+}
+
+func incompatible(old, current *apidiff.Module) (changes []string) {
 	followAliases(old, current)
 	followInternalMoves(old, current)
 	for _, c := range apidiff.ModuleChanges(old, current).Changes {
@@ -58,11 +72,11 @@ func incompatible(oldDir, newDir string) (changes []string, err error) {
 			changes = append(changes, c.Message)
 		}
 	}
-	return changes, nil
+	return changes
 }
 
 // load returns the packages that another module can import, unless they export nothing.
-func load(dir string) (*apidiff.Module, error) {
+func load(dir string) ([]*packages.Package, error) {
 	all, err := packages.Load(&packages.Config{Dir: dir, Mode: packages.NeedName | packages.NeedTypes | packages.NeedModule}, "./...")
 	if err != nil {
 		return nil, err
@@ -70,13 +84,17 @@ func load(dir string) (*apidiff.Module, error) {
 	if packages.PrintErrors(all) > 0 || len(all) == 0 {
 		return nil, errors.New("cannot load the packages in " + dir)
 	}
-	m := &apidiff.Module{Path: all[0].Module.Path}
-	for _, p := range all {
-		if p.Name != "main" && !isInternal(p.PkgPath) && slices.ContainsFunc(p.Types.Scope().Names(), token.IsExported) {
-			m.Packages = append(m.Packages, p.Types)
-		}
+	return slices.DeleteFunc(all, func(p *packages.Package) bool {
+		return p.Name == "main" || isInternal(p.PkgPath) || !slices.ContainsFunc(p.Types.Scope().Names(), token.IsExported)
+	}), nil
+}
+
+func asModule(public []*packages.Package) *apidiff.Module {
+	m := &apidiff.Module{}
+	for _, p := range public {
+		m.Path, m.Packages = p.Module.Path, append(m.Packages, p.Types)
 	}
-	return m, nil
+	return m
 }
 
 // followAliases gives each moved type its old package and name again. apidiff identifies

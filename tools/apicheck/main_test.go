@@ -3,13 +3,14 @@ package main
 import (
 	"os"
 	"slices"
+	"strings"
 	"testing"
 	"testing/fstest"
 )
 
 func module(t *testing.T, files map[string]string) string {
 	t.Helper()
-	tree := fstest.MapFS{"go.mod": {Data: []byte("module m\n\ngo 1.26\n")}}
+	tree := fstest.MapFS{"go.mod": {Data: []byte("module m\n\ngo 1.26\n")}, allowedFile: {}}
 	for name, text := range files {
 		tree[name] = &fstest.MapFile{Data: []byte(text)}
 	}
@@ -53,7 +54,7 @@ func TestIncompatible(t *testing.T) {
 			func (Renamed) M() {}
 			type Changed struct{ A int }`,
 	})
-	got, err := incompatible(old, current)
+	got, err := check(old, current)
 	want := []string{
 		`./libs/api.Subject: value changed from "a" to "b"`,
 		"./store.Changed.B: removed",
@@ -64,7 +65,37 @@ func TestIncompatible(t *testing.T) {
 	if err != nil || !slices.Equal(got, want) {
 		t.Errorf("got %q, %v\nwant %q", got, err, want)
 	}
-	if _, err := incompatible(old, module(t, map[string]string{"a.go": "package a; var _ = missing"})); err == nil {
+	if _, err := check(old, module(t, map[string]string{"a.go": "package a; var _ = missing"})); err == nil {
 		t.Error("a tree that does not compile was accepted")
+	}
+}
+
+func TestNewNamesOfTheImplementation(t *testing.T) {
+	old := module(t, map[string]string{
+		"libs/api/a.go":   `package api; const Old = 1`,
+		"libs/store/s.go": `package store; type Moved struct{ A int }; type Kept struct{ A int }`,
+	})
+	current := module(t, map[string]string{
+		"libs/api/a.go": `package api; const Old, New = 1, 2`,
+		"libs/store/s.go": `package store
+			import "m/libs/store/internal/part"
+			type Moved = part.Moved
+			type Kept struct{ A, Field int; inner }
+			type inner struct{ Promoted int }
+			func (*Kept) Method() {}
+			func Function() {}
+			type Allowed struct{ A int }`,
+		"libs/store/s.pb.go":            `package store; type Generated struct{ A int }`,
+		"libs/store/internal/part/p.go": `package part; type Moved struct{ A int }; func (Moved) BehindAlias() {}; func Hidden() {}`,
+		"libs/sim/s.go":                 `package sim; func ForTests() {}`,
+		allowedFile:                     "# a comment\nlibs/store.Allowed a reason\nlibs/store.Function\nlibs/store.Kept was released\n",
+	})
+	got, err := check(old, current)
+	for i := range got {
+		got[i], _, _ = strings.Cut(strings.TrimPrefix(got[i], "libs/store."), ":")
+	}
+	want := []string{"Function", "Kept", "Function", "Kept.Field", "Kept.Method", "Kept.Promoted", "Moved.BehindAlias"}
+	if err != nil || !slices.Equal(got, want) {
+		t.Errorf("got %q, %v\nwant %q", got, err, want)
 	}
 }
