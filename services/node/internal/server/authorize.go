@@ -15,7 +15,7 @@ import (
 
 // A request is authorized twice. screen refuses it before it waits, reads or takes a slot, so that
 // neither the time nor the text of the refusal depends on the data. The second check uses the state
-// that answers it, since rights may change meanwhile: permitted for a read, the applier for a write.
+// that answers it, since rights may change meanwhile: Permitted for a read, the applier for a write.
 
 // screen calls the request's handler, unless users and roles alone say that it is not permitted.
 func (s *Server) screen(r *request) {
@@ -42,7 +42,7 @@ func (s *Server) refuse(r *request, err error, again func()) {
 	s.Raft.Read(caughtUp{r, again}, r.deadline)
 }
 
-// precheck is permitted without reading the store: it leaves out the keys of leases.
+// precheck is Permitted without reading the store: it leaves out the keys of leases.
 func (r *request) precheck(users *auth.View) error {
 	if users == nil {
 		return nil
@@ -96,8 +96,8 @@ func (s *Server) deny(r *request, denial error) {
 	})
 }
 
-// permitted returns an *api.Error if the principal may not make the request as of p.
-func (r *request) permitted(p *mvcc.Published) error {
+// Permitted returns an *api.Error if the principal may not make the request as of p.
+func (r *request) Permitted(p *mvcc.Published) error {
 	if r.Parsed == nil || p.Judge == nil {
 		return nil
 	}
@@ -137,7 +137,7 @@ type authorized struct {
 
 // Run implements raftnode.Reader.
 func (a authorized) Run(p *mvcc.Published) {
-	if err := a.permitted(p); err != nil {
+	if err := a.Permitted(p); err != nil {
 		a.s.refuse(a.request, err, func() { a.s.authorize(a.request, a.next) })
 		return
 	}

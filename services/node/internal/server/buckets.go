@@ -43,7 +43,7 @@ type deleteWhileFull struct {
 // Run implements raftnode.Reader.
 func (d deleteWhileFull) Run(p *mvcc.Published) {
 	var last *kvpb.BucketGetResponse
-	err := d.permitted(p)
+	err := d.Permitted(p)
 	if err == nil {
 		last, err = p.BucketGet(auth.System, &kvpb.BucketGetRequest{Bucket: string(api.BucketOf(d.key)), Key: d.key})
 	}

@@ -80,7 +80,7 @@ func inBackground(serve func(context.Context, *Server, *request)) handler {
 func listClients(ctx context.Context, s *Server, r *request) {
 	resp := s.Usage.List(ctx, r.Parsed.Ask.(*kvpb.ClientsRequest))
 	p := s.Raft.State()
-	r.answer(resp, p.Revision, r.permitted(p))
+	r.answer(resp, p.Revision, r.Permitted(p))
 }
 
 func disconnect(ctx context.Context, s *Server, r *request) {

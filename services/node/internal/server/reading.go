@@ -43,7 +43,7 @@ func (r *readRequest) Run(p *mvcc.Published) {
 		err = r.gather(0) // its reply waits for the rest of the batch
 	}
 	if err == nil {
-		err = r.permitted(p)
+		err = r.Permitted(p)
 	}
 	var a wire.Answer
 	if err == nil {

@@ -17,7 +17,7 @@ func (s *Server) Submit(principal string, m *nats.Msg, done func(*nats.Msg)) boo
 	if feed {
 		op = wire.Find(m.Subject)
 	}
-	if op == nil || feed && s.feed.ctx.Err() != nil {
+	if op == nil || (feed && s.feed.Stopped()) {
 		return false
 	}
 	r := s.newRequest(m, op.Name)

@@ -62,7 +62,7 @@ func (s *Server) observe(r leading) {
 
 // Run implements raftnode.Reader. It answers once the wait is over.
 func (w *waiter) Run(p *mvcc.Published) {
-	err := w.permitted(p) // rights may have changed during the wait
+	err := w.Permitted(p) // rights may have changed during the wait
 	var a wire.Answer
 	if err == nil {
 		a, err = w.outcome(p)

@@ -1,8 +1,9 @@
-package server
+package polls
 
 import (
+	"context"
+	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/kvorum/kvorum/internal/flow/fair"
 	"github.com/kvorum/kvorum/internal/flow/wait"
@@ -14,30 +15,38 @@ import (
 	"github.com/kvorum/kvorum/libs/core/mvcc"
 	events "github.com/kvorum/kvorum/libs/core/recent"
 	"github.com/kvorum/kvorum/libs/core/store/memstore"
-	"github.com/kvorum/kvorum/services/node/wire"
 )
+
+// permitted is a request that may read everything, and must not fail.
+type permitted struct{ t *testing.T }
+
+func (permitted) Sender() fair.Sender             { return fair.Sender{} }
+func (permitted) Permitted(*mvcc.Published) error { return nil }
+func (p permitted) Fail(err error)                { p.t.Error(err) }
 
 // However many clients poll, only so many answers are in memory at once, and the
 // fan-out does not wait for them.
 func TestAnswersToPolls(t *testing.T) {
 	m, _, err := member.Open(memstore.New(nil), 0)
 	must.OK(t, err)
-	f := newFeed(t.Context(), newRecent(1, 0), m.Published)
-	poll := func(l lane) (answered func() bool) {
-		r := newTestReads().read(time.Hour, 0, nil).request
-		r.Parsed = &wire.Request{Ask: &kvpb.FeedRequest{}}
-		f.serve(r, l, r.answerPage)
-		return r.answered.Load
+	f := New(t.Context(), Options{
+		Term: func() uint64 { return 1 }, State: m.Published,
+		Barrier: func(context.Context, *mvcc.Published) bool { return true }, Compacted: (*mvcc.Published).Events,
+	})
+	poll := func(class Class) (answered func() bool) {
+		var done atomic.Bool
+		f.Serve(Poll{Request: permitted{t}, Ask: &kvpb.FeedRequest{}, Class: class}, func(*kvpb.FeedResponse) { done.Store(true) })
+		return done.Load
 	}
 	for range pollAnswersMax {
-		f.clients.answers.Acquire(t.Context(), fair.Sender{})
+		f.lanes[Client].answers.Acquire(t.Context(), fair.Sender{})
 	}
-	client := poll(f.clients)
-	wait.Until(t.Context(), poll(f.fanouts))
+	client := poll(Client)
+	wait.Until(t.Context(), poll(FanOut))
 	if client() {
 		t.Error("a poll is answered beyond the bound")
 	}
-	f.clients.answers.Release()
+	f.lanes[Client].answers.Release()
 	wait.Until(t.Context(), client)
 }
 
@@ -47,8 +56,8 @@ func TestRecentWakes(t *testing.T) {
 	poll, err := events.NewPoll(&kvpb.FeedRequest{After: &kvpb.Position{Revision: 11}, WaitMillis: 1})
 	must.OK(t, err)
 	for name, change := range map[string]func(){
-		"added": func() { r.add(nil, 12, 4, 0) },
-		"reset": func() { r.reset(13, 4) },
+		"added": func() { r.Add(nil, 12, 4, 0) },
+		"reset": func() { r.Reset(13, 4) },
 	} {
 		_, _, changed := r.look(poll, false)
 		change()
@@ -62,7 +71,7 @@ func TestRecentWakes(t *testing.T) {
 
 // A change of users ends a wait, even if it came just before the wait began.
 func TestPollEndsWhenUsersHaveChanged(t *testing.T) {
-	f := newFeed(t.Context(), newRecent(1, 0), func() *mvcc.Published { return &mvcc.Published{Auth: auth.NewState()} })
+	f := New(t.Context(), Options{State: func() *mvcc.Published { return &mvcc.Published{Revision: 1, Auth: auth.NewState()} }})
 	f.end() // a poll that waits fails
 	poll, err := events.NewPoll(&kvpb.FeedRequest{After: &kvpb.Position{Revision: 2}, WaitMillis: api.MaxWaitMillis})
 	if err == nil {

@@ -1,4 +1,4 @@
-package server
+package polls
 
 import (
 	"fmt"
@@ -32,7 +32,7 @@ func BenchmarkFeed(b *testing.B) {
 					put := &kvpb.PutRequest{Key: fmt.Appendf(nil, "/registry/pods/%06d", n*7919%keys), Value: make([]byte, 1024)}
 					done, err := m.Apply([]mvcc.Entry{{Index: n, Commands: []*command.Command{{Op: &command.Command_Put{Put: put}}}}})
 					must.OK(b, err)
-					r.add(done.Events, m.Published().Revision, 0, 0)
+					r.Add(done.Events, m.Published().Revision, 0, 0)
 				}
 				for range keys {
 					put()
