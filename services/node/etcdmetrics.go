@@ -15,7 +15,7 @@ import (
 var etcdFamilies = append(
 	slices.Concat(
 		etcdstatus.Gauges((*sample).status),
-		etcdstatus.Measurements(nil, func(s *sample, yield func(*kvpb.Measurements, ...string)) { yield(s.status.Measurements()) }),
+		etcdstatus.Measurements(nil, func(s *sample, yield func(*kvpb.Measurements, ...string)) { yield(s.reporter.Measurements()) }),
 	),
 	monitor.Gauge("etcd_server_has_leader", "1 if this node has a known leader.", func(s *sample) float64 { return monitor.Bool(s.role.Leader != 0) }),
 	monitor.Gauge("etcd_server_is_leader", "1 if this node is the leader.", func(s *sample) float64 { return monitor.Bool(s.role.Leading) }),
@@ -31,7 +31,7 @@ func (s *sample) status() *kvpb.StatusResponse {
 
 // alarms are the node's own, and no_space if that was raised by hand.
 func (n *Node) alarms() []string {
-	alarms := n.status.Alarms()
+	alarms := n.reporter.Alarms()
 	if len(n.raft.State().Roster.GetAlarms()) > 0 {
 		alarms = append(alarms, string(api.KindNoSpace))
 	}

@@ -56,7 +56,7 @@ func (h Host) Answer(ctx context.Context, m *nats.Msg, timeout <-chan time.Time)
 }
 
 // Partitioned reports whether the node has no usable leader while other nodes may have one.
-func (h Host) Partitioned() bool { return h.node.status.Partitioned() }
+func (h Host) Partitioned() bool { return h.node.reporter.Partitioned() }
 
 // etcdURLs returns the URLs of the gateway, given its advertised address, which may be empty.
 func (c *Config) etcdURLs(at string) []string {

@@ -57,7 +57,7 @@ func (m *metrics) ready(ctx context.Context) error {
 	case n == nil:
 		return errors.New("it is starting or stopping")
 	}
-	if err := n.status.Readiness(); err != nil {
+	if err := n.reporter.Readiness(); err != nil {
 		return err
 	}
 	return n.raft.Barrier(ctx)

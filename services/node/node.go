@@ -45,7 +45,7 @@ type Node struct {
 	usage       clients.Members
 	policies    *policies.Registry
 	subscribers *subscribers.Delivery
-	status      *status.Reporter
+	reporter    *status.Reporter
 	server      *server.Server
 	successor   sync.WaitGroup // for YieldToSuccessor, which starts before the other workers
 }
@@ -106,7 +106,7 @@ func (n *Node) connect(starting context.Context, admitted <-chan struct{}, m *me
 	if err != nil {
 		return err
 	}
-	n.status = status.New(n.ctx, status.Options{
+	n.reporter = status.New(n.ctx, status.Options{
 		Version: cfg.Version, EtcdURLs: cfg.etcdURLs(data.Advertised(cfg.EtcdListen)), Exposed: cfg.exposedListeners(), Log: cfg.Logger,
 		LeaderPriority: cfg.LeaderPriority, Timing: cfg.timing(), Certs: cfg.Certs, OtherAPIs: cfg.EtcdListen != "" || cfg.NatsKV,
 		IssuersDigest: cfg.issuers.Digest,
@@ -120,7 +120,7 @@ func (n *Node) connect(starting context.Context, admitted <-chan struct{}, m *me
 		Log: cfg.Logger, Fail: n.fail, Timing: cfg.timing(),
 		Limits: mvcc.Limits{TxnOps: max(cfg.MaxTxnOps, api.MaxTxnOps), RequestBytes: max(cfg.MaxRequestBytes, api.MaxRequestBytes)},
 
-		Raft: n.raft, Data: data, Clients: n.clients, Subscribers: n.subscribers, Status: n.status, Policies: n.policies,
+		Raft: n.raft, Data: data, Clients: n.clients, Subscribers: n.subscribers, Status: n.reporter, Policies: n.policies,
 		Auth: authenticator, Users: n.users, Enforcer: n.enforcer, Members: n.members, Maintenance: n.maintenance, Usage: n.usage,
 		Requests: m.requests, Audit: n.audit, Slow: requestlog.NewSlow(cfg.SlowRequest, users, cfg.Logger),
 	})
@@ -159,7 +159,7 @@ func (n *Node) servePeer(m *nats.Msg) {
 	case m.Subject == cluster.SubjectApplied && started:
 		go n.enforcer.AnswerApplied(n.ctx, m)
 	case m.Subject == cluster.SubjectReady && started:
-		cluster.Respond(m, n.status.Readiness() == nil)
+		cluster.Respond(m, n.reporter.Readiness() == nil)
 	case m.Subject == clients.SubjectPeer && started:
 		go n.usage.Answer(n.ctx, m)
 	case started:

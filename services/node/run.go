@@ -179,12 +179,12 @@ func serve(ctx context.Context, cfg *Config, view *cluster.View, m *metrics) (er
 	wait.Until(starting, func() bool { return n.raft.State().Index >= hard.GetCommit() })
 	wg.Go(func() { n.maintenance.Scrub(work) })
 	wg.Go(func() { n.clients.ExplainRoutes(work) })
-	n.status.Start(&wg)
+	n.reporter.Start(&wg)
 	withdraw, err := n.server.Start(&wg)
 	if err != nil {
 		return err
 	}
-	wg.Go(func() { n.status.ReportFitness(starting) }) // it ends as soon as the node is told to stop
+	wg.Go(func() { n.reporter.ReportFitness(starting) }) // it ends as soon as the node is told to stop
 	gateway := n.startGateway(m.monitor)
 	wg.Go(func() { <-gateway.ended })
 	cfg.Logger.Info("started", "name", cfg.Name, "clients", n.clients.URL(), "index", n.raft.State().Index, "revision", n.raft.State().Revision)
