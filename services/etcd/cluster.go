@@ -30,9 +30,9 @@ type clusterServer struct {
 // linearizable, it does without one; but while there is a leader, clients see what they
 // have changed.
 func (s *clusterServer) MemberList(ctx context.Context, r *pb.MemberListRequest) (*pb.MemberListResponse, error) {
-	ask := s.store.latestMembers
+	ask := s.latestMembers
 	if r.Linearizable {
-		ask = s.store.members
+		ask = s.members
 	}
 	members, header, err := ask(ctx)
 	if err == nil && s.inside {
@@ -57,7 +57,7 @@ func (s *clusterServer) MemberAdd(ctx context.Context, r *pb.MemberAddRequest) (
 		return nil, rpctypes.ErrGRPCMemberBadURLs
 	}
 	address, unusable := peerAddress(urls)
-	members, header, err := s.store.change(ctx, change{
+	members, header, err := s.change(ctx, change{
 		subject:    api.SubjectMemberAdd,
 		request:    &kvpb.MemberAddRequest{PeerAddress: address, StaysLearner: r.IsLearner},
 		may:        func(now []*kvpb.Member) error { return cmp.Or(mayAdd(now, urls.StringSlice()), unusable) },
@@ -77,7 +77,7 @@ func (s *clusterServer) MemberAdd(ctx context.Context, r *pb.MemberAddRequest) (
 }
 
 func (s *clusterServer) MemberRemove(ctx context.Context, r *pb.MemberRemoveRequest) (*pb.MemberRemoveResponse, error) {
-	members, header, err := s.store.change(ctx, change{
+	members, header, err := s.change(ctx, change{
 		subject:    api.SubjectMemberRemove,
 		request:    &kvpb.MemberRemoveRequest{Id: r.ID},
 		may:        func(now []*kvpb.Member) error { return mayRemove(now, r.ID) },
@@ -95,7 +95,7 @@ func (s *clusterServer) MemberUpdate(ctx context.Context, r *pb.MemberUpdateRequ
 	} else {
 		address, unusable = peerAddress(urls)
 	}
-	members, header, err := s.store.change(ctx, change{
+	members, header, err := s.change(ctx, change{
 		subject:    api.SubjectMemberUpdate,
 		request:    &kvpb.MemberUpdateRequest{Id: r.ID, PeerAddress: address},
 		may:        func(now []*kvpb.Member) error { return cmp.Or(mayUpdate(now, r.ID, r.PeerURLs), unusable) },
@@ -106,14 +106,14 @@ func (s *clusterServer) MemberUpdate(ctx context.Context, r *pb.MemberUpdateRequ
 }
 
 func (s *clusterServer) MemberPromote(ctx context.Context, r *pb.MemberPromoteRequest) (*pb.MemberPromoteResponse, error) {
-	members, header, err := s.store.change(ctx, change{
+	members, header, err := s.change(ctx, change{
 		subject: api.SubjectMemberPromote,
 		request: &kvpb.MemberPromoteRequest{Id: r.ID},
 		may: func(now []*kvpb.Member) error {
 			if err := mayPromote(now, r.ID); err != nil {
 				return err
 			}
-			return s.store.inSync(ctx, r.ID)
+			return s.inSync(ctx, r.ID)
 		},
 		done:       func(now []*kvpb.Member) bool { m := find(now, r.ID); return m != nil && !m.Learner },
 		leaderless: rpctypes.ErrGRPCNoLeader,

@@ -30,7 +30,7 @@ func (m *metrics) survey(read func(*sample)) {
 		ctx, cancel := context.WithTimeout(context.Background(), 2*st.timing.Survey())
 		defer cancel()
 		if v, err := st.surveyLeader(ctx); err == nil {
-			s.leader, s.measured = v.leader, st.measure(ctx, v.teller().Members)
+			s.leader, s.measured = v.leader, measure(ctx, st, v.teller().Members)
 		}
 	}
 	s.leaderChanges = m.leaders.see(s.leader)
@@ -86,8 +86,8 @@ func (m *metrics) families() []monitor.Family[*sample] {
 
 // measure asks the reachable members for their measurements, at the same time. It leaves out those
 // that do not answer, or whose release has none.
-func (s *store) measure(ctx context.Context, members []*kvpb.Member) []*kvpb.StatusResponse {
-	ctx, cancel := context.WithTimeout(client.Acting(ctx, ""), s.timing.Survey())
+func measure(ctx context.Context, st *store, members []*kvpb.Member) []*kvpb.StatusResponse {
+	ctx, cancel := context.WithTimeout(client.Acting(ctx, ""), st.timing.Survey())
 	defer cancel()
 	answers := make([]*kvpb.StatusResponse, len(members))
 	var wait sync.WaitGroup
@@ -97,7 +97,7 @@ func (s *store) measure(ctx context.Context, members []*kvpb.Member) []*kvpb.Sta
 		}
 		wait.Go(func() {
 			n := new(kvpb.StatusResponse)
-			if _, err := s.exchange(ctx, api.SubjectStatus+"."+m.Name, &kvpb.StatusRequest{Measurements: true}, n); err == nil {
+			if _, err := st.exchange(ctx, api.SubjectStatus+"."+m.Name, &kvpb.StatusRequest{Measurements: true}, n); err == nil {
 				answers[i] = n
 			}
 		})

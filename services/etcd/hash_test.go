@@ -39,7 +39,7 @@ func TestHashPages(t *testing.T) {
 	keys := []*kvpb.KeyValue{{Key: []byte("a")}, {Key: []byte("b")}, {Key: []byte("c")}}
 	var whole uint32
 	for _, size := range []int{3, 2, 1} {
-		store := fakeStore(t, answers{api.SubjectRange: func(m *nats.Msg) *nats.Msg {
+		st := fakeStore(t, answers{api.SubjectRange: func(m *nats.Msg) *nats.Msg {
 			req := new(kvpb.RangeRequest)
 			if err := proto.Unmarshal(m.Data, req); err != nil {
 				t.Error(err)
@@ -48,7 +48,7 @@ func TestHashPages(t *testing.T) {
 			end := min(i+size, len(keys))
 			return answer(t, &kvpb.RangeResponse{Revision: 9, Kvs: keys[i:end], More: end < len(keys), Count: 3})
 		}})
-		sum, _, err := store.hash(t.Context(), 0)
+		sum, _, err := (&maintenanceServer{store: st}).hash(t.Context(), 0)
 		if err != nil {
 			t.Fatal(err)
 		}

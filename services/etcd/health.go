@@ -18,7 +18,10 @@ import (
 // Only the alarms of the leader and of the gateway's node count: what another node has does not hinder the
 // clients of this gateway.
 func handleHealth(mux *http.ServeMux, st *store) {
-	mux.Handle("/health", get(monitor.Health(st.unhealthy).ServeHTTP))
+	health := monitor.Health(func(ctx context.Context, excluded []string, serializable bool) string {
+		return unhealthy(ctx, st, excluded, serializable)
+	})
+	mux.Handle("/health", get(health.ServeHTTP))
 	serializable := check{"serializable_read", func(ctx context.Context) error { return st.confirm(ctx, true) }}
 	handleChecks(mux, "/livez", serializable)
 	handleChecks(mux, "/readyz",
@@ -31,12 +34,12 @@ func handleHealth(mux *http.ServeMux, st *store) {
 
 // unhealthy is why the store does not serve, "" if it does. With serializable it
 // may be without a leader.
-func (s *store) unhealthy(ctx context.Context, excluded []string, serializable bool) string {
-	v, err := s.surveyLeader(ctx)
+func unhealthy(ctx context.Context, st *store, excluded []string, serializable bool) string {
+	v, err := st.surveyLeader(ctx)
 	if err != nil {
 		return "RANGE ERROR:" + status.Convert(err).Message()
 	}
-	for _, a := range v.alarms(v.teller(), s.member(v)) {
+	for _, a := range v.alarms(v.teller(), st.member(v)) {
 		if name := a.Alarm.String(); !slices.Contains(excluded, name) {
 			return "ALARM " + name
 		}
@@ -44,7 +47,7 @@ func (s *store) unhealthy(ctx context.Context, excluded []string, serializable b
 	if v.leader == nil && !serializable {
 		return "RAFT NO LEADER"
 	}
-	if err := s.confirm(ctx, serializable); err != nil {
+	if err := st.confirm(ctx, serializable); err != nil {
 		return "RANGE ERROR:" + status.Convert(err).Message()
 	}
 	return ""

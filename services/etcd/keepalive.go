@@ -181,9 +181,9 @@ func (r *renewer) take() *renewal {
 
 // renew is a renewer's request. It is of no stream, so that no client's end or
 // deadline ends it. If the user may not renew all of the leases, it finds out which.
-func (s *store) renew(token string, ids []int64) ([]*kvpb.LeaseState, *pb.ResponseHeader, error) {
+func (s *leaseServer) renew(token string, ids []int64) ([]*kvpb.LeaseState, *pb.ResponseHeader, error) {
 	resp := new(kvpb.LeaseKeepAliveResponse)
-	header, err := s.call(client.Acting(context.Background(), token), api.SubjectLeaseKeepAlive, &kvpb.LeaseKeepAliveRequest{Ids: ids}, resp)
+	header, err := s.store.call(client.Acting(context.Background(), token), api.SubjectLeaseKeepAlive, &kvpb.LeaseKeepAliveRequest{Ids: ids}, resp)
 	if n := len(ids); err == rpctypes.ErrGRPCPermissionDenied {
 		if n == 1 {
 			return []*kvpb.LeaseState{{Id: ids[0], Error: string(api.KindPermissionDenied)}}, nil, nil
@@ -199,7 +199,8 @@ func (s *store) renew(token string, ids []int64) ([]*kvpb.LeaseState, *pb.Respon
 		err = api.Errorf(api.KindInternal, "sent %d lease renewals, but got %d results", len(ids), len(resp.Leases))
 	}
 	if err == nil { // during a large delete, the leader answers from the state before it
-		header.Revision = max(header.Revision, s.revision.Load())
+		seen, _ := s.store.Seen()
+		header.Revision = max(header.Revision, seen)
 	}
 	return resp.Leases, header, err
 }

@@ -92,7 +92,7 @@ func TestBlockedLeaseDoesNotHoldUpOthers(t *testing.T) {
 // For a lease that is being ended the answer comes when it is gone.
 func TestRenewalOfEndingLease(t *testing.T) {
 	var asked atomic.Int64
-	store := fakeStore(t, answers{api.SubjectLeaseKeepAlive: func(m *nats.Msg) *nats.Msg {
+	st := fakeStore(t, answers{api.SubjectLeaseKeepAlive: func(m *nats.Msg) *nats.Msg {
 		req := new(kvpb.LeaseKeepAliveRequest)
 		if err := proto.Unmarshal(m.Data, req); err != nil {
 			t.Error(err)
@@ -103,7 +103,7 @@ func TestRenewalOfEndingLease(t *testing.T) {
 		}
 		return answer(t, &kvpb.LeaseKeepAliveResponse{Leases: []*kvpb.LeaseState{{Id: req.Ids[0], Error: string(kind)}}})
 	}})
-	s := newLeaseServer(store, nil)
+	s := newLeaseServer(st, nil)
 	renewer, done := s.renewers.open("")
 	defer done()
 	place, err := renewer.join(7)
@@ -118,7 +118,7 @@ func TestRenewalOfEndingLease(t *testing.T) {
 
 // One lease that its user may not renew does not end the others that share its request.
 func TestDeniedRenewal(t *testing.T) {
-	store := fakeStore(t, answers{api.SubjectLeaseKeepAlive: func(m *nats.Msg) *nats.Msg {
+	st := fakeStore(t, answers{api.SubjectLeaseKeepAlive: func(m *nats.Msg) *nats.Msg {
 		req := new(kvpb.LeaseKeepAliveRequest)
 		if err := proto.Unmarshal(m.Data, req); err != nil {
 			t.Error(err)
@@ -132,7 +132,7 @@ func TestDeniedRenewal(t *testing.T) {
 		}
 		return answer(t, resp)
 	}})
-	states, header, err := store.renew("ann's", []int64{5, 6, 7, 8})
+	states, header, err := newLeaseServer(st, nil).renew("ann's", []int64{5, 6, 7, 8})
 	if err != nil || len(states) != 4 || header == nil {
 		t.Fatal(states, header, err)
 	}
@@ -145,12 +145,12 @@ func TestDeniedRenewal(t *testing.T) {
 
 // A leader that applies a large delete renews leases at an older revision than a follower may have returned.
 func TestRenewalDoesNotLowerTheRevision(t *testing.T) {
-	store := fakeStore(t, answers{api.SubjectLeaseKeepAlive: func(*nats.Msg) *nats.Msg {
+	st := fakeStore(t, answers{api.SubjectLeaseKeepAlive: func(*nats.Msg) *nats.Msg {
 		return answer(t, &kvpb.LeaseKeepAliveResponse{Leases: []*kvpb.LeaseState{{Id: 7}}})
 	}})
 	const seen = 1000
-	store.revision.Store(seen)
-	if _, header, err := store.renew("", []int64{7}); err != nil || header.Revision != seen {
+	st.headerAt(seen)
+	if _, header, err := newLeaseServer(st, nil).renew("", []int64{7}); err != nil || header.Revision != seen {
 		t.Errorf("%v, %v, want revision %d", header, err, seen)
 	}
 }

@@ -26,7 +26,7 @@ func (s *kvServer) Range(ctx context.Context, r *pb.RangeRequest) (*pb.RangeResp
 	if err := convert.CheckRange(r); err != nil {
 		return nil, err
 	}
-	resp, err := s.store.read(ctx, r)
+	resp, err := s.read(ctx, r)
 	if err != nil {
 		return nil, convert.Error(ctx, err)
 	}
@@ -91,7 +91,7 @@ func (s *kvServer) DeleteRange(ctx context.Context, r *pb.DeleteRangeRequest) (*
 	to.Header = header
 	if r.PrevKv && resp.Deleted > 0 && len(resp.PrevKvs) == 0 {
 		before := &pb.RangeRequest{Key: r.Key, RangeEnd: r.RangeEnd, Revision: resp.Revision - 1}
-		prev, err := s.store.read(ctx, before)
+		prev, err := s.read(ctx, before)
 		if err != nil {
 			return nil, errOmitted(resp.Revision)
 		}
@@ -119,9 +119,9 @@ func (s *kvServer) txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, 
 	var to *pb.TxnResponse
 	switch {
 	case readOnly && api.KindOf(err) == api.KindTooLarge:
-		to, from, err = s.store.readTxn(ctx, r)
+		to, from, err = s.readTxn(ctx, r)
 	case err == nil && resp.ResultsOmitted:
-		to, err = s.store.recall(ctx, r, resp)
+		to, err = s.recall(ctx, r, resp)
 	case err == nil:
 		to = convert.TxnResponse(r, resp)
 	case readOnly:

@@ -31,8 +31,10 @@ type leaseServer struct {
 	pb.UnimplementedLeaseServer
 }
 
-func newLeaseServer(s *store, cutOff func() bool) *leaseServer {
-	return &leaseServer{store: s, renewers: renewers{send: s.renew, timing: s.timing, cutOff: cutOff}}
+func newLeaseServer(st *store, cutOff func() bool) *leaseServer {
+	s := &leaseServer{store: st}
+	s.renewers = renewers{send: s.renew, timing: st.timing, cutOff: cutOff}
+	return s
 }
 
 func (s *leaseServer) LeaseGrant(ctx context.Context, r *pb.LeaseGrantRequest) (*pb.LeaseGrantResponse, error) {

@@ -150,7 +150,7 @@ func (s *maintenanceServer) HashKV(ctx context.Context, r *pb.HashKVRequest) (*p
 		return nil, err
 	}
 	_, compacted := s.store.Seen() // the node may not be so far
-	sum, header, err := s.store.hash(ctx, max(r.Revision, 0))
+	sum, header, err := s.hash(ctx, max(r.Revision, 0))
 	if err != nil {
 		return nil, err
 	}

@@ -86,7 +86,7 @@ func (m *metrics) expose(cfg Config) (stop func(), err error) {
 	m.monitor.Add(append(calls, monitor.Collect(m.survey, m.families()...))...)
 	m.monitor.ServeHealth(func(ctx context.Context, excluded []string, serializable bool) string {
 		if st := m.store.Load(); st != nil {
-			return st.unhealthy(ctx, excluded, serializable)
+			return unhealthy(ctx, st, excluded, serializable)
 		}
 		return "RAFT NO LEADER"
 	})

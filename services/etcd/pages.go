@@ -21,7 +21,7 @@ const rangeBytesMax = 512 << 20
 
 // read answers a range. The error is not one for the client yet, as with all
 // that follows.
-func (s *store) read(ctx context.Context, r *pb.RangeRequest) (*pb.RangeResponse, error) {
+func (s *kvServer) read(ctx context.Context, r *pb.RangeRequest) (*pb.RangeResponse, error) {
 	keyOrder := r.SortTarget == pb.RangeRequest_KEY
 	// What the store has sorted by anything else comes in one page or not at all.
 	// So it sorts where only the first keys are wanted, and they fit.
@@ -38,7 +38,7 @@ func (s *store) read(ctx context.Context, r *pb.RangeRequest) (*pb.RangeResponse
 
 // readAll gives the pages of a range in one answer. It begins anew, once, if a
 // compaction takes the revision of which the pages are, unless r names it.
-func (s *store) readAll(ctx context.Context, r *kvpb.RangeRequest) (*pb.RangeResponse, error) {
+func (s *kvServer) readAll(ctx context.Context, r *kvpb.RangeRequest) (*pb.RangeResponse, error) {
 	resp, err := s.gather(ctx, r)
 	if api.KindOf(err) == api.KindCompacted && r.Revision == 0 {
 		return s.gather(ctx, r)
@@ -47,8 +47,8 @@ func (s *store) readAll(ctx context.Context, r *kvpb.RangeRequest) (*pb.RangeRes
 }
 
 // gather reads a range within the budget.
-func (s *store) gather(ctx context.Context, r *kvpb.RangeRequest) (*pb.RangeResponse, error) {
-	return budget.Gather(ctx, func(c *budget.Claim) (*pb.RangeResponse, error) { return s.readPages(r, 0).all(ctx, c) })
+func (s *kvServer) gather(ctx context.Context, r *kvpb.RangeRequest) (*pb.RangeResponse, error) {
+	return budget.Gather(ctx, func(c *budget.Claim) (*pb.RangeResponse, error) { return readPages(s.store, r, 0).all(ctx, c) })
 }
 
 // pages reads a range page by page, all as of the revision of the first one.
@@ -67,8 +67,8 @@ type pages struct {
 
 // readPages begins a range. The first page has so many keys at most, 0 for no
 // bound of its own.
-func (s *store) readPages(r *kvpb.RangeRequest, first int64) *pages {
-	p := &pages{store: s, next: r, left: r.Limit}
+func readPages(st *store, r *kvpb.RangeRequest, first int64) *pages {
+	p := &pages{store: st, next: r, left: r.Limit}
 	if p.left == 0 {
 		p.left = math.MaxInt64
 	}

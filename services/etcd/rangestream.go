@@ -17,7 +17,7 @@ func (s *kvServer) RangeStream(r *pb.RangeRequest, stream grpc.ServerStreamingSe
 		return err
 	}
 	ctx := stream.Context()
-	for p := s.store.readPages(convert.RangeRequest(r), firstChunkKeys); !p.over(); {
+	for p := readPages(s.store, convert.RangeRequest(r), firstChunkKeys); !p.over(); {
 		kvs, err := p.read(ctx)
 		if err != nil {
 			return convert.Error(ctx, err)

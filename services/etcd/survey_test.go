@@ -18,7 +18,7 @@ func TestHealthAsksNoOtherFollower(t *testing.T) {
 	ctx, nodes := testContext(t), newFakeNodes(t)
 	c := mustconnect.Client(t, nodes.url)
 	st := &store{client: c, node: "node-3"}
-	if reason := st.unhealthy(ctx, nil, false); reason != "" {
+	if reason := unhealthy(ctx, st, nil, false); reason != "" {
 		t.Fatal(reason)
 	}
 	nodes.mu.Lock()
