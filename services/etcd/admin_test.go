@@ -267,13 +267,3 @@ func TestNothingToDo(t *testing.T) {
 		t.Errorf("downgrade: %v %v", d, err)
 	}
 }
-
-func TestRevisionsOfStatusDoNotGoBack(t *testing.T) {
-	s := new(store)
-	s.revision.Store(7)
-	for _, c := range []struct{ node, want int64 }{{6, 7}, {8, 8}, {7, 8}} {
-		if h := s.statusHeader(&kvpb.StatusResponse{Revision: c.node}); h.Revision != c.want {
-			t.Errorf("a node at revision %d tells %d, want %d", c.node, h.Revision, c.want)
-		}
-	}
-}

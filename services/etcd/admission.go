@@ -18,6 +18,7 @@ import (
 	"github.com/kvorum/kvorum/services/etcd/internal/budget"
 	"github.com/kvorum/kvorum/services/etcd/internal/convert"
 	"github.com/kvorum/kvorum/services/etcd/internal/mux"
+	"github.com/kvorum/kvorum/services/etcd/internal/store"
 	"github.com/kvorum/kvorum/services/etcd/internal/uploads"
 )
 
@@ -95,15 +96,15 @@ func newWaiting(memory int64, inNode bool) (pool *fair.Pool, each int) {
 }
 
 // newUploads returns the limit at which large writes wait before they are read and admitted.
-func newUploads(memory int64, st *store, m *metrics) *uploads.Limit {
-	waiting, each := newWaiting(memory, st.node != "")
+func newUploads(memory int64, st *store.Store, m *metrics) *uploads.Limit {
+	waiting, each := newWaiting(memory, st.Node != "")
 	return &uploads.Limit{
 		Turns: newTurns(min(fair.UploadBytes(), uploadBytesMax)), Waiting: waiting, WaitingBytesMax: each, Sender: uploader,
 		Failed: func(method string, err error) {
 			c := m.methods[method].start(nil)
 			c.end(err)
 		},
-		Codec: convert.NewCodec(), MessageBytesMax: st.receiveBytes(),
+		Codec: convert.NewCodec(), MessageBytesMax: st.ReceiveBytes(),
 	}
 }
 

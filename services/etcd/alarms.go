@@ -10,27 +10,28 @@ import (
 
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/services/etcd/internal/store"
 )
 
 // Alarm lists the alarms of the nodes, and raises or clears NOSPACE by hand. An alarm that a node
 // has raised itself lasts as long as its cause.
 func (s *maintenanceServer) Alarm(ctx context.Context, r *pb.AlarmRequest) (*pb.AlarmResponse, error) {
-	need := s.store.authority().NeedRoot
+	need := s.store.Authority().NeedRoot
 	if r.Action == pb.AlarmRequest_GET {
-		need = s.store.authority().NeedLogin
+		need = s.store.Authority().NeedLogin
 	}
 	if err := need(ctx); err != nil {
 		return nil, err
 	}
-	v, err := s.store.survey(ctx)
+	v, err := s.store.Survey(ctx)
 	if err != nil {
 		return nil, err
 	}
-	resp := &pb.AlarmResponse{Header: s.store.statusHeader(v.teller())}
+	resp := &pb.AlarmResponse{Header: s.store.StatusHeader(v.Teller())}
 	switch {
 	case r.Action == pb.AlarmRequest_GET:
-		resp.Alarms = slices.DeleteFunc(v.alarms(v.nodes...), func(a *pb.AlarmMember) bool { return r.Alarm != pb.AlarmType_NONE && r.Alarm != a.Alarm })
-		for _, n := range v.nodes {
+		resp.Alarms = slices.DeleteFunc(v.Alarms(v.Nodes...), func(a *pb.AlarmMember) bool { return r.Alarm != pb.AlarmType_NONE && r.Alarm != a.Alarm })
+		for _, n := range v.Nodes {
 			if lacksSpace(n) {
 				s.listed.Store(n.NodeId, nil)
 			}
@@ -49,17 +50,17 @@ func (s *maintenanceServer) Alarm(ctx context.Context, r *pb.AlarmRequest) (*pb.
 }
 
 // setNoSpace raises or clears an alarm, and returns it unless there was none to clear.
-func (s *maintenanceServer) setNoSpace(ctx context.Context, v *survey, id uint64, raise bool) ([]*pb.AlarmMember, error) {
+func (s *maintenanceServer) setNoSpace(ctx context.Context, v *store.Survey, id uint64, raise bool) ([]*pb.AlarmMember, error) {
 	alarm := []*pb.AlarmMember{{MemberID: id, Alarm: pb.AlarmType_NOSPACE}}
 	ended := !raise && s.disarmEnded(v, id)
-	if !raise && v.leader != nil && !slices.Contains(v.leader.RaisedAlarms, id) {
+	if !raise && v.Leader != nil && !slices.Contains(v.Leader.RaisedAlarms, id) {
 		if ended {
 			return alarm, nil
 		}
 		return nil, nil
 	}
 	ask := &kvpb.MemberUpdateRequest{Id: id, RaiseAlarm: raise, ClearAlarm: !raise}
-	if _, err := s.store.call(ctx, api.SubjectMemberUpdate, ask, new(kvpb.MembersResponse)); err != nil {
+	if _, err := s.store.Call(ctx, api.SubjectMemberUpdate, ask, new(kvpb.MembersResponse)); err != nil {
 		return nil, err
 	}
 	return alarm, nil
@@ -67,8 +68,8 @@ func (s *maintenanceServer) setNoSpace(ctx context.Context, v *survey, id uint64
 
 // disarmEnded reports, once, that a listed alarm has ended by itself. In etcd it would have lasted, so
 // clients expect to get it back when they disarm it.
-func (s *maintenanceServer) disarmEnded(v *survey, id uint64) bool {
-	if !slices.ContainsFunc(v.nodes, func(n *kvpb.StatusResponse) bool { return n.NodeId == id && !lacksSpace(n) }) {
+func (s *maintenanceServer) disarmEnded(v *store.Survey, id uint64) bool {
+	if !slices.ContainsFunc(v.Nodes, func(n *kvpb.StatusResponse) bool { return n.NodeId == id && !lacksSpace(n) }) {
 		return false
 	}
 	_, listed := s.listed.LoadAndDelete(id)
@@ -77,27 +78,4 @@ func (s *maintenanceServer) disarmEnded(v *survey, id uint64) bool {
 
 func lacksSpace(n *kvpb.StatusResponse) bool {
 	return slices.Contains(n.Alarms, string(api.KindNoSpace))
-}
-
-// alarms are those that some nodes report of themselves, and all that were raised by hand.
-func (v *survey) alarms(of ...*kvpb.StatusResponse) (all []*pb.AlarmMember) {
-	add := func(id uint64, alarm pb.AlarmType) {
-		if !slices.ContainsFunc(all, func(a *pb.AlarmMember) bool { return a.MemberID == id && a.Alarm == alarm }) {
-			all = append(all, &pb.AlarmMember{MemberID: id, Alarm: alarm})
-		}
-	}
-	for _, n := range of {
-		for _, kind := range n.Alarms {
-			switch api.Kind(kind) {
-			case api.KindNoSpace:
-				add(n.NodeId, pb.AlarmType_NOSPACE)
-			case api.KindCorrupt:
-				add(n.NodeId, pb.AlarmType_CORRUPT)
-			}
-		}
-	}
-	for _, id := range v.teller().RaisedAlarms {
-		add(id, pb.AlarmType_NOSPACE)
-	}
-	return all
 }

@@ -11,31 +11,32 @@ import (
 
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/services/etcd/internal/testkit"
 )
 
 // What is measured is the gateway and its client: the answers are made beforehand.
 // BenchmarkBare is the least that a request costs.
 
 func always(b *testing.B, m proto.Message) func(*nats.Msg) *nats.Msg {
-	said := answer(b, m)
+	said := testkit.Answer(b, m)
 	return func(*nats.Msg) *nats.Msg { return said }
 }
 
 func BenchmarkBare(b *testing.B) {
-	s := fakeStore(b, answers{"kv.put.>": always(b, &kvpb.PutResponse{})})
+	s := fakeStore(b, testkit.Answers{"kv.put.>": always(b, &kvpb.PutResponse{})})
 	msg := &nats.Msg{Subject: "kv.put.k", Data: make([]byte, 1024)}
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	b.ReportAllocs()
 	for b.Loop() {
-		if _, err := s.client.Conn().RequestMsgWithContext(ctx, msg); err != nil {
+		if _, err := s.Client.Conn().RequestMsgWithContext(ctx, msg); err != nil {
 			b.Fatal(err)
 		}
 	}
 }
 
 func BenchmarkPut(b *testing.B) {
-	kv := &kvServer{store: fakeStore(b, answers{"kv.put.>": always(b, &kvpb.PutResponse{})})}
+	kv := &kvServer{store: fakeStore(b, testkit.Answers{"kv.put.>": always(b, &kvpb.PutResponse{})})}
 	req := &pb.PutRequest{Key: []byte("/registry/pods/default/web-1"), Value: make([]byte, 1024)}
 	b.ReportAllocs()
 	for b.Loop() {
@@ -48,7 +49,7 @@ func BenchmarkPut(b *testing.B) {
 // BenchmarkTxn is what Kubernetes writes with.
 func BenchmarkTxn(b *testing.B) {
 	key := []byte("/registry/pods/default/web-1")
-	kv := &kvServer{store: fakeStore(b, answers{api.SubjectTxn: always(b, &kvpb.TxnResponse{Succeeded: true, Revision: 12,
+	kv := &kvServer{store: fakeStore(b, testkit.Answers{api.SubjectTxn: always(b, &kvpb.TxnResponse{Succeeded: true, Revision: 12,
 		Responses: []*kvpb.ResponseOp{{Response: &kvpb.ResponseOp_Put{Put: &kvpb.PutResponse{Revision: 12, Kv: &kvpb.KeyValue{Key: key, ModRevision: 12}}}}}})})}
 	req := &pb.TxnRequest{
 		Compare: []*pb.Compare{{Key: key, Target: pb.Compare_MOD, TargetUnion: &pb.Compare_ModRevision{ModRevision: 11}}},
@@ -70,7 +71,7 @@ func BenchmarkRange(b *testing.B) {
 			for i := range keys {
 				resp.Kvs = append(resp.Kvs, &kvpb.KeyValue{Key: fmt.Appendf(nil, "/registry/pods/default/web-%d", i), Value: make([]byte, 1024), CreateRevision: 3, ModRevision: 9, Version: 4})
 			}
-			kv := &kvServer{store: fakeStore(b, answers{api.SubjectRange: always(b, resp)})}
+			kv := &kvServer{store: fakeStore(b, testkit.Answers{api.SubjectRange: always(b, resp)})}
 			req := &pb.RangeRequest{Key: []byte("/registry/pods/"), RangeEnd: []byte("/registry/pods0"), Limit: 500}
 			b.ReportAllocs()
 			for b.Loop() {

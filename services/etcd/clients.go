@@ -20,34 +20,35 @@ import (
 	"github.com/kvorum/kvorum/services/etcd/internal/authn"
 	"github.com/kvorum/kvorum/services/etcd/internal/clients"
 	"github.com/kvorum/kvorum/services/etcd/internal/convert"
+	"github.com/kvorum/kvorum/services/etcd/internal/store"
 )
 
 // clientsTimeout bounds a request about clients. The next second brings another attempt.
 const clientsTimeout = 2 * time.Second
 
 // newClients returns the registry of a gateway. One with a process of its own gets a random id.
-func newClients(st *store) *clients.Registry {
-	return clients.New(cmp.Or(st.node, strings.ToLower(rand.Text()[:6]))+usage.GatewaySuffix, clientStore{st})
+func newClients(st *store.Store) *clients.Registry {
+	return clients.New(cmp.Or(st.Node, strings.ToLower(rand.Text()[:6]))+usage.GatewaySuffix, clientStore{st})
 }
 
 // clientStore implements clients.Store.
-type clientStore struct{ *store }
+type clientStore struct{ *store.Store }
 
 func (s clientStore) Identify(ctx context.Context, token string) (*kvpb.AuthStatusResponse, error) {
-	if token == authn.NoToken || token == "" && !s.onHub {
+	if token == authn.NoToken || token == "" && !s.OnHub {
 		return nil, nil
 	}
 	ctx, cancel := context.WithTimeout(client.Acting(ctx, token), clientsTimeout)
 	defer cancel()
-	return s.client.AuthStatus(ctx)
+	return s.Client.AuthStatus(ctx)
 }
 
 func (s clientStore) Report(ctx context.Context, r *kvpb.GatewayRequest) (*kvpb.GatewayResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, clientsTimeout)
 	defer cancel()
-	r.Inbox = usage.Clip(s.client.Conn().NewRespInbox())
+	r.Inbox = usage.Clip(s.Client.Conn().NewRespInbox())
 	resp := new(kvpb.GatewayResponse)
-	return resp, s.client.Call(ctx, api.SubjectGateway, r, resp)
+	return resp, s.Client.Call(ctx, api.SubjectGateway, r, resp)
 }
 
 // connectionOf returns the address of the client that makes a call.

@@ -14,11 +14,12 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/services/etcd/internal/authn"
 	"github.com/kvorum/kvorum/services/etcd/internal/convert"
+	"github.com/kvorum/kvorum/services/etcd/internal/store"
 )
 
 // clusterServer is the Cluster service. Members are the storage nodes.
 type clusterServer struct {
-	store     *store
+	store     *store.Store
 	advertise []string // see Config
 	address   string   // where the gateway listens
 	tls       bool
@@ -36,16 +37,16 @@ func (s *clusterServer) MemberList(ctx context.Context, r *pb.MemberListRequest)
 	}
 	members, header, err := ask(ctx)
 	if err == nil && s.inside {
-		_, _ = s.store.survey(ctx) // who does not tell its URLs now has those of before
+		_, _ = s.store.Survey(ctx) // who does not tell its URLs now has those of before
 	}
 	if err = convert.Error(ctx, err); err == nil || authn.IsRefused(err) || r.Linearizable && !errors.Is(err, errOldLeader) {
 		return &pb.MemberListResponse{Header: header, Members: s.list(ctx, members)}, err
 	}
-	n, err := s.store.status(ctx, "")
+	n, err := s.store.Status(ctx, "")
 	if err != nil {
 		return nil, err
 	}
-	header = s.store.statusHeader(n)
+	header = s.store.StatusHeader(n)
 	header.Revision = 0 // as in etcd
 	return &pb.MemberListResponse{Header: header, Members: s.list(ctx, n.Members)}, nil
 }

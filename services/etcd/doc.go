@@ -7,9 +7,6 @@
 // # Where to find what
 //
 //	run.go        the listeners, and the order in which things start and stop
-//	store.go      the connection to Kvorum; headers of responses
-//	fresh.go      no answer is older than an earlier one
-//	identity.go   what is forgotten when the store is set up anew or restored
 //	intercept.go  what applies to every call: client versions, hasleader; with
 //	              leadership.go, streams.go and metrics.go
 //	kv.go         the KV service
@@ -17,15 +14,14 @@
 //	results.go    results that the store leaves out of a transaction's answer
 //	lease.go      the Lease service; keepalive.go shares renewals among streams
 //	watch.go      the Watch service, on package hub, which follows the store
-//	resume.go     when a watch may resume across a compaction
 //	lock.go       Lock and Election, on etcd's own client-side recipes
 //	cluster.go    the Cluster service, with endpoints.go; members.go changes the members, after etcd's own
 //	              checks in reconfigure.go
-//	maintenance.go, on survey.go: what the nodes report about themselves
+//	maintenance.go: what the nodes report about themselves
 //	snapshot.go   a database of etcd, made of the store's backup
-//	authority.go  the store as package internal/authn uses it
 //	http.go       version and the JSON form of the API; with health.go and exposition.go
 //
+// Package internal/store is the connection to the nodes, and makes the headers of responses.
 // Package internal/convert validates and translates requests, responses and errors. Package
 // internal/mux serves gRPC and HTTP on one port, with or without TLS. Package internal/authn finds
 // out who calls, and is the Auth service.

@@ -25,8 +25,8 @@ func (s *clusterServer) list(ctx context.Context, members []*kvpb.Member) (all [
 		listed := &pb.Member{ID: m.Id, Name: m.Name, PeerURLs: []string{peerURL(m)}, IsLearner: m.Learner}
 		if m.Name != "" && !m.Standby {
 			listed.ClientURLs = here
-			if own, _ := s.store.urls.Load(m.Name); s.inside && own != nil && len(own.([]string)) > 0 {
-				listed.ClientURLs = own.([]string)
+			if own := s.store.URLs(m.Name); s.inside && len(own) > 0 {
+				listed.ClientURLs = own
 			}
 		}
 		all = append(all, listed)

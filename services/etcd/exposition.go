@@ -14,6 +14,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/libs/monitor"
+	"github.com/kvorum/kvorum/services/etcd/internal/store"
 )
 
 // sample is the cluster at one scrape of a gateway that has a monitor of its own.
@@ -27,10 +28,10 @@ type sample struct {
 func (m *metrics) survey(read func(*sample)) {
 	s := &sample{}
 	if st := m.store.Load(); st != nil {
-		ctx, cancel := context.WithTimeout(context.Background(), 2*st.timing.Survey())
+		ctx, cancel := context.WithTimeout(context.Background(), 2*st.Timing.Survey())
 		defer cancel()
-		if v, err := st.surveyLeader(ctx); err == nil {
-			s.leader, s.measured = v.leader, measure(ctx, st, v.teller().Members)
+		if v, err := st.SurveyLeader(ctx); err == nil {
+			s.leader, s.measured = v.Leader, measure(ctx, st, v.Teller().Members)
 		}
 	}
 	s.leaderChanges = m.leaders.see(s.leader)
@@ -77,7 +78,7 @@ func (m *metrics) families() []monitor.Family[*sample] {
 			func(s *sample) float64 { return monitor.Bool(s.leader != nil) }),
 		monitor.Gauge("etcd_server_is_leader", "Whether or not this member is a leader. 1 if is, 0 otherwise.", func(s *sample) float64 {
 			st := m.store.Load()
-			return monitor.Bool(s.leader != nil && (st.node == "" || st.node == s.leader.Node))
+			return monitor.Bool(s.leader != nil && (st.Node == "" || st.Node == s.leader.Node))
 		}),
 		monitor.Counters("etcd_server_leader_changes_seen_total", "The number of leader changes seen.", nil,
 			func(s *sample, add func(float64, ...string)) { add(float64(s.leaderChanges)) }),
@@ -86,8 +87,8 @@ func (m *metrics) families() []monitor.Family[*sample] {
 
 // measure asks the reachable members for their measurements, at the same time. It leaves out those
 // that do not answer, or whose release has none.
-func measure(ctx context.Context, st *store, members []*kvpb.Member) []*kvpb.StatusResponse {
-	ctx, cancel := context.WithTimeout(client.Acting(ctx, ""), st.timing.Survey())
+func measure(ctx context.Context, st *store.Store, members []*kvpb.Member) []*kvpb.StatusResponse {
+	ctx, cancel := context.WithTimeout(client.Acting(ctx, ""), st.Timing.Survey())
 	defer cancel()
 	answers := make([]*kvpb.StatusResponse, len(members))
 	var wait sync.WaitGroup
@@ -97,7 +98,7 @@ func measure(ctx context.Context, st *store, members []*kvpb.Member) []*kvpb.Sta
 		}
 		wait.Go(func() {
 			n := new(kvpb.StatusResponse)
-			if _, err := st.exchange(ctx, api.SubjectStatus+"."+m.Name, &kvpb.StatusRequest{Measurements: true}, n); err == nil {
+			if _, err := st.Exchange(ctx, api.SubjectStatus+"."+m.Name, &kvpb.StatusRequest{Measurements: true}, n); err == nil {
 				answers[i] = n
 			}
 		})

@@ -8,6 +8,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/services/etcd/internal/store"
 )
 
 // exposedAt returns the address of a listener beyond loopback that requires no certificate, and
@@ -21,11 +22,11 @@ func (c *Config) exposedAt(address net.Addr) string {
 
 // warnIfOpen logs a warning if clients need not authenticate, until ctx ends. It does so once per connection
 // to a node, because disabling users closes the connection.
-func warnIfOpen(ctx context.Context, st *store, address string, log *slog.Logger) {
+func warnIfOpen(ctx context.Context, st *store.Store, address string, log *slog.Logger) {
 	var asked uint64
 	for {
-		if connection := st.client.Conn().Stats().Reconnects + 1; connection != asked {
-			if auth, err := st.client.AuthStatus(ctx); err == nil {
+		if connection := st.Client.Conn().Stats().Reconnects + 1; connection != asked {
+			if auth, err := st.Client.AuthStatus(ctx); err == nil {
 				if !auth.Enabled {
 					log.Warn("anonymous clients can read and write every key: "+api.OpenListenerAdvice, "listeners", "etcd "+address)
 				} else if auth.User != "" {

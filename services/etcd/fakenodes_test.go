@@ -18,6 +18,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/auth"
+	"github.com/kvorum/kvorum/services/etcd/internal/testkit"
 )
 
 // fakeNodes are three nodes that say of themselves what a test wants, and have no
@@ -42,7 +43,7 @@ type fakeNodes struct {
 // newFakeNodes starts nodes with the ids 11, 12 and 13, of which the second leads.
 func newFakeNodes(t *testing.T) *fakeNodes {
 	t.Helper()
-	url, nc := fakeBus(t)
+	url, nc := testkit.Bus(t)
 	f := &fakeNodes{url: url, statusSubjects: map[string]bool{}, users: &fakeUsers{state: auth.NewState()}}
 	for i, name := range []string{"node-1", "node-2", "node-3"} {
 		f.all = append(f.all, &kvpb.StatusResponse{Node: name, NodeId: uint64(11 + i), ClusterId: 5, Term: 3, Revision: 42,

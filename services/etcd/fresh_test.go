@@ -12,6 +12,7 @@ import (
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/services/etcd/internal/testkit"
 )
 
 // A serializable range waits for what the gateway has told of. Where its node does
@@ -59,29 +60,29 @@ func TestSerializableTransactions(t *testing.T) {
 		want  string    // which of the requests are serializable
 	}{
 		"a node that keeps up":        {read(0), nil, "[true]"},
-		"a node that is behind":       {read(0), behind(answer(t, &kvpb.TxnResponse{})), "[true false]"},
-		"what it does not have yet":   {read(12), refusal(api.KindFutureRevision), "[true false]"},
+		"a node that is behind":       {read(0), behind(testkit.Answer(t, &kvpb.TxnResponse{})), "[true false]"},
+		"what it does not have yet":   {read(12), testkit.Refusal(api.KindFutureRevision), "[true false]"},
 		"what a client saw compacted": {read(4), nil, "[false]"},
 		"what is still there":         {read(5), nil, "[true]"},
-		"writes are sent once":        {write, refusal(api.KindFutureRevision), "[true]"},
+		"writes are sent once":        {write, testkit.Refusal(api.KindFutureRevision), "[true]"},
 	} {
 		var mu sync.Mutex
 		var asked []bool
-		s := fakeStore(t, answers{api.SubjectTxn: func(m *nats.Msg) *nats.Msg {
+		s := fakeStore(t, testkit.Answers{api.SubjectTxn: func(m *nats.Msg) *nats.Msg {
 			mu.Lock()
 			defer mu.Unlock()
 			req := new(kvpb.TxnRequest)
 			if err := proto.Unmarshal(m.Data, req); err != nil {
 				t.Error(err)
 			}
-			eachRange(req, func(r *kvpb.RangeRequest) { asked = append(asked, r.Serializable) })
+			asked = append(asked, req.Success[0].GetTxn().Failure[0].GetRange().Serializable)
 			if len(asked) == 1 && c.first != nil {
 				return c.first
 			}
-			return answer(t, &kvpb.TxnResponse{})
+			return testkit.Answer(t, &kvpb.TxnResponse{})
 		}})
-		raise(&s.revision, 12)
-		raise(&s.compacted, 5)
+		s.HeaderAt(12)
+		_ = s.Refused(&api.Error{Kind: api.KindCompacted, Compacted: 5})
 		if _, err := (&kvServer{store: s}).Txn(t.Context(), c.r); err != nil && name != "writes are sent once" {
 			t.Errorf("%s: %v", name, err)
 		}
@@ -103,7 +104,7 @@ func behind(m *nats.Msg) *nats.Msg {
 func TestCompactedStaysCompacted(t *testing.T) {
 	fake := &pagingStore{t: t}
 	kv := &kvServer{store: fake.start()}
-	kv.store.refused(&api.Error{Kind: api.KindCompacted, Compacted: 5})
+	kv.store.Refused(&api.Error{Kind: api.KindCompacted, Compacted: 5})
 	for revision, want := range map[int64]string{4: compactedText, 5: "OK ", 6: "OK "} {
 		_, err := kv.Range(t.Context(), &pb.RangeRequest{Key: []byte("1"), RangeEnd: []byte("6"), Revision: revision, Serializable: true})
 		if text(err) != want {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/services/etcd/internal/testkit"
 )
 
 // Everything there is to know of a key is in the hash, and nothing can stand for
@@ -39,14 +40,14 @@ func TestHashPages(t *testing.T) {
 	keys := []*kvpb.KeyValue{{Key: []byte("a")}, {Key: []byte("b")}, {Key: []byte("c")}}
 	var whole uint32
 	for _, size := range []int{3, 2, 1} {
-		st := fakeStore(t, answers{api.SubjectRange: func(m *nats.Msg) *nats.Msg {
+		st := fakeStore(t, testkit.Answers{api.SubjectRange: func(m *nats.Msg) *nats.Msg {
 			req := new(kvpb.RangeRequest)
 			if err := proto.Unmarshal(m.Data, req); err != nil {
 				t.Error(err)
 			}
 			i, _ := slices.BinarySearchFunc(keys, req.Key, func(kv *kvpb.KeyValue, key []byte) int { return bytes.Compare(kv.Key, key) })
 			end := min(i+size, len(keys))
-			return answer(t, &kvpb.RangeResponse{Revision: 9, Kvs: keys[i:end], More: end < len(keys), Count: 3})
+			return testkit.Answer(t, &kvpb.RangeResponse{Revision: 9, Kvs: keys[i:end], More: end < len(keys), Count: 3})
 		}})
 		sum, _, err := (&maintenanceServer{store: st}).hash(t.Context(), 0)
 		if err != nil {

@@ -12,53 +12,54 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/kvorum/kvorum/libs/monitor"
+	"github.com/kvorum/kvorum/services/etcd/internal/store"
 )
 
 // handleHealth adds etcd's health checks with their paths, parameters and texts.
 // Only the alarms of the leader and of the gateway's node count: what another node has does not hinder the
 // clients of this gateway.
-func handleHealth(mux *http.ServeMux, st *store) {
+func handleHealth(mux *http.ServeMux, st *store.Store) {
 	health := monitor.Health(func(ctx context.Context, excluded []string, serializable bool) string {
 		return unhealthy(ctx, st, excluded, serializable)
 	})
 	mux.Handle("/health", get(health.ServeHTTP))
-	serializable := check{"serializable_read", func(ctx context.Context) error { return st.confirm(ctx, true) }}
+	serializable := check{"serializable_read", func(ctx context.Context) error { return st.Confirm(ctx, true) }}
 	handleChecks(mux, "/livez", serializable)
 	handleChecks(mux, "/readyz",
 		check{"data_corruption", func(ctx context.Context) error { return leaderCorrupt(ctx, st) }},
 		serializable,
-		check{"linearizable_read", func(ctx context.Context) error { return st.confirm(ctx, false) }},
+		check{"linearizable_read", func(ctx context.Context) error { return st.Confirm(ctx, false) }},
 		check{"non_learner", func(context.Context) error { return nil }}, // a gateway is none
 	)
 }
 
 // unhealthy is why the store does not serve, "" if it does. With serializable it
 // may be without a leader.
-func unhealthy(ctx context.Context, st *store, excluded []string, serializable bool) string {
-	v, err := st.surveyLeader(ctx)
+func unhealthy(ctx context.Context, st *store.Store, excluded []string, serializable bool) string {
+	v, err := st.SurveyLeader(ctx)
 	if err != nil {
 		return "RANGE ERROR:" + status.Convert(err).Message()
 	}
-	for _, a := range v.alarms(v.teller(), st.member(v)) {
+	for _, a := range v.Alarms(v.Teller(), st.Member(v)) {
 		if name := a.Alarm.String(); !slices.Contains(excluded, name) {
 			return "ALARM " + name
 		}
 	}
-	if v.leader == nil && !serializable {
+	if v.Leader == nil && !serializable {
 		return "RAFT NO LEADER"
 	}
-	if err := st.confirm(ctx, serializable); err != nil {
+	if err := st.Confirm(ctx, serializable); err != nil {
 		return "RANGE ERROR:" + status.Convert(err).Message()
 	}
 	return ""
 }
 
-func leaderCorrupt(ctx context.Context, st *store) error {
-	v, err := st.surveyLeader(ctx)
+func leaderCorrupt(ctx context.Context, st *store.Store) error {
+	v, err := st.SurveyLeader(ctx)
 	if err != nil {
 		return errors.New(status.Convert(err).Message())
 	}
-	for _, a := range v.alarms(v.teller(), st.member(v)) {
+	for _, a := range v.Alarms(v.Teller(), st.Member(v)) {
 		if a.Alarm == pb.AlarmType_CORRUPT {
 			return fmt.Errorf("alarm activated: %s", a.Alarm)
 		}

@@ -2,10 +2,15 @@ package etcd
 
 import (
 	"fmt"
+	"testing"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/kvorum/kvorum/internal/testkit/must"
+	"github.com/kvorum/kvorum/services/etcd/internal/store"
+	"github.com/kvorum/kvorum/services/etcd/internal/testkit"
 )
 
 // compactedText is the text of etcd's error for a compacted revision.
@@ -29,4 +34,12 @@ func putOfSize(n int) *pb.PutRequest {
 	r := &pb.PutRequest{Key: []byte("k"), Value: make([]byte, n)}
 	r.Value = r.Value[:2*n-proto.Size(r)]
 	return r
+}
+
+// fakeStore is a store whose only node answers as told.
+func fakeStore(t testing.TB, told testkit.Answers) *store.Store {
+	t.Helper()
+	s := &store.Store{Client: testkit.Connect(t, told)}
+	must.OK(t, must.Err(s.Status(t.Context(), "")))
+	return s
 }

@@ -16,11 +16,12 @@ import (
 
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/services/etcd/internal/convert"
+	"github.com/kvorum/kvorum/services/etcd/internal/store"
 )
 
 // newHandler answers what is not gRPC. The JSON form of the API goes through
 // conn, to the gateway itself.
-func newHandler(st *store, m *metrics, conn *grpc.ClientConn) (http.Handler, error) {
+func newHandler(st *store.Store, m *metrics, conn *grpc.ClientConn) (http.Handler, error) {
 	forms, err := jsonAPI(conn)
 	if err != nil {
 		return nil, err
@@ -31,7 +32,7 @@ func newHandler(st *store, m *metrics, conn *grpc.ClientConn) (http.Handler, err
 	mux.Handle("/metrics", m.monitor.Metrics())
 	mux.Handle("/version", get(serveVersion))
 	handleHealth(mux, st)
-	return http.MaxBytesHandler(mux, 2*int64(st.receiveBytes())), nil // JSON has keys and values in base64
+	return http.MaxBytesHandler(mux, 2*int64(st.ReceiveBytes())), nil // JSON has keys and values in base64
 }
 
 // below puts a prefix before the path of each request.

@@ -8,7 +8,7 @@ import (
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
-	_ "google.golang.org/grpc/encoding/gzip" // some clients compress; receiveBytesMax bounds what comes out
+	_ "google.golang.org/grpc/encoding/gzip" // some clients compress; store.ReceiveBytesMax bounds what comes out
 	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/metadata"
 
@@ -43,7 +43,7 @@ func (i *interceptor) options() []grpc.ServerOption {
 		window, readBuffer = mux.SmallestWindowBytes, smallReadBufferBytes
 	}
 	return []grpc.ServerOption{
-		grpc.Creds(mux.Credentials()), grpc.ForceServerCodecV2(convert.NewCodec()), grpc.MaxRecvMsgSize(i.leader.store.receiveBytes()), grpc.MaxSendMsgSize(sendBytesMax),
+		grpc.Creds(mux.Credentials()), grpc.ForceServerCodecV2(convert.NewCodec()), grpc.MaxRecvMsgSize(i.leader.store.ReceiveBytes()), grpc.MaxSendMsgSize(sendBytesMax),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: 5 * time.Second, PermitWithoutStream: true}),
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: 2 * time.Hour, Timeout: 20 * time.Second}),
 		grpc.ConnectionTimeout(mux.HelloTimeout),
@@ -120,7 +120,7 @@ func (i *interceptor) admit(ctx context.Context, kind string) (needsLeader bool,
 	// For so long after the leader was first missed, calls that require one wait for the
 	// election. Followers notice a dead leader at once, just when its clients reconnect,
 	// while etcd's still report it. A refusal ends a client's watches, so streams wait longer.
-	grace := i.leader.store.timing.LeaderCheck()
+	grace := i.leader.store.Timing.LeaderCheck()
 	if kind == "stream" {
 		grace *= leaderMissesMax
 	}
@@ -136,7 +136,7 @@ func (i *interceptor) admit(ctx context.Context, kind string) (needsLeader bool,
 // the next one gets its own grace period.
 func (i *interceptor) watchLeader(ctx context.Context) {
 	misses := 0
-	for range wait.Every(ctx, i.leader.store.timing.LeaderCheck()) {
+	for range wait.Every(ctx, i.leader.store.Timing.LeaderCheck()) {
 		if !i.streams.needLeader() && !i.leader.missing() || i.leader.present() {
 			misses = 0
 		} else if misses++; misses == leaderMissesMax {

@@ -183,7 +183,7 @@ func (r *renewer) take() *renewal {
 // deadline ends it. If the user may not renew all of the leases, it finds out which.
 func (s *leaseServer) renew(token string, ids []int64) ([]*kvpb.LeaseState, *pb.ResponseHeader, error) {
 	resp := new(kvpb.LeaseKeepAliveResponse)
-	header, err := s.store.call(client.Acting(context.Background(), token), api.SubjectLeaseKeepAlive, &kvpb.LeaseKeepAliveRequest{Ids: ids}, resp)
+	header, err := s.store.Call(client.Acting(context.Background(), token), api.SubjectLeaseKeepAlive, &kvpb.LeaseKeepAliveRequest{Ids: ids}, resp)
 	if n := len(ids); err == rpctypes.ErrGRPCPermissionDenied {
 		if n == 1 {
 			return []*kvpb.LeaseState{{Id: ids[0], Error: string(api.KindPermissionDenied)}}, nil, nil

@@ -13,6 +13,7 @@ import (
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/services/etcd/internal/testkit"
 )
 
 // What comes while a request is under way shares the next, and what is too much
@@ -92,7 +93,7 @@ func TestBlockedLeaseDoesNotHoldUpOthers(t *testing.T) {
 // For a lease that is being ended the answer comes when it is gone.
 func TestRenewalOfEndingLease(t *testing.T) {
 	var asked atomic.Int64
-	st := fakeStore(t, answers{api.SubjectLeaseKeepAlive: func(m *nats.Msg) *nats.Msg {
+	st := fakeStore(t, testkit.Answers{api.SubjectLeaseKeepAlive: func(m *nats.Msg) *nats.Msg {
 		req := new(kvpb.LeaseKeepAliveRequest)
 		if err := proto.Unmarshal(m.Data, req); err != nil {
 			t.Error(err)
@@ -101,7 +102,7 @@ func TestRenewalOfEndingLease(t *testing.T) {
 		if asked.Add(1) == 3 {
 			kind = api.KindLeaseNotFound
 		}
-		return answer(t, &kvpb.LeaseKeepAliveResponse{Leases: []*kvpb.LeaseState{{Id: req.Ids[0], Error: string(kind)}}})
+		return testkit.Answer(t, &kvpb.LeaseKeepAliveResponse{Leases: []*kvpb.LeaseState{{Id: req.Ids[0], Error: string(kind)}}})
 	}})
 	s := newLeaseServer(st, nil)
 	renewer, done := s.renewers.open("")
@@ -118,19 +119,19 @@ func TestRenewalOfEndingLease(t *testing.T) {
 
 // One lease that its user may not renew does not end the others that share its request.
 func TestDeniedRenewal(t *testing.T) {
-	st := fakeStore(t, answers{api.SubjectLeaseKeepAlive: func(m *nats.Msg) *nats.Msg {
+	st := fakeStore(t, testkit.Answers{api.SubjectLeaseKeepAlive: func(m *nats.Msg) *nats.Msg {
 		req := new(kvpb.LeaseKeepAliveRequest)
 		if err := proto.Unmarshal(m.Data, req); err != nil {
 			t.Error(err)
 		}
 		if m.Header.Get(api.HeaderToken) != "ann's" || slices.Contains(req.Ids, 8) {
-			return refusal(api.KindPermissionDenied)
+			return testkit.Refusal(api.KindPermissionDenied)
 		}
 		resp := &kvpb.LeaseKeepAliveResponse{}
 		for _, id := range req.Ids {
 			resp.Leases = append(resp.Leases, &kvpb.LeaseState{Id: id})
 		}
-		return answer(t, resp)
+		return testkit.Answer(t, resp)
 	}})
 	states, header, err := newLeaseServer(st, nil).renew("ann's", []int64{5, 6, 7, 8})
 	if err != nil || len(states) != 4 || header == nil {
@@ -145,11 +146,11 @@ func TestDeniedRenewal(t *testing.T) {
 
 // A leader that applies a large delete renews leases at an older revision than a follower may have returned.
 func TestRenewalDoesNotLowerTheRevision(t *testing.T) {
-	st := fakeStore(t, answers{api.SubjectLeaseKeepAlive: func(*nats.Msg) *nats.Msg {
-		return answer(t, &kvpb.LeaseKeepAliveResponse{Leases: []*kvpb.LeaseState{{Id: 7}}})
+	st := fakeStore(t, testkit.Answers{api.SubjectLeaseKeepAlive: func(*nats.Msg) *nats.Msg {
+		return testkit.Answer(t, &kvpb.LeaseKeepAliveResponse{Leases: []*kvpb.LeaseState{{Id: 7}}})
 	}})
 	const seen = 1000
-	st.headerAt(seen)
+	st.HeaderAt(seen)
 	if _, header, err := newLeaseServer(st, nil).renew("", []int64{7}); err != nil || header.Revision != seen {
 		t.Errorf("%v, %v, want revision %d", header, err, seen)
 	}

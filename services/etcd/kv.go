@@ -14,11 +14,12 @@ import (
 	"github.com/kvorum/kvorum/libs/api/subject"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/services/etcd/internal/convert"
+	"github.com/kvorum/kvorum/services/etcd/internal/store"
 )
 
 // kvServer is the KV service.
 type kvServer struct {
-	store *store
+	store *store.Store
 	pb.UnimplementedKVServer
 }
 
@@ -40,7 +41,7 @@ func (s *kvServer) Put(ctx context.Context, r *pb.PutRequest) (*pb.PutResponse, 
 	if err := convert.CheckPut(r); err != nil {
 		return nil, err
 	}
-	if err := convert.CheckSize(r, s.store.requestBytes()); err != nil {
+	if err := convert.CheckSize(r, s.store.RequestBytes()); err != nil {
 		return nil, err
 	}
 	tokens, err := subject.Encode(r.Key)
@@ -51,7 +52,7 @@ func (s *kvServer) Put(ctx context.Context, r *pb.PutRequest) (*pb.PutResponse, 
 	if r.Lease != 0 {
 		m.Header = nats.Header{api.HeaderLease: {leaseText(r.Lease)}}
 	}
-	header, err := s.store.send(ctx, m)
+	header, err := s.store.Send(ctx, m)
 	if err != nil {
 		return nil, err
 	}
@@ -79,11 +80,11 @@ func (s *kvServer) DeleteRange(ctx context.Context, r *pb.DeleteRangeRequest) (*
 	if err := convert.CheckDeleteRange(r); err != nil {
 		return nil, err
 	}
-	if err := convert.CheckSize(r, s.store.requestBytes()); err != nil {
+	if err := convert.CheckSize(r, s.store.RequestBytes()); err != nil {
 		return nil, err
 	}
 	ctx, resp := client.OneStore(ctx), new(kvpb.DeleteRangeResponse)
-	header, err := s.store.call(ctx, api.SubjectDeleteRange, convert.DeleteRequest(r), resp)
+	header, err := s.store.Call(ctx, api.SubjectDeleteRange, convert.DeleteRequest(r), resp)
 	if err != nil {
 		return nil, err
 	}
@@ -110,12 +111,12 @@ func (s *kvServer) Txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, 
 func (s *kvServer) txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, error) {
 	readOnly := convert.ReadOnly(r)
 	if !readOnly {
-		if err := convert.CheckSize(r, s.store.requestBytes()); err != nil {
+		if err := convert.CheckSize(r, s.store.RequestBytes()); err != nil {
 			return nil, err
 		}
 	}
 	ctx, resp := client.OneStore(ctx), new(kvpb.TxnResponse)
-	from, err := s.store.exchangeTxn(ctx, r, resp)
+	from, err := s.store.ExchangeTxn(ctx, r, resp)
 	var to *pb.TxnResponse
 	switch {
 	case readOnly && api.KindOf(err) == api.KindTooLarge:
@@ -125,20 +126,20 @@ func (s *kvServer) txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, 
 	case err == nil:
 		to = convert.TxnResponse(r, resp)
 	case readOnly:
-		err = readError(err)
+		err = store.ReadError(err)
 	}
 	if err != nil {
 		return nil, convert.Error(ctx, err)
 	}
-	to.Header = s.store.header(from, from.Revision)
+	to.Header = s.store.Header(from, from.Revision)
 	return to, nil
 }
 
 func (s *kvServer) Compact(ctx context.Context, r *pb.CompactionRequest) (*pb.CompactionResponse, error) {
 	if r.Revision < 1 {
-		return nil, cmp.Or(s.store.authority().NeedRoot(ctx), rpctypes.ErrGRPCCompacted) // the store begins with revision 1
+		return nil, cmp.Or(s.store.Authority().NeedRoot(ctx), rpctypes.ErrGRPCCompacted) // the store begins with revision 1
 	}
-	header, err := s.store.call(ctx, api.SubjectCompact, &kvpb.CompactRequest{Revision: r.Revision, Physical: r.Physical}, new(kvpb.CompactResponse))
+	header, err := s.store.Call(ctx, api.SubjectCompact, &kvpb.CompactRequest{Revision: r.Revision, Physical: r.Physical}, new(kvpb.CompactResponse))
 	if err != nil {
 		return nil, err
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/services/etcd/internal/store"
 )
 
 const (
@@ -22,7 +23,7 @@ const (
 // leadership knows whether the store has a leader. All who want to know
 // share a question or two a second, and while nobody does none is asked.
 type leadership struct {
-	store       *store
+	store       *store.Store
 	partitioned func() bool // Config.Partitioned
 
 	mu    sync.Mutex                // held while the store is asked: who comes meanwhile gets the same answer
@@ -76,16 +77,16 @@ func (l *leadership) await(ctx context.Context, grace time.Duration) bool {
 // off. A store that does not answer has no leader for the clients of this gateway.
 // A gateway inside a node cannot move to another, so only its own node counts, as in etcd.
 func (l *leadership) ask() bool {
-	ctx, cancel := context.WithTimeout(context.Background(), l.store.timing.Survey())
+	ctx, cancel := context.WithTimeout(context.Background(), l.store.Timing.Survey())
 	defer cancel()
-	first, err := l.store.status(ctx, "")
+	first, err := l.store.Status(ctx, "")
 	if err != nil || first.Leader != "" {
 		return err == nil
 	}
-	if l.store.client.Conn().Opts.InProcessServer != nil {
+	if l.store.Client.Conn().Opts.InProcessServer != nil {
 		return false
 	}
-	for _, n := range l.store.others(ctx, first) {
+	for _, n := range l.store.Others(ctx, first) {
 		if n.Leader != "" {
 			return true
 		}

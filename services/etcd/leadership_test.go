@@ -17,7 +17,7 @@ func TestCallsWaitForElection(t *testing.T) {
 	nodes := newFakeNodes(t)
 	cfg := Config{NATS: nodes.url, Logger: slog.New(slog.DiscardHandler)}
 	st := connect(testContext(t), cfg)
-	defer st.client.Close()
+	defer st.Client.Close()
 	ctx := metadata.NewIncomingContext(t.Context(), metadata.Pairs(rpctypes.MetadataRequireLeaderKey, rpctypes.MetadataHasLeader))
 	for _, kind := range []string{"unary", "stream"} {
 		nodes.lead("")

@@ -15,6 +15,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/services/etcd/internal/convert"
+	"github.com/kvorum/kvorum/services/etcd/internal/store"
 )
 
 // Bounds of a lease's time to live, etcd's: less is raised to the least, which
@@ -26,14 +27,14 @@ const (
 
 // leaseServer is the Lease service.
 type leaseServer struct {
-	store    *store
+	store    *store.Store
 	renewers renewers
 	pb.UnimplementedLeaseServer
 }
 
-func newLeaseServer(st *store, cutOff func() bool) *leaseServer {
+func newLeaseServer(st *store.Store, cutOff func() bool) *leaseServer {
 	s := &leaseServer{store: st}
-	s.renewers = renewers{send: s.renew, timing: st.timing, cutOff: cutOff}
+	s.renewers = renewers{send: s.renew, timing: st.Timing, cutOff: cutOff}
 	return s
 }
 
@@ -43,7 +44,7 @@ func (s *leaseServer) LeaseGrant(ctx context.Context, r *pb.LeaseGrantRequest) (
 	}
 	req := &kvpb.LeaseGrantRequest{Id: r.ID, TtlMillis: 1000 * max(r.TTL, minLeaseSeconds)}
 	resp := new(kvpb.LeaseGrantResponse)
-	header, err := s.store.call(ctx, api.SubjectLeaseGrant, req, resp)
+	header, err := s.store.Call(ctx, api.SubjectLeaseGrant, req, resp)
 	if err != nil {
 		return nil, err
 	}
@@ -52,9 +53,9 @@ func (s *leaseServer) LeaseGrant(ctx context.Context, r *pb.LeaseGrantRequest) (
 
 func (s *leaseServer) LeaseRevoke(ctx context.Context, r *pb.LeaseRevokeRequest) (*pb.LeaseRevokeResponse, error) {
 	if r.ID == 0 {
-		return nil, cmp.Or(s.store.authority().NeedLogin(ctx), rpctypes.ErrGRPCLeaseNotFound) // for the store it is no id
+		return nil, cmp.Or(s.store.Authority().NeedLogin(ctx), rpctypes.ErrGRPCLeaseNotFound) // for the store it is no id
 	}
-	header, err := s.store.call(ctx, api.SubjectLeaseRevoke, &kvpb.LeaseRevokeRequest{Id: r.ID}, new(kvpb.LeaseRevokeResponse))
+	header, err := s.store.Call(ctx, api.SubjectLeaseRevoke, &kvpb.LeaseRevokeRequest{Id: r.ID}, new(kvpb.LeaseRevokeResponse))
 	if err != nil {
 		return nil, err
 	}
@@ -68,18 +69,18 @@ const leaseKeyBytesMax = 64 << 20
 func (s *leaseServer) LeaseTimeToLive(ctx context.Context, r *pb.LeaseTimeToLiveRequest) (*pb.LeaseTimeToLiveResponse, error) {
 	var from client.Answerer
 	call := func(req *kvpb.LeaseInfoRequest, resp *kvpb.LeaseInfoResponse) (err error) {
-		from, err = s.store.exchange(ctx, api.SubjectLeaseInfo, req, resp)
+		from, err = s.store.Exchange(ctx, api.SubjectLeaseInfo, req, resp)
 		return err
 	}
 	resp, err := leaseinfo.Read(call, r.ID, r.Keys, leaseKeyBytesMax)
 	if missing := (*api.Error)(nil); errors.As(err, &missing) && missing.Kind == api.KindLeaseNotFound {
-		return &pb.LeaseTimeToLiveResponse{Header: s.store.headerAt(missing.Revision), ID: r.ID, TTL: -1}, nil
+		return &pb.LeaseTimeToLiveResponse{Header: s.store.HeaderAt(missing.Revision), ID: r.ID, TTL: -1}, nil
 	}
 	if err != nil {
 		return nil, convert.Error(ctx, err)
 	}
 	return &pb.LeaseTimeToLiveResponse{
-		Header: s.store.header(from, from.Revision), ID: r.ID, TTL: resp.LeftMillis / 1000, GrantedTTL: wholeSeconds(resp.TtlMillis), Keys: resp.Keys,
+		Header: s.store.Header(from, from.Revision), ID: r.ID, TTL: resp.LeftMillis / 1000, GrantedTTL: wholeSeconds(resp.TtlMillis), Keys: resp.Keys,
 	}, nil
 }
 
@@ -90,7 +91,7 @@ func (s *leaseServer) LeaseLeases(ctx context.Context, _ *pb.LeaseLeasesRequest)
 	for req, more := new(kvpb.LeaseListRequest), true; more; {
 		page := new(kvpb.LeaseListResponse)
 		var err error
-		if all.Header, err = s.store.call(ctx, api.SubjectLeaseList, req, page); err != nil {
+		if all.Header, err = s.store.Call(ctx, api.SubjectLeaseList, req, page); err != nil {
 			return nil, err
 		}
 		for _, id := range page.Ids {
@@ -115,7 +116,7 @@ func (s *leaseServer) byExpiry(ctx context.Context, ids []int64) []int64 {
 	began, ends := time.Now(), make(map[int64]expiry, len(ids))
 	for some := range slices.Chunk(ids, api.MaxKeepAliveIDs) {
 		var resp kvpb.LeaseInfoResponse
-		if _, err := s.store.exchange(ctx, api.SubjectLeaseInfo, &kvpb.LeaseInfoRequest{Ids: some}, &resp); err != nil {
+		if _, err := s.store.Exchange(ctx, api.SubjectLeaseInfo, &kvpb.LeaseInfoRequest{Ids: some}, &resp); err != nil {
 			return ids
 		}
 		elapsed := time.Since(began).Milliseconds()

@@ -17,6 +17,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/services/etcd/internal/convert"
+	"github.com/kvorum/kvorum/services/etcd/internal/store"
 )
 
 // clusterVersion is the version that a cluster of etcd would have whose members
@@ -27,7 +28,7 @@ var clusterVersion = version.V3_7
 // etcd: one inside a node reports that node's status, any other the leader's. What etcd
 // has only its leader do works at every gateway.
 type maintenanceServer struct {
-	store     *store
+	store     *store.Store
 	log       *slog.Logger
 	snapshots chan struct{} // room for those that are written at the same time
 	listed    sync.Map      // the ids of nodes whose own NOSPACE alarm was listed, and not disarmed since
@@ -35,16 +36,16 @@ type maintenanceServer struct {
 }
 
 func (s *maintenanceServer) Status(ctx context.Context, _ *pb.StatusRequest) (*pb.StatusResponse, error) {
-	if err := s.store.authority().NeedLogin(ctx); err != nil {
+	if err := s.store.Authority().NeedLogin(ctx); err != nil {
 		return nil, err
 	}
-	v, err := s.store.survey(ctx)
+	v, err := s.store.Survey(ctx)
 	if err != nil {
 		return nil, err
 	}
-	n := s.store.member(v)
+	n := s.store.Member(v)
 	resp := &pb.StatusResponse{
-		Header: s.store.statusHeader(n), Version: version.Version, StorageVersion: clusterVersion.String(),
+		Header: s.store.StatusHeader(n), Version: version.Version, StorageVersion: clusterVersion.String(),
 		DbSize: etcdstatus.Size(n), DbSizeInUse: etcdstatus.SizeInUse(n), DbSizeQuota: etcdstatus.Quota(n),
 		RaftIndex: n.CommitIndex, RaftAppliedIndex: n.AppliedIndex, RaftTerm: n.Term,
 		DowngradeInfo: &pb.DowngradeInfo{},
@@ -55,7 +56,7 @@ func (s *maintenanceServer) Status(ctx context.Context, _ *pb.StatusRequest) (*p
 	} else {
 		resp.Errors = append(resp.Errors, status.Convert(rpctypes.ErrGRPCNoLeader).Message())
 	}
-	for _, a := range v.alarms(v.nodes...) {
+	for _, a := range v.Alarms(v.Nodes...) {
 		resp.Errors = append(resp.Errors, a.String())
 	}
 	return resp, nil
@@ -64,16 +65,16 @@ func (s *maintenanceServer) Status(ctx context.Context, _ *pb.StatusRequest) (*p
 // Defragment has one node after the other give disk space back, so that the others are quick
 // meanwhile. It leaves out who cannot be reached, and nodes of a version that does not know how.
 func (s *maintenanceServer) Defragment(ctx context.Context, _ *pb.DefragmentRequest) (*pb.DefragmentResponse, error) {
-	if err := s.store.authority().NeedRoot(ctx); err != nil {
+	if err := s.store.Authority().NeedRoot(ctx); err != nil {
 		return nil, err
 	}
-	v, err := s.store.survey(ctx)
+	v, err := s.store.Survey(ctx)
 	if err != nil {
 		return nil, err
 	}
-	for _, n := range v.nodes {
-		if _, err := s.store.client.Defragment(ctx, n.Node); err != nil && api.KindOf(err) != api.KindUnknownOperation {
-			return nil, convert.Error(ctx, s.store.refused(err))
+	for _, n := range v.Nodes {
+		if _, err := s.store.Client.Defragment(ctx, n.Node); err != nil && api.KindOf(err) != api.KindUnknownOperation {
+			return nil, convert.Error(ctx, s.store.Refused(err))
 		}
 	}
 	return &pb.DefragmentResponse{}, nil
@@ -82,10 +83,10 @@ func (s *maintenanceServer) Defragment(ctx context.Context, _ *pb.DefragmentRequ
 // MoveLeader has any member lead that votes. Without a leader no gateway can speak
 // for it.
 func (s *maintenanceServer) MoveLeader(ctx context.Context, r *pb.MoveLeaderRequest) (*pb.MoveLeaderResponse, error) {
-	if err := s.store.authority().NeedRoot(ctx); err != nil {
+	if err := s.store.Authority().NeedRoot(ctx); err != nil {
 		return nil, err
 	}
-	n, err := s.store.status(ctx, "")
+	n, err := s.store.Status(ctx, "")
 	if err != nil {
 		return nil, err
 	}
@@ -96,7 +97,7 @@ func (s *maintenanceServer) MoveLeader(ctx context.Context, r *pb.MoveLeaderRequ
 	case i < 0:
 		return nil, rpctypes.ErrGRPCBadLeaderTransferee
 	}
-	if _, err := s.store.call(ctx, api.SubjectMoveLeader, &kvpb.MoveLeaderRequest{To: n.Members[i].Name}, new(kvpb.MoveLeaderResponse)); err != nil {
+	if _, err := s.store.Call(ctx, api.SubjectMoveLeader, &kvpb.MoveLeaderRequest{To: n.Members[i].Name}, new(kvpb.MoveLeaderResponse)); err != nil {
 		return nil, err
 	}
 	return &pb.MoveLeaderResponse{}, nil
@@ -104,7 +105,7 @@ func (s *maintenanceServer) MoveLeader(ctx context.Context, r *pb.MoveLeaderRequ
 
 // Downgrade checks what etcd checks. There is no older version to go back to.
 func (s *maintenanceServer) Downgrade(ctx context.Context, r *pb.DowngradeRequest) (*pb.DowngradeResponse, error) {
-	if err := s.store.authority().NeedRoot(ctx); err != nil {
+	if err := s.store.Authority().NeedRoot(ctx); err != nil {
 		return nil, err
 	}
 	switch r.Action {
@@ -113,7 +114,7 @@ func (s *maintenanceServer) Downgrade(ctx context.Context, r *pb.DowngradeReques
 		if target.Set(r.Version) != nil && target.Set(r.Version+".0") != nil {
 			return nil, rpctypes.ErrGRPCWrongDowngradeVersionFormat
 		}
-		if err := s.store.confirm(ctx, false); err != nil {
+		if err := s.store.Confirm(ctx, false); err != nil {
 			return nil, err
 		}
 		if target.Major != clusterVersion.Major || target.Minor != clusterVersion.Minor-1 {
@@ -121,7 +122,7 @@ func (s *maintenanceServer) Downgrade(ctx context.Context, r *pb.DowngradeReques
 		}
 		return nil, status.Errorf(codes.Unimplemented, "kvorum: downgrade is not supported: the store has no etcd version, and the gateway implements the API of %s", version.Cluster(clusterVersion.String()))
 	case pb.DowngradeRequest_CANCEL: // no downgrade to cancel is no error in etcd
-		h, err := s.store.headerNow(ctx)
+		h, err := s.store.HeaderNow(ctx)
 		if err != nil {
 			return nil, err
 		}
@@ -142,10 +143,10 @@ func (s *maintenanceServer) Hash(ctx context.Context, _ *pb.HashRequest) (*pb.Ha
 // HashKV hashes what can be read at a revision, unlike etcd not its history as
 // well. It is the same for the same state, whichever gateway and node answer.
 func (s *maintenanceServer) HashKV(ctx context.Context, r *pb.HashKVRequest) (*pb.HashKVResponse, error) {
-	if err := s.store.authority().NeedRoot(ctx); err != nil {
+	if err := s.store.Authority().NeedRoot(ctx); err != nil {
 		return nil, err
 	}
-	n, err := s.store.status(ctx, "")
+	n, err := s.store.Status(ctx, "")
 	if err != nil {
 		return nil, err
 	}

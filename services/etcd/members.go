@@ -17,6 +17,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/services/etcd/internal/authn"
 	"github.com/kvorum/kvorum/services/etcd/internal/convert"
+	"github.com/kvorum/kvorum/services/etcd/internal/store"
 )
 
 // memberPatience is how long the leader is asked for a change of the members
@@ -32,10 +33,10 @@ var errOldLeader = status.Error(codes.Unavailable, "kvorum: membership changes r
 
 // members are those that the leader knows.
 func (s *clusterServer) members(ctx context.Context) ([]*kvpb.Member, *pb.ResponseHeader, error) {
-	if err := s.store.confirm(ctx, false); err != nil { // it waits for a leader, and fails as every read does
+	if err := s.store.Confirm(ctx, false); err != nil { // it waits for a leader, and fails as every read does
 		return nil, nil, err
 	}
-	members, header, err := s.askMembers(ctx, 2*s.store.timing.Survey(), api.SubjectMemberList, &kvpb.MemberListRequest{})
+	members, header, err := s.askMembers(ctx, 2*s.store.Timing.Survey(), api.SubjectMemberList, &kvpb.MemberListRequest{})
 	switch api.KindOf(err) {
 	case api.KindUnknownOperation, api.KindUnavailable:
 		return nil, nil, errOldLeader // it leads, and does not answer this
@@ -45,7 +46,7 @@ func (s *clusterServer) members(ctx context.Context) ([]*kvpb.Member, *pb.Respon
 
 // latestMembers returns the leader's member list, if it answers at once.
 func (s *clusterServer) latestMembers(ctx context.Context) ([]*kvpb.Member, *pb.ResponseHeader, error) {
-	return s.askMembers(ctx, catchUpPatience, api.SubjectMemberList, &kvpb.MemberListRequest{})
+	return s.askMembers(ctx, store.CatchUpPatience, api.SubjectMemberList, &kvpb.MemberListRequest{})
 }
 
 // askMembers sends a request that is answered with the members.
@@ -53,12 +54,12 @@ func (s *clusterServer) askMembers(ctx context.Context, patience time.Duration, 
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	resp := new(kvpb.MembersResponse)
-	from, err := s.store.exchange(ctx, subject, req, resp)
+	from, err := s.store.Exchange(ctx, subject, req, resp)
 	if err != nil {
 		return nil, nil, err
 	}
-	s.store.learn(s.store.cluster.Load().id, resp.Members)
-	return resp.Members, s.store.header(from, 0), nil
+	s.store.LearnMembers(resp.Members)
+	return resp.Members, s.store.Header(from, 0), nil
 }
 
 // change is a change of the members.
@@ -79,15 +80,15 @@ type change struct {
 // have taken effect, as when the connected node was removed: then the member list decides.
 func (s *clusterServer) change(ctx context.Context, c change) ([]*kvpb.Member, *pb.ResponseHeader, error) {
 	// A cluster that is slow gets time for the checks and the change. One without a leader does not.
-	soon, cancel := context.WithTimeout(ctx, memberPatience+2*s.store.timing.Request())
+	soon, cancel := context.WithTimeout(ctx, memberPatience+2*s.store.Timing.Request())
 	defer cancel()
 	defer time.AfterFunc(memberPatience, func() {
-		if n, err := s.store.status(soon, ""); err != nil || !n.GetReady() {
+		if n, err := s.store.Status(soon, ""); err != nil || !n.GetReady() {
 			cancel()
 		}
 	}).Stop()
 	began, attempt := time.Now(), changeAttempt
-	if err := s.store.authority().NeedRoot(soon); authn.IsRefused(err) { // the leader authorizes as well, but etcd does it first
+	if err := s.store.Authority().NeedRoot(soon); authn.IsRefused(err) { // the leader authorizes as well, but etcd does it first
 		return nil, nil, err
 	}
 	var refusal error
@@ -139,17 +140,17 @@ func (c change) refused(err error) error {
 
 // inSync is etcd's check that a learner has nine tenths of the leader's log.
 func (s *clusterServer) inSync(ctx context.Context, id uint64) error {
-	v, err := s.store.survey(ctx)
+	v, err := s.store.Survey(ctx)
 	if err != nil {
 		return err
 	}
-	if m := find(v.teller().Members, id); m.GetStandby() { // the survey leaves it out
-		if n, err := s.store.status(ctx, m.Name); err == nil {
-			v.nodes = append(v.nodes, n)
+	if m := find(v.Teller().Members, id); m.GetStandby() { // the survey leaves it out
+		if n, err := s.store.Status(ctx, m.Name); err == nil {
+			v.Nodes = append(v.Nodes, n)
 		}
 	}
-	i := slices.IndexFunc(v.nodes, func(n *kvpb.StatusResponse) bool { return n.NodeId == id })
-	if i < 0 || v.leader == nil || 10*v.nodes[i].RaftIndex < 9*v.leader.RaftIndex {
+	i := slices.IndexFunc(v.Nodes, func(n *kvpb.StatusResponse) bool { return n.NodeId == id })
+	if i < 0 || v.Leader == nil || 10*v.Nodes[i].RaftIndex < 9*v.Leader.RaftIndex {
 		return rpctypes.ErrGRPCLearnerNotReady
 	}
 	return nil

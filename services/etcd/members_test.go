@@ -19,6 +19,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/services/etcd/internal/convert"
+	"github.com/kvorum/kvorum/services/etcd/internal/store"
 	"github.com/kvorum/kvorum/services/node"
 	"github.com/kvorum/kvorum/tests/harness"
 )
@@ -205,13 +206,13 @@ func TestMembersOfAnOldLeader(t *testing.T) {
 func TestHeadersOfNewNodes(t *testing.T) {
 	nodes := newFakeNodes(t)
 	c := mustconnect.Client(t, nodes.url)
-	s := &store{client: c}
-	must.OK(t, must.Err(s.status(t.Context(), "")))
+	s := &store.Store{Client: c}
+	must.OK(t, must.Err(s.Status(t.Context(), "")))
 	nodes.change(func(all []*kvpb.StatusResponse) {
 		all[0].Members = append(all[0].Members[1:], &kvpb.Member{Name: "node-4", Id: 14})
 	})
-	waittest.Until(t, "the id of a new node", func() bool { return s.header(client.Answerer{Node: "node-4"}, 1).MemberId == 14 })
-	if h := s.header(client.Answerer{Node: "node-1"}, 1); h.MemberId != 11 {
+	waittest.Until(t, "the id of a new node", func() bool { return s.Header(client.Answerer{Node: "node-4"}, 1).MemberId == 14 })
+	if h := s.Header(client.Answerer{Node: "node-1"}, 1); h.MemberId != 11 {
 		t.Errorf("of a node that was removed: %v", h)
 	}
 }

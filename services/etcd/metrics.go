@@ -18,13 +18,14 @@ import (
 	"github.com/kvorum/kvorum/libs/certs"
 	"github.com/kvorum/kvorum/libs/monitor"
 	"github.com/kvorum/kvorum/services/etcd/internal/mux"
+	"github.com/kvorum/kvorum/services/etcd/internal/store"
 )
 
 // metrics count calls by method. Names, labels and bounds are those of etcd.
 type metrics struct {
-	monitor *monitor.Monitor      // see expose
-	store   atomic.Pointer[store] // nil until a node has answered
-	methods map[string]*method    // by full name; complete before the first call
+	monitor *monitor.Monitor            // see expose
+	store   atomic.Pointer[store.Store] // nil until a node has answered
+	methods map[string]*method          // by full name; complete before the first call
 	bytes   mux.Traffic
 	leaders leaderCounter
 
@@ -104,7 +105,7 @@ func (m *metrics) ready(ctx context.Context) error {
 	if st == nil {
 		return errors.New("no node has responded yet")
 	}
-	if err := st.confirm(ctx, false); err != nil {
+	if err := st.Confirm(ctx, false); err != nil {
 		return errors.New(status.Convert(err).Message())
 	}
 	return nil

@@ -3,16 +3,12 @@ package etcd
 import (
 	"net"
 
-	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/svc"
 )
 
 // Behind a NATS hub, the store sees every request as made by the user of the hub's link, and
 // ignores tokens. So the gateway cannot tell its clients apart, and its listener must keep
 // strangers out.
-
-var errAnonymousLink = api.Errorf(api.KindUnavailable,
-	"the NATS hub or the store requires authentication: check --creds or the credentials in --nats, and that the hub's link logs in as a user")
 
 // checkHub rejects settings that would give the link's rights, or the gateway's key, to others.
 func (c *Config) checkHub() error {
@@ -29,12 +25,4 @@ func (c *Config) checkHub() error {
 		return svc.Usagef("behind a NATS hub, every etcd client acts as the user of the hub's link: listen on loopback, or use --client-cert-auth")
 	}
 	return nil
-}
-
-// unauthenticated explains why the store does not accept a gateway without a key.
-func unauthenticated(onHub bool) error {
-	if onHub {
-		return errAnonymousLink
-	}
-	return errKeyless
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/services/etcd/internal/budget"
 	"github.com/kvorum/kvorum/services/etcd/internal/convert"
+	"github.com/kvorum/kvorum/services/etcd/internal/store"
 )
 
 // rangeBytesMax bounds the keys and values of one answer to Range, which etcd
@@ -53,7 +54,7 @@ func (s *kvServer) gather(ctx context.Context, r *kvpb.RangeRequest) (*pb.RangeR
 
 // pages reads a range page by page, all as of the revision of the first one.
 type pages struct {
-	store *store
+	store *store.Store
 	next  *kvpb.RangeRequest
 	left  int64 // how many keys the limit still allows
 
@@ -67,7 +68,7 @@ type pages struct {
 
 // readPages begins a range. The first page has so many keys at most, 0 for no
 // bound of its own.
-func readPages(st *store, r *kvpb.RangeRequest, first int64) *pages {
+func readPages(st *store.Store, r *kvpb.RangeRequest, first int64) *pages {
 	p := &pages{store: st, next: r, left: r.Limit}
 	if p.left == 0 {
 		p.left = math.MaxInt64
@@ -86,11 +87,11 @@ func (p *pages) over() bool {
 
 // read gives the next page. The error is not one for the client yet.
 func (p *pages) read(ctx context.Context) ([]*mvccpb.KeyValue, error) {
-	reply, from, err := p.store.askPage(p.store.bounded(ctx), p.next)
+	reply, from, err := p.store.AskPage(p.store.Bounded(ctx), p.next)
 	if err != nil {
 		return nil, err
 	}
-	p.store.observe(from.ClusterUID, from.Revision)
+	p.store.Observe(from.ClusterUID, from.Revision)
 	if p.uid = cmp.Or(p.uid, from.ClusterUID); from.ClusterUID != "" && from.ClusterUID != p.uid {
 		return nil, api.Errorf(api.KindCompacted, "the store was set up anew or restored during the read")
 	}
@@ -99,7 +100,7 @@ func (p *pages) read(ctx context.Context) ([]*mvccpb.KeyValue, error) {
 		return nil, err
 	}
 	if p.header == nil {
-		p.header, p.count = p.store.header(from, from.Revision), page.Count
+		p.header, p.count = p.store.Header(from, from.Revision), page.Count
 	}
 	p.bytes = len(reply.Data)
 	p.more = page.More && len(page.KVs) > 0

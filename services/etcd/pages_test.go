@@ -17,6 +17,8 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/services/etcd/internal/budget"
+	"github.com/kvorum/kvorum/services/etcd/internal/store"
+	"github.com/kvorum/kvorum/services/etcd/internal/testkit"
 )
 
 const pageKeys = 12 // of pagingStore
@@ -48,7 +50,7 @@ func (s *pagingStore) answer(m *nats.Msg) *nats.Msg {
 		s.t.Error(err)
 	}
 	if s.pages = append(s.pages, r); len(s.pages) == s.lose {
-		return refusal(api.KindCompacted)
+		return testkit.Refusal(api.KindCompacted)
 	}
 	if s.late && r.MinRevision > 0 {
 		m.Reply = "" // nobody is answered
@@ -70,11 +72,11 @@ func (s *pagingStore) answer(m *nats.Msg) *nats.Msg {
 	}
 	resp.More = len(kvs) > n
 	resp.Kvs = kvs[:min(n, len(kvs))]
-	return answer(s.t, resp)
+	return testkit.Answer(s.t, resp)
 }
 
-func (s *pagingStore) start() *store {
-	return fakeStore(s.t, answers{api.SubjectRange: s.answer})
+func (s *pagingStore) start() *store.Store {
+	return fakeStore(s.t, testkit.Answers{api.SubjectRange: s.answer})
 }
 
 func keysOf(r *pb.RangeResponse) string {

@@ -58,5 +58,5 @@ func (l *leadership) cutOff() bool {
 		return false
 	}
 	lost := l.lost.Load()
-	return lost != nil && time.Since(*lost) >= l.store.timing.LeaderWait()
+	return lost != nil && time.Since(*lost) >= l.store.Timing.LeaderWait()
 }

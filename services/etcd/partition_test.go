@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/kvorum/kvorum/internal/testkit/must"
+	"github.com/kvorum/kvorum/services/etcd/internal/store"
 )
 
 // failingKV fails its first put with err, if that is set.
@@ -63,11 +64,11 @@ func TestClientRepeatsOnlyWritesWithoutEffect(t *testing.T) {
 func TestKeepAliveLeavesALeaderlessNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
-		l := &leadership{store: new(store), partitioned: func() bool { return false }, until: began.Add(time.Hour)}
+		l := &leadership{store: new(store.Store), partitioned: func() bool { return false }, until: began.Add(time.Hour)}
 		l.lost.Store(&began)
 		r := &renewer{sending: true, cutOff: l.cutOff}
 		_, err := r.renewed(t.Context(), must.Get(r.join(7)))
-		if !same(err, rpctypes.ErrGRPCTimeout) || time.Since(began) != l.store.timing.LeaderWait() {
+		if !same(err, rpctypes.ErrGRPCTimeout) || time.Since(began) != l.store.Timing.LeaderWait() {
 			t.Errorf("%v after %v", err, time.Since(began))
 		}
 	})

@@ -12,6 +12,7 @@ import (
 	"github.com/kvorum/kvorum/internal/programs/policy"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/services/etcd/internal/store"
 )
 
 // refusedPolicyPause is between reports to a node that refuses them, unless the gateway reconnects: a node of
@@ -30,12 +31,12 @@ func (c *Config) policy(name string) *kvpb.Policy {
 }
 
 // reportPolicy sends the policy of a gateway with a process of its own to a node, until ctx ends.
-func reportPolicy(ctx context.Context, cfg Config, st *store, id string, address net.Addr) {
+func reportPolicy(ctx context.Context, cfg Config, st *store.Store, id string, address net.Addr) {
 	host, _ := os.Hostname() // the address alone may do
 	var refused time.Time
 	var refusedOn uint64
 	for range wait.Every(ctx, policy.Interval) {
-		connection := st.client.Conn().Stats().Reconnects
+		connection := st.Client.Conn().Stats().Reconnects
 		if connection == refusedOn && time.Since(refused) < refusedPolicyPause {
 			continue
 		}

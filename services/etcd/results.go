@@ -24,7 +24,7 @@ import (
 func (s *kvServer) readTxn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, client.Answerer, error) {
 	counts, resp := proto.CloneOf(r), new(kvpb.TxnResponse)
 	countOnly(counts)
-	from, err := s.store.exchangeTxn(ctx, counts, resp)
+	from, err := s.store.ExchangeTxn(ctx, counts, resp)
 	if err != nil {
 		return nil, from, err
 	}

@@ -8,14 +8,15 @@ import (
 
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/services/etcd/internal/testkit"
 )
 
 // Results that the store left out are read as of the transaction's revision, not
 // as they are by then.
 func TestOmittedResults(t *testing.T) {
 	fake := &pagingStore{t: t}
-	kv := &kvServer{store: fakeStore(t, answers{api.SubjectRange: fake.answer, api.SubjectTxn: func(*nats.Msg) *nats.Msg {
-		return answer(t, &kvpb.TxnResponse{Revision: 11, ResultsOmitted: true})
+	kv := &kvServer{store: fakeStore(t, testkit.Answers{api.SubjectRange: fake.answer, api.SubjectTxn: func(*nats.Msg) *nats.Msg {
+		return testkit.Answer(t, &kvpb.TxnResponse{Revision: 11, ResultsOmitted: true})
 	}})}
 	key := []byte("1")
 	resp, err := kv.Txn(t.Context(), &pb.TxnRequest{
@@ -46,8 +47,8 @@ func TestOmittedResultsAroundWrites(t *testing.T) {
 		"a read of a delete": {[]*pb.RequestOp{read, del}, 0},
 	} {
 		fake := &pagingStore{t: t}
-		kv := &kvServer{store: fakeStore(t, answers{api.SubjectRange: fake.answer, api.SubjectTxn: func(*nats.Msg) *nats.Msg {
-			return answer(t, &kvpb.TxnResponse{Revision: 11, Succeeded: true, ResultsOmitted: true})
+		kv := &kvServer{store: fakeStore(t, testkit.Answers{api.SubjectRange: fake.answer, api.SubjectTxn: func(*nats.Msg) *nats.Msg {
+			return testkit.Answer(t, &kvpb.TxnResponse{Revision: 11, Succeeded: true, ResultsOmitted: true})
 		}})}
 		_, err := kv.Txn(t.Context(), &pb.TxnRequest{Success: c.ops})
 		if asked := fake.asked(); (err != nil) != (c.revision == 0) || err == nil && asked[0].Revision != c.revision {

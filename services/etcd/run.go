@@ -31,13 +31,11 @@ import (
 	"github.com/kvorum/kvorum/services/etcd/internal/convert"
 	"github.com/kvorum/kvorum/services/etcd/internal/httpgrpc"
 	"github.com/kvorum/kvorum/services/etcd/internal/mux"
+	"github.com/kvorum/kvorum/services/etcd/internal/store"
 	"github.com/kvorum/kvorum/services/etcd/internal/uploads"
 )
 
 const (
-	// receiveBytesMax bounds a request by default, etcd's bound: what it may write and as
-	// much again as it takes around that.
-	receiveBytesMax = api.MaxRequestBytes + 512<<10
 	// sendBytesMax: ranges come whole, however large.
 	sendBytesMax = 1<<31 - 1
 	// streamWorkers are goroutines that serve one call after the other. The stack of one that
@@ -92,15 +90,15 @@ func serve(ctx context.Context, cfg Config, l net.Listener) error {
 	if st == nil {
 		return nil // it was stopped before
 	}
-	defer st.client.Close()
+	defer st.Client.Close()
 	if cfg.NATSCerts != nil {
-		go cfg.NATSCerts.WatchClient(st.client.Conn())
+		go cfg.NATSCerts.WatchClient(st.Client.Conn())
 	}
 	if cfg.exposed != "" {
 		go warnIfOpen(ctx, st, cfg.exposed, cfg.Logger)
 	}
 	m.store.Store(st)
-	self, err := mux.NewLoop(st.receiveBytes(), sendBytesMax)
+	self, err := mux.NewLoop(st.ReceiveBytes(), sendBytesMax)
 	if err != nil {
 		return err
 	}
@@ -121,8 +119,8 @@ func serve(ctx context.Context, cfg Config, l net.Listener) error {
 }
 
 // tellReady logs once that the store behind the gateway serves.
-func tellReady(ctx context.Context, st *store, log *slog.Logger) {
-	for st.confirm(ctx, false) != nil {
+func tellReady(ctx context.Context, st *store.Store, log *slog.Logger) {
+	for st.Confirm(ctx, false) != nil {
 		if !wait.Sleep(ctx, time.Second) {
 			return
 		}
@@ -133,22 +131,22 @@ func tellReady(ctx context.Context, st *store, log *slog.Logger) {
 // connect waits until a node answers, however long that takes: the nodes may have
 // been started at the same time. It is nil if ctx ends before. Clients that connect
 // meanwhile wait as well.
-func connect(ctx context.Context, cfg Config) *store {
+func connect(ctx context.Context, cfg Config) *store.Store {
 	for ctx.Err() == nil {
 		c, err := client.Connect(ctx, cfg.NATS, cfg.connection()...)
 		if err == nil {
-			st := &store{client: c, keyed: cfg.Key != "", onHub: cfg.Hub.OnHub(), extraBytes: max(cfg.MaxRequestBytes-api.MaxRequestBytes, 0)}
-			st.timing = timing.Scale(cfg.ElectionTimeout)
+			st := &store.Store{Client: c, Keyed: cfg.Key != "", OnHub: cfg.Hub.OnHub(), ExtraBytes: max(cfg.MaxRequestBytes-api.MaxRequestBytes, 0)}
+			st.Timing = timing.Scale(cfg.ElectionTimeout)
 			if cfg.Node != nil {
-				st.node = c.Conn().ConnectedServerName()
+				st.Node = c.Conn().ConnectedServerName()
 			}
-			if _, err = st.status(ctx, ""); err == nil {
+			if _, err = st.Status(ctx, ""); err == nil {
 				return st
 			}
 			c.Close()
 		}
 		if kind := api.KindOf(err); kind == api.KindUnauthenticated || kind == api.KindLoginFailed && cfg.Key == "" && cfg.NATSCerts != nil {
-			err = unauthenticated(cfg.Hub.OnHub())
+			err = store.Unauthenticated(cfg.Hub.OnHub())
 		}
 		cfg.Logger.Warn("no node is reachable yet: retrying", "nats", svc.RedactURLs(cfg.NATS), "error", err)
 		wait.Sleep(ctx, connectPause)
@@ -170,25 +168,23 @@ type servers struct {
 }
 
 // newServers makes the servers of a gateway that listens at address.
-func newServers(cfg Config, st *store, m *metrics, self *mux.Loop, address net.Addr) (*servers, error) {
-	s := &servers{tls: mux.NewTerminator(cfg.TLS, cfg.AllowPlain, cfg.Logger), gone: cfg.Gone, health: health.NewServer(), watches: hub.New(newSource(st, cfg.Logger), cfg.Logger)}
-	st.id.log = cfg.Logger
-	st.id.watches.Store(s.watches)
+func newServers(cfg Config, st *store.Store, m *metrics, self *mux.Loop, address net.Addr) (*servers, error) {
+	s := &servers{tls: mux.NewTerminator(cfg.TLS, cfg.AllowPlain, cfg.Logger), gone: cfg.Gone, health: health.NewServer(), watches: st.NewHub(cfg.Logger)}
 	s.watches.ProgressBeforeCompaction = cfg.ProgressBeforeCompaction
 	s.calls.leader.store, s.calls.metrics = st, m
 	s.calls.leader.partitioned = cfg.Partitioned
-	s.calls.logins = authn.NewLogins(st.authority())
+	s.calls.logins = authn.NewLogins(st.Authority())
 	s.calls.clients = newClients(st)
 	memory := budget.MemoryBytes()
 	s.calls.admission, s.uploads = newAdmission(memory), newUploads(memory, st, m)
 	s.grpc = grpc.NewServer(s.calls.options()...)
-	s.mixed = httpgrpc.New(st.receiveBytes(), &m.bytes.Received, &m.bytes.Sent, s.calls.options()...)
+	s.mixed = httpgrpc.New(st.ReceiveBytes(), &m.bytes.Received, &m.bytes.Sent, s.calls.options()...)
 	pb.RegisterKVServer(s, &kvServer{store: st})
 	pb.RegisterLeaseServer(s, newLeaseServer(st, s.calls.leader.cutOff))
 	pb.RegisterWatchServer(s, &watchServer{store: st, hub: s.watches, clients: s.calls.clients, interval: cfg.ProgressInterval})
 	pb.RegisterClusterServer(s, &clusterServer{store: st, advertise: cfg.Advertise, address: address.String(), tls: cfg.TLS != nil, inside: cfg.Node != nil})
 	pb.RegisterMaintenanceServer(s, &maintenanceServer{store: st, log: cfg.Logger, snapshots: make(chan struct{}, snapshotsMax)})
-	pb.RegisterAuthServer(s, authn.NewServer(st.authority(), cfg.Logger, cfg.Key != ""))
+	pb.RegisterAuthServer(s, authn.NewServer(st.Authority(), cfg.Logger, cfg.Key != ""))
 	v3lockpb.RegisterLockServer(s, &lockServer{client: self.Client})
 	v3electionpb.RegisterElectionServer(s, &electionServer{client: self.Client})
 	grpc_health_v1.RegisterHealthServer(s, s.health)
@@ -218,7 +214,7 @@ func (s *servers) serve(ctx context.Context, l, self net.Listener) error {
 	wait.Go(port.Run)
 	wait.Go(func() { s.watches.Run(work) })
 	wait.Go(func() { s.calls.clients.Run(work) })
-	wait.Go(func() { s.calls.logins.FollowIssuers(work, s.calls.leader.store.issuersDigest) })
+	wait.Go(func() { s.calls.logins.FollowIssuers(work, s.calls.leader.store.IssuersDigest) })
 	wait.Go(func() { s.calls.watchLeader(work) })
 	wait.Go(func() { ended <- s.grpc.Serve(port.GRPC) })
 	wait.Go(func() { ended <- s.grpc.Serve(self) })

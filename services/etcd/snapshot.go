@@ -33,7 +33,7 @@ const (
 // never fails with Unavailable, which clientv3 would silently retry a hundred times.
 func (s *maintenanceServer) Snapshot(_ *pb.SnapshotRequest, stream pb.Maintenance_SnapshotServer) error {
 	ctx := stream.Context()
-	err := s.store.authority().NeedBackup(ctx)
+	err := s.store.Authority().NeedBackup(ctx)
 	var f *etcddb.File
 	if err == nil {
 		f, err = s.writeCurrent(ctx)
@@ -65,11 +65,11 @@ func (s *maintenanceServer) writeCurrent(ctx context.Context) (*etcddb.File, err
 // node authorizes the caller. If any reachable node leads, a current snapshot is possible, and
 // writeLocal returns cause instead.
 func (s *maintenanceServer) writeLocal(ctx context.Context, cause error) (*etcddb.File, error) {
-	v, err := s.store.survey(ctx)
-	if err != nil || v.leader != nil {
+	v, err := s.store.Survey(ctx)
+	if err != nil || v.Leader != nil {
 		return nil, cause
 	}
-	n := s.store.member(v)
+	n := s.store.Member(v)
 	if n.State == api.StateDamaged || n.State == api.StateRebuilding {
 		return nil, status.Errorf(codes.Unavailable, "there is no leader, and %s is %s", n.Node, n.State)
 	}
@@ -92,14 +92,14 @@ func (s *maintenanceServer) write(ctx context.Context, ask *kvpb.BackupRequest) 
 	if err != nil {
 		return nil, errSnapshot(err)
 	}
-	err = s.store.client.Backup(s.store.bounded(ctx), ask, func(page []byte) error {
+	err = s.store.Client.Backup(s.store.Bounded(ctx), ask, func(page []byte) error {
 		p := &kvpb.BackupPage{}
 		if err := proto.Unmarshal(page, p); err != nil {
 			return err
 		}
 		return errSnapshot(f.Add(p))
 	})
-	if err = s.store.refused(err); err == nil {
+	if err = s.store.Refused(err); err == nil {
 		_, err = f.Finish()
 		err = errSnapshot(err)
 	}

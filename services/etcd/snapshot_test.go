@@ -23,6 +23,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/auth"
 	"github.com/kvorum/kvorum/libs/etcddb"
+	"github.com/kvorum/kvorum/services/etcd/internal/testkit"
 )
 
 // A snapshot has all pages of one revision, although it had to begin over, and leaves no file.
@@ -33,7 +34,7 @@ func TestSnapshot(t *testing.T) {
 		return []*kvpb.KeyValue{{Key: []byte(key), Value: make([]byte, 100_000), CreateRevision: mod, ModRevision: mod, Version: 1}}
 	}
 	tries := 0
-	s := &maintenanceServer{snapshots: make(chan struct{}, snapshotsMax), store: fakeStore(t, answers{api.SubjectBackup: func(m *nats.Msg) *nats.Msg {
+	s := &maintenanceServer{snapshots: make(chan struct{}, snapshotsMax), store: fakeStore(t, testkit.Answers{api.SubjectBackup: func(m *nats.Msg) *nats.Msg {
 		ask := &kvpb.BackupRequest{}
 		if err := proto.Unmarshal(m.Data, ask); err != nil {
 			t.Error(err)
@@ -41,11 +42,11 @@ func TestSnapshot(t *testing.T) {
 		switch {
 		case len(ask.Next) == 0:
 			tries++
-			return answer(t, &kvpb.BackupPage{Revision: int64(7 + tries), Count: 2, Kvs: kv("a", 5), Next: []byte("b")})
+			return testkit.Answer(t, &kvpb.BackupPage{Revision: int64(7 + tries), Count: 2, Kvs: kv("a", 5), Next: []byte("b")})
 		case tries == 1:
-			return refusal(api.KindCompacted)
+			return testkit.Refusal(api.KindCompacted)
 		}
-		return answer(t, &kvpb.BackupPage{Revision: ask.Revision, Kvs: kv(string(ask.Next), 6)})
+		return testkit.Answer(t, &kvpb.BackupPage{Revision: ask.Revision, Kvs: kv(string(ask.Next), 6)})
 	}})}
 	file := filepath.Join(t.TempDir(), "db")
 	f, err := os.Create(file)
@@ -70,20 +71,20 @@ func TestSnapshotFallback(t *testing.T) {
 		page          *nats.Msg
 		want          codes.Code
 	}{
-		"no leader":    {"", api.StateWhole, answer(t, &kvpb.BackupPage{Revision: 42}), codes.OK},
-		"a leader":     {"node-1", api.StateWhole, answer(t, &kvpb.BackupPage{Revision: 42}), codes.FailedPrecondition},
-		"damaged node": {"", api.StateDamaged, answer(t, &kvpb.BackupPage{Revision: 42}), codes.FailedPrecondition},
-		"denied":       {"", api.StateWhole, refusal(api.KindPermissionDenied), codes.PermissionDenied},
+		"no leader":    {"", api.StateWhole, testkit.Answer(t, &kvpb.BackupPage{Revision: 42}), codes.OK},
+		"a leader":     {"node-1", api.StateWhole, testkit.Answer(t, &kvpb.BackupPage{Revision: 42}), codes.FailedPrecondition},
+		"damaged node": {"", api.StateDamaged, testkit.Answer(t, &kvpb.BackupPage{Revision: 42}), codes.FailedPrecondition},
+		"denied":       {"", api.StateWhole, testkit.Refusal(api.KindPermissionDenied), codes.PermissionDenied},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			node := answer(t, &kvpb.StatusResponse{Node: "node-1", Leader: c.leader, State: c.state, Revision: 42})
-			st := fakeStore(t, answers{
+			node := testkit.Answer(t, &kvpb.StatusResponse{Node: "node-1", Leader: c.leader, State: c.state, Revision: 42})
+			st := fakeStore(t, testkit.Answers{
 				api.SubjectStatus:   func(*nats.Msg) *nats.Msg { return node },
-				api.SubjectAuthList: func(*nats.Msg) *nats.Msg { return refusal(api.KindNoLeader) },
+				api.SubjectAuthList: func(*nats.Msg) *nats.Msg { return testkit.Refusal(api.KindNoLeader) },
 				api.SubjectBackup: func(m *nats.Msg) *nats.Msg {
 					if ask := new(kvpb.BackupRequest); proto.Unmarshal(m.Data, ask) != nil || ask.Revision != 42 {
-						return refusal(api.KindBadRequest)
+						return testkit.Refusal(api.KindBadRequest)
 					}
 					return c.page
 				},

@@ -22,6 +22,7 @@ import (
 	"github.com/kvorum/kvorum/libs/certs/authority"
 	"github.com/kvorum/kvorum/services/etcd/internal/authn"
 	"github.com/kvorum/kvorum/services/etcd/internal/mux"
+	"github.com/kvorum/kvorum/services/etcd/internal/store"
 )
 
 // TestTLS: gRPC and HTTP share the port as without it, and a certificate is a login.
@@ -127,7 +128,7 @@ func checkProxy(t *testing.T, address string, user *tls.Config) {
 	watch, err := pb.NewWatchClient(conn).Watch(ctx)
 	must.OK(t, err)
 	// A stream may receive more in all than one message may hold.
-	create := &pb.WatchCreateRequest{Key: []byte("a"), Filters: make([]pb.WatchCreateRequest_FilterType, receiveBytesMax/4)}
+	create := &pb.WatchCreateRequest{Key: []byte("a"), Filters: make([]pb.WatchCreateRequest_FilterType, store.ReceiveBytesMax/4)}
 	for range 6 {
 		must.OK(t, watch.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: create}}))
 		if resp, err := watch.Recv(); err != nil || !resp.Created || resp.Canceled {

@@ -21,11 +21,12 @@ import (
 	"github.com/kvorum/kvorum/services/etcd/internal/authn"
 	"github.com/kvorum/kvorum/services/etcd/internal/clients"
 	"github.com/kvorum/kvorum/services/etcd/internal/convert"
+	"github.com/kvorum/kvorum/services/etcd/internal/store"
 )
 
 // watchServer is the Watch service.
 type watchServer struct {
-	store    *store
+	store    *store.Store
 	hub      *hub.Hub
 	clients  *clients.Registry
 	interval time.Duration // see Config.ProgressInterval
@@ -36,7 +37,7 @@ type watchServer struct {
 type watchStream struct {
 	*hub.Stream
 	hub     *hub.Hub
-	store   *store
+	store   *store.Store
 	rpc     grpc.BidiStreamingServer[pb.WatchRequest, pb.WatchResponse]
 	counted *clients.Stream
 
@@ -108,10 +109,10 @@ func (w *watchStream) create(ctx context.Context, r *pb.WatchCreateRequest) erro
 		spec.NoPut = spec.NoPut || f == pb.WatchCreateRequest_NOPUT
 		spec.NoDelete = spec.NoDelete || f == pb.WatchCreateRequest_NODELETE
 	}
-	w.store.verifyAfterReconnect(ctx)
+	w.store.VerifyAfterReconnect(ctx)
 	spec.Generation = w.hub.Generation()
 	// While users do not count, only who has logged in costs a question.
-	if users := w.hub.Users(); users != 0 || client.TokenOf(ctx) != "" || w.store.guarded.Load() {
+	if users := w.hub.Users(); users != 0 || client.TokenOf(ctx) != "" || w.store.Guarded.Load() {
 		refusal, err := w.may(ctx, spec.Key, spec.End)
 		if w.authorized && needsLogin(refusal) {
 			return errLoginEnded
@@ -134,11 +135,11 @@ func (w *watchStream) create(ctx context.Context, r *pb.WatchCreateRequest) erro
 // may tells, in etcd's words, why the caller may not read a range, if he may not.
 func (w *watchStream) may(ctx context.Context, key, end string) (refusal string, err error) {
 	ask := &kvpb.RangeRequest{Key: []byte(key), RangeEnd: []byte(end), CountOnly: true}
-	if _, err = w.store.call(ctx, api.SubjectRange, ask, new(kvpb.RangeResponse)); authn.IsRefused(err) {
+	if _, err = w.store.Call(ctx, api.SubjectRange, ask, new(kvpb.RangeResponse)); authn.IsRefused(err) {
 		return err.Error(), nil
 	}
 	if err == nil && client.TokenOf(ctx) == "" {
-		w.store.guarded.Store(false)
+		w.store.Guarded.Store(false)
 	}
 	return "", err
 }
@@ -163,8 +164,8 @@ func (w *watchStream) tell(ctx context.Context) error {
 		if m.Kind == hub.Canceled && needsLogin(m.Refused) {
 			return errLoginEnded
 		}
-		w.store.observeHub(m)
-		header := w.store.headerAt(0)
+		w.store.ObserveHub(m)
+		header := w.store.HeaderAt(0)
 		header.Revision = m.Revision
 		r := &pb.WatchResponse{Header: header, WatchId: m.Watch, CancelReason: m.Refused, CompactRevision: m.Compacted,
 			Created: m.Kind == hub.Created, Canceled: m.Kind == hub.Canceled || m.Refused != ""}
@@ -183,7 +184,7 @@ func (w *watchStream) tell(ctx context.Context) error {
 func (w *watchStream) events(ctx context.Context, r *pb.WatchResponse, m hub.Message) error {
 	fragmentBytes := 0
 	if m.Fragment {
-		fragmentBytes = w.store.receiveBytes()
+		fragmentBytes = w.store.ReceiveBytes()
 	}
 	var unsent error
 	err := m.Batch.Send(ctx, fragmentBytes, func(wire [][]byte, fragment bool) error {

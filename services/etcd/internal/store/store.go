@@ -1,4 +1,7 @@
-package etcd
+// Package store is the gateway's connection to the nodes. It makes the headers of responses, and ensures
+// that no response is older than an earlier one (fresh.go). It forgets its revisions when the cluster is
+// set up anew or restored (identity.go).
+package store
 
 import (
 	"cmp"
@@ -20,18 +23,18 @@ import (
 	"github.com/kvorum/kvorum/services/etcd/internal/convert"
 )
 
-// store is the gateway's connection to Kvorum. Its status is asked for before
+// Store is the gateway's connection to Kvorum. Its status is asked for before
 // anything else: headers need to know the members, and no write may fail for that.
-type store struct {
-	client *client.Client
-	timing timing.Scale
-	keyed  bool   // see Config.Key
-	onHub  bool   // all clients act as the user of the hub's link
-	node   string // the name of the node in whose process the gateway runs; "" if it has its own
-	// extraBytes is how far Config.MaxRequestBytes is above its default.
-	extraBytes int
-	// guarded: users count, as somebody was told last. It only tells whether to ask.
-	guarded  atomic.Bool
+type Store struct {
+	Client *client.Client
+	Timing timing.Scale
+	Keyed  bool   // the gateway has a key for the nodes
+	OnHub  bool   // all clients act as the user of the hub's link
+	Node   string // the name of the node in whose process the gateway runs; "" if it has its own
+	// ExtraBytes is how far --max-request-bytes is above its default.
+	ExtraBytes int
+	// Guarded: users count, as somebody was told last. It only tells whether to ask.
+	Guarded  atomic.Bool
 	id       identity
 	cluster  atomic.Pointer[cluster]
 	learning atomic.Bool                     // the members are being asked for
@@ -50,35 +53,41 @@ type cluster struct {
 	members map[string]uint64 // ids by name
 }
 
-// requestBytes bounds a write, receiveBytes any request.
-func (s *store) requestBytes() int { return api.MaxRequestBytes + s.extraBytes }
-func (s *store) receiveBytes() int { return receiveBytesMax + s.extraBytes }
+// ReceiveBytesMax bounds a request by default, etcd's bound: what it may write and as
+// much again as it takes around that.
+const ReceiveBytesMax = api.MaxRequestBytes + 512<<10
+
+// RequestBytes bounds a write.
+func (s *Store) RequestBytes() int { return api.MaxRequestBytes + s.ExtraBytes }
+
+// ReceiveBytes bounds any request.
+func (s *Store) ReceiveBytes() int { return ReceiveBytesMax + s.ExtraBytes }
 
 // physicalCompactionTimeout replaces the request timeout, which in etcd does not limit the wait for the disk.
 const physicalCompactionTimeout = 5 * time.Minute
 
-// exchange sends a message of the contract. It takes no longer than etcd would,
+// Exchange sends a message of the contract. It takes no longer than etcd would,
 // whatever deadline the client has.
-func (s *store) exchange(ctx context.Context, subject string, req, resp proto.Message) (client.Answerer, error) {
-	limited := s.bounded(ctx)
+func (s *Store) Exchange(ctx context.Context, subject string, req, resp proto.Message) (client.Answerer, error) {
+	limited := s.Bounded(ctx)
 	if compact, _ := req.(*kvpb.CompactRequest); compact.GetPhysical() {
 		var cancel context.CancelFunc
 		limited, cancel = context.WithTimeout(ctx, physicalCompactionTimeout)
 		defer cancel()
 	}
-	from, err := s.client.Exchange(limited, subject, req, resp)
-	s.observe(from.ClusterUID, from.Revision)
+	from, err := s.Client.Exchange(limited, subject, req, resp)
+	s.Observe(from.ClusterUID, from.Revision)
 	s.raiseFor(from.ClusterUID, &s.revision, from.Revision)
 	if subject == api.SubjectRange || subject == api.SubjectLeaseKeepAlive {
-		err = readError(err)
+		err = ReadError(err)
 	}
-	return from, s.refused(err)
+	return from, s.Refused(err)
 }
 
-// bounded has a call of the client end after the request timeout at the latest. The client sees to
+// Bounded has a call of the client end after the request timeout at the latest. The client sees to
 // that for calls without a deadline, and needs no timer for it where the first attempt succeeds.
-func (s *store) bounded(ctx context.Context) context.Context {
-	if d, ok := ctx.Deadline(); ok && time.Until(d) > s.timing.Request() {
+func (s *Store) Bounded(ctx context.Context) context.Context {
+	if d, ok := ctx.Deadline(); ok && time.Until(d) > s.Timing.Request() {
 		return noDeadline{ctx}
 	}
 	return ctx
@@ -89,10 +98,10 @@ type noDeadline struct{ context.Context }
 
 func (noDeadline) Deadline() (time.Time, bool) { return time.Time{}, false }
 
-// call sends a message of the contract and gives the header of the response to
+// Call sends a message of the contract and gives the header of the response to
 // it. The error is one for the client.
-func (s *store) call(ctx context.Context, subject string, req, resp proto.Message) (*pb.ResponseHeader, error) {
-	from, err := s.exchange(ctx, subject, req, resp)
+func (s *Store) Call(ctx context.Context, subject string, req, resp proto.Message) (*pb.ResponseHeader, error) {
+	from, err := s.Exchange(ctx, subject, req, resp)
 	if err != nil {
 		return nil, convert.Error(ctx, err)
 	}
@@ -100,22 +109,22 @@ func (s *store) call(ctx context.Context, subject string, req, resp proto.Messag
 		s.raiseFor(from.ClusterUID, &s.compactedByClient, r.Compacted)
 		s.raiseFor(from.ClusterUID, &s.compacted, r.Compacted)
 	}
-	return s.header(from, from.Revision), nil
+	return s.Header(from, from.Revision), nil
 }
 
-// send is call for a request that has its key in the subject and an answer
+// Send is call for a request that has its key in the subject and an answer
 // without a body.
-func (s *store) send(ctx context.Context, m *nats.Msg) (*pb.ResponseHeader, error) {
-	_, from, err := s.client.Send(s.bounded(ctx), m)
+func (s *Store) Send(ctx context.Context, m *nats.Msg) (*pb.ResponseHeader, error) {
+	_, from, err := s.Client.Send(s.Bounded(ctx), m)
 	if err != nil {
-		return nil, convert.Error(ctx, s.refused(err))
+		return nil, convert.Error(ctx, s.Refused(err))
 	}
-	s.observe(from.ClusterUID, from.Revision)
-	return s.header(from, from.Revision), nil
+	s.Observe(from.ClusterUID, from.Revision)
+	return s.Header(from, from.Revision), nil
 }
 
-// header is the header of a response that a node gave.
-func (s *store) header(from client.Answerer, revision int64) *pb.ResponseHeader {
+// Header is the header of a response that a node gave.
+func (s *Store) Header(from client.Answerer, revision int64) *pb.ResponseHeader {
 	s.raiseFor(from.ClusterUID, &s.revision, revision)
 	if last := s.answerer.Load(); last.Node != from.Node || last.Term != from.Term {
 		s.answerer.Store(&client.Answerer{Node: from.Node, Term: from.Term})
@@ -124,27 +133,27 @@ func (s *store) header(from client.Answerer, revision int64) *pb.ResponseHeader 
 	id, known := c.members[from.Node]
 	if !known && s.learning.CompareAndSwap(false, true) { // it has joined since
 		go func() {
-			_, _ = s.status(context.Background(), "") // the next header tries again
+			_, _ = s.Status(context.Background(), "") // the next header tries again
 			s.learning.Store(false)
 		}()
 	}
 	return &pb.ResponseHeader{ClusterId: c.id, MemberId: id, Revision: revision, RaftTerm: from.Term}
 }
 
-// headerAt is the header of a response that no node gave just now: the last
+// HeaderAt is the header of a response that no node gave just now: the last
 // answer's, with another revision.
-func (s *store) headerAt(revision int64) *pb.ResponseHeader {
-	return s.header(*s.answerer.Load(), revision)
+func (s *Store) HeaderAt(revision int64) *pb.ResponseHeader {
+	return s.Header(*s.answerer.Load(), revision)
 }
 
-// status asks a node for its status. If none is named, it asks the one that the gateway runs in or
+// Status asks a node for its status. If none is named, it asks the one that the gateway runs in or
 // is connected to, and behind a hub all of them, because a request for any node can go to one that hangs.
-func (s *store) status(ctx context.Context, node string) (*kvpb.StatusResponse, error) {
-	if node = cmp.Or(node, s.node); node != "" {
+func (s *Store) Status(ctx context.Context, node string) (*kvpb.StatusResponse, error) {
+	if node = cmp.Or(node, s.Node); node != "" {
 		return s.askStatus(ctx, node)
 	}
 	var known []string
-	switch c, near := s.cluster.Load(), s.client.Conn().ConnectedServerName(); {
+	switch c, near := s.cluster.Load(), s.Client.Conn().ConnectedServerName(); {
 	case c == nil || near == "":
 	case c.members[near] != 0:
 		known = []string{near}
@@ -158,11 +167,11 @@ func (s *store) status(ctx context.Context, node string) (*kvpb.StatusResponse, 
 		}
 		return askAny(ctx)
 	}
-	return hedge(ctx, s.timing.Survey()/3, askKnown, askAny)
+	return hedge(ctx, s.Timing.Survey()/3, askKnown, askAny)
 }
 
 // firstStatus asks nodes at the same time. It returns nil if none answers.
-func (s *store) firstStatus(ctx context.Context, nodes []string) *kvpb.StatusResponse {
+func (s *Store) firstStatus(ctx context.Context, nodes []string) *kvpb.StatusResponse {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	answers := make(chan *kvpb.StatusResponse, len(nodes))
@@ -182,16 +191,16 @@ func (s *store) firstStatus(ctx context.Context, nodes []string) *kvpb.StatusRes
 
 // askStatus asks a node, or any if none is named, and learns who the members are. It asks for
 // the gateway itself, whoever calls.
-func (s *store) askStatus(ctx context.Context, node string) (*kvpb.StatusResponse, error) {
+func (s *Store) askStatus(ctx context.Context, node string) (*kvpb.StatusResponse, error) {
 	subject := api.SubjectStatus
 	if node != "" {
 		subject += "." + node
 	}
 	resp := new(kvpb.StatusResponse)
-	if _, err := s.exchange(client.Acting(ctx, ""), subject, &kvpb.StatusRequest{}, resp); err != nil {
+	if _, err := s.Exchange(client.Acting(ctx, ""), subject, &kvpb.StatusRequest{}, resp); err != nil {
 		return nil, convert.Error(ctx, err)
 	}
-	s.observe(resp.ClusterUid, resp.Revision) // older nodes have it only here
+	s.Observe(resp.ClusterUid, resp.Revision) // older nodes have it only here
 	s.raiseFor(resp.ClusterUid, &s.revision, resp.Revision)
 	s.learn(resp.ClusterId, resp.Members)
 	s.urls.Store(resp.Node, resp.EtcdUrls)
@@ -201,7 +210,7 @@ func (s *store) askStatus(ctx context.Context, node string) (*kvpb.StatusRespons
 
 // learn notes who the members are. Those that were some keep their ids: the last answer
 // may be theirs.
-func (s *store) learn(id uint64, members []*kvpb.Member) {
+func (s *Store) learn(id uint64, members []*kvpb.Member) {
 	c := &cluster{id: id, members: make(map[string]uint64, len(members))}
 	if last := s.cluster.Load(); last != nil {
 		maps.Copy(c.members, last.members)
@@ -210,4 +219,14 @@ func (s *store) learn(id uint64, members []*kvpb.Member) {
 		c.members[m.Name] = m.Id
 	}
 	s.cluster.Store(c)
+}
+
+// LearnMembers notes a member list that a node has returned.
+func (s *Store) LearnMembers(members []*kvpb.Member) { s.learn(s.cluster.Load().id, members) }
+
+// URLs returns the addresses at which a node speaks etcd's API itself, as of its last status.
+func (s *Store) URLs(node string) []string {
+	stored, _ := s.urls.Load(node)
+	urls, _ := stored.([]string)
+	return urls
 }

@@ -1,4 +1,4 @@
-package etcd
+package store
 
 import (
 	"log/slog"
@@ -7,30 +7,32 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/internal/testkit/waittest"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/services/etcd/hub"
+	"github.com/kvorum/kvorum/services/etcd/internal/testkit"
 )
 
-func (s *store) setRevisions(revision int64) {
+func (s *Store) setRevisions(revision int64) {
 	s.revision.Store(revision)
 	s.compacted.Store(revision)
 	s.compactedByClient.Store(revision)
 }
 
-func (s *store) revisions() [3]int64 {
+func (s *Store) revisions() [3]int64 {
 	return [3]int64{s.revision.Load(), s.compacted.Load(), s.compactedByClient.Load()}
 }
 
 func TestAnotherUIDResetsRevisions(t *testing.T) {
-	s := new(store)
+	s := new(Store)
 	s.setRevisions(50)
-	s.observe("old", 40)
+	s.Observe("old", 40)
 	if got := s.revisions(); got != [3]int64{50, 50, 50} {
 		t.Errorf("after the first UID: %v", got)
 	}
-	s.observe("new", 3)
+	s.Observe("new", 3)
 	s.raiseFor("new", &s.revision, 3)
 	s.raiseFor("old", &s.revision, 51) // a late reply
 	if got := s.revisions(); got != [3]int64{3, 0, 0} {
@@ -39,10 +41,10 @@ func TestAnotherUIDResetsRevisions(t *testing.T) {
 }
 
 // storeWithoutUID has seen revision 50. Its node's status is behind that, and a linearizable read returns current.
-func storeWithoutUID(t *testing.T, current int) *store {
+func storeWithoutUID(t *testing.T, current int) *Store {
 	t.Helper()
-	s := fakeStore(t, answers{api.SubjectRange: func(*nats.Msg) *nats.Msg {
-		m := answer(t, &kvpb.RangeResponse{Revision: int64(current)})
+	s := fakeStore(t, testkit.Answers{api.SubjectRange: func(*nats.Msg) *nats.Msg {
+		m := testkit.Answer(t, &kvpb.RangeResponse{Revision: int64(current)})
 		m.Header.Set(api.HeaderRevision, strconv.Itoa(current))
 		return m
 	}})
@@ -54,7 +56,7 @@ func storeWithoutUID(t *testing.T, current int) *store {
 
 func TestLaggingNodeIsNotAnotherStore(t *testing.T) {
 	s := storeWithoutUID(t, 50)
-	s.verify(testContext(t))
+	s.verify(waittest.Context(t))
 	if got := s.revisions(); got != [3]int64{50, 50, 50} || s.id.generation() != 0 {
 		t.Errorf("revisions %v in generation %d", got, s.id.generation())
 	}
@@ -63,13 +65,31 @@ func TestLaggingNodeIsNotAnotherStore(t *testing.T) {
 func TestLowerRevisionIsAnotherStore(t *testing.T) {
 	s := storeWithoutUID(t, 12)
 	waittest.Until(t, "the reset", func() bool {
-		s.observe("", 12)
+		s.Observe("", 12)
 		return s.id.generation() > 0
 	})
 	// Late results from the old store change nothing.
 	s.replaced(0, 12)
-	s.observeHub(hub.Message{Revision: 51})
+	s.ObserveHub(hub.Message{Revision: 51})
 	if got := s.revisions(); got[0] > 12 || got[1] != 0 || got[2] != 0 || s.id.generation() != 1 {
 		t.Errorf("revisions %v in generation %d", got, s.id.generation())
 	}
+}
+
+func TestRevisionsOfStatusDoNotGoBack(t *testing.T) {
+	s := new(Store)
+	s.revision.Store(7)
+	for _, c := range []struct{ node, want int64 }{{6, 7}, {8, 8}, {7, 8}} {
+		if h := s.StatusHeader(&kvpb.StatusResponse{Revision: c.node}); h.Revision != c.want {
+			t.Errorf("a node at revision %d tells %d, want %d", c.node, h.Revision, c.want)
+		}
+	}
+}
+
+// fakeStore is a store whose only node answers as told.
+func fakeStore(t testing.TB, told testkit.Answers) *Store {
+	t.Helper()
+	s := &Store{Client: testkit.Connect(t, told)}
+	must.OK(t, must.Err(s.Status(t.Context(), "")))
+	return s
 }

@@ -1,4 +1,4 @@
-package etcd
+package store
 
 import (
 	"context"
@@ -20,12 +20,12 @@ import (
 // client. The node that serves a serializable read may lag, so the request names the revision to wait for, or
 // becomes linearizable. Without a quorum it then fails rather than return stale data.
 
-// catchUpPatience is how long a serializable read waits for its node to have what
+// CatchUpPatience is how long a serializable read waits for its node to have what
 // this gateway has seen, before it is also sent as a linearizable one. The first answer counts.
-const catchUpPatience = 500 * time.Millisecond
+const CatchUpPatience = 500 * time.Millisecond
 
 // Seen returns the newest revision and compaction that were returned to a client.
-func (s *store) Seen() (revision, compacted int64) {
+func (s *Store) Seen() (revision, compacted int64) {
 	return s.revision.Load(), s.compacted.Load()
 }
 
@@ -34,23 +34,23 @@ func raise(a *atomic.Int64, to int64) {
 	}
 }
 
-// refused records the compaction in an error for a client, so that it is never taken back. If the nodes reject
+// Refused records the compaction in an error for a client, so that it is never taken back. If the nodes reject
 // the gateway itself, that is not the client's fault.
-func (s *store) refused(err error) error {
+func (s *Store) Refused(err error) error {
 	if e, ok := errors.AsType[*api.Error](err); ok {
 		raise(&s.compacted, e.Compacted)
 		if e.Kind == api.KindUnauthenticated {
-			s.guarded.Store(true)
-			if !s.keyed {
-				return unauthenticated(s.onHub)
+			s.Guarded.Store(true)
+			if !s.Keyed {
+				return Unauthenticated(s.OnHub)
 			}
 		}
 	}
 	return err
 }
 
-// readError is the error of a read or a renewal. Without a leader, clients expect a timeout.
-func readError(err error) error {
+// ReadError is the error of a read or a renewal. Without a leader, clients expect a timeout.
+func ReadError(err error) error {
 	if api.KindOf(err) == api.KindNoLeader {
 		return api.Errorf(api.KindTimeout, "%v", err)
 	}
@@ -59,20 +59,20 @@ func readError(err error) error {
 
 var errKeyless = api.Errorf(api.KindUnavailable, "authentication is enabled, and this gateway is not authenticated: start it with --secret-file")
 
-// askPage asks for a page of a range.
-func (s *store) askPage(ctx context.Context, r *kvpb.RangeRequest) (*nats.Msg, client.Answerer, error) {
+// AskPage asks for a page of a range.
+func (s *Store) AskPage(ctx context.Context, r *kvpb.RangeRequest) (*nats.Msg, client.Answerer, error) {
 	revision, compacted := s.Seen()
 	if !r.Serializable || r.MinRevision != 0 { // that of another page
-		reply, from, err := s.client.Ask(ctx, api.SubjectRange, r)
-		return reply, from, readError(s.refused(err))
+		reply, from, err := s.Client.Ask(ctx, api.SubjectRange, r)
+		return reply, from, ReadError(s.Refused(err))
 	}
 	if isGone(r, compacted) { // a node authorizes the caller first, and may be of another store
 		count := &kvpb.RangeRequest{Key: r.Key, RangeEnd: r.RangeEnd, CountOnly: true, Serializable: true}
-		_, from, err := s.client.Ask(ctx, api.SubjectRange, count)
+		_, from, err := s.Client.Ask(ctx, api.SubjectRange, count)
 		if err != nil {
-			return nil, client.Answerer{}, s.refused(err)
+			return nil, client.Answerer{}, s.Refused(err)
 		}
-		s.observe(from.ClusterUID, from.Revision)
+		s.Observe(from.ClusterUID, from.Revision)
 		revision, compacted = s.Seen()
 	}
 	if isGone(r, compacted) {
@@ -86,21 +86,21 @@ func (s *store) askPage(ctx context.Context, r *kvpb.RangeRequest) (*nats.Msg, c
 		return func(ctx context.Context) (page, error) {
 			fresh := proto.CloneOf(r)
 			fresh.Serializable, fresh.MinRevision = serializable, minRevision
-			reply, from, err := s.client.Ask(ctx, api.SubjectRange, fresh)
+			reply, from, err := s.Client.Ask(ctx, api.SubjectRange, fresh)
 			return page{reply, from}, err
 		}
 	}
-	p, err := hedge(ctx, catchUpPatience, ask(true, revision), ask(false, 0))
-	return p.reply, p.from, readError(s.refused(err))
+	p, err := hedge(ctx, CatchUpPatience, ask(true, revision), ask(false, 0))
+	return p.reply, p.from, ReadError(s.Refused(err))
 }
 
 func isGone(r *kvpb.RangeRequest, compacted int64) bool {
 	return r.Revision > 0 && r.Revision < compacted
 }
 
-// exchangeTxn sends a transaction. One of serializable reads cannot name a revision to wait for, so a stale
+// ExchangeTxn sends a transaction. One of serializable reads cannot name a revision to wait for, so a stale
 // reply is discarded.
-func (s *store) exchangeTxn(ctx context.Context, r *pb.TxnRequest, resp *kvpb.TxnResponse) (client.Answerer, error) {
+func (s *Store) ExchangeTxn(ctx context.Context, r *pb.TxnRequest, resp *kvpb.TxnResponse) (client.Answerer, error) {
 	req := convert.TxnRequest(r)
 	revision, compacted := s.Seen()
 	gone := false
@@ -108,14 +108,14 @@ func (s *store) exchangeTxn(ctx context.Context, r *pb.TxnRequest, resp *kvpb.Tx
 		eachRange(req, func(r *kvpb.RangeRequest) { gone = gone || isGone(r, compacted) })
 	}
 	if !gone {
-		from, err := s.exchange(ctx, api.SubjectTxn, req, resp)
+		from, err := s.Exchange(ctx, api.SubjectTxn, req, resp)
 		old := err == nil && from.Revision < revision || api.KindOf(err) == api.KindFutureRevision
 		if !old || !convert.ReadOnly(r) {
 			return from, err
 		}
 	}
 	eachRange(req, func(r *kvpb.RangeRequest) { r.Serializable = false })
-	return s.exchange(ctx, api.SubjectTxn, req, resp)
+	return s.Exchange(ctx, api.SubjectTxn, req, resp)
 }
 
 // eachRange calls f for all ranges of a transaction, of either branch.
@@ -129,4 +129,15 @@ func eachRange(t *kvpb.TxnRequest, f func(*kvpb.RangeRequest)) {
 			}
 		}
 	}
+}
+
+var errAnonymousLink = api.Errorf(api.KindUnavailable,
+	"the NATS hub or the store requires authentication: check --creds or the credentials in --nats, and that the hub's link logs in as a user")
+
+// Unauthenticated explains why the store does not accept a gateway without a key.
+func Unauthenticated(onHub bool) error {
+	if onHub {
+		return errAnonymousLink
+	}
+	return errKeyless
 }

@@ -1,4 +1,4 @@
-package etcd
+package store
 
 import (
 	"context"
@@ -10,34 +10,34 @@ import (
 	"github.com/kvorum/kvorum/services/etcd/internal/authn"
 )
 
-// authority returns the nodes as package authn uses them.
-func (s *store) authority() authn.Authority {
-	return authn.Authority{Store: authStore{s}, OnHub: s.onHub}
+// Authority returns the nodes as package authn uses them.
+func (s *Store) Authority() authn.Authority {
+	return authn.Authority{Store: authStore{s}, OnHub: s.OnHub}
 }
 
-// issuersDigest identifies the issuers of workload tokens that the nearest node accepts.
-func (s *store) issuersDigest(ctx context.Context) (string, error) {
-	n, err := s.status(ctx, "")
+// IssuersDigest identifies the issuers of workload tokens that the nearest node accepts.
+func (s *Store) IssuersDigest(ctx context.Context) (string, error) {
+	n, err := s.Status(ctx, "")
 	return n.GetIssuersDigest(), err
 }
 
 // authStore implements authn.Store.
-type authStore struct{ store *store }
+type authStore struct{ store *Store }
 
 func (s authStore) Exchange(ctx context.Context, subject string, req, resp proto.Message) (client.Answerer, error) {
-	return s.store.exchange(ctx, subject, req, resp)
+	return s.store.Exchange(ctx, subject, req, resp)
 }
 
 func (s authStore) Call(ctx context.Context, subject string, req, resp proto.Message) (*pb.ResponseHeader, error) {
-	return s.store.call(ctx, subject, req, resp)
+	return s.store.Call(ctx, subject, req, resp)
 }
 
 func (s authStore) Header(from client.Answerer) *pb.ResponseHeader {
-	return s.store.header(from, from.Revision)
+	return s.store.Header(from, from.Revision)
 }
 
 func (s authStore) HeaderNow(ctx context.Context) (*pb.ResponseHeader, error) {
-	return s.store.headerNow(ctx)
+	return s.store.HeaderNow(ctx)
 }
 
-func (s authStore) ExpectUsers() { s.store.guarded.Store(true) }
+func (s authStore) ExpectUsers() { s.store.Guarded.Store(true) }

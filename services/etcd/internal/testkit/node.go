@@ -1,4 +1,5 @@
-package etcd
+// Package testkit provides a fake node for the tests of the gateway.
+package testkit
 
 import (
 	"testing"
@@ -14,11 +15,11 @@ import (
 	"github.com/kvorum/kvorum/libs/natsbus"
 )
 
-// answers are what a node says on some subjects.
-type answers map[string]func(*nats.Msg) *nats.Msg
+// Answers are what a node says on some subjects.
+type Answers map[string]func(*nats.Msg) *nats.Msg
 
-// answer is what a node says that has done as asked.
-func answer(t testing.TB, m proto.Message) *nats.Msg {
+// Answer is what a node says that has done as asked.
+func Answer(t testing.TB, m proto.Message) *nats.Msg {
 	body, err := proto.Marshal(m)
 	if err != nil {
 		t.Error(err)
@@ -26,16 +27,17 @@ func answer(t testing.TB, m proto.Message) *nats.Msg {
 	return &nats.Msg{Header: nats.Header{api.HeaderNode: {"node-1"}, api.HeaderTerm: {"3"}, api.HeaderRevision: {"12"}}, Data: body}
 }
 
-func refusal(kind api.Kind) *nats.Msg {
+// Refusal is an error reply.
+func Refusal(kind api.Kind) *nats.Msg {
 	e := api.Errorf(kind, "refused")
 	return &nats.Msg{Header: e.Header(), Data: e.Body()}
 }
 
-// fakeBus is a bus without nodes, and a connection to answer in their place.
-func fakeBus(t testing.TB) (url string, nc *nats.Conn) {
+// Bus is a bus without nodes, and a connection to answer in their place.
+func Bus(t testing.TB) (url string, nc *nats.Conn) {
 	t.Helper()
 	bus, err := natsbus.StartClient(natsbus.ClientConfig{Name: "node-1", Listen: "127.0.0.1:0",
-		RouteListen: "127.0.0.1:0", ClusterName: "kvorum", Secret: testSecret,
+		RouteListen: "127.0.0.1:0", ClusterName: "kvorum", Secret: "a-secret-of-this-test",
 		Login: func(natsbus.Credentials) (natsbus.Client, error) { return natsbus.Client{}, nil }})
 	if err != nil {
 		t.Fatal(err)
@@ -47,16 +49,16 @@ func fakeBus(t testing.TB) (url string, nc *nats.Conn) {
 	return bus.URL(), nc
 }
 
-// fakeStore is a store whose only node answers as told.
-func fakeStore(t testing.TB, told answers) *store {
+// Connect returns a client whose only node answers as told.
+func Connect(t testing.TB, told Answers) *client.Client {
 	t.Helper()
-	url, nc := fakeBus(t)
-	status := answer(t, &kvpb.StatusResponse{Node: "node-1", ClusterId: 1, Term: 3, Members: []*kvpb.Member{{Name: "node-1", Id: 2}}})
+	url, nc := Bus(t)
+	status := Answer(t, &kvpb.StatusResponse{Node: "node-1", ClusterId: 1, Term: 3, Members: []*kvpb.Member{{Name: "node-1", Id: 2}}})
 	if told[api.SubjectStatus] == nil {
 		told[api.SubjectStatus] = func(*nats.Msg) *nats.Msg { return status }
 	}
 	if told[api.SubjectAuthList] == nil {
-		told[api.SubjectAuthList] = func(*nats.Msg) *nats.Msg { return refusal(api.KindRoleNotFound) }
+		told[api.SubjectAuthList] = func(*nats.Msg) *nats.Msg { return Refusal(api.KindRoleNotFound) }
 	}
 	for subject, say := range told {
 		if _, err := nc.Subscribe(subject, func(m *nats.Msg) { _ = m.RespondMsg(say(m)) }); err != nil {
@@ -66,9 +68,5 @@ func fakeStore(t testing.TB, told answers) *store {
 	if err := nc.Flush(); err != nil {
 		t.Fatal(err)
 	}
-	s := &store{client: mustconnect.Client(t, url, client.Timeout(timing.Scale(0).Request()))}
-	if _, err := s.status(t.Context(), ""); err != nil {
-		t.Fatal(err)
-	}
-	return s
+	return mustconnect.Client(t, url, client.Timeout(timing.Scale(0).Request()))
 }

@@ -1,4 +1,4 @@
-package etcd
+package store
 
 import (
 	"context"
@@ -50,7 +50,7 @@ func (s source) noRecentEvents(ctx context.Context, key, end string, from, compa
 // before from. A missing key proves nothing: it may have been deleted.
 func (s source) keyOlderThan(ctx context.Context, key string, from, compacted int64) (bool, error) {
 	resp := new(kvpb.RangeResponse)
-	_, err := s.exchange(ctx, api.SubjectRange, &kvpb.RangeRequest{
+	_, err := s.Exchange(ctx, api.SubjectRange, &kvpb.RangeRequest{
 		Key: []byte(key), Revision: compacted, MinRevision: compacted, Serializable: true, KeysOnly: true,
 	}, resp)
 	return err == nil && len(resp.Kvs) == 1 && resp.Kvs[0].ModRevision < from, err

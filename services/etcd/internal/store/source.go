@@ -1,4 +1,4 @@
-package etcd
+package store
 
 import (
 	"context"
@@ -15,7 +15,7 @@ import (
 
 // source is the store as the watches follow it.
 type source struct {
-	*store
+	*Store
 	log *slog.Logger
 	// following is for the polls of the hub itself, whose events the nodes keep across a compaction.
 	following feed.Conn
@@ -23,19 +23,23 @@ type source struct {
 
 var _ hub.Passer = source{}
 
-func newSource(st *store, log *slog.Logger) source {
-	return source{store: st, log: log, following: feed.Named(st.client, "gateway "+rand.Text())}
+// NewHub returns the hub of the gateway's watches, which is reset when the store is replaced. Call it once.
+func (s *Store) NewHub(log *slog.Logger) *hub.Hub {
+	watches := hub.New(source{Store: s, log: log, following: feed.Named(s.Client, "gateway "+rand.Text())}, log)
+	s.id.log = log
+	s.id.watches.Store(watches)
+	return watches
 }
 
 // Revision is one that some node has reached.
 func (s source) Revision(ctx context.Context) (revision int64, users uint64, err error) {
 	n := new(kvpb.StatusResponse)
-	if err := s.client.Call(ctx, api.SubjectStatus, &kvpb.StatusRequest{}, n); err != nil {
+	if err := s.Client.Call(ctx, api.SubjectStatus, &kvpb.StatusRequest{}, n); err != nil {
 		return 0, 0, err
 	}
-	s.observe(n.ClusterUid, n.Revision)
+	s.Observe(n.ClusterUid, n.Revision)
 	auth := new(kvpb.AuthStatusResponse)
-	err = s.client.Call(ctx, api.SubjectAuthStatus, &kvpb.AuthStatusRequest{}, auth)
+	err = s.Client.Call(ctx, api.SubjectAuthStatus, &kvpb.AuthStatusRequest{}, auth)
 	switch {
 	case api.KindOf(err) == api.KindUnknownOperation: // a node that knows no users
 		err = nil
@@ -50,7 +54,7 @@ func (s source) Follow(ctx context.Context, after api.Position, handle func(*kvp
 	generation := s.id.generation()
 	f.PrevKV, f.ClusterUID = true, s.id.known()
 	err := f.Follow(ctx, func(p *kvpb.FeedResponse) error {
-		s.observe(p.ClusterUid, p.Revision)
+		s.Observe(p.ClusterUid, p.Revision)
 		s.answerer.Store(&client.Answerer{Node: p.Node, Term: p.Term})
 		return handle(p)
 	})
@@ -63,7 +67,7 @@ func (s source) Follow(ctx context.Context, after api.Position, handle func(*kvp
 // Page asks for the gateway itself: the hub sees to it that a client may read what it gets.
 func (s source) Page(ctx context.Context, r *kvpb.FeedRequest) (*kvpb.FeedResponse, error) {
 	resp := new(kvpb.FeedResponse)
-	if err := s.client.Call(client.Acting(ctx, ""), api.SubjectFeed, r, resp); err != nil {
+	if err := s.Client.Call(client.Acting(ctx, ""), api.SubjectFeed, r, resp); err != nil {
 		return nil, err
 	}
 	return s.identified(resp)
@@ -72,7 +76,7 @@ func (s source) Page(ctx context.Context, r *kvpb.FeedRequest) (*kvpb.FeedRespon
 // FollowPage implements hub.Passer. The leader knows the gateway's position first.
 func (s source) FollowPage(ctx context.Context, r *kvpb.FeedRequest) (resp *kvpb.FeedResponse, err error) {
 	for _, subject := range []string{feed.Public.First, feed.Public.Second} {
-		limited, cancel := context.WithTimeout(ctx, s.timing.Request())
+		limited, cancel := context.WithTimeout(ctx, s.Timing.Request())
 		resp, err = feed.Ask(limited, s.following, subject, r)
 		cancel()
 		switch kind := api.KindOf(err); {
@@ -87,7 +91,7 @@ func (s source) FollowPage(ctx context.Context, r *kvpb.FeedRequest) (resp *kvpb
 
 // identified passes on a page if it is known to which store it belongs.
 func (s source) identified(resp *kvpb.FeedResponse) (*kvpb.FeedResponse, error) {
-	if s.observe(resp.ClusterUid, resp.Revision); resp.ClusterUid == "" && s.id.known() != "" {
+	if s.Observe(resp.ClusterUid, resp.Revision); resp.ClusterUid == "" && s.id.known() != "" {
 		return nil, api.Errorf(api.KindUnavailable, "node %s does not know the cluster's UID", resp.Node)
 	}
 	return resp, nil

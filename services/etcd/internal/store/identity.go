@@ -1,4 +1,4 @@
-package etcd
+package store
 
 import (
 	"context"
@@ -42,8 +42,8 @@ func (id *identity) generation() uint64 {
 	return 0
 }
 
-// observe takes the UID and the revision of a reply, before anything else is done with it.
-func (s *store) observe(uid string, revision int64) {
+// Observe takes the UID and the revision of a reply, before anything else is done with it.
+func (s *Store) Observe(uid string, revision int64) {
 	switch {
 	case uid == "" && revision > 0 && revision < s.revision.Load():
 		s.suspect()
@@ -58,7 +58,7 @@ func (s *store) observe(uid string, revision int64) {
 }
 
 // forget drops what is known of the last store. The new one is at a revision. id.mu is locked.
-func (s *store) forget(revision int64) {
+func (s *Store) forget(revision int64) {
 	forget := func() {
 		s.revision.Store(0)
 		s.compacted.Store(0)
@@ -71,12 +71,12 @@ func (s *store) forget(revision int64) {
 	}
 	watches.Reset(revision, forget)
 	s.id.log.Warn("the store was set up anew or restored: all watches are canceled", "revision", revision)
-	go s.status(context.Background(), "") //nolint:errcheck // for the ids in headers, which any later status updates too
+	go s.Status(context.Background(), "") //nolint:errcheck // for the ids in headers, which any later status updates too
 }
 
 // replaced forgets the store for one whose UID is unknown, unless that has happened since a
 // generation of the hub.
-func (s *store) replaced(generation uint64, revision int64) {
+func (s *Store) replaced(generation uint64, revision int64) {
 	s.id.mu.Lock()
 	defer s.id.mu.Unlock()
 	if s.id.generation() == generation {
@@ -86,7 +86,7 @@ func (s *store) replaced(generation uint64, revision int64) {
 }
 
 // raiseFor raises a revision, unless the reply is from an earlier store.
-func (s *store) raiseFor(uid string, a *atomic.Int64, to int64) {
+func (s *Store) raiseFor(uid string, a *atomic.Int64, to int64) {
 	if to <= a.Load() {
 		return
 	}
@@ -97,8 +97,8 @@ func (s *store) raiseFor(uid string, a *atomic.Int64, to int64) {
 	}
 }
 
-// observeHub raises the revision for a message of the hub, unless that is from an earlier store.
-func (s *store) observeHub(m hub.Message) {
+// ObserveHub raises the revision for a message of the hub, unless that is from an earlier store.
+func (s *Store) ObserveHub(m hub.Message) {
 	if m.Revision <= s.revision.Load() {
 		return
 	}
@@ -110,16 +110,16 @@ func (s *store) observeHub(m hub.Message) {
 }
 
 // suspect verifies the store in the background.
-func (s *store) suspect() {
+func (s *Store) suspect() {
 	last, now := s.id.verified.Load(), time.Now().UnixNano()
 	if s.id.watches.Load() != nil && time.Duration(now-last).Abs() >= verifyEvery && s.id.verified.CompareAndSwap(last, now) {
 		go s.verify(context.Background())
 	}
 }
 
-// verifyAfterReconnect verifies the store if the connection is a new one.
-func (s *store) verifyAfterReconnect(ctx context.Context) {
-	if n := s.client.Conn().Stats().Reconnects; n != s.id.reconnects.Load() {
+// VerifyAfterReconnect verifies the store if the connection is a new one.
+func (s *Store) VerifyAfterReconnect(ctx context.Context) {
+	if n := s.Client.Conn().Stats().Reconnects; n != s.id.reconnects.Load() {
 		s.verify(ctx)
 		s.id.reconnects.Store(n)
 	}
@@ -127,15 +127,15 @@ func (s *store) verifyAfterReconnect(ctx context.Context) {
 
 // verify asks a node for the store's UID. A store without one has been replaced if a
 // linearizable read returns a lower revision than an earlier reply did.
-func (s *store) verify(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(client.Acting(ctx, ""), s.timing.Survey())
+func (s *Store) verify(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(client.Acting(ctx, ""), s.Timing.Survey())
 	defer cancel()
 	generation := s.id.generation()
 	seen := s.revision.Load()
-	if n, err := s.status(ctx, ""); err != nil || n.ClusterUid != "" || n.Revision >= seen {
+	if n, err := s.Status(ctx, ""); err != nil || n.ClusterUid != "" || n.Revision >= seen {
 		return
 	}
-	now, err := s.client.Exchange(ctx, api.SubjectRange, &kvpb.RangeRequest{Key: []byte{0}, CountOnly: true}, new(kvpb.RangeResponse))
+	now, err := s.Client.Exchange(ctx, api.SubjectRange, &kvpb.RangeRequest{Key: []byte{0}, CountOnly: true}, new(kvpb.RangeResponse))
 	if err == nil && now.Revision < seen {
 		s.replaced(generation, now.Revision)
 	}
