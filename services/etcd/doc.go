@@ -15,8 +15,6 @@
 //	lease.go      the Lease service; keepalive.go shares renewals among streams
 //	watch.go      the Watch service, on package hub, which follows the store
 //	lock.go       Lock and Election, on etcd's own client-side recipes
-//	cluster.go    the Cluster service, with endpoints.go; members.go changes the members, after etcd's own
-//	              checks in reconfigure.go
 //	maintenance.go: what the nodes report about themselves
 //	snapshot.go   a database of etcd, made of the store's backup
 //	http.go       version and the JSON form of the API; with health.go and exposition.go

@@ -82,3 +82,7 @@ func (f *fakeNodes) reconfigure(m *nats.Msg, req proto.Message, how func([]*kvpb
 	})
 	return answer
 }
+
+func find(members []*kvpb.Member, id uint64) *kvpb.Member {
+	return members[slices.IndexFunc(members, func(m *kvpb.Member) bool { return m.Id == id })]
+}

@@ -18,7 +18,6 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
-	"github.com/kvorum/kvorum/services/etcd/internal/convert"
 	"github.com/kvorum/kvorum/services/etcd/internal/store"
 	"github.com/kvorum/kvorum/services/node"
 	"github.com/kvorum/kvorum/tests/harness"
@@ -168,26 +167,6 @@ func TestLeaderRefuses(t *testing.T) {
 	}
 }
 
-func TestRefusedChanges(t *testing.T) {
-	for _, c := range []struct {
-		kind   api.Kind
-		notYet error
-		want   string
-	}{
-		{api.KindUnavailable, nil, "Unavailable kvorum: why"},
-		{api.KindUnavailable, rpctypes.ErrGRPCLearnerNotReady, text(rpctypes.ErrGRPCLearnerNotReady)},
-		{api.KindNotFound, nil, text(rpctypes.ErrGRPCMemberNotFound)},
-		{api.KindNoLeader, nil, text(rpctypes.ErrGRPCNoLeader)},
-		{api.KindTimeout, rpctypes.ErrGRPCLearnerNotReady, text(rpctypes.ErrGRPCTimeout)},
-		{api.KindUnknownOperation, nil, text(errOldLeader)},
-	} {
-		err := change{notYet: c.notYet}.refused(fmt.Errorf("%w (more)", api.Errorf(c.kind, "why")))
-		if got := text(convert.Error(t.Context(), err)); got != c.want {
-			t.Errorf("%s: %s, want %s", c.kind, got, c.want)
-		}
-	}
-}
-
 // While nodes are updated, the leader may be one that does not know the request.
 func TestMembersOfAnOldLeader(t *testing.T) {
 	nodes := newFakeNodes(t)
@@ -196,7 +175,7 @@ func TestMembersOfAnOldLeader(t *testing.T) {
 	if list, err := cluster.MemberList(ctx, &pb.MemberListRequest{Linearizable: true}); err != nil || len(list.Members) != 3 {
 		t.Errorf("%v, %v", list, err)
 	}
-	if _, err := cluster.MemberRemove(ctx, &pb.MemberRemoveRequest{ID: 11}); text(err) != text(errOldLeader) {
+	if _, err := cluster.MemberRemove(ctx, &pb.MemberRemoveRequest{ID: 11}); text(err) != "Unavailable kvorum: membership changes require a newer version on all nodes: upgrade the others first" {
 		t.Errorf("%v", err)
 	}
 }

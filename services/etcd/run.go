@@ -28,6 +28,7 @@ import (
 	"github.com/kvorum/kvorum/services/etcd/hub"
 	"github.com/kvorum/kvorum/services/etcd/internal/authn"
 	"github.com/kvorum/kvorum/services/etcd/internal/budget"
+	"github.com/kvorum/kvorum/services/etcd/internal/cluster"
 	"github.com/kvorum/kvorum/services/etcd/internal/convert"
 	"github.com/kvorum/kvorum/services/etcd/internal/httpgrpc"
 	"github.com/kvorum/kvorum/services/etcd/internal/mux"
@@ -182,7 +183,7 @@ func newServers(cfg Config, st *store.Store, m *metrics, self *mux.Loop, address
 	pb.RegisterKVServer(s, &kvServer{store: st})
 	pb.RegisterLeaseServer(s, newLeaseServer(st, s.calls.leader.cutOff))
 	pb.RegisterWatchServer(s, &watchServer{store: st, hub: s.watches, clients: s.calls.clients, interval: cfg.ProgressInterval})
-	pb.RegisterClusterServer(s, &clusterServer{store: st, advertise: cfg.Advertise, address: address.String(), tls: cfg.TLS != nil, inside: cfg.Node != nil})
+	pb.RegisterClusterServer(s, &cluster.Server{Store: st, Advertise: cfg.Advertise, Address: address.String(), TLS: cfg.TLS != nil, Inside: cfg.Node != nil})
 	pb.RegisterMaintenanceServer(s, &maintenanceServer{store: st, log: cfg.Logger, snapshots: make(chan struct{}, snapshotsMax)})
 	pb.RegisterAuthServer(s, authn.NewServer(st.Authority(), cfg.Logger, cfg.Key != ""))
 	v3lockpb.RegisterLockServer(s, &lockServer{client: self.Client})

@@ -1,4 +1,4 @@
-package etcd
+package cluster
 
 import (
 	"cmp"
@@ -32,11 +32,11 @@ const (
 var errOldLeader = status.Error(codes.Unavailable, "kvorum: membership changes require a newer version on all nodes: upgrade the others first")
 
 // members are those that the leader knows.
-func (s *clusterServer) members(ctx context.Context) ([]*kvpb.Member, *pb.ResponseHeader, error) {
-	if err := s.store.Confirm(ctx, false); err != nil { // it waits for a leader, and fails as every read does
+func (s *Server) members(ctx context.Context) ([]*kvpb.Member, *pb.ResponseHeader, error) {
+	if err := s.Store.Confirm(ctx, false); err != nil { // it waits for a leader, and fails as every read does
 		return nil, nil, err
 	}
-	members, header, err := s.askMembers(ctx, 2*s.store.Timing.Survey(), api.SubjectMemberList, &kvpb.MemberListRequest{})
+	members, header, err := s.askMembers(ctx, 2*s.Store.Timing.Survey(), api.SubjectMemberList, &kvpb.MemberListRequest{})
 	switch api.KindOf(err) {
 	case api.KindUnknownOperation, api.KindUnavailable:
 		return nil, nil, errOldLeader // it leads, and does not answer this
@@ -45,21 +45,21 @@ func (s *clusterServer) members(ctx context.Context) ([]*kvpb.Member, *pb.Respon
 }
 
 // latestMembers returns the leader's member list, if it answers at once.
-func (s *clusterServer) latestMembers(ctx context.Context) ([]*kvpb.Member, *pb.ResponseHeader, error) {
+func (s *Server) latestMembers(ctx context.Context) ([]*kvpb.Member, *pb.ResponseHeader, error) {
 	return s.askMembers(ctx, store.CatchUpPatience, api.SubjectMemberList, &kvpb.MemberListRequest{})
 }
 
 // askMembers sends a request that is answered with the members.
-func (s *clusterServer) askMembers(ctx context.Context, patience time.Duration, subject string, req proto.Message) ([]*kvpb.Member, *pb.ResponseHeader, error) {
+func (s *Server) askMembers(ctx context.Context, patience time.Duration, subject string, req proto.Message) ([]*kvpb.Member, *pb.ResponseHeader, error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	resp := new(kvpb.MembersResponse)
-	from, err := s.store.Exchange(ctx, subject, req, resp)
+	from, err := s.Store.Exchange(ctx, subject, req, resp)
 	if err != nil {
 		return nil, nil, err
 	}
-	s.store.LearnMembers(resp.Members)
-	return resp.Members, s.store.Header(from, 0), nil
+	s.Store.LearnMembers(resp.Members)
+	return resp.Members, s.Store.Header(from, 0), nil
 }
 
 // change is a change of the members.
@@ -78,17 +78,17 @@ type change struct {
 // change makes a membership change that etcd would accept, and returns the members after it. If the leader
 // refuses, etcd's checks are repeated; if they pass, the rule is Kvorum's own. A request without a reply may
 // have taken effect, as when the connected node was removed: then the member list decides.
-func (s *clusterServer) change(ctx context.Context, c change) ([]*kvpb.Member, *pb.ResponseHeader, error) {
+func (s *Server) change(ctx context.Context, c change) ([]*kvpb.Member, *pb.ResponseHeader, error) {
 	// A cluster that is slow gets time for the checks and the change. One without a leader does not.
-	soon, cancel := context.WithTimeout(ctx, memberPatience+2*s.store.Timing.Request())
+	soon, cancel := context.WithTimeout(ctx, memberPatience+2*s.Store.Timing.Request())
 	defer cancel()
 	defer time.AfterFunc(memberPatience, func() {
-		if n, err := s.store.Status(soon, ""); err != nil || !n.GetReady() {
+		if n, err := s.Store.Status(soon, ""); err != nil || !n.GetReady() {
 			cancel()
 		}
 	}).Stop()
 	began, attempt := time.Now(), changeAttempt
-	if err := s.store.Authority().NeedRoot(soon); authn.IsRefused(err) { // the leader authorizes as well, but etcd does it first
+	if err := s.Store.Authority().NeedRoot(soon); authn.IsRefused(err) { // the leader authorizes as well, but etcd does it first
 		return nil, nil, err
 	}
 	var refusal error
@@ -139,13 +139,13 @@ func (c change) refused(err error) error {
 }
 
 // inSync is etcd's check that a learner has nine tenths of the leader's log.
-func (s *clusterServer) inSync(ctx context.Context, id uint64) error {
-	v, err := s.store.Survey(ctx)
+func (s *Server) inSync(ctx context.Context, id uint64) error {
+	v, err := s.Store.Survey(ctx)
 	if err != nil {
 		return err
 	}
 	if m := find(v.Teller().Members, id); m.GetStandby() { // the survey leaves it out
-		if n, err := s.store.Status(ctx, m.Name); err == nil {
+		if n, err := s.Store.Status(ctx, m.Name); err == nil {
 			v.Nodes = append(v.Nodes, n)
 		}
 	}

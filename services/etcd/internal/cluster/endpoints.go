@@ -1,4 +1,4 @@
-package etcd
+package cluster
 
 import (
 	"cmp"
@@ -19,13 +19,13 @@ import (
 
 // list is the members as etcd has them: by id, and without client URLs where no node has
 // taken its place. A standby has none either: not all clients skip learners.
-func (s *clusterServer) list(ctx context.Context, members []*kvpb.Member) (all []*pb.Member) {
+func (s *Server) list(ctx context.Context, members []*kvpb.Member) (all []*pb.Member) {
 	here := s.clientURLs(ctx)
 	for _, m := range members {
 		listed := &pb.Member{ID: m.Id, Name: m.Name, PeerURLs: []string{peerURL(m)}, IsLearner: m.Learner}
 		if m.Name != "" && !m.Standby {
 			listed.ClientURLs = here
-			if own := s.store.URLs(m.Name); s.inside && len(own) > 0 {
+			if own := s.Store.URLs(m.Name); s.Inside && len(own) > 0 {
 				listed.ClientURLs = own
 			}
 		}
@@ -38,11 +38,11 @@ func (s *clusterServer) list(ctx context.Context, members []*kvpb.Member) (all [
 // clientURLs are the advertised ones, else the address at which the client has
 // reached the gateway, as the client calls it: between them there may be a port that
 // is forwarded, or a name that stands for several gateways.
-func (s *clusterServer) clientURLs(ctx context.Context) []string {
-	if len(s.advertise) > 0 {
-		return s.advertise
+func (s *Server) clientURLs(ctx context.Context) []string {
+	if len(s.Advertise) > 0 {
+		return s.Advertise
 	}
-	at := s.address
+	at := s.Address
 	if p, ok := peer.FromContext(ctx); ok {
 		if here, ok := p.LocalAddr.(*net.TCPAddr); ok {
 			at = here.String()
@@ -56,7 +56,7 @@ func (s *clusterServer) clientURLs(ctx context.Context) []string {
 			}
 		}
 	}
-	if s.tls {
+	if s.TLS {
 		return []string{"https://" + at}
 	}
 	return []string{"http://" + at}

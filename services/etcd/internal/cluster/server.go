@@ -1,4 +1,6 @@
-package etcd
+// Package cluster implements etcd's Cluster service. It changes the members (members.go) after etcd's own
+// checks (reconfigure.go), and lists them with their client URLs (endpoints.go).
+package cluster
 
 import (
 	"cmp"
@@ -17,42 +19,42 @@ import (
 	"github.com/kvorum/kvorum/services/etcd/internal/store"
 )
 
-// clusterServer is the Cluster service. Members are the storage nodes.
-type clusterServer struct {
-	store     *store.Store
-	advertise []string // see Config
-	address   string   // where the gateway listens
-	tls       bool
-	inside    bool // it runs in a node
+// Server is the Cluster service. Members are the storage nodes.
+type Server struct {
+	Store     *store.Store
+	Advertise []string // the client URLs to list; none: where the client has reached the gateway
+	Address   string   // where the gateway listens
+	TLS       bool
+	Inside    bool // it runs in a node
 	pb.UnsafeClusterServer
 }
 
 // MemberList asks the leader, who knows the members first. Where it need not be
 // linearizable, it does without one; but while there is a leader, clients see what they
 // have changed.
-func (s *clusterServer) MemberList(ctx context.Context, r *pb.MemberListRequest) (*pb.MemberListResponse, error) {
+func (s *Server) MemberList(ctx context.Context, r *pb.MemberListRequest) (*pb.MemberListResponse, error) {
 	ask := s.latestMembers
 	if r.Linearizable {
 		ask = s.members
 	}
 	members, header, err := ask(ctx)
-	if err == nil && s.inside {
-		_, _ = s.store.Survey(ctx) // who does not tell its URLs now has those of before
+	if err == nil && s.Inside {
+		_, _ = s.Store.Survey(ctx) // who does not tell its URLs now has those of before
 	}
 	if err = convert.Error(ctx, err); err == nil || authn.IsRefused(err) || r.Linearizable && !errors.Is(err, errOldLeader) {
 		return &pb.MemberListResponse{Header: header, Members: s.list(ctx, members)}, err
 	}
-	n, err := s.store.Status(ctx, "")
+	n, err := s.Store.Status(ctx, "")
 	if err != nil {
 		return nil, err
 	}
-	header = s.store.StatusHeader(n)
+	header = s.Store.StatusHeader(n)
 	header.Revision = 0 // as in etcd
 	return &pb.MemberListResponse{Header: header, Members: s.list(ctx, n.Members)}, nil
 }
 
 // MemberAdd keeps a place for the node that joins with this peer address.
-func (s *clusterServer) MemberAdd(ctx context.Context, r *pb.MemberAddRequest) (*pb.MemberAddResponse, error) {
+func (s *Server) MemberAdd(ctx context.Context, r *pb.MemberAddRequest) (*pb.MemberAddResponse, error) {
 	urls, err := types.NewURLs(r.PeerURLs)
 	if err != nil {
 		return nil, rpctypes.ErrGRPCMemberBadURLs
@@ -77,7 +79,7 @@ func (s *clusterServer) MemberAdd(ctx context.Context, r *pb.MemberAddRequest) (
 	return resp, nil
 }
 
-func (s *clusterServer) MemberRemove(ctx context.Context, r *pb.MemberRemoveRequest) (*pb.MemberRemoveResponse, error) {
+func (s *Server) MemberRemove(ctx context.Context, r *pb.MemberRemoveRequest) (*pb.MemberRemoveResponse, error) {
 	members, header, err := s.change(ctx, change{
 		subject:    api.SubjectMemberRemove,
 		request:    &kvpb.MemberRemoveRequest{Id: r.ID},
@@ -88,7 +90,7 @@ func (s *clusterServer) MemberRemove(ctx context.Context, r *pb.MemberRemoveRequ
 	return &pb.MemberRemoveResponse{Header: header, Members: s.list(ctx, members)}, err
 }
 
-func (s *clusterServer) MemberUpdate(ctx context.Context, r *pb.MemberUpdateRequest) (*pb.MemberUpdateResponse, error) {
+func (s *Server) MemberUpdate(ctx context.Context, r *pb.MemberUpdateRequest) (*pb.MemberUpdateResponse, error) {
 	urls, unusable := types.NewURLs(r.PeerURLs)
 	address := ""
 	if unusable != nil {
@@ -106,7 +108,7 @@ func (s *clusterServer) MemberUpdate(ctx context.Context, r *pb.MemberUpdateRequ
 	return &pb.MemberUpdateResponse{Header: header, Members: s.list(ctx, members)}, err
 }
 
-func (s *clusterServer) MemberPromote(ctx context.Context, r *pb.MemberPromoteRequest) (*pb.MemberPromoteResponse, error) {
+func (s *Server) MemberPromote(ctx context.Context, r *pb.MemberPromoteRequest) (*pb.MemberPromoteResponse, error) {
 	members, header, err := s.change(ctx, change{
 		subject: api.SubjectMemberPromote,
 		request: &kvpb.MemberPromoteRequest{Id: r.ID},

@@ -1,4 +1,4 @@
-package etcd
+package cluster
 
 import (
 	"net/url"
