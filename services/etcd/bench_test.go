@@ -11,6 +11,7 @@ import (
 
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/services/etcd/internal/kv"
 	"github.com/kvorum/kvorum/services/etcd/internal/testkit"
 )
 
@@ -36,11 +37,11 @@ func BenchmarkBare(b *testing.B) {
 }
 
 func BenchmarkPut(b *testing.B) {
-	kv := &kvServer{store: fakeStore(b, testkit.Answers{"kv.put.>": always(b, &kvpb.PutResponse{})})}
+	server := &kv.Server{Store: fakeStore(b, testkit.Answers{"kv.put.>": always(b, &kvpb.PutResponse{})})}
 	req := &pb.PutRequest{Key: []byte("/registry/pods/default/web-1"), Value: make([]byte, 1024)}
 	b.ReportAllocs()
 	for b.Loop() {
-		if _, err := kv.Put(b.Context(), req); err != nil {
+		if _, err := server.Put(b.Context(), req); err != nil {
 			b.Fatal(err)
 		}
 	}
@@ -49,7 +50,7 @@ func BenchmarkPut(b *testing.B) {
 // BenchmarkTxn is what Kubernetes writes with.
 func BenchmarkTxn(b *testing.B) {
 	key := []byte("/registry/pods/default/web-1")
-	kv := &kvServer{store: fakeStore(b, testkit.Answers{api.SubjectTxn: always(b, &kvpb.TxnResponse{Succeeded: true, Revision: 12,
+	server := &kv.Server{Store: fakeStore(b, testkit.Answers{api.SubjectTxn: always(b, &kvpb.TxnResponse{Succeeded: true, Revision: 12,
 		Responses: []*kvpb.ResponseOp{{Response: &kvpb.ResponseOp_Put{Put: &kvpb.PutResponse{Revision: 12, Kv: &kvpb.KeyValue{Key: key, ModRevision: 12}}}}}})})}
 	req := &pb.TxnRequest{
 		Compare: []*pb.Compare{{Key: key, Target: pb.Compare_MOD, TargetUnion: &pb.Compare_ModRevision{ModRevision: 11}}},
@@ -58,7 +59,7 @@ func BenchmarkTxn(b *testing.B) {
 	}
 	b.ReportAllocs()
 	for b.Loop() {
-		if _, err := kv.Txn(b.Context(), req); err != nil {
+		if _, err := server.Txn(b.Context(), req); err != nil {
 			b.Fatal(err)
 		}
 	}
@@ -71,11 +72,11 @@ func BenchmarkRange(b *testing.B) {
 			for i := range keys {
 				resp.Kvs = append(resp.Kvs, &kvpb.KeyValue{Key: fmt.Appendf(nil, "/registry/pods/default/web-%d", i), Value: make([]byte, 1024), CreateRevision: 3, ModRevision: 9, Version: 4})
 			}
-			kv := &kvServer{store: fakeStore(b, testkit.Answers{api.SubjectRange: always(b, resp)})}
+			server := &kv.Server{Store: fakeStore(b, testkit.Answers{api.SubjectRange: always(b, resp)})}
 			req := &pb.RangeRequest{Key: []byte("/registry/pods/"), RangeEnd: []byte("/registry/pods0"), Limit: 500}
 			b.ReportAllocs()
 			for b.Loop() {
-				if _, err := kv.Range(b.Context(), req); err != nil {
+				if _, err := server.Range(b.Context(), req); err != nil {
 					b.Fatal(err)
 				}
 			}

@@ -9,9 +9,6 @@
 //	run.go        the listeners, and the order in which things start and stop
 //	intercept.go  what applies to every call: client versions, hasleader; with
 //	              leadership.go, streams.go and metrics.go
-//	kv.go         the KV service
-//	pages.go      ranges of any size, from the store's pages, in etcd's order
-//	results.go    results that the store leaves out of a transaction's answer
 //	lease.go      the Lease service; keepalive.go shares renewals among streams
 //	watch.go      the Watch service, on package hub, which follows the store
 //	lock.go       Lock and Election, on etcd's own client-side recipes

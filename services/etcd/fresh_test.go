@@ -12,6 +12,7 @@ import (
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/services/etcd/internal/kv"
 	"github.com/kvorum/kvorum/services/etcd/internal/testkit"
 )
 
@@ -29,11 +30,11 @@ func TestSerializableRanges(t *testing.T) {
 		{true, 11, "[true/12 false/0]"},
 	} {
 		fake := &pagingStore{t: t, late: c.late}
-		kv := &kvServer{store: fake.start()}
+		server := &kv.Server{Store: fake.start()}
 		var asked []string
-		must.OK(t, must.Err(kv.Range(t.Context(), &pb.RangeRequest{Key: []byte("10")})))
+		must.OK(t, must.Err(server.Range(t.Context(), &pb.RangeRequest{Key: []byte("10")})))
 		fake.asked()
-		resp, err := kv.Range(t.Context(), &pb.RangeRequest{Key: []byte("1"), RangeEnd: []byte("6"), Limit: 5, Revision: c.revision, Serializable: true})
+		resp, err := server.Range(t.Context(), &pb.RangeRequest{Key: []byte("1"), RangeEnd: []byte("6"), Limit: 5, Revision: c.revision, Serializable: true})
 		if err != nil || len(resp.Kvs) != 5 {
 			t.Errorf("%+v: %v %v", c, resp, err)
 		}
@@ -83,7 +84,7 @@ func TestSerializableTransactions(t *testing.T) {
 		}})
 		s.HeaderAt(12)
 		_ = s.Refused(&api.Error{Kind: api.KindCompacted, Compacted: 5})
-		if _, err := (&kvServer{store: s}).Txn(t.Context(), c.r); err != nil && name != "writes are sent once" {
+		if _, err := (&kv.Server{Store: s}).Txn(t.Context(), c.r); err != nil && name != "writes are sent once" {
 			t.Errorf("%s: %v", name, err)
 		}
 		mu.Lock()
@@ -103,10 +104,10 @@ func behind(m *nats.Msg) *nats.Msg {
 // What one client was told to be compacted, none reads from a node that still has it.
 func TestCompactedStaysCompacted(t *testing.T) {
 	fake := &pagingStore{t: t}
-	kv := &kvServer{store: fake.start()}
-	kv.store.Refused(&api.Error{Kind: api.KindCompacted, Compacted: 5})
+	server := &kv.Server{Store: fake.start()}
+	server.Store.Refused(&api.Error{Kind: api.KindCompacted, Compacted: 5})
 	for revision, want := range map[int64]string{4: compactedText, 5: "OK ", 6: "OK "} {
-		_, err := kv.Range(t.Context(), &pb.RangeRequest{Key: []byte("1"), RangeEnd: []byte("6"), Revision: revision, Serializable: true})
+		_, err := server.Range(t.Context(), &pb.RangeRequest{Key: []byte("1"), RangeEnd: []byte("6"), Revision: revision, Serializable: true})
 		if text(err) != want {
 			t.Errorf("revision %d: %s, want %s", revision, text(err), want)
 		}

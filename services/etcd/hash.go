@@ -11,6 +11,7 @@ import (
 
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/services/etcd/internal/convert"
+	"github.com/kvorum/kvorum/services/etcd/internal/kv"
 )
 
 // hash sums up all keys as of a revision, 0 for the newest, page by page. The
@@ -18,17 +19,17 @@ import (
 // out, so that an empty store would look like no answer.
 func (s *maintenanceServer) hash(ctx context.Context, revision int64) (uint32, *pb.ResponseHeader, error) {
 	h := crc32.New(crc32.MakeTable(crc32.Castagnoli))
-	p := readPages(s.store, &kvpb.RangeRequest{Key: []byte{0}, RangeEnd: []byte{0}, Revision: revision}, 0)
-	for !p.over() {
-		kvs, err := p.read(ctx)
+	p := kv.ReadPages(s.store, &kvpb.RangeRequest{Key: []byte{0}, RangeEnd: []byte{0}, Revision: revision}, 0)
+	for !p.Over() {
+		kvs, err := p.Read(ctx)
 		if err != nil {
 			return 0, nil, convert.Error(ctx, err)
 		}
-		for _, kv := range kvs {
-			hashKey(h, kv)
+		for _, key := range kvs {
+			hashKey(h, key)
 		}
 	}
-	return max(h.Sum32(), 1), p.header, nil
+	return max(h.Sum32(), 1), p.Header, nil
 }
 
 // hashKey adds a key and all that there is to know of it. Lengths keep apart what

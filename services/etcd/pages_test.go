@@ -17,6 +17,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/services/etcd/internal/budget"
+	"github.com/kvorum/kvorum/services/etcd/internal/kv"
 	"github.com/kvorum/kvorum/services/etcd/internal/store"
 	"github.com/kvorum/kvorum/services/etcd/internal/testkit"
 )
@@ -101,11 +102,11 @@ func numbers(from, to int) string {
 }
 
 func TestPagesAreChargedToTheBudget(t *testing.T) {
-	kv, a := &kvServer{store: (&pagingStore{t: t}).start()}, newAdmission(1<<30)
+	server, a := &kv.Server{Store: (&pagingStore{t: t}).start()}, newAdmission(1<<30)
 	a.responses = budget.New(1, 0)
 	read := func(limit int64) error {
 		call, r := newCall(t.Context()), &pb.RangeRequest{Key: []byte("1"), RangeEnd: []byte("6"), Limit: limit}
-		_, err := a.serve(call, call, r, func(ctx context.Context, _ any) (any, error) { return kv.Range(ctx, r) })
+		_, err := a.serve(call, call, r, func(ctx context.Context, _ any) (any, error) { return server.Range(ctx, r) })
 		return err
 	}
 	if err := read(pageKeys); err != nil {
@@ -119,7 +120,7 @@ func TestPagesAreChargedToTheBudget(t *testing.T) {
 // However the store cuts its answers, a range comes whole.
 func TestPages(t *testing.T) {
 	fake := &pagingStore{t: t}
-	kv := &kvServer{store: fake.start()}
+	server := &kv.Server{Store: fake.start()}
 	for name, c := range map[string]struct {
 		r     *pb.RangeRequest
 		keys  string
@@ -139,7 +140,7 @@ func TestPages(t *testing.T) {
 		"cut, then sorted":       {&pb.RangeRequest{SortTarget: pb.RangeRequest_MOD, Limit: 15}, numbers(25, 10), true, 2},
 	} {
 		c.r.Key, c.r.RangeEnd = []byte("1"), []byte("6")
-		resp, err := kv.Range(t.Context(), c.r)
+		resp, err := server.Range(t.Context(), c.r)
 		if err != nil {
 			t.Errorf("%s: %v", name, err)
 			continue
@@ -165,8 +166,8 @@ func TestCompactionOvertakesPages(t *testing.T) {
 		want     string
 	}{{0, "OK "}, {12, compactedText}} {
 		fake := &pagingStore{t: t, lose: 3}
-		kv := &kvServer{store: fake.start()}
-		resp, err := kv.Range(t.Context(), &pb.RangeRequest{Key: []byte("1"), RangeEnd: []byte("6"), Revision: c.revision})
+		server := &kv.Server{Store: fake.start()}
+		resp, err := server.Range(t.Context(), &pb.RangeRequest{Key: []byte("1"), RangeEnd: []byte("6"), Revision: c.revision})
 		if text(err) != c.want || err == nil && keysOf(resp) != numbers(10, 60) {
 			t.Errorf("revision %d: %v %v", c.revision, resp, err)
 		}
@@ -189,14 +190,14 @@ func (c *chunks) Send(r *pb.RangeStreamResponse) error {
 
 func TestRangeStream(t *testing.T) {
 	fake := &pagingStore{t: t}
-	kv := &kvServer{store: fake.start()}
+	server := &kv.Server{Store: fake.start()}
 	for _, c := range []struct {
 		limit int64
 		sizes string
 	}{{0, "[10 12 12 12 4]"}, {4, "[4]"}, {10, "[10]"}, {25, "[10 12 3]"}} {
 		r := &pb.RangeRequest{Key: []byte("1"), RangeEnd: []byte("6"), Limit: c.limit}
 		stream := &chunks{ctx: t.Context()}
-		if err := kv.RangeStream(r, stream); err != nil {
+		if err := server.RangeStream(r, stream); err != nil {
 			t.Fatal(err)
 		}
 		whole, sizes := &pb.RangeResponse{}, []int{}
@@ -207,7 +208,7 @@ func TestRangeStream(t *testing.T) {
 			}
 			proto.Merge(whole, chunk)
 		}
-		want, err := kv.Range(t.Context(), r)
+		want, err := server.Range(t.Context(), r)
 		if err != nil || !proto.Equal(whole, want) {
 			t.Errorf("limit %d: %v, want %v, %v", c.limit, whole, want, err)
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/services/etcd/internal/kv"
 	"github.com/kvorum/kvorum/services/etcd/internal/testkit"
 )
 
@@ -15,11 +16,11 @@ import (
 // as they are by then.
 func TestOmittedResults(t *testing.T) {
 	fake := &pagingStore{t: t}
-	kv := &kvServer{store: fakeStore(t, testkit.Answers{api.SubjectRange: fake.answer, api.SubjectTxn: func(*nats.Msg) *nats.Msg {
+	server := &kv.Server{Store: fakeStore(t, testkit.Answers{api.SubjectRange: fake.answer, api.SubjectTxn: func(*nats.Msg) *nats.Msg {
 		return testkit.Answer(t, &kvpb.TxnResponse{Revision: 11, ResultsOmitted: true})
 	}})}
 	key := []byte("1")
-	resp, err := kv.Txn(t.Context(), &pb.TxnRequest{
+	resp, err := server.Txn(t.Context(), &pb.TxnRequest{
 		Success: []*pb.RequestOp{putOp(&pb.PutRequest{Key: key})},
 		Failure: []*pb.RequestOp{rangeOp(&pb.RangeRequest{Key: key, RangeEnd: []byte("2")})},
 	})
@@ -47,10 +48,10 @@ func TestOmittedResultsAroundWrites(t *testing.T) {
 		"a read of a delete": {[]*pb.RequestOp{read, del}, 0},
 	} {
 		fake := &pagingStore{t: t}
-		kv := &kvServer{store: fakeStore(t, testkit.Answers{api.SubjectRange: fake.answer, api.SubjectTxn: func(*nats.Msg) *nats.Msg {
+		server := &kv.Server{Store: fakeStore(t, testkit.Answers{api.SubjectRange: fake.answer, api.SubjectTxn: func(*nats.Msg) *nats.Msg {
 			return testkit.Answer(t, &kvpb.TxnResponse{Revision: 11, Succeeded: true, ResultsOmitted: true})
 		}})}
-		_, err := kv.Txn(t.Context(), &pb.TxnRequest{Success: c.ops})
+		_, err := server.Txn(t.Context(), &pb.TxnRequest{Success: c.ops})
 		if asked := fake.asked(); (err != nil) != (c.revision == 0) || err == nil && asked[0].Revision != c.revision {
 			t.Errorf("%s: %v, after reading %v", name, err, asked)
 		}

@@ -31,6 +31,7 @@ import (
 	"github.com/kvorum/kvorum/services/etcd/internal/cluster"
 	"github.com/kvorum/kvorum/services/etcd/internal/convert"
 	"github.com/kvorum/kvorum/services/etcd/internal/httpgrpc"
+	"github.com/kvorum/kvorum/services/etcd/internal/kv"
 	"github.com/kvorum/kvorum/services/etcd/internal/mux"
 	"github.com/kvorum/kvorum/services/etcd/internal/store"
 	"github.com/kvorum/kvorum/services/etcd/internal/uploads"
@@ -180,7 +181,7 @@ func newServers(cfg Config, st *store.Store, m *metrics, self *mux.Loop, address
 	s.calls.admission, s.uploads = newAdmission(memory), newUploads(memory, st, m)
 	s.grpc = grpc.NewServer(s.calls.options()...)
 	s.mixed = httpgrpc.New(st.ReceiveBytes(), &m.bytes.Received, &m.bytes.Sent, s.calls.options()...)
-	pb.RegisterKVServer(s, &kvServer{store: st})
+	pb.RegisterKVServer(s, &kv.Server{Store: st})
 	pb.RegisterLeaseServer(s, newLeaseServer(st, s.calls.leader.cutOff))
 	pb.RegisterWatchServer(s, &watchServer{store: st, hub: s.watches, clients: s.calls.clients, interval: cfg.ProgressInterval})
 	pb.RegisterClusterServer(s, &cluster.Server{Store: st, Advertise: cfg.Advertise, Address: address.String(), TLS: cfg.TLS != nil, Inside: cfg.Node != nil})

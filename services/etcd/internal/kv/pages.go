@@ -1,4 +1,4 @@
-package etcd
+package kv
 
 import (
 	"cmp"
@@ -22,7 +22,7 @@ const rangeBytesMax = 512 << 20
 
 // read answers a range. The error is not one for the client yet, as with all
 // that follows.
-func (s *kvServer) read(ctx context.Context, r *pb.RangeRequest) (*pb.RangeResponse, error) {
+func (s *Server) read(ctx context.Context, r *pb.RangeRequest) (*pb.RangeResponse, error) {
 	keyOrder := r.SortTarget == pb.RangeRequest_KEY
 	// What the store has sorted by anything else comes in one page or not at all.
 	// So it sorts where only the first keys are wanted, and they fit.
@@ -39,7 +39,7 @@ func (s *kvServer) read(ctx context.Context, r *pb.RangeRequest) (*pb.RangeRespo
 
 // readAll gives the pages of a range in one answer. It begins anew, once, if a
 // compaction takes the revision of which the pages are, unless r names it.
-func (s *kvServer) readAll(ctx context.Context, r *kvpb.RangeRequest) (*pb.RangeResponse, error) {
+func (s *Server) readAll(ctx context.Context, r *kvpb.RangeRequest) (*pb.RangeResponse, error) {
 	resp, err := s.gather(ctx, r)
 	if api.KindOf(err) == api.KindCompacted && r.Revision == 0 {
 		return s.gather(ctx, r)
@@ -48,28 +48,28 @@ func (s *kvServer) readAll(ctx context.Context, r *kvpb.RangeRequest) (*pb.Range
 }
 
 // gather reads a range within the budget.
-func (s *kvServer) gather(ctx context.Context, r *kvpb.RangeRequest) (*pb.RangeResponse, error) {
-	return budget.Gather(ctx, func(c *budget.Claim) (*pb.RangeResponse, error) { return readPages(s.store, r, 0).all(ctx, c) })
+func (s *Server) gather(ctx context.Context, r *kvpb.RangeRequest) (*pb.RangeResponse, error) {
+	return budget.Gather(ctx, func(c *budget.Claim) (*pb.RangeResponse, error) { return ReadPages(s.Store, r, 0).all(ctx, c) })
 }
 
-// pages reads a range page by page, all as of the revision of the first one.
-type pages struct {
+// Pages reads a range page by page, all as of the revision of the first one.
+type Pages struct {
 	store *store.Store
 	next  *kvpb.RangeRequest
 	left  int64 // how many keys the limit still allows
 
 	// From the first page on:
-	header *pb.ResponseHeader // with the store's revision as it was then
+	Header *pb.ResponseHeader // with the store's revision as it was then
 	uid    string             // of the store
 	count  int64              // of the whole range
 	more   bool               // keys follow those that were read
 	bytes  int                // of the latest page
 }
 
-// readPages begins a range. The first page has so many keys at most, 0 for no
+// ReadPages begins a range. The first page has so many keys at most, 0 for no
 // bound of its own.
-func readPages(st *store.Store, r *kvpb.RangeRequest, first int64) *pages {
-	p := &pages{store: st, next: r, left: r.Limit}
+func ReadPages(st *store.Store, r *kvpb.RangeRequest, first int64) *Pages {
+	p := &Pages{store: st, next: r, left: r.Limit}
 	if p.left == 0 {
 		p.left = math.MaxInt64
 	}
@@ -79,14 +79,14 @@ func readPages(st *store.Store, r *kvpb.RangeRequest, first int64) *pages {
 	return p
 }
 
-// over tells that nothing is left to read. What the store sorted by anything
+// Over tells that nothing is left to read. What the store sorted by anything
 // but keys has no second page.
-func (p *pages) over() bool {
-	return p.header != nil && (!p.more || p.left == 0 || p.next.SortTarget != kvpb.RangeRequest_KEY)
+func (p *Pages) Over() bool {
+	return p.Header != nil && (!p.more || p.left == 0 || p.next.SortTarget != kvpb.RangeRequest_KEY)
 }
 
-// read gives the next page. The error is not one for the client yet.
-func (p *pages) read(ctx context.Context) ([]*mvccpb.KeyValue, error) {
+// Read gives the next page. The error is not one for the client yet.
+func (p *Pages) Read(ctx context.Context) ([]*mvccpb.KeyValue, error) {
 	reply, from, err := p.store.AskPage(p.store.Bounded(ctx), p.next)
 	if err != nil {
 		return nil, err
@@ -99,13 +99,13 @@ func (p *pages) read(ctx context.Context) ([]*mvccpb.KeyValue, error) {
 	if err != nil {
 		return nil, err
 	}
-	if p.header == nil {
-		p.header, p.count = p.store.Header(from, from.Revision), page.Count
+	if p.Header == nil {
+		p.Header, p.count = p.store.Header(from, from.Revision), page.Count
 	}
 	p.bytes = len(reply.Data)
 	p.more = page.More && len(page.KVs) > 0
 	p.left -= int64(len(page.KVs))
-	if !p.over() {
+	if !p.Over() {
 		p.turn(page.KVs[len(page.KVs)-1].Key)
 	}
 	return page.KVs, nil
@@ -113,11 +113,11 @@ func (p *pages) read(ctx context.Context) ([]*mvccpb.KeyValue, error) {
 
 // turn asks for what follows a key. Any node that has the revision can answer,
 // without a quorum.
-func (p *pages) turn(last []byte) {
+func (p *Pages) turn(last []byte) {
 	r := proto.CloneOf(p.next) // the first one may be needed again
 	p.next = r
 	if r.Revision == 0 {
-		r.Revision = p.header.Revision
+		r.Revision = p.Header.Revision
 	}
 	r.Serializable, r.MinRevision = true, r.Revision
 	if r.Limit = p.left; p.left == math.MaxInt64 {
@@ -131,10 +131,10 @@ func (p *pages) turn(last []byte) {
 }
 
 // all reads to the end.
-func (p *pages) all(ctx context.Context, c *budget.Claim) (*pb.RangeResponse, error) {
+func (p *Pages) all(ctx context.Context, c *budget.Claim) (*pb.RangeResponse, error) {
 	resp := &pb.RangeResponse{}
-	for size := 0; !p.over(); {
-		kvs, err := p.read(ctx)
+	for size := 0; !p.Over(); {
+		kvs, err := p.Read(ctx)
 		if err != nil {
 			return nil, err
 		}
@@ -144,7 +144,7 @@ func (p *pages) all(ctx context.Context, c *budget.Claim) (*pb.RangeResponse, er
 		if size > rangeBytesMax {
 			return nil, api.Errorf(api.KindTooLarge, "the range is larger than %d bytes: set a limit, or use RangeStream", rangeBytesMax)
 		}
-		if err := c.Take(p.bytes, len(kvs), resp.Kvs == nil && p.over()); err != nil {
+		if err := c.Take(p.bytes, len(kvs), resp.Kvs == nil && p.Over()); err != nil {
 			return nil, err
 		}
 		if resp.Kvs == nil {
@@ -153,6 +153,6 @@ func (p *pages) all(ctx context.Context, c *budget.Claim) (*pb.RangeResponse, er
 			resp.Kvs = append(resp.Kvs, kvs...)
 		}
 	}
-	resp.Header, resp.Count, resp.More = p.header, p.count, p.more
+	resp.Header, resp.Count, resp.More = p.Header, p.count, p.more
 	return resp, nil
 }

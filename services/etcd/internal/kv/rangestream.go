@@ -1,4 +1,4 @@
-package etcd
+package kv
 
 import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -12,20 +12,20 @@ const firstChunkKeys = 10
 
 // RangeStream gives a range as the store's pages come. Only the last chunk tells
 // of the whole: together they are what Range answers.
-func (s *kvServer) RangeStream(r *pb.RangeRequest, stream grpc.ServerStreamingServer[pb.RangeStreamResponse]) error {
+func (s *Server) RangeStream(r *pb.RangeRequest, stream grpc.ServerStreamingServer[pb.RangeStreamResponse]) error {
 	if err := convert.CheckRangeStream(r); err != nil {
 		return err
 	}
 	ctx := stream.Context()
-	for p := readPages(s.store, convert.RangeRequest(r), firstChunkKeys); !p.over(); {
-		kvs, err := p.read(ctx)
+	for p := ReadPages(s.Store, convert.RangeRequest(r), firstChunkKeys); !p.Over(); {
+		kvs, err := p.Read(ctx)
 		if err != nil {
 			return convert.Error(ctx, err)
 		}
 		chunk := &pb.RangeResponse{Kvs: kvs}
 		convert.Finish(r, chunk, false)
-		if p.over() {
-			chunk.Header, chunk.More, chunk.Count = p.header, p.more, p.count
+		if p.Over() {
+			chunk.Header, chunk.More, chunk.Count = p.Header, p.more, p.count
 		}
 		if err := stream.Send(&pb.RangeStreamResponse{RangeResponse: chunk}); err != nil {
 			return err

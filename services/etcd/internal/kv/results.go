@@ -1,4 +1,4 @@
-package etcd
+package kv
 
 import (
 	"context"
@@ -21,10 +21,10 @@ import (
 // readTxn answers a transaction of reads that have too much for one answer: the
 // store decides and counts, and the keys are read after that, as of the same
 // revision.
-func (s *kvServer) readTxn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, client.Answerer, error) {
+func (s *Server) readTxn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, client.Answerer, error) {
 	counts, resp := proto.CloneOf(r), new(kvpb.TxnResponse)
 	countOnly(counts)
-	from, err := s.store.ExchangeTxn(ctx, counts, resp)
+	from, err := s.Store.ExchangeTxn(ctx, counts, resp)
 	if err != nil {
 		return nil, from, err
 	}
@@ -45,7 +45,7 @@ func countOnly(r *pb.TxnRequest) {
 }
 
 // fill reads what ranges have, as of a revision where they name none.
-func (s *kvServer) fill(ctx context.Context, ops []*pb.RequestOp, results []*pb.ResponseOp, revision int64) error {
+func (s *Server) fill(ctx context.Context, ops []*pb.RequestOp, results []*pb.ResponseOp, revision int64) error {
 	for i, op := range ops {
 		if t := op.GetRequestTxn(); t != nil {
 			nested := results[i].GetResponseTxn()
@@ -64,7 +64,7 @@ func (s *kvServer) fill(ctx context.Context, ops []*pb.RequestOp, results []*pb.
 }
 
 // readAt answers a range of a transaction that was at a revision.
-func (s *kvServer) readAt(ctx context.Context, r *pb.RangeRequest, revision int64) (*pb.RangeResponse, error) {
+func (s *Server) readAt(ctx context.Context, r *pb.RangeRequest, revision int64) (*pb.RangeResponse, error) {
 	if r.Revision <= 0 {
 		r = proto.CloneOf(r)
 		r.Revision = revision
@@ -79,7 +79,7 @@ func (s *kvServer) readAt(ctx context.Context, r *pb.RangeRequest, revision int6
 // recall finds the results that the store left out of its answer to a transaction
 // that may write. It can where the branch that ran has only reads and puts, with
 // no read between two puts, or is a single delete.
-func (s *kvServer) recall(ctx context.Context, r *pb.TxnRequest, answer *kvpb.TxnResponse) (*pb.TxnResponse, error) {
+func (s *Server) recall(ctx context.Context, r *pb.TxnRequest, answer *kvpb.TxnResponse) (*pb.TxnResponse, error) {
 	ops := convert.Branch(r, answer.Succeeded)
 	resp := &pb.TxnResponse{Succeeded: answer.Succeeded, Responses: make([]*pb.ResponseOp, len(ops))}
 	firstPut, lastPut := len(ops), -1
@@ -128,7 +128,7 @@ func (s *kvServer) recall(ctx context.Context, r *pb.TxnRequest, answer *kvpb.Tx
 }
 
 // before is a key as it was before a revision; nil where it did not exist.
-func (s *kvServer) before(ctx context.Context, key []byte, revision int64) (*mvccpb.KeyValue, error) {
+func (s *Server) before(ctx context.Context, key []byte, revision int64) (*mvccpb.KeyValue, error) {
 	resp, err := s.read(ctx, &pb.RangeRequest{Key: key, Revision: revision - 1})
 	if err != nil || len(resp.Kvs) == 0 {
 		return nil, err

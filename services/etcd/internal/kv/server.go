@@ -1,4 +1,6 @@
-package etcd
+// Package kv implements etcd's KV service. It reads ranges of any size from the store's pages, in etcd's order
+// (pages.go), and finds the results that the store leaves out of a transaction's answer (results.go).
+package kv
 
 import (
 	"cmp"
@@ -17,13 +19,13 @@ import (
 	"github.com/kvorum/kvorum/services/etcd/internal/store"
 )
 
-// kvServer is the KV service.
-type kvServer struct {
-	store *store.Store
+// Server is the KV service.
+type Server struct {
+	Store *store.Store
 	pb.UnimplementedKVServer
 }
 
-func (s *kvServer) Range(ctx context.Context, r *pb.RangeRequest) (*pb.RangeResponse, error) {
+func (s *Server) Range(ctx context.Context, r *pb.RangeRequest) (*pb.RangeResponse, error) {
 	if err := convert.CheckRange(r); err != nil {
 		return nil, err
 	}
@@ -37,11 +39,11 @@ func (s *kvServer) Range(ctx context.Context, r *pb.RangeRequest) (*pb.RangeResp
 // Put sends the value as it is, with the key in the subject, wherever that can
 // say what is asked for: it takes the least work on both sides. Else it is a
 // transaction of one operation.
-func (s *kvServer) Put(ctx context.Context, r *pb.PutRequest) (*pb.PutResponse, error) {
+func (s *Server) Put(ctx context.Context, r *pb.PutRequest) (*pb.PutResponse, error) {
 	if err := convert.CheckPut(r); err != nil {
 		return nil, err
 	}
-	if err := convert.CheckSize(r, s.store.RequestBytes()); err != nil {
+	if err := convert.CheckSize(r, s.Store.RequestBytes()); err != nil {
 		return nil, err
 	}
 	tokens, err := subject.Encode(r.Key)
@@ -52,7 +54,7 @@ func (s *kvServer) Put(ctx context.Context, r *pb.PutRequest) (*pb.PutResponse, 
 	if r.Lease != 0 {
 		m.Header = nats.Header{api.HeaderLease: {leaseText(r.Lease)}}
 	}
-	header, err := s.store.Send(ctx, m)
+	header, err := s.Store.Send(ctx, m)
 	if err != nil {
 		return nil, err
 	}
@@ -65,7 +67,7 @@ func leaseText(id int64) string {
 	return "0000000000000000"[len(text):] + text
 }
 
-func (s *kvServer) putByTxn(ctx context.Context, r *pb.PutRequest) (*pb.PutResponse, error) {
+func (s *Server) putByTxn(ctx context.Context, r *pb.PutRequest) (*pb.PutResponse, error) {
 	op := &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: r}}
 	resp, err := s.txn(ctx, &pb.TxnRequest{Success: []*pb.RequestOp{op}})
 	if err != nil {
@@ -76,15 +78,15 @@ func (s *kvServer) putByTxn(ctx context.Context, r *pb.PutRequest) (*pb.PutRespo
 	return put, nil
 }
 
-func (s *kvServer) DeleteRange(ctx context.Context, r *pb.DeleteRangeRequest) (*pb.DeleteRangeResponse, error) {
+func (s *Server) DeleteRange(ctx context.Context, r *pb.DeleteRangeRequest) (*pb.DeleteRangeResponse, error) {
 	if err := convert.CheckDeleteRange(r); err != nil {
 		return nil, err
 	}
-	if err := convert.CheckSize(r, s.store.RequestBytes()); err != nil {
+	if err := convert.CheckSize(r, s.Store.RequestBytes()); err != nil {
 		return nil, err
 	}
 	ctx, resp := client.OneStore(ctx), new(kvpb.DeleteRangeResponse)
-	header, err := s.store.Call(ctx, api.SubjectDeleteRange, convert.DeleteRequest(r), resp)
+	header, err := s.Store.Call(ctx, api.SubjectDeleteRange, convert.DeleteRequest(r), resp)
 	if err != nil {
 		return nil, err
 	}
@@ -101,22 +103,22 @@ func (s *kvServer) DeleteRange(ctx context.Context, r *pb.DeleteRangeRequest) (*
 	return to, nil
 }
 
-func (s *kvServer) Txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, error) {
+func (s *Server) Txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, error) {
 	if err := convert.CheckTxn(r, api.TxnOpsCeiling); err != nil { // the nodes apply their --max-txn-ops
 		return nil, err
 	}
 	return s.txn(ctx, r)
 }
 
-func (s *kvServer) txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, error) {
+func (s *Server) txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, error) {
 	readOnly := convert.ReadOnly(r)
 	if !readOnly {
-		if err := convert.CheckSize(r, s.store.RequestBytes()); err != nil {
+		if err := convert.CheckSize(r, s.Store.RequestBytes()); err != nil {
 			return nil, err
 		}
 	}
 	ctx, resp := client.OneStore(ctx), new(kvpb.TxnResponse)
-	from, err := s.store.ExchangeTxn(ctx, r, resp)
+	from, err := s.Store.ExchangeTxn(ctx, r, resp)
 	var to *pb.TxnResponse
 	switch {
 	case readOnly && api.KindOf(err) == api.KindTooLarge:
@@ -131,15 +133,15 @@ func (s *kvServer) txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, 
 	if err != nil {
 		return nil, convert.Error(ctx, err)
 	}
-	to.Header = s.store.Header(from, from.Revision)
+	to.Header = s.Store.Header(from, from.Revision)
 	return to, nil
 }
 
-func (s *kvServer) Compact(ctx context.Context, r *pb.CompactionRequest) (*pb.CompactionResponse, error) {
+func (s *Server) Compact(ctx context.Context, r *pb.CompactionRequest) (*pb.CompactionResponse, error) {
 	if r.Revision < 1 {
-		return nil, cmp.Or(s.store.Authority().NeedRoot(ctx), rpctypes.ErrGRPCCompacted) // the store begins with revision 1
+		return nil, cmp.Or(s.Store.Authority().NeedRoot(ctx), rpctypes.ErrGRPCCompacted) // the store begins with revision 1
 	}
-	header, err := s.store.Call(ctx, api.SubjectCompact, &kvpb.CompactRequest{Revision: r.Revision, Physical: r.Physical}, new(kvpb.CompactResponse))
+	header, err := s.Store.Call(ctx, api.SubjectCompact, &kvpb.CompactRequest{Revision: r.Revision, Physical: r.Physical}, new(kvpb.CompactResponse))
 	if err != nil {
 		return nil, err
 	}
