@@ -12,11 +12,10 @@
 //	lease.go      the Lease service; keepalive.go shares renewals among streams
 //	watch.go      the Watch service, on package hub, which follows the store
 //	lock.go       Lock and Election, on etcd's own client-side recipes
-//	maintenance.go: what the nodes report about themselves
-//	snapshot.go   a database of etcd, made of the store's backup
 //	http.go       version and the JSON form of the API; with health.go and exposition.go
 //
 // Package internal/store is the connection to the nodes, and makes the headers of responses.
+// Packages internal/kv, internal/cluster and internal/maintenance are the services of those names.
 // Package internal/convert validates and translates requests, responses and errors. Package
 // internal/mux serves gRPC and HTTP on one port, with or without TLS. Package internal/authn finds
 // out who calls, and is the Auth service.

@@ -16,6 +16,7 @@ import (
 
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/services/etcd/internal/convert"
+	"github.com/kvorum/kvorum/services/etcd/internal/maintenance"
 	"github.com/kvorum/kvorum/services/etcd/internal/store"
 )
 
@@ -76,7 +77,7 @@ func jsonAPI(conn *grpc.ClientConn) (http.Handler, error) {
 }
 
 func serveVersion(w http.ResponseWriter, _ *http.Request) {
-	answer, err := json.Marshal(version.Versions{Server: version.Version, Cluster: clusterVersion.String(), Storage: clusterVersion.String()})
+	answer, err := json.Marshal(version.Versions{Server: version.Version, Cluster: maintenance.ClusterVersion.String(), Storage: maintenance.ClusterVersion.String()})
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 		return

@@ -32,6 +32,7 @@ import (
 	"github.com/kvorum/kvorum/services/etcd/internal/convert"
 	"github.com/kvorum/kvorum/services/etcd/internal/httpgrpc"
 	"github.com/kvorum/kvorum/services/etcd/internal/kv"
+	"github.com/kvorum/kvorum/services/etcd/internal/maintenance"
 	"github.com/kvorum/kvorum/services/etcd/internal/mux"
 	"github.com/kvorum/kvorum/services/etcd/internal/store"
 	"github.com/kvorum/kvorum/services/etcd/internal/uploads"
@@ -185,7 +186,7 @@ func newServers(cfg Config, st *store.Store, m *metrics, self *mux.Loop, address
 	pb.RegisterLeaseServer(s, newLeaseServer(st, s.calls.leader.cutOff))
 	pb.RegisterWatchServer(s, &watchServer{store: st, hub: s.watches, clients: s.calls.clients, interval: cfg.ProgressInterval})
 	pb.RegisterClusterServer(s, &cluster.Server{Store: st, Advertise: cfg.Advertise, Address: address.String(), TLS: cfg.TLS != nil, Inside: cfg.Node != nil})
-	pb.RegisterMaintenanceServer(s, &maintenanceServer{store: st, log: cfg.Logger, snapshots: make(chan struct{}, snapshotsMax)})
+	pb.RegisterMaintenanceServer(s, maintenance.NewServer(st, cfg.Logger))
 	pb.RegisterAuthServer(s, authn.NewServer(st.Authority(), cfg.Logger, cfg.Key != ""))
 	v3lockpb.RegisterLockServer(s, &lockServer{client: self.Client})
 	v3electionpb.RegisterElectionServer(s, &electionServer{client: self.Client})

@@ -23,6 +23,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/auth"
 	"github.com/kvorum/kvorum/libs/etcddb"
+	"github.com/kvorum/kvorum/services/etcd/internal/maintenance"
 	"github.com/kvorum/kvorum/services/etcd/internal/testkit"
 )
 
@@ -34,7 +35,7 @@ func TestSnapshot(t *testing.T) {
 		return []*kvpb.KeyValue{{Key: []byte(key), Value: make([]byte, 100_000), CreateRevision: mod, ModRevision: mod, Version: 1}}
 	}
 	tries := 0
-	s := &maintenanceServer{snapshots: make(chan struct{}, snapshotsMax), store: fakeStore(t, testkit.Answers{api.SubjectBackup: func(m *nats.Msg) *nats.Msg {
+	s := maintenance.NewServer(fakeStore(t, testkit.Answers{api.SubjectBackup: func(m *nats.Msg) *nats.Msg {
 		ask := &kvpb.BackupRequest{}
 		if err := proto.Unmarshal(m.Data, ask); err != nil {
 			t.Error(err)
@@ -47,7 +48,7 @@ func TestSnapshot(t *testing.T) {
 			return testkit.Refusal(api.KindCompacted)
 		}
 		return testkit.Answer(t, &kvpb.BackupPage{Revision: ask.Revision, Kvs: kv(string(ask.Next), 6)})
-	}})}
+	}}), slog.New(slog.DiscardHandler))
 	file := filepath.Join(t.TempDir(), "db")
 	f, err := os.Create(file)
 	must.OK(t, err)
@@ -89,7 +90,7 @@ func TestSnapshotFallback(t *testing.T) {
 					return c.page
 				},
 			})
-			s := &maintenanceServer{store: st, log: slog.New(slog.DiscardHandler), snapshots: make(chan struct{}, snapshotsMax)}
+			s := maintenance.NewServer(st, slog.New(slog.DiscardHandler))
 			var db bytes.Buffer
 			err := s.Snapshot(&pb.SnapshotRequest{}, &snapshotStream{ctx: testContext(t), to: &db})
 			if status.Code(err) != c.want || (db.Len() > 0) != (err == nil) {

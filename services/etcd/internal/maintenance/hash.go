@@ -1,4 +1,4 @@
-package etcd
+package maintenance
 
 import (
 	"context"
@@ -17,7 +17,7 @@ import (
 // hash sums up all keys as of a revision, 0 for the newest, page by page. The
 // header has the store's revision as it was then. The sum is never 0, which messages leave
 // out, so that an empty store would look like no answer.
-func (s *maintenanceServer) hash(ctx context.Context, revision int64) (uint32, *pb.ResponseHeader, error) {
+func (s *Server) hash(ctx context.Context, revision int64) (uint32, *pb.ResponseHeader, error) {
 	h := crc32.New(crc32.MakeTable(crc32.Castagnoli))
 	p := kv.ReadPages(s.store, &kvpb.RangeRequest{Key: []byte{0}, RangeEnd: []byte{0}, Revision: revision}, 0)
 	for !p.Over() {

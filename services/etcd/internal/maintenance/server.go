@@ -1,4 +1,5 @@
-package etcd
+// Package maintenance implements etcd's Maintenance service: status, alarms, hashes and snapshots.
+package maintenance
 
 import (
 	"cmp"
@@ -20,14 +21,14 @@ import (
 	"github.com/kvorum/kvorum/services/etcd/internal/store"
 )
 
-// clusterVersion is the version that a cluster of etcd would have whose members
+// ClusterVersion is the version that a cluster of etcd would have whose members
 // all speak what this gateway speaks.
-var clusterVersion = version.V3_7
+var ClusterVersion = version.V3_7
 
-// maintenanceServer is the Maintenance service. Clients take a gateway for a member of
+// Server is the Maintenance service. Clients take a gateway for a member of
 // etcd: one inside a node reports that node's status, any other the leader's. What etcd
 // has only its leader do works at every gateway.
-type maintenanceServer struct {
+type Server struct {
 	store     *store.Store
 	log       *slog.Logger
 	snapshots chan struct{} // room for those that are written at the same time
@@ -35,7 +36,13 @@ type maintenanceServer struct {
 	pb.UnsafeMaintenanceServer
 }
 
-func (s *maintenanceServer) Status(ctx context.Context, _ *pb.StatusRequest) (*pb.StatusResponse, error) {
+// NewServer returns the service.
+func NewServer(st *store.Store, log *slog.Logger) *Server {
+	return &Server{store: st, log: log, snapshots: make(chan struct{}, snapshotsMax)}
+}
+
+// Status reports the status of the node that the gateway represents.
+func (s *Server) Status(ctx context.Context, _ *pb.StatusRequest) (*pb.StatusResponse, error) {
 	if err := s.store.Authority().NeedLogin(ctx); err != nil {
 		return nil, err
 	}
@@ -45,7 +52,7 @@ func (s *maintenanceServer) Status(ctx context.Context, _ *pb.StatusRequest) (*p
 	}
 	n := s.store.Member(v)
 	resp := &pb.StatusResponse{
-		Header: s.store.StatusHeader(n), Version: version.Version, StorageVersion: clusterVersion.String(),
+		Header: s.store.StatusHeader(n), Version: version.Version, StorageVersion: ClusterVersion.String(),
 		DbSize: etcdstatus.Size(n), DbSizeInUse: etcdstatus.SizeInUse(n), DbSizeQuota: etcdstatus.Quota(n),
 		RaftIndex: n.CommitIndex, RaftAppliedIndex: n.AppliedIndex, RaftTerm: n.Term,
 		DowngradeInfo: &pb.DowngradeInfo{},
@@ -64,7 +71,7 @@ func (s *maintenanceServer) Status(ctx context.Context, _ *pb.StatusRequest) (*p
 
 // Defragment has one node after the other give disk space back, so that the others are quick
 // meanwhile. It leaves out who cannot be reached, and nodes of a version that does not know how.
-func (s *maintenanceServer) Defragment(ctx context.Context, _ *pb.DefragmentRequest) (*pb.DefragmentResponse, error) {
+func (s *Server) Defragment(ctx context.Context, _ *pb.DefragmentRequest) (*pb.DefragmentResponse, error) {
 	if err := s.store.Authority().NeedRoot(ctx); err != nil {
 		return nil, err
 	}
@@ -82,7 +89,7 @@ func (s *maintenanceServer) Defragment(ctx context.Context, _ *pb.DefragmentRequ
 
 // MoveLeader has any member lead that votes. Without a leader no gateway can speak
 // for it.
-func (s *maintenanceServer) MoveLeader(ctx context.Context, r *pb.MoveLeaderRequest) (*pb.MoveLeaderResponse, error) {
+func (s *Server) MoveLeader(ctx context.Context, r *pb.MoveLeaderRequest) (*pb.MoveLeaderResponse, error) {
 	if err := s.store.Authority().NeedRoot(ctx); err != nil {
 		return nil, err
 	}
@@ -104,35 +111,35 @@ func (s *maintenanceServer) MoveLeader(ctx context.Context, r *pb.MoveLeaderRequ
 }
 
 // Downgrade checks what etcd checks. There is no older version to go back to.
-func (s *maintenanceServer) Downgrade(ctx context.Context, r *pb.DowngradeRequest) (*pb.DowngradeResponse, error) {
+func (s *Server) Downgrade(ctx context.Context, r *pb.DowngradeRequest) (*pb.DowngradeResponse, error) {
 	if err := s.store.Authority().NeedRoot(ctx); err != nil {
 		return nil, err
 	}
 	switch r.Action {
 	case pb.DowngradeRequest_VALIDATE, pb.DowngradeRequest_ENABLE:
-		target := clusterVersion
+		target := ClusterVersion
 		if target.Set(r.Version) != nil && target.Set(r.Version+".0") != nil {
 			return nil, rpctypes.ErrGRPCWrongDowngradeVersionFormat
 		}
 		if err := s.store.Confirm(ctx, false); err != nil {
 			return nil, err
 		}
-		if target.Major != clusterVersion.Major || target.Minor != clusterVersion.Minor-1 {
+		if target.Major != ClusterVersion.Major || target.Minor != ClusterVersion.Minor-1 {
 			return nil, rpctypes.ErrGRPCInvalidDowngradeTargetVersion
 		}
-		return nil, status.Errorf(codes.Unimplemented, "kvorum: downgrade is not supported: the store has no etcd version, and the gateway implements the API of %s", version.Cluster(clusterVersion.String()))
+		return nil, status.Errorf(codes.Unimplemented, "kvorum: downgrade is not supported: the store has no etcd version, and the gateway implements the API of %s", version.Cluster(ClusterVersion.String()))
 	case pb.DowngradeRequest_CANCEL: // no downgrade to cancel is no error in etcd
 		h, err := s.store.HeaderNow(ctx)
 		if err != nil {
 			return nil, err
 		}
-		return &pb.DowngradeResponse{Header: h, Version: version.Cluster(clusterVersion.String())}, nil
+		return &pb.DowngradeResponse{Header: h, Version: version.Cluster(ClusterVersion.String())}, nil
 	}
 	return nil, status.Error(codes.Unknown, "etcdserver: unknown method")
 }
 
 // Hash is HashKV of all there is.
-func (s *maintenanceServer) Hash(ctx context.Context, _ *pb.HashRequest) (*pb.HashResponse, error) {
+func (s *Server) Hash(ctx context.Context, _ *pb.HashRequest) (*pb.HashResponse, error) {
 	h, err := s.HashKV(ctx, &pb.HashKVRequest{})
 	if err != nil {
 		return nil, err
@@ -142,7 +149,7 @@ func (s *maintenanceServer) Hash(ctx context.Context, _ *pb.HashRequest) (*pb.Ha
 
 // HashKV hashes what can be read at a revision, unlike etcd not its history as
 // well. It is the same for the same state, whichever gateway and node answer.
-func (s *maintenanceServer) HashKV(ctx context.Context, r *pb.HashKVRequest) (*pb.HashKVResponse, error) {
+func (s *Server) HashKV(ctx context.Context, r *pb.HashKVRequest) (*pb.HashKVResponse, error) {
 	if err := s.store.Authority().NeedRoot(ctx); err != nil {
 		return nil, err
 	}

@@ -1,4 +1,4 @@
-package etcd
+package maintenance
 
 import (
 	"context"
@@ -31,7 +31,7 @@ const (
 //
 // Without a leader it sends what the connected node has applied, as an etcd member does. It
 // never fails with Unavailable, which clientv3 would silently retry a hundred times.
-func (s *maintenanceServer) Snapshot(_ *pb.SnapshotRequest, stream pb.Maintenance_SnapshotServer) error {
+func (s *Server) Snapshot(_ *pb.SnapshotRequest, stream pb.Maintenance_SnapshotServer) error {
 	ctx := stream.Context()
 	err := s.store.Authority().NeedBackup(ctx)
 	var f *etcddb.File
@@ -52,7 +52,7 @@ func (s *maintenanceServer) Snapshot(_ *pb.SnapshotRequest, stream pb.Maintenanc
 }
 
 // writeCurrent writes a linearizable snapshot.
-func (s *maintenanceServer) writeCurrent(ctx context.Context) (*etcddb.File, error) {
+func (s *Server) writeCurrent(ctx context.Context) (*etcddb.File, error) {
 	for n := 1; ; n++ {
 		f, err := s.write(ctx, nil)
 		if api.KindOf(err) != api.KindCompacted || n == snapshotTries {
@@ -64,7 +64,7 @@ func (s *maintenanceServer) writeCurrent(ctx context.Context) (*etcddb.File, err
 // writeLocal writes a snapshot of the connected node's revision, which needs no quorum. That
 // node authorizes the caller. If any reachable node leads, a current snapshot is possible, and
 // writeLocal returns cause instead.
-func (s *maintenanceServer) writeLocal(ctx context.Context, cause error) (*etcddb.File, error) {
+func (s *Server) writeLocal(ctx context.Context, cause error) (*etcddb.File, error) {
 	v, err := s.store.Survey(ctx)
 	if err != nil || v.Leader != nil {
 		return nil, cause
@@ -81,7 +81,7 @@ func (s *maintenanceServer) writeLocal(ctx context.Context, cause error) (*etcdd
 }
 
 // write waits for its turn and writes a snapshot. The caller must abandon the file.
-func (s *maintenanceServer) write(ctx context.Context, ask *kvpb.BackupRequest) (*etcddb.File, error) {
+func (s *Server) write(ctx context.Context, ask *kvpb.BackupRequest) (*etcddb.File, error) {
 	select {
 	case s.snapshots <- struct{}{}:
 		defer func() { <-s.snapshots }()

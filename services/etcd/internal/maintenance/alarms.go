@@ -1,4 +1,4 @@
-package etcd
+package maintenance
 
 import (
 	"context"
@@ -15,7 +15,7 @@ import (
 
 // Alarm lists the alarms of the nodes, and raises or clears NOSPACE by hand. An alarm that a node
 // has raised itself lasts as long as its cause.
-func (s *maintenanceServer) Alarm(ctx context.Context, r *pb.AlarmRequest) (*pb.AlarmResponse, error) {
+func (s *Server) Alarm(ctx context.Context, r *pb.AlarmRequest) (*pb.AlarmResponse, error) {
 	need := s.store.Authority().NeedRoot
 	if r.Action == pb.AlarmRequest_GET {
 		need = s.store.Authority().NeedLogin
@@ -50,7 +50,7 @@ func (s *maintenanceServer) Alarm(ctx context.Context, r *pb.AlarmRequest) (*pb.
 }
 
 // setNoSpace raises or clears an alarm, and returns it unless there was none to clear.
-func (s *maintenanceServer) setNoSpace(ctx context.Context, v *store.Survey, id uint64, raise bool) ([]*pb.AlarmMember, error) {
+func (s *Server) setNoSpace(ctx context.Context, v *store.Survey, id uint64, raise bool) ([]*pb.AlarmMember, error) {
 	alarm := []*pb.AlarmMember{{MemberID: id, Alarm: pb.AlarmType_NOSPACE}}
 	ended := !raise && s.disarmEnded(v, id)
 	if !raise && v.Leader != nil && !slices.Contains(v.Leader.RaisedAlarms, id) {
@@ -68,7 +68,7 @@ func (s *maintenanceServer) setNoSpace(ctx context.Context, v *store.Survey, id 
 
 // disarmEnded reports, once, that a listed alarm has ended by itself. In etcd it would have lasted, so
 // clients expect to get it back when they disarm it.
-func (s *maintenanceServer) disarmEnded(v *store.Survey, id uint64) bool {
+func (s *Server) disarmEnded(v *store.Survey, id uint64) bool {
 	if !slices.ContainsFunc(v.Nodes, func(n *kvpb.StatusResponse) bool { return n.NodeId == id && !lacksSpace(n) }) {
 		return false
 	}
