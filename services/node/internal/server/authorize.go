@@ -146,9 +146,9 @@ func (a authorized) Run(p *mvcc.Published) {
 
 // checkReplyPrivate rejects credentials on an anonymous connection once authentication is
 // enabled. Anonymous clients share an account, so any of them could read the reply.
-func (s *Server) checkReplyPrivate(r *request) error {
+func (r *request) checkReplyPrivate(users *auth.View) error {
 	_, login := r.Parsed.Ask.(*kvpb.LoginRequest)
-	if r.From == auth.Anonymous && (login || r.Parsed.Principal != auth.Anonymous) && s.Raft.State().Judge != nil {
+	if r.From == auth.Anonymous && (login || r.Parsed.Principal != auth.Anonymous) && users != nil {
 		return api.Errorf(api.KindUnavailable, "authentication has just been enabled and this connection is about to close: retry after reconnecting")
 	}
 	return nil

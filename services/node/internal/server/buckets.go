@@ -16,7 +16,7 @@ func (s *Server) changeBucket(r *request) {
 		return
 	}
 	if r.Parsed.Command.GetBucketSet().GetSettings().GetMaxBytes() != 0 {
-		s.changeQuota(r)
+		writeIf((*mvcc.Published).RequireQuotas)(s, r)
 		return
 	}
 	if ask, ok := r.Parsed.Ask.(*kvpb.BucketWriteRequest); ok && ask.Operation != kvpb.BucketWriteRequest_PUT {

@@ -153,7 +153,7 @@ func (s *Server) dispatch(op *wire.Operation, r *request) {
 		err = api.Errorf(api.KindBadRequest, "%s is not allowed in a batch: send it by itself", r.Msg.Subject)
 	}
 	if err == nil {
-		err = s.checkReplyPrivate(r)
+		err = r.checkReplyPrivate(s.Raft.State().Judge)
 	}
 	if err == nil {
 		r.completeStamp(p)

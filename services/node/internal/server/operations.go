@@ -15,6 +15,7 @@ type handler func(*Server, *request)
 // request again after every wait, and for the keys of a lease.
 func operations() map[string]handler {
 	write, keys, members := (*Server).write, read((*mvcc.Published).Range), onLeader((*Server).changeMembers)
+	retention := writeIf((*mvcc.Published).RequireRetention)
 	return map[string]handler{
 		"get": keys, "list": keys, "range": keys,
 		"put": write, "delete": write, "delete-range": write,
@@ -26,9 +27,9 @@ func operations() map[string]handler {
 		"versions":       read((*mvcc.Published).Versions),
 		"range-at":       read(rangeAt),
 		"retention-list": read((*mvcc.Published).Retention),
-		"retention-set":  (*Server).changeRetention, "retention-purge": (*Server).changeRetention,
+		"retention-set":  retention, "retention-purge": retention,
 
-		"quota-list": readAs((*mvcc.Published).QuotasOf), "quota-set": (*Server).changeQuota,
+		"quota-list": readAs((*mvcc.Published).QuotasOf), "quota-set": writeIf((*mvcc.Published).RequireQuotas),
 		"sizes": read((*mvcc.Published).Sizes),
 
 		"lease-grant": write, "lease-revoke": write,

@@ -1,6 +1,8 @@
 package server
 
 import (
+	"time"
+
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -33,6 +35,10 @@ func readAs[Ask, Response proto.Message](query func(*mvcc.Published, string, Ask
 		}
 		s.Raft.Await(member.Awaited{Revision: r.Parsed.MinRevision, Reads: []replica.Read{{Deadline: r.deadline, Tag: rd}}})
 	}
+}
+
+func rangeAt(p *mvcc.Published, ask *kvpb.RangeAtRequest) (*kvpb.RangeAtResponse, error) {
+	return p.RangeAt(ask, time.Now().UnixNano())
 }
 
 func listLeases(p *mvcc.Published, ask *kvpb.LeaseListRequest) (*kvpb.LeaseListResponse, error) {

@@ -3,6 +3,7 @@ package server
 import (
 	"time"
 
+	"github.com/kvorum/kvorum/internal/protocol/timing"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/lock"
@@ -23,11 +24,11 @@ type waiter struct {
 }
 
 // waitEnd is when the wait of a request ends.
-func (s *Server) waitEnd(r leading) int64 { return r.deadline - int64(s.Timing.Request()) }
+func (r leading) waitEnd(scale timing.Scale) int64 { return r.deadline - int64(scale.Request()) }
 
 // contend queues a request for a lock or a leadership.
 func (s *Server) contend(r leading) {
-	w := &waiter{request: r.request, locks: s.locks, until: s.waitEnd(r), term: s.Raft.Role().Term, claim: r.Parsed.Claim}
+	w := &waiter{request: r.request, locks: s.locks, until: r.waitEnd(s.Timing), term: s.Raft.Role().Term, claim: r.Parsed.Claim}
 	w.next()
 }
 
@@ -54,7 +55,7 @@ func (w *waiter) Done(res mvcc.Result) {
 // observe waits until the holder of a name, or its value, changes.
 func (s *Server) observe(r leading) {
 	ask := r.Parsed.Ask.(*kvpb.LeaderRequest)
-	w := &waiter{request: r.request, locks: s.locks, until: s.waitEnd(r)}
+	w := &waiter{request: r.request, locks: s.locks, until: r.waitEnd(s.Timing)}
 	known := lock.Waiter{Name: ask.Name, Fence: ask.After}
 	w.wait = &lock.Wait{Waiter: known, Term: s.Raft.Role().Term, Until: w.until, Tag: w}
 	w.locks.begin(w)

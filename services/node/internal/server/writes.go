@@ -28,6 +28,17 @@ func (s *Server) write(r *request) {
 	s.propose(r)
 }
 
+// writeIf makes a handler for a command at which older nodes would stop. supported checks the cluster version.
+func writeIf(supported func(*mvcc.Published) error) handler {
+	return func(s *Server, r *request) {
+		if err := supported(s.Raft.State()); err != nil {
+			r.Fail(err)
+			return
+		}
+		s.write(r)
+	}
+}
+
 // recallBytesMin is the size from which a write is worth a lookup of its message id before it is replicated.
 const recallBytesMin = 128 << 10
 
