@@ -21,7 +21,8 @@ func DefragCommand() *command.Command {
 			"kvorum defrag --compact node-2",
 		Details: "Defragments NODE, or all nodes one at a time, and prints the resulting size of the state. It can take minutes;\n" +
 			"reads and writes continue. Compact first: only the space of compacted revisions is reclaimed. Nodes also\n" +
-			"defragment automatically once a day. --compact puts and deletes the key " + api.CompactionKey + ", which works without space.",
+			"defragment automatically once a day. --compact needs a new revision, so it puts and deletes the key " + api.CompactionKey + ".\n" +
+			"That write is accepted even when the disk is full.",
 		Run: func(ctx context.Context, s *command.Session, nodes []string) error {
 			c, err := s.Connect(ctx)
 			if err == nil && *compact {
