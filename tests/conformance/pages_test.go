@@ -5,7 +5,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"strings"
 	"testing"
 
 	"github.com/kvorum/kvorum/internal/testkit/must"
@@ -65,12 +64,11 @@ func TestPages(t *testing.T) {
 		want          string
 	}{
 		{"python", "The package", python, runPython, "/db/replica"},
-		{"python", "The native protocol", python, runPython, "kvwatch.db.replica put b'10.0.0.9'"},
+		{"../../../README", "Clients", python, runPython, "kvwatch.db.replica put b'10.0.0.9'"},
 		{"python", "The KeyValue API", python, runPython, "replica b'10.0.0.9'"},
 		{"javascript", "The package", typeScriptLibrary(), runNode, "/db/replica"},
-		{"javascript", "The native protocol", typeScriptLibrary(), runNode, "kvwatch.db.replica put 10.0.0.9"},
 	} {
-		t.Run(c.page+"/"+c.heading, func(t *testing.T) {
+		t.Run(filepath.Base(c.page)+"/"+c.heading, func(t *testing.T) {
 			c.library.require(t)
 			t.Parallel()
 			cluster := harness.Start(t, harness.Options{Nodes: 1, Fanouts: 1, NatsKV: true, OwnUsers: true})
@@ -82,74 +80,4 @@ func TestPages(t *testing.T) {
 			program.AwaitLog(c.want)
 		})
 	}
-}
-
-// goFollower is the program around the Go code that follows a key.
-const goFollower = `package main
-import ("cmp"; "fmt"; "strconv"; "time"; "github.com/nats-io/nats.go")
-func main() {
-CODE}`
-
-// TestFollowAKey runs the recipe for a stock client, which prints each state of /db/primary.
-func TestFollowAKey(t *testing.T) {
-	t.Parallel()
-	t.Run("go", func(t *testing.T) {
-		followAKey(t, "go", func(code string) *exec.Cmd {
-			program := filepath.Join(t.TempDir(), "follow")
-			must.WriteFile(t, program+".go", []byte(strings.Replace(goFollower, "CODE", code, 1)))
-			harness.Output(t, exec.Command("go", "build", "-o", program, program+".go"))
-			return exec.Command(program)
-		})
-	})
-	t.Run("python", func(t *testing.T) {
-		pythonLibrary("python", "").require(t)
-		followAKey(t, "python", runPython)
-	})
-	t.Run("javascript", func(t *testing.T) {
-		typeScriptLibrary().require(t)
-		followAKey(t, "javascript", runNode)
-	})
-}
-
-func followAKey(t *testing.T, page string, run func(code string) *exec.Cmd) {
-	t.Parallel()
-	cluster := harness.Start(t, harness.Options{Nodes: 3, Fanouts: 1, OwnUsers: true})
-	addresses := strings.NewReplacer(
-		"nats://127.0.0.1:4222", cluster.URLs[0], "nats://127.0.0.1:4223", cluster.URLs[1], "nats://127.0.0.1:4224", cluster.URLs[2])
-	program := harness.Background(t, run(addresses.Replace(block(t, page, "Follow a key"))))
-	admin := cluster.Client()
-	put := func(value string) { cluster.AwaitPut("a put", admin, "/db/primary", []byte(value)) }
-	states := regexp.MustCompile(`(?m)^(\(absent\)|value .*)$`) // nats-py also logs its reconnects
-	endsOn := func(want string) {
-		t.Helper()
-		waittest.Until(t, "the program to end on "+strings.TrimSpace(want), func() bool {
-			printed := states.FindAllString(program.Log(), -1)
-			return len(printed) > 0 && printed[len(printed)-1] == want
-		})
-	}
-
-	endsOn("(absent)")
-	put("value at the start")
-	endsOn("value at the start")
-	must.OK(t, must.Err(admin.Delete(t.Context(), "/db/primary")))
-	endsOn("(absent)")
-
-	// A rolling restart, which adds leaf ports.
-	for i, address := range harness.FreePorts(t, len(cluster.Nodes)) {
-		cluster.Nodes[i].Restart("--leaf-listen", address, "--leaf-max-payload-bytes", "64KiB")
-		put("value after " + address)
-		endsOn("value after " + address)
-	}
-
-	// Above the limit of leaf links, a notice replaces the event.
-	large := "value that is large" + strings.Repeat(" ", 64<<10)
-	put(large)
-	endsOn(large)
-
-	// Without a fan-out, only the get after the reconnect can bring this value.
-	harness.KillAll(cluster.Fanouts)
-	put("value without an event")
-	harness.KillAll(cluster.Nodes)
-	harness.StartAll(cluster.Nodes)
-	endsOn("value without an event")
 }

@@ -35,7 +35,7 @@ var layers = map[layer][]string{
 	libraries:   {"libs", "internal/backups", "internal/core", "internal/programs"},
 	programs:    {"services", "tools/kvorum"},
 	hosts:       {"internal/hosted", "libs/kvorumtest", "services/node/cmd"},
-	development: {"libs/check", "libs/sim", "tests", "tools"}, // and every testkit
+	development: {"examples", "libs/check", "libs/sim", "tests", "tools"}, // and every testkit
 }
 
 func layerOf(p string) (found layer) {
