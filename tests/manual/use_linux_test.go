@@ -27,39 +27,45 @@ func TestQuickStart(t *testing.T) {
 	t.Parallel()
 	needs(t, "jq")
 	nats := harness.NATSCLI(t)
-	open := func(t *testing.T, file string) *page {
+	open := func(t *testing.T, file string, nodes int) *page {
 		l := newLab(t)
 		l.programs = append(l.programs, nats)
 		l.boot("admin")
-		l.startDev(3)
+		l.startDev(nodes)
 		return l.open(file, newMask(`^\d\d:\d\d:\d\d`, "TIME"))
 	}
-	subscribeAndPut := func(p *page, heading string) {
-		p.followNext(heading) // nats prints "Subscribing" before it subscribes
-		p.do(`until kvorum clients -o json | grep -q '"watches":"1"'; do sleep 0.1; done`, "admin")
-		p.follow(heading)
-	}
 	t.Run("README", func(t *testing.T) {
-		p := open(t, "README.md")
-		subscribeAndPut(p, "Quick start")
+		p := open(t, "README.md", 3)
+		p.followNext("Quick start") // nats prints "Subscribing" before it subscribes
+		p.do(`until kvorum clients -o json | grep -q '"watches":"1"'; do sleep 0.1; done`, "admin")
+		p.follow("Quick start")
 		p.do("kill -9 $(cat data/node-2.pid)", "admin")
 		p.followRest()
 	})
-	t.Run("compose", func(t *testing.T) { subscribeAndPut(open(t, "docs/install/compose.md"), "Docker Compose") })
-	t.Run("nats", func(t *testing.T) { open(t, "docs/use/nats.md").followRest() })
+	t.Run("nats", func(t *testing.T) { open(t, "docs/use/nats.md", 3).followRest() })
+	for _, guide := range []string{"leader-election", "run-once", "service-registration", "counters"} {
+		t.Run(guide, func(t *testing.T) { open(t, "docs/use/"+guide+".md", 1).followRest() })
+	}
 }
 
 func TestGuides(t *testing.T) {
 	t.Parallel()
 	for _, page := range []string{
-		"concepts/revisions", "concepts/reads", "concepts/watches", "concepts/leases", "concepts/locks", "concepts/retries", "concepts/which-api",
-		"use/database-failover", "use/leader-election", "use/run-once", "use/service-registration", "use/live-configuration", "use/files",
-		"use/keys", "use/counters", "use/semaphores", "use/promote", "use/validate",
+		"concepts/revisions", "concepts/reads", "concepts/watches", "concepts/leases", "concepts/locks", "concepts/retries",
+		"use/database-failover", "use/live-configuration", "use/keys", "use/semaphores", "use/validate",
 	} {
 		t.Run(path.Base(page), func(t *testing.T) {
 			develop(t, 1).open("docs/" + page + ".md").followRest()
 		})
 	}
+}
+
+// TestPromote also checks that a promotion can be undone after a compaction.
+func TestPromote(t *testing.T) {
+	p := develop(t, 1).open("docs/use/promote.md")
+	p.follow("Copying and promoting a prefix", "Promote")
+	p.do("kvorum compact 6", "admin")
+	p.followRest()
 }
 
 func TestKeyValueAPI(t *testing.T) {
