@@ -23,13 +23,8 @@ import (
 const (
 	// SubjectLeader is answered by the Raft leader alone; kvpb.FeedRequest.
 	SubjectLeader = "feed.leader"
-	// SubjectHeeded is answered by the Raft leader alone; kvpb.FeedRequest. The
-	// answer leaves out events that nobody subscribes to.
-	SubjectHeeded = "feed.heeded"
 	// SubjectAny is answered by one of all nodes; kvpb.FeedRequest.
 	SubjectAny = "feed.poll"
-	// SubjectGrant is answered by the Raft leader alone; kvpb.GrantRequest.
-	SubjectGrant = "feed.grant"
 )
 
 // Subjects are where a follower asks.
@@ -55,6 +50,4 @@ var (
 	// Internal is for the watch fan-out, on the internal account. It is connected
 	// to no node, and the leader has events first.
 	Internal = Subjects{First: SubjectLeader, Second: SubjectAny}
-	// Heeded is for a fan-out that rests.
-	Heeded = Subjects{First: SubjectHeeded, Second: SubjectHeeded}
 )

@@ -25,12 +25,6 @@ func Ask(ctx context.Context, nc Conn, subject string, r *kvpb.FeedRequest) (*kv
 	return answer, request(ctx, nc, subject, r, answer)
 }
 
-// AskGrant asks the leader for the grant to publish. Errors are as in Ask.
-func AskGrant(ctx context.Context, nc Conn, r *kvpb.GrantRequest) (*kvpb.GrantResponse, error) {
-	answer := new(kvpb.GrantResponse)
-	return answer, request(ctx, nc, SubjectGrant, r, answer)
-}
-
 // Newest is the end of what is committed now, as the node that answers knows, to
 // follow from there on.
 func Newest(ctx context.Context, nc Conn, at Subjects) (api.Position, error) {

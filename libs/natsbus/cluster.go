@@ -28,7 +28,7 @@ func (b *ClientBus) AnnounceCluster() error {
 }
 
 // MayBeForeign reports whether a write that has arrived on a subject may come from another cluster, which runs an earlier
-// release. The route of such a node carries messages for a moment, but its subscriptions precede them, and identify it.
+// release. Such a node does not close the route from its side.
 // From cluster version 8 on, the members' own writes have a stamp.
 func (b *ClientBus) MayBeForeign(subject string) bool {
 	if stamp, rest := CutStamp(subject); stamp != "" || rest == subject || b.cfg.Cluster == nil || !b.cfg.Cluster.Announced().AllAnnounce() {

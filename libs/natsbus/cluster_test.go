@@ -16,9 +16,8 @@ func (upgradedNode) Announced() identity.Identity {
 	return identity.Identity{Kind: identity.Node, UID: "00ff", Version: 8}
 }
 func (upgradedNode) Met(identity.Identity) {}
-func (upgradedNode) HasMember(string) bool { return false }
 
-// A server of an earlier release may stay as a fan-out. Once it subscribes like a node, its writes count as foreign.
+// A server of an earlier release is refused, and its writes count as foreign.
 func TestWriteOfAnEarlierRelease(t *testing.T) {
 	cfg := natsbus.ClientConfig{Name: "one", RouteListen: "127.0.0.1:0", ClusterName: "test", Secret: "secret", Cluster: upgradedNode{}}
 	own := must.Get(natsbus.StartClient(cfg))
@@ -26,15 +25,12 @@ func TestWriteOfAnEarlierRelease(t *testing.T) {
 	cfg.Name, cfg.Cluster, cfg.Routes = "old", nil, []string{own.RouteAddress()}
 	old := must.Get(natsbus.StartClient(cfg))
 	defer old.Close()
-	nc, write := must.Get(old.Service()), natsbus.At("one")+"kv.put.a"
+	write := natsbus.At("one") + "kv.put.a"
 
-	must.Get(nc.SubscribeSync("kv.history"))
-	waittest.Until(t, "the route", func() bool { return own.Interest("kv.history") })
-	if own.MayBeForeign(write) {
-		t.Error("a fan-out counts as another cluster")
+	waittest.Until(t, "the refusal", func() bool { return len(own.Contacts()) > 0 })
+	if routed := own.Routed(); len(routed) > 0 {
+		t.Errorf("routes are left: %v", routed)
 	}
-	must.Get(nc.SubscribeSync("kv.admin.status.old"))
-	waittest.Until(t, "the subscription", func() bool { return own.Interest("kv.admin.status.old") || len(own.Contacts()) > 0 })
 	if !own.MayBeForeign(write) || own.MayBeForeign(natsbus.Stamped("one", "1-1")+"kv.put.a") {
 		t.Error("not exactly the write without a stamp counts as foreign")
 	}

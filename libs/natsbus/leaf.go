@@ -40,7 +40,7 @@ func (b *ClientBus) announceLeafMaxPayload() error {
 // LeafMaxPayload returns the size of the largest message, headers included, that may be sent
 // over a leaf link.
 func (b *ClientBus) LeafMaxPayload() int {
-	return cmp.Or(b.LeafLimitBelow(api.MaxPayloadBytes+1), DefaultLeafMaxPayload) // older nodes announce nothing
+	return cmp.Or(b.LeafLimitBelow(api.MaxPayloadBytes+1), DefaultLeafMaxPayload)
 }
 
 // ReplyLimit returns the size of the largest reply to a principal's request, headers included.

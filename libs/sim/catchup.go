@@ -52,7 +52,7 @@ func (c *watcher) askTogether(q watchstate.Question) {
 	c.send(func(f *fan, reply func(func())) {
 		f.serve(func(s *fanout.Snapshot) {
 			f.backfill(s.Backfill(ranges), func() {
-				if a := s.CatchUp(ranges, nil, historyBytes); f.speaks(s) {
+				if a := s.CatchUp(ranges, nil, historyBytes); f.speaks() {
 					reply(func() { done(watchstate.Split(ranges, a)[own]) })
 				}
 			})

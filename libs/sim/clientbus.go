@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/kvorum/kvorum/internal/core/fanout"
-	"github.com/kvorum/kvorum/libs/api"
 )
 
 // line carries things one way between two processes, in order, each a little
@@ -85,23 +84,8 @@ type route struct {
 	// known are the connections at the node that the replica's server knows the
 	// subscriptions of. It is replaced, never changed.
 	known []*conn
-	// lossy: until then it loses events now and then, of which only their tails
-	// tell.
+	// lossy: until then, half of its polls, offers and batches are lost, late or repeated.
 	lossy int64
-}
-
-// loses tells that a batch is lost, of events alone: a break that the replica does
-// not notice lies between two beats, or takes more than one.
-func (r *route) loses(batch []fanout.Message) bool {
-	if r.f.w.now >= r.lossy || !r.f.w.chance(30) {
-		return false
-	}
-	for _, m := range batch {
-		if !strings.HasPrefix(m.Subject, api.SubjectWatch) {
-			return false
-		}
-	}
-	return true
 }
 
 // carry sends a poll, an offer or a batch along one of the route's lines. Before healing, it may be lost, late or repeated.

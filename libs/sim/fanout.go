@@ -18,7 +18,7 @@ type fan struct {
 	time     clockwork
 	up       bool
 	paused   bool
-	midway   int64 // it will be stopped for so long while it publishes next
+	midway   int64 // it will be stopped for so long after its next page
 	pace     int64 // how long publishing takes at most
 	isolated bool  // all its routes are cut
 	starts   int
@@ -26,23 +26,11 @@ type fan struct {
 	gate     gate
 	held     []func() // what it would have done while it was stopped
 
-	streamer *streamer        // nil while events are broadcast
-	rules    fanout.Lifecycle // of the broadcast
-	current  *fanout.Snapshot // what requests are answered from
-	open     bool             // it takes requests
-	busy     bool             // it publishes: what comes in waits
-	waiting  []func()
+	streamer *streamer
+	current  *fanout.Snapshot // what requests are answered from; nil until it takes requests
 	feed     *feedstate.State
-	asks     bool   // a question for a page is under way
-	asked    int    // counts them: only the last one's answer counts
-	room     func() // takes the page that waits for room; nil: none
-
-	timers       int    // counts the calls of askAfter: only the last one's timer fires
-	longTerm     uint64 // in which it last got a grant for more than grant.Period
-	starting     bool   // findStart is in progress
-	startTimeout int64  // of its requests; it doubles when one expires
-
-	promises progressCheck
+	asks     bool // a question for a page is under way
+	asked    int  // counts them: only the last one's answer counts
 }
 
 func newFan(w *world, name string, l fanout.Limits) *fan {
@@ -59,15 +47,12 @@ func (f *fan) start() {
 		return
 	}
 	f.w.tell("%s starts", f.name)
-	f.up, f.paused, f.open, f.busy, f.held, f.waiting, f.room, f.midway, f.asks = true, false, false, false, nil, nil, nil, 0, false
+	f.up, f.paused = true, false
+	f.held, f.midway, f.asks = nil, 0, false
 	f.starts++
 	f.life++
 	f.current = nil
-	if f.b.broadcasts() {
-		f.startBroadcast()
-	} else {
-		f.startStreams()
-	}
+	f.startStreams()
 	for _, r := range f.b.routes[f] {
 		r.connect()
 	}
@@ -163,24 +148,19 @@ func (f *fan) routeSet() (set uint64) {
 
 // serve takes a request of a client.
 func (f *fan) serve(answer func(*fanout.Snapshot)) {
-	if f.open {
+	if f.current != nil {
 		answer(f.current)
 	}
 }
 
-// speaks reports whether an answer from a snapshot may be sent now.
-func (f *fan) speaks(s *fanout.Snapshot) bool {
-	if f.streamer != nil {
-		return f.w.now-f.streamer.leaderAt <= quorumFor
-	}
-	return s.Speaks(f.current, f.now())
-}
+// speaks reports whether an answer may be sent now.
+func (f *fan) speaks() bool { return f.w.now-f.streamer.leaderAt <= quorumFor }
 
 // history answers kv.history.
 func (f *fan) history(s *fanout.Snapshot, r *kvpb.HistoryRequest, reply func(*kvpb.HistoryResponse, error)) {
 	answer, question, err := s.History(r, fanout.Range{Key: r.Key, End: r.RangeEnd}, historyBytes)
 	send := func(answer *kvpb.HistoryResponse, err error) {
-		if err == nil && !f.speaks(s) {
+		if err == nil && !f.speaks() {
 			err = errBusy
 		}
 		reply(answer, err)

@@ -1,19 +1,12 @@
 package sim
 
-// A fault of the fan-out meets the replica that broadcasts more often than
-// others: it is where a takeover begins.
+// fanout draws a fan-out, if there are any.
 func (m *nemesis) fanout() *fan {
 	b := m.w.watching
 	if b == nil {
 		return nil
 	}
-	f := b.fanouts[m.w.rng.IntN(len(b.fanouts))]
-	for _, other := range b.fanouts {
-		if b.broadcasts() && other.open && m.w.chance(70) {
-			f = other
-		}
-	}
-	return f
+	return b.fanouts[m.w.rng.IntN(len(b.fanouts))]
 }
 
 func (m *nemesis) fanoutKill(*node) bool {
@@ -26,7 +19,7 @@ func (m *nemesis) fanoutKill(*node) bool {
 	return true
 }
 
-// fanoutPause stops a replica for less than its grant lasts, or for longer.
+// fanoutPause stops a replica briefly, or for longer than the nodes wait for it.
 func (m *nemesis) fanoutPause(*node) bool {
 	f := m.fanout()
 	if f == nil || !f.up || f.paused {

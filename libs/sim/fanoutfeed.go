@@ -7,20 +7,17 @@ import (
 	"github.com/kvorum/kvorum/internal/protocol/position"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/core/grant"
 	"github.com/kvorum/kvorum/libs/core/mvcc"
 	"github.com/kvorum/kvorum/libs/core/recent"
 )
 
-// feed is a node's side of the fan-out: what follows a position, and the grant.
+// feed is a node's side of the fan-out: what follows a position.
 type feed struct {
 	n       *node
 	life    int           // of the node
 	machine *mvcc.Machine // whose events recent has
 	recent  *recent.Events
 	polls   []*poll
-	grants  grant.Leader
-	terms   uint64 // the newest in which the node served
 }
 
 // poll is a long poll that waits.
@@ -34,7 +31,7 @@ type poll struct {
 // that they read the disk as well.
 const recentBytes = 4 << 10
 
-// look notices that the node has begun a new life, or leads.
+// look notices that the node has begun a new life.
 func (f *feed) look() {
 	if f.life != f.n.life {
 		*f = feed{n: f.n, life: f.n.life}
@@ -48,10 +45,6 @@ func (f *feed) look() {
 			f.recent.Reset(p.Revision, p.Compacted)
 			f.answer()
 		}
-	}
-	if f.n.role.Serving && f.n.role.Term != f.terms {
-		f.terms = f.n.role.Term
-		f.grants.Lead(f.terms, f.n.now())
 	}
 }
 
@@ -114,22 +107,6 @@ func (f *feed) try(p *poll, timeUp bool) {
 	})
 }
 
-// grant answers a request for the grant to publish, after a quorum round.
-func (f *feed) grant(r *kvpb.GrantRequest, reply func(any, error)) {
-	refuse := func() { reply(nil, errBusy) }
-	f.n.arrive(func() {
-		f.look()
-		f.n.read(&request{refuse: refuse, done: func() {
-			f.look()
-			if !f.n.role.Serving {
-				refuse()
-				return
-			}
-			reply(f.grants.Answer(r, f.n.now()), nil)
-		}})
-	})
-}
-
 // again gives up the question for a page that is under way, and asks anew.
 func (f *fan) again() {
 	if f.asks {
@@ -171,38 +148,19 @@ func (f *fan) follow() {
 			if err := f.feed.Take(page, time.Duration(f.now()-asked)); err != nil {
 				f.w.fail("%s: %v", f.name, err)
 			}
-			if f.streamer != nil {
-				f.streamer.add(page)
-				return
-			}
-			f.room = func() {
-				f.input(func() { f.rules.Page(page) })
-				f.follow()
-			}
-			f.input(func() {})
+			f.streamer.add(page)
 		})
 	})
 }
 
-// restart goes on from the end of the store: what followed is compacted. The rules
-// are told in the order of pages, as the service's loop is.
+// restart goes on from the end of the store: what followed is compacted.
 func (f *fan) restart() {
 	f.latest(3, api.Position{}, func(page *kvpb.FeedResponse, err error) {
 		if err != nil {
 			f.later(50*ms, f.restart)
 			return
 		}
-		if f.streamer != nil {
-			f.streamer.beginLog(page)
-			return
-		}
-		start := position.End(page.Revision)
-		f.feed.Restart(start)
-		f.room = func() {
-			f.input(func() { f.rules.Restart(start) })
-			f.follow()
-		}
-		f.input(func() {})
+		f.streamer.beginLog(page)
 	})
 }
 
@@ -236,9 +194,9 @@ func (f *fan) latest(tries int, after api.Position, done func(*kvpb.FeedResponse
 		}
 		done(page, err)
 	}
-	f.poll(leader, f.startTimeout, r, func(page *kvpb.FeedResponse, err error) {
+	f.poll(leader, storeTimeout, r, func(page *kvpb.FeedResponse, err error) {
 		if err != nil && api.KindOf(err) != api.KindCompacted {
-			f.poll(anyNode, f.startTimeout, r, take)
+			f.poll(anyNode, storeTimeout, r, take)
 			return
 		}
 		take(page, err)

@@ -70,13 +70,12 @@ var catches = []catch{
 	{mutant.RenewalNotRecorded, longLeases, `expired`, 10},
 	{mutant.LockForAll, leases, `never was the first`, 5},
 
-	{mutant.ProgressAhead, broadcast, `watches: |progress through`, 60},
+	{mutant.ProgressAhead, watches, `watches: |progress through`, 60},
 	{mutant.PlusLeftOut, watches, `is torn`, 5},
-	{mutant.TakeoverForgets, broadcast, `watches: `, 5},
+	{mutant.TakeoverForgets, watches, `watches: |subscriber .*missed`, 5},
 	{mutant.WindowOverflow, watches, `watches: `, 5},
 	{mutant.BoundForgotten, watches, `watches: `, 60},
-	{mutant.TailsLeftOut, broadcast, `without \d+ tails`, 20},
-	{mutant.TwoPublishers, broadcast, `is granted publishing while`, 5},
+	{mutant.TailsLeftOut, watches, `without all tails`, 20},
 	{mutant.Duplicates, watches, `watches: `, 5},
 	{mutant.FullForgets, watches, `watches: `, 20},
 	{mutant.FutureForgotten, watches, `watches: `, 20},
@@ -222,12 +221,6 @@ func watches(o *sim.Options) {
 	calm(o)
 	o.Watchers, o.KeepRevisions, o.CheckpointMillis = 2, 20, 500
 	o.Faults = sim.Weights{FanoutKill: 2, FanoutPause: 2, FanoutCut: 2, Kill: 1}
-	o.Broadcast = 0
-}
-
-func broadcast(o *sim.Options) {
-	watches(o)
-	o.Broadcast = 1
 }
 
 func lossyStreams(o *sim.Options) {

@@ -38,7 +38,7 @@ type node struct {
 	time     clockwork
 	schedule stamp.Schedule
 	disk     disk
-	receiver *receiver // nil unless events come in streams
+	receiver *receiver // nil in a run without watchers
 
 	in      member.Inputs // what came in since the last step
 	stepped int64

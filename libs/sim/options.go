@@ -44,8 +44,7 @@ type Options struct {
 
 	// Load of each group of clients, 0 for none.
 	KV, Watchers, Leases, Locks int64
-	// Broadcast, if not 0, has one fan-out publish to all nodes under a grant, as in a cluster with nodes of earlier
-	// releases. Otherwise each node gets a stream, and there are plain subscribers beside the watchers.
+	// Deprecated: Broadcast has no effect. Each node gets a stream.
 	Broadcast int64
 	// DeliveryFaults is the percentage of polls, offers and batches that are lost, late or repeated before healing.
 	DeliveryFaults int64
@@ -156,7 +155,7 @@ func Draw(seed uint64, millis int64) Options {
 		o.Late, o.KV, o.Watchers, o.Leases, o.Locks = 1, 0, 0, 0, 0
 		o.Buckets = pick(0, 1, 1)
 	}
-	o.Broadcast, o.DeliveryFaults = pick(0, 0, 0, 1), pick(0, 1, 5, 20)
+	o.DeliveryFaults = pick(0, 1, 5, 20)
 	return o
 }
 

@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"maps"
 	"strings"
 
 	"github.com/kvorum/kvorum/internal/core/fanout"
@@ -14,32 +13,40 @@ import (
 // do not depend on that, but clients of earlier releases do.
 type progressCheck struct {
 	last watchstate.Progress
-	// owed has the subjects of tails that the replica has yet to consider, with the
-	// position of their event.
+	// owed has the subjects of the tails of the events that were sent, with the position of the last one.
 	owed map[string]api.Position
+	// considered has the subjects whose subscribers were looked up since the last progress.
+	considered map[string]bool
 }
 
-// checkProgress takes each message that the replica publishes.
-func (f *fan) checkProgress(m fanout.Message) {
-	c := &f.promises
-	if c.owed == nil {
-		c.owed = map[string]api.Position{}
-	}
+func newProgressCheck() progressCheck {
+	return progressCheck{owed: map[string]api.Position{}, considered: map[string]bool{}}
+}
+
+// checkProgress takes each message of the stream.
+func (s *stream) checkProgress(m fanout.Message) {
+	c, f := &s.progress, s.f
 	if key, ok := strings.CutPrefix(m.Subject, api.SubjectWatch); ok && m.Header[api.HeaderKey] == nil {
 		l, _ := watchstate.ParseLive(m.Subject, m.Header, m.Body, 0) // watchers report errors
-		c.owed[api.SubjectTailKey+key] = api.Position{Revision: l.Event.Kv.ModRevision, Sub: l.Event.Sub}
+		at := api.Position{Revision: l.Event.Kv.ModRevision, Sub: l.Event.Sub}
+		if !at.After(c.last.Through) {
+			f.w.fail("%s has announced progress through %v before the event %v", f.name, c.last.Through, at)
+		}
+		c.owed[api.SubjectTailKey+key] = at
 	}
 	if m.Subject != api.SubjectProgress {
 		return
 	}
 	p, _ := watchstate.ParseProgress(m.Header)
-	if published := f.rules.Snapshot().Through(); p.Through.After(published) {
-		f.w.fail("%s announces progress through %v, and has published through %v", f.name, p.Through, published)
+	for subject, at := range c.owed {
+		if at.After(p.Through) {
+			continue
+		}
+		if !c.considered[subject] && p.Sequence == c.last.Sequence+1 {
+			f.w.fail("%s announces progress through %v without all tails", f.name, p.Through)
+		}
+		delete(c.owed, subject)
 	}
-	before := len(c.owed)
-	maps.DeleteFunc(c.owed, func(_ string, at api.Position) bool { return p.Epoch != c.last.Epoch || !at.After(p.Through) })
-	if p.Epoch == c.last.Epoch && p.Sequence == c.last.Sequence+1 && len(c.owed) < before {
-		f.w.fail("%s announces progress through %v without %d tails", f.name, p.Through, before-len(c.owed))
-	}
+	clear(c.considered)
 	c.last = p
 }

@@ -26,7 +26,7 @@ type receiver struct {
 
 func (n *node) startReceiver() {
 	b := n.w.watching
-	if b == nil || b.broadcasts() {
+	if b == nil {
 		return
 	}
 	r := &receiver{n: n, b: b, started: n.now(), applied: n.machine.Published().Revision}

@@ -58,7 +58,7 @@ func TestSeeds(t *testing.T) {
 	v := reflect.ValueOf(all)
 	for i := range v.NumField() {
 		name := v.Type().Field(i).Name
-		if name == "Rests" || name == "Handovers" { // always 0, and required by TestWatches
+		if name == "Rests" || name == "Handovers" || name == "Publishers" { // always 0
 			continue
 		}
 		if f := v.Field(i); f.Kind() == reflect.Int && f.Int() == 0 {

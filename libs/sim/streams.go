@@ -39,10 +39,11 @@ type stream struct {
 	timerAt  int64
 	reading  bool // it waits for the store
 	ended    bool
+	progress progressCheck
 }
 
 func (f *fan) startStreams() {
-	f.streamer, f.startTimeout = &streamer{f: f}, storeTimeout
+	f.streamer = &streamer{f: f}
 	f.restart()
 	f.streamer.tick(0)
 }
@@ -51,7 +52,7 @@ func (f *fan) startStreams() {
 func (p *streamer) beginLog(page *kvpb.FeedResponse) {
 	start := position.End(page.Revision)
 	p.f.w.tell("%s follows the store after %v", p.f.name, start)
-	p.log, p.f.feed, p.f.open = fanout.NewLog(p.f.limits, start), feedstate.New(start), true
+	p.log, p.f.feed = fanout.NewLog(p.f.limits, start), feedstate.New(start)
 	p.log.Compacted(page.Compacted)
 	p.changed()
 }
@@ -125,10 +126,11 @@ func (p *streamer) stream(r *route, poll delivery.Poll) *stream {
 	f := p.f
 	f.w.tell("%s streams to node %d after %v", f.name, r.n.id, poll.After)
 	f.w.report.Streams++
-	subscribed := func(subject string) bool {
+	s := &stream{f: f, route: r, id: poll.Stream, started: f.now(), progress: newProgressCheck()}
+	s.rules = fanout.NewStream(f.limits, poll, func(subject string) bool {
+		s.progress.considered[subject] = true
 		return slices.ContainsFunc(r.known, func(c *conn) bool { return c.wants(subject) })
-	}
-	s := &stream{f: f, route: r, id: poll.Stream, rules: fanout.NewStream(f.limits, poll, subscribed), started: f.now()}
+	})
 	p.streams = append(p.streams, s)
 	return s
 }
@@ -173,6 +175,9 @@ func (s *stream) readStore(at whom, log *fanout.Snapshot, request *kvpb.FeedRequ
 }
 
 func (s *stream) send(batch *delivery.Batch, messages []fanout.Message) {
+	for _, m := range messages {
+		s.checkProgress(m)
+	}
 	r := s.route
 	r.carry(&r.toNode, s.f.b.gates[r.n], func() { r.n.receiver.batch(batch, messages) })
 }

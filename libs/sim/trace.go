@@ -19,8 +19,8 @@ type Report struct {
 	Locks, FencedWrites, FencedRefused int
 	Watches, Delivered                 int // watches begun, revisions delivered
 	// Of watches: begun anew, told of a compaction, messages that did not fit,
-	// questions asked. Of the fan-out: how often a replica began to publish, asked
-	// the store for history, was told that what it follows is compacted. Rests is always 0.
+	// questions asked. Of the fan-out: how often a replica asked the store for history,
+	// and was told that what it follows is compacted. Publishers and Rests are always 0.
 	Resumed, TooOld, Overflows, Questions            int
 	Publishers, StoreQuestions, FeedCompacted, Rests int
 	// Streams were opened by fan-outs, which had to read StoredPages for them, and ended CompactedStreams.
@@ -35,7 +35,7 @@ type Report struct {
 	// Commands that the state machine has refused for their id floor, and for their login.
 	ExpiredFloors, OutdatedLogins   int
 	Leaders, Snapshots, Checkpoints int
-	// PreferredCrashes counts the kills of PriorityCrashing, and Handovers the grants that went to a nearer fan-out.
+	// PreferredCrashes counts the kills of PriorityCrashing. Handovers is always 0.
 	PreferredCrashes, Handovers int
 	Compactions                 int
 	Retained                    int // compacted versions that the judge has checked

@@ -62,21 +62,15 @@ func (w *world) startWatchers(load int64) {
 	}
 	w.after(50*ms, b.tend)
 	b.quiet()
-	if !b.broadcasts() {
-		b.startLeaf()
-	}
+	b.startLeaf()
 }
-
-func (b *watching) broadcasts() bool { return b.w.o.Broadcast != 0 }
 
 // join has the fan-outs follow a node, and clients be served by it.
 func (b *watching) join(n *node) {
 	b.gates[n] = &gate{w: b.w, running: n.whole, life: func() int { return n.life }}
 	b.feeds[n] = &feed{n: n}
-	if !b.broadcasts() {
-		b.subscribeAt(n, 1000)
-		b.subscribeAt(n, 20_000)
-	}
+	b.subscribeAt(n, 1000)
+	b.subscribeAt(n, 20_000)
 	for _, f := range b.fanouts {
 		b.routes[f] = append(b.routes[f], &route{f: f, n: n, toNode: line{w: b.w}, toFanout: line{w: b.w}})
 	}
@@ -102,11 +96,6 @@ func (b *watching) tend() {
 }
 
 func (b *watching) route(f *fan, n *node) *route { return b.routes[f][n.id-1] }
-
-// connected tells whether two replicas reach each other.
-func (b *watching) connected(f, other *fan) bool {
-	return f.up && other.up && !f.isolated && !other.isolated
-}
 
 // committed takes the events of an entry that was applied for the first time,
 // and the compacted revision after it.

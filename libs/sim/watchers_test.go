@@ -10,27 +10,11 @@ import (
 // Watches under the faults that matter to them. Seed 4 found that a node's
 // newest events claimed to have the rest of a revision that they had dropped.
 func TestWatches(t *testing.T) {
-	t.Run("streams", func(t *testing.T) {
-		all := runWatches(t, 0)
-		if testing.Short() {
-			return
-		}
-		if all.Streams < 300 || all.StoredPages < 20 || all.CompactedStreams == 0 || all.Subscriptions < 300 || all.Received < 5000 || all.Resent < 100 {
-			t.Errorf("too little happened: %+v", all)
-		}
-	})
-	t.Run("broadcast", func(t *testing.T) {
-		if all := runWatches(t, 1); !testing.Short() && (all.Publishers < 30 || all.Handovers == 0) {
-			t.Errorf("only %d publishers and %d handovers", all.Publishers, all.Handovers)
-		}
-	})
-}
-
-func runWatches(t *testing.T, broadcast int64) (all sim.Report) {
+	var all sim.Report
 	for seed := range uint64(14) {
 		o := sim.Draw(seed, 30_000)
 		o.KV, o.Leases, o.Locks, o.Watchers = 0, 0, 0, 2
-		o.KeepRevisions, o.Broadcast = 20, broadcast
+		o.KeepRevisions = 20
 		o.Faults = sim.Weights{Kill: 1, Pause: 1, PauseLong: 1, Partition: 1, FanoutKill: 2, FanoutPause: 3, FanoutCut: 4}
 		if seed == 4 {
 			o.Faults = sim.Weights{}
@@ -41,7 +25,7 @@ func runWatches(t *testing.T, broadcast int64) (all sim.Report) {
 		}
 		all.Add(r)
 		if testing.Short() && seed == 2 {
-			return all
+			return
 		}
 	}
 	t.Logf("%+v", all)
@@ -50,7 +34,9 @@ func runWatches(t *testing.T, broadcast int64) (all sim.Report) {
 		all.Questions < 300 || all.CaughtUp < 300 || all.Backfills < 10 || all.StoreQuestions < 100 || all.Dropped < 20 || all.Missed < 20 {
 		t.Errorf("too little happened: %+v", all)
 	}
-	return all
+	if all.Streams < 300 || all.StoredPages < 20 || all.CompactedStreams == 0 || all.Subscriptions < 300 || all.Received < 5000 || all.Resent < 100 {
+		t.Errorf("too little happened to streams: %+v", all)
+	}
 }
 
 // A fan-out whose feed was compacted begins anew. It once took the page after the new
@@ -60,10 +46,8 @@ func TestFeedBeginsAnew(t *testing.T) {
 	o.Nodes, o.KV, o.Leases, o.Locks, o.Watchers = 3, 0, 0, 0, 4
 	o.KeepRevisions, o.CheckpointMillis, o.HarmMillis, o.HealCore = 20, 500, 100, 0
 	o.NetMinMicros, o.NetMaxMicros, o.Faults = 50_000, 100_000, sim.Weights{FanoutCut: 1}
-	for o.Broadcast = range int64(2) {
-		r, err := sim.Run(o)
-		if err != nil || r.FeedCompacted == 0 {
-			t.Errorf("%v, %d new beginnings\n%s", err, r.FeedCompacted, strings.Join(o.Flags(), " "))
-		}
+	r, err := sim.Run(o)
+	if err != nil || r.FeedCompacted == 0 {
+		t.Errorf("%v, %d new beginnings\n%s", err, r.FeedCompacted, strings.Join(o.Flags(), " "))
 	}
 }

@@ -80,10 +80,6 @@ type watcher struct {
 	live chan *nats.Msg
 	at   api.Position
 	got  []api.Position
-	// epoch of the last live event, and whether one of an earlier epoch came
-	// after it.
-	epoch api.Epoch
-	back  bool
 }
 
 func follow(t testing.TB, n *node) *watcher {
@@ -118,28 +114,8 @@ func (w *watcher) join() {
 	}
 }
 
-// next takes one live event.
-func (w *watcher) next() {
-	w.t.Helper()
-	select {
-	case m := <-w.live:
-		w.event(m)
-	case <-time.After(patience):
-		w.t.Fatalf("no event after %v", w.at)
-	}
-}
-
 func (w *watcher) event(m *nats.Msg) {
 	w.t.Helper()
-	epoch, err := api.ParseEpoch(m.Header.Get(api.HeaderEpoch))
-	if err != nil {
-		w.t.Fatal(err)
-	}
-	if epoch.Compare(w.epoch) < 0 {
-		w.back = true
-	} else {
-		w.epoch = epoch
-	}
 	revision, err1 := strconv.ParseInt(m.Header.Get(api.HeaderRevision), 10, 64)
 	sub, err2 := strconv.ParseInt(m.Header.Get(api.HeaderSub), 10, 64)
 	root, _, _ := strings.Cut(m.Header.Get(api.HeaderSince), " ")

@@ -28,7 +28,6 @@ const (
 //
 // It is the bus's identity.Source.
 type affiliation struct {
-	members *memberNames
 	changed wait.Signal
 
 	mu      sync.Mutex
@@ -57,9 +56,6 @@ func (a *affiliation) Met(other identity.Identity) {
 		a.changed.Notify()
 	}
 }
-
-// HasMember implements identity.Source.
-func (a *affiliation) HasMember(name string) bool { return slices.Contains(a.members.list(), name) }
 
 // moveTo changes the cluster. No replica may run meanwhile, or it would publish one cluster's events in the other.
 func (a *affiliation) moveTo(other identity.Identity) {
@@ -95,7 +91,7 @@ func (a *affiliation) awaitOther(ctx context.Context, cfg Config, bus *natsbus.C
 		for _, server := range bus.Survey(ctx, cfg.Routes) {
 			found = append(found, server)
 		}
-		routed := slices.ContainsFunc(bus.Routed(), func(i identity.Identity) bool { return i.Kind != identity.FanOut && !own.Excludes(i) })
+		routed := slices.ContainsFunc(bus.Routed(), func(i identity.Identity) bool { return i.Kind == identity.Node && !own.Differs(i) })
 		if other := a.choose(found, len(cfg.Routes), routed); other != nil && ctx.Err() == nil {
 			return other
 		}
@@ -108,20 +104,23 @@ func (a *affiliation) choose(found []identity.Identity, configured int, routed b
 	own, ours, others := a.Announced(), 0, map[string]int{}
 	for _, server := range found {
 		switch {
-		case server.Kind == identity.FanOut:
-		case !own.Excludes(server):
+		case server.Kind != identity.Node:
+		case !own.Differs(server):
 			ours++
 		default:
-			if others[server.UID]++; best == nil || others[server.UID] > others[best.UID] {
+			others[server.UID]++
+			if best == nil || others[server.UID] > others[best.UID] {
 				best = &server
 			}
 		}
 	}
 	a.support = max(a.support, ours)
-	if a.absent++; routed || ours > 0 {
+	a.absent++
+	if routed || ours > 0 {
 		a.absent = 0
 	}
-	if best != nil && (a.absent >= absentSurveys || 2*a.support <= configured && others[best.UID] > a.support) {
+	outnumbered := best != nil && 2*a.support <= configured && others[best.UID] > a.support
+	if a.absent >= absentSurveys || outnumbered {
 		return best
 	}
 	return nil

@@ -4,7 +4,7 @@
 //   - publish turns them into messages, and sends each node those after the node's own position.
 //   - history answers kv.history and kv.sync.
 //
-// Package core/fanout has the rules. A fourth part, broadcast, replaces the first two while the cluster has a node of 0.6.0 or earlier.
+// Package core/fanout has the rules.
 //
 // You can run any number of replicas. They store nothing, and do not know of each other: each node chooses one, and changes to
 // another when that fails. A replica is started with the route addresses of some nodes, and learns those of the others from them.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/kvorum/kvorum/internal/core/fanout"
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/internal/testkit/must/connect"
 	"github.com/kvorum/kvorum/internal/testkit/waittest"
@@ -84,9 +85,9 @@ func TestWatchesCatchUpTogether(t *testing.T) {
 			t.FailNow()
 		}
 	})
-	h.fewRequests(t, "a new leader", few, func() {
+	h.fewRequests(t, "a new stream", few, func() {
 		last := n.commit("/other")
-		n.lead(2)
+		n.update(func(fanout.Instant) { n.rules.Reopen() })
 		h.reach(t, last)
 	})
 	h.fewRequests(t, "a reconnect in which all keys changed", few, func() {
@@ -109,22 +110,6 @@ func TestWatchesCatchUpTogether(t *testing.T) {
 		reads(t, h.watches[0], changed, changed, h.keys[0])
 		h.reach(t, last)
 	})
-}
-
-// A grant that runs out and is renewed late is no reason to ask.
-func TestLateRenewalKeepsTheEpoch(t *testing.T) {
-	t.Parallel()
-	n := startWatching(t)
-	progress := make(chan *nats.Msg, 1000)
-	must.OK(t, must.Err(n.nc.ChanSubscribe(api.SubjectProgress, progress)))
-	epoch := (<-progress).Header.Get(api.HeaderEpoch)
-	n.late.Store(4)
-	waittest.Until(t, "the late answers were given", func() bool { return n.late.Load() < -4 })
-	for range len(progress) + 2 {
-		if now := (<-progress).Header.Get(api.HeaderEpoch); now != epoch {
-			t.Fatalf("epoch %s after %s", now, epoch)
-		}
-	}
 }
 
 // gatedDialer waits for the lock before it connects, and before a read of its connections returns.

@@ -62,7 +62,7 @@ func (m *metrics) look(read func(replicaSample)) {
 
 var families = []monitor.Family[replicaSample]{
 	monitor.Gauge("kvorum_fanout_publishing", "1 if this replica sends events to the nodes that ask for them.", func(s replicaSample) float64 { return monitor.Bool(s.publishes) }),
-	monitor.Gauge("kvorum_fanout_resting", "Always 0. Fan-outs of 0.6.0 and earlier report 1 while they are idle.", func(replicaSample) float64 { return 0 }),
+	monitor.Gauge("kvorum_fanout_resting", "Always 0.", func(replicaSample) float64 { return 0 }),
 	monitor.Gauge("kvorum_fanout_committed_revision", "Newest revision of the store known to this replica.", func(s replicaSample) float64 { return float64(s.committed) }),
 	monitor.Gauge("kvorum_fanout_published_revision", "Revision up to which this replica has followed the store.", func(s replicaSample) float64 { return float64(s.published) }),
 	monitor.Gauge("kvorum_fanout_lag_revisions", "Revisions that are committed but not yet read by this replica.", func(s replicaSample) float64 {

@@ -44,7 +44,7 @@ func TestFollowsTheMembers(t *testing.T) {
 	// Nodes that have no routes of their own are only found by who is told of them.
 	joins := func(i int) *natsbus.ClientBus {
 		bus, err := natsbus.StartClient(natsbus.ClientConfig{Name: fmt.Sprint("node-", i), Listen: "127.0.0.1:0",
-			RouteListen: "127.0.0.1:0", ClusterName: "kvorum", Secret: secret})
+			RouteListen: "127.0.0.1:0", ClusterName: "kvorum", Secret: secret, Cluster: member{}})
 		must.OK(t, err)
 		t.Cleanup(bus.Close)
 		tells(bus)

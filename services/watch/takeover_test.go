@@ -2,6 +2,7 @@ package watch_test
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"os"
 	"os/exec"
@@ -10,12 +11,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/nats-io/nats.go"
-
+	"github.com/kvorum/kvorum/internal/protocol/delivery"
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/internal/testkit/waittest"
 	"github.com/kvorum/kvorum/libs/api"
-	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/svc"
 	"github.com/kvorum/kvorum/services/watch"
 	"github.com/kvorum/kvorum/tests/harness"
@@ -39,8 +38,7 @@ func child(t *testing.T, args string) *harness.Process {
 	return harness.Background(t, cmd)
 }
 
-// replicas starts processes that are ready: the first publishes, the others
-// stand by.
+// replicas starts processes that follow the store.
 func replicas(t *testing.T, n *node, names ...string) map[string]*harness.Process {
 	t.Helper()
 	file := must.TempFile(t, "secret", secret)
@@ -49,16 +47,29 @@ func replicas(t *testing.T, n *node, names ...string) map[string]*harness.Proces
 		procs[name] = child(t, fmt.Sprintf("--name %s --routes %s --secret-file %s", name, n.bus.RouteAddress(), file))
 		n.followed(i + 1)
 	}
-	waittest.Until(t, "one of them publishes", func() bool { return n.holds() != "" })
+	waittest.Until(t, "the node to choose one", func() bool { return n.fanOut() != "" })
 	return procs
 }
 
-// publisher is the process that has the grant.
-func publisher(n *node) string {
-	name, _, _ := strings.Cut(n.holds(), ".")
-	return name
+// inOrder fails unless the next live events are those of some revisions, each with a number of events.
+func inOrder(t *testing.T, w *watcher, from, to int64, events int) {
+	t.Helper()
+	for revision := from; revision <= to; revision++ {
+		for sub := range events {
+			select {
+			case m := <-w.live:
+				got := m.Header.Get(api.HeaderRevision) + "." + m.Header.Get(api.HeaderSub)
+				if want := fmt.Sprint(revision, ".", sub); got != want {
+					t.Fatalf("got the event %s, want %s", got, want)
+				}
+			case <-time.After(patience):
+				t.Fatalf("no event %d.%d", revision, sub)
+			}
+		}
+	}
 }
 
+// A plain subscriber gets each event once and in order, although its node changes to another fan-out.
 func TestTakeover(t *testing.T) {
 	t.Parallel()
 	for name, end := range map[string]os.Signal{"killed": syscall.SIGKILL, "stopped": syscall.SIGTERM} {
@@ -67,84 +78,81 @@ func TestTakeover(t *testing.T) {
 			procs := replicas(t, n, "watch-1", "watch-2")
 			w := follow(t, n)
 			ctx, cancel := context.WithCancel(t.Context())
-			written := make(chan int64)
+			written := make(chan struct{})
 			go func() { // writers go on all the time
 				for r := int64(0); ; r++ {
 					if ctx.Err() != nil {
-						written <- r
+						close(written)
 						return
 					}
 					n.commit(fmt.Sprintf("/a/%d", r%7), "/b")
-					time.Sleep(100 * time.Microsecond)
+					time.Sleep(time.Millisecond)
 				}
 			}()
-			w.until(100)
-			first := publisher(n)
+			inOrder(t, w, 1, 100, 2)
+			first := n.fanOut()
 			procs[first].Signal(end)
-			waittest.Until(t, "the other publishes", func() bool { p := publisher(n); return p != "" && p != first })
-			before := w.epoch
-			for w.epoch == before {
-				w.next()
-			}
-			w.until(w.at.Revision + 100)
+			waittest.Until(t, "the other to serve", func() bool { return n.fanOut() != "" && n.fanOut() != first })
 			cancel()
-			w.until(<-written)
-			w.complete(n)
-			if w.back {
-				t.Error("an event of the old epoch came after one of the new")
-			}
+			<-written
+			inOrder(t, w, 101, n.commit("/a/0", "/b"), 2)
 		})
 	}
 }
 
-// A holder that was stopped for longer than its grant publishes nothing when it
-// goes on, although its requests for the grant and events of the feed wait for
-// it.
-func TestPausedHolder(t *testing.T) {
+// A fan-out that was paused while the node changed to another one repeats nothing when it continues.
+func TestPausedFanOut(t *testing.T) {
 	t.Parallel()
 	n := startNode(t)
 	procs := replicas(t, n, "watch-1", "watch-2")
 	w := follow(t, n)
-	n.commit("/a")
-	w.until(1)
-	first := publisher(n)
-	procs[first].Signal(syscall.SIGSTOP)
-	n.commit("/b") // the stopped one gets it too
-	waittest.Until(t, "the other publishes", func() bool { p := publisher(n); return p != "" && p != first })
-	n.commit("/c")
-	w.until(3)
-	procs[first].Signal(syscall.SIGCONT)
+	inOrder(t, w, 1, n.commit("/a"), 1)
+	first := procs[n.fanOut()]
+	first.Signal(syscall.SIGSTOP)
+	n.commit("/b")
+	inOrder(t, w, 2, n.commit("/c"), 1)
+	first.Signal(syscall.SIGCONT)
 	n.followed(2)
 	for i := range 50 {
 		n.commit(fmt.Sprintf("/d/%d", i))
 	}
-	w.until(53)
-	w.complete(n)
-	if w.back {
-		t.Error("the stopped holder published under its old grant")
+	inOrder(t, w, 4, 53, 1)
+	first.AwaitLog("ready")
+}
+
+// A fan-out that stops says so, and the node need not wait for its silence.
+func TestStopIsTold(t *testing.T) {
+	t.Parallel()
+	n := startNode(t)
+	offers := must.Get(n.conn.SubscribeSync(delivery.SubjectOffer("node-1")))
+	stop := start(t, n, "watch-1", 0)
+	waittest.Until(t, "the node to choose it", func() bool { return n.fanOut() != "" })
+	stop()
+	for offer := (delivery.Offer{}); !offer.Stopping; {
+		must.OK(t, json.Unmarshal(must.Get(offers.NextMsg(patience)).Data, &offer))
 	}
 }
 
-// Who gives up the grant says so, and the others need not wait for silence.
-func TestReleaseIsTold(t *testing.T) {
+// A new fan-out reads from the store what a node's subscribers lack. If that is compacted, the node disconnects them.
+func TestStreamFromTheStore(t *testing.T) {
 	t.Parallel()
 	n := startNode(t)
-	nc, err := n.bus.Internal()
-	if err != nil {
-		t.Fatal(err)
-	}
-	told := make(chan *nats.Msg, 1)
-	if _, err := nc.ChanSubscribe("feed.released", told); err != nil {
-		t.Fatal(err)
-	}
 	stop := start(t, n, "watch-1", 0)
-	waittest.Until(t, "it publishes", func() bool { return n.holds() != "" })
-	history(t, dial(t, n), api.SubjectHistory, &kvpb.HistoryRequest{})
+	w := follow(t, n)
 	stop()
-	select {
-	case <-told:
-	case <-time.After(patience):
-		t.Error("nobody is told")
+	n.commitMore(100<<10, "/large")
+	last := n.commit("/a")
+	stop = start(t, n, "watch-2", 0)
+	inOrder(t, w, 1, last, 1)
+
+	stop()
+	n.commit("/lost")
+	n.commit("/a")
+	n.compact(n.commit("/a"))
+	start(t, n, "watch-3", 0)
+	waittest.Until(t, "the disconnection", func() bool { return w.nc.Stats().Reconnects > 0 })
+	if len(w.live) > 0 {
+		t.Errorf("%s arrived after a gap", (<-w.live).Data)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/kvorum/kvorum/internal/protocol/delivery"
 	"github.com/kvorum/kvorum/internal/testkit/waittest"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -41,7 +42,7 @@ func TestPublishes(t *testing.T) {
 		}
 	}
 	first := history(t, nc, "kv.history.db", &kvpb.HistoryRequest{})
-	if p := feed.Position(first.Through); p != api.End(1) || len(first.Events) > 0 || first.Epoch.GetTerm() != 1 {
+	if p := feed.Position(first.Through); p != api.End(1) || len(first.Events) > 0 || first.Epoch.GetTerm() != delivery.Epoch.Term {
 		t.Errorf("joined with %v", first)
 	}
 	n.commit("/other", "/db/primary")
@@ -59,13 +60,8 @@ func TestPublishes(t *testing.T) {
 	if err := json.Unmarshal(answer.Data, &sync); err != nil || sync.Last != "2.1" || sync.Published != "2" {
 		t.Errorf("sync says %s, %v", answer.Data, err)
 	}
-	// The epoch is 1.1, unless the grant expired on a busy machine and the node granted another.
-	epoch, err := api.ParseEpoch(answer.Header.Get(api.HeaderEpoch))
-	joined := api.Epoch{Term: first.Epoch.GetTerm(), N: first.Epoch.GetN()}
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if answer.Header.Get(api.HeaderSequence) == "" || err != nil || epoch.N == 0 || epoch.Compare(joined) < 0 || epoch.Compare(n.granted) > 0 {
-		t.Errorf("sync has headers %v, want an epoch from %v to %v", answer.Header, joined, n.granted)
+	if answer.Header.Get(api.HeaderSequence) == "" || answer.Header.Get(api.HeaderEpoch) != delivery.Epoch.String() {
+		t.Errorf("sync has the headers %v", answer.Header)
 	}
 }
 

@@ -187,12 +187,9 @@ func TestDeleteRetainedBelowTheQuota(t *testing.T) {
 func TestDeleteRetainedWithoutSpaceDuringUpgrade(t *testing.T) {
 	c := harness.StartFrom(t, harness.ThirdRelease(t), harness.Options{NodeFlags: []string{"--quota-bytes", "20000000"}})
 	f := newRetainedFill(t, c)
-	old := c.Leader()
-	restartFrom(t, c.Nodes[(old+1)%3], harness.Bin())
-	restartFrom(t, c.Nodes[(old+2)%3], harness.Bin())
-	for c.Leader() == old {
-		restartFrom(t, c.Nodes[old], harness.ThirdRelease(t))
-	}
+	c.AwaitVersion(len(c.Nodes), roster.Version3)
+	c.Nodes[2].Terminate()
+	harness.RestartFrom(harness.Bin(), c.Nodes[:2]...)
 	var refusal error
 	c.Until("a delete to be refused", func(ctx context.Context) bool {
 		_, _ = f.fill()
@@ -204,7 +201,7 @@ func TestDeleteRetainedWithoutSpaceDuringUpgrade(t *testing.T) {
 	must.OK(t, must.Err(f.cl.DeleteRange(f.ctx, client.Prefix("/app/"))))
 	f.follow(refusal, "defrag --compact")
 	f.wantRoom()
-	if version := c.Status(f.ctx, f.cl, old).GetClusterVersion(); version != roster.Version3 {
+	if version := c.Status(f.ctx, f.cl, 0).GetClusterVersion(); version != roster.Version3 {
 		t.Errorf("the cluster has version %d", version)
 	}
 }

@@ -67,9 +67,6 @@ func TestPlainSubscribersGetEveryChange(t *testing.T) {
 		expectValues(ctx, t, subs, "1", "2")
 		paused.Signal(syscall.SIGCONT)
 	}
-	if strings.Contains(c.Fanouts[0].Log()+c.Fanouts[1].Log(), "broadcasting") {
-		t.Error("a fan-out has taken the new cluster for one of an earlier release")
-	}
 	harness.KillAll(c.Fanouts)
 	put("/cfg/a", "3", "4")
 	c.Fanouts[0].Start()

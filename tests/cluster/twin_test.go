@@ -65,7 +65,7 @@ func testTwinClusters(t *testing.T, programs string) {
 		c.Until("the status to report the contact", func(ctx context.Context) bool {
 			all, err := cl.StatusAll(ctx)
 			return err == nil && slices.ContainsFunc(diagnosis.Judge(diagnosis.Observe(ctx, cl, all)).Findings, func(f diagnosis.Finding) bool {
-				return strings.Contains(f.Summary, "another cluster is in contact")
+				return strings.Contains(f.Summary, "another cluster is in contact") || (programs != harness.Bin() && strings.Contains(f.Summary, "too old"))
 			})
 		})
 	}

@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -12,22 +13,73 @@ import (
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/libs/core/roster"
 	"github.com/kvorum/kvorum/tests/harness"
 	"github.com/kvorum/kvorum/tests/testseed"
 )
 
-// A cluster of each release is updated node by node, in any order, while it
-// is written to and watched. One node goes back once, as after an update that
-// somebody regrets. Programs of both versions work with every mixture; nothing
-// acknowledged is lost, no watcher misses anything, and all states are equal.
+// A cluster of the previous release is updated node by node, in any order, while it is written to and watched. One node goes
+// back once. Programs of both versions work with every mixture.
 func TestUpdatedNodeByNode(t *testing.T) {
 	t.Parallel()
-	harness.EachRelease(t, testUpdatedNodeByNode)
+	released := harness.PreviousRelease(t)
+	testUpdate(t, released, func(c *harness.Cluster, cl *client.Client, l *load) (untimed int64) {
+		order := testseed.New(t).Perm(len(c.Nodes))
+		for _, step := range []struct {
+			node     int
+			programs string
+		}{{order[0], harness.Bin()}, {order[0], released}, {order[0], harness.Bin()}, {order[1], harness.Bin()}, {order[2], harness.Bin()}} {
+			restartFrom(t, c.Nodes[step.node], step.programs)
+			c.AwaitStatus("the node to answer reads", cl, step.node, (*kvpb.StatusResponse).GetReady)
+			checkCommands(t, c, l, released)
+		}
+		return 0
+	})
 }
 
-func testUpdatedNodeByNode(t *testing.T, released string) {
-	// Later releases have times, notes and retention rules.
-	timed := !harness.IsRelease(released, 1) && !harness.IsRelease(released, 2)
+// A cluster of each release is updated after all its nodes were killed. New features wait for the last node.
+func TestUpdatedAfterAFullStop(t *testing.T) {
+	t.Parallel()
+	harness.EachRelease(t, func(t *testing.T, released string) {
+		testUpdate(t, released, func(c *harness.Cluster, cl *client.Client, l *load) (untimed int64) {
+			harness.KillAll(c.Nodes)
+			for _, p := range c.Nodes {
+				p.From(harness.Bin())
+			}
+			harness.StartAll(c.Nodes[:2])
+			l.await(c, 200)
+			if harness.IsRelease(released, 1) || harness.IsRelease(released, 2) { // later ones have times, notes and retention rules
+				checkNoteRefused(t, c, cl)
+				checkRetentionRefused(t, c, cl)
+				untimed = must.Get(cl.Put(bounded(t), "/kept/before", nil)).Revision
+			}
+			c.Nodes[2].Start()
+			c.AwaitStatus("the node to answer reads", cl, 2, (*kvpb.StatusResponse).GetReady)
+			checkCommands(t, c, l, released)
+			return untimed
+		})
+	})
+}
+
+// checkCommands writes and reads at each node, with the command lines of both versions.
+func checkCommands(t *testing.T, c *harness.Cluster, l *load, released string) {
+	l.await(c, 200)
+	l.slow.Store(true)
+	for _, url := range c.URLs {
+		for _, programs := range []string{released, harness.Bin()} {
+			command(t, programs, url, "put", "/kept/written", url+programs)
+			if got := command(t, programs, url, "get", "/kept/written"); got != url+programs+"\n" {
+				t.Errorf("%s at %s reads %q after its own put", programs, url, got)
+			}
+		}
+	}
+	l.slow.Store(false)
+	l.await(c, 50) // the next restart meets the full load
+}
+
+// testUpdate checks that nothing acknowledged is lost, no watcher misses anything, and all states are equal. updateNodes returns a
+// revision without a time, or 0.
+func testUpdate(t *testing.T, released string, updateNodes func(*harness.Cluster, *client.Client, *load) (untimed int64)) {
 	c := harness.StartFrom(t, released, harness.Options{Fanouts: 2, Gateways: 1})
 	ctx, cl := bounded(t), c.Client()
 	command(t, released, c.URLs[0], "put", "--ttl", "1h", "/kept/leased", "since the first release")
@@ -37,36 +89,8 @@ func testUpdatedNodeByNode(t *testing.T, released string) {
 	l := startLoad(t, c, 8)
 	l.await(c, 200)
 
-	var untimed int64 // a revision from before the last node was upgraded
-	order := testseed.New(t).Perm(len(c.Nodes))
-	for _, step := range []struct {
-		node     int
-		programs string
-	}{{order[0], harness.Bin()}, {order[0], released}, {order[0], harness.Bin()}, {order[1], harness.Bin()}, {order[2], harness.Bin()}} {
-		if !timed {
-			checkNoteRefused(t, c, cl)
-			checkRetentionRefused(t, c, cl)
-		}
-		before, err := cl.Put(ctx, "/kept/before", nil)
-		must.OK(t, err)
-		if !timed {
-			untimed = before.Revision
-		}
-		restartFrom(t, c.Nodes[step.node], step.programs)
-		c.AwaitStatus("the node to answer reads", cl, step.node, (*kvpb.StatusResponse).GetReady)
-		l.await(c, 200)
-		l.slow.Store(true)
-		for _, url := range c.URLs {
-			for _, programs := range []string{released, harness.Bin()} {
-				command(t, programs, url, "put", "/kept/written", url+programs)
-				if got := command(t, programs, url, "get", "/kept/written"); got != url+programs+"\n" {
-					t.Errorf("%s at %s reads %q after its own put", programs, url, got)
-				}
-			}
-		}
-		l.slow.Store(false)
-		l.await(c, 50) // the next restart meets the full load
-	}
+	format := dataFormat(c.Nodes[0])
+	untimed := updateNodes(c, cl, l)
 	for _, p := range append(c.Fanouts, c.Gateways...) {
 		restartFrom(t, p, harness.Bin())
 		l.await(c, 200)
@@ -84,8 +108,17 @@ func testUpdatedNodeByNode(t *testing.T, released string) {
 	})
 	checkWatched(t, ctx, cl, all.snapshot(), first.Revision)
 	checkTimesBegan(t, ctx, c, cl, untimed)
-	refuses(t, c, released)
+	c.AwaitVersion(len(c.Nodes), roster.Version)
+	if !harness.IsPrevious(released) || dataFormat(c.Nodes[0]) != format {
+		refuses(t, c, released)
+	}
 	sameDigests(t, c)
+}
+
+// dataFormat returns the number that a node's data directory states.
+func dataFormat(p *harness.Process) string {
+	identity := must.Get(os.ReadFile(filepath.Join(p.Flag("--data-dir"), "IDENTITY")))
+	return string(regexp.MustCompile(`"format":(\d+)`).FindSubmatch(identity)[1])
 }
 
 // refuses has a node go back once more: the released program says why it cannot go on,
@@ -93,15 +126,11 @@ func testUpdatedNodeByNode(t *testing.T, released string) {
 func refuses(t *testing.T, c *harness.Cluster, released string) {
 	t.Helper()
 	p := c.Nodes[0]
-	c.Until("the new cluster version", func(context.Context) bool {
-		identity, err := os.ReadFile(filepath.Join(p.Flag("--data-dir"), "IDENTITY"))
-		return err == nil && strings.Contains(string(identity), `"format":10`)
-	})
 	p.Signal(syscall.SIGTERM)
 	p.Wait()
 	p.From(released)
 	p.Start()
-	if code := p.Wait(); code == 0 || !strings.Contains(p.Log(), "format 10") {
+	if code := p.Wait(); code == 0 || !strings.Contains(p.Log(), "format "+dataFormat(p)) {
 		t.Errorf("the released program ends with code %d on newer data", code)
 	}
 	p.From(harness.Bin())

@@ -56,6 +56,9 @@ func IsRelease(programs string, n int) bool {
 	return filepath.Base(programs) == "released-"+releases[n-1]
 }
 
+// IsPrevious reports whether programs are those of PreviousRelease.
+func IsPrevious(programs string) bool { return IsRelease(programs, len(releases)) }
+
 // FifthRelease is Released for the first release that has cluster version 7.
 func FifthRelease(t testing.TB) string { return release(t, fifthRelease) }
 
@@ -104,4 +107,15 @@ func StartFrom(t testing.TB, programs string, o Options) *Cluster {
 // From has the process run its program from a folder from its next start on.
 func (p *Process) From(programs string) {
 	p.child.Path = filepath.Join(programs, filepath.Base(p.child.Path))
+}
+
+// RestartFrom stops all of some processes, and then starts them with the programs in a folder.
+func RestartFrom(programs string, processes ...*Process) {
+	for _, p := range processes {
+		p.Terminate()
+	}
+	for _, p := range processes {
+		p.From(programs)
+		p.Start()
+	}
 }

@@ -29,22 +29,33 @@ const (
 	loadKey = "/load/%01011d"
 )
 
-// A node that is stopped or killed under load keeps its whole history, through an upgrade, a
-// rollback, and the upgrade of the cluster.
-func TestUnderLoad(t *testing.T) {
+var signals = []syscall.Signal{syscall.SIGTERM, syscall.SIGKILL}
+
+// A node that is stopped or killed under load keeps its whole history, through a rolling upgrade and a rollback.
+func TestRollingUnderLoad(t *testing.T) {
+	released := harness.PreviousRelease(t)
+	for _, signal := range signals {
+		t.Run(signal.String(), func(t *testing.T) {
+			l := &load{t: t, c: harness.StartFrom(t, released, harness.Options{})}
+			l.restart(signal, harness.Bin(), 0)
+			l.restart(signal, released, 0)
+			l.check(0)
+			for node := range l.c.Nodes {
+				l.restart(signal, harness.Bin(), node)
+			}
+			l.check(0, 1, 2)
+		})
+	}
+}
+
+// The data of each release opens whole after all nodes were stopped or killed under load.
+func TestFullStopUnderLoad(t *testing.T) {
 	harness.EachRelease(t, func(t *testing.T, released string) {
-		for _, signal := range []syscall.Signal{syscall.SIGTERM, syscall.SIGKILL} {
+		for _, signal := range signals {
 			t.Run(signal.String(), func(t *testing.T) {
-				c := harness.StartFrom(t, released, harness.Options{})
-				if released == harness.ThirdRelease(t) {
-					// Below its own version, it can only be returned to after a stop: see TestReplayOfOtherRows.
-					c.AwaitVersion(len(c.Nodes), roster.Version3)
-				}
-				l := &load{t: t, c: c}
-				l.restart(signal, harness.Bin(), 0)
-				l.restart(signal, released, 0)
-				l.check(0)
+				l := &load{t: t, c: harness.StartFrom(t, released, harness.Options{})}
 				l.restart(signal, harness.Bin(), 0, 1, 2)
+				l.c.AwaitVersion(len(l.c.Nodes), roster.Version)
 				l.check(0, 1, 2)
 			})
 		}
@@ -73,9 +84,8 @@ func TestOverlappingRecords(t *testing.T) {
 	}
 }
 
-// Below cluster version 3, 0.3.0 splits change records at other revisions than today's program, and
-// cannot read them if they overlap. So the upgrade must remove its rows above the checkpoint, and the
-// stop before the rollback must leave none.
+// Below cluster version 3, 0.3.0 splits change records at other revisions than today's program. So the upgrade must remove
+// its rows above the checkpoint.
 func TestReplayOfOtherRows(t *testing.T) {
 	c := harness.StartFrom(t, harness.SecondRelease(t), harness.Options{})
 	c.Nodes[0].Kill()
@@ -83,8 +93,7 @@ func TestReplayOfOtherRows(t *testing.T) {
 	c.Nodes[0].Start()
 	l := &load{t: t, c: c}
 	l.revision(c.ClientOf(0), 0)
-	l.restart(syscall.SIGTERM, harness.Bin(), 0)
-	l.restart(syscall.SIGTERM, harness.ThirdRelease(t), 0)
+	l.restart(syscall.SIGTERM, harness.Bin(), 0, 1, 2)
 	l.check(0)
 }
 

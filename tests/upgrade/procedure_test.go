@@ -36,14 +36,11 @@ func TestGoingBackWithANewBackup(t *testing.T) {
 	}
 }
 
-// An upgraded node accepts a gateway's report while other members run a release without reports.
+// An upgraded node accepts a gateway's report while the cluster version is one without reports.
 func TestGatewayReportsDuringAnUpgrade(t *testing.T) {
 	c := harness.StartFrom(t, harness.ThirdRelease(t), harness.Options{})
-	c.Nodes[0].Terminate()
-	c.Nodes[0].From(harness.Bin())
-	c.Nodes[0].Start()
+	upgradeMajority(c)
 	cl := c.ClientOf(0)
-	c.AwaitStatus("the node to answer reads", cl, 0, (*kvpb.StatusResponse).GetReady)
 	must.OK(t, cl.Call(waittest.Context(t), api.SubjectGateway, &kvpb.GatewayRequest{Id: "a.etcd"}, &kvpb.GatewayResponse{}))
 }
 

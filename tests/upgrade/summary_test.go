@@ -23,9 +23,7 @@ func testRollbackWithSummaries(t *testing.T, released string) {
 	value := func(i int) []byte { return bytes.Repeat([]byte(key(i)), 2000) }
 	c := harness.StartFrom(t, released, harness.Options{})
 	node, l := c.Nodes[0], &load{t: t, c: c}
-	node.Terminate()
-	node.From(harness.Bin())
-	node.Start()
+	upgradeMajority(c)
 	cl := c.ClientOf(0)
 	for i := range keys {
 		c.AwaitPut("a put", cl, key(i), value(i))
@@ -33,6 +31,7 @@ func testRollbackWithSummaries(t *testing.T, released string) {
 	must.OK(t, must.Err(cl.Compact(t.Context(), l.revision(cl, 0), true)))
 	must.OK(t, must.Err(cl.Defragment(t.Context(), node.Name)))
 	node.Terminate()
+	harness.RestartFrom(released, c.Nodes[1])
 	tables, err := filepath.Glob(filepath.Join(node.Flag("--data-dir"), "state-*", "*.sst"))
 	if !slices.ContainsFunc(tables, func(path string) bool { return hasSummary(must.ReadFile(t, path)) }) {
 		t.Fatalf("none of %d tables has a summary: %v", len(tables), err)

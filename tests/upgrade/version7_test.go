@@ -17,25 +17,19 @@ import (
 	"github.com/kvorum/kvorum/tests/harness"
 )
 
-// What needs cluster version 7 is refused by a new leader while a member runs 0.4.0, and revert still works
-// then. After the upgrade, the command line of 0.4.0 reads a revision that puts and deletes one key.
+// What needs cluster version 7 is refused by a new leader until the last member of 0.4.0 is upgraded, and revert still works
+// meanwhile. After the upgrade, the command line of 0.4.0 reads a revision that puts and deletes one key.
 func TestVersion7(t *testing.T) {
 	released := harness.FourthRelease(t)
 	c := harness.StartFrom(t, released, harness.Options{Fanouts: 1})
 	c.AwaitVersion(len(c.Nodes), roster.Version6)
-	ctx, cl := waittest.Context(t), c.ClientOf(0)
-	upgrade := func(node int) {
-		c.Nodes[node].Terminate()
-		c.Nodes[node].From(harness.Bin())
-		c.Nodes[node].Start()
-		c.AwaitStatus("the node to answer reads", cl, node, (*kvpb.StatusResponse).GetReady)
-	}
 	kvorum := func(programs, name string, args ...string) string {
 		args = append([]string{name, "--server", c.URLs[0], "--timeout", "30s"}, args...)
 		return harness.Output(t, exec.Command(filepath.Join(programs, "kvorum"), args...))
 	}
-	upgrade(0)
-	kvorum(harness.Bin(), "move-leader", c.Nodes[0].Name)
+	upgradeMajority(c)
+	harness.RestartFrom(harness.Bin(), c.Fanouts...)
+	ctx, cl := waittest.Context(t), c.ClientOf(0)
 
 	const putAndDelete = `{"then":[{"txn":{"then":[{"put":{"key":"/k","value":"transient"}}]}},{"txn":{"then":[{"delete":{"key":"/k"}}]}}]}`
 	for _, body := range []string{putAndDelete, `{"dry_run":true,"then":[{"put":{"key":"/k","value":""}}]}`} {
@@ -55,8 +49,8 @@ func TestVersion7(t *testing.T) {
 	}
 	deleteAndRevert()
 
-	upgrade(1)
-	upgrade(2)
+	c.Nodes[2].From(harness.Bin())
+	c.Nodes[2].Start()
 	c.AwaitVersion(len(c.Nodes), roster.Version)
 	deleteAndRevert()
 	must.OK(t, cl.Call(ctx, api.SubjectBucketDelete, &kvpb.BucketDeleteRequest{Bucket: "b"}, &kvpb.BucketPurgeResponse{}))

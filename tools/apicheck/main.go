@@ -66,6 +66,7 @@ func check(oldDir, newDir string) ([]string, error) {
 
 func incompatible(old, current *apidiff.Module) (changes []string) {
 	followAliases(old, current)
+	followAliases(current, old) // a type can also take the place of its alias
 	followInternalMoves(old, current)
 	for _, c := range apidiff.ModuleChanges(old, current).Changes {
 		if !c.Compatible && (!strings.Contains(c.Message, ": value changed from ") || protocolText.MatchString(c.Message)) {

@@ -8,41 +8,38 @@ import (
 	"github.com/kvorum/kvorum/libs/core/mutant"
 )
 
-// Beat asks for the tails and the progress of now. Call it every 250 ms; it does
-// nothing while the messages of the beat before are not all published.
-func (p *Publisher) Beat() {
-	through := p.window.through()
+// beat asks for the tails and the progress of now. It does nothing while the messages of the previous beat are not all sent.
+func (p *sequencer) beat() {
+	through := p.through
 	if mutant.Is(mutant.ProgressAhead) {
 		through = p.queue.fed
 	}
-	if p.holding && p.tails.beat(through) {
-		p.broken = true
-	}
+	incomplete := p.tails.beat(through)
+	p.broken = p.broken || incomplete
 }
 
-// Batch gives what to publish next, the same until Done; nil if there is
-// nothing, or for a standby. A message without a subject interests nobody and is not
-// published. During a beat its messages and events alternate, so
-// that neither holds up the other.
-func (p *Publisher) Batch() []Message {
-	if !p.holding {
-		return nil
+// fill returns the messages to send next, and the same ones until done is called. One without a subject stands for an event
+// that has no subscriber. During a beat, its messages and events alternate, so that neither holds up the other.
+func (p *sequencer) fill() []Message {
+	if len(p.out.messages) > 0 {
+		return p.out.messages
 	}
-	if len(p.out.messages) == 0 {
-		p.beatNext = !p.beatNext
-		if p.tails.beating && p.beatNext || !p.fillEvents() {
-			p.fillBeat()
-		}
+	p.beatNext = !p.beatNext
+	if beatFirst := p.tails.beating && p.beatNext; !beatFirst {
+		p.fillEvents()
+	}
+	if len(p.out.events) == 0 {
+		p.fillBeat()
 	}
 	return p.out.messages
 }
 
-// Done tells that the batch was published.
-func (p *Publisher) Done() {
+// done takes that the messages of fill were sent.
+func (p *sequencer) done() {
 	for i, e := range p.out.events {
 		p.tails.record(p.out.places[i], position.Of(e))
+		p.through = Reached(e)
 	}
-	p.window.add(p.out.events)
 	if p.out.beatDone {
 		p.tails.beating = false
 		p.sequence = p.nextSequence()
@@ -52,30 +49,14 @@ func (p *Publisher) Done() {
 	p.settle()
 }
 
-// Over tells what routes the batch is about to take: a number that is another one
-// after any of them was lost or came. Tails may be lost with a route that comes
-// back before the beat's progress, which would then say too much: it leaves out a
-// number.
-func (p *Publisher) Over(routes func() uint64) {
-	if !p.out.beatDone {
-		return
-	}
-	now := routes()
-	if now == p.routes {
-		return
-	}
-	p.routes, p.broken = now, true
-	p.out.messages[len(p.out.messages)-1] = progressMessage(p.epoch, p.nextSequence(), p.tails.through)
-}
-
-func (p *Publisher) nextSequence() uint64 {
+func (p *sequencer) nextSequence() uint64 {
 	if p.broken {
 		return p.sequence + 2
 	}
 	return p.sequence + 1
 }
 
-func (p *Publisher) fillBeat() {
+func (p *sequencer) fillBeat() {
 	if !p.tails.beating {
 		return
 	}
@@ -85,7 +66,7 @@ func (p *Publisher) fillBeat() {
 	}
 }
 
-func (p *Publisher) fillEvents() bool {
+func (p *sequencer) fillEvents() {
 	bytes := 0
 	for len(p.out.messages) < p.limits.Batch && bytes < BatchBytes {
 		if len(p.plus) == 0 && !p.plan() {
@@ -94,7 +75,6 @@ func (p *Publisher) fillEvents() bool {
 		e, at := p.next()
 		var m Message
 		if subject := api.SubjectWatch + at.tokens; p.interest(subject) {
-			p.heeded = true
 			m = eventMessage(subject, e, at, sinceText(p.since), p.epoch)
 		}
 		p.out.messages = append(p.out.messages, m)
@@ -102,18 +82,17 @@ func (p *Publisher) fillEvents() bool {
 		p.out.places = append(p.out.places, at)
 		bytes += eventBytes(e)
 	}
-	return len(p.out.events) > 0
 }
 
 // plan finds out which prefixes get a "+" for the first revision in the queue.
 // It reports false while the revision has to wait for its end.
-func (p *Publisher) plan() bool {
+func (p *sequencer) plan() bool {
 	if p.queue.len() == 0 {
 		return false
 	}
 	events, complete := p.queue.first()
 	revision := events[0].Kv.ModRevision
-	if !complete && p.Room() && p.partial != revision {
+	if !complete && p.hasRoom() && p.partial != revision {
 		return false
 	}
 	p.plus = make([]uint32, len(events))

@@ -17,10 +17,8 @@ func randomStore(rng *rand.Rand, l fanout.Limits) (events []*kvpb.Event, s *fano
 		events = append(events, put(randomKey(rng), revision+2, 0, true))
 	}
 	start := rng.IntN(len(events))
-	r := fanout.NewReplica("w", l)
-	r.Begin(api.End(int64(start) + 1))
-	r.Page(&kvpb.FeedResponse{Events: events[start:], Through: endOfRevision(61)})
-	r.Progress(api.End(61), 1)
+	r := fanout.NewLog(l, api.End(int64(start)+1))
+	r.Add(&kvpb.FeedResponse{Events: events[start:], Through: endOfRevision(61)})
 	return events, r.Snapshot()
 }
 

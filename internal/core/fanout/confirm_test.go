@@ -15,12 +15,10 @@ func endOfRevision(n int64) *kvpb.Position { return &kvpb.Position{Revision: n, 
 
 // afterPuts is a snapshot in which keys[i] was put in revision i+2.
 func afterPuts(l fanout.Limits, keys ...string) *fanout.Snapshot {
-	r := fanout.NewReplica("w", l)
-	r.Begin(api.End(1))
+	r := fanout.NewLog(l, api.End(1))
 	for i, key := range keys {
 		revision := int64(i) + 2
-		r.Page(&kvpb.FeedResponse{Compacted: revision, Through: endOfRevision(revision), Events: []*kvpb.Event{put(key, revision, 0, true)}})
-		r.Progress(api.End(revision), 1)
+		r.Add(&kvpb.FeedResponse{Compacted: revision, Through: endOfRevision(revision), Events: []*kvpb.Event{put(key, revision, 0, true)}})
 	}
 	return r.Snapshot()
 }
@@ -66,4 +64,9 @@ func TestConfirmNeverHidesAnEvent(t *testing.T) {
 			}
 		}
 	}
+}
+
+func put(key string, revision, sub int64, last bool) *kvpb.Event {
+	return &kvpb.Event{Kv: &kvpb.KeyValue{Key: []byte(key), Value: []byte("v"), CreateRevision: revision,
+		ModRevision: revision, Version: 1, Lease: 0xf7f3a}, Sub: sub, Last: last}
 }

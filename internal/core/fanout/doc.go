@@ -1,11 +1,11 @@
 // Package fanout is the deterministic core of the watch fan-out. It decides
-// what a replica publishes, in which order, and when it is allowed to. It does
+// which messages each node gets, and in which order. It does
 // no I/O and takes the time as an argument; services/watch and the simulator
 // perform its effects.
 //
 // A replica reads the committed events into a Log, whose snapshots answer
 // requests for history. For each node that asks, a Stream turns them into
-// batches of messages, with a Publisher of its own. The node's Receiver chooses
+// batches of messages. The node's Receiver chooses
 // a replica, and accepts only the batches that continue its position.
 //
 // # What watchers can rely on
@@ -53,16 +53,6 @@
 // effect. A quiet watcher moves L only when Snapshot.Confirm says that its range
 // has not changed.
 //
-// # Earlier releases
-//
-// Nodes of 0.6.0 and earlier have no Receiver. While a cluster has one, a single
-// replica holds a Grant and broadcasts the messages: see Replica and Lifecycle.
-// A replica that may not publish keeps what it has received until the holder's
-// progress covers it. When it takes over, it publishes everything again that
-// the holder may not have published. What it never received from the feed it
-// cannot publish; the bound in Kv-Since then sends watchers to history.
-//
-// The idle state of Lifecycle remains only because releases have exported it.
 // Package libs/core/fanout has aliases of the released types, so a new exported
 // method of one of those becomes public.
 package fanout

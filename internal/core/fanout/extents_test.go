@@ -14,13 +14,11 @@ import (
 
 // snapshots returns the events of revisions from 2 on, and a small replica's snapshot after each event.
 func snapshots(revisions ...[]string) (events []*kvpb.Event, after []*fanout.Snapshot) {
-	r := fanout.NewReplica("w", fanout.Limits{Prefixes: 8, WindowEvents: 256})
-	r.Begin(api.End(1))
+	r := fanout.NewLog(fanout.Limits{Prefixes: 8, WindowEvents: 256}, api.End(1))
 	for i, keys := range revisions {
 		for sub, key := range keys {
 			e := put(key, int64(i)+2, int64(sub), sub == len(keys)-1)
-			r.Page(&kvpb.FeedResponse{Through: position.Wire(fanout.Reached(e)), Events: []*kvpb.Event{e}})
-			r.Progress(fanout.Reached(e), 1)
+			r.Add(&kvpb.FeedResponse{Through: position.Wire(fanout.Reached(e)), Events: []*kvpb.Event{e}})
 			events, after = append(events, e), append(after, r.Snapshot())
 		}
 	}

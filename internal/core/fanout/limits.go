@@ -1,11 +1,23 @@
 package fanout
 
+// Instant is a time on the caller's monotonic clock, in nanoseconds.
+type Instant int64
+
+const (
+	millisecond Instant = 1e6
+	// RetryAfter is how soon a request is repeated that no node has answered.
+	RetryAfter = 50 * millisecond
+	// BeatEvery is how often a stream has tails and progress.
+	BeatEvery = 250 * millisecond
+	// silence is how long a node waits for the next batch before it polls again.
+	silence = BeatEvery + 100*millisecond
+)
+
 // Bounds of a replica.
 const (
 	// MaxQueueEvents and MaxQueueBytes bound the events that wait to be
 	// published, and with them the largest revision that is held until it is
-	// complete. Room tells when they are reached; one page of the feed may
-	// go beyond.
+	// complete. One page of the feed may go beyond them.
 	MaxQueueEvents = 1 << 17
 	MaxQueueBytes  = 32 << 20
 	// MaxPrefixes bounds the prefixes and keys whose last position is known.
@@ -14,8 +26,7 @@ const (
 	MaxTails = 1 << 17
 	// tailsBytes bounds their subjects.
 	tailsBytes = 16 << 20
-	// BatchMessages and BatchBytes bound a batch, and so what is published on
-	// one check of the grant. A batch goes beyond BatchBytes by one message.
+	// BatchMessages and BatchBytes bound a batch. A batch goes beyond BatchBytes by one message.
 	BatchMessages = 64
 	BatchBytes    = 256 << 10
 	// WindowBytes is the default of the window's size in memory, WindowEvents
@@ -33,7 +44,7 @@ const (
 	eventOverheadBytes = 256
 )
 
-// Limits bounds a Publisher. The zero value of a field is the constant above.
+// Limits bounds a Log or a Stream. The zero value of a field is the constant above.
 type Limits struct {
 	QueueEvents  int
 	QueueBytes   int

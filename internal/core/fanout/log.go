@@ -46,7 +46,7 @@ func (l *Log) Snapshot() *Snapshot {
 	if l.window.through().Revision >= l.announced-1 && l.compacted != l.announced {
 		l.previous, l.compacted = l.compacted, l.announced
 	}
-	return &Snapshot{view: l.window.view(), seen: l.seen, grant: Grant{epoch: delivery.Epoch}, compacted: l.compacted, previous: l.previous}
+	return &Snapshot{view: l.window.view(), seen: l.seen, epoch: delivery.Epoch, compacted: l.compacted, previous: l.previous}
 }
 
 // Overtakes reports whether the compaction has passed a position.

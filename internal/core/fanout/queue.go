@@ -17,9 +17,7 @@ type queue struct {
 	fed api.Position
 }
 
-func (q *queue) len() int           { return len(q.events) - q.head }
-func (q *queue) front() *kvpb.Event { return q.events[q.head] }
-
+func (q *queue) len() int { return len(q.events) - q.head }
 func (q *queue) add(events []*kvpb.Event, through api.Position) {
 	for _, e := range events {
 		if !position.Of(e).After(q.fed) {
@@ -38,7 +36,7 @@ func (q *queue) pop() *kvpb.Event {
 	q.events[q.head] = nil
 	q.head++
 	q.bytes -= eventBytes(e)
-	if q.head > 1024 && q.head > len(q.events)/2 || q.head == len(q.events) {
+	if (q.head > 1024 && q.head > len(q.events)/2) || q.head == len(q.events) {
 		q.events = slices.Delete(q.events, 0, q.head)
 		q.head = 0
 	}

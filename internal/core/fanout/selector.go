@@ -41,7 +41,8 @@ type selector struct {
 	transfer     Instant // how long the batch that it has announced may take
 	// patience is what the last failover, at failedAt, has added to patienceMin.
 	patience, failedAt Instant
-	// expected is what the node had applied a PollEvery before marked, which it had applied at markedAt.
+	// A fan-out keeps up if it has reached expected, which the node had applied at least a PollEvery ago.
+	// marked, which the node had applied at markedAt, is the next value of expected.
 	expected, marked api.Position
 	markedAt         Instant
 }
@@ -61,42 +62,65 @@ func (c *candidate) roundTrip() Instant { return slices.Min(c.samples) }
 // distance is the way of an event from the leader to the node. The last part counts twice, since requests take it too.
 func (c *candidate) distance() Instant { return c.leaderRoundTrip + 2*c.roundTrip() }
 
+// isCurrent reports whether the fan-out's last offer was not behind the node.
+func (c *candidate) isCurrent() bool { return c.currentAt >= c.answered }
+
+// isNearerThan reports whether the fan-out's distance is known, and shorter than another's by enough for a change.
+func (c *candidate) isNearerThan(other *candidate) bool {
+	margin := max(nearerBy, c.distance()/nearerPart)
+	return len(c.samples) == samplesMax && c.distance()+margin < other.distance()
+}
+
 // heard takes a batch of the chosen fan-out, and the bytes that it announces.
 func (s *selector) heard(following int64) {
 	s.waiting, s.transfer = false, min(Instant(following)*byteTime, transferMax)
 }
 
-// offer takes an offer, and reports whether the choice has changed.
-func (s *selector) offer(o delivery.Offer, now Instant) (changed bool) {
-	i := slices.IndexFunc(s.candidates, func(c *candidate) bool { return c.name == o.FanOut })
-	sent := Instant(o.Sent)
-	switch {
-	case o.Stopping && i >= 0:
-		changed = s.candidates[i] == s.chosen
-		s.candidates = slices.Delete(s.candidates, i, i+1)
-		if changed {
-			s.choose(nil)
-		}
-		return changed
-	case o.Stopping, sent > now: // the poll was one of an earlier process
-		return false
-	case i < 0:
-		i, s.candidates = len(s.candidates), append(s.candidates, &candidate{name: o.FanOut, currentAt: now, promptAt: now})
-	}
-	c := s.candidates[i]
-	c.answered, c.leaderRoundTrip, s.committed = sent, Instant(o.LeaderRoundTrip), later(s.committed, o.Through)
-	if now < sent+congestedAfter {
+// record takes an offer, and the position that the fan-out must have reached to be current.
+func (c *candidate) record(o delivery.Offer, expected api.Position, now Instant) {
+	c.answered, c.leaderRoundTrip = Instant(o.Sent), Instant(o.LeaderRoundTrip)
+	took := now - c.answered
+	if took < congestedAfter {
 		c.promptAt = now
 	}
-	if !s.expected.After(o.Through) {
+	if !expected.After(o.Through) {
 		c.currentAt = now
 	}
 	if len(c.samples) == 0 || now >= c.sampledAt+PollEvery/2 {
-		c.samples, c.sampledAt = append(c.samples[max(0, len(c.samples)+1-samplesMax):], now-sent), now
+		kept := c.samples[max(0, len(c.samples)+1-samplesMax):]
+		c.samples, c.sampledAt = append(kept, took), now
 	}
-	if s.chosen == nil || s.chosen == c {
-		changed = s.chosen == nil
+}
+
+// offer takes an offer, and reports whether the choice has changed.
+func (s *selector) offer(o delivery.Offer, now Instant) (changed bool) {
+	if o.Stopping {
+		return s.withdraw(o.FanOut)
+	}
+	if Instant(o.Sent) > now { // the poll was one of an earlier process
+		return false
+	}
+	i := slices.IndexFunc(s.candidates, func(c *candidate) bool { return c.name == o.FanOut })
+	if i < 0 {
+		i = len(s.candidates)
+		s.candidates = append(s.candidates, &candidate{name: o.FanOut, currentAt: now, promptAt: now})
+	}
+	c := s.candidates[i]
+	c.record(o, s.expected, now)
+	s.committed = later(s.committed, o.Through)
+	changed = s.chosen == nil
+	if changed || s.chosen == c {
 		s.choose(c)
+	}
+	return changed
+}
+
+// withdraw forgets a fan-out, and reports whether it was the chosen one.
+func (s *selector) withdraw(name string) (changed bool) {
+	s.candidates = slices.DeleteFunc(s.candidates, func(c *candidate) bool { return c.name == name })
+	changed = s.chosen != nil && s.chosen.name == name
+	if changed {
+		s.choose(nil)
 	}
 	return changed
 }
@@ -106,13 +130,15 @@ func (s *selector) choose(c *candidate) { s.chosen, s.waiting = c, false }
 // poll takes that a poll is about to be sent, and reports whether the choice has changed.
 func (s *selector) poll(applied, delivered api.Position, now Instant) (changed bool) {
 	if now >= s.markedAt+PollEvery {
-		s.expected, s.marked, s.markedAt = s.marked, applied, now
+		s.expected = s.marked
+		s.marked, s.markedAt = applied, now
 	}
 	if now >= s.failedAt+2*patienceMax {
 		s.patience = 0
 	}
 	s.candidates = slices.DeleteFunc(s.candidates, func(c *candidate) bool { return c != s.chosen && now >= c.answered+absentAfter })
-	if better, failover := s.better(now, s.expected.After(delivered)); better != nil {
+	catchingUp := s.expected.After(delivered)
+	if better, failover := s.better(now, catchingUp); better != nil {
 		if failover {
 			s.patience, s.failedAt = min(2*s.patience+patienceMin, patienceMax), now
 		}
@@ -132,15 +158,18 @@ func (s *selector) better(now Instant, catchingUp bool) (best *candidate, failed
 	if own == nil {
 		return nil, false
 	}
-	failed = s.waiting && now >= s.waitingSince+patienceMin+s.patience+s.transfer+2*own.roundTrip()
-	if !failed && own.promptAt < s.waitingSince && now < own.promptAt+congestedMax {
+	patience := patienceMin + s.patience + s.transfer + 2*own.roundTrip()
+	failed = s.waiting && now >= s.waitingSince+patience
+	congested := own.promptAt < s.waitingSince && now < own.promptAt+congestedMax
+	if !failed && (congested || s.waiting) {
 		return nil, false
 	}
 	for _, c := range s.candidates {
-		nearer := !catchingUp && len(c.samples) == samplesMax && c.distance()+max(nearerBy, c.distance()/nearerPart) < own.distance()
-		switch {
-		case c == own, c.answered < s.waitingSince, best != nil && best.distance() <= c.distance():
-		case failed, !s.waiting && (c.currentAt >= own.currentAt+absentAfter || nearer && c.currentAt >= c.answered):
+		answers := c != own && c.answered >= s.waitingSince
+		fresher := c.currentAt >= own.currentAt+absentAfter
+		nearer := !catchingUp && c.isCurrent() && c.isNearerThan(own)
+		nearest := best == nil || c.distance() < best.distance()
+		if answers && nearest && (failed || fresher || nearer) {
 			best = c
 		}
 	}
@@ -162,7 +191,8 @@ func (s *selector) retry(polledAt Instant) Instant {
 
 // available returns the name of the chosen fan-out, unless it has been silent for long.
 func (s *selector) available(now Instant) string {
-	if s.chosen == nil || s.waiting && now >= s.waitingSince+absentAfter+s.transfer {
+	silent := s.waiting && now >= s.waitingSince+absentAfter+s.transfer
+	if s.chosen == nil || silent {
 		return ""
 	}
 	return s.chosen.name

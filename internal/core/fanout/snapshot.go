@@ -20,12 +20,14 @@ const storeWaitMillis = 200
 type Snapshot struct {
 	view      *View
 	seen      *prefixes
-	grant     Grant
-	sequence  uint64
+	epoch     api.Epoch
 	compacted int64
 	previous  int64 // the compaction before that: see Delayed
 	delayed   int64 // the compaction that does not count yet, if any
 	purged    int64 // see WithoutPurged
+	// Only SnapshotOf sets these.
+	sequence  uint64
+	heldUntil Instant
 }
 
 // lastCompaction is the revision that errors name. Unlike the other bounds, it is that of a real compaction.
@@ -34,19 +36,10 @@ func (s *Snapshot) lastCompaction() int64 { return max(s.compacted, s.delayed) }
 // valuesFrom is the first revision whose values may be returned.
 func (s *Snapshot) valuesFrom() int64 { return max(s.compacted, s.purged) }
 
-// Epoch is the newest grant of the replica, Sequence the number of the last
-// progress message in it, Through what was published.
-func (s *Snapshot) Epoch() api.Epoch      { return s.grant.epoch }
+// Epoch and Sequence are for the headers of an answer. Through is the position up to which the snapshot has the events.
+func (s *Snapshot) Epoch() api.Epoch      { return s.epoch }
 func (s *Snapshot) Sequence() uint64      { return s.sequence }
 func (s *Snapshot) Through() api.Position { return s.view.Through() }
-
-// Speaks tells whether an answer made from s may be sent now, when the replica
-// is where current says: it may have taken long. It is true in any case, but
-// only the holder's says what watchers will still be sent.
-func (s *Snapshot) Speaks(current *Snapshot, now Instant) bool {
-	epoch, held := current.grant.Held(now)
-	return held && epoch == s.grant.epoch
-}
 
 // Sync answers kv.sync for a range.
 func (s *Snapshot) Sync(keys Range) *kvpb.SyncResponse {
@@ -136,7 +129,7 @@ func (s *Snapshot) answer(p Page) *kvpb.HistoryResponse {
 }
 
 func (s *Snapshot) wireEpoch() *kvpb.Epoch {
-	return &kvpb.Epoch{Term: s.grant.epoch.Term, N: s.grant.epoch.N}
+	return &kvpb.Epoch{Term: s.epoch.Term, N: s.epoch.N}
 }
 
 // StoreQuestion is what a snapshot has to ask the storage nodes: any node first,

@@ -9,29 +9,19 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// publishing is a replica that has published revisions 5 and 6.
-func publishing(t *testing.T) *fanout.Replica {
-	t.Helper()
-	r := fanout.NewReplica("w", fanout.Limits{})
-	r.Begin(api.End(4))
-	r.Answered(0, &kvpb.GrantResponse{Granted: true, Epoch: &kvpb.Epoch{Term: 1, N: 1}, ForMillis: 500}, false)
-	if holding, changed := r.Settle(1); !holding || !changed {
-		t.Fatal("it does not publish")
-	}
-	r.Page(&kvpb.FeedResponse{Compacted: 3, Through: &kvpb.Position{Revision: 6, Sub: 1}, Events: []*kvpb.Event{
+// recentEvents has the revisions 5 and 6.
+func recentEvents() *fanout.Log {
+	l := fanout.NewLog(fanout.Limits{}, api.End(4))
+	l.Add(&kvpb.FeedResponse{Compacted: 3, Through: &kvpb.Position{Revision: 6, Sub: 1}, Events: []*kvpb.Event{
 		put("/a", 5, 0, true), put("/a", 6, 0, false), put("/b", 6, 1, true)}})
-	for r.Waiting() {
-		r.Publish(1)
-		r.Done()
-	}
-	return r
+	return l
 }
 
 // A question from inside a revision that is not published goes to the store: it
 // may come from a node that was ahead. Where the store has no such revision
 // either, the answer is not `more`, for ever.
 func TestFromInsideTheFuture(t *testing.T) {
-	s := publishing(t).Snapshot()
+	s := recentEvents().Snapshot()
 	for name, c := range map[string]struct {
 		since api.Position
 		store bool
@@ -62,41 +52,15 @@ func TestFromInsideTheFuture(t *testing.T) {
 
 // A question from before the compaction is told what it asks for, and where the history begins.
 func TestFromBeforeTheCompaction(t *testing.T) {
-	_, _, err := publishing(t).Snapshot().History(&kvpb.HistoryRequest{Since: &kvpb.Position{Revision: 1}}, fanout.Range{}, 1<<20)
+	_, _, err := recentEvents().Snapshot().History(&kvpb.HistoryRequest{Since: &kvpb.Position{Revision: 1}}, fanout.Range{}, 1<<20)
 	if api.KindOf(err) != api.KindCompacted || !strings.Contains(err.Error(), "revision 2 ") || !strings.Contains(err.Error(), "begins with revision 3") {
 		t.Errorf("%v", err)
 	}
-	_, question, err := publishing(t).Snapshot().History(&kvpb.HistoryRequest{Since: &kvpb.Position{Revision: 2, Sub: api.End(2).Sub}}, fanout.Range{}, 1<<20)
+	_, question, err := recentEvents().Snapshot().History(&kvpb.HistoryRequest{Since: &kvpb.Position{Revision: 2, Sub: api.End(2).Sub}}, fanout.Range{}, 1<<20)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if err := question.Compacted(3); !strings.Contains(err.Error(), "revision 3 ") || !strings.Contains(err.Error(), "begins with revision 4") {
 		t.Errorf("of a store that was restored: %v", err)
-	}
-}
-
-// An answer that took long is sent only in the epoch that it was made in.
-func TestSpeaks(t *testing.T) {
-	r := publishing(t)
-	s := r.Snapshot()
-	if !s.Speaks(r.Snapshot(), 1) || s.Speaks(r.Snapshot(), 500e6) {
-		t.Error("it does not go by the grant")
-	}
-	r.Answered(300e6, &kvpb.GrantResponse{Granted: true, Epoch: &kvpb.Epoch{Term: 1, N: 2}, ForMillis: 500}, false)
-	if s.Speaks(r.Snapshot(), 400e6) {
-		t.Error("it speaks in another epoch")
-	}
-}
-
-// A request for the grant is repeated when its answer is late, and stays open meanwhile.
-func TestAsk(t *testing.T) {
-	r := fanout.NewReplica("w", fanout.Limits{})
-	r.Begin(api.Position{})
-	request, patience := r.Ask(1)
-	if again, _ := r.Ask(2); request == nil || again != nil {
-		t.Errorf("asks %v and then %v", request, again)
-	}
-	if again, _ := r.Ask(300 * ms); again == nil || patience < 10_000*ms {
-		t.Errorf("repeats with %v, and waits %v for the first answer", again, patience)
 	}
 }

@@ -25,7 +25,7 @@ const (
 // Stream is the fan-out's side of the delivery to one node. It belongs to one goroutine, which calls Next after every change
 // of the log, after Poll and Stored, and at Due.
 type Stream struct {
-	publisher *Publisher
+	sequencer *sequencer
 	poll      delivery.Poll  // the newest
 	batch     delivery.Batch // the next, as far as it is filled
 	sentAt    Instant
@@ -40,13 +40,11 @@ func NewStream(l Limits, poll delivery.Poll, subscribed func(subject string) boo
 	if mutant.Is(mutant.StreamRepeats) {
 		start = position.End(max(start.Revision-1, 0))
 	}
-	l.WindowBytes = 1 // the log has the events
-	p := NewPublisher(l, start)
-	p.holding, p.epoch, p.sequence = true, delivery.Epoch, poll.Stream
-	p.Interest = func(subject string) bool {
-		return s.poll.All && strings.HasPrefix(subject, api.SubjectWatch) || subscribed(subject)
-	}
-	s.publisher = p
+	s.sequencer = newSequencer(l, start, func(subject string) bool {
+		mustSend := s.poll.All && strings.HasPrefix(subject, api.SubjectWatch)
+		return mustSend || subscribed(subject)
+	})
+	s.sequencer.epoch, s.sequencer.sequence = delivery.Epoch, poll.Stream
 	return s
 }
 
@@ -64,18 +62,21 @@ func (s *Stream) Due() Instant {
 // Next returns a batch to send, and must then be called again. Otherwise it may return a request for events that the log
 // does not have. Send that to the nodes, and pass the answer to Stored, or call Compacted.
 func (s *Stream) Next(log *Snapshot, now Instant) (batch *delivery.Batch, messages []Message, request *kvpb.FeedRequest) {
-	p, due := s.publisher, now >= s.beatAt
+	p, due := s.sequencer, now >= s.beatAt
+	if mutant.Is(mutant.TakeoverForgets) && s.beatAt == 0 {
+		p.add(nil, log.Through())
+	}
 	if due {
 		s.beatAt = now + BeatEvery
 		// A client that asks after a progress message must get an answer that reaches the node's position.
-		if s.poll.HasLeader && !p.Fed().After(log.Through()) {
-			p.Beat()
+		if s.poll.HasLeader && !p.queue.fed.After(log.Through()) {
+			p.beat()
 		}
 	}
 	for request == nil && s.batch.Size < BatchBytes && s.batch.Offset-s.poll.Received < streamWindow {
-		if len(p.Batch()) > 0 {
+		if len(p.fill()) > 0 {
 			messages = s.take(messages)
-		} else if log.Through().After(p.Fed()) {
+		} else if log.Through().After(p.queue.fed) {
 			request = s.read(log)
 		} else {
 			break
@@ -88,7 +89,7 @@ func (s *Stream) Next(log *Snapshot, now Instant) (batch *delivery.Batch, messag
 		slices.Reverse(messages)
 	}
 	done := s.batch
-	done.Through = later(done.After, p.window.through())
+	done.Through = later(done.After, p.through)
 	s.batch = delivery.Batch{Stream: done.Stream, Offset: done.Offset + done.Size, After: done.Through}
 	if len(done.Omitted) > 0 {
 		s.sentAt = now
@@ -96,9 +97,9 @@ func (s *Stream) Next(log *Snapshot, now Instant) (batch *delivery.Batch, messag
 	return &done, messages, nil
 }
 
-// take moves the publisher's batch to that of the stream.
+// take moves the sequencer's batch to that of the stream.
 func (s *Stream) take(messages []Message) []Message {
-	out := &s.publisher.out
+	out := &s.sequencer.out
 	for i, m := range out.messages {
 		if m.Subject == "" {
 			m.Subject = api.SubjectWatch + out.places[i].tokens
@@ -109,30 +110,30 @@ func (s *Stream) take(messages []Message) []Message {
 		}
 		s.batch.Size += int64(len(m.Subject))
 	}
-	s.publisher.Done()
+	s.sequencer.done()
 	return messages
 }
 
-// read gives the publisher the next events of the log, or returns the request for them. Only the store knows whether a
+// read gives the sequencer the next events of the log, or returns the request for them. Only the store knows whether a
 // compacted value has been purged.
 func (s *Stream) read(log *Snapshot) *kvpb.FeedRequest {
-	after := s.publisher.Fed()
+	after := s.sequencer.queue.fed
 	page, ok := log.view.History(Query{Since: after, Limit: HistoryEvents, Bytes: BatchBytes})
 	if !ok || log.checkCompacted(page.Events) != nil {
 		return &kvpb.FeedRequest{After: position.Wire(after)}
 	}
-	s.publisher.Add(page.Events, page.Through)
+	s.sequencer.add(page.Events, page.Through)
 	return nil
 }
 
 // Stored takes the answer to the request of Next, and reports whether it has anything new. The stream never gets ahead of the log.
 func (s *Stream) Stored(log *Snapshot, page *kvpb.FeedResponse) bool {
-	before, events := s.publisher.Fed(), page.Events
+	before, events := s.sequencer.queue.fed, page.Events
 	for len(events) > 0 && position.Of(events[len(events)-1]).After(log.Through()) {
 		events = events[:len(events)-1]
 	}
-	s.publisher.Add(events, earlier(position.Clamped(page.Through), log.Through()))
-	return s.publisher.Fed().After(before)
+	s.sequencer.add(events, earlier(position.Clamped(page.Through), log.Through()))
+	return s.sequencer.queue.fed.After(before)
 }
 
 // Compacted returns the last batch of a stream whose next events the store no longer has.

@@ -140,3 +140,12 @@ func TestWindowIsBounded(t *testing.T) {
 		t.Errorf("the old view: %d events through %v", len(page.Events), page.Through)
 	}
 }
+
+// drain publishes all there is.
+func drain(p *fanout.Publisher) (all []fanout.Message) {
+	for m := p.Batch(); m != nil; m = p.Batch() {
+		all = append(all, m...)
+		p.Done()
+	}
+	return all
+}

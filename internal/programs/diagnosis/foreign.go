@@ -5,26 +5,50 @@ import (
 	"slices"
 )
 
-// foreignServers reports the servers of other clusters that the nodes refuse.
-func foreignServers(e *Evidence) []Finding {
+// refused lists the servers of other clusters, or else those that are too old to name their cluster.
+func (e *Evidence) refused(tooOld bool) string {
 	var servers []string
-	for _, st := range e.ready() {
+	for _, st := range e.answering() {
 		for _, s := range st.GetDiagnostics().GetForeignServers() {
-			cluster := "cluster " + s.GetClusterUid()
-			if s.GetClusterUid() == "" {
-				cluster = "an earlier release"
+			switch uid := s.GetClusterUid(); {
+			case tooOld && uid == "":
+				servers = append(servers, fmt.Sprintf("%s at %s", s.GetName(), s.GetHost()))
+			case !tooOld && uid != "":
+				servers = append(servers, fmt.Sprintf("%s at %s (cluster %s)", s.GetName(), s.GetHost(), uid))
 			}
-			servers = append(servers, fmt.Sprintf("%s at %s (%s)", s.GetName(), s.GetHost(), cluster))
 		}
 	}
 	if servers == nil {
-		return nil
+		return ""
 	}
 	slices.Sort(servers)
+	return list(slices.Compact(servers))
+}
+
+func oldServers(e *Evidence) []Finding {
+	servers := e.refused(true)
+	if servers == "" {
+		return nil
+	}
+	return []Finding{{
+		Level:   Warning,
+		Summary: "a server is too old for this release",
+		Detail: "The nodes refuse the routes of " + servers + ": rolling upgrades start from 0.7.0. Upgrade such a fan-out. " +
+			"For such a member, go back to its release and upgrade to 0.7.0 first, or stop all nodes and upgrade them together. " +
+			"If it belongs to another cluster, remove this cluster's addresses from its settings.",
+		Runbook: "upgrade.md#skipping-releases",
+	}}
+}
+
+func foreignServers(e *Evidence) []Finding {
+	servers := e.refused(false)
+	if servers == "" {
+		return nil
+	}
 	return []Finding{{
 		Level:   Warning,
 		Summary: "another cluster is in contact with this one",
-		Detail: "The nodes refuse the routes of " + list(slices.Compact(servers)) + ". Both clusters have the same secret and token. " +
+		Detail: "The nodes refuse the routes of " + servers + ". Both clusters have the same secret and token. " +
 			"Stop the other cluster, or remove each cluster's addresses from the other's `peers` and `routes`.",
 		Runbook: "status.md#another-cluster-is-in-contact",
 	}}

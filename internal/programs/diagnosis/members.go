@@ -11,6 +11,9 @@ import (
 // lagMax log entries or revisions are the threshold of the alerts KvorumApplyBehind and KvorumWatchersWait.
 const lagMax = 10_000
 
+// rollingFromVersion is the cluster version of the release from which rolling upgrades start.
+const rollingFromVersion = 8
+
 // mixedClusters finds the nodes of a restored cluster and those of its predecessor on one client bus.
 // A node without data may know no UID.
 func mixedClusters(e *Evidence) []Finding {
@@ -79,6 +82,9 @@ func silentMembers(e *Evidence) (all []Finding) {
 				list(peers), n.Member.GetRouteAddress())
 		} else {
 			f.Detail = "Check that it runs, and read its log."
+			if ready := e.ready(); len(ready) > 0 && ready[0].GetClusterVersion() < rollingFromVersion {
+				f.Detail += " If it was just upgraded, go back: rolling upgrades start from 0.7.0."
+			}
 			for _, t := range Troubles(e.Members) {
 				if t.Member == name {
 					f.Detail += fmt.Sprintf(" From %s to %s: %s.", list(t.Observers), n.Member.GetPeerAddress(), t.Cause)

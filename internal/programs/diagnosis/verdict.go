@@ -61,6 +61,7 @@ var checks = []func(*Evidence) []Finding{
 	withoutStandby(slowLinks),
 	withoutStandby(laggingMembers),
 	delivery,
+	oldServers,
 	foreignServers,
 	unequalRules,
 	impairedStandby,

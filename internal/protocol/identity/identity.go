@@ -14,7 +14,7 @@ type Kind string
 
 // The kinds of servers.
 const (
-	Unannounced Kind = "" // of release 0.6.0 or earlier
+	Unannounced Kind = "" // of release 0.6.0 or earlier, which is always refused
 	Node        Kind = "node"
 	FanOut      Kind = "fanout"
 	Local       Kind = "local" // a route inside a node's process
@@ -65,7 +65,7 @@ func (i Identity) AllAnnounce() bool { return i.Version >= announcedFrom }
 
 // Excludes reports whether another node cannot belong to this server's cluster.
 func (i Identity) Excludes(node Identity) bool {
-	return i.Differs(node) || i.AllAnnounce() && node.Kind == Unannounced
+	return i.Differs(node) || (i.AllAnnounce() && node.Kind == Unannounced)
 }
 
 // Source tells a bus which cluster its server belongs to. Its methods must not block, and must not call the bus.
@@ -75,11 +75,9 @@ type Source interface {
 	Announced() Identity
 	// Met is told of another server before its route is checked, so that a server without a cluster can adopt one.
 	Met(other Identity)
-	// HasMember reports whether a node of the cluster has this name.
-	HasMember(name string) bool
 }
 
-// Contact is a server of another cluster that has a valid secret, and whose route was closed.
+// Contact is a server of another cluster, or one that is too old, that has a valid secret, and whose route was closed.
 type Contact struct {
 	Identity
 	Name string

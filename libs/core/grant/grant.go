@@ -9,6 +9,8 @@
 // ends when the new leader refuses to renew it.
 //
 // Time is an argument, in nanoseconds of a monotonic clock.
+//
+// Deprecated: no program uses it. Each node chooses a fan-out itself.
 package grant
 
 import (
@@ -16,7 +18,6 @@ import (
 
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/core/mutant"
 )
 
 // Period is how long a grant lasts from the moment it was asked for, in
@@ -90,9 +91,6 @@ func (l *Leader) Ask(replica string, held api.Epoch, now int64) (epoch api.Epoch
 		// It keeps its epoch even if it is late: nobody else has had the grant, and a
 		// new epoch would make every watcher ask.
 	case l.holder != "" && now <= l.until:
-		if mutant.Is(mutant.TwoPublishers) {
-			break
-		}
 		return l.epoch(), false
 	case l.holder == "" && held.Term == 0 && now-l.since < Period:
 		return l.epoch(), false // a predecessor's grant may still run

@@ -103,13 +103,13 @@ const (
 	LockForAll Bug = "lock-for-all"
 )
 
-// Watches: internal/core/fanout, libs/core/grant, libs/client/watchstate.
+// Watches: internal/core/fanout, libs/client/watchstate.
 const (
 	// ProgressAhead: progress speaks of events that are not published yet.
 	ProgressAhead Bug = "progress-ahead"
 	// PlusLeftOut: an event does not say that more of its revision follow.
 	PlusLeftOut Bug = "plus-left-out"
-	// TakeoverForgets: a replica that takes over drops what waited to be published.
+	// TakeoverForgets: a new stream drops the events that its node has yet to get.
 	TakeoverForgets Bug = "takeover-forgets"
 	// WindowOverflow: the window answers though it does not reach back so far.
 	WindowOverflow Bug = "window-overflow"
@@ -124,8 +124,6 @@ const (
 	BackfillSkipped Bug = "backfill-skipped"
 	// ListedIgnored: a watch takes kv.sync for complete although it lists its range.
 	ListedIgnored Bug = "listed-ignored"
-	// TwoPublishers: the leader grants publishing to whoever asks, in one epoch.
-	TwoPublishers Bug = "two-publishers"
 	// OldEpoch: a watch listens to a publisher that was replaced.
 	OldEpoch Bug = "old-epoch"
 	// Duplicates: a watch delivers again what it has delivered.

@@ -53,12 +53,6 @@ func (p *Poll) AllowFollower(r *kvpb.FeedRequest) {
 	}
 }
 
-// Heed has the poll pass the events that matter to nobody.
-func (p *Poll) Heed(heeded func(key []byte) bool) { p.query.Heeded = heeded }
-
-// Heeds reports whether Heed was called.
-func (p *Poll) Heeds() bool { return p.query.Heeded != nil }
-
 // Next says what to do about a poll.
 type Next int
 

@@ -20,9 +20,6 @@ type Events struct {
 	revision int64
 	compact  int64
 	before   before
-	// unheeded: a poll of those with Heeded has found nothing up to here. None looks
-	// there again, or who subscribes would get what was before.
-	unheeded api.Position
 }
 
 // New keeps about bytesMax bytes of what happens after a revision.
@@ -79,9 +76,6 @@ func (r *Events) page(q *mvcc.EventQuery) (*kvpb.FeedResponse, bool) {
 		r.window.Charge(r.before.learn(r.window.After(r.before.learned, nil, nil)))
 		r.shrink()
 	}
-	if q.Heeded != nil && r.unheeded.After(q.After) {
-		q.After = r.unheeded
-	}
 	if r.window.From().After(q.After) {
 		return nil, false
 	}
@@ -103,9 +97,6 @@ func (r *Events) page(q *mvcc.EventQuery) (*kvpb.FeedResponse, bool) {
 			e = r.before.with(e)
 		}
 		found = append(found, e)
-	}
-	if q.Heeded != nil && len(found) == 0 {
-		r.unheeded = through
 	}
 	return &kvpb.FeedResponse{
 		Events:    found,

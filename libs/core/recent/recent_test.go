@@ -130,8 +130,7 @@ func TestPollOfARange(t *testing.T) {
 	}
 }
 
-// A poll for events that matter to somebody passes the others, and none that
-// follows looks at them again: who subscribes later does not get them.
+// A poll for events that matter to somebody passes the others.
 func TestPollForHeeded(t *testing.T) {
 	r := New(10, 3, bytesMax)
 	subscribed := false
@@ -145,11 +144,7 @@ func TestPollForHeeded(t *testing.T) {
 		t.Errorf("an event for nobody: %v, want to wait", next)
 	}
 	subscribed = true
-	if a, next := look(true); next != Send || len(a.Events) != 0 || a.Through.Revision != 11 {
-		t.Errorf("somebody subscribes after it: %v %v", next, a)
-	}
-	r.Add([]*kvpb.Event{event(12, 0)}, 12, 3)
-	if a, next := look(false); next != Send || len(a.Events) != 1 || a.Events[0].Kv.ModRevision != 12 {
+	if a, next := look(false); next != Send || len(a.Events) != 1 || a.Events[0].Kv.ModRevision != 11 {
 		t.Errorf("an event for somebody: %v %v", next, a)
 	}
 }

@@ -80,7 +80,7 @@ type Follower struct {
 	Heard int64
 	Has   uint64
 	// Applied is the index that a learner has reported last, and 1 before its first heartbeat response.
-	// Voters and earlier releases report 0.
+	// Voters report 0.
 	Applied uint64
 }
 

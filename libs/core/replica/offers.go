@@ -1,7 +1,6 @@
 package replica
 
 // A follower offers to lead in its heartbeat responses: see piggyback.
-// Release 0.5 sends and reads only offers with a priority, and earlier releases ignore all of them.
 
 // candidacy decides what a follower offers.
 type candidacy struct {

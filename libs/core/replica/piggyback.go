@@ -28,7 +28,7 @@ type piggyback struct {
 }
 
 // msgReport is the type of the messages whose Context is a report of package latency. Raft never sends
-// that type to a peer, and earlier releases drop it.
+// that type to a peer.
 const msgReport = raftpb.MsgBeat
 
 // putInto encodes what a message of this type carries.

@@ -30,7 +30,7 @@ func ahead(theirs, sent time.Time, took time.Duration) time.Duration {
 func (b *Bus) compareClocks(p *peer, answered string, sent time.Time, took time.Duration) {
 	theirs, err := strconv.ParseInt(answered, 10, 64)
 	if err != nil {
-		return // an older node sends no time
+		return
 	}
 	now := ahead(time.Unix(0, theirs), sent, took)
 	before := time.Duration(p.clock.Swap(int64(now)))

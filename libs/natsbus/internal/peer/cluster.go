@@ -9,7 +9,7 @@ import (
 	"github.com/kvorum/kvorum/libs/natsbus/internal/embedded"
 )
 
-// removedByAny is the value of headerRemoved from a node that has no UID, or runs release 0.6.0 or earlier.
+// removedByAny is the value of headerRemoved from a node that has no UID.
 const removedByAny = "true"
 
 func (c *Config) announced() identity.Identity {

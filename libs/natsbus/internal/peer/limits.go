@@ -23,8 +23,7 @@ const (
 	RouteBacklogBytes = embedded.RouteBacklogBytes
 
 	// SnapshotChunkBytes is the unit in which snapshots and log entries are acknowledged. The
-	// window has SnapshotWindow chunks at first, and grows to windowChunksMax: releases up to
-	// 0.5.0 buffer 64.
+	// window has SnapshotWindow chunks at first, and grows to windowChunksMax.
 	SnapshotChunkBytes = 256 << 10
 	SnapshotWindow     = 4
 	windowChunksMax    = 60

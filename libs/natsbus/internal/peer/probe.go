@@ -27,7 +27,6 @@ const probeBytes = 16
 // Headers of an answer.
 const (
 	// headerTime is the wall clock of the node that answers, nanoseconds since 1970.
-	// Older nodes send none.
 	headerTime = "Time"
 	// headerRemoved tells a node that it was removed from the cluster. It also comes
 	// with a probe, as the last thing that a removed node hears without asking.

@@ -14,8 +14,7 @@ import (
 // heartbeats, votes, acknowledgements and read rounds never wait behind log entries. Appends without
 // entries stay in order with the others, because a follower would reject one that came early.
 //
-// Releases up to 0.5.0 take frames only on Raft's connection. To them, and while the other connection is
-// down, appends go there too, and other messages wait behind one sendWindow at most.
+// While the connection of snapshots is down, appends take Raft's too, and other messages wait behind one sendWindow at most.
 
 // Send implements bus.Transport. It returns false for a node that is no member and
 // was not heard either, for a message past messageBytesCeiling, and when PeerQueueBytes

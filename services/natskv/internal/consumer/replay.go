@@ -3,7 +3,6 @@ package consumer
 import (
 	"context"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/kvorum/kvorum/internal/flow/wait"
@@ -20,9 +19,6 @@ const (
 	// pageTimeout bounds the read of a page, which may have to visit every key of its filters. It is long,
 	// because a repeated read would start over, and nats.go waits for a watch as long as its context allows.
 	pageTimeout = 30 * time.Second
-	// earlierFilterLimit is part of the error with which earlier releases refuse many filters. A node of
-	// such a release may answer a read while this node cannot.
-	earlierFilterLimit = "filters, more than 256"
 )
 
 // replay is the state of a consumer that reads from the store. The zero value begins a replay of all
@@ -109,9 +105,6 @@ func (c *consumer) readPage(limit int64) (p page, err error) {
 	err = c.set.Store.Call(c.ctx, c.entriesRequest(), ask, &got)
 	if api.KindOf(err) == api.KindOverloaded { // clients retry a watch only after Unavailable
 		err = api.Errorf(api.KindUnavailable, "%v", err)
-	}
-	if api.KindOf(err) == api.KindTooLarge && strings.Contains(err.Error(), earlierFilterLimit) {
-		err = api.Errorf(api.KindUnavailable, "a node of an earlier release has answered: %v", err)
 	}
 	if err == nil && c.started.Load() && got.BucketId != c.bucketID {
 		err = jsapi.StreamNotFound.Errorf("stream not found")

@@ -9,7 +9,6 @@ import (
 
 	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/internal/protocol/identity"
-	"github.com/kvorum/kvorum/libs/core/roster"
 	"github.com/kvorum/kvorum/libs/natsbus"
 )
 
@@ -25,9 +24,6 @@ func (v *View) Announced() identity.Identity {
 
 // Met implements identity.Source. A node learns its cluster only from a roster.
 func (*View) Met(identity.Identity) {}
-
-// HasMember implements identity.Source.
-func (v *View) HasMember(name string) bool { return roster.Named(v.Roster(), name) != nil }
 
 // survey yields who answers at some peer addresses with this node's secret, and with a cluster id unless that is 0.
 func (v *View) survey(ctx context.Context, clusterID uint64, addresses []string) iter.Seq2[string, identity.Identity] {

@@ -25,7 +25,7 @@ import (
 // quorumFor is how long requests are answered after a node last had a leader.
 const quorumFor = 4 * time.Second
 
-// Options are the settings of a Follower.
+// Options are the settings of a Reader.
 type Options struct {
 	Name   string // of the fan-out
 	Nodes  *Nodes
@@ -35,8 +35,8 @@ type Options struct {
 	Observe func(*kvpb.FeedResponse)
 }
 
-// Follower follows the store. Any goroutine may use it.
-type Follower struct {
+// Reader follows the store. Any goroutine may use it.
+type Reader struct {
 	Options
 	feed    *feed.Follower
 	stream  feedstream.Receiver
@@ -54,9 +54,9 @@ type Follower struct {
 	paused             bool // the snapshot may be out of date because of a pause
 }
 
-// Start waits until a node answers, and returns a follower of the events from then on.
-func Start(ctx context.Context, o Options) (*Follower, error) {
-	f := &Follower{Options: o, hurried: wait.NewSignal(), catchingUp: make(chan struct{}, 1), changed: make(chan struct{})}
+// Start waits until a node answers, and returns a reader of the events from then on.
+func Start(ctx context.Context, o Options) (*Reader, error) {
+	f := &Reader{Options: o, hurried: wait.NewSignal(), catchingUp: make(chan struct{}, 1), changed: make(chan struct{})}
 	f.stream.Conn, f.subscribersAt = o.Nodes.Conn, time.Now() // until the nodes have polled
 	f.feed = feed.NewFollower(f.named(streaming{f}), feed.Internal, api.Position{}, o.Log)
 	if _, err := o.Nodes.Subscribe(delivery.SubjectElected, func(*nats.Msg) { f.SawLeader(); f.PollAgain() }); err != nil {
@@ -66,10 +66,10 @@ func Start(ctx context.Context, o Options) (*Follower, error) {
 }
 
 // named returns a connection for whose polls the nodes keep compacted history.
-func (f *Follower) named(nc feed.Conn) feed.Conn { return feed.Named(nc, "the fan-out "+f.Name) }
+func (f *Reader) named(nc feed.Conn) feed.Conn { return feed.Named(nc, "the fan-out "+f.Name) }
 
 // restart begins a new log at the end of the store.
-func (f *Follower) restart(ctx context.Context) error {
+func (f *Reader) restart(ctx context.Context) error {
 	var page *kvpb.FeedResponse
 	err := wait.Retry(ctx, time.Duration(fanout.RetryAfter), func() (err error) {
 		page, err = f.peek(ctx)
@@ -84,14 +84,14 @@ func (f *Follower) restart(ctx context.Context) error {
 }
 
 // startAfter begins a new log at the revision of the node that has sent a page.
-func (f *Follower) startAfter(page *kvpb.FeedResponse) {
+func (f *Reader) startAfter(page *kvpb.FeedResponse) {
 	start := position.End(page.Revision)
 	f.feed.Restart(start)
 	f.update(page, func() { f.log = fanout.NewLog(f.Limits, start) })
 }
 
 // peek returns a page without events, for the store's revisions.
-func (f *Follower) peek(ctx context.Context) (*kvpb.FeedResponse, error) {
+func (f *Reader) peek(ctx context.Context) (*kvpb.FeedResponse, error) {
 	request := &kvpb.FeedRequest{After: position.Wire(position.Future)}
 	page, err := f.Ask(ctx, feed.SubjectLeader, request)
 	if err != nil {
@@ -102,14 +102,14 @@ func (f *Follower) peek(ctx context.Context) (*kvpb.FeedResponse, error) {
 }
 
 // Ask sends one request for events to the nodes.
-func (f *Follower) Ask(ctx context.Context, subject string, request *kvpb.FeedRequest) (*kvpb.FeedResponse, error) {
+func (f *Reader) Ask(ctx context.Context, subject string, request *kvpb.FeedRequest) (*kvpb.FeedResponse, error) {
 	ctx, done := f.limit.Apply(ctx, Timeout)
 	defer done()
 	return feed.Ask(ctx, f.Nodes, subject, request)
 }
 
 // update changes the log because of a page, and replaces the snapshot.
-func (f *Follower) update(page *kvpb.FeedResponse, change func()) {
+func (f *Reader) update(page *kvpb.FeedResponse, change func()) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.Observe(page)
@@ -120,7 +120,7 @@ func (f *Follower) update(page *kvpb.FeedResponse, change func()) {
 }
 
 // Run follows the store until ctx ends or the store is replaced.
-func (f *Follower) Run(ctx context.Context) error {
+func (f *Reader) Run(ctx context.Context) error {
 	defer f.stream.Close()
 	for {
 		var last *kvpb.FeedResponse
@@ -145,7 +145,7 @@ func (f *Follower) Run(ctx context.Context) error {
 	}
 }
 
-func (f *Follower) take(ctx context.Context, page *kvpb.FeedResponse) error {
+func (f *Reader) take(ctx context.Context, page *kvpb.FeedResponse) error {
 	caughtUp := len(page.Events) > 0 && !position.End(page.Revision).After(position.From(page.Through))
 	pause := caughtUp || largepage.Withheld(page) && f.unwatched()
 	f.update(page, func() {
@@ -160,13 +160,13 @@ func (f *Follower) take(ctx context.Context, page *kvpb.FeedResponse) error {
 }
 
 // PollAgain abandons the poll in progress, after a change of leader or routes.
-func (f *Follower) PollAgain() {
+func (f *Reader) PollAgain() {
 	f.stream.Reset()
 	f.feed.Again()
 }
 
 // Hurry says that somebody waits for events.
-func (f *Follower) Hurry() {
+func (f *Reader) Hurry() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.wantedAt = time.Now()
@@ -174,21 +174,21 @@ func (f *Follower) Hurry() {
 }
 
 // SawLeader says that a node has a leader.
-func (f *Follower) SawLeader() {
+func (f *Reader) SawLeader() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.leaderAt = time.Now()
 }
 
 // Latest returns the newest snapshot, and a channel that is closed when there is a newer one.
-func (f *Follower) Latest() (*fanout.Snapshot, <-chan struct{}) {
+func (f *Reader) Latest() (*fanout.Snapshot, <-chan struct{}) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.snapshot, f.changed
 }
 
 // Snapshot returns the snapshot that answers a request. It first waits for the events that a pause has delayed.
-func (f *Follower) Snapshot(ctx context.Context) (*fanout.Snapshot, error) {
+func (f *Reader) Snapshot(ctx context.Context) (*fanout.Snapshot, error) {
 	f.Hurry()
 	if f.wasPaused() {
 		if err := f.catchUp(ctx); err != nil {
@@ -200,7 +200,7 @@ func (f *Follower) Snapshot(ctx context.Context) (*fanout.Snapshot, error) {
 }
 
 // Check returns an error while the fan-out cannot know whether its snapshots are current.
-func (f *Follower) Check(*fanout.Snapshot) error {
+func (f *Reader) Check() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if time.Since(f.leaderAt) > quorumFor {
@@ -210,7 +210,7 @@ func (f *Follower) Check(*fanout.Snapshot) error {
 }
 
 // streaming is the connection of the feed. While somebody waits for events, the leader answers one poll with several pages.
-type streaming struct{ *Follower }
+type streaming struct{ *Reader }
 
 // RequestMsgWithContext implements feed.Conn.
 func (s streaming) RequestMsgWithContext(ctx context.Context, m *nats.Msg) (*nats.Msg, error) {

@@ -3,16 +3,13 @@ package follow
 import (
 	"context"
 	"errors"
-	"fmt"
 	"strconv"
 	"sync/atomic"
 
 	"github.com/nats-io/nats.go"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/kvorum/kvorum/internal/protocol/delivery"
 	"github.com/kvorum/kvorum/libs/api"
-	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/feed"
 )
 
@@ -95,20 +92,4 @@ func (n *Nodes) Stamp(h map[string][]string) {
 func (n *Nodes) MayBe(uid string) bool {
 	known := n.uid.Load()
 	return known == nil || (*known)[0] == api.NoClusterUID || (*known)[0] == uid
-}
-
-// Status asks a node for its status, on a connection in the clients' account.
-func Status(ctx context.Context, nc *nats.Conn, subject string) (*kvpb.StatusResponse, error) {
-	reply, err := nc.RequestMsgWithContext(ctx, &nats.Msg{Subject: subject, Header: nats.Header{api.HeaderContentType: {api.ContentProtobuf}}})
-	if err != nil {
-		return nil, err
-	}
-	if e := api.ParseError(reply.Header, reply.Data); e != nil {
-		return nil, e
-	}
-	status := new(kvpb.StatusResponse)
-	if err := proto.Unmarshal(reply.Data, status); err != nil {
-		return nil, fmt.Errorf("read a status: %w", err)
-	}
-	return status, nil
 }

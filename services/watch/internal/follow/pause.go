@@ -26,7 +26,7 @@ var errPause = errors.New("nobody waits for events")
 
 // pause waits before the next page. While the store is busy and nobody watches it, it moves the log forward instead of reading
 // the events. That loses none: as after a start, streams and requests get earlier events from the nodes.
-func (f *Follower) pause(ctx context.Context) {
+func (f *Reader) pause(ctx context.Context) {
 	for {
 		select {
 		case <-time.After(batchPause):
@@ -42,21 +42,21 @@ func (f *Follower) pause(ctx context.Context) {
 
 // SawSubscribers says that a node has subscribers, whichever fan-out serves them. They may come here, and after a compaction
 // only a log without gaps can confirm that their keys have not changed.
-func (f *Follower) SawSubscribers() {
+func (f *Reader) SawSubscribers() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.subscribersAt = time.Now()
 }
 
 // unwatched reports whether the nodes have polled for wantedFor without subscribers. Their silence does not count.
-func (f *Follower) unwatched() bool {
+func (f *Reader) unwatched() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.leaderAt.Sub(f.subscribersAt) > wantedFor
 }
 
 // skip begins a new log at the end of the store if that is far ahead or the next event is large, and reports whether it has.
-func (f *Follower) skip(ctx context.Context) bool {
+func (f *Reader) skip(ctx context.Context) bool {
 	if !f.unwatched() {
 		return false
 	}
@@ -72,18 +72,18 @@ func (f *Follower) skip(ctx context.Context) bool {
 	return true
 }
 
-func (f *Follower) skipTo(page *kvpb.FeedResponse) {
+func (f *Reader) skipTo(page *kvpb.FeedResponse) {
 	f.startAfter(page)
 	f.Log.Debug("skipped events that nobody waits for", "revision", page.Revision)
 }
 
-func (f *Follower) wasPaused() bool {
+func (f *Reader) wasPaused() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.paused
 }
 
-func (f *Follower) catchUp(ctx context.Context) error {
+func (f *Reader) catchUp(ctx context.Context) error {
 	limited, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
 	select {

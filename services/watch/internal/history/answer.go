@@ -35,7 +35,7 @@ func (q *Server) answer(source Source, op operation, m *nats.Msg, sender fair.Se
 	if err != nil {
 		return nil, nil, err
 	}
-	if err := source.Check(s); err != nil {
+	if err := source.Check(); err != nil {
 		return nil, nil, err
 	}
 	h := nats.Header{

@@ -28,9 +28,8 @@ func FuzzHistoryRequest(f *testing.F) {
 		f.Fatal(err)
 	}
 	f.Add("kv.history", api.ContentProtobuf, body)
-	r := fanout.NewReplica("w", fanout.Limits{})
-	r.Begin(api.Position{})
-	r.Page(&kvpb.FeedResponse{Compacted: 5})
+	r := fanout.NewLog(fanout.Limits{}, api.Position{})
+	r.Add(&kvpb.FeedResponse{Compacted: 5})
 	compacted := r.Snapshot()
 	f.Fuzz(func(t *testing.T, subject, content string, body []byte) {
 		m := &nats.Msg{Subject: subject, Header: nats.Header{}, Data: body}
@@ -62,7 +61,8 @@ func FuzzHistoryRequest(f *testing.F) {
 type fixed struct{ snapshot *fanout.Snapshot }
 
 func (f fixed) Snapshot(context.Context) (*fanout.Snapshot, error) { return f.snapshot, nil }
-func (fixed) Check(*fanout.Snapshot) error                         { return nil }
+func (fixed) Check() error                         { return nil }
+func (fixed) SawWatchers() {}
 
 // holder is a server on a bus of its own that has some events.
 func holder(t *testing.T, events ...*kvpb.Event) (*Server, *nats.Conn) {

@@ -42,17 +42,17 @@ func (b *backlog) position() api.Position {
 	return b.sent
 }
 
-// Snapshot is that of the follower, without a compaction that a stream has yet to reach. With Check, it implements history.Source.
-func (p *Publisher) Snapshot(ctx context.Context) (*fanout.Snapshot, error) {
-	s, err := p.Follower.Snapshot(ctx)
+// Snapshot is that of the reader, without a compaction that a stream has yet to reach. With Check, it implements history.Source.
+func (p *Streamer) Snapshot(ctx context.Context) (*fanout.Snapshot, error) {
+	s, err := p.Reader.Snapshot(ctx)
 	if err != nil {
 		return nil, err
 	}
 	for b := range p.backlogs.Range {
 		s = fanout.Delayed(s, b.(*backlog).position())
 	}
-	return fanout.WithoutPurged(s, p.Follower.Nodes.Purged()), nil
+	return fanout.WithoutPurged(s, p.Reader.Nodes.Purged()), nil
 }
 
-// Check is that of the follower.
-func (p *Publisher) Check(s *fanout.Snapshot) error { return p.Follower.Check(s) }
+// Check is that of the reader.
+func (p *Streamer) Check() error { return p.Reader.Check() }

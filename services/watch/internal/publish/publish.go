@@ -18,10 +18,10 @@ import (
 	"github.com/kvorum/kvorum/services/watch/internal/follow"
 )
 
-// Publisher is the fan-out's end of the delivery. Set its exported fields, and call Run once.
-type Publisher struct {
-	Follower *follow.Follower
-	Bus      *natsbus.ClientBus
+// Streamer is the fan-out's end of the delivery. Set its exported fields, and call Run once.
+type Streamer struct {
+	Reader *follow.Reader
+	Bus    *natsbus.ClientBus
 	// Events counts the events that were sent, once for each node.
 	Events *atomic.Int64
 
@@ -49,10 +49,10 @@ const (
 )
 
 // Run serves the nodes until ctx ends, and then sends them to other fan-outs.
-func (p *Publisher) Run(ctx context.Context) error {
+func (p *Streamer) Run(ctx context.Context) error {
 	p.nodes = map[string]*node{}
 	polls := make(chan *nats.Msg, pollsMax)
-	if _, err := p.Follower.Nodes.ChanSubscribe(delivery.SubjectPoll, polls); err != nil {
+	if _, err := p.Reader.Nodes.ChanSubscribe(delivery.SubjectPoll, polls); err != nil {
 		return fmt.Errorf("subscribe to %s: %w", delivery.SubjectPoll, err)
 	}
 	defer p.streams.Wait()
@@ -60,27 +60,27 @@ func (p *Publisher) Run(ctx context.Context) error {
 		select {
 		case m := <-polls:
 			var poll delivery.Poll
-			if json.Unmarshal(m.Data, &poll) == nil && p.Follower.Nodes.MayBe(poll.ClusterUID) {
+			if json.Unmarshal(m.Data, &poll) == nil && p.Reader.Nodes.MayBe(poll.ClusterUID) {
 				p.answer(ctx, poll)
 			}
 		case <-ticks:
 			p.expire()
 			if now := p.Bus.RouteSet(); now != routes {
 				routes = now
-				p.Follower.PollAgain()
+				p.Reader.PollAgain()
 			}
 		case <-ctx.Done():
 			for name := range p.nodes {
 				p.offer(name, delivery.Offer{Stopping: true})
 			}
-			_ = p.Follower.Nodes.FlushTimeout(stopWithin) // otherwise the nodes notice the silence
+			_ = p.Reader.Nodes.FlushTimeout(stopWithin) // otherwise the nodes notice the silence
 			return ctx.Err()
 		}
 	}
 }
 
-func (p *Publisher) answer(ctx context.Context, poll delivery.Poll) {
-	f := p.Follower
+func (p *Streamer) answer(ctx context.Context, poll delivery.Poll) {
+	f := p.Reader
 	if poll.Stream != 0 {
 		f.SawSubscribers()
 	}
@@ -116,7 +116,7 @@ func (p *Publisher) answer(ctx context.Context, poll delivery.Poll) {
 }
 
 // replace ends a node's stream, and starts the one that a poll asks for.
-func (p *Publisher) replace(ctx context.Context, poll delivery.Poll) *node {
+func (p *Streamer) replace(ctx context.Context, poll delivery.Poll) *node {
 	if old := p.nodes[poll.Node]; old != nil {
 		old.end()
 	}
@@ -133,7 +133,7 @@ func (p *Publisher) replace(ctx context.Context, poll delivery.Poll) *node {
 	return n
 }
 
-func (p *Publisher) expire() {
+func (p *Streamer) expire() {
 	for name, n := range p.nodes {
 		if time.Since(n.polledAt) > time.Duration(fanout.StreamExpiry) {
 			n.end()
@@ -142,8 +142,8 @@ func (p *Publisher) expire() {
 	}
 }
 
-func (p *Publisher) offer(node string, o delivery.Offer) {
-	o.FanOut = p.Follower.Name
-	body, _ := json.Marshal(o)                                      // only strings and numbers
-	_ = p.Follower.Nodes.Publish(delivery.SubjectOffer(node), body) // the node polls again
+func (p *Streamer) offer(node string, o delivery.Offer) {
+	o.FanOut = p.Reader.Name
+	body, _ := json.Marshal(o)                                    // only strings and numbers
+	_ = p.Reader.Nodes.Publish(delivery.SubjectOffer(node), body) // the node polls again
 }

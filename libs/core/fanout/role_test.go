@@ -4,9 +4,9 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/kvorum/kvorum/internal/core/fanout"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/core/fanout"
 )
 
 // drain publishes all there is.
@@ -197,5 +197,49 @@ func TestAnotherLeaderIsAskedForTheFeed(t *testing.T) {
 		if again := r.Answered(0, answer, false); again != c.again {
 			t.Errorf("an answer of term %d: again is %t", c.term, again)
 		}
+	}
+}
+
+// publishing is a replica that has published revisions 5 and 6.
+func publishing(t *testing.T) *fanout.Replica {
+	t.Helper()
+	r := fanout.NewReplica("w", fanout.Limits{})
+	r.Begin(api.End(4))
+	r.Answered(0, &kvpb.GrantResponse{Granted: true, Epoch: &kvpb.Epoch{Term: 1, N: 1}, ForMillis: 500}, false)
+	if holding, changed := r.Settle(1); !holding || !changed {
+		t.Fatal("it does not publish")
+	}
+	r.Page(&kvpb.FeedResponse{Compacted: 3, Through: &kvpb.Position{Revision: 6, Sub: 1}, Events: []*kvpb.Event{
+		put("/a", 5, 0, true), put("/a", 6, 0, false), put("/b", 6, 1, true)}})
+	for r.Waiting() {
+		r.Publish(1)
+		r.Done()
+	}
+	return r
+}
+
+// An answer that took long is sent only in the epoch that it was made in.
+func TestSpeaks(t *testing.T) {
+	r := publishing(t)
+	s := r.Snapshot()
+	if !s.Speaks(r.Snapshot(), 1) || s.Speaks(r.Snapshot(), 500e6) {
+		t.Error("it does not go by the grant")
+	}
+	r.Answered(300e6, &kvpb.GrantResponse{Granted: true, Epoch: &kvpb.Epoch{Term: 1, N: 2}, ForMillis: 500}, false)
+	if s.Speaks(r.Snapshot(), 400e6) {
+		t.Error("it speaks in another epoch")
+	}
+}
+
+// A request for the grant is repeated when its answer is late, and stays open meanwhile.
+func TestAsk(t *testing.T) {
+	r := fanout.NewReplica("w", fanout.Limits{})
+	r.Begin(api.Position{})
+	request, patience := r.Ask(1)
+	if again, _ := r.Ask(2); request == nil || again != nil {
+		t.Errorf("asks %v and then %v", request, again)
+	}
+	if again, _ := r.Ask(300 * ms); again == nil || patience < 10_000*ms {
+		t.Errorf("repeats with %v, and waits %v for the first answer", again, patience)
 	}
 }

@@ -1,6 +1,9 @@
 package fanout
 
 import (
+	"strings"
+
+	"github.com/kvorum/kvorum/internal/core/fanout"
 	"github.com/kvorum/kvorum/internal/protocol/position"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -9,15 +12,11 @@ import (
 // When a replica does what. A request for the grant that has no answer after
 // askAgainAfter is repeated, and the answers to both count.
 const (
-	// RenewEvery is how often the grant is asked for, RetryAfter how soon again
-	// when nobody answered.
+	// RenewEvery is how often the grant is asked for.
 	RenewEvery = 150 * millisecond
-	RetryAfter = 50 * millisecond
 	// GrantPatience is how long an answer to a request for the grant may take.
 	GrantPatience = 15_000 * millisecond
 	askAgainAfter = 250 * millisecond
-	// BeatEvery is how often tails and progress are published.
-	BeatEvery = 250 * millisecond
 	// silence is how long a standby hears no progress before it asks for the
 	// grant: while it does, another holds it.
 	silence = BeatEvery + 100*millisecond
@@ -44,6 +43,8 @@ type Replica struct {
 	// the store, once the replica has published up to there: until then, watchers are behind it
 	// only because the replica is.
 	compacted, announced int64
+
+	heeded bool // an event had a subscriber since Rests last looked
 
 	distance distance
 	latency  latency
@@ -85,7 +86,7 @@ func (r *Replica) Ask(now Instant) (request *kvpb.GrantRequest, patience Instant
 // that position, and a successor resumes there.
 func (r *Replica) withPosition(request *kvpb.GrantRequest) *kvpb.GrantRequest {
 	if r.publisher != nil {
-		request.Published = position.Wire(r.publisher.window.through())
+		request.Published = position.Wire(r.publisher.View().Through())
 	}
 	return request
 }
@@ -111,7 +112,13 @@ func (r *Replica) Answered(sent Instant, answer *kvpb.GrantResponse, _ bool) (ag
 // Begin follows the feed from a position on.
 func (r *Replica) Begin(start api.Position) {
 	r.publisher = NewPublisher(r.limits, start)
-	r.publisher.Interest = r.Interest
+	r.publisher.Interest = func(subject string) bool {
+		subscribed := r.Interest == nil || r.Interest(subject)
+		if subscribed && strings.HasPrefix(subject, api.SubjectWatch) {
+			r.heeded = true
+		}
+		return subscribed
+	}
 }
 
 // Begun tells that Begin was called.
@@ -165,8 +172,8 @@ func (r *Replica) Wanted(now Instant) { r.wanted = now }
 // or there is a watcher (Watched). It is false while the replica may not know all watchers.
 func (r *Replica) Rests(now Instant) bool {
 	_, holding := r.publisher.Holding()
-	if r.publisher.heeded {
-		r.publisher.heeded, r.wanted = false, now
+	if r.heeded {
+		r.heeded, r.wanted = false, now
 	}
 	switch {
 	case Watched(r.Interest):
@@ -244,8 +251,8 @@ func (r *Replica) Release(now Instant) (request *kvpb.GrantRequest, held bool) {
 
 // Snapshot is what requests are answered from now.
 func (r *Replica) Snapshot() *Snapshot {
-	if r.publisher.window.through().Revision >= r.announced-1 {
+	if r.publisher.View().Through().Revision >= r.announced-1 {
 		r.compacted = r.announced
 	}
-	return &Snapshot{view: r.publisher.View(), seen: r.publisher.seen, grant: *r.grant, sequence: r.publisher.Sequence(), compacted: r.compacted}
+	return fanout.SnapshotOf(r.publisher, r.grant.epoch, r.grant.until-grantMargin, r.compacted)
 }

@@ -3,9 +3,9 @@ package fanout_test
 import (
 	"fmt"
 
-	"github.com/kvorum/kvorum/internal/core/fanout"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/core/fanout"
 )
 
 // The loop of a replica that may publish: take the feed's page, publish batch

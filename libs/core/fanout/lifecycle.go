@@ -151,7 +151,10 @@ func (l *Lifecycle) Start(page *kvpb.FeedResponse, err error) (again bool) {
 	case len(page.Events) > 0:
 		l.from = Before(page.Events[0])
 	default: // a page of the stored history can end early, before an event that has a subscriber
-		l.from = earlier(position.Clamped(page.Through), l.newest)
+		l.from = position.Clamped(page.Through)
+		if l.from.After(l.newest) {
+			l.from = l.newest
+		}
 	}
 	l.Compacted(page.Compacted)
 	l.Begin(l.from)

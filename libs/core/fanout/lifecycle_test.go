@@ -5,9 +5,9 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/kvorum/kvorum/internal/core/fanout"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/core/fanout"
 )
 
 // A replica goes idle, and its next life misses no event that has a subscriber.

@@ -3,8 +3,8 @@ package fanout_test
 import (
 	"testing"
 
-	"github.com/kvorum/kvorum/internal/core/fanout"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/core/fanout"
 )
 
 const ms = fanout.Instant(1e6)

@@ -3,8 +3,8 @@ package fanout_test
 import (
 	"testing"
 
-	"github.com/kvorum/kvorum/internal/core/fanout"
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/core/fanout"
 	"github.com/kvorum/kvorum/libs/core/grant"
 )
 

@@ -5,10 +5,6 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// Instant is a moment on the caller's monotonic clock, in nanoseconds. It has to
-// go on while the process is stopped.
-type Instant int64
-
 const (
 	millisecond Instant = 1e6
 	// grantMargin is kept from the end of a grant for a batch to leave.

@@ -1,6 +1,7 @@
 package fanout
 
 import (
+	"github.com/kvorum/kvorum/internal/core/fanout"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/grant"
 )
@@ -57,7 +58,7 @@ func (r *Replica) Measured(sent, arrived Instant, answer *kvpb.GrantResponse) {
 // the grant from a working holder.
 func (r *Replica) withDistance(request *kvpb.GrantRequest, now Instant) *kvpb.GrantRequest {
 	d, p := &r.distance, r.publisher
-	if d.term != 0 && d.slowSince == 0 && now-d.since >= Instant(grant.HoldDown) && p != nil && !p.covered.After(p.queue.fed) {
+	if d.term != 0 && d.slowSince == 0 && now-d.since >= Instant(grant.HoldDown) && p != nil && !fanout.BehindHolder(p) {
 		request.RoundTripTerm, request.RoundTripMicros = d.term, max(int64(d.shortest)/1000, 1)
 	}
 	return request

@@ -1,0 +1,85 @@
+package upgrade
+
+import (
+	"context"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/kvorum/kvorum/internal/programs/diagnosis"
+	"github.com/kvorum/kvorum/internal/testkit/must"
+	"github.com/kvorum/kvorum/internal/testkit/waittest"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/core/roster"
+	"github.com/kvorum/kvorum/tests/harness"
+)
+
+const advice = "rolling upgrades start from 0.7.0"
+
+// awaitAdvice waits until the status, asked at a node, says what to do.
+func awaitAdvice(c *harness.Cluster, node int) {
+	cl := c.ClientOf(node)
+	c.Until("the status to give advice", func(ctx context.Context) bool {
+		all, err := cl.StatusAll(ctx)
+		if err != nil {
+			return false
+		}
+		for _, f := range diagnosis.Judge(diagnosis.Observe(ctx, cl, all)).Findings {
+			if strings.Contains(f.Detail, advice) {
+				return true
+			}
+		}
+		return false
+	})
+}
+
+// A rolling upgrade that skips a release stops at its first node. The cluster keeps serving, and the node can go back.
+func TestSkippedReleaseIsRefused(t *testing.T) {
+	harness.EachRelease(t, func(t *testing.T, released string) {
+		if harness.IsPrevious(released) {
+			released = harness.SixthRelease(t) // the newest that is refused
+		}
+		c := harness.StartFrom(t, released, harness.Options{})
+		if harness.IsRelease(released, 3) { // below its own version, it splits change records differently
+			c.AwaitVersion(len(c.Nodes), roster.Version3)
+		}
+		l, node := &load{t: t, c: c}, c.Nodes[0]
+		l.burst(syscall.SIGKILL, 0)
+		node.From(harness.Bin())
+		node.Start()
+		node.AwaitLog("stop all nodes and upgrade them together")
+		c.AwaitPut("a write to the others", c.ClientOf(1), "/meanwhile", nil)
+		awaitAdvice(c, 0)
+		awaitAdvice(c, 1)
+		if exec.Command(filepath.Join(harness.Bin(), "kvorum"), "status", "--check", "--node", node.Name, "--server", c.URLs[0]).Run() == nil {
+			t.Error("the check of the upgraded node succeeds")
+		}
+		harness.RestartFrom(released, node)
+		l.check(0)
+	})
+}
+
+// The events of such a fan-out would not reach the subscribers.
+func TestOldFanOutIsRefused(t *testing.T) {
+	c := harness.Start(t, harness.Options{Nodes: 1, Fanouts: 1})
+	harness.RestartFrom(harness.SixthRelease(t), c.Fanouts[0])
+	c.Nodes[0].AwaitLog("if it is a fan-out, upgrade it")
+	awaitAdvice(c, 0)
+
+	cl := c.Client()
+	sub := must.Get(cl.Conn().SubscribeSync("kvwatch.a"))
+	c.AwaitPut("a write", cl, "/a", []byte("waited"))
+	harness.RestartFrom(harness.Bin(), c.Fanouts[0])
+	if m := must.Get(sub.NextMsgWithContext(waittest.Context(t))); string(m.Data) != "waited" {
+		t.Errorf("the subscriber got %q", m.Data)
+	}
+}
+
+// upgradeMajority upgrades two nodes of three after a full stop. The third stays down, which keeps the cluster version low.
+func upgradeMajority(c *harness.Cluster) {
+	c.Nodes[2].Terminate()
+	harness.RestartFrom(harness.Bin(), c.Nodes[:2]...)
+	c.AwaitStatus("the node to answer reads", c.ClientOf(0), 0, (*kvpb.StatusResponse).GetReady)
+}
