@@ -26,11 +26,12 @@ type fan struct {
 	gate     gate
 	held     []func() // what it would have done while it was stopped
 
-	streamer *streamer
-	current  *fanout.Snapshot // what requests are answered from; nil until it takes requests
-	feed     *feedstate.State
-	asks     bool // a question for a page is under way
-	asked    int  // counts them: only the last one's answer counts
+	streamer  *streamer
+	current   *fanout.Snapshot // what requests are answered from; nil until it takes requests
+	discarded int64            // see fanout.Log
+	feed      *feedstate.State
+	asks      bool // a question for a page is under way
+	asked     int  // counts them: only the last one's answer counts
 }
 
 func newFan(w *world, name string, l fanout.Limits) *fan {
@@ -148,13 +149,18 @@ func (f *fan) routeSet() (set uint64) {
 
 // serve takes a request of a client.
 func (f *fan) serve(answer func(*fanout.Snapshot)) {
-	if f.current != nil {
-		answer(f.current)
+	if f.current == nil {
+		return
 	}
+	f.streamer.compare(func(current bool) {
+		if current {
+			answer(f.current)
+		}
+	})
 }
 
 // speaks reports whether an answer may be sent now.
-func (f *fan) speaks() bool { return f.w.now-f.streamer.leaderAt <= quorumFor }
+func (f *fan) speaks() bool { return f.streamer.demand.HasLeader(f.now()) }
 
 // history answers kv.history.
 func (f *fan) history(s *fanout.Snapshot, r *kvpb.HistoryRequest, reply func(*kvpb.HistoryResponse, error)) {

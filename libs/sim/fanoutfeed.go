@@ -161,6 +161,7 @@ func (f *fan) restart() {
 			return
 		}
 		f.streamer.beginLog(page)
+		f.follow()
 	})
 }
 

@@ -39,6 +39,7 @@ func (w *world) end() {
 	w.mustServe()
 	w.until(endMillis, w.unfinished)
 	w.staySlow()
+	w.restoreVolumes()
 	w.judge.end()
 	for _, g := range groups {
 		if g.check == nil || g.load(&w.o) == 0 {

@@ -89,6 +89,7 @@ var catches = []catch{
 	{mutant.StreamRepeats, lossyStreams, `subscriber .*is repeated`, 5},
 	{mutant.BatchReversed, lossyStreams, `subscriber .*out of order`, 5},
 	{mutant.OmittedUnchecked, lossyStreams, `subscriber .*missed`, 20},
+	{mutant.RestoreIgnored, watches, `subscriber |watch`, 20},
 }
 
 // calm is a run in which nothing goes wrong, for others to begin with.

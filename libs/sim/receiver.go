@@ -34,7 +34,7 @@ func (n *node) startReceiver() {
 	n.receiver = r
 	r.update(func(fanout.Instant) {
 		if l := n.w.leader(); l != nil && n.w.chance(50) { // the leader answers before the first client is admitted
-			r.rules.Skip(api.End(l.machine.Published().Revision), 0)
+			r.rules.Skip(api.End(l.machine.Published().Revision))
 		}
 	})
 }

@@ -12,19 +12,18 @@ import (
 	"github.com/kvorum/kvorum/libs/feed/feedstate"
 )
 
-const (
-	// quorumFor is how long a fan-out answers requests after a node last had a leader.
-	quorumFor = 4000 * ms
-	// storeTimeout bounds a request for stored events.
-	storeTimeout = 2000 * ms
-)
+// storeTimeout bounds a request for stored events.
+const storeTimeout = 2000 * ms
 
 // streamer is a fan-out's end of the delivery, as in the packages follow and publish of services/watch.
 type streamer struct {
 	f               *fan
 	log             *fanout.Log // nil until a node has answered
 	streams         []*stream
-	leaderAt        int64
+	demand          *fanout.Demand
+	freshness       fanout.Freshness
+	comparing       []func(bool) // they wait for the comparison in progress
+	pauses          int          // counts their beginnings and ends, and so is odd during one
 	leaderRoundTrip time.Duration
 }
 
@@ -43,33 +42,43 @@ type stream struct {
 }
 
 func (f *fan) startStreams() {
-	f.streamer = &streamer{f: f}
+	watchedFor := fanout.WatchedFor
+	if f.w.chance(30) { // subscribers are rarely absent, so these fan-outs skip whenever they are not needed themselves
+		watchedFor = -fanout.WatchedFor
+	}
+	f.streamer = &streamer{f: f, demand: fanout.NewDemand(watchedFor, 3, f.now())}
 	f.restart()
 	f.streamer.tick(0)
 }
 
-// beginLog follows the store from the revision of a page.
+// beginLog begins a new log at the revision of a page.
 func (p *streamer) beginLog(page *kvpb.FeedResponse) {
 	start := position.End(page.Revision)
 	p.f.w.tell("%s follows the store after %v", p.f.name, start)
 	p.log, p.f.feed = fanout.NewLog(p.f.limits, start), feedstate.New(start)
+	p.log.Discarded = p.f.discarded
 	p.log.Compacted(page.Compacted)
 	p.changed()
 }
 
+// add takes a page of the feed, and asks for the next.
 func (p *streamer) add(page *kvpb.FeedResponse) {
 	p.log.Add(page)
 	p.changed()
+	if p.demand.PausesAfter(page, p.f.now()) {
+		p.pause()
+	} else {
+		p.f.follow()
+	}
 }
 
-// changed shows the log to requests and streams, and asks for the next page.
+// changed shows the log to requests and streams.
 func (p *streamer) changed() {
 	f := p.f
 	f.current = p.log.Snapshot()
 	for _, s := range p.streams {
 		f.later(f.w.rng.Int64N(f.pace), s.run)
 	}
-	f.follow()
 	if d := f.midway; d > 0 {
 		f.midway = 0
 		f.stop(d)
@@ -100,8 +109,15 @@ func (p *streamer) answer(r *route, poll delivery.Poll) {
 	if p.log == nil {
 		return
 	}
+	if !p.freshness.Admits(poll, f.now()) {
+		p.compare(func(bool) {})
+		return
+	}
+	if poll.Stream != 0 {
+		p.demand.SawWatchers(f.now())
+	}
 	if poll.HasLeader {
-		p.leaderAt = f.w.now
+		p.demand.SawLeader(f.now())
 	}
 	if roundTrip, ok := poll.LeaderRoundTrips[f.name]; ok {
 		p.leaderRoundTrip = roundTrip
@@ -111,6 +127,7 @@ func (p *streamer) answer(r *route, poll delivery.Poll) {
 
 	p.end(func(s *stream) bool { return s.route == r && (poll.FanOut != f.name || poll.Stream != s.id) })
 	if poll.FanOut == f.name {
+		p.hurry()
 		s := p.stream(r, poll)
 		s.polledAt = f.now()
 		s.rules.Poll(poll)

@@ -29,6 +29,7 @@ type watching struct {
 	// events and compactions are what was committed, as the first node applied it.
 	events      []*kvpb.Event
 	compactions []int64
+	restored    bool // see restoreVolumes
 }
 
 // startWatchers starts the fan-out, watchers, and a client that writes a little

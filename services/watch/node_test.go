@@ -14,6 +14,7 @@ import (
 	"github.com/kvorum/kvorum/internal/core/fanout"
 	"github.com/kvorum/kvorum/internal/protocol/identity"
 	"github.com/kvorum/kvorum/internal/protocol/position"
+	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/internal/testkit/waittest"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -39,6 +40,8 @@ type node struct {
 	revision   int64
 	compacted  int64
 	changed    chan struct{} // closed and replaced on a commit
+	lag        int64         // how much lower the revision in a page is than the true one
+	checks     int           // of a revision, by linearizable reads
 	polls      int           // of the feed, that wait
 	users      uint64        // their revision
 	lateEvents atomic.Bool   // the next poll that waits for events gets them late
@@ -85,6 +88,7 @@ func startNode(t testing.TB) *node {
 			t.Fatal(err)
 		}
 	}
+	must.Get(must.Get(bus.Service()).Subscribe(natsbus.As("*")+api.SubjectRangeAt, n.rangeAt))
 	return n
 }
 
@@ -113,6 +117,21 @@ func (n *node) compact(revision int64) {
 	n.compacted = revision
 }
 
+// rangeAt answers a linearizable read without keys.
+func (n *node) rangeAt(m *nats.Msg) {
+	var req kvpb.RangeAtRequest
+	must.OK(n.t, proto.Unmarshal(m.Data, &req))
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.checks++
+	var reply nats.Msg
+	if req.Revision > n.revision {
+		e := api.Errorf(api.KindFutureRevision, "not yet")
+		reply = nats.Msg{Header: e.Header(), Data: e.Body()}
+	}
+	_ = m.RespondMsg(&reply)
+}
+
 func (n *node) page(req *kvpb.FeedRequest) (*kvpb.FeedResponse, <-chan struct{}, *api.Error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -120,7 +139,7 @@ func (n *node) page(req *kvpb.FeedRequest) (*kvpb.FeedResponse, <-chan struct{},
 	if after.Revision+1 < n.compacted {
 		return nil, nil, &api.Error{Kind: api.KindCompacted, Message: "compacted", Compacted: n.compacted}
 	}
-	resp := &kvpb.FeedResponse{Through: feed.Wire(after), Compacted: n.compacted, Revision: n.revision, Node: "node-1", AuthRevision: n.users}
+	resp := &kvpb.FeedResponse{Through: feed.Wire(after), Compacted: n.compacted, Revision: n.revision - n.lag, Node: "node-1", AuthRevision: n.users}
 	i := sort.Search(len(n.events), func(i int) bool { return position.Of(n.events[i]).After(after) })
 	for _, e := range n.events[i:min(i+1000, len(n.events))] {
 		if req.PrevKv {

@@ -22,9 +22,14 @@ func (s *Snapshot) CatchUp(ranges []*kvpb.SyncRange, denied []int64, bytes int) 
 	for i, r := range ranges {
 		l := lagging{index: int64(i), Range: Range{r.Key, r.RangeEnd}, since: position.Clamped(r.Since)}
 		l.since, l.bound = s.view.extents.skip(l.Range, l.since), s.bound(l.Range)
-		switch _, isDenied := slices.BinarySearch(denied, l.index); {
-		case isDenied || !l.bound.After(l.since):
-		case s.view.From().After(l.since) || s.valuesFrom() > 1 && api.End(s.valuesFrom()-1).After(l.since):
+		_, isDenied := slices.BinarySearch(denied, l.index)
+		compacted := s.valuesFrom() > 1 && api.End(s.valuesFrom()-1).After(l.since)
+		switch {
+		case isDenied:
+		case s.mayBeDiscarded(l.since):
+			answer.Changed = append(answer.Changed, l.index)
+		case !l.bound.After(l.since):
+		case compacted || s.view.From().After(l.since):
 			answer.Changed = append(answer.Changed, l.index)
 		default:
 			behind = append(behind, l)

@@ -14,8 +14,8 @@ import (
 func (s *Snapshot) Confirm(ranges []*kvpb.SyncRange) *kvpb.SyncResponse {
 	answer := &kvpb.SyncResponse{Published: position.Wire(s.Through()), Compacted: s.compacted, Epoch: s.wireEpoch()}
 	for i, r := range ranges {
-		keys := Range{r.Key, r.RangeEnd}
-		if s.bound(keys).After(s.view.extents.skip(keys, position.Clamped(r.Since))) {
+		keys, since := Range{r.Key, r.RangeEnd}, position.Clamped(r.Since)
+		if s.bound(keys).After(s.view.extents.skip(keys, since)) || s.mayBeDiscarded(since) {
 			answer.Changed = append(answer.Changed, int64(i))
 		}
 	}

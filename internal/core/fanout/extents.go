@@ -61,5 +61,5 @@ func (e *extent) skip(r Range, since api.Position) api.Position {
 }
 
 func (e *extent) overlaps(r Range) bool {
-	return r.Contains(e.lowest) || bytes.Compare(e.lowest, r.Key) <= 0 && bytes.Compare(r.Key, e.highest) <= 0
+	return r.Contains(e.lowest) || (bytes.Compare(e.lowest, r.Key) <= 0 && bytes.Compare(r.Key, e.highest) <= 0)
 }

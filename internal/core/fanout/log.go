@@ -10,6 +10,9 @@ import (
 // Log has the events that a fan-out has read from the feed. Its snapshots answer requests for history, and are the source of
 // the nodes' streams. It belongs to one goroutine.
 type Log struct {
+	// Discarded, if not 0, is the last revision of an earlier history of the store, which a restore of its volumes has replaced.
+	Discarded int64
+
 	seen   *prefixes
 	window *window
 	// compacted is what requests are answered by. It becomes announced, the compacted revision of the store, once the log
@@ -46,7 +49,7 @@ func (l *Log) Snapshot() *Snapshot {
 	if l.window.through().Revision >= l.announced-1 && l.compacted != l.announced {
 		l.previous, l.compacted = l.compacted, l.announced
 	}
-	return &Snapshot{view: l.window.view(), seen: l.seen, epoch: delivery.Epoch, compacted: l.compacted, previous: l.previous}
+	return &Snapshot{view: l.window.view(), seen: l.seen, epoch: delivery.Epoch, compacted: l.compacted, previous: l.previous, discarded: l.Discarded}
 }
 
 // Overtakes reports whether the compaction has passed a position.

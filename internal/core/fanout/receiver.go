@@ -38,7 +38,7 @@ type Receiver struct {
 	stream, lastStream     uint64 // stream is 0 without one
 	received, acknowledged int64
 	batchAt                Instant // the last batch, or when the subscribers began to wait
-	allUntil, heldUntil    Instant
+	allUntil               Instant
 	polledAt               Instant
 	urgent                 bool // the next poll is due at once
 }
@@ -91,13 +91,13 @@ func (r *Receiver) Committed() api.Position { return later(r.applied, r.fanOuts.
 
 // Unsubscribed takes that the node has had no subscriber at a moment at which a position was committed.
 func (r *Receiver) Unsubscribed(committed api.Position) {
-	r.Skip(committed, 0)
+	r.Skip(committed)
 	r.wanted = r.applied.After(r.position) // a later event may have a new subscriber
 }
 
-// Skip moves the position over events that the node need not deliver, and opens no stream before an Instant.
-func (r *Receiver) Skip(through api.Position, until Instant) {
-	r.position, r.heldUntil = later(r.position, through), max(r.heldUntil, until)
+// Skip moves the position over events that the node need not deliver.
+func (r *Receiver) Skip(through api.Position) {
+	r.position = later(r.position, through)
 	r.Reopen()
 }
 
@@ -162,7 +162,7 @@ func (r *Receiver) Poll(now Instant, hasLeader, leads bool) delivery.Poll {
 	if r.fanOuts.poll(r.applied, r.position, now) {
 		r.Reopen()
 	}
-	if r.stream == 0 && r.wanted && r.fanOuts.chosen != nil && now >= r.heldUntil {
+	if r.stream == 0 && r.wanted && r.fanOuts.chosen != nil {
 		r.stream = max(r.lastStream+1, r.unixMicros+uint64(now/1000))
 		r.lastStream, r.batchAt = r.stream, now
 	}

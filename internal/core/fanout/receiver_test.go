@@ -233,6 +233,6 @@ func TestNodeThatCatchesUpKeepsItsBusyFanOut(t *testing.T) {
 		if got := p.FanOut(p.now); got != want {
 			t.Fatalf("it chose %q, want %q", got, want)
 		}
-		p.Skip(p.applied, 0)
+		p.Skip(p.applied)
 	}
 }

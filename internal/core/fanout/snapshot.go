@@ -25,6 +25,7 @@ type Snapshot struct {
 	previous  int64 // the compaction before that: see Delayed
 	delayed   int64 // the compaction that does not count yet, if any
 	purged    int64 // see WithoutPurged
+	discarded int64 // see Log.Discarded
 	// Only SnapshotOf sets these.
 	sequence  uint64
 	heldUntil Instant
@@ -32,6 +33,11 @@ type Snapshot struct {
 
 // lastCompaction is the revision that errors name. Unlike the other bounds, it is that of a real compaction.
 func (s *Snapshot) lastCompaction() int64 { return max(s.compacted, s.delayed) }
+
+// mayBeDiscarded reports whether a position that the snapshot has not reached may be one of the replaced history.
+func (s *Snapshot) mayBeDiscarded(p api.Position) bool {
+	return p.Revision > s.Through().Revision && p.Revision <= s.discarded
+}
 
 // valuesFrom is the first revision whose values may be returned.
 func (s *Snapshot) valuesFrom() int64 { return max(s.compacted, s.purged) }
@@ -70,7 +76,8 @@ func (s *Snapshot) History(r *kvpb.HistoryRequest, keys Range, bytes int) (*kvpb
 	}
 	// A question from inside a revision that is not published comes from a page
 	// of a node that was ahead, or from nowhere: only the store can tell.
-	ahead := since.Revision > published.Revision && wholeUpTo(since) != since
+	insideUnpublished := since.Revision > published.Revision && wholeUpTo(since) != since
+	ahead := insideUnpublished || s.mayBeDiscarded(since)
 	if !ahead && !s.bound(keys).After(since) { // unchanged: no scan, and no question for the store
 		return s.answer(s.view.finish(Page{Through: since})), nil, nil
 	}
@@ -166,6 +173,11 @@ func (q *StoreQuestion) Behind(answer *kvpb.FeedResponse) bool {
 // published, or behind, which the page says by More.
 func (q *StoreQuestion) Answer(answer *kvpb.FeedResponse) (*kvpb.HistoryResponse, error) {
 	published, page, since := q.snapshot.view.Through(), Page{Through: q.query.Since}, q.query.Since
+	if answer.Revision < since.Revision && q.snapshot.mayBeDiscarded(since) {
+		e := api.Errorf(api.KindCompacted, "the store was restored to an earlier revision than %d. To resume, list at a revision and watch from there", since.Revision)
+		e.Revision = answer.Revision
+		return nil, e
+	}
 	if answer.Revision < since.Revision && published.Revision < since.Revision && wholeUpTo(since) != since {
 		e := api.Errorf(api.KindFutureRevision, "since %v is inside a revision that does not exist yet", since)
 		e.Revision = answer.Revision

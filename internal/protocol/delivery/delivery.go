@@ -35,7 +35,7 @@ var Epoch = api.Epoch{Term: 1_000_000_000, N: 1}
 type Poll struct {
 	Node       string `json:"node"`
 	ClusterUID string `json:"cluster_uid,omitempty"`
-	// Sent is the time on the node's monotonic clock, in nanoseconds.
+	// Sent is the time since the node's start, in nanoseconds.
 	Sent int64 `json:"sent"`
 	// HasLeader is false while the node knows of no leader. Its stream then has no progress messages.
 	HasLeader bool `json:"has_leader,omitempty"`

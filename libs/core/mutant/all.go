@@ -14,5 +14,5 @@ var All = []Bug{
 	ProgressAhead, PlusLeftOut, TakeoverForgets, WindowOverflow, BoundForgotten, TailsLeftOut,
 	OldEpoch, Duplicates, FullForgets, InterruptionIgnored, AnchorForgotten,
 	FutureForgotten, HalfRevision, ProgressTrusted, CatchUpCutShort, BackfillSkipped, ListedIgnored,
-	ForeignRouteKept, BatchGapAccepted, StreamRepeats, BatchReversed, OmittedUnchecked,
+	ForeignRouteKept, BatchGapAccepted, StreamRepeats, BatchReversed, OmittedUnchecked, RestoreIgnored,
 }

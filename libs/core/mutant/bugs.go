@@ -155,6 +155,8 @@ const (
 	BatchReversed Bug = "batch-reversed"
 	// OmittedUnchecked trusts the fan-out that the events which it has omitted have no subscriber.
 	OmittedUnchecked Bug = "omitted-unchecked"
+	// RestoreIgnored serves a node that has started without comparing the log with the store.
+	RestoreIgnored Bug = "restore-ignored"
 )
 
 // The buses: libs/natsbus.

@@ -22,15 +22,15 @@ import (
 	"github.com/kvorum/kvorum/libs/feed"
 )
 
-// quorumFor is how long requests are answered after a node last had a leader.
-const quorumFor = 4 * time.Second
-
 // Options are the settings of a Reader.
 type Options struct {
-	Name   string // of the fan-out
-	Nodes  *Nodes
-	Limits fanout.Limits
-	Log    *slog.Logger
+	Name     string // of the fan-out
+	Nodes    *Nodes
+	Delegate *nats.Conn // see natsbus.ClientBus.Delegate
+	Limits   fanout.Limits
+	Log      *slog.Logger
+	// Discarded is the Revision of the ReplacedError that has ended the previous Reader, or 0.
+	Discarded int64
 	// Observe is called with each page, before a snapshot has its events.
 	Observe func(*kvpb.FeedResponse)
 }
@@ -42,27 +42,45 @@ type Reader struct {
 	stream  feedstream.Receiver
 	limit   AdaptiveTimeout
 	hurried wait.Signal
-	// catchingUp has an element while a request finds out what a pause has delayed.
-	catchingUp chan struct{}
+	started time.Time // the Instant 0
+	// comparing has an element while the log is compared with the store.
+	comparing chan struct{}
 
-	mu                 sync.Mutex
-	log                *fanout.Log
-	snapshot           *fanout.Snapshot
-	changed            chan struct{} // closed when snapshot is replaced
-	wantedAt, leaderAt time.Time
-	subscribersAt      time.Time
-	paused             bool // the snapshot may be out of date because of a pause
+	mu        sync.Mutex
+	log       *fanout.Log
+	snapshot  *fanout.Snapshot
+	changed   chan struct{} // closed when snapshot is replaced
+	demand    *fanout.Demand
+	freshness fanout.Freshness
 }
 
 // Start waits until a node answers, and returns a reader of the events from then on.
 func Start(ctx context.Context, o Options) (*Reader, error) {
-	f := &Reader{Options: o, hurried: wait.NewSignal(), catchingUp: make(chan struct{}, 1), changed: make(chan struct{})}
-	f.stream.Conn, f.subscribersAt = o.Nodes.Conn, time.Now() // until the nodes have polled
+	f := &Reader{
+		Options: o, hurried: wait.NewSignal(), started: time.Now(), comparing: make(chan struct{}, 1), changed: make(chan struct{}),
+		demand: fanout.NewDemand(fanout.WatchedFor, fanout.SkipRevisions, 0),
+	}
+	f.stream.Conn = o.Nodes.Conn
 	f.feed = feed.NewFollower(f.named(streaming{f}), feed.Internal, api.Position{}, o.Log)
-	if _, err := o.Nodes.Subscribe(delivery.SubjectElected, func(*nats.Msg) { f.SawLeader(); f.PollAgain() }); err != nil {
+	if _, err := o.Nodes.Subscribe(delivery.SubjectElected, func(*nats.Msg) { f.PollAgain() }); err != nil {
 		return nil, fmt.Errorf("subscribe to %s: %w", delivery.SubjectElected, err)
 	}
 	return f, f.restart(ctx)
+}
+
+func (f *Reader) now() fanout.Instant { return fanout.Instant(time.Since(f.started)) }
+
+// tell calls a method of the demand with the time, and holds calls one that returns a condition.
+func (f *Reader) tell(event func(*fanout.Demand, fanout.Instant)) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	event(f.demand, f.now())
+}
+
+func (f *Reader) holds(condition func(*fanout.Demand, fanout.Instant) bool) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return condition(f.demand, f.now())
 }
 
 // named returns a connection for whose polls the nodes keep compacted history.
@@ -87,7 +105,10 @@ func (f *Reader) restart(ctx context.Context) error {
 func (f *Reader) startAfter(page *kvpb.FeedResponse) {
 	start := position.End(page.Revision)
 	f.feed.Restart(start)
-	f.update(page, func() { f.log = fanout.NewLog(f.Limits, start) })
+	f.update(page, func() {
+		f.log = fanout.NewLog(f.Limits, start)
+		f.log.Discarded = f.Discarded
+	})
 }
 
 // peek returns a page without events, for the store's revisions.
@@ -97,7 +118,7 @@ func (f *Reader) peek(ctx context.Context) (*kvpb.FeedResponse, error) {
 	if err != nil {
 		return f.Ask(ctx, feed.SubjectAny, request)
 	}
-	f.SawLeader()
+	f.tell((*fanout.Demand).SawLeader)
 	return page, nil
 }
 
@@ -123,15 +144,8 @@ func (f *Reader) update(page *kvpb.FeedResponse, change func()) {
 func (f *Reader) Run(ctx context.Context) error {
 	defer f.stream.Close()
 	for {
-		var last *kvpb.FeedResponse
-		err := f.feed.Follow(ctx, func(page *kvpb.FeedResponse) error {
-			last = page
-			return f.take(ctx, page)
-		})
+		err := f.feed.Follow(ctx, f.take)
 		if errors.Is(err, errPause) {
-			if largepage.Withheld(last) {
-				f.skipTo(last)
-			}
 			f.pause(ctx)
 			continue
 		}
@@ -145,20 +159,6 @@ func (f *Reader) Run(ctx context.Context) error {
 	}
 }
 
-func (f *Reader) take(ctx context.Context, page *kvpb.FeedResponse) error {
-	caughtUp := len(page.Events) > 0 && !position.End(page.Revision).After(position.From(page.Through))
-	pause := caughtUp || largepage.Withheld(page) && f.unwatched()
-	f.update(page, func() {
-		f.log.Add(page)
-		pause = pause && time.Since(f.wantedAt) > wantedFor
-		f.paused = f.paused || pause
-	})
-	if pause {
-		return errPause
-	}
-	return ctx.Err()
-}
-
 // PollAgain abandons the poll in progress, after a change of leader or routes.
 func (f *Reader) PollAgain() {
 	f.stream.Reset()
@@ -167,18 +167,12 @@ func (f *Reader) PollAgain() {
 
 // Hurry says that somebody waits for events.
 func (f *Reader) Hurry() {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.wantedAt = time.Now()
+	f.tell((*fanout.Demand).Hurry)
 	f.hurried.Notify()
 }
 
-// SawLeader says that a node has a leader.
-func (f *Reader) SawLeader() {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.leaderAt = time.Now()
-}
+// SawWatchers says that the store has a watcher.
+func (f *Reader) SawWatchers() { f.tell((*fanout.Demand).SawWatchers) }
 
 // Latest returns the newest snapshot, and a channel that is closed when there is a newer one.
 func (f *Reader) Latest() (*fanout.Snapshot, <-chan struct{}) {
@@ -187,23 +181,9 @@ func (f *Reader) Latest() (*fanout.Snapshot, <-chan struct{}) {
 	return f.snapshot, f.changed
 }
 
-// Snapshot returns the snapshot that answers a request. It first waits for the events that a pause has delayed.
-func (f *Reader) Snapshot(ctx context.Context) (*fanout.Snapshot, error) {
-	f.Hurry()
-	if f.wasPaused() {
-		if err := f.catchUp(ctx); err != nil {
-			return nil, err
-		}
-	}
-	s, _ := f.Latest()
-	return s, nil
-}
-
 // Check returns an error while the fan-out cannot know whether its snapshots are current.
 func (f *Reader) Check() error {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if time.Since(f.leaderAt) > quorumFor {
+	if !f.holds((*fanout.Demand).HasLeader) {
 		return api.Errorf(api.KindUnavailable, "the fan-out reaches no node that has a leader: try again")
 	}
 	return nil
@@ -214,14 +194,11 @@ type streaming struct{ *Reader }
 
 // RequestMsgWithContext implements feed.Conn.
 func (s streaming) RequestMsgWithContext(ctx context.Context, m *nats.Msg) (*nats.Msg, error) {
-	s.mu.Lock()
-	wanted := time.Since(s.wantedAt) <= wantedFor
-	s.mu.Unlock()
-	if wanted && m.Subject == feed.SubjectLeader {
+	if m.Subject == feed.SubjectLeader && s.holds((*fanout.Demand).Wanted) {
 		return s.Nodes.Checked(s.stream.Poll(ctx, m))
 	}
 	s.stream.Close()
-	if !wanted && s.unwatched() { // on a narrow link, large pages would take the bandwidth that Raft needs
+	if s.holds((*fanout.Demand).Unwatched) { // on a narrow link, large pages would take the bandwidth that Raft needs
 		return s.Nodes.With(largepage.Header).RequestMsgWithContext(ctx, m)
 	}
 	return s.Nodes.RequestMsgWithContext(ctx, m)

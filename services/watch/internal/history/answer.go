@@ -18,13 +18,13 @@ import (
 
 // answer makes the answer to a request, from the state at this moment: what was
 // published before the request arrived is in it.
-func (q *Server) answer(source Source, op operation, m *nats.Msg, sender fair.Sender) (nats.Header, []byte, error) {
+func (q *Server) answer(op operation, m *nats.Msg, sender fair.Sender) (nats.Header, []byte, error) {
 	req, err := parseRequest(op, m)
 	if err != nil {
 		return nil, nil, err
 	}
 	req.sender = sender
-	s, err := source.Snapshot(q.ctx)
+	s, err := q.source.Snapshot(q.ctx)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -35,7 +35,7 @@ func (q *Server) answer(source Source, op operation, m *nats.Msg, sender fair.Se
 	if err != nil {
 		return nil, nil, err
 	}
-	if err := source.Check(); err != nil {
+	if err := q.source.Check(); err != nil {
 		return nil, nil, err
 	}
 	h := nats.Header{

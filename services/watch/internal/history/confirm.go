@@ -27,6 +27,7 @@ func (q *Server) confirm(s *fanout.Snapshot, req *request, m *kvpb.SyncRequest) 
 	case err != nil:
 		return nil, err
 	}
+	q.source.SawWatchers() // a watch may have no subscription in effect
 	q.backfill(s, without(m.Ranges, denied))
 	if m.Events {
 		q.scan(req.sender, func() { answer = s.CatchUp(m.Ranges, denied, req.bytes) })

@@ -61,8 +61,8 @@ func FuzzHistoryRequest(f *testing.F) {
 type fixed struct{ snapshot *fanout.Snapshot }
 
 func (f fixed) Snapshot(context.Context) (*fanout.Snapshot, error) { return f.snapshot, nil }
-func (fixed) Check() error                         { return nil }
-func (fixed) SawWatchers() {}
+func (fixed) Check() error                                         { return nil }
+func (fixed) SawWatchers()                                         {}
 
 // holder is a server on a bus of its own that has some events.
 func holder(t *testing.T, events ...*kvpb.Event) (*Server, *nats.Conn) {

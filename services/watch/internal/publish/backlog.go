@@ -42,7 +42,7 @@ func (b *backlog) position() api.Position {
 	return b.sent
 }
 
-// Snapshot is that of the reader, without a compaction that a stream has yet to reach. With Check, it implements history.Source.
+// Snapshot is that of the reader, without a compaction that a stream has yet to reach. With the methods of the reader, it implements history.Source.
 func (p *Streamer) Snapshot(ctx context.Context) (*fanout.Snapshot, error) {
 	s, err := p.Reader.Snapshot(ctx)
 	if err != nil {
@@ -51,8 +51,5 @@ func (p *Streamer) Snapshot(ctx context.Context) (*fanout.Snapshot, error) {
 	for b := range p.backlogs.Range {
 		s = fanout.Delayed(s, b.(*backlog).position())
 	}
-	return fanout.WithoutPurged(s, p.Reader.Nodes.Purged()), nil
+	return fanout.WithoutPurged(s, p.Nodes.Purged()), nil
 }
-
-// Check is that of the reader.
-func (p *Streamer) Check() error { return p.Reader.Check() }

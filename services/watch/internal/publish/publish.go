@@ -20,8 +20,8 @@ import (
 
 // Streamer is the fan-out's end of the delivery. Set its exported fields, and call Run once.
 type Streamer struct {
-	Reader *follow.Reader
-	Bus    *natsbus.ClientBus
+	*follow.Reader
+	Bus *natsbus.ClientBus
 	// Events counts the events that were sent, once for each node.
 	Events *atomic.Int64
 
@@ -52,7 +52,7 @@ const (
 func (p *Streamer) Run(ctx context.Context) error {
 	p.nodes = map[string]*node{}
 	polls := make(chan *nats.Msg, pollsMax)
-	if _, err := p.Reader.Nodes.ChanSubscribe(delivery.SubjectPoll, polls); err != nil {
+	if _, err := p.Nodes.ChanSubscribe(delivery.SubjectPoll, polls); err != nil {
 		return fmt.Errorf("subscribe to %s: %w", delivery.SubjectPoll, err)
 	}
 	defer p.streams.Wait()
@@ -60,20 +60,20 @@ func (p *Streamer) Run(ctx context.Context) error {
 		select {
 		case m := <-polls:
 			var poll delivery.Poll
-			if json.Unmarshal(m.Data, &poll) == nil && p.Reader.Nodes.MayBe(poll.ClusterUID) {
+			if json.Unmarshal(m.Data, &poll) == nil && p.Nodes.MayBe(poll.ClusterUID) {
 				p.answer(ctx, poll)
 			}
 		case <-ticks:
 			p.expire()
 			if now := p.Bus.RouteSet(); now != routes {
 				routes = now
-				p.Reader.PollAgain()
+				p.PollAgain()
 			}
 		case <-ctx.Done():
 			for name := range p.nodes {
 				p.offer(name, delivery.Offer{Stopping: true})
 			}
-			_ = p.Reader.Nodes.FlushTimeout(stopWithin) // otherwise the nodes notice the silence
+			_ = p.Nodes.FlushTimeout(stopWithin) // otherwise the nodes notice the silence
 			return ctx.Err()
 		}
 	}
@@ -81,11 +81,8 @@ func (p *Streamer) Run(ctx context.Context) error {
 
 func (p *Streamer) answer(ctx context.Context, poll delivery.Poll) {
 	f := p.Reader
-	if poll.Stream != 0 {
-		f.SawSubscribers()
-	}
-	if poll.HasLeader {
-		f.SawLeader()
+	if !f.Admit(ctx, poll) {
+		return
 	}
 	if roundTrip, ok := poll.LeaderRoundTrips[f.Name]; ok {
 		p.leaderRoundTrip = roundTrip
@@ -143,7 +140,7 @@ func (p *Streamer) expire() {
 }
 
 func (p *Streamer) offer(node string, o delivery.Offer) {
-	o.FanOut = p.Reader.Name
-	body, _ := json.Marshal(o)                                    // only strings and numbers
-	_ = p.Reader.Nodes.Publish(delivery.SubjectOffer(node), body) // the node polls again
+	o.FanOut = p.Name
+	body, _ := json.Marshal(o)                             // only strings and numbers
+	_ = p.Nodes.Publish(delivery.SubjectOffer(node), body) // the node polls again
 }

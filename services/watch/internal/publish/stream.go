@@ -22,9 +22,9 @@ type stream struct {
 }
 
 func (p *Streamer) newStream(poll delivery.Poll) *stream {
-	p.Reader.Log.Info("publishing", "node", poll.Node, "after", poll.After)
+	p.Log.Info("publishing", "node", poll.Node, "after", poll.After)
 	subscribed := func(subject string) bool { return p.Bus.SubscribedAt(poll.Node, subject) }
-	return &stream{Streamer: p, rules: fanout.NewStream(p.Reader.Limits, poll, subscribed), subject: delivery.SubjectBatch(poll.Node)}
+	return &stream{Streamer: p, rules: fanout.NewStream(p.Limits, poll, subscribed), subject: delivery.SubjectBatch(poll.Node)}
 }
 
 // run sends batches until ctx ends.
@@ -37,7 +37,7 @@ func (s *stream) run(ctx context.Context, polls <-chan delivery.Poll, backlog *b
 			s.rules.Poll(poll)
 		default:
 		}
-		log, changed := s.Reader.Latest()
+		log, changed := s.Latest()
 		now := fanout.Instant(time.Since(started))
 		switch batch, messages, request := s.rules.Next(log, now); {
 		case batch != nil:
@@ -61,7 +61,7 @@ func (s *stream) run(ctx context.Context, polls <-chan delivery.Poll, backlog *b
 // readStore gets older events from any node, or else from the leader. Only the leader's word counts that they are gone.
 func (s *stream) readStore(ctx context.Context, log *fanout.Snapshot, request *kvpb.FeedRequest) {
 	for _, subject := range []string{feed.SubjectAny, feed.SubjectLeader} {
-		page, err := s.Reader.Ask(ctx, subject, request)
+		page, err := s.Ask(ctx, subject, request)
 		if err == nil && s.rules.Stored(log, page) {
 			return
 		}
@@ -84,13 +84,13 @@ func (s *stream) send(batch *delivery.Batch, messages []fanout.Message) {
 		if m.Header[api.HeaderEvent] != nil {
 			s.Events.Add(1)
 		}
-		s.Reader.Nodes.Stamp(m.Header)
+		s.Nodes.Stamp(m.Header)
 		m = fanout.WithinLimits(m, s.Bus.LeafLimitBelow)
 		s.header = delivery.AppendHeader(s.header[:0], m.Header)
 		s.body = delivery.Message{Subject: m.Subject, Header: s.header, Body: m.Body}.Append(s.body)
 	}
-	if err := s.Reader.Nodes.Publish(s.subject, s.body); err != nil {
-		s.Reader.Nodes.Fail(fmt.Errorf("send a batch of events: %w", err))
+	if err := s.Nodes.Publish(s.subject, s.body); err != nil {
+		s.Nodes.Fail(fmt.Errorf("send a batch of events: %w", err))
 	}
 	if cap(s.body) > 4*fanout.BatchBytes {
 		s.body = nil

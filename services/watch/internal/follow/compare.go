@@ -1,0 +1,117 @@
+package follow
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/nats-io/nats.go"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/kvorum/kvorum/internal/core/fanout"
+	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/internal/protocol/delivery"
+	"github.com/kvorum/kvorum/internal/protocol/position"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/core/auth"
+	"github.com/kvorum/kvorum/libs/natsbus"
+)
+
+// ReplacedError says that the store no longer has a revision that the fan-out has read from it.
+type ReplacedError struct{ Revision int64 }
+
+func (e *ReplacedError) Error() string {
+	return fmt.Sprintf("the store has gone back from revision %d, as after a restore of its volumes: save a backup and restore it, so that all clients notice", e.Revision)
+}
+
+// Snapshot returns the snapshot that answers a request. If the log is in doubt, it first compares that with the store.
+func (f *Reader) Snapshot(ctx context.Context) (*fanout.Snapshot, error) {
+	if err := f.compare(ctx); err != nil {
+		return nil, api.Errorf(api.KindUnavailable, "the fan-out cannot tell whether it is current: try again (%v)", err)
+	}
+	s, _ := f.Latest()
+	return s, nil
+}
+
+// Admit takes a node's poll, and reports whether it may be answered. If not, a later one will be.
+func (f *Reader) Admit(ctx context.Context, poll delivery.Poll) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	now := f.now()
+	if !f.freshness.Admits(poll, now) {
+		go func() { _ = f.compare(ctx) }() // the next poll tries again
+		return false
+	}
+	if poll.Stream != 0 {
+		f.demand.SawWatchers(now)
+	}
+	if poll.HasLeader {
+		f.demand.SawLeader(now)
+	}
+	return true
+}
+
+func (f *Reader) inDoubt() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.freshness.InDoubt()
+}
+
+// compare ends a pause, and removes any doubt: see fanout.Freshness.
+func (f *Reader) compare(ctx context.Context) error {
+	f.Hurry()
+	if !f.inDoubt() {
+		return nil
+	}
+	limited, cancel := context.WithTimeout(ctx, Timeout)
+	defer cancel()
+	select {
+	case f.comparing <- struct{}{}:
+		defer func() { <-f.comparing }()
+	case <-limited.Done():
+		return limited.Err()
+	}
+	if !f.inDoubt() {
+		return nil
+	}
+	began := f.now()
+	s, _ := f.Latest()
+	page, err := f.peek(ctx)
+	if own := s.Through().Revision; err == nil && page.Revision < own {
+		err = f.checkExists(ctx, own)
+	}
+	if err != nil {
+		return err
+	}
+	f.update(page, func() {})
+	wait.Until(limited, func() bool { // a longer delay is not that of a pause
+		s, _ := f.Latest()
+		return !position.End(page.Revision).After(s.Through())
+	})
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.freshness.Compared(began)
+	return nil
+}
+
+// checkExists makes a linearizable read at a revision, and ends the replica if the store does not have it.
+func (f *Reader) checkExists(ctx context.Context, revision int64) error {
+	ctx, done := f.limit.Apply(ctx, Timeout)
+	defer done()
+	body, _ := proto.Marshal(&kvpb.RangeAtRequest{Revision: revision}) // only a number
+	reply, err := f.Delegate.RequestMsgWithContext(ctx, &nats.Msg{
+		Subject: natsbus.As(auth.System) + api.SubjectRangeAt, Header: nats.Header{api.HeaderContentType: {api.ContentProtobuf}}, Data: body,
+	})
+	if err != nil {
+		return err
+	}
+	switch e := api.ParseError(reply.Header, reply.Data); {
+	case e == nil || e.Kind == api.KindCompacted:
+		return nil
+	case e.Kind == api.KindFutureRevision:
+		f.Nodes.Fail(&ReplacedError{revision})
+		return e
+	default:
+		return e
+	}
+}
