@@ -124,3 +124,16 @@ func TestSyncRefusesBadRanges(t *testing.T) {
 		}
 	}
 }
+
+func TestBackfillOnASlowLink(t *testing.T) {
+	t.Parallel()
+	n := startNode(t)
+	n.commit("/quiet")
+	n.commit("/other")
+	n.slowKeys.Store(true)
+	start(t, n, "watch-1", 0)
+	nc := dial(t, n)
+	waittest.Until(t, "the range to be confirmed", func() bool {
+		return !hasChanged(t, ask(t, nc, api.SubjectSync, "", []byte(`{"ranges":[{"key":"/quiet","since":"1"}]}`)).Data)
+	})
+}

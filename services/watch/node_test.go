@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kvorum/kvorum/internal/core/fanout"
+	"github.com/kvorum/kvorum/internal/protocol/delivery"
 	"github.com/kvorum/kvorum/internal/protocol/identity"
 	"github.com/kvorum/kvorum/internal/protocol/position"
 	"github.com/kvorum/kvorum/internal/testkit/must"
@@ -44,6 +45,7 @@ type node struct {
 	checks     int           // of a revision, by linearizable reads
 	polls      int           // of the feed, that wait
 	users      uint64        // their revision
+	slowKeys   atomic.Bool   // pages without values take longer than a request waits for them
 	lateEvents atomic.Bool   // the next poll that waits for events gets them late
 }
 
@@ -159,6 +161,9 @@ func (n *node) poll(m *nats.Msg) {
 	req := new(kvpb.FeedRequest)
 	if err := proto.Unmarshal(m.Data, req); err != nil {
 		n.t.Error(err)
+	}
+	if m.Header.Get(delivery.HeaderKeysOnly) != "" && n.slowKeys.Load() {
+		time.Sleep(2500 * time.Millisecond)
 	}
 	timeout := time.After(time.Duration(req.WaitMillis) * time.Millisecond)
 	for {

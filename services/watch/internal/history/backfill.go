@@ -1,8 +1,6 @@
 package history
 
 import (
-	"context"
-	"sync"
 	"time"
 
 	"github.com/kvorum/kvorum/internal/core/fanout"
@@ -13,43 +11,56 @@ import (
 	"github.com/kvorum/kvorum/services/watch/internal/follow"
 )
 
-// backfiller runs one fanout.Backfill at a time. Requests that wait for it usually find
-// that it has covered their positions too.
+// backfiller runs one fanout.Backfill at a time. Requests that wait for it usually find that it has covered their positions too.
 type backfiller struct {
-	mu      sync.Mutex
-	retryAt time.Time // after a failure
+	turn    chan struct{} // has an element while one runs, or retryAt is in use
+	retryAt time.Time     // after a failure
 }
 
-// backfill has the snapshot learn what happened before the replica's start, as far as the
-// ranges need it. If that fails they count as changed, which is always safe.
+// backfill has the snapshot learn what happened before the replica's start, as far as the ranges need it. If that fails or takes
+// long, they count as changed, which is always safe. A slow backfill continues for later requests.
 func (q *Server) backfill(s *fanout.Snapshot, ranges []*kvpb.SyncRange) {
-	if s.Backfill(ranges) == nil {
-		return
-	}
-	ctx, cancel := context.WithTimeout(q.ctx, follow.Timeout)
-	defer cancel()
 	f := &q.backfiller
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	b := s.Backfill(ranges)
-	if b == nil || ctx.Err() != nil || time.Now().Before(f.retryAt) {
-		return
-	}
-	for done := false; !done; {
-		var err error
-		for _, subject := range []string{feed.SubjectAny, feed.SubjectLeader} {
-			var page *kvpb.FeedResponse
-			if page, err = feed.Ask(ctx, q.Nodes.With(delivery.HeaderKeysOnly), subject, b.Request()); err == nil {
-				q.scan(fair.Sender{}, func() { done, err = b.Add(page) })
-			}
-			if err == nil {
-				break
-			}
-		}
-		if err != nil {
-			f.retryAt = time.Now().Add(backfillPause)
-			q.Log.Info("cannot read the events from before this replica started: watches will request them individually", "error", err)
+	for timeout := time.After(follow.Timeout); s.Backfill(ranges) != nil; {
+		select {
+		case f.turn <- struct{}{}:
+		case <-timeout:
 			return
 		}
+		b := s.Backfill(ranges)
+		if b == nil || time.Now().Before(f.retryAt) {
+			<-f.turn
+			return
+		}
+		go func() {
+			if err := q.runBackfill(b); err != nil {
+				f.retryAt = time.Now().Add(backfillPause)
+				q.Log.Info("cannot read the events from before this replica started: watches will request them individually", "error", err)
+			}
+			<-f.turn
+		}()
 	}
+}
+
+// runBackfill reads each page from any node, or else from the leader.
+func (q *Server) runBackfill(b *fanout.Backfill) error {
+	for {
+		done, err := q.backfillPage(b, feed.SubjectAny)
+		if err != nil {
+			done, err = q.backfillPage(b, feed.SubjectLeader)
+		}
+		if done || err != nil {
+			return err
+		}
+	}
+}
+
+func (q *Server) backfillPage(b *fanout.Backfill, subject string) (done bool, err error) {
+	ctx, cancel := q.storeLimit.Apply(q.ctx, follow.Timeout)
+	page, err := feed.Ask(ctx, q.Nodes.With(delivery.HeaderKeysOnly), subject, b.Request())
+	cancel()
+	if err == nil {
+		q.scan(fair.Sender{}, func() { done, err = b.Add(page) })
+	}
+	return done, err
 }
