@@ -16,10 +16,12 @@ import (
 // eventKey identifies the key of a message. header is empty if the subject has the whole key.
 type eventKey struct{ subject, header string }
 
-func keyOf(m delivery.Message) eventKey {
-	_, value, _ := bytes.Cut(m.Header, []byte("\n"+api.HeaderKey+": "))
+func keyOf(m delivery.Message) eventKey { return eventKey{m.Subject, headerOf(m, api.HeaderKey)} }
+
+func headerOf(m delivery.Message, name string) string {
+	_, value, _ := bytes.Cut(m.Header, []byte("\n"+name+": "))
 	value, _, _ = bytes.Cut(value, []byte("\r"))
-	return eventKey{m.Subject, string(value)}
+	return string(value)
 }
 
 // insertion is a call of Insert.

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strconv"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -11,6 +13,7 @@ import (
 	"github.com/kvorum/kvorum/internal/core/fanout"
 	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/internal/protocol/delivery"
+	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/natsbus"
 )
 
@@ -70,12 +73,24 @@ func (d *Delivery) onBatch(m *nats.Msg) {
 	case !accepted:
 	case batch.Compacted:
 		d.disconnect(fmt.Sprintf("the events after revision %v were compacted before a fan-out sent them", batch.After))
+	case d.mayHavePurgedValue(batch, messages):
+		d.disconnect(fmt.Sprintf("the events after revision %v were purged and compacted before they arrived", batch.After))
 	default:
 		d.send("", messages)
 		for _, i := range d.insertions {
 			i.supersede(messages)
 		}
 	}
+}
+
+// mayHavePurgedValue reports whether a batch has a value that the store no longer gives out. It could reach a client that has
+// subscribed after the purge. A purge alone compacts nothing, so that happens only while the node's stream is behind a compaction.
+func (d *Delivery) mayHavePurgedValue(batch *delivery.Batch, messages []delivery.Message) bool {
+	purged := d.State().Purged
+	return batch.After.Revision < purged && slices.ContainsFunc(messages, func(m delivery.Message) bool {
+		revision, err := strconv.ParseInt(headerOf(m, api.HeaderRevision), 10, 64)
+		return err == nil && revision < purged && len(m.Body) > 0
+	})
 }
 
 // send gives messages to the subscribers in an account. d.sending is locked.

@@ -25,7 +25,7 @@ import (
 // node is a Delivery at revision 1, with a real server. The test takes the place of its state machine and its fan-out.
 type node struct {
 	*Delivery
-	revision atomic.Int64
+	revision, purged atomic.Int64
 }
 
 func startNode(t *testing.T, routeTLS *tls.Config) *node {
@@ -35,7 +35,7 @@ func startNode(t *testing.T, routeTLS *tls.Config) *node {
 		Name: "n", ClusterName: "c", Secret: "secret", Listen: "127.0.0.1:0", RouteListen: "127.0.0.1:0", RouteTLS: routeTLS, Logger: log,
 	}))
 	t.Cleanup(bus.Close)
-	n.Delivery = must.Get(New(Options{Name: "n", Clients: bus, Log: log, State: func() *mvcc.Published { return &mvcc.Published{Revision: n.revision.Load()} }}))
+	n.Delivery = must.Get(New(Options{Name: "n", Clients: bus, Log: log, State: func() *mvcc.Published { return &mvcc.Published{Revision: n.revision.Load(), Purged: n.purged.Load()} }}))
 	n.onOffer(&nats.Msg{Data: []byte(`{"fanout":"w"}`)})
 	waittest.Run(t, func(ctx context.Context) error { n.keepRoute(ctx); return nil })
 	return n
@@ -123,5 +123,23 @@ func TestReplaySkipsEventsOnlyUntilClientsAreAdmitted(t *testing.T) {
 	n.Applied(&mvcc.Published{Revision: 6}, []*kvpb.Event{{Kv: &kvpb.KeyValue{Key: []byte("/a"), ModRevision: 6}}})
 	if got := n.Position(); got != api.End(5) {
 		t.Errorf("the position is %v, want 5", got)
+	}
+}
+
+func TestOnlyAValueFromBeforeAPurgeDisconnects(t *testing.T) {
+	n, ctx := startNode(t, nil), waittest.Context(t)
+	sub := n.subscribe(t)
+	waittest.Until(t, "the route", func() bool { return n.Flush(ctx) == nil })
+	stream := func(revision int64, value string) (*nats.Msg, error) {
+		m := fanout.Repeated(&kvpb.Event{Kv: &kvpb.KeyValue{Key: []byte("/a"), Value: []byte(value), ModRevision: revision}})
+		n.stream(delivery.Message{Subject: m.Subject, Header: delivery.AppendHeader(nil, m.Header), Body: m.Body})
+		return sub.NextMsgWithContext(ctx)
+	}
+	n.purged.Store(3)
+	must.Get(stream(2, ""))
+	must.Get(stream(3, "harmless"))
+	n.purged.Store(5)
+	if m, err := stream(4, "purged"); !errors.Is(err, nats.ErrConnectionClosed) {
+		t.Fatalf("got %v, %v", m, err)
 	}
 }
