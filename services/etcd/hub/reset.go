@@ -11,6 +11,13 @@ var errReset = errors.New("the store was replaced")
 // Generation counts the calls of Reset. Revisions of different generations are unrelated.
 func (h *Hub) Generation() uint64 { return h.generation.Load() }
 
+// Revision returns the one up to which the hub has followed the store.
+func (h *Hub) Revision() int64 {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.at
+}
+
 // Reset forgets a store that has been replaced by one at a revision. All watches are canceled as
 // compacted, so their clients list again; their streams stay open. forget resets what Source.Seen
 // returns. A Source calls Reset before it returns anything of the new store.

@@ -2,6 +2,7 @@ package store
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"sync"
 	"sync/atomic"
@@ -13,7 +14,7 @@ import (
 	"github.com/kvorum/kvorum/services/etcd/hub"
 )
 
-// verifyEvery bounds how often nodes that send no UID are asked whether their store was replaced.
+// verifyEvery bounds how often a reply with a lower revision makes the gateway ask whether the store was replaced.
 const verifyEvery = time.Second
 
 // identity is the store that the gateway's revisions belong to. A gateway outlives a store that
@@ -45,8 +46,6 @@ func (id *identity) generation() uint64 {
 // Observe takes the UID and the revision of a reply, before anything else is done with it.
 func (s *Store) Observe(uid string, revision int64) {
 	switch {
-	case uid == "" && revision > 0 && revision < s.revision.Load():
-		s.suspect()
 	case uid != "" && uid != s.id.known():
 		s.id.mu.Lock()
 		defer s.id.mu.Unlock()
@@ -54,6 +53,8 @@ func (s *Store) Observe(uid string, revision int64) {
 			s.forget(revision)
 		}
 		s.id.uid.Store(uid)
+	case revision > 0 && revision < s.revision.Load():
+		s.suspect()
 	}
 }
 
@@ -74,7 +75,7 @@ func (s *Store) forget(revision int64) {
 	go s.Status(context.Background(), "") //nolint:errcheck // for the ids in headers, which any later status updates too
 }
 
-// replaced forgets the store for one whose UID is unknown, unless that has happened since a
+// replaced forgets the store for one whose UID is unknown or the same, unless that has happened since a
 // generation of the hub.
 func (s *Store) replaced(generation uint64, revision int64) {
 	s.id.mu.Lock()
@@ -119,24 +120,30 @@ func (s *Store) suspect() {
 
 // VerifyAfterReconnect verifies the store if the connection is a new one.
 func (s *Store) VerifyAfterReconnect(ctx context.Context) {
-	if n := s.Client.Conn().Stats().Reconnects; n != s.id.reconnects.Load() {
-		s.verify(ctx)
+	n := s.Client.Conn().Stats().Reconnects
+	if n == s.id.reconnects.Load() {
+		return
+	}
+	if decided := s.verify(ctx); decided {
 		s.id.reconnects.Store(n)
 	}
 }
 
-// verify asks a node for the store's UID. A store without one has been replaced if a
-// linearizable read returns a lower revision than an earlier reply did.
-func (s *Store) verify(ctx context.Context) {
+// verify asks a node for the store's UID and revision, and reports whether that has settled the question. A restore of all volumes
+// keeps the UID. A lower revision may come from a node that lags, or from a deposed leader. So the store was replaced only if a
+// linearizable read lacks a revision that the gateway had before it began.
+func (s *Store) verify(ctx context.Context) (decided bool) {
 	ctx, cancel := context.WithTimeout(client.Acting(ctx, ""), s.Timing.Survey())
 	defer cancel()
 	generation := s.id.generation()
-	seen := s.revision.Load()
-	if n, err := s.Status(ctx, ""); err != nil || n.ClusterUid != "" || n.Revision >= seen {
-		return
+	seen := max(s.revision.Load(), s.id.watches.Load().Revision())
+	if n, err := s.Status(ctx, ""); err != nil || n.Revision >= seen {
+		return err == nil
 	}
-	now, err := s.Client.Exchange(ctx, api.SubjectRange, &kvpb.RangeRequest{Key: []byte{0}, CountOnly: true}, new(kvpb.RangeResponse))
-	if err == nil && now.Revision < seen {
-		s.replaced(generation, now.Revision)
+	err := s.Client.Call(ctx, api.SubjectRangeAt, &kvpb.RangeAtRequest{Revision: seen}, new(kvpb.RangeAtResponse))
+	if e, ok := errors.AsType[*api.Error](err); ok && e.Kind == api.KindFutureRevision {
+		s.replaced(generation, e.Revision)
+		return true
 	}
+	return !api.KindOf(err).Retryable() && ctx.Err() == nil
 }

@@ -2,7 +2,6 @@ package store
 
 import (
 	"log/slog"
-	"strconv"
 	"testing"
 
 	"github.com/nats-io/nats.go"
@@ -40,14 +39,17 @@ func TestAnotherUIDResetsRevisions(t *testing.T) {
 	}
 }
 
-// storeWithoutUID has seen revision 50. Its node's status is behind that, and a linearizable read returns current.
-func storeWithoutUID(t *testing.T, current int) *Store {
+// storeAt has seen revision 50. Its node's status is behind that, and a linearizable read finds the revision current.
+func storeAt(t *testing.T, current int64) *Store {
 	t.Helper()
-	s := fakeStore(t, testkit.Answers{api.SubjectRange: func(*nats.Msg) *nats.Msg {
-		m := testkit.Answer(t, &kvpb.RangeResponse{Revision: int64(current)})
-		m.Header.Set(api.HeaderRevision, strconv.Itoa(current))
-		return m
+	s := fakeStore(t, testkit.Answers{api.SubjectRangeAt: func(*nats.Msg) *nats.Msg {
+		if current >= 50 {
+			return testkit.Answer(t, &kvpb.RangeAtResponse{Revision: current})
+		}
+		e := &api.Error{Kind: api.KindFutureRevision, Message: "not yet", Revision: current}
+		return &nats.Msg{Header: e.Header(), Data: e.Body()}
 	}})
+	s.Observe("same", 0)
 	s.id.log = slog.New(slog.DiscardHandler)
 	s.id.watches.Store(hub.New(nil, s.id.log))
 	s.setRevisions(50)
@@ -55,7 +57,7 @@ func storeWithoutUID(t *testing.T, current int) *Store {
 }
 
 func TestLaggingNodeIsNotAnotherStore(t *testing.T) {
-	s := storeWithoutUID(t, 50)
+	s := storeAt(t, 50)
 	s.verify(waittest.Context(t))
 	if got := s.revisions(); got != [3]int64{50, 50, 50} || s.id.generation() != 0 {
 		t.Errorf("revisions %v in generation %d", got, s.id.generation())
@@ -63,9 +65,9 @@ func TestLaggingNodeIsNotAnotherStore(t *testing.T) {
 }
 
 func TestLowerRevisionIsAnotherStore(t *testing.T) {
-	s := storeWithoutUID(t, 12)
+	s := storeAt(t, 12)
 	waittest.Until(t, "the reset", func() bool {
-		s.Observe("", 12)
+		s.Observe("same", 12)
 		return s.id.generation() > 0
 	})
 	// Late results from the old store change nothing.

@@ -55,6 +55,9 @@ func (s source) Follow(ctx context.Context, after api.Position, handle func(*kvp
 	f.PrevKV, f.ClusterUID = true, s.id.known()
 	err := f.Follow(ctx, func(p *kvpb.FeedResponse) error {
 		s.Observe(p.ClusterUid, p.Revision)
+		if p.Revision < p.Through.GetRevision() { // the hub can be ahead of all that clients were told
+			s.suspect()
+		}
 		s.answerer.Store(&client.Answerer{Node: p.Node, Term: p.Term})
 		return handle(p)
 	})

@@ -108,12 +108,17 @@ func (r *request) permit(users *auth.View, check func(principal string, needs []
 	if users.LoginOutdated(r.Parsed.Principal, r.stamp.AuthRevision) {
 		return auth.ErrLoginOutdated
 	}
+	gatewayItself := r.From == auth.Gateway && r.Parsed.Principal == auth.Anonymous
 	switch ask := r.Parsed.Ask.(type) {
 	case *kvpb.AuthListRequest:
 		return users.MayList(r.Parsed.Principal, ask.User, ask.Role)
 	case *kvpb.FeedRequest, *kvpb.StatusRequest, *kvpb.AuthStatusRequest, *kvpb.LoginRequest, *kvpb.GatewayRequest:
-		if r.From == auth.Gateway && r.Parsed.Principal == auth.Anonymous {
-			return nil // a gateway's own requests
+		if gatewayItself {
+			return nil
+		}
+	case *kvpb.RangeAtRequest:
+		if gatewayItself && len(r.Parsed.Needs()) == 0 { // it only asks whether a revision exists
+			return nil
 		}
 	}
 	return check(r.Parsed.Principal, r.Parsed.Needs())
