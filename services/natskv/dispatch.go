@@ -84,16 +84,33 @@ func (s *session) Message(m *natsbus.RouteMsg) { s.receive(m, true) }
 // Refuse implements natsbus.RouteRefuser.
 func (s *session) Refuse(m *natsbus.RouteMsg) { s.receive(m, false) }
 
+// Written returns the bucket to which a message writes, or the empty string. The route keeps the order of such messages.
+func (s *session) Written(m *natsbus.RouteMsg) string {
+	subject, _ := s.cutPrefix(m.Subject)
+	key, write := strings.CutPrefix(subject, writePrefix)
+	if !write {
+		return ""
+	}
+	bucket, _, _ := strings.Cut(key, ".")
+	return bucket
+}
+
+// cutPrefix removes the API's prefix, which may name the domain, from a subject that has it.
+func (s *session) cutPrefix(subject string) (rest string, byDomain bool) {
+	if rest, ok := strings.CutPrefix(subject, apiPrefix); ok {
+		return rest, false
+	}
+	rest = strings.TrimPrefix(subject, s.domainPrefix)
+	return rest, rest != subject
+}
+
 // receive takes flow control and acknowledgements even beyond the sender's share: they only free resources.
 func (s *session) receive(m *natsbus.RouteMsg, withinShare bool) {
 	if strings.HasPrefix(m.Subject, s.flowPrefix) {
 		s.consumers.FlowControl(m.Account, m.Subject)
 		return
 	}
-	subject, ok := strings.CutPrefix(m.Subject, apiPrefix)
-	if !ok {
-		subject = strings.TrimPrefix(m.Subject, s.domainPrefix)
-	}
+	subject, byDomain := s.cutPrefix(m.Subject)
 	write := strings.HasPrefix(subject, writePrefix)
 	delivery, ack := strings.CutPrefix(m.Subject, s.ackPrefix)
 	// Only writes and acknowledgements make sense without a reply. With a reply subject that is no inbox, nothing is done.
@@ -101,7 +118,7 @@ func (s *session) receive(m *natsbus.RouteMsg, withinShare bool) {
 		s.Metrics.dropped.Inc()
 		return
 	}
-	r := &request{session: s, op: opWrite, account: m.Account, reply: m.Reply, sender: m.Sender, byDomain: !ok && subject != m.Subject}
+	r := &request{session: s, op: opWrite, account: m.Account, reply: m.Reply, sender: m.Sender, byDomain: byDomain}
 	if ack {
 		r.acknowledge(delivery, m.Data)
 		return
@@ -241,7 +258,7 @@ func (r *request) succeed(header, body []byte) {
 func (r *request) fail(err error) {
 	e := jsapi.ErrorOf(err)
 	r.Metrics.answered(r.op, e)
-	r.countLoss(e)
+	r.countFailure(err)
 	if r.op.status {
 		r.send(e.Header(), nil)
 		return
@@ -257,7 +274,7 @@ var (
 
 func (r *request) refuse() {
 	r.Metrics.answered(r.op, errExcess)
-	r.countLoss(errExcess)
+	r.countFailure(errExcess)
 	if r.op.status {
 		r.send(excessHeader, nil)
 		return

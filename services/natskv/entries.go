@@ -29,7 +29,7 @@ func (r *request) write(subject string, header, data []byte) error {
 		return jsapi.TooLarge.Errorf("message size exceeds maximum allowed: key, headers and value have %d bytes, more than %d", size, api.MaxRequestBytes)
 	}
 	to := r.to(api.SubjectBucketWrite, true)
-	r.bucket, to.Note = w.Bucket, w.Note
+	r.bucket, to.Bucket, to.Note = w.Bucket, w.Bucket, w.Note
 	to.Plain = r.isPlainWrite() && r.hasVersion8()
 	if w.MsgID != "" { // each stream has its own ids, of any length
 		sum := sha256.Sum256([]byte(w.Bucket + " " + w.MsgID))

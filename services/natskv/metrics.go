@@ -13,12 +13,12 @@ import (
 // Metrics is a prometheus.Collector. It lasts as long as the process, whereas the service starts
 // again when its node rebuilds itself.
 type Metrics struct {
-	requests  *prometheus.CounterVec
-	succeeded sync.Map // of prometheus.Counter, by *operation
-	dropped   prometheus.Counter
-	lost      prometheus.Counter
-	consumers consumer.Stats
-	all       []prometheus.Collector
+	requests          *prometheus.CounterVec
+	succeeded         sync.Map // of prometheus.Counter, by *operation
+	dropped           prometheus.Counter
+	lost, unconfirmed prometheus.Counter
+	consumers         consumer.Stats
+	all               []prometheus.Collector
 }
 
 // NewMetrics returns the metrics for Config.
@@ -31,12 +31,15 @@ func NewMetrics() *Metrics {
 			Name: "kvorum_natskv_unanswered_total", Help: "Requests of the NATS KeyValue API that got no reply: the reply subject was not an inbox, or too many replies were pending.",
 		}),
 		lost: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "kvorum_natskv_lost_writes_total", Help: "KeyValue writes without a reply subject that failed, or whose outcome is unknown.",
+			Name: "kvorum_natskv_lost_writes_total", Help: "KeyValue writes without a reply subject that were not applied.",
+		}),
+		unconfirmed: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "kvorum_natskv_unconfirmed_writes_total", Help: "KeyValue writes without a reply subject whose outcome is unknown.",
 		}),
 	}
 	m.requests.WithLabelValues(opWrite.name, "ok") // so that a scrape shows the service before its first request
 	type stats = *consumer.Stats
-	m.all = []prometheus.Collector{m.requests, m.dropped, m.lost, monitor.Collect(func(read func(stats)) { read(&m.consumers) },
+	m.all = []prometheus.Collector{m.requests, m.dropped, m.lost, m.unconfirmed, monitor.Collect(func(read func(stats)) { read(&m.consumers) },
 		monitor.Gauge("kvorum_natskv_consumers", "Watches, key listings and histories of the NATS KeyValue API on this node.",
 			func(s stats) float64 { return float64(s.Consumers.Load()) }),
 		monitor.Gauge("kvorum_natskv_resumable_watches", "Watches of other nodes, and those that just ended, which this node would resume at once if their client connected.",

@@ -2,6 +2,7 @@ package natskv
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/internal/protocol/natskv/jsapi"
+	"github.com/kvorum/kvorum/libs/api"
 )
 
 const (
@@ -25,9 +27,10 @@ type plainWrites struct {
 	unfinished, bytes atomic.Int64
 	failed            wait.Signal
 
-	mu         sync.Mutex
-	unreported int64
-	lastError  error
+	mu sync.Mutex
+	// lost and unconfirmed count the failures that are not logged yet.
+	lost, unconfirmed int64
+	lastError         error
 }
 
 // Backlog returns the bytes of unfinished plain writes, for the flow control of the node's NATS server.
@@ -49,16 +52,21 @@ func (r *request) countedUntil(done func(*nats.Msg, error), bytes int) func(*nat
 	}
 }
 
-// countLoss is called for every request that fails. A write whose own condition was false is no loss.
-func (r *request) countLoss(e *jsapi.Error) {
-	if !r.isPlainWrite() || e.Has(jsapi.WrongLastSequence) {
+// countFailure is called for every request that fails. A write whose own condition was false is no loss.
+func (r *request) countFailure(err error) {
+	if !r.isPlainWrite() || jsapi.ErrorOf(err).Has(jsapi.WrongLastSequence) {
 		return
 	}
-	r.Metrics.lost.Inc()
 	r.plain.mu.Lock()
 	defer r.plain.mu.Unlock()
-	r.plain.unreported++
-	r.plain.lastError = e
+	if e, ok := errors.AsType[*api.Error](err); ok && e.Kind.Unknown() {
+		r.Metrics.unconfirmed.Inc()
+		r.plain.unconfirmed++
+	} else {
+		r.Metrics.lost.Inc()
+		r.plain.lost++
+	}
+	r.plain.lastError = err
 	r.plain.failed.Notify()
 }
 
@@ -80,10 +88,10 @@ func (s *service) reportLosses(ctx context.Context) {
 
 func (s *service) logLosses() {
 	s.plain.mu.Lock()
-	n, err := s.plain.unreported, s.plain.lastError
-	s.plain.unreported = 0
+	lost, unconfirmed, err := s.plain.lost, s.plain.unconfirmed, s.plain.lastError
+	s.plain.lost, s.plain.unconfirmed = 0, 0
 	s.plain.mu.Unlock()
-	if n > 0 {
-		s.Logger.Warn("KeyValue writes without a reply subject have failed, and their publishers cannot be told", "writes", n, "error", err)
+	if lost+unconfirmed > 0 {
+		s.Logger.Warn("KeyValue writes without a reply subject have failed or may have, and their publishers cannot be told", "lost", lost, "unconfirmed", unconfirmed, "error", err)
 	}
 }

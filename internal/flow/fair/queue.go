@@ -2,6 +2,7 @@ package fair
 
 import (
 	"context"
+	"slices"
 	"sync"
 )
 
@@ -35,17 +36,27 @@ func (q *Queue[T]) Push(s Sender, item T) {
 }
 
 // Pop removes the next item. The queue must not be empty.
-func (q *Queue[T]) Pop() T {
-	id := q.order[0]
-	items := q.items[id]
+func (q *Queue[T]) Pop() T { return q.PopOf(Sender{ID: q.order[0]}) }
+
+// Peek returns the next item. The queue must not be empty.
+func (q *Queue[T]) Peek() T { return q.items[q.order[0]][0] }
+
+// PopOf uses the next turn, whosever it is, to remove the first item of a sender that has one.
+func (q *Queue[T]) PopOf(s Sender) T {
+	items, turn := q.items[s.ID], q.order[0]
 	item := items[0]
 	clear(items[:1])
-	q.order, q.len = q.order[1:], q.len-1
-	if len(items) == 1 {
-		delete(q.items, id)
-	} else {
-		q.items[id], q.order = items[1:], append(q.order, id)
+	q.order, q.len = append(q.order[1:], turn), q.len-1
+	if len(items) > 1 {
+		q.items[s.ID] = items[1:]
+		return item
 	}
+	delete(q.items, s.ID)
+	i := len(q.order) - 1
+	if s.ID != turn {
+		i = slices.Index(q.order, s.ID)
+	}
+	q.order = slices.Delete(q.order, i, i+1)
 	return item
 }
 

@@ -1,6 +1,7 @@
 package localroute
 
 import (
+	"container/list"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -27,6 +28,20 @@ func QueueBytes() int64 { return min(max(fair.BurstBytes(), backlogMax/4), backl
 // be much cheaper than Message, and may run at the same time.
 type Refuser interface{ Refuse(*Msg) }
 
+// Orderer is a Handler of writes. A write without a reply subject may be of any anonymous sender, so it keeps its order
+// with all their writes to the same target.
+type Orderer interface {
+	// Written returns the target of a write, and the empty string for other messages.
+	Written(*Msg) string
+}
+
+// queued is a message that waits for the handler.
+type queued struct {
+	Msg
+	target  string        // of an anonymous write
+	arrival *list.Element // its place in input.arrivals
+}
+
 // input passes messages to the handler on the reading goroutine, as long as that keeps up.
 // Otherwise it queues them by sender, so that the route is drained at once: the server has one
 // queue for all clients.
@@ -45,7 +60,9 @@ type input struct {
 	newSince   time.Time
 
 	mu              sync.Mutex
-	waiting         fair.Queue[*Msg]
+	waiting         fair.Queue[*queued]
+	arrivals        list.List      // of the same messages, the oldest first
+	plainWrites     map[string]int // counts those without a reply subject, by target
 	serving, closed bool
 }
 
@@ -75,13 +92,18 @@ func (in *input) Message(m *Msg) {
 	if m.Reply == "" {
 		in.plainBytes.Add(m.size())
 	}
-	kept := *m
+	kept := &queued{Msg: *m}
+	if h, ok := in.Handler.(Orderer); ok && in.user(m.Account) == "" { // a user is one sender anyway
+		kept.target = h.Written(m)
+	}
 	if !m.owned {
 		kept.Header, kept.Data = slices.Clone(m.Header), slices.Clone(m.Data)
 	}
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	in.waiting.Push(m.Sender, &kept)
+	in.waiting.Push(m.Sender, kept)
+	kept.arrival = in.arrivals.PushBack(kept)
+	in.countPlainWrite(kept, 1)
 	if !in.serving {
 		in.serving = true
 		in.start(in.serve)
@@ -119,7 +141,27 @@ func (in *input) next() *Msg {
 	if !in.serving {
 		return nil
 	}
-	return in.waiting.Pop()
+	m := in.waiting.Peek()
+	if in.plainWrites[m.target] > 0 { // it may have to follow any earlier message, so the oldest gets its turn
+		m = in.arrivals.Front().Value.(*queued)
+	}
+	in.waiting.PopOf(m.Sender)
+	in.arrivals.Remove(m.arrival)
+	in.countPlainWrite(m, -1)
+	return &m.Msg
+}
+
+func (in *input) countPlainWrite(m *queued, delta int) {
+	if m.target == "" || m.Reply != "" {
+		return
+	}
+	if in.plainWrites == nil {
+		in.plainWrites = map[string]int{}
+	}
+	in.plainWrites[m.target] += delta
+	if in.plainWrites[m.target] == 0 {
+		delete(in.plainWrites, m.target)
+	}
 }
 
 // close drops what waits.

@@ -3,6 +3,7 @@ package localroute
 import (
 	"bytes"
 	"fmt"
+	"strings"
 	"sync"
 	"testing"
 
@@ -17,6 +18,8 @@ type tally struct {
 
 func (h *tally) Message(m *Msg) { h.served = append(h.served, string(m.Data)) }
 func (h *tally) Refuse(m *Msg)  { h.refused = append(h.refused, string(m.Data)) }
+
+func (h *tally) Written(m *Msg) string { return m.Subject }
 
 func sameName(account string) string { return account }
 
@@ -39,6 +42,21 @@ func TestSendersTakeTurnsOnABusyRoute(t *testing.T) {
 	send("", "flood", "f")
 	if got := fmt.Sprint(h.served, h.refused); got != "[a b N c d f] [e]" || in.shares.Used() != 0 {
 		t.Errorf("served and refused: %s; %d bytes are still counted", got, in.shares.Used())
+	}
+}
+
+// a to c are plain writes to one target, X and Y other writes to it, and n and o writes to another.
+func TestPlainWritesKeepTheirOrderOnABusyRoute(t *testing.T) {
+	var h tally
+	var serve func()
+	in := &input{user: sameName, Handler: &h, behind: func() bool { return true }, start: func(f func()) { serve = f }, shares: fair.NewPool(1 << 20)}
+	for _, m := range []string{"1 a", "1 b", "1 X one.x.1", "1 Y one.x.2", "1 c", "2 n two.x.1", "2 o two.x.2"} {
+		fields := append(strings.Fields(m), "")
+		in.Message(&Msg{Subject: fields[0], Data: []byte(fields[1]), Reply: fields[2]})
+	}
+	serve()
+	if got := strings.Join(h.served, ""); got != "abnXYoc" || len(in.plainWrites) > 0 {
+		t.Errorf("served %s; %v are still counted", got, in.plainWrites)
 	}
 }
 

@@ -29,6 +29,7 @@ type Request struct {
 	Sender    fair.Sender
 	Reply     string // the client's reply subject, by which the node identifies an anonymous sender
 	Subject   string
+	Bucket    string // of a write to a bucket
 	Write     bool
 	// MsgID and Note are optional.
 	MsgID, Note string
@@ -82,6 +83,10 @@ type call struct {
 	// oldest says that no earlier message of its stream was unanswered when its own was answered.
 	oldest bool
 	term   uint64 // in which its last message was sent
+	// follows are calls of other streams that must end before this one starts; those are followed. joined says that it
+	// has a reply subject, and is in the shared stream.
+	follows                 []*call
+	followed, joined, ended bool
 	// exclusive is set for a call that is no request: see Backend.Exclusively. exclusiveBytes is its memory.
 	exclusive      func(Request) (*nats.Msg, error)
 	exclusiveBytes int
@@ -145,7 +150,8 @@ func (b *Backend) local(c *call) bool {
 		m.Header = maps.Clone(m.Header)
 		m.Header.Set(api.HeaderTimeout, c.Timeout.String())
 	}
-	if !c.Sender.New() { // the node would take it for known by now
+	// The node would take a new sender for known by now, and keeps the order only of one sender.
+	if !c.Sender.New() && !c.joined {
 		m.Reply = c.Reply
 	}
 	return b.submit(c.Principal, m, func(reply *nats.Msg) {

@@ -62,6 +62,8 @@ type forwarder struct {
 
 	mu       sync.Mutex
 	streams  map[streamKey]*stream // those of connections that have unanswered writes
+	plain    map[bucketKey]int     // counts the unfinished plain writes
+	joined   map[streamKey]*call   // a connection's last write, while that is unfinished and in the shared stream
 	outboxes map[string]*outbox    // by principal
 	paused   []*stream             // until the next tick
 	sent     map[uint64]*message
@@ -80,6 +82,7 @@ func newForwarder(conn *nats.Conn, local func(*call) bool, term func() uint64, s
 		patience: 2 * scale.LeaderWait(), silence: 2 * scale.Request(), repeatAfter: 2 * scale.Election(),
 		stamp:   func() stamp.Stamp { return stamp.Stamp{} },
 		streams: map[streamKey]*stream{}, outboxes: map[string]*outbox{}, sent: map[uint64]*message{},
+		plain: map[bucketKey]int{}, joined: map[streamKey]*call{},
 	}
 	_, err := conn.Subscribe(f.inbox+"*", f.receive)
 	return f, err
@@ -125,19 +128,6 @@ func (f *forwarder) add(c *call) {
 	f.schedule(s)
 }
 
-func (f *forwarder) streamOf(c *call) *stream {
-	if !c.ordered() {
-		return &stream{principal: c.Principal}
-	}
-	key := streamKey{c.Principal, fair.Inbox(c.Reply)}
-	s := f.streams[key]
-	if s == nil {
-		s = &stream{key: key, principal: c.Principal}
-		f.streams[key] = s
-	}
-	return s
-}
-
 // submit passes waiting calls to this node for as long as it takes them. The caller has set
 // s.scheduled. mu is locked, and is unlocked meanwhile.
 func (f *forwarder) submit(s *stream) {
@@ -178,6 +168,7 @@ func (f *forwarder) schedule(s *stream) {
 		s.scheduled = true
 		f.paused = append(f.paused, s)
 		f.wake.Notify()
+	case s.blocked():
 	case s.waiting[0].exclusive != nil:
 		s.scheduled, s.exclusive = true, true
 		go f.runExclusive(s.start(true))
@@ -194,9 +185,9 @@ func (f *forwarder) runExclusive(c *call) {
 	r := c.Request
 	r.inTurn = true
 	c.done(c.exclusive(r))
-	f.bytes.Add(c.Sender, -int64(c.size()))
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	f.end(c)
 	s, now := c.stream, time.Now()
 	for _, later := range s.waiting {
 		later.deadline = f.deadline(later.Plain, now)
@@ -242,7 +233,7 @@ func (f *forwarder) settle(c *call, reply *nats.Msg, e *api.Error) {
 			s.refused = append(s.refused, c)
 		} else {
 			s.ended = max(s.ended, c.number)
-			f.bytes.Add(c.Sender, -int64(c.size()))
+			f.end(c)
 		}
 		f.schedule(s)
 		f.mu.Unlock()
@@ -340,9 +331,12 @@ func (f *forwarder) resume(now time.Time) {
 			}
 		}
 	}
+	for _, c := range failed {
+		f.end(c)
+		f.schedule(c.stream)
+	}
 	f.mu.Unlock()
 	for _, c := range failed {
-		f.bytes.Add(c.Sender, -int64(c.size()))
 		c.fail(cmp.Or(c.refusal, errNobody))
 	}
 }

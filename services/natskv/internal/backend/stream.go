@@ -21,6 +21,9 @@ type stream struct {
 	// key is zero for the stream of a single call.
 	key       streamKey
 	principal string
+	// last is its newest call, and severalBuckets says whether an earlier one was for another bucket.
+	last           *call
+	severalBuckets bool
 	// waiting are the calls that need an attempt, in order.
 	waiting []*call
 	// pending counts the attempts without an answer, and local says whether they are at this node.
@@ -51,12 +54,12 @@ type acknowledgement struct {
 	revision int64
 }
 
-// streamKey identifies a connection by the inbox of its requests.
+// streamKey identifies a connection by the inbox of its requests. That of a principal's shared stream is empty: see barrier.go.
 type streamKey struct{ principal, inbox string }
 
-// hasNext reports whether the first waiting call is a request that no refused one precedes.
+// hasNext reports whether the first waiting call is a request that need not wait for a refused one, or for another stream.
 func (s *stream) hasNext() bool {
-	return len(s.waiting) > 0 && len(s.refused) == 0 && s.waiting[0].exclusive == nil
+	return len(s.waiting) > 0 && len(s.refused) == 0 && s.waiting[0].exclusive == nil && !s.blocked()
 }
 
 // maySubmit reports whether the first waiting call may be attempted at this node now.

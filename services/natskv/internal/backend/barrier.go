@@ -1,0 +1,87 @@
+package backend
+
+import (
+	"slices"
+
+	"github.com/kvorum/kvorum/internal/flow/fair"
+)
+
+// A plain write, which has no reply subject, does not say which connection has sent it. So the plain writes of a principal
+// share one stream, and keep their order with all of its writes to the same bucket, as those of a stream in JetStream do:
+//
+//   - While a bucket has unfinished plain writes, its other writes join the shared stream. So do a connection's later
+//     writes to any bucket, until those that have joined have ended.
+//   - A write in the shared stream waits for the earlier ones that it must follow and that are still in other streams.
+//
+// Only the shared stream ever waits for another, and writes to other buckets do not wait for it.
+
+// bucketKey identifies a principal's writes to a bucket.
+type bucketKey struct{ principal, bucket string }
+
+// streamOf returns the stream of a new call, and records which calls it must follow. mu is locked.
+func (f *forwarder) streamOf(c *call) *stream {
+	if !c.ordered() {
+		return &stream{principal: c.Principal}
+	}
+	own, shared, bucket := c.connection(), streamKey{principal: c.Principal}, bucketKey{c.Principal, c.Bucket}
+	switch {
+	case own == shared:
+		if f.plain[bucket] == 0 {
+			for key, s := range f.streams {
+				if key != shared && key.principal == c.Principal && (s.severalBuckets || s.last.Bucket == c.Bucket) {
+					c.follow(s.last)
+				}
+			}
+		}
+		f.plain[bucket]++
+	case f.plain[bucket] > 0 || f.joined[own] != nil:
+		if s := f.streams[own]; s != nil {
+			c.follow(s.last)
+		}
+		c.joined, f.joined[own] = true, c
+		own = shared
+	}
+	s := f.streams[own]
+	if s == nil {
+		s = &stream{key: own, principal: c.Principal, last: c}
+		f.streams[own] = s
+	}
+	s.severalBuckets, s.last = s.severalBuckets || s.last.Bucket != c.Bucket, c
+	return s
+}
+
+// connection returns the key of a write's own stream.
+func (c *call) connection() streamKey { return streamKey{c.Principal, fair.Inbox(c.Reply)} }
+
+func (c *call) follow(earlier *call) {
+	if !earlier.ended {
+		c.follows, earlier.followed = append(c.follows, earlier), true
+	}
+}
+
+// blocked reports whether the first waiting call follows one in another stream that has not ended.
+func (s *stream) blocked() bool {
+	return len(s.waiting) > 0 && slices.ContainsFunc(s.waiting[0].follows, func(c *call) bool { return !c.ended })
+}
+
+// end is called once for each call of a stream, when it gets no further attempt. mu is locked.
+func (f *forwarder) end(c *call) {
+	f.bytes.Add(c.Sender, -int64(c.size()))
+	c.ended, c.follows = true, nil
+	if !c.ordered() {
+		return
+	}
+	own, shared := c.connection(), streamKey{principal: c.Principal}
+	if bucket := (bucketKey{c.Principal, c.Bucket}); own == shared {
+		f.plain[bucket]--
+		if f.plain[bucket] == 0 {
+			delete(f.plain, bucket)
+		}
+	}
+	if f.joined[own] == c {
+		delete(f.joined, own)
+	}
+	if s := f.streams[shared]; s != nil && c.followed {
+		f.schedule(s)
+	}
+}
