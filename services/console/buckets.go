@@ -134,7 +134,7 @@ var deleteBucketForm = form{
 			var step kvpb.BucketPurgeResponse
 			err := v.Call(v.ctx, api.SubjectBucketDelete, &kvpb.BucketDeleteRequest{Bucket: b.GetName()}, &step)
 			if len(step.GetNext()) > 0 {
-				f.Done = "The bucket is deleted. The cluster is deleting its remaining keys."
+				f.Done = "The bucket is deleted. Requests for its keys wait until the cluster has removed them all."
 			}
 			return err
 		}, b.GetId(), b.GetState().GetLastRevision())

@@ -134,7 +134,7 @@ func (w *watchStream) create(ctx context.Context, r *pb.WatchCreateRequest) erro
 
 // may tells, in etcd's words, why the caller may not read a range, if he may not.
 func (w *watchStream) may(ctx context.Context, key, end string) (refusal string, err error) {
-	ask := &kvpb.RangeRequest{Key: []byte(key), RangeEnd: []byte(end), CountOnly: true}
+	ask := &kvpb.RangeRequest{Key: []byte(key), RangeEnd: []byte(end), CountOnly: true, KeysOnly: true} // with both, it waits for no bucket's deletion
 	if _, err = w.store.Call(ctx, api.SubjectRange, ask, new(kvpb.RangeResponse)); authn.IsRefused(err) {
 		return err.Error(), nil
 	}

@@ -168,7 +168,7 @@ func (r *request) purgeBucket(body []byte) (any, error) {
 func (r *request) purge(ask *kvpb.BucketPurgeRequest, begun bool) (purged int64, err error) {
 	counted := false // an answer has counted all entries, also those of adopted keys
 	for ask.Bulk = r.hasVersion8(); ; {
-		ask.Background = ask.Bulk && len(ask.From) == 0
+		ask.Background = r.hasVersion8() && len(ask.From) == 0
 		var step kvpb.BucketPurgeResponse
 		err := r.step(api.SubjectBucketPurge, begun || len(ask.From) > 0, ask, &step)
 		if ask.Bulk && api.KindOf(err) == api.KindNoSpace {
@@ -177,6 +177,9 @@ func (r *request) purge(ask *kvpb.BucketPurgeRequest, begun bool) (purged int64,
 		}
 		if err != nil {
 			return purged, err
+		}
+		if counted && len(step.Next) == 0 && step.Purged > 0 {
+			continue // such a purge ends with a step that finds nothing
 		}
 		if counted {
 			purged -= step.Adopted

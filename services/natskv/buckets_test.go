@@ -87,7 +87,7 @@ func (n steppingNode) Submit(principal string, m *nats.Msg, done func(*nats.Msg)
 	body, _ := proto.Marshal(map[string]*kvpb.BucketPurgeResponse{
 		"":     {Purged: 100_000, Next: []byte("/b/1"), Background: purge.Background},
 		"/b/1": {Purged: 10, Adopted: 1, Next: []byte("/b/2")},
-		"/b/2": {Purged: 10, Adopted: 1},
+		"/b/2": {Adopted: 1},
 	}[string(deletion.From)+string(purge.From)])
 	n.steps <- func() { done(&nats.Msg{Data: body}) }
 	return true

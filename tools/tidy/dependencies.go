@@ -15,7 +15,7 @@ var confined = map[string][]string{
 	"internal/keys":     nil,
 	"internal/protocol": {"internal/flow", natsClient},
 	"libs/core":         {"internal/core", raft, "github.com/tidwall/btree", "github.com/cespare/xxhash/v2"},
-	"internal/core":     {"libs/core"},
+	"internal/core":     {"libs/core", "github.com/cespare/xxhash/v2"},
 	"libs/sim":          {"internal/core", "libs/core", "libs/check", "libs/client/watchstate", "libs/feed/feedstate", raft},
 	"libs/check":        {"github.com/anishathalye/porcupine"},
 }

@@ -28,6 +28,7 @@ func (f fields) bucket(m proto.Message) bool {
 		message(f, "state", &m.State)
 		f.bytes("deleting_from", &m.DeletingFrom, filled)
 		f.bytes("purging_from", &m.PurgingFrom, filled)
+		message(f, "purge", &m.Purge)
 	case *kvpb.BucketState:
 		f.int64("entries", &m.Entries, always)
 		f.int64("keys", &m.Keys, always)

@@ -19,6 +19,7 @@ func (f fields) key(m proto.Message) bool {
 		f.leaseID("lease", &m.Lease, filled)
 		f.millis("ttl", &m.TtlMillis, filled)
 		f.bool("bucket_owned", &m.BucketOwned, filled)
+		f.millis("own_ttl", &m.OwnTtlMillis, filled)
 		f.time("time", &m.TimeNanos)
 		f.string("author", &m.Author, filled)
 		f.string("note", &m.Note, filled)

@@ -198,7 +198,9 @@ type Bucket struct {
 	// In backups only: the bucket has been deleted, and its keys from this one on are yet to be.
 	DeletingFrom []byte `protobuf:"bytes,6,opt,name=deleting_from,json=deletingFrom,proto3" json:"deleting_from,omitempty"`
 	// In backups only: a purge in the background has yet to delete its keys from this one on.
-	PurgingFrom   []byte `protobuf:"bytes,7,opt,name=purging_from,json=purgingFrom,proto3" json:"purging_from,omitempty"`
+	PurgingFrom []byte `protobuf:"bytes,7,opt,name=purging_from,json=purgingFrom,proto3" json:"purging_from,omitempty"`
+	// In backups only: the next step of a purge in the background that has no purging_from.
+	Purge         *BucketPurgeRequest `protobuf:"bytes,8,opt,name=purge,proto3" json:"purge,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -278,6 +280,13 @@ func (x *Bucket) GetDeletingFrom() []byte {
 func (x *Bucket) GetPurgingFrom() []byte {
 	if x != nil {
 		return x.PurgingFrom
+	}
+	return nil
+}
+
+func (x *Bucket) GetPurge() *BucketPurgeRequest {
+	if x != nil {
+		return x.Purge
 	}
 	return nil
 }
@@ -1193,8 +1202,8 @@ type BucketPurgeRequest struct {
 	From   []byte                 `protobuf:"bytes,5,opt,name=from,proto3" json:"from,omitempty"`
 	To     []byte                 `protobuf:"bytes,6,opt,name=to,proto3" json:"to,omitempty"`      // if not empty, keys from this one on stay
 	Bulk   bool                   `protobuf:"varint,7,opt,name=bulk,proto3" json:"bulk,omitempty"` // allows larger steps, which need more free space. From cluster version 8 on
-	// With bulk: a purge of all entries of a large bucket may take effect with its first step, and
-	// is then finished by the cluster.
+	// The cluster finishes a purge without keep, from and to if the client does not. Before cluster
+	// version 9, it does so only with bulk, and for all entries of a large bucket.
 	Background    bool `protobuf:"varint,8,opt,name=background,proto3" json:"background,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1441,7 +1450,7 @@ const file_libs_api_kvpb_bucket_proto_rawDesc = "" +
 	"\x0fmax_value_bytes\x18\x05 \x01(\x03R\rmaxValueBytes\x12\x16\n" +
 	"\x06config\x18\x06 \x01(\fR\x06config\x12\x1b\n" +
 	"\tallow_ttl\x18\a \x01(\bR\ballowTtl\x12\x1b\n" +
-	"\tmax_bytes\x18( \x01(\x03R\bmaxBytes\"\xfe\x01\n" +
+	"\tmax_bytes\x18( \x01(\x03R\bmaxBytes\"\xb3\x02\n" +
 	"\x06Bucket\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x125\n" +
 	"\bsettings\x18\x02 \x01(\v2\x19.kvorum.v1.BucketSettingsR\bsettings\x12\x0e\n" +
@@ -1449,7 +1458,8 @@ const file_libs_api_kvpb_bucket_proto_rawDesc = "" +
 	"\rcreated_nanos\x18\x04 \x01(\x03R\fcreatedNanos\x12,\n" +
 	"\x05state\x18\x05 \x01(\v2\x16.kvorum.v1.BucketStateR\x05state\x12#\n" +
 	"\rdeleting_from\x18\x06 \x01(\fR\fdeletingFrom\x12!\n" +
-	"\fpurging_from\x18\a \x01(\fR\vpurgingFrom\"\x91\x02\n" +
+	"\fpurging_from\x18\a \x01(\fR\vpurgingFrom\x123\n" +
+	"\x05purge\x18\b \x01(\v2\x1d.kvorum.v1.BucketPurgeRequestR\x05purge\"\x91\x02\n" +
 	"\vBucketState\x12\x18\n" +
 	"\aentries\x18\x01 \x01(\x03R\aentries\x12\x12\n" +
 	"\x04keys\x18\x02 \x01(\x03R\x04keys\x12\x14\n" +
@@ -1588,19 +1598,20 @@ var file_libs_api_kvpb_bucket_proto_goTypes = []any{
 var file_libs_api_kvpb_bucket_proto_depIdxs = []int32{
 	1,  // 0: kvorum.v1.Bucket.settings:type_name -> kvorum.v1.BucketSettings
 	3,  // 1: kvorum.v1.Bucket.state:type_name -> kvorum.v1.BucketState
-	1,  // 2: kvorum.v1.BucketSetRequest.settings:type_name -> kvorum.v1.BucketSettings
-	2,  // 3: kvorum.v1.BucketResponse.bucket:type_name -> kvorum.v1.Bucket
-	2,  // 4: kvorum.v1.BucketListResponse.buckets:type_name -> kvorum.v1.Bucket
-	0,  // 5: kvorum.v1.BucketWriteRequest.operation:type_name -> kvorum.v1.BucketWriteRequest.Operation
-	19, // 6: kvorum.v1.BucketEntry.event:type_name -> kvorum.v1.Event
-	11, // 7: kvorum.v1.BucketGetResponse.entry:type_name -> kvorum.v1.BucketEntry
-	20, // 8: kvorum.v1.BucketEntriesRequest.after:type_name -> kvorum.v1.Position
-	11, // 9: kvorum.v1.BucketEntriesResponse.entries:type_name -> kvorum.v1.BucketEntry
-	10, // [10:10] is the sub-list for method output_type
-	10, // [10:10] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	16, // 2: kvorum.v1.Bucket.purge:type_name -> kvorum.v1.BucketPurgeRequest
+	1,  // 3: kvorum.v1.BucketSetRequest.settings:type_name -> kvorum.v1.BucketSettings
+	2,  // 4: kvorum.v1.BucketResponse.bucket:type_name -> kvorum.v1.Bucket
+	2,  // 5: kvorum.v1.BucketListResponse.buckets:type_name -> kvorum.v1.Bucket
+	0,  // 6: kvorum.v1.BucketWriteRequest.operation:type_name -> kvorum.v1.BucketWriteRequest.Operation
+	19, // 7: kvorum.v1.BucketEntry.event:type_name -> kvorum.v1.Event
+	11, // 8: kvorum.v1.BucketGetResponse.entry:type_name -> kvorum.v1.BucketEntry
+	20, // 9: kvorum.v1.BucketEntriesRequest.after:type_name -> kvorum.v1.Position
+	11, // 10: kvorum.v1.BucketEntriesResponse.entries:type_name -> kvorum.v1.BucketEntry
+	11, // [11:11] is the sub-list for method output_type
+	11, // [11:11] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_libs_api_kvpb_bucket_proto_init() }

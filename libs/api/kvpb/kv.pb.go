@@ -300,10 +300,12 @@ type KeyValue struct {
 	Lease          int64                  `protobuf:"varint,6,opt,name=lease,proto3" json:"lease,omitempty"`                                         // attached lease, 0 for none
 	TtlMillis      int64                  `protobuf:"varint,7,opt,name=ttl_millis,json=ttlMillis,proto3" json:"ttl_millis,omitempty"`                // its own time to live, 0 for none
 	// Of the change at mod_revision. All are empty for revisions before cluster version 3.
-	TimeNanos     int64  `protobuf:"varint,8,opt,name=time_nanos,json=timeNanos,proto3" json:"time_nanos,omitempty"` // Unix time, by the leader's clock
-	Author        string `protobuf:"bytes,9,opt,name=author,proto3" json:"author,omitempty"`                         // the authenticated user; empty without authentication, and for expiry
-	Note          string `protobuf:"bytes,10,opt,name=note,proto3" json:"note,omitempty"`
-	BucketOwned   bool   `protobuf:"varint,11,opt,name=bucket_owned,json=bucketOwned,proto3" json:"bucket_owned,omitempty"` // the key was created through a bucket, and is deleted with it
+	TimeNanos   int64  `protobuf:"varint,8,opt,name=time_nanos,json=timeNanos,proto3" json:"time_nanos,omitempty"` // Unix time, by the leader's clock
+	Author      string `protobuf:"bytes,9,opt,name=author,proto3" json:"author,omitempty"`                         // the authenticated user; empty without authentication, and for expiry
+	Note        string `protobuf:"bytes,10,opt,name=note,proto3" json:"note,omitempty"`
+	BucketOwned bool   `protobuf:"varint,11,opt,name=bucket_owned,json=bucketOwned,proto3" json:"bucket_owned,omitempty"` // the key was created through a bucket, and is deleted with it
+	// The time to live that its last put has asked a bucket for, whatever the bucket's is; -1: it never expires.
+	OwnTtlMillis  int64 `protobuf:"varint,12,opt,name=own_ttl_millis,json=ownTtlMillis,proto3" json:"own_ttl_millis,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -413,6 +415,13 @@ func (x *KeyValue) GetBucketOwned() bool {
 		return x.BucketOwned
 	}
 	return false
+}
+
+func (x *KeyValue) GetOwnTtlMillis() int64 {
+	if x != nil {
+		return x.OwnTtlMillis
+	}
+	return 0
 }
 
 // Event is one committed change of one key. (revision, sub) is its position.
@@ -4539,7 +4548,7 @@ var File_libs_api_kvpb_kv_proto protoreflect.FileDescriptor
 
 const file_libs_api_kvpb_kv_proto_rawDesc = "" +
 	"\n" +
-	"\x16libs/api/kvpb/kv.proto\x12\tkvorum.v1\x1a\x1flibs/api/kvpb/diagnostics.proto\x1a libs/api/kvpb/measurements.proto\x1a\x18libs/api/kvpb/task.proto\"\xbb\x02\n" +
+	"\x16libs/api/kvpb/kv.proto\x12\tkvorum.v1\x1a\x1flibs/api/kvpb/diagnostics.proto\x1a libs/api/kvpb/measurements.proto\x1a\x18libs/api/kvpb/task.proto\"\xe1\x02\n" +
 	"\bKeyValue\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value\x12'\n" +
@@ -4554,7 +4563,8 @@ const file_libs_api_kvpb_kv_proto_rawDesc = "" +
 	"\x06author\x18\t \x01(\tR\x06author\x12\x12\n" +
 	"\x04note\x18\n" +
 	" \x01(\tR\x04note\x12!\n" +
-	"\fbucket_owned\x18\v \x01(\bR\vbucketOwned\"\xfa\x01\n" +
+	"\fbucket_owned\x18\v \x01(\bR\vbucketOwned\x12$\n" +
+	"\x0eown_ttl_millis\x18\f \x01(\x03R\fownTtlMillis\"\xfa\x01\n" +
 	"\x05Event\x12)\n" +
 	"\x04type\x18\x01 \x01(\x0e2\x15.kvorum.v1.Event.TypeR\x04type\x12#\n" +
 	"\x02kv\x18\x02 \x01(\v2\x13.kvorum.v1.KeyValueR\x02kv\x12,\n" +

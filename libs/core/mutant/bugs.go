@@ -73,6 +73,8 @@ const (
 	SkipCompactedDeletes Bug = "skip-compacted-deletes"
 	// ExpireAnyGeneration: an expiry ends whatever has the lease's id, or the key.
 	ExpireAnyGeneration Bug = "expire-any-generation"
+	// RemovalUnguarded serves the keys that a bucket's deletion or purge has yet to remove.
+	RemovalUnguarded Bug = "removal-unguarded"
 	// HotKeepsDeleted: what is remembered of a key outlives its deletion.
 	HotKeepsDeleted Bug = "hot-keeps-deleted"
 	// FenceIgnored: the compare of a lock's fence holds for everybody.

@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/core/capability"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/auth"
@@ -105,6 +106,7 @@ func newBatch(m *Machine, view store.View, commands int) *batch {
 
 func (b *batch) entry(e *Entry) ([]Result, error) {
 	b.m.digest.Begin(b.meta.Digest, e.Index)
+	b.m.digest.FastValues = capability.FastHashes.In(b.roster)
 	b.entryChanges = 0
 	var results []Result
 	if len(e.Commands) > 0 {
@@ -238,6 +240,9 @@ func (r *Result) fail(e *api.Error, revision int64) {
 }
 
 func (b *batch) execute(c *command.Command, res *Result) error {
+	if err := b.checkRemovals(c); err != nil {
+		return err
+	}
 	resp, err := b.run(c)
 	if err == nil && len(b.Changes) > 0 {
 		err = b.m.features.admit()
@@ -259,7 +264,7 @@ func (b *batch) execute(c *command.Command, res *Result) error {
 func (b *batch) run(c *command.Command) (proto.Message, error) {
 	switch op := c.Op.(type) {
 	case *command.Command_Put:
-		return b.putOwned(op.Put, c.IfRevision, false)
+		return b.putOwned(op.Put, c.IfRevision, ownership{})
 	case *command.Command_DeleteRange:
 		if err := checkModRevision(&b.Src, op.DeleteRange.Key, c.IfRevision); err != nil {
 			return nil, err

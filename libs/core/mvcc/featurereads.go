@@ -1,7 +1,12 @@
 package mvcc
 
 import (
+	"google.golang.org/protobuf/proto"
+
+	"github.com/kvorum/kvorum/internal/core/capability"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/core/auth"
+	"github.com/kvorum/kvorum/libs/core/command"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/buckets"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/retained"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/retention"
@@ -46,7 +51,42 @@ func (p *Published) Bucket(name string) *kvpb.Bucket { return p.buckets.Find(nam
 func (p *Published) DeletionStep() *kvpb.BucketDeleteRequest { return p.buckets.DeletionStep() }
 
 // PurgeStep is DeletionStep for the purge of a bucket in the background.
-func (p *Published) PurgeStep() *kvpb.BucketPurgeRequest { return p.buckets.PurgeStep(p.rules) }
+func (p *Published) PurgeStep() *kvpb.BucketPurgeRequest {
+	return p.buckets.PurgeStep(p.removals, p.rules)
+}
+
+// CheckRemovals returns a retryable error if a linearizable range or transaction would read keys that the deletion or
+// purge of a bucket has yet to remove. It accepts a range at a given revision, and one with both count_only and
+// keys_only, with which watches ask for a permission.
+func (p *Published) CheckRemovals(ask proto.Message) error {
+	if len(p.removals) == 0 {
+		return nil
+	}
+	switch ask := ask.(type) {
+	case *kvpb.TxnRequest:
+	case *kvpb.RangeRequest:
+		if ask.Revision > 0 || (ask.CountOnly && ask.KeysOnly) {
+			return nil
+		}
+	default:
+		return nil
+	}
+	newest, view, err := p.open()
+	if err != nil {
+		return err
+	}
+	defer view.Close()
+	return p.removals.Check(newest.state(newest.current(view)), auth.Needs(ask, false))
+}
+
+// checkRemovals is CheckRemovals for a command. A bucket's own commands are checked when they are applied.
+func (b *batch) checkRemovals(c *command.Command) error {
+	removals := b.m.features.buckets.Removals()
+	if len(removals) == 0 || c.BucketRequest() != nil || !capability.GuardedRemovals.In(b.roster) {
+		return nil
+	}
+	return removals.Check(b.m.features.store.Read(), auth.OfCommand(c))
+}
 
 // BucketInfo returns a bucket with as much of its state as the principal may see.
 func (p *Published) BucketInfo(principal string, r *kvpb.BucketInfoRequest) (*kvpb.BucketResponse, error) {

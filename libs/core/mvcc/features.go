@@ -127,12 +127,13 @@ type features struct {
 type featureSnapshots struct {
 	rules     *retained.Rules
 	buckets   buckets.Set
+	removals  buckets.Removals
 	quotas    []*kvpb.Quota
 	journaled uint64 // entries of the journal so far
 }
 
 func (f *features) snapshots() featureSnapshots {
-	return featureSnapshots{rules: f.retention.Rules(), buckets: f.buckets.Set(), quotas: f.quotas.List(), journaled: f.journal.Last}
+	return featureSnapshots{rules: f.retention.Rules(), buckets: f.buckets.Set(), removals: f.buckets.Removals(), quotas: f.quotas.List(), journaled: f.journal.Last}
 }
 
 // withRole returns the appliers that implement an interface.

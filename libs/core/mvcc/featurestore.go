@@ -70,8 +70,8 @@ func (s *featureStore) ModRevision(key []byte) (int64, error) {
 	return rec.Mod, err
 }
 
-func (s *featureStore) Put(r *kvpb.PutRequest) error {
-	_, err := s.b.putOwned(r, nil, true)
+func (s *featureStore) Put(r *kvpb.PutRequest, ownTTLMillis int64) error {
+	_, err := s.b.putOwned(r, nil, ownership{true, ownTTLMillis})
 	return err
 }
 
@@ -156,7 +156,7 @@ func (k *scannedKey) Record() (buckets.Record, error) {
 	if err != nil {
 		return buckets.Record{}, err
 	}
-	return buckets.Record{Create: rec.Create, Mod: rec.Mod, Lease: rec.Lease, TTLMillis: rec.TTL, ValueBytes: int(rec.Size), Owned: rec.Owned}, nil
+	return buckets.Record{Create: rec.Create, Mod: rec.Mod, Lease: rec.Lease, TTLMillis: rec.TTL, OwnTTLMillis: rec.OwnTTL, ValueBytes: int(rec.Size), Owned: rec.Owned}, nil
 }
 
 func (k *scannedKey) Select() { k.b.deferred.selected.add(k.item) }

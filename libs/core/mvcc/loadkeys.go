@@ -27,7 +27,7 @@ func loadKey(b *batch, kv *kvpb.KeyValue, sub int64) error {
 	v := b.Versions.One()
 	v.Key, v.TS = kv.Key, b.Src.TS
 	v.Rec = &stored.Record{
-		Mod: kv.ModRevision, Create: kv.CreateRevision, Version: kv.Version, Lease: kv.Lease, TTL: kv.TtlMillis,
+		Mod: kv.ModRevision, Create: kv.CreateRevision, Version: kv.Version, Lease: kv.Lease, TTL: kv.TtlMillis, OwnTTL: kv.OwnTtlMillis,
 		Sub: uint32(sub), Size: uint32(len(kv.Value)), Value: kv.Value, RevMeta: stored.RevisionMetaOf(kv), Owned: kv.BucketOwned,
 	}
 	b.meta.Time = max(b.meta.Time, kv.TimeNanos)
@@ -123,7 +123,7 @@ func loadEvent(b *batch, e *kvpb.Event) error {
 		if err := ensureLease(b, kv.Lease); err != nil {
 			return restore.KeyError(kv, err)
 		}
-		resp, err := b.putOwned(&kvpb.PutRequest{Key: kv.Key, Value: kv.Value, Lease: kv.Lease, TtlMillis: kv.TtlMillis}, nil, kv.BucketOwned)
+		resp, err := b.putOwned(&kvpb.PutRequest{Key: kv.Key, Value: kv.Value, Lease: kv.Lease, TtlMillis: kv.TtlMillis}, nil, ownership{kv.BucketOwned, kv.OwnTtlMillis})
 		if err != nil {
 			return err
 		}

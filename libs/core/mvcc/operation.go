@@ -20,12 +20,17 @@ func (b *batch) CurrentRevision() int64 {
 }
 
 func (b *batch) Put(r *kvpb.PutRequest) (*kvpb.PutResponse, error) {
-	return b.putOwned(r, nil, false)
+	return b.putOwned(r, nil, ownership{})
 }
 
-// putOwned puts a key, if its mod revision is as wanted. If it creates the key, owned says whether it
-// does so through a bucket.
-func (b *batch) putOwned(r *kvpb.PutRequest, ifRevision *int64, owned bool) (*kvpb.PutResponse, error) {
+// ownership is what a put through a bucket adds to a record.
+type ownership struct {
+	owned     bool  // if the put creates the key
+	ttlMillis int64 // see stored.Record.OwnTTL
+}
+
+// putOwned puts a key, if its mod revision is as wanted.
+func (b *batch) putOwned(r *kvpb.PutRequest, ifRevision *int64, o ownership) (*kvpb.PutResponse, error) {
 	prev, exists, err := b.Src.HeadOr(r.Key, r.PrevKv || r.IgnoreValue)
 	if err != nil {
 		return nil, err
@@ -78,9 +83,9 @@ func (b *batch) putOwned(r *kvpb.PutRequest, ifRevision *int64, owned bool) (*kv
 	v.Key, v.TS, v.Rec, v.Adds = r.Key, b.Src.TS, b.Records.One(), adds
 	*v.Rec, v.Replaced = rec, prev.Size
 	if r.BucketOwned {
-		owned = b.m.features.claims(r.Key)
+		o.owned = b.m.features.claims(r.Key)
 	}
-	v.Rec.RevMeta, v.Rec.Owned = b.RevMeta, prev.Owned || owned && !exists
+	v.Rec.RevMeta, v.Rec.OwnTTL, v.Rec.Owned = b.RevMeta, o.ttlMillis, prev.Owned || (o.owned && !exists)
 	b.Write(v, prev.Chunks())
 	resp.Revision, resp.Kv = b.CurrentRevision(), &one.kv
 	rec.Show(&one.kv, r.Key, nil) // without the metadata and the owner, which remembered results would have to keep

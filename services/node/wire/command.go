@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/kvorum/kvorum/internal/core/requesthash"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/command"
@@ -42,7 +43,7 @@ func (r *Request) completeWrite(h headers) error {
 		r.Claim, err = lock.NewClaimWithNote(ask, r.MsgID, r.Principal, c.Note)
 		return err
 	}
-	r.Entry, err = command.Encode(c, r.MsgID, r.Principal)
+	r.Entry, err = requesthash.Encode(c, r.MsgID, r.Principal, r.members)
 	return err
 }
 

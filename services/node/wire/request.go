@@ -45,6 +45,7 @@ type Request struct {
 
 	form       form
 	limits     mvcc.Limits
+	members    *command.Roster
 	replyLimit int // see LimitReply; 0: that of the bus
 	largeLimit int // see AllowLargeReply
 }
@@ -52,7 +53,7 @@ type Request struct {
 // Parse reads a message that came for the operation from a principal. It refuses whatever
 // can be refused without looking at the state.
 func (op *Operation) Parse(m *nats.Msg, principal string) (*Request, error) {
-	return op.parse(m, principal, mvcc.LimitsOf(nil))
+	return op.parse(m, principal, mvcc.LimitsOf(nil), nil)
 }
 
 // ParseWithLimit is Parse on a node with a --max-txn-ops, in a cluster with this roster.
@@ -62,7 +63,7 @@ func (op *Operation) ParseWithLimit(m *nats.Msg, principal string, txnOps int, m
 
 // ParseWithin is Parse on a node with these limits, in a cluster with this roster.
 func (op *Operation) ParseWithin(m *nats.Msg, principal string, limits mvcc.Limits, members *command.Roster) (*Request, error) {
-	r, err := op.parse(m, principal, limits)
+	r, err := op.parse(m, principal, limits, members)
 	if err != nil || r.Command == nil {
 		return r, err
 	}
@@ -92,8 +93,8 @@ func (r *Request) EntryBytesMax() int {
 
 var errUpgradeFirst = api.Errorf(api.KindUnavailable, "a transaction of more than %d operations needs cluster version 2: upgrade all nodes", api.MaxTxnOps)
 
-func (op *Operation) parse(m *nats.Msg, principal string, limits mvcc.Limits) (*Request, error) {
-	r := &Request{Operation: op, Principal: principal, limits: limits}
+func (op *Operation) parse(m *nats.Msg, principal string, limits mvcc.Limits, members *command.Roster) (*Request, error) {
+	r := &Request{Operation: op, Principal: principal, limits: limits, members: members}
 	h, err := op.read(r, m)
 	if err == nil {
 		err = r.complete(m, h)

@@ -8,6 +8,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/core/requesthash"
 	"github.com/kvorum/kvorum/internal/keys/keyspace"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -104,7 +105,11 @@ func (c *Cache) Complete(cmd *command.Command, res *mvcc.Result) {
 	if !res.Duplicate || !res.Omitted {
 		return
 	}
-	if r := c.results[keyOf(cmd, res)]; r != nil && r.response != nil {
+	k := keyOf(cmd, res)
+	if c.results[k] == nil {
+		k.hash = string(requesthash.Other(cmd))
+	}
+	if r := c.results[k]; r != nil && r.response != nil {
 		if whole := res.Response.ProtoReflect().New().Interface(); proto.Unmarshal(r.response, whole) == nil {
 			res.Response, res.Omitted = whole, false
 		}

@@ -21,6 +21,11 @@ func read[Ask, Response proto.Message](query func(*mvcc.Published, Ask) (Respons
 // readAs is read for a query whose answer depends on the principal.
 func readAs[Ask, Response proto.Message](query func(*mvcc.Published, string, Ask) (Response, error)) handler {
 	serve := func(r *request, p *mvcc.Published) (wire.Answer, error) {
+		if !r.Parsed.Serializable {
+			if err := p.CheckRemovals(r.Parsed.Ask); err != nil {
+				return wire.Answer{}, err
+			}
+		}
 		resp, err := query(p, r.Parsed.Principal, r.Parsed.Ask.(Ask))
 		if err != nil {
 			return wire.Answer{}, err

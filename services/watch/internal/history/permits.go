@@ -112,7 +112,7 @@ func (p *permits) ask(ctx context.Context, principal, token string, keys fanout.
 
 // countOf is a read that needs the same permission as the history of a range.
 func countOf(keys fanout.Range) *kvpb.RangeRequest {
-	question := &kvpb.RangeRequest{Key: keys.Key, RangeEnd: keys.End, CountOnly: true}
+	question := &kvpb.RangeRequest{Key: keys.Key, RangeEnd: keys.End, CountOnly: true, KeysOnly: true} // with both, it waits for no bucket's deletion
 	if len(keys.Key) == 0 {
 		question.Key = []byte{0}
 		if len(keys.End) == 0 {

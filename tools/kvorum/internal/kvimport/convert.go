@@ -90,10 +90,10 @@ func (e *entry) ttlMillis(settings *kvpb.BucketSettings, now time.Time) (int64, 
 		return 0, fmt.Errorf("its time to live %q is invalid", header)
 	case settings.GetExpiryMarkerMillis() == 0 && (own > 0 || never && life > 0):
 		return 0, errors.New("it has its own time to live, which requires a bucket with a marker TTL")
+	case never && e.operation() == kvpb.BucketWriteRequest_PUT && settings.GetAllowTtl():
+		return -1, nil
 	case settings.GetExpiryMarkerMillis() == 0:
 		return 0, nil
-	case never && e.operation() == kvpb.BucketWriteRequest_PUT:
-		return -1, nil
 	case own > 0 && (life == 0 || own < life):
 		life = own
 	case life == 0:

@@ -6,6 +6,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/core/capability"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/command"
@@ -23,8 +24,8 @@ type Store interface {
 	feature.Rows
 	// ModRevision returns the mod revision of a key, 0 if it does not exist.
 	ModRevision(key []byte) (int64, error)
-	// Put puts a key. If that creates it, the key is owned by a bucket.
-	Put(*kvpb.PutRequest) error
+	// Put puts a key, with a Record.OwnTTLMillis. If that creates it, the key is owned by a bucket.
+	Put(r *kvpb.PutRequest, ownTTLMillis int64) error
 	// Delete deletes a key, and makes a change even if it does not exist.
 	Delete(key []byte, purged bool) error
 	// Scan calls fn with the live keys of [key, end) in order, until it returns false. Its arguments are
@@ -48,6 +49,7 @@ type Key interface {
 // Record is what buckets need to know of a live key.
 type Record struct {
 	Create, Mod, Lease, TTLMillis int64
+	OwnTTLMillis                  int64 // what its last put has asked for: 0, bucket.NoExpiry or a time to live
 	ValueBytes                    int
 	Owned                         bool // it was created through a bucket
 }
@@ -62,6 +64,7 @@ type Applier struct {
 	store    Store
 	rules    *retention.Applier
 	buckets  Set
+	removals Removals
 	replayed *command.Command // the last command of Replay
 }
 
@@ -69,6 +72,9 @@ type Applier struct {
 func Open(view store.View, s Store, rules *retention.Applier, stepKeys int) (*Applier, error) {
 	all, err := readAll(view)
 	a := &Applier{store: s, rules: rules, StepKeys: stepKeys, buckets: all}
+	for name, b := range all {
+		a.removals = a.removals.with(name, b, rules.Rules())
+	}
 	rules.LoadOwner = a.storeBucket
 	return a, err
 }
@@ -76,11 +82,16 @@ func Open(view store.View, s Store, rules *retention.Applier, stepKeys int) (*Ap
 // Set returns the buckets.
 func (a *Applier) Set() Set { return a.buckets }
 
+// Removals returns the deletions and purges in progress.
+func (a *Applier) Removals() Removals { return a.removals }
+
 // Claims implements feature.Owner. Without a bucket, the key stays an ordinary one: a bucket that is created
 // later adopts it.
 func (a *Applier) Claims(key []byte) bool { return a.buckets.Find(string(api.BucketOf(key))) != nil }
 
 func (a *Applier) version() uint32 { return a.store.Command().Roster.GetVersion() }
+
+func (a *Applier) has(c capability.Capability) bool { return c.In(a.store.Command().Roster) }
 
 // Apply implements feature.Applier.
 func (a *Applier) Apply(c *command.Command) (proto.Message, error) {
@@ -114,7 +125,7 @@ func (a *Applier) setBucket(r *kvpb.BucketSetRequest, id uint64) (*kvpb.BucketRe
 	case (old == nil || old.deleting()) && r.Update:
 		return nil, errNoBucket(r.Name)
 	case old.deleting():
-		return nil, errBeingDeleted
+		return nil, errRemoving(r.Name)
 	case old == nil && len(a.buckets) >= api.MaxBuckets:
 		return nil, api.Errorf(api.KindTooLarge, "there are %d buckets already: delete one first", len(a.buckets))
 	case old == nil:
@@ -126,7 +137,7 @@ func (a *Applier) setBucket(r *kvpb.BucketSetRequest, id uint64) (*kvpb.BucketRe
 		if err := a.changeTTL(old, next.Settings.TtlMillis); err != nil {
 			return nil, err
 		}
-		next.Id, next.CreatedNanos, next.PurgingFrom = old.Id, old.CreatedNanos, old.PurgingFrom
+		next.Id, next.CreatedNanos, next.PurgingFrom, next.Purge = old.Id, old.CreatedNanos, old.PurgingFrom, old.Purge
 	}
 	a.store.Journal(journaled)
 	if err := a.rules.SetRule(api.BucketPrefix(r.Name), true, policy(next.Settings)); err != nil {
@@ -146,6 +157,7 @@ func (a *Applier) storeBucket(next *kvpb.Bucket) error {
 	old := a.buckets[next.Name]
 	a.buckets = maps.Clone(a.buckets)
 	a.buckets[next.Name] = newStored(next)
+	a.removals = a.removals.with(next.Name, a.buckets[next.Name], a.rules.Rules())
 	return a.changeQuota(next.Name, old, next.Settings.MaxBytes)
 }
 
@@ -163,6 +175,7 @@ func (a *Applier) removeBucket(old *stored) error {
 	a.digest(old.Name, nil)
 	a.buckets = maps.Clone(a.buckets)
 	delete(a.buckets, old.Name)
+	a.removals = a.removals.with(old.Name, nil, nil)
 	return cmp.Or(a.changeQuota(old.Name, old, 0), a.rules.SetRule(old.prefix, true, retained.Policy{}))
 }
 

@@ -6,42 +6,64 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/core/capability"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/core/bucket"
 	"github.com/kvorum/kvorum/libs/core/command"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/retained"
 )
 
-// A purge in the background takes effect with its first step, which restarts the bucket's rule so that it hides the
-// purged keys, and stores a cursor in the bucket's row. Ordinary steps, of the client or the leader, then delete
-// the keys and move the cursor.
+// The first step of a purge in the background stores the rest in the bucket's row. Ordinary steps, of the client or the
+// leader, then delete the keys and move its cursor. A bucket has at most one such purge, in one of two forms:
 //
-// In the journal, background marks the first step and the last. A restore that stops between them starts the deletes over.
+//   - PurgingFrom: all entries of a large bucket. The first step restarts the bucket's rule so that it hides them, and
+//     the bucket's own requests need not wait.
+//   - Purge: any other, as the request for its next step.
+//
+// In the journal, background marks the first step, together with bulk, and the last. A restore that stops between them
+// starts the deletes over.
 
-func (b *stored) purging() bool { return len(b.PurgingFrom) > 0 }
+// hiding reports whether the bucket's rule hides the keys of a purge.
+func (b *stored) hiding() bool { return len(b.PurgingFrom) > 0 }
+
+// purgeStep returns the request that continues the bucket's purge in the background, or nil. b may be nil.
+func (b *stored) purgeStep(rules *retained.Rules) *kvpb.BucketPurgeRequest {
+	if b == nil {
+		return nil
+	}
+	if !b.hiding() {
+		return proto.CloneOf(b.Purge)
+	}
+	rule := rules.Find(b.prefix, true)
+	if rule == nil {
+		return nil
+	}
+	return &kvpb.BucketPurgeRequest{Bucket: b.Name, From: b.PurgingFrom, Before: rule.Since.Revision + 1}
+}
 
 // PurgeStep returns the request that continues a purge in the background, or nil if none is in progress.
-func (all Set) PurgeStep(rules *retained.Rules) (step *kvpb.BucketPurgeRequest) {
-	for name, b := range all {
-		if !b.purging() || step != nil && step.Bucket < name {
-			continue
-		}
-		if rule := rules.Find(b.prefix, true); rule != nil {
-			step = &kvpb.BucketPurgeRequest{Bucket: name, From: b.PurgingFrom, Before: rule.Since.Revision + 1}
+func (all Set) PurgeStep(removals Removals, rules *retained.Rules) *kvpb.BucketPurgeRequest {
+	for _, r := range removals {
+		if step := all[r.bucket].purgeStep(rules); step != nil {
+			return step
 		}
 	}
-	return step
+	return nil
 }
 
 // beginBulkPurge does the first step of a bulk purge of all entries. For a small bucket, it does nothing and returns nil.
 func (a *Applier) beginBulkPurge(in *stored, rule *retained.Rule, r *kvpb.BucketPurgeRequest) (resp *kvpb.BucketPurgeResponse, err error) {
 	keys, begun := rule.Keys, proto.CloneOf(r)
-	if in.purging() { // the next rule must hide those keys too
+	if in.hiding() { // the next rule must hide those keys too
 		begun.Background = true
 	} else if r.Background && !a.store.Command().Replayed {
 		keys, err = a.rules.Writer().LiveKeys(rule)
 		begun.Background = keys > int64(BulkFactor*a.StepKeys)
+		if a.has(capability.GuardedRemovals) && a.restarts(rule) {
+			begun.Background = true
+		}
 	}
-	if err != nil || !begun.Background && !a.restarts(rule) {
+	if err != nil || (!begun.Background && !a.restarts(rule)) {
 		return nil, err
 	}
 	resp, err = a.restart(rule, &command.Command{Op: &command.Command_BucketPurge{BucketPurge: begun}})
@@ -51,31 +73,56 @@ func (a *Applier) beginBulkPurge(in *stored, rule *retained.Rule, r *kvpb.Bucket
 	if r.Background {
 		resp.Background, resp.Purged = true, resp.Purged+keys
 	}
-	return resp, cmp.Or(err, a.storePurge(in, []byte(in.prefix)))
+	return resp, cmp.Or(err, a.storePurge(in, []byte(in.prefix), nil))
 }
 
-// advancePurge moves the cursor past the keys of a step, if that has left no hidden ones. It reports whether the purge
-// has ended. That takes a step without deletes, because the rule records those after the command.
-func (a *Applier) advancePurge(in *stored, rule *retained.Rule, r *kvpb.BucketPurgeRequest, step *kvpb.BucketPurgeResponse) (ended bool, err error) {
+// purgeToStore returns what the bucket's row gets if a step turns out to be the first of several, or nil.
+func (a *Applier) purgeToStore(r *kvpb.BucketPurgeRequest) *kvpb.BucketPurgeRequest {
+	now := a.store.Command()
+	whole := r.Keep == 0 && len(r.From) == 0 && len(r.To) == 0
+	if now.Replayed {
+		whole = r.Bulk
+	} else if !a.has(capability.GuardedRemovals) {
+		return nil
+	}
+	if !r.Background || !whole {
+		return nil
+	}
+	filter := bucket.NewFilter(r.Bucket, r.Filter)
+	if len(filter.End) == 0 { // one key
+		return nil
+	}
+	before := min(cmp.Or(r.Before, now.Revision+1), now.Revision+1)
+	return &kvpb.BucketPurgeRequest{Bucket: r.Bucket, Filter: r.Filter, From: filter.Key, Before: before}
+}
+
+// advancePurge moves the cursor past the keys of a step, if that has left none of the purge's. It reports whether the purge
+// has ended. If the rule hides keys, that takes a step without deletes, because the rule records those after the command.
+func (a *Applier) advancePurge(in *stored, rule *retained.Rule, purge, r *kvpb.BucketPurgeRequest, step *kvpb.BucketPurgeResponse) (ended bool, err error) {
 	switch {
 	case a.store.Command().Replayed:
 		ended = r.Background
-	case !unfiltered(r), r.Before > 0 && r.Before <= rule.Since.Revision, bytes.Compare(r.From, in.PurgingFrom) > 0:
-	case bytes.Compare(step.Next, in.PurgingFrom) > 0:
-		return false, a.storePurge(in, step.Next)
+	case !continues(r, purge):
+	case bytes.Compare(step.Next, purge.From) <= 0:
+		ended = step.Next == nil && (step.Purged == 0 || !in.hiding())
+	case in.hiding():
+		return false, a.storePurge(in, step.Next, nil)
 	default:
-		ended = step.Next == nil && step.Purged == 0
+		purge.From = step.Next
+		return false, a.storePurge(in, nil, purge)
 	}
 	if !ended {
 		return false, nil
 	}
-	a.rules.Writer().EndPurge(rule)
-	return true, a.storePurge(in, nil)
+	if in.hiding() {
+		a.rules.Writer().EndPurge(rule)
+	}
+	return true, a.storePurge(in, nil, nil)
 }
 
-// storePurge records the key at which a purge continues, or nil.
-func (a *Applier) storePurge(in *stored, cursor []byte) error {
+// storePurge records a purge in one of its forms, or its end.
+func (a *Applier) storePurge(in *stored, hiddenFrom []byte, purge *kvpb.BucketPurgeRequest) error {
 	next := proto.CloneOf(in.Bucket)
-	next.PurgingFrom = cursor
+	next.PurgingFrom, next.Purge = hiddenFrom, proto.CloneOf(purge)
 	return a.storeBucket(next)
 }

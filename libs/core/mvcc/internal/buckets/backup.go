@@ -3,6 +3,8 @@ package buckets
 import (
 	"errors"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/bucket"
@@ -36,6 +38,15 @@ func (Owner) Verify(r *kvpb.BackupRule) error {
 	}
 	if e := bucket.Check(&kvpb.BucketPurgeRequest{Bucket: b.Name, From: b.PurgingFrom}); e != nil {
 		return e
+	}
+	if b.Purge != nil {
+		if e := bucket.Check(b.Purge); e != nil {
+			return e
+		}
+		stored := &kvpb.BucketPurgeRequest{Bucket: b.Name, Filter: b.Purge.Filter, From: b.Purge.From, Before: max(1, b.Purge.Before)}
+		if !proto.Equal(b.Purge, stored) || len(b.PurgingFrom)+len(b.DeletingFrom) > 0 {
+			return errors.New("its bucket has an invalid purge")
+		}
 	}
 	if !r.Bucket || string(r.Prefix) != api.BucketPrefix(b.Name) || b.Settings == nil || b.State != nil || retention.LoadedRule(r).Policy != policy(b.Settings) {
 		return errors.New("it does not match its bucket")

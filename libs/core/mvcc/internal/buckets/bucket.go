@@ -24,7 +24,7 @@ var Feature = feature.Definition{
 	Owns:       func(c *command.Command) bool { return c.BucketRequest() != nil },
 	Check:      func(c *command.Command) *api.Error { return bucket.Check(c.BucketRequest()) },
 	Replayable: func(c *command.Command) bool { return c.GetBucketWrite() == nil },
-	Temporary:  func(err error) bool { return err == errBeingDeleted },
+	Temporary:  isRemoving,
 	Purges:     purgedBy,
 }
 

@@ -29,7 +29,7 @@ func (s testKeys) ModRevision(key []byte) (int64, error) {
 	return cmp.Or(s.Keys[string(key)], &feature.Record{}).Mod, nil
 }
 
-func (s testKeys) Put(r *kvpb.PutRequest) error {
+func (s testKeys) Put(r *kvpb.PutRequest, _ int64) error {
 	s.Set(r.Key, append([]byte{}, r.Value...))
 	return nil
 }

@@ -12,7 +12,7 @@ import (
 // large bucket only restarts the rule: sweeps delete its old rows later, and the new rule has no rows for the
 // keys that it has yet to adopt. The further steps delete runs of adjacent keys as ranges.
 //
-// In the journal, bulk marks only the step that has restarted the rule.
+// In the journal, bulk marks only the step that has restarted the rule, or has stored a purge.
 
 // BulkFactor is how many times as many keys a bulk step may delete. A backup has all events of a revision in one page.
 const BulkFactor = 16

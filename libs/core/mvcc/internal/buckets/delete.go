@@ -6,16 +6,12 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/bucket"
 	"github.com/kvorum/kvorum/libs/core/command"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/retained"
 	"github.com/kvorum/kvorum/libs/core/roster"
 )
-
-// errBeingDeleted is not remembered with a message id, so that a retry can succeed.
-var errBeingDeleted = api.Errorf(api.KindUnavailable, "the keys of a deleted bucket with that name are still being removed: try again")
 
 // cursor is the key at which the bucket's deletion continues, or nil.
 func (b *stored) cursor() []byte {
@@ -83,7 +79,7 @@ func (a *Applier) deleteBucket(r *kvpb.BucketDeleteRequest) (*kvpb.BucketPurgeRe
 // storeDeletion records the key at which a bucket's deletion continues.
 func (a *Applier) storeDeletion(in *stored, cursor []byte) error {
 	next := proto.CloneOf(in.Bucket)
-	next.DeletingFrom, next.PurgingFrom = cursor, nil
+	next.DeletingFrom, next.PurgingFrom, next.Purge = cursor, nil, nil
 	return a.storeBucket(next)
 }
 

@@ -28,6 +28,10 @@ func (a *Applier) purgeBucket(r *kvpb.BucketPurgeRequest) (*kvpb.BucketPurgeResp
 			return resp, err
 		}
 	}
+	running, begun := in.purgeStep(a.rules.Rules()), a.purgeToStore(r)
+	if running != nil && begun != nil && !a.store.Command().Replayed {
+		return nil, errRemoving(in.Name)
+	}
 	filter, from, end := purgeRange(r)
 	if len(r.To) > 0 && bytes.Compare(r.To, end) < 0 {
 		end = r.To
@@ -48,16 +52,26 @@ func (a *Applier) purgeBucket(r *kvpb.BucketPurgeRequest) (*kvpb.BucketPurgeResp
 	if r.Keep == 0 && !deleted && err == nil {
 		err = a.deleteOwned(rule, from, end, drop, resp)
 	}
-	ended := false
-	if err == nil && in.purging() {
-		ended, err = a.advancePurge(in, rule, r, resp)
+	began, ended := false, false
+	switch {
+	case err != nil:
+	case begun != nil && a.store.Command().Replayed:
+		err = a.storePurge(in, nil, begun)
+	case begun != nil && resp.Next != nil:
+		begun.From = resp.Next
+		began, err = true, a.storePurge(in, nil, begun)
+	case running != nil:
+		ended, err = a.advancePurge(in, rule, running, r, resp)
 	}
 	// Even a step that found nothing is recorded: a restore may have versions that a sweep had removed here.
 	old := a.version() < roster.Version4
 	resp.Revision = a.store.Command().CurrentRevision()
 	if resp.Purged > 0 || !old {
 		done := proto.CloneOf(r)
-		done.Bulk, done.Background = false, ended
+		done.Bulk, done.Background = began, began || ended
+		if began {
+			done.Before = begun.Before
+		}
 		if old { // see correctPurge
 			stop = resp.Next
 		}
@@ -109,13 +123,12 @@ func (a *Applier) deleteOwned(rule *retained.Rule, from, end []byte, drop retain
 
 // purgesAll reports whether a request begins a purge of all entries.
 func purgesAll(r *kvpb.BucketPurgeRequest) bool {
-	return unfiltered(r) && r.Before == 0 && len(r.From) == 0
+	return allKeys(r) && r.Keep == 0 && r.Before == 0 && len(r.From) == 0 && len(r.To) == 0
 }
 
-// unfiltered reports whether only From and Before limit a purge.
-func unfiltered(r *kvpb.BucketPurgeRequest) bool {
-	allKeys := len(r.Filter) == 0 || string(r.Filter) == api.BucketPrefix(r.Bucket)+">"
-	return allKeys && r.Keep == 0 && len(r.To) == 0
+// allKeys reports whether the filter of a purge is the whole bucket.
+func allKeys(r *kvpb.BucketPurgeRequest) bool {
+	return len(r.Filter) == 0 || string(r.Filter) == api.BucketPrefix(r.Bucket)+">"
 }
 
 // purgeRange returns the filter of a purge and the range of its keys, from r.From on.

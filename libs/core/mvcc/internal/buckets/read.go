@@ -116,9 +116,13 @@ func (s *Snapshot) Get(principal string, r *kvpb.BucketGetRequest) (*kvpb.Bucket
 	}
 	resp := &kvpb.BucketGetResponse{Revision: s.Revision}
 	v, err := b.find(principal, r)
-	if err == nil && v != nil {
-		resp.Entry, err = b.entry(v, true)
+	if err != nil || v == nil {
+		return resp, err
 	}
+	if err := b.checkEntry(v.Key, v.Mod); err != nil {
+		return nil, err
+	}
+	resp.Entry, err = b.entry(v, true)
 	return resp, err
 }
 
@@ -146,6 +150,9 @@ func (b *reader) find(principal string, r *kvpb.BucketGetRequest) (*retained.Ver
 func (s *Snapshot) Entries(r *kvpb.BucketEntriesRequest) (*kvpb.BucketEntriesResponse, error) {
 	b, err := s.reader(r.Bucket)
 	if err != nil {
+		return nil, err
+	}
+	if err := b.checkFilters(r.Filters); err != nil {
 		return nil, err
 	}
 	resp := &kvpb.BucketEntriesResponse{Revision: cmp.Or(r.Revision, s.Revision), BucketId: b.Id}

@@ -2,6 +2,7 @@ package buckets
 
 import (
 	"bytes"
+	"cmp"
 
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/core/bucket"
@@ -38,7 +39,7 @@ func (a *Applier) changeTTL(in *stored, millis int64) error {
 	from, end := bucket.Range(in.Name)
 	err := a.store.Scan(from, end, func(key []byte, k Key) (bool, error) {
 		rec, err := k.Record()
-		if next := followingTTL(rec.TTLMillis, old, millis); rec.Owned && rec.Lease == 0 && next != rec.TTLMillis {
+		if next := followingTTL(rec, old, millis); rec.Owned && rec.Lease == 0 && next != rec.TTLMillis {
 			changes, size = append(changes, TTL{bytes.Clone(key), next}), size+len(key)+rec.ValueBytes
 		}
 		keys++
@@ -54,11 +55,23 @@ func (a *Applier) changeTTL(in *stored, millis int64) error {
 	return a.store.SetTTLs(changes)
 }
 
-// followingTTL is the time to live of a key after that of its bucket has changed. A key with another one
-// than the bucket's keeps it, up to the new one.
-func followingTTL(key, old, next int64) int64 {
-	if key == old || next > 0 && key > next {
+// followingTTL is the time to live of a key after that of its bucket has changed.
+func followingTTL(key Record, old, next int64) int64 {
+	switch {
+	case key.OwnTTLMillis != 0:
+		return cappedTTL(key.OwnTTLMillis, next)
+	case key.TTLMillis == old:
 		return next
+	case key.TTLMillis == 0:
+		return 0
 	}
-	return key
+	return cappedTTL(key.TTLMillis, next) // it was put through another API, or without capability.OwnTTL
+}
+
+// cappedTTL is the time to live of an entry that has its own. The result and the bucket's are 0 for none.
+func cappedTTL(own, ofBucket int64) int64 {
+	if own == bucket.NoExpiry {
+		return 0
+	}
+	return min(own, cmp.Or(ofBucket, own))
 }

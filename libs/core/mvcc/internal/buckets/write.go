@@ -1,9 +1,9 @@
 package buckets
 
 import (
+	"github.com/kvorum/kvorum/internal/core/capability"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/core/bucket"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/retained"
 )
 
@@ -21,7 +21,11 @@ func (a *Applier) writeEntry(r *kvpb.BucketWriteRequest) (*kvpb.BucketWriteRespo
 		return nil, err
 	}
 	if r.Operation == kvpb.BucketWriteRequest_PUT {
-		err = a.store.Put(&kvpb.PutRequest{Key: r.Key, Value: r.Value, TtlMillis: ttl})
+		var own int64
+		if a.has(capability.OwnTTL) {
+			own = r.TtlMillis
+		}
+		err = a.store.Put(&kvpb.PutRequest{Key: r.Key, Value: r.Value, TtlMillis: ttl}, own)
 	} else {
 		a.rules.Marking = retained.Marking{TTLMillis: ttl}
 		err = a.store.Delete(r.Key, r.Operation == kvpb.BucketWriteRequest_PURGE)
@@ -42,12 +46,8 @@ func (b *stored) admit(r *kvpb.BucketWriteRequest) (ttlMillis int64, err error) 
 		return 0, nil
 	case !s.AllowTtl:
 		return 0, api.Errorf(api.KindBadRequest, "the bucket %q does not allow a time to live per key", b.Name)
-	case r.TtlMillis == bucket.NoExpiry:
-		return 0, nil
-	case s.TtlMillis > 0:
-		return min(r.TtlMillis, s.TtlMillis), nil
 	}
-	return r.TtlMillis, nil
+	return cappedTTL(r.TtlMillis, s.TtlMillis), nil
 }
 
 // expectEntry fails unless the last entry of a key has the given revision.
@@ -56,7 +56,7 @@ func (a *Applier) expectEntry(in *stored, key []byte, want int64) error {
 	if err != nil {
 		return err
 	}
-	if last == 0 || in.purging() {
+	if last == 0 || in.hiding() {
 		rule, err := in.rule(a.rules.Rules())
 		if err != nil {
 			return err
@@ -74,6 +74,9 @@ func (a *Applier) expectEntry(in *stored, key []byte, want int64) error {
 		if marker != nil && (!in.hides(marker) || marker.Mod == want) {
 			last = marker.Mod
 		}
+	}
+	if err := in.checkEntry(key, last); err != nil {
+		return err
 	}
 	if last == want {
 		return nil

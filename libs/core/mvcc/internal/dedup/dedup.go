@@ -1,11 +1,11 @@
 package dedup
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"hash/maphash"
 
+	"github.com/kvorum/kvorum/internal/core/requesthash"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/core/auth"
 	"github.com/kvorum/kvorum/libs/core/command"
@@ -177,7 +177,7 @@ func (d *Window) Recall(view store.View, hash uint64, c *command.Command, users 
 	if !found {
 		return Reply{}, false, err
 	}
-	if !bytes.Equal(s.hash, c.RequestHash) {
+	if !requesthash.Matches(s.hash, c) {
 		e := api.Errorf(api.KindBadRequest, "the message id %q was used for another request: use a new one for each request", c.MsgId)
 		return Reply{Err: e}, true, nil
 	}

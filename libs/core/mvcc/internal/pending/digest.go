@@ -5,6 +5,8 @@ import (
 	"encoding/binary"
 	"hash"
 
+	"github.com/cespare/xxhash/v2"
+
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/stored"
 )
 
@@ -19,6 +21,7 @@ import (
 //	'P' | length 4 | key | create 8 | version 8 | lease 8 | length 4 | value
 //	'T' | ttl 8 | as 'P'                           the put of a key with a time to live
 //	'O' | as 'P' or 'T'                            the put of a key that was created through a bucket
+//	'o' | own ttl 8 | as 'O', 'P' or 'T'           a put that has asked its bucket for a time to live
 //	'E', 'N'                                       see stored.ElapsedKey
 //	'F'                                            see package dedup
 //	'B', 'H', 'U'                                  see packages buckets, retention and journal
@@ -35,6 +38,7 @@ import (
 //	'K' | mod 8 | as 'P' or 'T'                    a key of a backup, or one with a new time to live
 //	'I' | number 8 | oldest 8 | revision 8 | outcome 1 | 3 x (length 4 | bytes)
 //
+// With FastValues, the 8 bytes of its xxHash take the place of a long value: replicas diverge by accident, not by design.
 // With deferred deletes, the effects of features precede each part of the changes, and not 'R'.
 //
 // Results and the bytes that package store sees are not hashed. But the size of a
@@ -43,12 +47,17 @@ import (
 // same in all programs that support a cluster version. Errors of Check are not
 // remembered, and their texts may change.
 type Digest struct {
+	FastValues bool
+
 	h   hash.Hash
 	buf []byte
 }
 
 // digestBufBytes is how much is gathered before it is hashed.
 const digestBufBytes = 4 << 10
+
+// longValueBytes is the size from which a value is long.
+const longValueBytes = 1024
 
 // NewDigest returns a digest that is ready for Begin.
 func NewDigest() Digest { return Digest{h: sha256.New()} }
@@ -136,6 +145,9 @@ func (d *Digest) Changes(changes []*Version) {
 }
 
 func (d *Digest) put(v *Version) {
+	if v.Rec.OwnTTL != 0 {
+		d.Tagged('o', v.Rec.OwnTTL)
+	}
 	if v.Rec.Owned {
 		d.buf = append(d.buf, 'O')
 	}
@@ -146,7 +158,12 @@ func (d *Digest) put(v *Version) {
 	d.buf = append(d.buf, 'P')
 	d.Bytes(v.Key)
 	d.Words(uint64(v.Rec.Create), uint64(v.Rec.Version), uint64(v.Rec.Lease))
-	d.Bytes(v.Rec.Value)
+	if !d.FastValues || len(v.Rec.Value) < longValueBytes {
+		d.Bytes(v.Rec.Value)
+		return
+	}
+	d.buf = binary.BigEndian.AppendUint32(d.buf, uint32(len(v.Rec.Value)))
+	d.Words(xxhash.Sum64(v.Rec.Value))
 }
 
 // Loaded is of a key that was put elsewhere.

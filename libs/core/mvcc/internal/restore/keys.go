@@ -81,6 +81,9 @@ func (r *Restore) events(events []*kvpb.Event, markings map[int64]retained.Marki
 
 // checkPut refuses a key that no put could have written.
 func (r *Restore) checkPut(kv *kvpb.KeyValue) error {
+	if own := kv.OwnTtlMillis; own < bucket.NoExpiry || own > api.MaxLeaseMillis {
+		return fmt.Errorf("its own time to live of %d ms is out of range", own)
+	}
 	put := r.put.GetPut()
 	put.Key, put.Value, put.Lease, put.TtlMillis = kv.Key, kv.Value, kv.Lease, kv.TtlMillis
 	return r.rules.Check(r.put)

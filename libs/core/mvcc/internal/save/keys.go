@@ -44,6 +44,7 @@ const (
 	fieldAuthor
 	fieldNote
 	fieldBucketOwned
+	fieldOwnTTL
 
 	fieldKvs = 6
 )
@@ -63,6 +64,9 @@ func (w *writer) key(kv *kvpb.KeyValue) {
 	}
 	if kv.BucketOwned {
 		b = protowire.AppendVarint(protowire.AppendTag(b, fieldBucketOwned, protowire.VarintType), 1)
+	}
+	if kv.OwnTtlMillis != 0 {
+		b = protowire.AppendVarint(protowire.AppendTag(b, fieldOwnTTL, protowire.VarintType), uint64(kv.OwnTtlMillis))
 	}
 	b = protowire.AppendVarint(protowire.AppendTag(b, fieldValue, protowire.BytesType), uint64(len(kv.Value)))
 	w.scratch = b

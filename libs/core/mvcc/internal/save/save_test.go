@@ -35,7 +35,7 @@ func FuzzNext(f *testing.F) {
 func TestKeysAreProtobuf(t *testing.T) {
 	want := &kvpb.BackupPage{Kvs: []*kvpb.KeyValue{{Key: []byte("empty")}, {
 		Key: []byte("k"), Value: []byte("v"), CreateRevision: 1, ModRevision: 2, Version: 3, Lease: -4, TtlMillis: 5,
-		TimeNanos: 6, Author: "a", Note: "n", BucketOwned: true,
+		TimeNanos: 6, Author: "a", Note: "n", BucketOwned: true, OwnTtlMillis: -1,
 	}}}
 	w, got := writer{}, &kvpb.BackupPage{}
 	for _, kv := range want.Kvs {

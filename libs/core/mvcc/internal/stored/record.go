@@ -13,7 +13,7 @@ import (
 // Record is the state of one key.
 //
 //	crc32c 4 | format 1 | mod 8 | create 8 | version 8 | lease 8 | sub 4 | size 4 |
-//	[flags 1] | [ttl 8] | [metadata] | [crc32c 4] | value
+//	[flags 1] | [ttl 8] | [own ttl 8] | [metadata] | [crc32c 4] | value
 //
 // Format 1 has none of the optional fields, and format 2 the time to live. Format 3 has
 // flags, which say what follows; it is used only if the others do not suffice.
@@ -30,6 +30,7 @@ type Record struct {
 	Sub                         uint32       // place of the put inside its revision
 	Size                        uint32       // bytes of the value
 	TTL                         int64        // the key's own, in milliseconds; 0 for none
+	OwnTTL                      int64        // see kvpb.KeyValue.OwnTtlMillis; pending.Source.Head may leave it out
 	Value                       []byte       // nil where it is in chunks that were not read
 	Owned                       bool         // the key was created through a bucket
 	HeadSum                     bool         // it has the second checksum; pending.Source.Head may leave that out
@@ -45,7 +46,7 @@ const (
 	recordTTLBytes    = 8
 	ChunkHeaderBytes  = 4 + 8
 	ChunkBytes        = 512 << 10
-	// RecordHeadBytes bounds what precedes the value. Longer inline values get the second checksum.
+	// RecordHeadBytes bounds what precedes the value, but for OwnTTL. Longer inline values get the second checksum.
 	RecordHeadBytes = recordHeaderBytes + 1 + recordTTLBytes + RevisionMetaFixedBytes + api.MaxUserNameBytes + api.MaxNoteBytes + 4
 )
 
@@ -55,12 +56,14 @@ const (
 	recordHasRevisionMeta
 	recordOwned
 	recordHasHeadSum
+	recordHasOwnTTL
 
 	recordKnownFlags = 1<<iota - 1
 )
 
 func (r *Record) flags() byte {
-	return Bit(r.TTL > 0)*recordHasTTL | Bit(r.RevMeta.Time != 0)*recordHasRevisionMeta | Bit(r.Owned)*recordOwned | Bit(r.HeadSum)*recordHasHeadSum
+	return Bit(r.TTL > 0)*recordHasTTL | Bit(r.RevMeta.Time != 0)*recordHasRevisionMeta | Bit(r.Owned)*recordOwned |
+		Bit(r.HeadSum)*recordHasHeadSum | Bit(r.OwnTTL != 0)*recordHasOwnTTL
 }
 
 // Chunks is how many chunks the value takes; 0 where it is inline.
@@ -74,9 +77,7 @@ func (r *Record) Chunks() int {
 // EncodedBytes bounds the size of what AppendRecord appends.
 func (r *Record) EncodedBytes() int {
 	n := recordHeaderBytes + 1 + RevisionMetaFixedBytes + r.RevMeta.TextBytes() + 4*int(Bit(r.HeadSum))
-	if r.TTL > 0 {
-		n += recordTTLBytes
-	}
+	n += recordTTLBytes * int(Bit(r.TTL > 0)+Bit(r.OwnTTL != 0))
 	if r.Chunks() == 0 {
 		n += len(r.Value)
 	}
@@ -102,6 +103,9 @@ func AppendRecord(b, key []byte, r *Record) []byte {
 	}
 	if flags&recordHasTTL != 0 {
 		b = binary.BigEndian.AppendUint64(b, uint64(r.TTL))
+	}
+	if flags&recordHasOwnTTL != 0 {
+		b = binary.BigEndian.AppendUint64(b, uint64(r.OwnTTL))
 	}
 	if flags&recordHasRevisionMeta != 0 {
 		b = AppendRevisionMeta(b, &r.RevMeta)
@@ -187,6 +191,12 @@ func cutRecord(key, b []byte) (_ Record, inline []byte, _ error) {
 		}
 		r.TTL, inline = int64(binary.BigEndian.Uint64(inline)), inline[recordTTLBytes:]
 	}
+	if flags&recordHasOwnTTL != 0 {
+		if len(inline) < recordTTLBytes || binary.BigEndian.Uint64(inline) == 0 {
+			return Record{}, nil, fmt.Errorf("%w: record of key %q lacks its own time to live", store.ErrCorrupt, key)
+		}
+		r.OwnTTL, inline = int64(binary.BigEndian.Uint64(inline)), inline[recordTTLBytes:]
+	}
 	if flags&recordHasRevisionMeta != 0 {
 		var ok bool
 		if r.RevMeta, inline, ok = CutRevisionMeta(inline); !ok || r.RevMeta.Time <= 0 {
@@ -231,7 +241,7 @@ func (r *Record) KeyValue(key, value []byte) *kvpb.KeyValue {
 func (r *Record) Show(kv *kvpb.KeyValue, key, value []byte) {
 	kv.Key, kv.Value = key, value
 	kv.CreateRevision, kv.ModRevision, kv.Version, kv.Lease, kv.TtlMillis = r.Create, r.Mod, r.Version, r.Lease, r.TTL
-	kv.BucketOwned = r.Owned
+	kv.BucketOwned, kv.OwnTtlMillis = r.Owned, r.OwnTTL
 	r.RevMeta.Show(kv)
 }
 

@@ -1,0 +1,20 @@
+// Package capability names what a cluster version enables, from version 9 on.
+package capability
+
+import "github.com/kvorum/kvorum/libs/core/command"
+
+// Capability changes what commands do, store or hash. Its value is the cluster version that enables it.
+type Capability uint32
+
+const (
+	// GuardedRemovals refuses the commands that depend on a key which a bucket's deletion or purge has yet to remove,
+	// and stores a purge of several steps, so that the leader finishes it.
+	GuardedRemovals Capability = 9
+	// OwnTTL stores the time to live that a write to a bucket has asked for.
+	OwnTTL Capability = 9
+	// FastHashes hashes long requests and values with xxHash instead of SHA-256.
+	FastHashes Capability = 9
+)
+
+// In reports whether a cluster has the capability.
+func (c Capability) In(members *command.Roster) bool { return members.GetVersion() >= uint32(c) }
