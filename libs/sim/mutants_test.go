@@ -59,6 +59,7 @@ var catches = []catch{
 	{mutant.SkipCompactedDeletes, watches, `tells |watches: `, 20},
 	{mutant.ExpireAnyGeneration, leases, `expired \d+ ms before`, 20},
 	{mutant.FenceIgnored, leases, `a write with fence`, 10},
+	{mutant.RemovalUnguarded, buckets, `after a deletion or purge had begun`, 5},
 	{mutant.HotKeepsDeleted, compactions, `another state|not deterministic|live key .* is missing`, 20},
 
 	{mutant.LeaseClockRuns, leases, `expired`, 10},
@@ -318,4 +319,9 @@ func kind(err error) string {
 	_, line, _ = strings.Cut(line, "ms: ")
 	line = regexp.MustCompile(`"[^"]*"`).ReplaceAllString(line, "K")
 	return regexp.MustCompile(`\d+`).ReplaceAllString(line, "N")
+}
+
+func buckets(o *sim.Options) {
+	lateRequests(o)
+	o.Buckets = 1
 }

@@ -30,6 +30,40 @@ func (d *differential) messageIDs() {
 	})
 }
 
+// A key that never expires stays when its bucket gets a time to live.
+func (d *differential) neverExpires() {
+	d.both("a key with Nats-TTL: never", func(s *side) string {
+		config := jetstream.StreamConfig{Name: "KV_" + s.name, Subjects: []string{"$KV." + s.name + ".>"}, MaxMsgsPerSubject: 1, AllowMsgTTL: true}
+		stream := must.Get(s.js.CreateStream(s.ctx, config))
+		must.Get(s.js.PublishMsg(s.ctx, message("$KV."+s.name+".never", "", "Nats-TTL", "never")))
+		config.MaxAge = time.Second
+		must.Get(s.js.UpdateStream(s.ctx, config))
+		for range 2 { // a timer that the update has started ends before the second key's
+			must.Get(s.js.Publish(s.ctx, "$KV."+s.name+".plain", nil))
+			waittest.Until(d.t, "the expiry", func() bool { return must.Err(stream.GetLastMsgForSubject(s.ctx, "$KV."+s.name+".plain")) != nil })
+		}
+		return s.failure(must.Err(stream.GetLastMsgForSubject(s.ctx, "$KV."+s.name+".never")))
+	})
+}
+
+// The writes of a connection keep their order with and without a reply subject.
+func (d *differential) plainOrder() {
+	d.both("plain and other puts", func(s *side) string {
+		kv, nc, subject := must.Get(s.js.CreateKeyValue(s.ctx, d.bucket)), s.js.Conn(), "$KV."+s.name+"."
+		for range 2000 {
+			must.OK(d.t, nc.Publish(subject+"a", []byte("early")))
+		}
+		must.Get(kv.PutString(s.ctx, "a", "final"))
+		for range 500 {
+			must.Get(s.js.PublishAsync(subject+"b", []byte("early")))
+		}
+		must.OK(d.t, nc.Publish(subject+"b", []byte("final")))
+		<-s.js.PublishAsyncComplete()
+		must.Get(kv.Put(s.ctx, "c", nil))
+		return describe(must.Get(kv.Get(s.ctx, "a"))) + describe(must.Get(kv.Get(s.ctx, "b")))
+	})
+}
+
 // The bucket is large enough for bulk steps.
 func (d *differential) largeBucket() {
 	for _, empty := range []string{"PURGE", "DELETE"} {

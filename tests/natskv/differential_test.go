@@ -49,7 +49,7 @@ func TestSameAsJetStream(t *testing.T) {
 		"concurrent": (*differential).concurrently, "backlog": (*differential).backlog, "overwritten": (*differential).overwrittenUnacknowledged,
 		"purged-backlog": (*differential).purgedBacklog, "removed-no-wait": (*differential).removedWithoutWaiting,
 		"wildcard-purge": (*differential).wildcardPurge, "headers": (*differential).informativeHeaders, "info-fields": (*differential).infoFields,
-		"message-ids": (*differential).messageIDs,
+		"message-ids": (*differential).messageIDs, "never": (*differential).neverExpires, "plain-order": (*differential).plainOrder,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -18,9 +18,13 @@ import (
 
 // randomBucket has a bucket a with histories, markers, timers and a few adopted keys.
 func randomBucket(t *testing.T, seed uint64) *bucketMachine {
+	return randomBucketAt(t, seed, roster.Version)
+}
+
+func randomBucketAt(t *testing.T, seed uint64, version uint32) *bucketMachine {
 	l := smallSteps()
 	l.large.partChanges, l.spillBytes = 5, 200
-	r, b := rand.New(rand.NewPCG(seed, 1)), newBucketMachine(t, l)
+	r, b := rand.New(rand.NewPCG(seed, 1)), newBucketMachineAt(t, l, version)
 	b.run(fmt.Sprintf(`bucket_set {name: "a" settings {history: %d allow_ttl: true max_bytes: 100000}}`, 1+seed%3), `retain {prefix: "/a/01" versions: 2}`)
 	for range seed % 3 {
 		adopted := fmt.Sprintf(`put {key: "/a/%03dx"}`, r.IntN(150))
@@ -77,7 +81,7 @@ func TestBulkSteps(t *testing.T) {
 func TestBulkStepsAreStable(t *testing.T) {
 	sum := sha256.New()
 	for seed := range uint64(12) {
-		b, next := randomBucket(t, seed), []byte(nil)
+		b, next := randomBucketAt(t, seed, roster.Version8), []byte(nil)
 		request := []string{`bucket_delete`, `bucket_purge`}[seed%2]
 		for step := 0; step == 0 || len(next) > 0; step++ {
 			msg, _ := b.must(bucketCommand(t, fmt.Sprintf(`%s {bucket: "a" from: %q bulk: %t}`, request, next, step%4 != 3)))

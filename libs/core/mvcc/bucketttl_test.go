@@ -9,6 +9,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/command"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/stored"
+	"github.com/kvorum/kvorum/libs/core/roster"
 	"github.com/kvorum/kvorum/libs/core/store/memstore"
 )
 
@@ -42,8 +43,8 @@ func TestBucketTTLChanges(t *testing.T) {
 		{`tick {elapsed_millis: 2};` + set(9000), "adopted 0@0 0, k 9000@2 524289, own 7000@1 0"},
 		{`bucket_write {key: "/a/never" ttl_millis: -1}; tick {elapsed_millis: 3};` + set(8000), "adopted 0@0 0, k 8000@2 524289, never 0@0 0, own 7000@1 0"},
 		{set(5000), "adopted 0@0 0, k 5000@2 524289, never 0@0 0, own 5000@1 0"},
-		{set(0), "adopted 0@0 0, k 0@0 524289, never 0@0 0, own 0@0 0"},
-		{set(6000), "adopted 0@0 0, k 6000@3 524289, never 6000@3 0, own 6000@3 0"},
+		{set(0), "adopted 0@0 0, k 0@0 524289, never 0@0 0, own 7000@1 0"},
+		{set(6000), "adopted 0@0 0, k 6000@3 524289, never 0@0 0, own 6000@1 0"},
 	} {
 		for text := range strings.SplitSeq(step.commands, ";") {
 			if _, events := b.must(bucketCommand(t, text)); len(events) > 0 && strings.Contains(text, "bucket_set") {
@@ -68,12 +69,29 @@ func TestBucketTTLChanges(t *testing.T) {
 	entry, err := journalEntry(b.m.Published(), base.NextEntry)
 	must(t, err)
 	restored := load(t, defaultLimits, []*kvpb.BackupPage{base, entry}, 1).Published()
-	if got, want := ttls(t, restored), "adopted 0@0 0, k 4000@0 524289, never 4000@0 0, own 4000@0 0"; got != want {
+	if got, want := ttls(t, restored), "adopted 0@0 0, k 4000@0 524289, never 0@0 0, own 4000@0 0"; got != want {
 		t.Errorf("restored: %s, want %s", got, want)
 	}
 	expire := &command.Expire{Keys: []*command.ExpireKey{{Key: []byte("/a/k"), ModRevision: 3}}}
 	if _, events := b.must(&command.Command{Op: &command.Command_Expire{Expire: expire}}); len(events) != 1 {
 		t.Errorf("the expiry has the events %v", events)
+	}
+}
+
+// Keys that were put in cluster version 8 have no record of their own time to live, and later ones keep it in backups.
+func TestOwnTTLAcrossAnUpgradeAndARestore(t *testing.T) {
+	b := newBucketMachineAt(t, defaultLimits, roster.Version8)
+	b.run(`bucket_set {name: "a" settings {allow_ttl: true}}`, `bucket_write {key: "/a/old" ttl_millis: -1}`)
+	b.raiseTo(roster.Version)
+	b.run(`bucket_write {key: "/a/base" ttl_millis: -1}`)
+	base := b.backup()
+	b.run(`bucket_write {key: "/a/event" ttl_millis: -1}`, `bucket_set {name: "a" update: true settings {allow_ttl: true ttl_millis: 5000}}`,
+		`bucket_write {key: "/a/long" ttl_millis: 7000}`)
+	b.checkRestore(base, "the puts")
+	b.m = load(t, defaultLimits, b.recorded(base), 1)
+	b.run(`bucket_set {name: "a" update: true settings {allow_ttl: true}}`, `bucket_set {name: "a" update: true settings {allow_ttl: true ttl_millis: 9000}}`)
+	if got, want := ttls(t, b.m.Published()), "base 0@0 0, event 0@0 0, long 7000@0 0, old 9000@0 0"; got != want {
+		t.Errorf("%s, want %s", got, want)
 	}
 }
 

@@ -10,8 +10,11 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/core/capability"
+	"github.com/kvorum/kvorum/internal/keys/keyspace"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/core/auth"
 	"github.com/kvorum/kvorum/libs/core/command"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/retained"
 	"github.com/kvorum/kvorum/libs/core/roster"
@@ -27,6 +30,17 @@ func (m *model) bucket(name string) *modelRule {
 		return b
 	}
 	return nil
+}
+
+// awaitsDeletion reports whether the deletion of a bucket may refuse a request.
+func (m *model) awaitsDeletion(need auth.Need) bool {
+	for name, b := range m.rules {
+		overlaps := len(need.Key) > 0 && !keyspace.Prefix([]byte(name.prefix)).Intersect(keyspace.Of(need.Key, need.End)).Empty()
+		if b.deleting && overlaps && (len(need.End) > 0 || m.current()[string(need.Key)].GetBucketOwned()) {
+			return true
+		}
+	}
+	return false
 }
 
 // lastEntry returns the entry that a get finds, or nil, and the revision of the last one even if it is hidden.
@@ -89,6 +103,9 @@ func (t *modelTxn) writeBucket(r *kvpb.BucketWriteRequest) (proto.Message, *api.
 	t.owned = true
 	if put {
 		t.put(&kvpb.PutRequest{Key: r.Key, Value: r.Value, TtlMillis: max(ttl, 0)})
+		if capability.OwnTTL.In(t.m.roster) {
+			t.now[key].OwnTtlMillis, t.events[0].Kv.OwnTtlMillis = r.TtlMillis, r.TtlMillis
+		}
 	} else {
 		t.remove(key, false)
 		t.events[0].Purged, t.markerTTL = r.Operation == kvpb.BucketWriteRequest_PURGE, ttl

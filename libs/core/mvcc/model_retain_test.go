@@ -71,9 +71,9 @@ func asRetained(e *kvpb.Event) *kvpb.Event {
 }
 
 func withoutOwner(kv *kvpb.KeyValue) *kvpb.KeyValue {
-	if kv.GetBucketOwned() {
+	if kv.GetBucketOwned() || kv.GetOwnTtlMillis() != 0 {
 		kv = proto.CloneOf(kv)
-		kv.BucketOwned = false
+		kv.BucketOwned, kv.OwnTtlMillis = false, 0
 	}
 	return kv
 }

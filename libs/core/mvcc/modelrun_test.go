@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/kvorum/kvorum/internal/core/capability"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/auth"
 	"github.com/kvorum/kvorum/libs/core/bucket"
@@ -297,9 +298,13 @@ func (r *modelRun) countEntries(p *Published, bucket string) int64 {
 }
 
 // unpredictable: while a bucket counts its adopted keys, it may refuse another time to live. Nor does the
-// model have keys that change without a revision: TestBucketTTLChanges covers those.
+// model have keys that change without a revision: TestBucketTTLChanges covers those. And it does not know
+// how far a deletion has got: see TestRemovalIsOneChange.
 func (r *modelRun) unpredictable(c *command.Command) bool {
 	set, p := c.GetBucketSet(), r.leader.m.Published()
+	if c.BucketRequest() == nil && capability.GuardedRemovals.In(r.model.roster) {
+		return slices.ContainsFunc(auth.OfCommand(c), r.model.awaitsDeletion)
+	}
 	rule := p.rules.Find(bucketRule(set.GetName()).prefix, true)
 	if b := r.model.bucket(set.GetName()); b != nil && r.model.roster.Version >= roster.Version5 {
 		return set.Settings.TtlMillis != b.bucket.Settings.TtlMillis && len(r.model.current().keys(bucket.Range(set.Name))) > 0

@@ -56,6 +56,9 @@ func contents(t *testing.T, m *Machine) *kvpb.BackupPage {
 		if len(r.Owner.GetPurgingFrom()) > 0 {
 			r.Owner.PurgingFrom = r.Prefix // and so may a purge
 		}
+		if purge := r.Owner.GetPurge(); purge != nil {
+			purge.From = nil
+		}
 	}
 	return &kvpb.BackupPage{Kvs: all.Kvs, Subs: all.Subs, Leases: all.Leases, Auth: &kvpb.BackupAuth{Changes: all.Auth.Changes}, Rules: all.Rules, Versions: all.Versions}
 }

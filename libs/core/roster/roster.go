@@ -22,7 +22,7 @@ import (
 )
 
 // Version is the newest cluster version that this program knows.
-const Version = Version8
+const Version = 9
 
 // VersionAuth is the cluster version that began users and roles.
 const VersionAuth = 1

@@ -21,40 +21,14 @@ import (
 // The formats of the files in a data directory. A higher one is refused, and one below,
 // which had the log in a database, is taken for damage: a node of which the others have
 // all rebuilds itself from them, and otherwise nothing is touched.
+// Each cluster version has the next format, because older programs cannot apply its log or read its state.
 const (
-	formatFounded = 2  // the members are those that founded the cluster
-	formatRoster  = 3  // the state has a roster, which older programs would lose
-	formatV2      = 4  // cluster version 2: older programs cannot apply the log or read the state
-	formatV3      = 5  // cluster version 3
-	formatV4      = 6  // cluster version 4
-	formatV5      = 7  // cluster version 5
-	formatV6      = 8  // cluster version 6
-	formatV7      = 9  // cluster version 7
-	formatV8      = 10 // cluster version 8
+	formatFounded = 2 // cluster version 0: the members are those that founded the cluster
+	formatNewest  = formatFounded + roster.Version
 )
 
 // formatOf is the format that m asks for.
-func formatOf(m joining.Membership) int {
-	switch version := m.Roster.GetVersion(); {
-	case version >= roster.Version8:
-		return formatV8
-	case version >= roster.Version7:
-		return formatV7
-	case version >= roster.Version6:
-		return formatV6
-	case version >= roster.Version5:
-		return formatV5
-	case version >= roster.Version4:
-		return formatV4
-	case version >= roster.Version3:
-		return formatV3
-	case version >= roster.Version2:
-		return formatV2
-	case version > 0:
-		return formatRoster
-	}
-	return formatFounded
-}
+func formatOf(m joining.Membership) int { return formatFounded + int(m.Roster.GetVersion()) }
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
@@ -130,9 +104,9 @@ func readIdentity(dir string) (*IdentityFile, error) {
 		return nil, Corruptf(path, "not readable: %v", err)
 	}
 	switch {
-	case got.Format > formatV8:
+	case got.Format > formatNewest:
 		return nil, fmt.Errorf("%w: %s has format %d, this version reads up to %d: start it with the version that wrote it or a newer one",
-			ErrNewerFormat, dir, got.Format, formatV8)
+			ErrNewerFormat, dir, got.Format, formatNewest)
 	case got.Format == 0:
 		return nil, Corruptf(path, "the format version is missing")
 	case got.Format < formatFounded:

@@ -1,0 +1,89 @@
+package natskv
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"testing"
+
+	"github.com/nats-io/nats.go/jetstream"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/kvorum/kvorum/internal/testkit/must"
+	"github.com/kvorum/kvorum/internal/testkit/waittest"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/tests/harness"
+)
+
+// A client makes only the first step of a deletion or purge, as the console does and as after a timeout, and the leader
+// changes. What the three APIs then acknowledge or find stays.
+func TestRemovalIsTrueInAllAPIs(t *testing.T) {
+	t.Parallel()
+	const keys = 13_000
+	c := start(t, harness.Options{Gateways: 1})
+	ctx, native, nc := waittest.Context(t), c.Client(), connect(t, c.URLs[0])
+	etcd := must.Get(clientv3.New(clientv3.Config{Endpoints: c.Etcd}))
+	defer etcd.Close()
+	for name, first := range map[string]func() error{
+		"deleted": func() error {
+			return native.Call(ctx, api.SubjectBucketDelete, &kvpb.BucketDeleteRequest{Bucket: "deleted"}, new(kvpb.BucketPurgeResponse))
+		},
+		"purged": func() error {
+			ask := &kvpb.BucketPurgeRequest{Bucket: "purged", Filter: []byte("/purged/*"), Background: true}
+			return native.Call(ctx, api.SubjectBucketPurge, ask, new(kvpb.BucketPurgeResponse))
+		},
+	} {
+		bucketOf(t, nc, jetstream.KeyValueConfig{Bucket: name})
+		key := func(i int) string { return fmt.Sprintf("/%s/%05d", name, i) }
+		for i := 0; i < keys; i += 100 {
+			var puts []client.Op
+			for j := range 100 {
+				puts = append(puts, client.Put(key(i+j), []byte("old"), client.WithBucketOwned()))
+			}
+			must.Get(native.Txn().Then(puts...).Commit(ctx))
+		}
+		next := c.Nodes[(c.Leader()+1)%3].Name
+		must.OK(t, first())
+
+		var clients sync.WaitGroup
+		for _, call := range []func(context.Context) error{
+			func(ctx context.Context) error { return native.MoveLeader(ctx, next) },
+			func(ctx context.Context) error { return must.Err(native.Put(ctx, key(keys-1), []byte("new"))) },
+			func(ctx context.Context) error {
+				if _, err := native.Get(ctx, key(keys-2)); !errors.Is(err, client.ErrNotFound) {
+					return err
+				}
+				return must.Err(native.Put(ctx, key(keys-2), []byte("new")))
+			},
+			func(ctx context.Context) error {
+				absent := clientv3.Compare(clientv3.CreateRevision(key(keys-3)), "=", 0)
+				return must.Err(etcd.Txn(ctx).If(absent).Then(clientv3.OpPut(key(keys-3), "new")).Commit())
+			},
+			func(ctx context.Context) error {
+				kv, err := must.Get(jetstream.New(nc)).CreateKeyValue(ctx, jetstream.KeyValueConfig{Bucket: name})
+				if err == nil {
+					_, err = kv.Create(ctx, fmt.Sprintf("%05d", keys-4), []byte("new"))
+				}
+				if errors.Is(err, jetstream.ErrKeyExists) {
+					return nil
+				}
+				return err
+			},
+		} {
+			clients.Go(func() {
+				for call(ctx) != nil && ctx.Err() == nil {
+				}
+			})
+		}
+		clients.Wait()
+		left := must.Get(native.Range(ctx, client.Prefix("/"+name+"/"), client.CountOnly())).Count
+		for i := range 4 {
+			if kv, err := native.Get(ctx, key(keys-1-i)); err != nil || string(kv.Value) != "new" || left != 4 {
+				t.Errorf("%s is %v, %v, and %d keys are left", key(keys-1-i), kv, err, left)
+			}
+		}
+	}
+}
