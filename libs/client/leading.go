@@ -18,11 +18,11 @@ import (
 // What fn returns decides. nil: the work is done, and RunWhileLeader returns nil.
 // ErrNotHeld, or any error after the leadership was lost: it campaigns again,
 // with a new session. Another error: it resigns and returns that. Else it goes on
-// until ctx ends or something fails that no repetition mends.
+// until ctx ends, the client is closed, or something fails that no repetition mends.
 func (c *Client) RunWhileLeader(ctx context.Context, name string, value []byte, fn func(ctx context.Context, fence int64) error, opts ...SessionOption) error {
 	for pause := newBackoff(); ; {
 		again, err := c.leadOnce(ctx, name, value, fn, opts)
-		if !again || ctx.Err() != nil || !pause.sleep(ctx, retry.BusyPause) {
+		if !again || ctx.Err() != nil || c.conn.Over() || !pause.sleep(ctx, retry.BusyPause) {
 			return err
 		}
 	}

@@ -128,4 +128,8 @@ func TestRunWhileLeaderEnds(t *testing.T) {
 	if err := c.RunWhileLeader(deadline(t), name, nil, never, client.SessionTTL(time.Nanosecond)); api.KindOf(err) != api.KindBadRequest {
 		t.Fatalf("%v", err)
 	}
+	c.Close()
+	if ctx := deadline(t); c.RunWhileLeader(ctx, name, nil, never) == nil || ctx.Err() != nil {
+		t.Fatal("it goes on with a closed client")
+	}
 }

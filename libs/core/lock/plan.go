@@ -87,7 +87,7 @@ func ErrGone(w Waiter, leaseGone bool) error {
 	if leaseGone {
 		return api.Errorf(api.KindLeaseNotFound, "lease %016x expired or was revoked, and lost its place in the queue for %q", uint64(w.Lease), w.Name)
 	}
-	return api.Errorf(api.KindNotHeld, "lease %016x gave up its place in the queue for %q", uint64(w.Lease), w.Name)
+	return api.Errorf(api.KindNotHeld, "lease %016x lost its place in the queue for %q: its key was deleted, or the lease unlocked it", uint64(w.Lease), w.Name)
 }
 
 // ErrMoved is the error of everybody who waits on a node that leads no longer.

@@ -23,11 +23,12 @@ type locked struct {
 	onEnd         atomic.Pointer[func()] // when the lock is given back
 	freed, ended  atomic.Int64
 	campaigns     chan string
+	refusals      chan *api.Error // of the next campaigns
 }
 
 func newLocked(t *testing.T) *locked {
 	t.Setenv(programVariable, "1") // for the supervisor
-	l := &locked{campaigns: make(chan string, 99)}
+	l := &locked{campaigns: make(chan string, 99), refusals: make(chan *api.Error, 9)}
 	key := []byte("/l/0000000000000001")
 	l.url = cluster(t, map[string]func(*nats.Msg) *nats.Msg{
 		"kv.lease.grant": func(m *nats.Msg) *nats.Msg {
@@ -46,6 +47,9 @@ func newLocked(t *testing.T) *locked {
 		"kv.lease.revoke": func(*nats.Msg) *nats.Msg { l.ended.Add(1); return answer(&kvpb.LeaseRevokeResponse{}) },
 		"kv.elect.campaign": func(m *nats.Msg) *nats.Msg {
 			l.campaigns <- string(request(m, &kvpb.LockRequest{}).GetValue())
+			if len(l.refusals) > 0 {
+				return refuse(<-l.refusals)
+			}
 			if l.another.Load() {
 				return refuse(api.Errorf(api.KindUnavailable, "the leader moved"))
 			}

@@ -20,7 +20,7 @@ func ElectCommand() *command.Command {
 		Name: "elect", Args: "NAME [VALUE]", Summary: "campaign in an election, or show its leader", Least: 1, Most: 2, Flags: fs,
 		Example: "kvorum elect /leader server-3\n" +
 			"kvorum elect --follow /leader",
-		Details: "With VALUE, waits until this process wins the election NAME, prints its fencing token, and leads until it is\n" +
+		Details: "With VALUE, waits through outages until it wins the election NAME, prints its fencing token, and leads until it is\n" +
 			"interrupted (exit code 0) or loses the leadership (exit code 1).\n" +
 			"Without VALUE, prints the leader's fencing token and value. Exit code 3 if there is no leader.",
 		Run: func(ctx context.Context, s *command.Session, args []string) error {
@@ -58,29 +58,34 @@ func ElectCommand() *command.Command {
 
 // lead leads until ctx ends or the leadership does.
 func lead(s *command.Session, ctx context.Context, name string, value []byte, ttl time.Duration) error {
-	return withSession(s, ctx, ttl, func(held *client.Session) error {
-		e := client.NewElection(held, name)
-		fence, err := e.Campaign(ctx, value)
-		switch {
-		case err != nil && ctx.Err() != nil:
-			return nil // interrupted, as it is meant to be
-		case err != nil:
+	var e lockClaim
+	held, err := acquire(ctx, ctx, s, ttl, func(ctx context.Context, held *client.Session) error {
+		e = lockClaim{client.NewElection(held, name), name, held.Lease(), value}
+		if _, err := e.Lock(ctx); err != nil {
 			return err
 		}
-		own := &kvpb.KeyValue{Key: []byte(e.Key()), Value: value, CreateRevision: fence, ModRevision: fence, Lease: held.Lease()}
-		if err := s.Print(own, fmt.Sprint(fence)); err != nil {
-			return err
-		}
-		select {
-		case <-e.Done():
-			return errors.New("leadership lost: " + command.OneLine(e.Err()))
-		case <-ctx.Done():
-		}
-		release, cancel := context.WithTimeout(context.WithoutCancel(ctx), releasePatience)
-		defer cancel()
-		_ = e.Resign(release) // closing the session does it otherwise
-		return nil
+		return awaitRenewal(ctx, e, held, ttl)
 	})
+	switch {
+	case err != nil && ctx.Err() != nil:
+		return nil // interrupted, as it is meant to be
+	case err != nil:
+		return err
+	}
+	defer closeSession(ctx, held)
+	own := &kvpb.KeyValue{Key: []byte(e.Key()), Value: value, CreateRevision: e.Fence(), ModRevision: e.Fence(), Lease: held.Lease()}
+	if err := s.Print(own, fmt.Sprint(e.Fence())); err != nil {
+		return err
+	}
+	select {
+	case <-e.Done():
+		return errors.New("leadership lost: " + command.OneLine(e.Err()))
+	case <-ctx.Done():
+	}
+	release, cancel := context.WithTimeout(context.WithoutCancel(ctx), releasePatience)
+	defer cancel()
+	_ = e.Resign(release) // closing the session does it otherwise
+	return nil
 }
 
 func observe(s *command.Session, ctx context.Context, c *client.Client, name string) error {

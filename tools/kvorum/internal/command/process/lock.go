@@ -8,14 +8,10 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/supervisor"
 )
-
-// releasePatience bounds giving a name back; it runs out otherwise.
-const releasePatience = 3 * time.Second
 
 // tryOnce is the wait of --no-wait.
 const tryOnce time.Duration = -1
@@ -35,7 +31,7 @@ const (
 func LockCommand() *command.Command {
 	fs := command.FlagSet()
 	ttl := fs.Duration("ttl", client.DefaultSessionTTL, "how long the lock remains held after this process dies")
-	wait := fs.Duration("wait", 0, "how long to wait if the lock is held; 0: without limit")
+	wait := fs.Duration("wait", 0, "how long to wait for the lock, also through outages; 0: without limit")
 	noWait := fs.Bool("no-wait", false, "give up at once if the lock is held")
 	limit := fs.Int("limit", 0, "use the semaphore NAME, which up to `N` commands hold at the same time")
 	list := fs.Bool("list", false, "print the holder and the waiters instead of running a command")
@@ -54,8 +50,8 @@ func LockCommand() *command.Command {
 			"command exits by itself, its background processes continue without the lock. Ctrl-C and Ctrl-Z go to the\n" +
 			"command, which keeps the lock while it is suspended.\n\n" +
 			"The exit code is the command's, or 128 plus the signal that terminated it. After a lost lock, that is usually\n" +
-			"143, or 1 if the command exits with 0. The code is 3 if --wait\n" +
-			"timed out, with --no-wait if the lock is held, or with --list if nobody holds the lock.",
+			"143, or 1 if the command exits with 0. The code is 3 if --wait timed out, with --no-wait if the lock is held, or\n" +
+			"with --list if nobody holds the lock. It is 1 if --wait ends during an outage, or the waiter's key is deleted.",
 		Run: func(ctx context.Context, s *command.Session, args []string) error {
 			switch {
 			case *list && len(args) > 1:
@@ -84,82 +80,88 @@ func LockCommand() *command.Command {
 	}
 }
 
+// errHeld is the answer to trying a lock that is held.
+var errHeld = errors.New("the lock is held")
+
 // superviseLock runs in the supervisor process.
 func superviseLock(s *command.Session, ctx context.Context, ttl, wait time.Duration, limit int, args []string) error {
 	waiting, holding := supervisor.Listen(ctx)
-	return withSession(s, waiting, ttl, func(held *client.Session) error {
-		lock := newClaim(waiting, s, held, args[0], limit)
-		if err := lockWithin(s, waiting, lock, args[0], wait); err != nil {
-			return err
-		}
-		err := runUnder(s, waiting, holding, lock, held, ttl, args)
-		release, cancel := context.WithTimeout(context.WithoutCancel(ctx), releasePatience)
-		defer cancel()
-		_ = lock.Unlock(release) // closing the session does it otherwise
-		return err
-	})
-}
-
-// withSession runs fn with a session, which it ends afterwards.
-func withSession(s *command.Session, ctx context.Context, ttl time.Duration, fn func(*client.Session) error) error {
-	c, err := s.Connect(ctx)
-	if err != nil {
-		return err
-	}
-	held, err := c.NewSession(ctx, client.SessionTTL(ttl))
-	if err != nil {
-		return err
-	}
-	defer func() {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releasePatience)
-		defer cancel()
-		_ = held.Close(ctx)
-	}()
-	return fn(held)
-}
-
-// lockWithin waits for a lock, and tells why it takes long.
-func lockWithin(s *command.Session, ctx context.Context, lock claim, name string, wait time.Duration) error {
-	limited, cancel := ctx, context.CancelFunc(func() {})
+	limited, cancel := waiting, context.CancelFunc(func() {})
 	if wait != 0 {
-		limited, cancel = context.WithTimeout(ctx, wait)
+		limited, cancel = context.WithTimeout(waiting, wait)
 	}
 	defer cancel()
+	var lock claim
+	held, err := acquire(waiting, limited, s, ttl, func(attempt context.Context, held *client.Session) error {
+		lock = newClaim(attempt, s, held, args[0], limit)
+		if err := lockWithin(s, attempt, limited, lock, args[0], wait); err != nil {
+			return err
+		}
+		return awaitRenewal(waiting, lock, held, ttl)
+	})
+	if err != nil {
+		return notAcquired(s, waiting, lock, args[0], wait, err)
+	}
+	defer closeSession(ctx, held)
+	err = runUnder(s, waiting, holding, lock, held, ttl, args)
+	release, cancel := context.WithTimeout(context.WithoutCancel(ctx), releasePatience)
+	defer cancel()
+	_ = lock.Unlock(release) // closing the session does it otherwise
+	return err
+}
+
+// lockWithin waits for a lock until limited ends, and tells why it takes long.
+func lockWithin(s *command.Session, ctx, limited context.Context, lock claim, name string, wait time.Duration) error {
 	notice := time.AfterFunc(command.NoticeAfter, func() {
-		if who, seen := lock.blocker(limited); seen {
+		if who, _ := lock.blocker(limited); who != "" {
 			fmt.Fprintf(s.Err, "kvorum: waiting for %s: held by %s\n", command.KeyText(name), who)
 		}
 	})
 	defer notice.Stop()
-	var held bool
-	var err error
 	if wait != 0 { // the limit does not apply to a free lock
-		_, held, err = lock.TryLock(ctx)
-	}
-	if !held && (err == nil || api.KindOf(err).Retryable()) && limited.Err() == nil {
-		_, err = lock.Lock(limited)
-		if held = err == nil; errors.Is(err, context.DeadlineExceeded) {
-			err = nil
+		if _, held, err := lock.TryLock(ctx); held || err != nil {
+			return err
+		}
+		if limited.Err() != nil {
+			return errHeld
 		}
 	}
-	switch {
-	case ctx.Err() != nil:
+	_, err := lock.Lock(limited)
+	return err
+}
+
+// notAcquired reports why the command was not run. The result is the answer "no" only if the cluster
+// answers. lock is the last claim, or nil if there was no session.
+func notAcquired(s *command.Session, ctx context.Context, lock claim, name string, wait time.Duration, cause error) error {
+	if ctx.Err() != nil {
 		fmt.Fprintln(s.Err, "kvorum: interrupted while waiting: the command was not run")
 		if code := command.ExitCode(0); supervisor.HasTerminal() && errors.As(context.Cause(ctx), &code) {
 			return code
 		}
 		return command.ExitCode(command.ExitError)
-	case held || err != nil:
-		return err
 	}
-	asking, cancel := context.WithTimeout(ctx, command.NoticeAfter)
-	defer cancel()
-	who, _ := lock.blocker(asking)
-	why := ""
+	refused, timedOut := errors.Is(cause, errHeld), wait > 0 && temporary(s, cause)
+	if lock == nil || (!refused && !timedOut) {
+		if errors.Is(cause, client.ErrLeaseNotFound) { // other commands answer "no" with it
+			return errors.New("the command was not run: " + command.OneLine(cause))
+		}
+		return cause
+	}
+	why := "the command was not run"
 	if wait != tryOnce {
-		why = fmt.Sprintf("timed out after %s, ", wait)
+		why = fmt.Sprintf("timed out after %s, %s", wait, why)
 	}
-	fmt.Fprintf(s.Err, "kvorum: %sthe command was not run: %s holds %s\n", why, who, command.KeyText(name))
+	asking, cancel := context.WithTimeout(ctx, releasePatience)
+	defer cancel()
+	switch who, err := lock.blocker(asking); {
+	case err != nil && !refused:
+		return fmt.Errorf("%s: %w", why, err)
+	case who != "":
+		why += fmt.Sprintf(": %s holds %s", who, command.KeyText(name))
+	case refused:
+		why += fmt.Sprintf(": %s is held", command.KeyText(name))
+	}
+	fmt.Fprintln(s.Err, "kvorum:", why)
 	return command.ErrNo
 }
 

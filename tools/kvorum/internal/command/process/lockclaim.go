@@ -19,8 +19,8 @@ type claim interface {
 	Err() error
 	// variables are for the command, once the claim is held.
 	variables() []string
-	// blocker names who is in the way, and reports whether it has seen anybody.
-	blocker(ctx context.Context) (who string, seen bool)
+	// blocker names who is in the way, if anybody is.
+	blocker(ctx context.Context) (who string, err error)
 }
 
 // newClaim returns the claim for a name. A limit of 0 means a plain lock.
@@ -54,9 +54,12 @@ func (l lockClaim) variables() []string {
 	return []string{fmt.Sprintf("KVORUM_FENCE=%d", l.Fence()), "KVORUM_LOCK=" + l.name}
 }
 
-func (l lockClaim) blocker(ctx context.Context) (string, bool) {
+func (l lockClaim) blocker(ctx context.Context) (string, error) {
 	leader, err := l.Leader(ctx)
-	return holder(leader.Value, leader.Lease), err == nil && leader.Fence != 0 && leader.Lease != l.lease && l.Fence() == 0
+	if err != nil || leader.Fence == 0 || leader.Lease == l.lease || l.Fence() != 0 {
+		return "", err
+	}
+	return holder(leader.Value, leader.Lease), nil
 }
 
 type slotClaim struct {
@@ -72,14 +75,14 @@ func (l slotClaim) variables() []string {
 	return []string{fmt.Sprintf("KVORUM_SLOT_REVISION=%d", l.Fence()), "KVORUM_LOCK_KEY=" + l.Key()}
 }
 
-func (l slotClaim) blocker(ctx context.Context) (string, bool) {
+func (l slotClaim) blocker(ctx context.Context) (string, error) {
 	queue, err := readQueue(ctx, l.client, slots.Queue(l.name))
-	if err != nil || len(queue) < l.limit {
-		return holder(nil, 0), false
+	if err != nil || len(queue) < l.limit || l.Fence() != 0 {
+		return "", err
 	}
 	for _, kv := range queue[:l.limit] {
 		if kv.Lease == l.lease {
-			return holder(nil, 0), false
+			return "", nil
 		}
 	}
 	_, first := slots.Parse(queue[0].Value)
@@ -87,7 +90,7 @@ func (l slotClaim) blocker(ctx context.Context) (string, bool) {
 	if l.limit > 1 {
 		who += fmt.Sprintf(" (and %d more)", l.limit-1)
 	}
-	return who, l.Fence() == 0
+	return who, nil
 }
 
 // warnOfOtherLimits is silent if the queue cannot be read: joining it reports that.

@@ -1,0 +1,77 @@
+package cli_test
+
+import (
+	"context"
+	"strings"
+	"testing"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/kvorum/kvorum/internal/testkit/relay"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/tools/kvorum/cli"
+)
+
+func TestWaiterQueuesAgainUnlessItsKeyWasDeleted(t *testing.T) {
+	for _, c := range []struct {
+		kind            api.Kind
+		code, campaigns int
+		stdout          string
+	}{
+		{api.KindLeaseNotFound, cli.ExitOK, 2, "12\n"},
+		{api.KindNotHeld, cli.ExitError, 1, ""},
+	} {
+		for _, line := range []string{"lock /l -- printenv KVORUM_FENCE", "elect /l v"} {
+			l := newLocked(t)
+			l.refusals <- api.Errorf(c.kind, "the cause")
+			on := map[string]func(){}
+			if strings.HasPrefix(line, "elect") {
+				on["12"] = func() { on["interrupt"]() }
+			}
+			code, stdout, stderr := l.run(t, on, strings.Fields(line)...)
+			if code != c.code || stdout != c.stdout || len(l.campaigns) != c.campaigns || !strings.Contains(stderr, "the cause") {
+				t.Errorf("%s after %s: exit code %d, %d campaigns, stdout %q, stderr %q", line, c.kind, code, len(l.campaigns), stdout, stderr)
+			}
+		}
+	}
+}
+
+// writerFunc calls a function with each write.
+type writerFunc func(string)
+
+func (f writerFunc) Write(p []byte) (int, error) {
+	f(string(p))
+	return len(p), nil
+}
+
+func TestWaiterStartsBeforeTheCluster(t *testing.T) {
+	link := relay.Start(t, strings.TrimPrefix(newLocked(t).url, "nats://"), relay.Link{})
+	link.SetCut(true)
+	var stdout, stderr listener
+	start := writerFunc(func(text string) {
+		_, _ = stderr.Write([]byte(text))
+		link.SetCut(false)
+	})
+	args := []string{"--server", link.Address, "--timeout", "1s", "lock", "/l", "--", "echo", "it ran"}
+	code := cli.Main(context.Background(), args, cli.Streams{In: strings.NewReader(""), Out: &stdout, Err: start})
+	if code != cli.ExitOK || string(stdout.text) != "it ran\n" || !strings.Contains(string(stderr.text), "cannot connect") {
+		t.Errorf("exit code %d, stdout %q, stderr %q", code, stdout.text, stderr.text)
+	}
+}
+
+// Exit code 3 tells a script that somebody else has the lock.
+func TestOutageIsNotAHeldLock(t *testing.T) {
+	t.Setenv(programVariable, "1")
+	url := cluster(t, map[string]func(*nats.Msg) *nats.Msg{
+		"kv.lease.grant":  func(*nats.Msg) *nats.Msg { return answer(&kvpb.LeaseGrantResponse{Id: 1, TtlMillis: 600_000}) },
+		"kv.lease.revoke": func(*nats.Msg) *nats.Msg { return answer(&kvpb.LeaseRevokeResponse{}) },
+		"kv.txn":          func(*nats.Msg) *nats.Msg { return refuse(api.Errorf(api.KindLeaseNotFound, "it has expired")) },
+	})
+	for _, flag := range []string{"--no-wait", "--wait=50ms"} {
+		code, stdout, stderr := run(t, "", "--server", url, "lock", flag, "/l", "--", "echo", "it ran")
+		if code != cli.ExitError || stdout != "" || !strings.Contains(stderr, "the command was not run") {
+			t.Errorf("%s: exit code %d, stdout %q, stderr %q", flag, code, stdout, stderr)
+		}
+	}
+}
