@@ -196,7 +196,7 @@ func (s *Store) open(bootstrap *raftpb.SnapshotMetadata, initialized bool) error
 	}
 	dir := s.stateDir(s.number)
 	if _, err := os.Stat(dir); err != nil && initialized {
-		return datadir.Corruptf(dir, "the state is missing: %v", err)
+		return datadir.Missing(dir, "the state", err)
 	}
 	if err := s.opts.makeRoom(dir); err != nil {
 		return err

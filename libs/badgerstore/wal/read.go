@@ -14,6 +14,7 @@ import (
 	"slices"
 
 	"github.com/kvorum/kvorum/libs/badgerstore/disk"
+	"github.com/kvorum/kvorum/libs/badgerstore/internal/listing"
 )
 
 // Open opens the log in dir, or begins one where there is none, and calls replay
@@ -52,7 +53,7 @@ func Open(dir string, opts Options, replay func(at Position, record []byte) erro
 // Those before a gap were released.
 func (l *Log) list() (segments []uint64, err error) {
 	for _, k := range []kind{used, free} {
-		paths, err := filepath.Glob(filepath.Join(l.dir, "*"+string(k)))
+		paths, err := listing.Match(l.dir, "*"+string(k))
 		if err != nil {
 			return nil, err
 		}

@@ -42,6 +42,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/kvorum/kvorum/libs/badgerstore/disk"
+	"github.com/kvorum/kvorum/libs/badgerstore/internal/listing"
 )
 
 // ErrDamaged is wrapped by errors about files that are not as they were written.
@@ -273,7 +274,7 @@ func (l *Log) Release(to Position) error {
 // RemoveSpares frees the disk space that the log in dir, which nobody has open, keeps
 // for further segments.
 func RemoveSpares(dir string) error {
-	spares, err := filepath.Glob(filepath.Join(dir, "*"+string(free)))
+	spares, err := listing.Match(dir, "*"+string(free))
 	for _, path := range spares {
 		err = errors.Join(err, os.Remove(path))
 	}

@@ -104,10 +104,25 @@ func TestUnreadable(t *testing.T) {
 		"permission denied":                false,
 		"read x: input/output error":       false,
 		"read x: structure needs cleaning": false,
+		"pid: no such file or directory":   false,
+		"stat x: not a directory":          false,
 		"manifest has bad magic":           true,
 	} {
 		if err := Unreadable("d", errors.New(text)); errors.Is(err, store.ErrCorrupt) != damaged {
 			t.Errorf("%s: %v", text, err)
+		}
+	}
+}
+
+func TestMissing(t *testing.T) {
+	dir := t.TempDir()
+	ok(t, os.Symlink("not-mounted/log", filepath.Join(dir, "link")))
+	ok(t, os.Symlink("loop", filepath.Join(dir, "loop")))
+	for name, damaged := range map[string]bool{"log": true, "link": false, "loop": false, "unreachable/log": false} {
+		path := filepath.Join(dir, name)
+		cause := must.Err(os.Stat(path))
+		if err := Missing(path, "the log", cause); errors.Is(err, store.ErrCorrupt) != damaged || !errors.Is(err, cause) {
+			t.Errorf("%s: %v", name, err)
 		}
 	}
 }

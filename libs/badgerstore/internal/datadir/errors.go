@@ -3,6 +3,9 @@ package datadir
 import (
 	"errors"
 	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -41,23 +44,38 @@ func Corruptf(dir, format string, args ...any) error {
 	return fmt.Errorf("badgerstore: %s: %s: %w", dir, fmt.Sprintf(format, args...), store.ErrCorrupt)
 }
 
-// refusals are errors of the environment and of the disk, after which the files
-// may well be whole: a disk that did not answer once is no wrong checksum.
-var refusals = []unix.Errno{
-	unix.ENOSPC, unix.EDQUOT, unix.EMFILE, unix.ENFILE, unix.ENOMEM, unix.EAGAIN, unix.EINTR,
-	unix.EACCES, unix.EPERM, unix.EROFS, unix.EIO, disk.Damaged, unix.EBADMSG,
-}
+// systemErrors are all errors of system calls. They come from the environment or the disk, and say nothing about the
+// contents of a file: a path that cannot be reached, or a disk that did not answer once, is no wrong checksum.
+var systemErrors = func() (all []unix.Errno) {
+	for e := range unix.Errno(256) {
+		if unix.ErrnoName(e) != "" {
+			all = append(all, e)
+		}
+	}
+	return all
+}()
 
-// Unreadable is err about files in dir that must be readable: damage, unless
-// environment or disk refused. Badger puts most errors into text.
+// Unreadable is err about files in dir that must be readable: damage, unless a system call has failed.
 func Unreadable(dir string, err error) error {
 	if errors.Is(err, ErrNoSpace) {
 		return err
 	}
-	if isAny(err, refusals...) {
+	if isAny(err, systemErrors...) {
 		return fmt.Errorf("badgerstore: read %s: %w", dir, err)
 	}
 	return Corruptf(dir, "%v", err)
+}
+
+// Missing is err about a file or directory that must exist. That is damage only if its parent can be reached and
+// has no such entry, not even a link to a file system that is not mounted.
+func Missing(path, what string, err error) error {
+	dir := filepath.Dir(path)
+	_, entry := os.Lstat(path)
+	_, parent := os.Stat(dir)
+	if errors.Is(entry, fs.ErrNotExist) && parent == nil {
+		return fmt.Errorf("%w: %w", Corruptf(dir, "%s is missing", what), err)
+	}
+	return fmt.Errorf("badgerstore: %s cannot be reached: %w", what, err)
 }
 
 // Guard turns a panic of Badger's, which damaged files cause, into err.

@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	"github.com/kvorum/kvorum/internal/system/atomicfile"
+	"github.com/kvorum/kvorum/libs/badgerstore/internal/listing"
 	"github.com/kvorum/kvorum/libs/core/joining"
 	"github.com/kvorum/kvorum/libs/core/roster"
 )
@@ -150,7 +151,7 @@ func Create(dir string, id Identity, m joining.Membership) (err error) {
 		return fmt.Errorf("%w: %s already belongs to node %q", ErrOtherNode, dir, old.Name)
 	case old != nil:
 		// The identity goes last: without it, what is left would look like damage.
-		states, err := filepath.Glob(filepath.Join(dir, "state-*"))
+		states, err := listing.Match(dir, "state-*")
 		for _, path := range append(states, filepath.Join(dir, "log"), filepath.Join(dir, "IDENTITY")) {
 			err = errors.Join(err, os.RemoveAll(path))
 		}

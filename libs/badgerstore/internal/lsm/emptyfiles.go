@@ -3,7 +3,8 @@ package lsm
 import (
 	"fmt"
 	"os"
-	"path/filepath"
+
+	"github.com/kvorum/kvorum/libs/badgerstore/internal/listing"
 )
 
 // removeEmptyFiles removes the files of memtables and of the value log that have
@@ -12,7 +13,7 @@ import (
 // that, for a flushed file has the size that Badger gave it at the begin.
 func removeEmptyFiles(dir string) error {
 	for _, pattern := range []string{"*.mem", "*.vlog"} {
-		paths, err := filepath.Glob(filepath.Join(dir, pattern))
+		paths, err := listing.Match(dir, pattern)
 		if err != nil {
 			return err
 		}

@@ -102,7 +102,7 @@ func openBadger(opts badger.Options, v *sstable.Verification) (db *badger.DB, er
 	dir := opts.Dir
 	defer func() {
 		if r := recover(); r != nil {
-			err = errors.Join(datadir.Corruptf(dir, "the files are corrupt: %v", datadir.FirstLine(r)), datadir.ErrNotClosed)
+			err = errors.Join(datadir.Unreadable(dir, fmt.Errorf("the database cannot be opened: %s", datadir.FirstLine(r))), datadir.ErrNotClosed)
 		}
 	}()
 	if err := os.MkdirAll(dir, 0o700); err != nil {

@@ -126,7 +126,7 @@ func (s *State) readMark() (mark uint64, err error) {
 		return 0, nil
 	}
 	if err != nil {
-		return 0, datadir.Corruptf(s.dir, "%v", err)
+		return 0, datadir.Unreadable(s.dir, err)
 	}
 	return item.Version(), nil
 }

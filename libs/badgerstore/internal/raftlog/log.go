@@ -48,7 +48,7 @@ type Log struct {
 // Open opens the log or creates it, the latter unless initialized.
 func Open(dir string, opts Options, bootstrap *raftpb.SnapshotMetadata, initialized bool) (l *Log, err error) {
 	if _, err := os.Stat(dir); err != nil && initialized {
-		return nil, datadir.Corruptf(dir, "the Raft log is missing: %v", err)
+		return nil, datadir.Missing(dir, "the Raft log", err)
 	}
 	l = &Log{dir: dir, opts: opts}
 	walOpts := wal.Options{SegmentBytes: opts.SegmentBytes, NotSynced: mutant.Is(mutant.LogNotSynced),

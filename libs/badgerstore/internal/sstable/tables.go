@@ -18,6 +18,7 @@ import (
 
 	"github.com/kvorum/kvorum/libs/badgerstore/disk"
 	"github.com/kvorum/kvorum/libs/badgerstore/internal/datadir"
+	"github.com/kvorum/kvorum/libs/badgerstore/internal/listing"
 )
 
 // ListedTables are the numbers of the tables that the database in dir consists
@@ -27,10 +28,11 @@ func ListedTables(dir string, opts badger.Options) (tables []uint64, err error) 
 	f, err := os.Open(filepath.Join(dir, badger.ManifestFilename))
 	if errors.Is(err, fs.ErrNotExist) {
 		// Badger would take the directory for a new one and remove the tables.
-		if left, err := filepath.Glob(filepath.Join(dir, "*.sst")); err != nil || len(left) > 0 {
-			return nil, errors.Join(err, datadir.Corruptf(dir, "the file %s is missing, but tables exist", badger.ManifestFilename))
+		left, err := listing.Match(dir, "*.sst")
+		if len(left) > 0 {
+			return nil, datadir.Corruptf(dir, "the file %s is missing, but tables exist", badger.ManifestFilename)
 		}
-		return nil, nil
+		return nil, err
 	}
 	if err != nil {
 		return nil, datadir.Unreadable(dir, err)
@@ -52,7 +54,7 @@ func RemoveUnlisted(dir string, opts badger.Options) error {
 	if err != nil {
 		return err
 	}
-	paths, err := filepath.Glob(filepath.Join(dir, "*.sst"))
+	paths, err := listing.Match(dir, "*.sst")
 	for _, path := range paths {
 		if number, ok := table.ParseFileID(path); ok && !slices.Contains(listed, number) {
 			err = errors.Join(err, os.Remove(path))
@@ -76,7 +78,7 @@ func CheckTables(dir string, tables []uint64, whole bool, pace func(bytes int) e
 		case paced != nil:
 			return paced
 		case errors.Is(err, fs.ErrNotExist):
-			return errors.Join(err, datadir.Corruptf(dir, "table %s is missing", table.IDToFilename(number)))
+			return datadir.Missing(table.NewFilename(number, dir), "table "+table.IDToFilename(number), err)
 		case err != nil:
 			return datadir.Unreadable(dir, fmt.Errorf("table %s: %w", table.IDToFilename(number), err))
 		}

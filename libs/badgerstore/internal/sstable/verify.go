@@ -53,11 +53,8 @@ func (v *Verification) Check(dir string, tables []uint64) error {
 	var bytes int64
 	for _, number := range tables {
 		info, err := os.Stat(table.NewFilename(number, dir))
-		if errors.Is(err, fs.ErrNotExist) {
-			return errors.Join(err, datadir.Corruptf(dir, "table %s is missing", table.IDToFilename(number)))
-		}
 		if err != nil {
-			return datadir.Unreadable(dir, err)
+			return datadir.Missing(table.NewFilename(number, dir), "table "+table.IDToFilename(number), err)
 		}
 		bytes += info.Size()
 	}
