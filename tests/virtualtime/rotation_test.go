@@ -3,7 +3,9 @@ package virtualtime
 import (
 	"context"
 	"errors"
+	"net"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -59,6 +61,35 @@ func TestWatchWaitsForRotatedCredentials(t *testing.T) {
 			})
 		})
 	}
+}
+
+// oneOfThree connects only to the address in url.
+type oneOfThree struct{ pipes }
+
+func (o oneOfThree) Dial(network, address string) (net.Conn, error) {
+	if "nats://"+address != url {
+		return nil, syscall.ECONNREFUSED
+	}
+	return o.pipes.Dial(network, address)
+}
+
+// nats.go forgets a refused login when it then fails to reach another server.
+func TestRefusedLoginEndsAWatchWhileOtherServersAreDown(t *testing.T) {
+	var l logins
+	bubble(t, &server.Options{CustomClientAuthentication: &l}, func(t *testing.T, s pipes) {
+		serveHistory(t, connect.NATS(t, url, s.option()))
+		cl := connect.Client(t, url+",nats://127.0.0.1:2,nats://127.0.0.1:3", client.NATS(nats.SetCustomDialer(oneOfThree{s}), nats.Token("token")))
+		w := must.Get(cl.Watch(t.Context(), client.Key("/k"), client.From(2)))
+		defer w.Close()
+
+		l.refused.Store(true)
+		must.OK(t, s.DisconnectClientByID(must.Get(cl.Conn().GetClientID())))
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		if _, err := w.Next(ctx); !errors.Is(err, client.ErrUnauthenticated) {
+			t.Errorf("the watch returns %v", err)
+		}
+	})
 }
 
 // serveHistory answers as a fan-out whose only event is revision 2, once that is written.

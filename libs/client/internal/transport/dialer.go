@@ -38,6 +38,9 @@ type dialer struct {
 	roundTrip atomic.Int64      // the shortest step of the last handshake
 	socket    atomic.Pointer[socket]
 	connected atomic.Bool // the last Dial is known to have led to a connection
+	// refused: a server has refused the login since the last connection. nats.go forgets that
+	// when it fails to reach the next server.
+	refused atomic.Bool
 }
 
 func newDialer(roundTrip time.Duration, cluster string) *dialer {
@@ -53,6 +56,21 @@ func (d *dialer) install(o *nats.Options) error {
 		d.custom = o.Dialer
 	}
 	o.CustomDialer = d
+	failed, reconnected := o.ReconnectErrCB, o.ReconnectedCB
+	o.ReconnectErrCB = func(nc *nats.Conn, err error) {
+		if refusesLogin(err) {
+			d.refused.Store(true)
+		}
+		if failed != nil {
+			failed(nc, err)
+		}
+	}
+	o.ReconnectedCB = func(nc *nats.Conn) {
+		d.refused.Store(false)
+		if reconnected != nil {
+			reconnected(nc)
+		}
+	}
 	return nil
 }
 

@@ -52,6 +52,7 @@ func (c *Conn) checkConnection() error {
 	}
 	if c.dialer != nil {
 		c.dialer.connected.Store(true)
+		c.dialer.refused.Store(false) // the caller may have replaced the handler that does this
 	}
 	return nil
 }
@@ -61,7 +62,7 @@ func (c *Conn) LoginRefused() bool { return c.loginRefused.Load() }
 
 func (c *Conn) whyOffline() *api.Error {
 	switch err := c.nc.LastError(); {
-	case refusesLogin(err):
+	case refusesLogin(err), err == nil && c.dialer != nil && c.dialer.refused.Load():
 		return ErrLoginEnded
 	case err != nil && deferredLogin(err) != "":
 		return api.Errorf(api.KindUnavailable, "not connected to a NATS server: %s", deferredLogin(err))
