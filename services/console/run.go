@@ -42,9 +42,11 @@ func Run(ctx context.Context, cfg Config) error {
 		scheme, serve = "https", func() error { return web.ServeTLS(l, "", "") }
 	}
 	cfg.Logger.Info("serving the console", "url", scheme+"://"+l.Addr().String(), "nats", svc.RedactURLs(cfg.NATS), "readOnly", cfg.ReadOnly)
-	go func() { // it begins to look at once, so that there is something to see
-		_, _ = s.visitors.anyone(ctx) // visitors see the error
-	}()
+	// It begins to look at once, so that there is something to see. A cluster with TLS
+	// usually requires a login, and would log the attempt as an authentication error.
+	if cfg.NATSCerts == nil && cfg.Nodes == nil {
+		go func() { _, _ = s.visitors.anyone(ctx) }() // visitors see the error
+	}
 	go svc.TellReady(ctx, func(context.Context) error { return nil }) // the listener is there
 	ended := make(chan error, 1)
 	go func() { ended <- serve() }()
