@@ -28,8 +28,9 @@ func StatusCommand() *command.Command {
 		Name: "status", Summary: "show the status of each member", Flags: fs,
 		Example: "kvorum status\n" +
 			"kvorum status --check --node node-2",
-		Details: "Prints one line per member. On a terminal, a verdict comes first: the command tries a linearizable read and the\n" +
-			"fan-out, and names each problem with its next step. There, only --wide and --node show the log's\n" +
+		Details: "Prints a verdict and one line per member. The command tries a linearizable read and the fan-out, and names each\n" +
+			"problem with its next step. In a pipe, problems go to stderr; in JSON, each line has verdict and findings.\n" +
+			"The exit code does not follow the verdict. On a terminal, only --wide and --node show the log's\n" +
 			"indexes and size, COMPACTED and DIGEST. DIGEST is the hash of the state at the log index APPLIED: members\n" +
 			"with the same APPLIED and different digests have diverged.\n\n" +
 			"ROLE is leader, follower, learner (catching up, without a vote), standby (at another site, without a vote),\n" +
@@ -54,10 +55,8 @@ func StatusCommand() *command.Command {
 			if err != nil {
 				return err
 			}
-			if showsVerdict(s) {
-				all = printVerdict(s, ctx, c, all)
-			}
-			return printStatus(s, all, *wide)
+			evidence := gatherEvidence(s, ctx, c, all)
+			return printStatus(s, evidence.Members, diagnosis.Judge(evidence), *wide)
 		}),
 	}
 }
@@ -86,22 +85,16 @@ func checkNode(ctx context.Context, c *client.Client, node string) error {
 	return nil
 }
 
-func showsVerdict(s *command.Session) bool { return s.Width > 0 && s.Output != "json" }
-
-// printStatus prints all members; in JSON an object a line, of those that
+// printStatus prints the verdict and all members; in JSON an object a line, of those that
 // answer.
-func printStatus(s *command.Session, all []client.NodeStatus, wide bool) error {
+func printStatus(s *command.Session, all []client.NodeStatus, verdict diagnosis.Verdict, wide bool) error {
 	var silent []string
-	if !showsVerdict(s) {
-		for _, t := range diagnosis.Troubles(all) {
-			fmt.Fprintf(s.Err, "kvorum: %s as seen from %s: %s\n", t.Member, strings.Join(t.Observers, ", "), t.Cause)
-		}
-	}
+	printVerdict(s, verdict)
 	for _, n := range all {
 		if n.Err != nil {
 			silent = append(silent, n.Member.GetName())
 		} else if s.Output == "json" {
-			if err := s.JSON(n.Status); err != nil {
+			if err := printWithVerdict(s, n.Status, verdict); err != nil {
 				return err
 			}
 		}

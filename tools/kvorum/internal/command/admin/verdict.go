@@ -1,24 +1,56 @@
 package admin
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
 	"fmt"
 	"strings"
 	"time"
 
 	"github.com/kvorum/kvorum/internal/input/flaghelp"
 	"github.com/kvorum/kvorum/internal/programs/diagnosis"
+	"github.com/kvorum/kvorum/libs/api/kvjson"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/term"
 )
 
-// printVerdict examines the cluster and prints the result. It returns the members' newer statuses.
-func printVerdict(s *command.Session, ctx context.Context, c *client.Client, all []client.NodeStatus) []client.NodeStatus {
-	e := gatherEvidence(s, ctx, c, all)
-	fmt.Fprintln(s.Out, verdictText(diagnosis.Judge(e), s.Width))
-	return e.Members
+// printVerdict prints the verdict above a terminal's table. Otherwise it prints only findings, on stderr.
+func printVerdict(s *command.Session, v diagnosis.Verdict) {
+	if s.Width > 0 && s.Output != "json" {
+		fmt.Fprintln(s.Out, verdictText(v, s.Width))
+		return
+	}
+	for _, f := range v.Findings {
+		s.Logf("%s: %s. %s %s", f.Level, f.Summary, f.Detail, f.RunbookURL())
+	}
+}
+
+type findingJSON struct {
+	Level   string `json:"level"`
+	Summary string `json:"summary"`
+	Detail  string `json:"detail"`
+	Runbook string `json:"runbook,omitempty"`
+}
+
+// printWithVerdict prints a member's line of JSON. The verdict has no line of its own, because programs take each line for a member.
+func printWithVerdict(s *command.Session, member *kvpb.StatusResponse, v diagnosis.Verdict) error {
+	findings := []findingJSON{}
+	for _, f := range v.Findings {
+		findings = append(findings, findingJSON{f.Level.String(), f.Summary, f.Detail, f.RunbookURL()})
+	}
+	list, err := json.Marshal(findings)
+	if err != nil {
+		return err
+	}
+	object, err := kvjson.Marshal(member)
+	if err != nil {
+		return err
+	}
+	_, err = fmt.Fprintf(s.Out, `%s,"verdict":%q,"findings":%s}`+"\n", bytes.TrimSuffix(object, []byte("}")), v.Level, list)
+	return err
 }
 
 // gatherEvidence observes the cluster, and adds this client's certificate.
