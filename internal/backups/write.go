@@ -31,8 +31,23 @@ type File struct {
 	*backup.Writer
 	encrypter io.WriteCloser
 	buffer    *bufio.Writer
-	upload    objstore.Upload
+	upload    *countedUpload
 }
+
+// countedUpload counts the bytes that were written.
+type countedUpload struct {
+	objstore.Upload
+	bytes int64
+}
+
+func (u *countedUpload) Write(p []byte) (int, error) {
+	n, err := u.Upload.Write(p)
+	u.bytes += int64(n)
+	return n, err
+}
+
+// Size returns the size of a finished file.
+func (f *File) Size() int64 { return f.upload.bytes }
 
 // Create begins a file at a location where there is none. Call Abandon in the end.
 func Create(ctx context.Context, location string, to encryption.Recipients) (*File, error) {
@@ -95,7 +110,8 @@ func (stream) Commit() error { return nil }
 func (stream) Abandon()      {}
 
 func newFile(upload objstore.Upload, to encryption.Recipients) (f *File, err error) {
-	f = &File{upload: upload, buffer: bufio.NewWriterSize(upload, writeBufferBytes)}
+	counted := &countedUpload{Upload: upload}
+	f = &File{upload: counted, buffer: bufio.NewWriterSize(counted, writeBufferBytes)}
 	if f.encrypter, err = to.Encrypt(f.buffer); err == nil {
 		f.Writer, err = backup.NewWriter(f.encrypter)
 	}

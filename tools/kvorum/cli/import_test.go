@@ -34,7 +34,7 @@ func TestImportAndExport(t *testing.T) {
 	must.OK(t, f.Add(somePage()))
 	must.OK(t, must.Err(f.Finish()))
 	for _, args := range [][]string{{"import", "etcd", file("a.db"), file("b")}, {"export", "etcd", "--from", file("b"), file("c.db")}, {"import", "etcd", file("c.db"), file("d")}} {
-		if code, out, errs := run(t, "", args...); code != 0 || !strings.Contains(out, "revision 7") || errs != "" {
+		if code, out, errs := run(t, "", args...); code != 0 || !strings.Contains(out, "revision 7") || !onlyCompaction(args[0], errs) {
 			t.Fatalf("%q: exit %d, %q, %q", args, code, out, errs)
 		}
 	}
@@ -54,6 +54,14 @@ func TestImportAndExport(t *testing.T) {
 	if err != nil || len(entries) != 4 {
 		t.Errorf("there are %v, %v", entries, err)
 	}
+}
+
+// onlyCompaction reports whether an import has said nothing but that history will end, and an export nothing.
+func onlyCompaction(command, stderr string) bool {
+	if command == "export" {
+		return stderr == ""
+	}
+	return strings.Count(stderr, "\n") == 1 && strings.Contains(stderr, "--auto-compaction-retention 0")
 }
 
 // readBackup is a backup as one page.

@@ -39,6 +39,7 @@ func TestCommandsOfScripts(t *testing.T) {
 	}{
 		{"wait /state", 0, ""}, {"wait /state running", 0, ""}, {"wait --gone /none", 0, ""}, {"wait --gone /state running", cli.ExitUsage, ""},
 		{"ttl /state", 0, "never\n"}, {"ttl /beat", 0, `(1h0|\d+)m.*s\n`}, {"ttl /none", cli.ExitNo, ""},
+		{"ttl /state -o json", 0, `\{.*"ttl":"0s","left":null,.*\}\n`},
 		{"lock --list /l -o json", 0, `(\{"key":.*,"state":"holds"\}\n){2}\{"key":.*,"state":"waits"\}\n`},
 	} {
 		var out strings.Builder

@@ -19,6 +19,14 @@ func (s *Session) DetectTerminals() {
 	}
 }
 
+// RefuseTerminal fails if stdout is a terminal, which would change binary output. what names that output.
+func (s *Session) RefuseTerminal(what string) error {
+	if s.Width == 0 {
+		return nil
+	}
+	return Usagef("%s is binary, and stdout is a terminal: redirect it, and use -T with docker compose exec or ssh, and no -t with docker exec or kubectl exec", what)
+}
+
 // Interactive reports whether stdin and stderr are terminals.
 func (s *Session) Interactive() bool { return term.Width(s.In) > 0 && s.ErrTerminal }
 

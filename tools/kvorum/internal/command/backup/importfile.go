@@ -53,6 +53,9 @@ func createImported(ctx context.Context, path string, warnings io.Writer) (*impo
 	return &imported{File: f, ctx: ctx, warnings: warnings}, err
 }
 
+const compactionNotice = "Unlike etcd by default, Kvorum compacts history after an hour. For clients that watch again from an old revision, " +
+	"such as flannel, start the nodes with --auto-compaction-retention 0."
+
 const etcdProgressEvery = 10 * time.Second
 
 // convert shows the progress of reading a snapshot, and then what was lost.
@@ -79,6 +82,7 @@ func (b *imported) convert(every time.Duration, read func() error) error {
 	for _, line := range b.lost.Warnings() {
 		fmt.Fprintln(b.warnings, "kvorum:", line)
 	}
+	fmt.Fprintln(b.warnings, compactionNotice)
 	return nil
 }
 

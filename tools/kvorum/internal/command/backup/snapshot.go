@@ -34,13 +34,17 @@ func saveSnapshot(ctx context.Context, s *command.Session, file string, to encry
 	}
 	began := time.Now()
 	var done backup.Summary
+	var saved *backups.File
 	if file == "-" {
 		if err := restrictToOwner(s.Out); err != nil {
 			fmt.Fprintf(s.Err, "kvorum: other users may be able to read the backup: %v\n", err)
 		}
 		err = writeSnapshot(s, ctx, c, to)
 	} else {
-		done, err = saveNew(s, ctx, c, save{hold: !s.Alone}, func() (follow.Draft, error) { return backups.Create(ctx, file, to) })
+		done, err = saveNew(s, ctx, c, save{hold: !s.Alone}, func() (_ follow.Draft, err error) {
+			saved, err = backups.Create(ctx, file, to)
+			return saved, err
+		})
 	}
 	if err != nil {
 		return err
@@ -52,7 +56,7 @@ func saveSnapshot(ctx context.Context, s *command.Session, file string, to encry
 		return nil
 	}
 	_, err = fmt.Fprintf(s.Out, "%s has %d keys in %s as of revision %d, saved in %v\n",
-		file, done.Keys, command.Size(uint64(done.Bytes)), done.Revision, time.Since(began).Round(10*time.Millisecond))
+		file, done.Keys, command.Size(uint64(saved.Size())), done.Revision, time.Since(began).Round(10*time.Millisecond))
 	return err
 }
 

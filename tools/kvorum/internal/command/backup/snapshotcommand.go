@@ -47,9 +47,12 @@ func SnapshotCommand() *command.Command {
 				return command.Usagef("--follow cannot write to stdout: specify a directory")
 			case *following:
 				return dirowner.Explain(args[0], followSnapshot(ctx, s, args[0], options))
-			case *alone:
-				s.Alone = true
+			case args[0] == "-":
+				if err := s.RefuseTerminal("a backup"); err != nil {
+					return err
+				}
 			}
+			s.Alone = *alone
 			return explainSave(saveSnapshot(ctx, s, args[0], options.Recipients))
 		}},
 		command.Verb{Name: "status", Args: "FILE|DIR", Flags: "identity", Summary: "verify that a backup can be restored, and summarise it", Run: func(ctx context.Context, s *command.Session, args []string) error {

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"unicode/utf8"
 
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
@@ -104,6 +106,11 @@ func printKey(s *command.Session, kv client.KeyValue, raw bool) error {
 	case s.Output == "table":
 		return s.Table(command.KVHeading, []string{s.KVRow(kv)})
 	case raw:
+		if !utf8.Valid(kv.Value) || slices.Contains(kv.Value, 0) {
+			if err := s.RefuseTerminal("the value"); err != nil {
+				return err
+			}
+		}
 		_, err := s.Out.Write(kv.Value)
 		return err
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvjson"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
 )
@@ -15,7 +16,7 @@ func TTLCommand() *command.Command {
 	return &command.Command{
 		Name: "ttl", Args: "KEY", Summary: "show the time until a key expires", Least: 1, Most: 1,
 		Example: "kvorum ttl /beat/web-1",
-		Details: "Prints what is left of the key's TTL or lease, such as 4.2s, or \"never\". Exit code 3 if the key does not exist.",
+		Details: "Prints what is left of the key's TTL or lease, such as 4.2s, or \"never\", in JSON null. Exit code 3 if the key does not exist.",
 		Run: func(ctx context.Context, s *command.Session, args []string) error {
 			if args[0] == "" {
 				return command.Usagef("KEY is empty")
@@ -28,9 +29,21 @@ func TTLCommand() *command.Command {
 				return err
 			}
 			if timer.TtlMillis == 0 {
-				return s.Print(&timer, "never")
+				return printNever(s, &timer)
 			}
 			return s.Print(&timer, (time.Duration(timer.LeftMillis) * time.Millisecond).String())
 		},
 	}
+}
+
+// printNever has null for the time left: the reply's 0s would mean that the key is about to expire.
+func printNever(s *command.Session, timer *kvpb.LeaseInfoResponse) error {
+	if s.Output != "json" {
+		return s.Print(nil, "never")
+	}
+	line, err := kvjson.Marshal(timer)
+	if err != nil {
+		return err
+	}
+	return s.Print(nil, strings.Replace(string(line), `"left":"0s"`, `"left":null`, 1))
 }
