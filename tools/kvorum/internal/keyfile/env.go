@@ -41,7 +41,7 @@ func (p *parser) parseEnv() error {
 		if m == nil {
 			return p.errorf(line, "want NAME=VALUE, where NAME begins with a letter or _")
 		}
-		exported, name, assigned := m[1] != "", m[2], m[3]+m[4] != ""
+		exported, name, assigned := m[1] != "", p.key("", m[2]), m[3]+m[4] != ""
 		var err error
 		if assigned {
 			after, err = p.assignment(line, name, rest[len(m[0]):], exported)

@@ -44,6 +44,16 @@ func TestFormats(t *testing.T) {
 		{Properties, "a=1\na=2", keys{"a": "2"}, `the last value counts: "a"`},
 		{Properties, `a="b"`, keys{"a": `"b"`}, `quotes are part of the value, as in Java: "a"`},
 		{Properties, "a=\xe9", keys{"a": "é"}, "ISO 8859-1"},
+		{Properties, "[db]\nhost=a", keys{"[db]": "", "host": "a"}, `--format ini reads sections: "[db]"`},
+		{YAML, "a: {b/c: 1}\nl: [{d/e: 1}]", keys{"a/b/c": "1", "l": `[{"d/e":1}]`}, `--escape-slashes keeps such names: "b/c"`},
+		{INI, "; c\r\ntop=1\r\n[DEFAULT]\r\ntop = a#b;c\r\n[a.b] ; see [c]\r\n\tvalid users = x\r\n\t\tidmap * : backend = tdb\r\nurl: http://a?b=c\r\n[DEFAULT]\r\ne =\r\n- = 1",
+			keys{"top": "1", "DEFAULT/top": "a#b;c", "a.b/valid users": "x", "a.b/idmap * : backend": "tdb", "a.b/url": "http://a?b=c", "DEFAULT/e": "", "DEFAULT/-": "1"}, ""},
+		{INI, "a = 1 ; c\nb = \"x ; y\"\t# don't\nc = C:\\tmp\\\nd = x \\\ny\ne = #fff", keys{"a": "1", "b": "x ; y", "c": `C:\tmp\`, "d": "x y", "e": "#fff"}, `check: "a", "b", "c" and 2 more`},
+		{INI, "[o]\ndeps =\n  a>=1\n# c\n\n  b\n\nc = 1", keys{"o/deps": "\na>=1\n\nb", "o/c": "1"}, `as in Python: "deps"`},
+		{INI, "[s]\na=1\na=\na=2", keys{"s/a": `["1","","2"]`}, `stored as a list: "s/a"`},
+		{INI, "[mysqld]\nskip-networking # c", keys{"mysqld/skip-networking": "true"}, `stored as true: "skip-networking"`},
+		{INI, "[a]\n[b]\nc=1", keys{"b/c": "1"}, `no key: "a"`},
+		{INI, "!includedir /etc/a", keys{}, `not included: "!includedir /etc/a"`},
 		{Env, "A: b c\nB='it'\\''s'\nC=\"it's\"\nD='C:\\'\nE=$'\\e\\''\nexport A\nF # c", keys{"A": "b c", "B": "it's", "C": "it's", "D": `C:\`, "E": "\x1b'"}, `no key: "F"`},
 		{Env, "export A=a b\nexport B=~/x\nC=a b\nexport D=d", keys{"A": "a b", "B": "~/x", "C": "a b", "D": "d"}, `check: "A", "B"`},
 		{Env, "A=${B}\nB='${A}'\nC=a#b\nD=\"a\\nb\"\nE={\"a\": 1}", keys{"A": "${B}", "B": "${A}", "C": "a#b", "D": "a\nb", "E": `{"a": 1}`}, `check: "A", "C", "E"`},
@@ -65,7 +75,7 @@ func TestDocuments(t *testing.T) {
 }
 
 func TestFormatOf(t *testing.T) {
-	for name, want := range map[string]Format{"a/tsconfig.JSONC": JSON, "a.yml.dist": YAML, "Cargo.toml": TOML, "a.properties": Properties,
+	for name, want := range map[string]Format{"a/tsconfig.JSONC": JSON, "a.yml.dist": YAML, "Cargo.toml": TOML, "a.properties": Properties, "php.ini": INI, ".env.ini": Env,
 		".env": Env, ".env.local": Env, "app.env.example": Env, ".env.json": JSON, "a.example": "", "json": ""} {
 		if got := FormatOf(name); got != want {
 			t.Errorf("%s: %q", name, got)
@@ -80,7 +90,7 @@ func TestTyped(t *testing.T) {
 		JSON: `{ "a": 1.10, "b": "007", "c": false, "d": [ 1, "no", { "x": null } ], "e": "[1, 2]", "f": "null" }`,
 		YAML: `a: 1.10 b: "007" c: false d: - 1 - "no" - x: null e: "[1, 2]" f: "null"`,
 	} {
-		if text, err := Encode("/", format, entries, true); err != nil || strings.Join(strings.Fields(string(text)), " ") != want {
+		if text, err := Encode("/", format, entries, Style{Typed: true}); err != nil || strings.Join(strings.Fields(string(text)), " ") != want {
 			t.Errorf("%s, %v", text, err)
 		}
 	}

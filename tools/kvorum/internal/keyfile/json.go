@@ -123,7 +123,7 @@ func (j *jsonParser) object(dir string, depth int) error {
 		if name == base64Name && depth > 1 {
 			err = j.binary(strings.TrimSuffix(dir, "/"), len(names) == 1)
 		} else if err = j.checkMap(line, dir, depth); err == nil {
-			err = j.value(line, dir+name, depth)
+			err = j.value(line, j.key(dir, name), depth)
 		}
 		if err != nil {
 			return err

@@ -1,4 +1,4 @@
-// Package keyfile reads sets of keys from JSON, YAML, TOML, Java properties and .env files and
+// Package keyfile reads sets of keys from JSON, YAML, TOML, INI, Java properties and .env files and
 // from the output of "consul kv export", and writes them as JSON, YAML and .env. Parsing what
 // Encode wrote gives the same keys and values.
 //
@@ -23,7 +23,7 @@ const (
 	maxDepth = 32
 	// maxNodes bounds the nodes of a YAML document after aliases are expanded.
 	maxNodes = 1_000_000
-	// maxSmallBytes bounds TOML and properties files, whose parsers cannot be interrupted.
+	// maxSmallBytes bounds TOML, INI and properties files, whose parsers cannot be interrupted.
 	maxSmallBytes = 1 << 20
 )
 
@@ -37,10 +37,14 @@ const (
 	Env        Format = "env"
 	TOML       Format = "toml"
 	Properties Format = "properties"
+	INI        Format = "ini"
 )
 
 // Readable reports whether Parse supports f.
-func (f Format) Readable() bool { return f.Writable() || f == TOML || f == Properties }
+func (f Format) Readable() bool { return f.Writable() || f.small() }
+
+// small reports whether maxSmallBytes applies to f.
+func (f Format) small() bool { return f == TOML || f == Properties || f == INI }
 
 // Writable reports whether Encode supports f.
 func (f Format) Writable() bool { return f == JSON || f == YAML || f == Env }
@@ -53,6 +57,8 @@ func FormatOf(path string) Format {
 		return JSON
 	case ext == ".yml":
 		return YAML
+	case name == ".env.ini": // like .env.local
+		return Env
 	case ext != "" && Format(ext[1:]).Readable():
 		return Format(ext[1:])
 	case strings.HasPrefix(name, ".env."):
@@ -75,7 +81,9 @@ type File struct {
 	Name     string // for messages
 	Format   Format
 	Data     []byte // UTF-8 or UTF-16
-	Document int    // of a YAML file, from 1; 0: it must have only one
+	Document int    // of a YAML or properties file, from 1; 0: YAML must have only one, and properties are merged
+	// EscapeSlashes makes each name one path segment, whatever it contains.
+	EscapeSlashes bool
 }
 
 // Parse returns the entries sorted by key, and a notice of one line for each way in which they
@@ -86,7 +94,7 @@ func Parse(f File) (entries []Entry, notices []string, err error) {
 }
 
 func parse(f File) (entries []Entry, notices []string, err error) {
-	p := &parser{name: f.Name, lines: map[string]int{}, noted: map[string]examples{}}
+	p := &parser{name: f.Name, escapeSlashes: f.EscapeSlashes, lines: map[string]int{}, noted: map[string]examples{}}
 	if err := p.decode(f); err != nil {
 		return nil, nil, err
 	}
@@ -98,7 +106,9 @@ func parse(f File) (entries []Entry, notices []string, err error) {
 	case TOML:
 		err = p.parseTOML()
 	case Properties:
-		err = p.parseProperties()
+		err = p.parseProperties(f.Document)
+	case INI:
+		err = p.parseINI()
 	default:
 		err = p.parseEnv()
 	}
@@ -109,19 +119,27 @@ func parse(f File) (entries []Entry, notices []string, err error) {
 	return p.entries, p.notices(), nil
 }
 
+// Style says how JSON and YAML are written.
+type Style struct {
+	Typed         bool // values that are numbers, booleans or lists in JSON are not written as strings
+	EscapeSlashes bool // the keys were read with File.EscapeSlashes
+}
+
 // Encode writes the entries of a prefix, which are sorted by key. The prefix is for messages.
-// With typed, values that are numbers, booleans or lists in JSON are not written as strings.
 // For Env, the keys must be the names of variables.
-func Encode(prefix string, f Format, entries []Entry, typed bool) ([]byte, error) {
+func Encode(prefix string, f Format, entries []Entry, style Style) ([]byte, error) {
 	if f == Env {
 		return encodeEnv(entries), nil
 	}
 	tree, err := nest(prefix, entries)
+	if err == nil && style.EscapeSlashes {
+		err = unescapeNames(prefix, tree)
+	}
 	if err != nil {
 		return nil, err
 	}
 	if f == JSON {
-		return encodeJSON(tree, typed)
+		return encodeJSON(tree, style.Typed)
 	}
-	return encodeYAML(tree, entries, typed)
+	return encodeYAML(tree, entries, style)
 }

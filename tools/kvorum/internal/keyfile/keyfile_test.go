@@ -100,6 +100,10 @@ func TestParseRefuses(t *testing.T) {
 		{Properties, "a=1\nb=C:\\users", "f:2: want NAME=VALUE"},
 		{Properties, `a=\ud800`, "half of a surrogate pair"},
 		{Properties, strings.Repeat("\n", maxSmallBytes+1), "bytes in a properties file"},
+		{INI, "a=1\n[b", "f:2: want [SECTION]"},
+		{INI, "server {", "f:1: want [SECTION]"},
+		{INI, "= 1", "f:1: want [SECTION]"},
+		{INI, strings.Repeat("\n", maxSmallBytes+1), "more than 1048576 bytes"},
 		{Env, "A=\"1\nB=2", "f:1: A: the quote is not closed"},
 		{Env, "A='1' 2", "text follows"},
 	} {
@@ -112,7 +116,7 @@ func TestParseRefuses(t *testing.T) {
 func roundTrip(t *testing.T, f Format, entries []Entry) {
 	t.Helper()
 	for _, typed := range []bool{false, true} {
-		text, err := Encode("/", f, entries, typed)
+		text, err := Encode("/", f, entries, Style{Typed: typed})
 		if err != nil {
 			t.Fatalf("%s: %q: %v", f, entries, err)
 		}
@@ -153,7 +157,7 @@ func TestShellReadsEnv(t *testing.T) {
 		t.Skip("needs bash")
 	}
 	for _, value := range []string{"$(echo x) `echo y` 'a' \"b\" \\\n; echo z", "\x1b\r\xff'; echo z; '\\"} {
-		text, _ := Encode("/", Env, []Entry{{Key: "DB_HOST", Value: []byte(value)}}, false)
+		text, _ := Encode("/", Env, []Entry{{Key: "DB_HOST", Value: []byte(value)}}, Style{})
 		if out, err := exec.Command("bash", "-c", string(text)+`printf %s "$DB_HOST"`).Output(); err != nil || string(out) != value {
 			t.Errorf("%s gives %q, %v", text, out, err)
 		}
@@ -162,11 +166,11 @@ func TestShellReadsEnv(t *testing.T) {
 
 // Whatever is accepted can be written and read again.
 func FuzzParse(f *testing.F) {
-	for _, seed := range []string{`{"a": {"b": [1], "c": {"$base64": "/w=="}}}`, `[{"key": "a", "flags": 0, "value": ""}]`, "a: &a {b: 1}\nc: {<<: *a}", "export A=\"1\\n\" # c\nB=$'\\x00'", "a = 1.0\n[[b]]\nc.d = 2001-01-01", "a\\ b: \\ud83d\\\n \\ude00"} {
+	for _, seed := range []string{`{"a": {"b": [1], "c": {"$base64": "/w=="}}}`, `[{"key": "a", "flags": 0, "value": ""}]`, "a: &a {b: 1}\nc: {<<: *a}", "export A=\"1\\n\" # c\nB=$'\\x00'", "a = 1.0\n[[b]]\nc.d = 2001-01-01", "a\\ b: \\ud83d\\\n \\ude00", "[a]\nb = 'c' ; d\n  e\nf"} {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
-		for _, format := range []Format{JSON, YAML, Env, TOML, Properties} {
+		for _, format := range []Format{JSON, YAML, Env, TOML, Properties, INI} {
 			if entries, err := parseText(format, text); err == nil {
 				roundTrip(t, JSON, entries)
 				roundTrip(t, YAML, entries)

@@ -30,10 +30,12 @@ type parser struct {
 	lines       map[string]int      // of the entries so far
 	noted       map[string]examples // by notice
 	keys, bytes int
+
+	escapeSlashes bool
 }
 
 func (p *parser) decode(f File) (err error) {
-	if (f.Format == TOML || f.Format == Properties) && len(f.Data) > maxSmallBytes {
+	if f.Format.small() && len(f.Data) > maxSmallBytes {
 		return p.tooLarge(0, maxSmallBytes, "bytes in a "+string(f.Format)+" file")
 	}
 	if p.text, err = textfile.Decode(f.Data); err != nil {
@@ -108,9 +110,11 @@ func (p *parser) add(line int, key string, value []byte) error {
 	return nil
 }
 
+const absentNotice = "no value, so no key"
+
 // absent records a name whose value is null, missing or an empty map.
 func (p *parser) absent(line int, key string) error {
-	p.note("no value, so no key", key)
+	p.note(absentNotice, key)
 	return p.count(line, key, 0)
 }
 

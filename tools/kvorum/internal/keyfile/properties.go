@@ -2,27 +2,66 @@ package keyfile
 
 import (
 	"encoding/json"
+	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/magiconair/properties"
 )
 
-// parseProperties reads what java.util.Properties does. Names keep their dots, and the last of
-// two equal names counts.
-//
-// The library gets one logical line at a time. It reports no lines of entries, and differs from
-// Java for continued names, CRLF after a backslash, and surrogate pairs.
-func (p *parser) parseProperties() error {
-	loader := properties.Loader{Encoding: properties.UTF8, DisableExpansion: true}
-	positions := map[string]int{} // in p.entries
+// property is a logical line of a properties file.
+type property struct {
+	line int
+	text string
+}
+
+// propertyDocuments splits the file at the separators of Spring Boot. Documents with nothing but comments are not counted.
+func (p *parser) propertyDocuments() (documents [][]property) {
 	lines := strings.Split(p.unixLines(), "\n")
-	for i := 0; i < len(lines); i++ {
-		line := i + 1
+	for i, separated := 0, true; i < len(lines); i++ {
+		if text := strings.TrimRight(lines[i], propertiesSpace); text == "#---" || text == "!---" {
+			separated = true
+		}
 		if first := strings.TrimLeft(lines[i], propertiesSpace); first == "" || first[0] == '#' || first[0] == '!' {
 			continue
 		}
+		if separated {
+			documents, separated = append(documents, nil), false
+		}
 		text, n := logicalLine(lines[i:])
+		last := len(documents) - 1
+		documents[last] = append(documents[last], property{i + 1, text})
 		i += n - 1
+	}
+	return documents
+}
+
+// parseProperties reads one document, or for 0 all of them, as java.util.Properties does.
+func (p *parser) parseProperties(number int) error {
+	documents := p.propertyDocuments()
+	switch count := len(documents); {
+	case number > count:
+		return p.errorf(0, "there is no document %d: the file has %d", number, count)
+	case number > 0:
+		documents = documents[number-1 : number]
+	case count > 1:
+		p.noted[fmt.Sprintf("its %d documents, which #--- separates for Spring's profiles, are merged: choose one with --document N", count)] = examples{}
+	}
+	return p.addProperties(slices.Concat(documents...))
+}
+
+// addProperties keeps the dots in names, and the last of two equal names.
+//
+// The library gets one logical line at a time. It reports no lines of entries, and differs from
+// Java for continued names, CRLF after a backslash, and surrogate pairs.
+func (p *parser) addProperties(all []property) error {
+	loader := properties.Loader{Encoding: properties.UTF8, DisableExpansion: true}
+	positions := map[string]int{} // in p.entries
+	for _, next := range all {
+		line, text := next.line, next.text
+		if iniSection.MatchString(text) {
+			p.note("properties have no sections, so a header becomes a key; --format ini reads sections", text)
+		}
 		if at := loneSurrogate([]byte(text)); at >= 0 {
 			return p.errorf(line, "%s is half of a surrogate pair", text[at:at+len(`\ud800`)])
 		}
@@ -31,6 +70,7 @@ func (p *parser) parseProperties() error {
 			return p.errorf(line, `want NAME=VALUE, with four hex digits after each \u`)
 		}
 		for name, value := range read.Map() {
+			name = p.key("", name)
 			if len(value) > 1 && value[0] == '"' && strings.HasSuffix(value, `"`) {
 				p.note("quotes are part of the value, as in Java", name)
 			}

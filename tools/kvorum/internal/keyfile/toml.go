@@ -36,7 +36,7 @@ func (p *parser) table(table map[string]any, dir string, depth int) error {
 	err := p.checkMap(0, dir, depth)
 	for _, name := range slices.Sorted(maps.Keys(table)) {
 		if err == nil {
-			err = p.tomlValue(table[name], dir+name, depth)
+			err = p.tomlValue(table[name], p.key(dir, name), depth)
 		}
 	}
 	return err

@@ -151,7 +151,7 @@ func (y *yamlParser) mapping(n *yaml.Node, dir string, depth int) error {
 		return y.absent(n.Line, strings.TrimSuffix(dir, "/"))
 	}
 	for i := 0; err == nil && i < len(pairs); i++ {
-		err = y.value(pairs[i], dir+pairs[i].name, depth)
+		err = y.value(pairs[i], y.key(dir, pairs[i].name), depth)
 	}
 	return err
 }

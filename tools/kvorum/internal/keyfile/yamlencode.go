@@ -7,6 +7,7 @@ import (
 	"errors"
 	"regexp"
 	"slices"
+	"strings"
 	"unicode/utf8"
 
 	"go.yaml.in/yaml/v3"
@@ -14,15 +15,15 @@ import (
 
 // encodeYAML prefers literal blocks for values of several lines. The encoder writes some of
 // them incorrectly, such as those that begin with a tab, so the result is read back.
-func encodeYAML(tree []member, entries []Entry, typed bool) ([]byte, error) {
-	text, err := marshalYAML(yamlMap(tree, yaml.LiteralStyle, typed, 1))
+func encodeYAML(tree []member, entries []Entry, style Style) ([]byte, error) {
+	text, err := marshalYAML(yamlMap(tree, yaml.LiteralStyle, style.Typed, 1))
 	if err != nil {
 		return nil, err
 	}
-	if read, _, err := parse(File{Format: YAML, Data: text}); err == nil && slices.EqualFunc(read, entries, sameEntry) {
+	if read, _, err := parse(File{Format: YAML, Data: text, EscapeSlashes: style.EscapeSlashes}); err == nil && slices.EqualFunc(read, entries, sameEntry) {
 		return text, nil
 	}
-	return marshalYAML(yamlMap(tree, yaml.DoubleQuotedStyle, typed, 1))
+	return marshalYAML(yamlMap(tree, yaml.DoubleQuotedStyle, style.Typed, 1))
 }
 
 func marshalYAML(n *yaml.Node) ([]byte, error) {
@@ -35,14 +36,24 @@ func marshalYAML(n *yaml.Node) ([]byte, error) {
 
 func sameEntry(a, b Entry) bool { return a.Key == b.Key && bytes.Equal(a.Value, b.Value) }
 
-// plainName matches names that need no quotes, apart from those that the encoder quotes itself.
-var plainName = regexp.MustCompile(`^\w[\w./-]*$`)
+var (
+	// plainName matches no name that begins with a digit: readers differ in what they take for a number or a date.
+	plainName = regexp.MustCompile(`^[A-Za-z_][\w./-]*$`)
+	// portableNumber matches the numbers of JSON that YAML 1.1 reads as numbers too.
+	portableNumber = regexp.MustCompile(`^-?\d+(\.\d+([eE][-+]\d+)?)?$`)
+)
+
+// isPlain reports whether a name without quotes is a string in YAML 1.1 and 1.2.
+func isPlain(name string) bool {
+	_, boolean := booleans[strings.ToLower(name)]
+	return plainName.MatchString(name) && !boolean && !strings.EqualFold(name, "null")
+}
 
 func yamlMap(members []member, multiline yaml.Style, typed bool, depth int) *yaml.Node {
 	n := &yaml.Node{Kind: yaml.MappingNode}
 	for _, m := range members {
 		name := &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: m.name}
-		if !plainName.MatchString(m.name) {
+		if !isPlain(m.name) {
 			name.Style = yaml.DoubleQuotedStyle
 		}
 		value := &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: string(m.value), Style: yaml.DoubleQuotedStyle}
@@ -82,9 +93,12 @@ func typedNode(value []byte) *yaml.Node {
 // useBlockStyle makes lists and maps from JSON look like the rest of the file. Strings keep their quotes.
 func useBlockStyle(n *yaml.Node) {
 	n.Style &^= yaml.FlowStyle
+	if n.Tag == "!!float" && !portableNumber.MatchString(n.Value) {
+		n.Style = yaml.TaggedStyle
+	}
 	for i, child := range n.Content {
 		useBlockStyle(child)
-		if n.Kind == yaml.MappingNode && i%2 == 0 && plainName.MatchString(child.Value) {
+		if n.Kind == yaml.MappingNode && i%2 == 0 && isPlain(child.Value) {
 			child.Style = 0
 		}
 	}

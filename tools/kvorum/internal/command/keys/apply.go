@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"strings"
 
 	"github.com/kvorum/kvorum/internal/programs/changeset"
 	"github.com/kvorum/kvorum/libs/api"
@@ -24,8 +25,9 @@ func ApplyCommand() *command.Command {
 	diff := fs.Bool("diff", false, "only print what would change; unlike --dry-run, it needs no write permission")
 	prune := fs.Bool("prune", false, "delete the keys below PREFIX that are not in SOURCE")
 	parts := fs.Bool("parts", false, "write several revisions if the changes do not fit in one transaction")
-	format := fs.String("format", "", "json, yaml, toml, properties or env, if the file name of SOURCE does not indicate the format")
-	document := fs.Int("document", 0, "read the `N`th document of a YAML file, from 1")
+	format := fs.String("format", "", "json, yaml, toml, ini, properties or env, if the file name of SOURCE does not indicate the format")
+	document := fs.Int("document", 0, "read the `N`th document of a YAML or properties file, from 1")
+	escape := fs.Bool("escape-slashes", false, "store a slash in a name as %2F, instead of separating path segments with it")
 	ephemeral := command.NewEphemeralFilter(fs)
 	return &command.Command{
 		Name: "apply", Args: "SOURCE PREFIX", Summary: "load keys from a file or directory", Least: 2, Most: 2, Flags: fs,
@@ -34,7 +36,7 @@ func ApplyCommand() *command.Command {
 			"--prune adds or changes any key below PREFIX, nothing is written: exit code 3. Keys with a lease or TTL are neither\n" +
 			"overwritten nor pruned; with --include-ephemeral, an overwritten key loses its lease or TTL.\n\n" +
 			"The files of a directory or a mounted ConfigMap are stored byte for byte, without .git. In JSON, YAML and TOML, nested maps\n" +
-			"become path segments, a list is stored as JSON, and null means that there is no such key. JSON may have comments and trailing\n" +
+			"become path segments, as sections do in INI; a list is stored as JSON, and null means that there is no such key. JSON may have comments and trailing\n" +
 			"commas. The output of consul kv export is recognised. SOURCE - is stdin.",
 		Run: func(ctx context.Context, s *command.Session, args []string) error {
 			prefix, err := command.PrefixOf(args[1])
@@ -44,7 +46,7 @@ func ApplyCommand() *command.Command {
 			if fs.Changed("document") && *document < 1 {
 				return command.Usagef("--document %d: want 1 or more", *document)
 			}
-			entries, f, err := readSource(ctx, s, args[0], keyfile.Format(*format), *document)
+			entries, f, err := readSource(ctx, s, args[0], keyfile.File{Format: keyfile.Format(*format), Document: *document, EscapeSlashes: *escape})
 			if err != nil {
 				return err
 			}
@@ -70,6 +72,7 @@ func ApplyCommand() *command.Command {
 			}
 			ephemeral.Skipped = plan.Skipped
 			ephemeral.Report(s)
+			warnOfNotFiles(s, prefix, apply.NotFiles(plan, current))
 			switch {
 			case len(entries) == 0:
 				s.Logf("no changes: %s has no keys", command.Text(args[0]))
@@ -97,24 +100,37 @@ func ApplyCommand() *command.Command {
 	}
 }
 
-// readSource reads a directory, a file or stdin. It returns the format, "" for a directory.
-func readSource(ctx context.Context, s *command.Session, source string, format keyfile.Format, document int) ([]keyfile.Entry, keyfile.Format, error) {
+// maxNotFiles bounds the keys that warnOfNotFiles names.
+const maxNotFiles = 3
+
+func warnOfNotFiles(s *command.Session, prefix string, problems []error) {
+	for _, err := range problems[:min(len(problems), maxNotFiles)] {
+		text := strings.TrimPrefix(err.Error(), string(api.KindBadKey)+": ")
+		s.Logf("warning: kvorum sync will write no file of %s, because the %s", command.KeyText(prefix), text)
+	}
+	if more := len(problems) - maxNotFiles; more > 0 {
+		s.Logf("warning: %d more keys cannot be files", more)
+	}
+}
+
+// readSource reads a directory, a file or stdin, with the options in file. It returns the format, "" for a directory.
+func readSource(ctx context.Context, s *command.Session, source string, file keyfile.File) ([]keyfile.Entry, keyfile.Format, error) {
 	info, err := os.Stat(source)
 	switch {
 	case source != "-" && err != nil:
 		return nil, "", err
-	case source != "-" && info.IsDir() && (format != "" || document != 0):
-		return nil, "", command.Usagef("--format and --document apply only to files, and %s is a directory", command.Text(source))
+	case source != "-" && info.IsDir() && (file.Format != "" || file.Document != 0 || file.EscapeSlashes):
+		return nil, "", command.Usagef("--escape-slashes, --format and --document apply only to files, and %s is a directory", command.Text(source))
 	case source != "-" && info.IsDir():
 		entries, err := keydir.Read(source)
 		return entries, "", err
 	}
-	format = cmp.Or(format, keyfile.FormatOf(source))
+	format := cmp.Or(file.Format, keyfile.FormatOf(source))
 	if !format.Readable() {
-		return nil, "", command.Usagef("the format of %s is unknown: use --format json, yaml, toml, properties or env", command.Text(source))
+		return nil, "", command.Usagef("the format of %s is unknown: use --format json, yaml, toml, ini, properties or env", command.Text(source))
 	}
-	if document != 0 && format != keyfile.YAML {
-		return nil, "", command.Usagef("--document applies only to YAML")
+	if file.Document != 0 && format != keyfile.YAML && format != keyfile.Properties {
+		return nil, "", command.Usagef("--document applies only to YAML and properties")
 	}
 	var data []byte
 	if source == "-" {
@@ -126,7 +142,8 @@ func readSource(ctx context.Context, s *command.Session, source string, format k
 	if err != nil {
 		return nil, "", fmt.Errorf("%s: %w", command.Text(source), err)
 	}
-	entries, notices, err := keyfile.Parse(keyfile.File{Name: command.Text(source), Format: format, Data: data, Document: document})
+	file.Name, file.Format, file.Data = command.Text(source), format, data
+	entries, notices, err := keyfile.Parse(file)
 	for _, notice := range notices {
 		s.Logf("%s", notice)
 	}

@@ -19,6 +19,7 @@ func DumpCommand() *command.Command {
 	fs := command.FlagSet()
 	format := fs.String("format", "", "json, yaml or env, for stdout; json by default")
 	typed := fs.Bool("typed", false, "in JSON and YAML, write numbers, booleans and lists as such instead of as strings")
+	escape := fs.Bool("escape-slashes", false, "in JSON and YAML, write %2F in a name as a slash, to reverse apply --escape-slashes")
 	mode := fs.String("mode", "", "octal `MODE` of the files in DIR; by default that of the replaced file, or 0644 less the umask")
 	command.VariableFlags(fs, &rules)
 	ephemeral := command.NewEphemeralFilter(fs)
@@ -45,6 +46,8 @@ func DumpCommand() *command.Command {
 				return command.Usagef("--mode requires DIR")
 			case *typed && (toDir || f == keyfile.Env):
 				return command.Usagef("--typed applies only to JSON and YAML")
+			case *escape && (toDir || f == keyfile.Env):
+				return command.Usagef("--escape-slashes applies only to JSON and YAML")
 			case f != keyfile.Env && (rules.KeepCase || rules.Allowed != nil):
 				return command.Usagef("--keep-case and --allow-variable require --format env")
 			}
@@ -57,7 +60,7 @@ func DumpCommand() *command.Command {
 			} else if toDir {
 				return keydir.Write(args[1], prefix, entries, attributes)
 			}
-			out, err := keyfile.Encode(prefix, f, entries, *typed)
+			out, err := keyfile.Encode(prefix, f, entries, keyfile.Style{Typed: *typed, EscapeSlashes: *escape})
 			if err == nil {
 				_, err = s.Out.Write(out)
 			}

@@ -1,0 +1,39 @@
+package apply
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/kvorum/kvorum/internal/programs/changeset"
+	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/keydir"
+)
+
+// NotFiles returns an error for each key that a plan creates and that keeps its prefix from being a directory of files.
+func NotFiles(p *changeset.Plan, current *client.Snapshot) (problems []error) {
+	created := map[string]bool{} // has all names after the plan
+	for kv := range current.List(p.Prefix) {
+		created[kv.Key[len(p.Prefix):]] = false
+	}
+	for _, c := range p.Changes {
+		switch name := c.Key()[len(p.Prefix):]; {
+		case c.To == nil:
+			delete(created, name)
+		case c.From == nil:
+			created[name] = true
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(created)) {
+		if err := keydir.CheckName(p.Prefix, name); err != nil && created[name] {
+			problems = append(problems, err)
+			continue
+		}
+		for parent := range keydir.Parents(name) {
+			if isNew, exists := created[parent]; exists && (isNew || created[name]) {
+				problems = append(problems, keydir.ErrFileAndDirectory(p.Prefix+parent, p.Prefix+name))
+				break
+			}
+		}
+	}
+	return problems
+}
