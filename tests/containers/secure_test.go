@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -27,12 +26,9 @@ func testSecure(t *testing.T, s *stack) {
 	s.waitUsers()
 	// As docs/operate/security.md has it.
 	s.run("exec", "-T", "node-1", "kvorum", "--ca-file", "/certs/ca.crt", "--user", "root", "--password-file", "/certs/root.secret", "status")
-	dir := t.TempDir()
-	output(t, s.repo, nil, "docker", "cp", s.container("node-1")+":/certs/.", dir)
-	ca := filepath.Join(dir, "ca.crt")
-	secret, err := os.ReadFile(filepath.Join(dir, "root.secret"))
-	must.OK(t, err)
-	password := strings.TrimSpace(string(secret))
+	ca := filepath.Join(t.TempDir(), "ca.crt")
+	must.WriteFile(t, ca, s.readFile("node-1", "/certs/ca.crt"))
+	password := strings.TrimSpace(string(s.readFile("node-1", "/certs/root.secret")))
 
 	ctx, cancel := context.WithTimeout(context.Background(), 2*patience)
 	defer cancel()
@@ -97,12 +93,7 @@ func (s *stack) refuses(ctx context.Context, ca, password string) {
 // waitUsers waits until the stack has made sure that everybody must log in.
 func (s *stack) waitUsers() {
 	s.t.Helper()
-	s.eventually("users are enabled", func() error {
-		if state := s.docker("users", "inspect", "--format={{.State.Status}} {{.State.ExitCode}}"); state != "exited 0" {
-			return fmt.Errorf("the service is: %s", state)
-		}
-		return nil
-	})
+	s.eventually("users are enabled", func() error { return s.completed("users") })
 }
 
 // trusting is a client that knows a CA.

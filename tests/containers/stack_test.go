@@ -1,15 +1,15 @@
 package containers
 
 import (
-	"fmt"
+	"context"
 	"os"
 	"os/exec"
-	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/testkit/must"
+	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tests/harness"
 )
 
@@ -17,45 +17,9 @@ import (
 // that is busy, short enough to end before the test's own limit.
 const patience = 2 * time.Minute
 
-// productImage is what the stack under test runs.
-const productImage = "kvorum-test:local"
+const repository = "../.."
 
-// image is a built image, and how to use it.
-type image struct {
-	repo    string
-	compose []string // the command: "docker compose" or "docker-compose"
-	env     []string // has compose take the image
-}
-
-// prepareImage sets up the build of the image that all stacks share. The first stack starts
-// without it, as on a fresh machine. The end of the test removes it.
-func prepareImage(t *testing.T) *image {
-	repo, err := filepath.Abs("../..")
-	if err != nil {
-		t.Fatal(err)
-	}
-	i := &image{repo: repo, compose: []string{"docker", "compose"}}
-	if exec.Command("docker", "compose", "version").Run() != nil {
-		i.compose = []string{"docker-compose"}
-	}
-	t.Cleanup(func() {
-		// Either may never have been made.
-		exec.Command("docker", "rmi", productImage).Run()
-		exec.Command("docker", "rmi", builderImage).Run()
-		// Untagged ones only: the build stage, and products built before.
-		output(t, repo, nil, "docker", "image", "prune", "--force", "--filter", "label=org.kvorum.stage")
-	})
-	builder := os.Getenv("KVORUM_BUILDER_IMAGE")
-	if builder == "" {
-		builder = builderImage
-		makeBuilder(t, repo)
-	}
-	i.env = []string{
-		"KVORUM_IMAGE=" + productImage,
-		"KVORUM_BUILDER_IMAGE=" + builder,
-	}
-	return i
-}
+func TestMain(m *testing.M) { harness.Main(m) }
 
 // The compose files, the second of which changes the first.
 const (
@@ -63,35 +27,38 @@ const (
 	secureFile = "deploy/secure.yml"
 )
 
-// stack is a project of the repository's compose files under a name and on ports of its
-// own, so that it disturbs no stack that runs already.
-type stack struct {
-	*image
-	t       *testing.T
-	project string
-	env     []string
-	urls    []string // of node-1, node-2, node-3
-	etcd    string   // host and port of the gateway
-	volumes []string // of the nodes that grow has added
+var nodes = []string{"node-1", "node-2", "node-3"}
+
+// engine runs the services of compose files: in containers, or as plain processes. The variables
+// in env are Compose's, and the last one of a name counts.
+type engine interface {
+	// runCompose runs "docker compose" with the arguments, and returns its output.
+	runCompose(env []string, args ...string) string
+	// runScript runs commands of the manual, in an empty directory.
+	runScript(env []string, script string)
+	// healthy returns an error unless the service passes its health check.
+	healthy(service string) error
+	// completed returns an error unless the service has exited with success.
+	completed(service string) error
+	kill(service string)
+	// readFile returns a file of the service, by its path in the container.
+	readFile(service, path string) []byte
 }
 
-func (i *image) stack(t *testing.T, name string, files ...string) *stack {
-	at := harness.FreePorts(t, 5)
-	s := &stack{image: i, t: t, project: fmt.Sprintf("kvorumtest%d%s", os.Getpid(), name), etcd: at[3]}
-	s.env = append(slices.Clone(i.env), "COMPOSE_FILE="+strings.Join(files, ":"))
-	for i, variable := range []string{"PORT_1", "PORT_2", "PORT_3", "ETCD_PORT", "CONSOLE_PORT"} {
-		_, port, _ := strings.Cut(at[i], ":")
-		s.env = append(s.env, "KVORUM_"+variable+"="+port)
-	}
-	for _, node := range at[:3] {
-		s.urls = append(s.urls, "nats://"+node)
-	}
-	return s
+// stack is a project of the repository's compose files.
+type stack struct {
+	engine
+	t    *testing.T
+	home string // of the manual's reader
+	env  []string
+	urls []string // of node-1, node-2, node-3
+	etcd string   // host and port of the gateway
 }
 
 // up starts the stack. The end of the test removes containers, network and volumes.
 func (s *stack) up() {
 	s.t.Helper()
+	s.home = s.t.TempDir() // it may get the secret, so it must outlast the services
 	s.t.Cleanup(func() {
 		if s.t.Failed() {
 			s.t.Log(s.run("logs", "--no-color", "--tail=60"))
@@ -104,45 +71,27 @@ func (s *stack) up() {
 // run runs a compose command on the project.
 func (s *stack) run(args ...string) string {
 	s.t.Helper()
-	command := append(append(append([]string{}, s.compose...), "--project-name", s.project), args...)
-	return output(s.t, s.repo, s.env, command[0], command[1:]...)
-}
-
-// container is the id of a service's container.
-func (s *stack) container(service string) string {
-	s.t.Helper()
-	return output(s.t, s.repo, nil, "docker", "ps", "--all", "--quiet",
-		"--filter", "label=com.docker.compose.project="+s.project,
-		"--filter", "label=com.docker.compose.service="+service)
-}
-
-// docker runs a docker command whose last argument is a service's container.
-func (s *stack) docker(service string, args ...string) string {
-	s.t.Helper()
-	return output(s.t, s.repo, nil, "docker", append(args, s.container(service))...)
+	return s.runCompose(s.env, args...)
 }
 
 // waitHealthy waits until the health checks of services pass.
 func (s *stack) waitHealthy(services ...string) {
 	s.t.Helper()
 	for _, service := range services {
-		s.eventually(service+" is healthy", func() error {
-			if health := s.docker(service, "inspect", "--format={{.State.Health.Status}}"); health != "healthy" {
-				return fmt.Errorf("it is %s", health)
-			}
-			return nil
-		})
+		s.eventually(service+" is healthy", func() error { return s.healthy(service) })
 	}
 }
 
-// cut takes a service's container off the stack's network, heal puts it back
-// under its name.
-func (s *stack) cut(service string) {
-	output(s.t, s.repo, nil, "docker", "network", "disconnect", s.project+"_default", s.container(service))
-}
-
-func (s *stack) heal(service string) {
-	output(s.t, s.repo, nil, "docker", "network", "connect", "--alias", service, s.project+"_default", s.container(service))
+// connect returns a client of the nodes, once they are healthy.
+func (s *stack) connect() *client.Client {
+	s.t.Helper()
+	s.waitHealthy(nodes...)
+	connecting, cancel := context.WithTimeout(s.t.Context(), patience)
+	defer cancel()
+	c, err := client.Connect(connecting, strings.Join(s.urls, ","), client.Timeout(patience))
+	must.OK(s.t, err)
+	s.t.Cleanup(func() { c.Close() })
+	return c
 }
 
 // eventually polls a condition until it holds.

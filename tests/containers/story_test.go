@@ -11,41 +11,61 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/libs/svc"
 )
 
 const prefix = "/containers/"
 
-// TestStack runs the repository's compose files.
+// TestStack runs the repository's compose files in containers.
 func TestStack(t *testing.T) {
 	if os.Getenv("KVORUM_TEST_CONTAINERS") == "" {
 		t.Skip("needs a Docker engine: set KVORUM_TEST_CONTAINERS=1, as make test-system does where one answers")
 	}
 	built := prepareImage(t)
-	t.Run("secure", func(t *testing.T) { testSecure(t, built.stack(t, "secure", plainFile, secureFile)) })
-	t.Run("faults", func(t *testing.T) { testFaults(t, built.stack(t, "faults", plainFile)) })
-	t.Run("lifecycle", func(t *testing.T) { testLifecycle(t, built.stack(t, "lifecycle", plainFile)) })
+	t.Run("secure", func(t *testing.T) {
+		s, _ := built.stack(t, "secure", plainFile, secureFile)
+		testSecure(t, s)
+	})
+	t.Run("faults", func(t *testing.T) {
+		s, d := built.stack(t, "faults", plainFile)
+		testFaults(t, s, d)
+	})
+	t.Run("lifecycle", func(t *testing.T) {
+		s, d := built.stack(t, "lifecycle", plainFile)
+		testLifecycle(t, s, d)
+	})
+}
+
+// TestProcesses runs the same files as plain processes, with all checks of TestStack that need no container.
+func TestProcesses(t *testing.T) {
+	t.Run("secure", func(t *testing.T) { testSecure(t, processStack(t, plainFile, secureFile)) })
+	t.Run("manual", func(t *testing.T) {
+		s := processStack(t, plainFile)
+		s.up()
+		s.checkStart()
+		s.runREADME()
+		c := s.connect()
+		must.OK(t, must.Err(c.Put(t.Context(), prefix+"kept", nil)))
+		s.checkEtcdAndRestore(c, keysOf(t, t.Context(), c))
+		s.checkSecretAndLostMajority(prefix + "kept")
+		s.connectOwnService()
+	})
 }
 
 // testFaults writes while the leader's container is killed, another leader is cut off,
 // and nodes come and go, and then demands that every acknowledged write is there, that a
 // watch saw each change once, and that the three nodes hold the same state. All of it comes
 // back from a backup.
-func testFaults(t *testing.T, s *stack) {
+func testFaults(t *testing.T, s *stack, d *docker) {
 	s.up()
-	nodes := []string{"node-1", "node-2", "node-3"}
-	s.waitHealthy(nodes...)
-	s.checkStart(nodes)
+	s.checkStart()
 	s.runREADME()
 
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
-	c, err := client.Connect(ctx, strings.Join(s.urls, ","), client.Timeout(patience))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close()
+	c := s.connect()
 	seen := startWatch(t, c)
 	load := startLoad(ctx, c)
 	s.waitWrites(load)
@@ -54,24 +74,24 @@ func testFaults(t *testing.T, s *stack) {
 	abandonKey(t, ctx, c)
 
 	killed := s.leader(c)
-	s.docker(killed, "kill")
+	s.kill(killed)
 	t.Log("killed the leader's container:", killed)
 	s.waitWrites(load)
-	s.docker(killed, "start")
+	d.on(killed, "start")
 	s.waitHealthy(killed)
 
 	lone := s.leader(c)
-	s.cut(lone)
+	d.cut(lone)
 	t.Log("cut the leader off its network:", lone)
 	s.waitWrites(load)
-	s.heal(lone)
+	d.heal(lone)
 	s.waitHealthy(nodes...)
 	s.waitWrites(load)
 
-	s.grow(t, ctx, c, 2)
+	d.grow(s, c, 2)
 	s.waitWrites(load)
-	s.grow(t, ctx, c, 0)
-	s.renew(t, ctx, c, "node-3")
+	d.grow(s, c, 0)
+	d.renew(s, c, "node-3")
 	s.waitWrites(load)
 
 	held.verify(t, ctx, c)
@@ -90,14 +110,20 @@ func testFaults(t *testing.T, s *stack) {
 			t.Errorf("%s was acknowledged and is missing", key)
 		}
 	}
+	s.eventually("the watch has seen every key", func() error { return seen.has(found) })
+	s.checkEtcdAndRestore(c, found)
+}
+
+// checkEtcdAndRestore requires the test's keys from etcd's API, and again after a backup and a restore.
+func (s *stack) checkEtcdAndRestore(c *client.Client, found map[string]bool) {
+	t, ctx := s.t, s.t.Context()
 	s.waitHealthy("etcd")
 	etcd := gateway{url: "http://" + s.etcd, client: http.DefaultClient}
 	s.countEverywhere(t, etcd, len(found))
-	s.eventually("the watch has seen every key", func() error { return seen.has(found) })
 	s.eventually("the nodes agree", func() error { return agree(ctx, c) })
 
 	etcd.snapshot(t)
-	s.restore(t)
+	s.restore()
 	s.waitHealthy(nodes...)
 	s.eventually("the nodes agree", func() error { return agree(ctx, c) })
 	if restored := keysOf(t, ctx, c); !maps.Equal(restored, found) {
@@ -123,8 +149,9 @@ const firstTry = "(attempt 1)"
 
 // checkStart demands what whoever looks at the stack for the first time needs: logs
 // that show no failures and end with "ready", and the command line on the PATH.
-func (s *stack) checkStart(nodes []string) {
+func (s *stack) checkStart() {
 	s.t.Helper()
+	s.waitHealthy(nodes...)
 	s.eventually("every process is ready", func() error {
 		for _, service := range append([]string{"etcd", "watch-1", "watch-2"}, nodes...) {
 			log := s.run("logs", "--no-color", service)

@@ -3,38 +3,18 @@ package containers
 import (
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 
 	"go.yaml.in/yaml/v3"
 
 	"github.com/kvorum/kvorum/internal/testkit/must"
-	"github.com/kvorum/kvorum/tests/harness"
 )
-
-// runREADME runs the requests of the README's quick start on the host, and its kvorum commands in a container.
-func (s *stack) runREADME() {
-	text, err := os.ReadFile(filepath.Join(s.repo, "README.md"))
-	must.OK(s.t, err)
-	printed := map[string]string{}
-	env := []string{"NATS_URL=" + s.urls[0], "PATH=" + filepath.Dir(harness.NATSCLI(s.t)) + ":" + os.Getenv("PATH")}
-	for _, m := range regexp.MustCompile(`(?m)^\$ (nats req .*kv\.(\w+).*)`).FindAllStringSubmatch(string(text), -1) {
-		printed[m[2]] = output(s.t, s.repo, env, "sh", "-c", m[1])
-	}
-	for _, m := range regexp.MustCompile(`(?m)^\$ (kvorum .*)`).FindAllStringSubmatch(string(text), -1) {
-		command := strings.Fields(m[1])
-		printed[command[1]] = s.run(append([]string{"exec", "-T", "node-1"}, command...)...)
-	}
-	if !strings.Contains(printed["get"], "10.0.0.6") || !strings.Contains(printed["lock"], "10.0.0.7") {
-		s.t.Errorf("get and lock do not print the first and the second value: %q", printed)
-	}
-}
 
 // Parallel builds of one tag can fail, and a pull would fetch somebody else's image.
 func TestImageIsBuiltOnceAndNeverPulled(t *testing.T) {
 	for _, file := range []string{plainFile, secureFile} {
-		text, err := os.ReadFile(filepath.Join("../..", file))
+		text, err := os.ReadFile(filepath.Join(repository, file))
 		must.OK(t, err)
 		var project struct {
 			Services map[string]struct {
@@ -66,7 +46,7 @@ func TestServicesThatExitAreAwaited(t *testing.T) {
 			DependsOn map[string]struct{ Condition string } `yaml:"depends_on"`
 		}
 	}
-	must.OK(t, yaml.Unmarshal(must.Get(os.ReadFile(filepath.Join("../..", secureFile))), &project))
+	must.OK(t, yaml.Unmarshal(must.Get(os.ReadFile(filepath.Join(repository, secureFile))), &project))
 	for name, s := range project.Services {
 		awaited := false
 		for _, other := range project.Services {
