@@ -146,7 +146,7 @@ func (e *edit) review(v *visit) error {
 	e.Wrong = display.InvalidValue(syntax.CheckEdit(e.Key, before, e.Value))
 	e.Invalid = e.Wrong != ""
 	if before == nil {
-		e.Warning = userinput.NameWarning(e.Key)
+		e.Warning = userinput.KeyWarning(e.Key)
 	}
 	e.Reviewed, e.ID = e.sum(), rand.Text()
 	v.show(status, "edit", "Edit", e)

@@ -32,6 +32,7 @@ func TestDoubtfulInputNeedsASecondClick(t *testing.T) {
 	b.read(http.StatusUnprocessableEntity, b.submit(warned, "name", "b "))
 	has(t, b.read(http.StatusBadRequest, b.submit(b.open(http.StatusOK, "/set-quota"), "prefix", "/a/", "bytes", "1,5 GiB")), "write 1.5 GiB")
 	has(t, b.read(http.StatusOK, b.submit(b.open(http.StatusOK, "/edit?prefix=%2F"), "name", "k ", "value", "v")), "ends with white space", "Save anyway")
+	has(t, b.read(http.StatusOK, b.submit(b.open(http.StatusOK, "/edit"), "name", "db.primary", "value", "v")), "looks like a NATS subject", "Save anyway")
 }
 
 func TestPagesOfferOnlyPermittedChanges(t *testing.T) {

@@ -2,8 +2,11 @@ package userinput
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 	"unicode"
+
+	"github.com/kvorum/kvorum/libs/api/subject"
 )
 
 // Every name and key that these functions warn of is valid, and may be meant as it is. So callers
@@ -24,9 +27,38 @@ func NameWarning(name string) string {
 	return ""
 }
 
-// SelectionWarning is NameWarning for a key or prefix that selects keys. It also warns of the
+// KeyWarning is NameWarning for a key. It also warns of a NATS subject in its place.
+func KeyWarning(key string) string {
+	if meant := keyOfSubject(key); meant != "" {
+		return fmt.Sprintf("%q looks like a NATS subject, but is used as a key: the key of that subject is %q", key, meant)
+	}
+	return NameWarning(key)
+}
+
+// keyOfSubject returns the key that a text with dots and without slashes names as a subject. Otherwise it returns "".
+func keyOfSubject(text string) string {
+	if !strings.Contains(text, ".") || strings.Contains(text, "/") {
+		return ""
+	}
+	key, err := subject.Decode(operation.ReplaceAllString(text, ""))
+	if err != nil {
+		return ""
+	}
+	return string(key)
+}
+
+// operation matches what precedes the key in a whole subject.
+var operation = regexp.MustCompile(`^(kvwatch|kv\.(get|put|delete|list))\.`)
+
+// SelectionWarning is KeyWarning for a key or prefix that selects keys. It also warns of the
 // wildcards of shells and NATS, which select only keys that contain those very characters.
 func SelectionWarning(key string) string {
+	if strings.HasSuffix(key, ".>") || strings.HasSuffix(key, ".*") {
+		// The token of an empty segment, in place of the wildcard, makes the key end with a slash.
+		if meant := keyOfSubject(key[:len(key)-1] + "%"); meant != "" {
+			return fmt.Sprintf("%q looks like a NATS subject, but is used as a key: the prefix %q selects the keys below that subject", key, meant)
+		}
+	}
 	before, _, found := strings.Cut(key, "*")
 	wildcard := "*"
 	if !found && strings.HasSuffix(key, "/>") {
@@ -35,5 +67,5 @@ func SelectionWarning(key string) string {
 	if found {
 		return fmt.Sprintf("%s is not a wildcard in %q: the prefix %q selects all keys that begin with it", wildcard, key, before)
 	}
-	return NameWarning(key)
+	return KeyWarning(key)
 }
