@@ -9,10 +9,12 @@
 //
 // A page is made on the server, from one of the templates in assets, within pageTimeout.
 // Only an undo may take longer (undo.go).
-// The script only renews parts of a page, by getting the same page again; without it
-// everything else works. What a page changes, it changes under the condition that the
-// key is as the person has seen it (edit.go, delete.go, history.go). Every other action is a
-// form (form.go), and every list that leads to one is a table (table.go).
+// The script renews parts of a page, by getting the same page again, and sets the viewer's
+// choice to hide values; without it everything else works.
+//
+// What a page changes, it changes under the condition that the key is as the person has seen it
+// (edit.go, delete.go, history.go). Every other action is a form (form.go), and every list that
+// leads to one is a table (table.go).
 //
 // Keys and values are bytes of others. They reach a page through html/template only, and
 // what is no text is shown as escapes (internal/display). Keys travel in the queries of URLs, in

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/subject"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/services/console/internal/display"
 )
@@ -120,10 +121,28 @@ type keyView struct {
 	Crumbs []crumb
 	Name   string
 	Shown  display.View
+	NATS   natsView
 	May    *rights
 	Left   time.Duration // of the lease, or of the time to live
 	AtMost bool          // Left is the whole time to live, because the leader has not told what is left
 	Gone   bool          // the key does not exist
+}
+
+// natsView says how a stock NATS client reaches a key.
+type natsView struct {
+	Subject  string // empty if the key does not fit in one
+	Commands string
+}
+
+func natsViewOf(c *client.Client, key string) natsView {
+	quoted := func(s string) string { return "'" + strings.ReplaceAll(c.Subject(s), "'", `'\''`) + "'" }
+	events, _ := subject.Event([]byte(key))
+	subscribe := "nats sub " + quoted(api.SubjectWatch+events)
+	tokens, err := subject.Encode([]byte(key))
+	if err != nil {
+		return natsView{Commands: subscribe}
+	}
+	return natsView{Subject: tokens, Commands: "nats req --raw " + quoted(api.SubjectGet+tokens) + " ''\n" + subscribe}
 }
 
 func keyPage(v *visit) error {
@@ -135,7 +154,7 @@ func keyPage(v *visit) error {
 	if err != nil {
 		return err
 	}
-	view := keyView{KeyValue: client.KeyValue{Key: key}, May: r, Crumbs: crumbs(key), Name: nameOf(key)}
+	view := keyView{KeyValue: client.KeyValue{Key: key}, May: r, Crumbs: crumbs(key), Name: nameOf(key), NATS: natsViewOf(v.Client, key)}
 	kv, err := v.Get(v.ctx, key)
 	switch {
 	case errors.Is(err, client.ErrNotFound):

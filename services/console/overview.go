@@ -16,6 +16,8 @@ type overview struct {
 	Note          string
 	Findings      []diagnosis.Finding
 	Members       []memberView
+	Fanouts       []fanout
+	Examined      bool // Fanouts is known
 	Revision      int64
 	Curves        []curve
 	Trouble       *pageError // why the status is unavailable
@@ -42,6 +44,7 @@ func overviewPage(v *visit) error {
 	}
 	verdict, ok := v.sampler.judge(v.ctx, now.statuses, v.s.cfg.NATSCerts)
 	o.Verdict, o.Findings = verdict.Headline(), verdict.Findings
+	o.Fanouts, o.Examined = v.sampler.lastFanouts(), ok
 	switch {
 	case !ok:
 		o.Verdict, o.Findings = "Checking the cluster…", nil

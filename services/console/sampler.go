@@ -2,7 +2,6 @@ package console
 
 import (
 	"context"
-	"encoding/json"
 	"sync"
 	"time"
 
@@ -19,6 +18,7 @@ type sampler struct {
 
 	mu      sync.Mutex
 	samples []sample // the newest one last
+	fanouts []fanout // as of the last examination
 
 	examiner examiner
 }
@@ -120,54 +120,4 @@ func (p *sampler) all(ctx context.Context) ([]sample, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return append([]sample{}, p.samples...), nil
-}
-
-// statsPatience bounds the wait for the nodes' request statistics.
-const statsPatience = 500 * time.Millisecond
-
-// served asks so many nodes for the statistics that every NATS service has.
-func (p *sampler) served(ctx context.Context, nodes int) map[string]requestTotals {
-	ctx, cancel := context.WithTimeout(ctx, statsPatience)
-	defer cancel()
-	nc, all := p.c.Conn(), map[string]requestTotals{}
-	inbox := nc.NewInbox()
-	sub, err := nc.SubscribeSync(inbox)
-	if err != nil {
-		return all
-	}
-	defer sub.Unsubscribe() //nolint:errcheck // fails where the connection is gone, and the subscription with it
-	if nc.PublishRequest(p.c.Subject("$SRV.STATS.kvorum-node"), inbox, nil) != nil {
-		return all
-	}
-	for len(all) < nodes {
-		m, err := sub.NextMsgWithContext(ctx)
-		if err != nil {
-			break
-		}
-		var stats struct {
-			ID        string `json:"id"`
-			Endpoints []struct {
-				Name     string `json:"name"`
-				Requests int64  `json:"num_requests"`
-				Errors   int64  `json:"num_errors"`
-				Time     int64  `json:"processing_time"`
-			} `json:"endpoints"`
-		}
-		if json.Unmarshal(m.Data, &stats) != nil {
-			continue
-		}
-		var s requestTotals
-		for _, e := range stats.Endpoints {
-			switch e.Name {
-			case "get", "list", "range":
-				s.reads += e.Requests
-			case "put", "delete", "delete-range", "txn":
-				s.writes += e.Requests - e.Errors
-				s.tries += e.Requests
-				s.tryTimes += e.Time
-			}
-		}
-		all[stats.ID] = s
-	}
-	return all
 }

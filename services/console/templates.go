@@ -107,6 +107,7 @@ type frame struct {
 	Stamp       string
 	User        string
 	Members     []memberView
+	HidesValues bool // in lists
 	Main        any
 }
 
@@ -124,9 +125,13 @@ func sectionOf(path string) string {
 	return path
 }
 
+// cookieHidesValues is set by the script. The server reads it, so that values are hidden before the script runs.
+const cookieHidesValues = "kvorum-hides-values"
+
 // show answers with a page.
 func (v *visit) show(status int, page, title string, content any) {
 	f := frame{Title: title, Page: page, Section: sectionOf(v.r.URL.Path), Stamp: v.s.templates.stamp, Main: content}
+	f.HidesValues = len(v.r.CookiesNamed(cookieHidesValues)) > 0
 	if v.visitor != nil {
 		f.User, f.Members = v.user, v.sampler.last().Members
 	}

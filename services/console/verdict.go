@@ -53,6 +53,9 @@ func (p *sampler) judge(ctx context.Context, all []client.NodeStatus, own *certs
 	ctx, cancel := context.WithTimeout(ctx, verdictWait)
 	defer cancel()
 	return p.examiner.get(ctx, func() diagnosis.Verdict {
+		var search sync.WaitGroup
+		defer search.Wait()
+		search.Go(func() { p.findFanouts(context.WithoutCancel(ctx)) })
 		e := diagnosis.Observe(context.WithoutCancel(ctx), p.c, all) // it has its own deadline
 		if own != nil {
 			if first := own.FirstExpiry(); !first.Time.IsZero() {

@@ -114,6 +114,15 @@ for (const button of document.querySelectorAll("[data-copy]")) {
   });
 }
 
+// The browser remembers whether lists hide their values. It keeps a cookie for at most 400 days.
+const hideValues = document.getElementById("hide-values");
+if (hideValues) hideValues.hidden = false;
+hideValues?.addEventListener("click", () => {
+  const hides = document.body.classList.toggle("hides-values");
+  document.cookie = `kvorum-hides-values=1; Path=/; SameSite=Lax; Max-Age=${hides ? 400 * 86400 : 0}`;
+  hideValues.textContent = hides ? "Show values" : "Hide values";
+});
+
 // The search finds while one types.
 const find = document.querySelector("[data-find]");
 let searching;

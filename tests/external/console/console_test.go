@@ -23,6 +23,7 @@ func TestConsole(t *testing.T) {
 	t.Run("search", func(t *testing.T) { search(t, b.of(t)) })
 	t.Run("forms", func(t *testing.T) { forms(t, b.of(t), c) })
 	t.Run("copy and zone", func(t *testing.T) { copyAndZone(t, b.of(t), c) })
+	t.Run("hidden values", func(t *testing.T) { hiddenValues(t, b.of(t)) })
 	t.Run("pages", func(t *testing.T) { pages(t, b.of(t)) })
 	t.Run("dead leader", func(t *testing.T) { deadLeader(t, b.of(t), c) })
 }
@@ -139,6 +140,24 @@ func copyAndZone(t *testing.T, b *tab, c *harness.Cluster) {
 	}
 	b.goTo("/undo?prefix=%2F")
 	b.until("the zone", `document.querySelector("[name=zone]").value === Intl.DateTimeFormat().resolvedOptions().timeZone`)
+}
+
+// hiddenValues hides the values in one list. They stay hidden in the others, until they are shown again.
+func hiddenValues(t *testing.T, b *tab) {
+	const value = "level: theirs"
+	b.goTo("/keys")
+	b.until("the value", shows(value))
+	b.do(chromedp.Click("#hide-values"))
+	b.until("no value", "!"+shows(value))
+	for _, list := range []string{"/keys", "/live", "/undo?prefix=%2F&revision=1"} {
+		b.goTo(list)
+		if text := b.text(); !strings.Contains(text, "/shared") || strings.Contains(text, value) {
+			t.Errorf("%s shows:\n%s", list, text)
+		}
+	}
+	b.do(chromedp.Click("#hide-values"))
+	b.goTo("/keys")
+	b.until("the value again", shows(value))
 }
 
 // pages opens each page, and none is wider than a telephone.
