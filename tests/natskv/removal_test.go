@@ -2,13 +2,15 @@ package natskv
 
 import (
 	"context"
+	"encoding/base64"
 	"errors"
 	"fmt"
+	"net/http"
+	"strings"
 	"sync"
 	"testing"
 
 	"github.com/nats-io/nats.go/jetstream"
-	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/internal/testkit/waittest"
@@ -25,8 +27,6 @@ func TestRemovalIsTrueInAllAPIs(t *testing.T) {
 	const keys = 13_000
 	c := start(t, harness.Options{Gateways: 1})
 	ctx, native, nc := waittest.Context(t), c.Client(), connect(t, c.URLs[0])
-	etcd := must.Get(clientv3.New(clientv3.Config{Endpoints: c.Etcd}))
-	defer etcd.Close()
 	for name, first := range map[string]func() error{
 		"deleted": func() error {
 			return native.Call(ctx, api.SubjectBucketDelete, &kvpb.BucketDeleteRequest{Bucket: "deleted"}, new(kvpb.BucketPurgeResponse))
@@ -58,10 +58,7 @@ func TestRemovalIsTrueInAllAPIs(t *testing.T) {
 				}
 				return must.Err(native.Put(ctx, key(keys-2), []byte("new")))
 			},
-			func(ctx context.Context) error {
-				absent := clientv3.Compare(clientv3.CreateRevision(key(keys-3)), "=", 0)
-				return must.Err(etcd.Txn(ctx).If(absent).Then(clientv3.OpPut(key(keys-3), "new")).Commit())
-			},
+			func(ctx context.Context) error { return createThroughEtcd(ctx, c.Etcd[0], key(keys-3), "new") },
 			func(ctx context.Context) error {
 				kv, err := must.Get(jetstream.New(nc)).CreateKeyValue(ctx, jetstream.KeyValueConfig{Bucket: name})
 				if err == nil {
@@ -86,4 +83,19 @@ func TestRemovalIsTrueInAllAPIs(t *testing.T) {
 			}
 		}
 	}
+}
+
+// createThroughEtcd puts a key unless it exists.
+func createThroughEtcd(ctx context.Context, address, key, value string) error {
+	encode := func(s string) string { return base64.StdEncoding.EncodeToString([]byte(s)) }
+	body := fmt.Sprintf(`{"compare":[{"key":%[1]q,"target":"CREATE","create_revision":0}],"success":[{"request_put":{"key":%[1]q,"value":%[2]q}}]}`, encode(key), encode(value))
+	resp, err := http.DefaultClient.Do(must.Get(http.NewRequestWithContext(ctx, http.MethodPost, "http://"+address+"/v3/kv/txn", strings.NewReader(body))))
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
+		return errors.New(resp.Status)
+	}
+	return nil
 }
