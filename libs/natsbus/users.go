@@ -55,7 +55,9 @@ type (
 // each principal that is connected, the anonymous one ("") included, and says what Login
 // would give its clients from now on, or false if it may not connect at all. The connections
 // of a principal end if that is false, if Since is another one, or if there is a subject
-// that it could subscribe to and no longer can. They come back by themselves and log in again.
+// that it could subscribe to and no longer can. After a grant, only those end that have
+// had a subscription refused which is now allowed, and the leaf links that would get further events.
+// They come back by themselves and log in again.
 //
 // Logins wait while now runs, so it must return at once, and it must not call the bus. No
 // login slips through: one that was complete before is in the list of connections, and for

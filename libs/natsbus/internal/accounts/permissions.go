@@ -77,3 +77,11 @@ func Internal(srv *server.Server, name string) (*server.User, error) {
 	}
 	return &server.User{Account: acc, Permissions: permissions}, nil
 }
+
+// MaySubscribe returns a function that reports whether the Permissions of a client allow a subscription.
+func MaySubscribe(client Client, inboxPrefixes []string) func(subject string) bool {
+	p := subscribePermission(client, false, inboxPrefixes)
+	return func(subject string) bool {
+		return (p.Allow == nil || Covered(subject, p.Allow)) && !Covered(subject, p.Deny)
+	}
+}

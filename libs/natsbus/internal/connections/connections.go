@@ -110,4 +110,3 @@ func (t *Table) DisconnectAll(ids []uint64) {
 	close(next)
 	wg.Wait()
 }
-

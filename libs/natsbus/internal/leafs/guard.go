@@ -32,6 +32,7 @@ type Guard struct {
 type login struct {
 	conn      server.ClientAuthentication
 	connected func() // may be nil
+	outdated  func() bool
 }
 
 // NewGuard returns the guard of a server, which must log through it.
@@ -39,12 +40,13 @@ func NewGuard(srv *server.Server) *Guard {
 	return &Guard{Logger: srv.Logger(), srv: srv, pending: map[uint64]login{}}
 }
 
-// Enter is called at a leaf node's login, and reports whether it may go on.
-func (g *Guard) Enter(c server.ClientAuthentication) bool {
+// Enter is called at a leaf node's login, and reports whether it may go on. The server lists a link only after its
+// handshake, so a revision of users misses it until then. It is closed at that point if outdated reports one.
+func (g *Guard) Enter(c server.ClientAuthentication, outdated func() bool) bool {
 	natsx.FreezeLeafInfo(c)
 	id := c.GetID()
 	connected := g.srv.GetLeafNode(id) != nil // a second CONNECT could rename it
-	entered := login{conn: c}
+	entered := login{conn: c, outdated: outdated}
 	if onLogin := g.onLogin.Load(); onLogin != nil {
 		entered.connected = (*onLogin)(c)
 	}
@@ -68,15 +70,24 @@ func (g *Guard) take(id uint64) login {
 // Noticef implements server.Logger.
 func (g *Guard) Noticef(format string, v ...any) {
 	if id, ok := natsx.LeafConnected(format); ok {
-		if login := g.take(id); login.conn != nil && natsx.ClearInvalidCluster(login.conn) {
-			g.Warnf("a leaf node's cluster name contains white space, so its link is closed")
+		if entered := g.take(id); entered.conn != nil && !g.check(entered) {
 			// Closing logs as well, and the server holds the lock of its logger. It fails if the leaf node has left.
 			go func() { _ = g.srv.DisconnectClientByID(id) }()
-		} else if login.connected != nil {
-			login.connected()
 		}
 	}
 	g.Logger.Noticef(format, v...)
+}
+
+// check reports whether a link may stay after its handshake.
+func (g *Guard) check(entered login) bool {
+	if natsx.ClearInvalidCluster(entered.conn) {
+		g.Warnf("a leaf node's cluster name contains white space, so its link is closed")
+		return false
+	}
+	if entered.connected != nil {
+		entered.connected()
+	}
+	return !entered.outdated()
 }
 
 // Close refuses further leaf nodes, and gives those that have logged in a second to be checked.

@@ -10,8 +10,8 @@ import (
 	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
 )
 
-// inboxGuard takes all permissions from a connection whose inbox was refused. Otherwise its writes
-// would be applied and never answered. The server reports a refusal only to its logger, but does
+// inboxGuard sees refused subscriptions. It takes all permissions from a connection whose inbox was refused.
+// Otherwise its writes would be applied and never answered. The server reports a refusal only to its logger, but does
 // so before it reads the connection's next message.
 type inboxGuard struct {
 	server.Logger
@@ -24,6 +24,7 @@ var inboxLike = regexp.MustCompile(`^[^*>]+\.[0-9A-Za-z]{22}(\.[^.]+)?$`)
 // Errorf implements server.Logger.
 func (g *inboxGuard) Errorf(format string, v ...any) {
 	if r, ok := natsx.ParseViolation(format, v); ok && !r.Publish {
+		g.logins.noteRefusal(r.Connection, r.Subject)
 		if inboxLike.MatchString(r.Subject) && accounts.CheckReply(r.Subject) == nil && g.logins.block(r.Connection) {
 			g.Warnf("a client's inbox prefix is not allowed, so its requests are refused: add the prefix to --inbox-prefixes")
 		}

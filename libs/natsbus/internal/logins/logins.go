@@ -37,8 +37,8 @@ type Config struct {
 	Login               func(Credentials) (accounts.Client, error) // may be nil
 }
 
-// Logins authenticates the connections to a server of the client bus. It keeps no state per connection: the
-// server has its account and permissions.
+// Logins authenticates the connections to a server of the client bus. The server has the account and the
+// permissions of each.
 type Logins struct {
 	Max         int    // connections
 	Operator    string // the public key of an operator that signs nothing
@@ -59,6 +59,7 @@ type Logins struct {
 	revision uint64
 	accounts map[string]*server.Account   // of principals, by name: see ReleaseAccounts
 	granted  map[string][]accounts.Client // the grants of clients that may be connected, by principal
+	refused  map[uint64]*refused          // by connection id, also of some that have closed
 	own      map[uint64]bool              // the ids of connections that internal users have had
 
 	admitConnection   func(principal string, open int) bool // see LimitConnections
@@ -74,8 +75,7 @@ func New(cfg Config, connectionsMax int) (*Logins, error) {
 	key, err := operator.PublicKey()
 	l := &Logins{
 		cfg: cfg, Operator: key, accounts: map[string]*server.Account{}, granted: map[string][]accounts.Client{},
-		own: map[uint64]bool{}, prepared: make(chan struct{}),
-		Max: connectionsMax,
+		refused: map[uint64]*refused{}, own: map[uint64]bool{}, prepared: make(chan struct{}), Max: connectionsMax,
 	}
 	l.Uploads = flowcontrol.NewUploads(fair.UploadBytes(), l.backlog)
 	return l, err
@@ -134,7 +134,7 @@ func (l *Logins) Check(c server.ClientAuthentication) bool {
 			tellRefusal(c, err)
 			break
 		}
-		if in && c.Kind() == server.LEAF && !l.Leafs.Enter(c) {
+		if in && c.Kind() == server.LEAF && !l.Leafs.Enter(c, func() bool { return l.revised() != revision }) {
 			break
 		}
 		if in {

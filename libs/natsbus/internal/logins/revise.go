@@ -20,14 +20,18 @@ func (l *Logins) Revise(now func(string) (accounts.Client, bool)) (ended []uint6
 	}
 	links := leafs.ByPrincipal(l.srv)
 	for principal, grants := range l.granted {
-		connected := append(l.clients(principal), links[principal]...)
+		clients := l.clients(principal)
+		connected := slices.Concat(clients, links[principal])
 		if len(connected) == 0 && principal != "" {
 			delete(l.granted, principal)
 			continue
 		}
 		client, ok := whoIs(principal, now)
-		if ok && client.Principal == principal && !slices.ContainsFunc(grants, func(before accounts.Client) bool { return lacks(client, before) }) {
+		if ok && client.Principal == principal && !slices.ContainsFunc(grants, func(before accounts.Client) bool { return lacks(client, before) || filtered(before, client) }) {
 			l.granted[principal] = []accounts.Client{client}
+			if slices.ContainsFunc(grants, func(before accounts.Client) bool { return !equal(client, before) }) {
+				ended = append(ended, l.outdate(client, clients, links[principal])...)
+			}
 			continue
 		}
 		delete(l.granted, principal)
@@ -57,7 +61,8 @@ func (l *Logins) clients(principal string) (ids []uint64) {
 
 // equal reports whether two clients got the same.
 func equal(c, other accounts.Client) bool {
-	return c.Since == other.Since && slices.Equal(c.Allow, other.Allow) && slices.Equal(c.Deny, other.Deny)
+	return c.Since == other.Since && slices.Equal(c.Allow, other.Allow) && slices.Equal(c.Deny, other.Deny) &&
+		slices.Equal(c.InboxPrefixes, other.InboxPrefixes)
 }
 
 // lacks reports whether a client that got before must log in again or could subscribe to
@@ -76,6 +81,12 @@ func lacks(c, before accounts.Client) bool {
 		return !accounts.Covered(denied, before.Deny) &&
 			slices.ContainsFunc(before.Allow, func(s string) bool { return server.SubjectsCollide(s, denied) })
 	})
+}
+
+// filtered reports whether before is denied a subject that c is not. The server leaves such events out of present and
+// future wildcard subscriptions without refusing them, so any connection may be affected.
+func filtered(before, c accounts.Client) bool {
+	return slices.ContainsFunc(before.Deny, func(denied string) bool { return !accounts.Covered(denied, c.Deny) })
 }
 
 // whoIs asks now about a principal, and of leaf nodes without one about anonymous clients.

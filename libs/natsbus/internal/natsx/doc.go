@@ -87,7 +87,7 @@
 //   - logins/accounts.go: empty claims remove the imports and mappings of an account, and leave it usable.
 //   - accounts/accounts.go: an imported request names its account in the header Nats-Request-Info.
 //   - logins/inboxguard.go: RegisterUser without an account only replaces a connection's permissions.
-//   - leafs/guard.go: a leaf node's cluster name goes into the route protocol unquoted.
+//   - leafs/guard.go: a leaf node's cluster name goes into the route protocol unquoted; Leafz lists a link before LeafConnected.
 //   - listeners.go: isolated leaf nodes get imported messages, and from 2.15.4 on no others from each other.
 //   - listeners.go: Advertise may have spaces in its host, and a leaf node skips an address that it cannot parse.
 package natsx

@@ -136,7 +136,8 @@ func (t tracker) follow(ctx context.Context, link natsbus.LeafLink, start api.Po
 		}
 	}
 	for more := true; more; more = wait.Sleep(ctx, confirmEvery) {
-		if sent := t.Delivery.Position(); sent.After(r.Position) && t.flush(ctx, link) == nil {
+		// A link that a grant is about to close lacks the events of its new keys, so it must not confirm them.
+		if sent := t.Delivery.Position(); sent.After(r.Position) && t.Barrier(ctx, t.State()) && t.flush(ctx, link) == nil {
 			r.Position = sent
 			t.table.confirmed(link.Identity, r)
 		}
