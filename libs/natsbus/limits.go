@@ -27,6 +27,9 @@ const (
 	MaxControlLineBytes = 8192
 	// connectLineBytesMax replaces it until a connection has logged in, to make room for a token.
 	connectLineBytesMax = api.MaxTokenBytes + MaxControlLineBytes
+	// routeLineBytesMax bounds the subject and the queue groups of an event. The server closes a route for a line above 16 times
+	// the limit of clients, and the line also has an account and two sizes.
+	routeLineBytesMax = 16*connectLineBytesMax - 128
 	// ClientPendingBytes is how far a client may stay behind, and ClientWriteDeadline
 	// how long it may take nothing at all, before it is cut off. A socket takes more
 	// only when a third of its buffer is free, up to 1.3 MiB: at 1 Mbit/s, that is this

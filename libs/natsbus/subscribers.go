@@ -31,7 +31,7 @@ func (b *ClientBus) OpenEventRoute(ctx context.Context, subscribed func()) (*Loc
 
 // QueueGroups returns Outgoing.QueueGroups for an event that every node delivers. Of the nodes at which a group has members, the one
 // with the highest hash of its name and the event serves it. header is in the form of the NATS protocol, or nil if no other node
-// delivers the event.
+// delivers the event. If the groups do not fit on one protocol line, the connections with most of them are closed.
 func (b *ClientBus) QueueGroups(subject string, header []byte) (groups []byte) {
 	b.interest.QueueGroups(subject, func(group []byte, others []string) {
 		_, revision, _ := bytes.Cut(header, []byte("\n"+api.HeaderRevision+":"))
@@ -41,6 +41,9 @@ func (b *ClientBus) QueueGroups(subject string, header []byte) (groups []byte) {
 			groups = append(append(groups, group...), ' ')
 		}
 	})
+	if room := routeLineBytesMax - len(subject); len(groups) > room {
+		return b.logins.Connections.FitQueueGroups(b.interest, subject, groups, room)
+	}
 	return groups
 }
 

@@ -79,7 +79,7 @@
 //   - client.go, operations.go: mappings are tried in order, and AddMapping replaces one in its place.
 //   - client.go: the ids of routes increase.
 //   - subscribers.go: a message from a route goes to no other route, is not mapped, and waits for no slow client.
-//     It reaches only the queue groups that it names.
+//     It reaches only the queue groups that it names, on a line of up to 16 times MaxControlLine.
 //   - routes.go: routes are compared by URL, and a reload sorts them in place.
 //   - neighbours.go: the server drops a route to its own port at any address of its machine.
 //   - accounts/imports.go, replies.go: mappings precede imports and apply to replies; replies to imported

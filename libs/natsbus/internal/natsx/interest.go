@@ -100,6 +100,20 @@ func (i Interest) QueueGroups(subject string, visit func(group []byte, others []
 	}
 }
 
+// QueueMembers returns the queue groups in which each client or leaf node of this server subscribes to a subject.
+func (i Interest) QueueMembers(subject string) map[server.ClientAuthentication][]string {
+	x, members := indexes(), map[server.ClientAuthentication][]string{}
+	for _, subs := range reflect.ValueOf(i.list.Match(subject)).Elem().Field(x.qsubs).Seq2() {
+		for _, sub := range subs.Seq2() {
+			if client := sub.Elem().Field(x.client); client.Elem().Field(x.route).IsNil() {
+				c := reflect.NewAt(clientType(), client.UnsafePointer()).Interface().(server.ClientAuthentication)
+				members[c] = append(members[c], string(sub.Elem().Field(x.queue).Bytes()))
+			}
+		}
+	}
+	return members
+}
+
 type fieldIndexes struct{ psubs, qsubs, client, queue, route, remoteName int }
 
 // indexes locates the fields that are read for every event. A lookup by name would take most of the time.

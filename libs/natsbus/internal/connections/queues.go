@@ -1,0 +1,43 @@
+package connections
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/nats-io/nats-server/v2/server"
+
+	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
+)
+
+// FitQueueGroups takes the names of some queue groups of a subject, each followed by a space, and returns at most bytesMax
+// of them. The connections with the shortest lists come first. One whose groups do not fit is closed, so that no
+// subscriber misses an event and stays connected.
+func (t *Table) FitQueueGroups(interest natsx.Interest, subject string, groups []byte, bytesMax int) (fitting []byte) {
+	missing := map[string]bool{}
+	for name := range strings.SplitSeq(string(groups), " ") {
+		missing[name] = true
+	}
+	members, size := interest.QueueMembers(subject), map[server.ClientAuthentication]int{}
+	for c, names := range members {
+		size[c] = len(strings.Join(names, " "))
+	}
+	bySize := func(a, b server.ClientAuthentication) int {
+		return cmp.Or(cmp.Compare(size[a], size[b]), cmp.Compare(a.GetID(), b.GetID()))
+	}
+	for _, c := range slices.SortedFunc(maps.Keys(members), bySize) {
+		names := slices.DeleteFunc(slices.Compact(members[c]), func(name string) bool { return !missing[name] })
+		if len(names) > 0 && len(fitting)+len(strings.Join(names, " ")) >= bytesMax {
+			t.srv.Warnf("closing the connection from %v: the names of the queue groups on one key exceed %d bytes", c.RemoteAddress(), bytesMax)
+			natsx.QueueError(c, server.ErrTooManySubs)
+			t.Disconnect(c.GetID())
+			continue
+		}
+		for _, name := range names {
+			fitting = append(append(fitting, name...), ' ')
+			delete(missing, name)
+		}
+	}
+	return fitting
+}

@@ -1,0 +1,45 @@
+package natsbus
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/kvorum/kvorum/internal/testkit/must"
+	"github.com/kvorum/kvorum/internal/testkit/waittest"
+)
+
+func TestQueueGroupsThatDoNotFitCloseOnlyTheirConnection(t *testing.T) {
+	const subject, nameBytes = "kvwatch.jobs", 4000
+	d, ctx := users("7"), waittest.Context(t)
+	b := startClient(t, d.config("a"))
+	route := must.Get(b.OpenEventRoute(ctx, func() {}))
+	defer route.Close()
+	worker, greedy := subscriber(t, b), subscriber(t, b)
+	subs := []*nats.Subscription{must.Get(worker.SubscribeSync(subject)), must.Get(worker.QueueSubscribeSync(subject, "workers"))}
+	must.Get(greedy.QueueSubscribeSync(subject, "x"))
+	fill := func(bytes int) { // with that many bytes of names and spaces
+		for ; bytes > 0; bytes -= nameBytes {
+			must.Get(greedy.QueueSubscribeSync(subject, fmt.Sprintf("%0*d", min(bytes, nameBytes)-1, bytes)))
+		}
+		must.OK(t, greedy.Flush())
+	}
+	deliver := func(connections int) {
+		t.Helper()
+		must.OK(t, worker.Flush())
+		route.Send(&Outgoing{Inbox: subject, Data: []byte("job"), QueueGroups: b.QueueGroups(subject, nil)})
+		must.OK(t, route.Flush(ctx))
+		for _, sub := range subs {
+			must.Get(sub.NextMsgWithContext(ctx))
+		}
+		if got := len(b.Connections()); got != connections {
+			t.Fatalf("%d connections are open, want %d", got, connections)
+		}
+	}
+	fill(routeLineBytesMax - len(subject) - len("workers x "))
+	deliver(2)
+	fill(nameBytes)
+	deliver(1)
+	mustEventually(t, "the connection with most groups is closed", greedy.IsClosed)
+}
