@@ -86,6 +86,8 @@ type node struct {
 	member
 	*place
 	power sync.Mutex // taken while it has none
+	// emptiedAt is, while the node is being rebuilt, a revision from before it lost its disk.
+	emptiedAt atomic.Int64
 }
 
 // emptyCluster has no members yet.

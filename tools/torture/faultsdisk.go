@@ -108,6 +108,10 @@ func (f *fault) replaceDisk(n *node) error {
 
 func (f *fault) loseDisk() error {
 	n := pick(f, f.c.present())
+	before := f.c.status(f.ctx, n).GetRevision()
+	n.Kill()
+	n.emptiedAt.Store(before)
+	defer n.emptiedAt.Store(0)
 	if err := f.replaceDisk(n); err != nil {
 		return err
 	}

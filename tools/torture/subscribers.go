@@ -45,7 +45,7 @@ func startSubscribers(l *load) *subscriberWork {
 				for l.wait(retryPause) {
 					nodes, keys := l.c.present(), workload.Watched[rand.IntN(len(workload.Watched))]
 					n, subject := nodes[i%len(nodes)], watchstate.ScopeOf([]byte(keys.Key), []byte(keys.End)).Events
-					work.subscribe(n.url(), check.Subscription{Name: "at " + n.Name(), Subject: subject}, time.After(rand.N(lifetime)))
+					work.subscribe(n.url(), check.Subscription{Name: "at " + n.Name(), Subject: subject}, n.emptiedAt.Load, time.After(rand.N(lifetime)))
 				}
 			})
 		}
@@ -58,7 +58,7 @@ func startSubscribers(l *load) *subscriberWork {
 			record := check.Subscription{Name: "at " + server.Name() + " in " + account, Subject: api.SubjectWatch + ">", Leaf: true}
 			l.writing.Go(func() {
 				for l.wait(retryPause) {
-					work.subscribe(hubURLs(account, l.c.hub.addresses[i:i+1]), record, nil)
+					work.subscribe(hubURLs(account, l.c.hub.addresses[i:i+1]), record, func() int64 { return 0 }, nil)
 				}
 			})
 		}
@@ -67,7 +67,8 @@ func startSubscribers(l *load) *subscriberWork {
 }
 
 // subscribe records events until the connection closes or it is time to leave. At the end of the load it returns, and leaves the connection open.
-func (work *subscriberWork) subscribe(url string, record check.Subscription, leave <-chan time.Time) {
+// tooOld returns a revision up to which a new connection must get no events.
+func (work *subscriberWork) subscribe(url string, record check.Subscription, tooOld func() int64, leave <-chan time.Time) {
 	l := work.l
 	ctx, cancel := context.WithCancel(l.ctx)
 	defer cancel()
@@ -77,12 +78,15 @@ func (work *subscriberWork) subscribe(url string, record check.Subscription, lea
 	}
 	record.Name += time.Now().Format(" since 15:04:05.000")
 	record.After = math.MaxInt64
+	old := tooOld()
 	s := &subscriber{nc, record}
 	work.locked(func() { work.all = append(work.all, s) })
 	sub, err := nc.Subscribe(record.Subject, func(m *nats.Msg) {
 		work.locked(func() {
 			if err := s.record.Add(m.Subject, m.Header, m.Data); err != nil {
 				l.c.fail("%v", err)
+			} else if at := s.record.Messages[len(s.record.Messages)-1].Position; at.Revision <= old {
+				l.c.fail("subscriber %s got the event at %v, from before its node was rebuilt at revision %d", record.Name, at, old)
 			}
 		})
 	})

@@ -4,6 +4,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"time"
@@ -73,7 +74,11 @@ func startGuest(l *load) error {
 		defer root.Close()
 		defer c.Close()
 		for may := true; l.ctx.Err() == nil; may = !may {
-			g.let(may)
+			if may {
+				g.grantToSubscriber()
+			} else {
+				g.let(false)
+			}
 			for range 1 + g.rng.IntN(20) {
 				g.try(may)
 			}
@@ -82,17 +87,36 @@ func startGuest(l *load) error {
 	return nil
 }
 
-// let gives the guest its role or takes it away, however often it has to ask.
-func (g *guest) let(may bool) {
+// let gives the guest its role or takes it away, however often it has to ask. It reports whether all members have confirmed that.
+func (g *guest) let(may bool) (everywhere bool) {
 	change := client.RevokeRole(guestName, guestName)
 	if may {
 		change = client.GrantRole(guestName, guestName)
 	}
 	for g.l.ctx.Err() == nil {
-		_, err := g.root.ChangeUsers(g.l.ctx, change)
+		reply, err := g.root.ChangeUsers(g.l.ctx, change)
 		if err == nil || api.KindOf(err) == api.KindRoleNotGranted { // it was done before
-			return
+			return err == nil && len(reply.Behind) == 0
 		}
+	}
+	return false
+}
+
+// grantToSubscriber gives the guest its role while it has a plain connection with a refused subscription.
+// That would stay without events, so the grant must close it.
+func (g *guest) grantToSubscriber() {
+	quiet := nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {})
+	nc, err := nats.Connect(g.l.c.urls(), nats.UserInfo(guestName, guestName), nats.NoReconnect(), quiet)
+	if err != nil {
+		g.let(true)
+		return
+	}
+	defer nc.Close()
+	_, err = nc.SubscribeSync(api.SubjectWatch + "guest.>")
+	refused := err == nil && nc.FlushTimeout(time.Second) == nil && errors.Is(nc.LastError(), nats.ErrPermissionViolation)
+	everywhere := g.let(true)
+	if refused && everywhere && nc.FlushTimeout(time.Second) == nil {
+		g.l.c.fail("a subscription that was refused before a grant is still connected to %s, and gets no events", nc.ConnectedServerName())
 	}
 }
 
