@@ -101,7 +101,8 @@ func (n *Node) connect(starting context.Context, admitted <-chan struct{}, m *me
 		MinFreeBytes: cfg.MinFreeBytes, QuotaBytes: cfg.QuotaBytes, LogRetainBytes: cfg.LogRetainBytes, Log: cfg.Logger, Fail: n.fail,
 	}, n.raft, data, n.peers)
 	n.subscribers, err = subscribers.New(subscribers.Options{
-		Name: data.Name, State: n.raft.State, Role: n.raft.Role, Clients: n.clients, Followers: n.maintenance.Followers, Log: cfg.Logger,
+		Name: data.Name, KnownUID: data.Roster().GetUid(), State: n.raft.State, Role: n.raft.Role, Behind: n.raft.Behind,
+		Clients: n.clients, Followers: n.maintenance.Followers, Log: cfg.Logger,
 	})
 	if err != nil {
 		return err
@@ -138,13 +139,9 @@ func (n *Node) connect(starting context.Context, admitted <-chan struct{}, m *me
 func (n *Node) admitClients(starting context.Context, admit func()) {
 	n.server.Stamper.AwaitLeader(starting)
 	n.subscribers.SkipDowntime(starting)
-	if n.cfg.Doors.Leaf == "" {
-		admit()
-		return
-	}
 	leaflinks.Run(n.ctx, leaflinks.Options{
 		Name: n.data.Name, DataDir: n.cfg.DataDir, Followers: n.maintenance.Followers, State: n.raft.State, History: n.maintenance.History, Clients: n.clients, Internal: n.internal,
-		Delivery: n.subscribers, Barrier: n.enforcer.AwaitBarrier, Log: n.cfg.Logger,
+		Delivery: n.subscribers, View: n.data.View, Barrier: n.enforcer.AwaitBarrier, Log: n.cfg.Logger,
 	}, admit)
 }
 

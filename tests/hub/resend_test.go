@@ -90,3 +90,46 @@ func TestResendAfterABriefLinkIsReportedWhenStuck(t *testing.T) {
 		return err == nil && strings.Contains(fmt.Sprint(diagnosis.Judge(diagnosis.Observe(ctx, cl, all))), "the subscribers of node-1 have waited")
 	})
 }
+
+// The link knows only the last node, which is the only one with a leaf port.
+func TestLinkReturnsToARebuiltNode(t *testing.T) {
+	ctx := begin(t)
+	c := harness.Start(t, harness.Options{Fanouts: 1, OwnUsers: true})
+	node, cl := c.Nodes[2], c.ClientOf(0)
+	c.Leafs = harness.FreePorts(t, 1)
+	node.Restart("--leaf-listen", c.Leafs[0])
+	h := hubtest.Start(t, hubtest.Options{Servers: 1, Stores: []hubtest.Store{{Cluster: c}}, Config: steady})
+	nc := h.Conn(hubtest.App, 0)
+	sub := must.Get(nc.SubscribeSync("kvwatch.db"))
+	must.OK(t, nc.Flush())
+	waittest.Until(t, "the link's position at another node", func() bool {
+		_, err := os.Stat(filepath.Join(c.Nodes[0].Flag("--data-dir"), "leaf-links.json"))
+		return err == nil
+	})
+	harness.Wipe(node)
+	c.AwaitPut("the failover", cl, "/db", []byte("old"))
+	c.AwaitPut("the second put", cl, "/db", []byte("new"))
+	node.Start()
+	if got := string(must.Get(sub.NextMsgWithContext(ctx)).Data); got != "new" {
+		t.Fatalf("the subscriber has got %q", got)
+	}
+
+	// The node has the next write, but lacks the link's position, and the link returns before the routes do.
+	h.Servers[0].Signal(syscall.SIGSTOP)
+	node.Restart()
+	c.AwaitPut("the restart", c.ClientOf(2), "/db", []byte("newest"))
+	node.Terminate()
+	must.OK(t, os.RemoveAll(filepath.Join(node.Flag("--data-dir"), "leaf-links.json")))
+	for _, other := range c.Nodes[:2] {
+		other.Signal(syscall.SIGSTOP)
+	}
+	node.Start()
+	h.Servers[0].Signal(syscall.SIGCONT)
+	request(ctx, t, nc, api.SubjectStatus, "")
+	for _, other := range c.Nodes[:2] {
+		other.Signal(syscall.SIGCONT)
+	}
+	for got := ""; got != "newest"; { // the last one may be repeated
+		got = string(must.Get(sub.NextMsgWithContext(ctx)).Data)
+	}
+}

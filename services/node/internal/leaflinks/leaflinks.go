@@ -1,22 +1,26 @@
 // Package leaflinks brings the subscribers behind a leaf link up to date after the link was down, which they cannot see.
 //
 // The nodes share the position up to which each leaf node has confirmed its events. When it connects again, at any node, it gets the
-// newest event of each key that has changed since then.
+// newest event of each key that has changed since then. Nodes without a leaf port keep the positions too, for a node that loses its disk.
 package leaflinks
 
 import (
 	"context"
 	"log/slog"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/nats-io/nats.go"
 
 	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/internal/protocol/identity"
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/core/command"
 	"github.com/kvorum/kvorum/libs/core/mvcc"
 	"github.com/kvorum/kvorum/libs/natsbus"
+	"github.com/kvorum/kvorum/services/node/internal/cluster"
 	"github.com/kvorum/kvorum/services/node/internal/followers"
 	"github.com/kvorum/kvorum/services/node/internal/subscribers"
 )
@@ -24,6 +28,10 @@ import (
 const (
 	// confirmEvery is how often a link is asked to confirm new events, and the pause after a failure.
 	confirmEvery = time.Second
+	// askEvery is how often a starting node asks the others for their records. It gives up on the silent ones after asksMax
+	// requests that had a route to any node.
+	askEvery = 500 * time.Millisecond
+	asksMax  = 10
 	// restoredFor is how long after a restore an unknown link may be one of the old store, and gets all its keys.
 	restoredFor = 24 * time.Hour
 )
@@ -31,6 +39,7 @@ const (
 // Options are the components that Run calls.
 type Options struct {
 	Name, DataDir string
+	View          *cluster.View
 	Followers     *followers.Registry
 	State         func() *mvcc.Published
 	History       *followers.History
@@ -64,18 +73,28 @@ func Run(ctx context.Context, o Options, admit func()) {
 	t := tracker{o, loadTable(o.DataDir, o.State().Roster.GetUid(), o.Log)}
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	wg.Go(func() { t.table.share(ctx, o.Internal) })
+	wg.Go(func() { t.table.share(ctx, o.Internal, o.Name) })
 	wg.Go(func() { t.table.keepSaved(ctx) })
+	collected := make(chan struct{})
+	wg.Go(func() {
+		defer close(collected)
+		t.collect(ctx)
+	})
 	var check <-chan time.Time // nil while there has been no link recently
 	for open, seen := map[uint64]connection{}, map[string]time.Time{}; ; {
 		select {
 		case <-ctx.Done():
 			return
 		case c := <-arrivals:
+			if _, known := t.table.find(c.Identity); !known {
+				<-collected // another node may know it
+			}
+			restored := time.Since(time.UnixMilli(t.State().Roster.GetRestoredMillis())) < restoredFor
+			r, known := t.table.connected(c.Identity, c.start, restored)
 			connected, end := context.WithCancel(ctx)
 			c.end = end
 			open[c.ID], seen[c.Identity] = c, time.Now()
-			wg.Go(func() { t.follow(connected, c.LeafLink, c.start) })
+			wg.Go(func() { t.follow(connected, c.LeafLink, r, known || restored) })
 		case now := <-check:
 			for id, c := range open {
 				if seen[c.Identity] = now; c.Closed() {
@@ -113,6 +132,18 @@ func (o Options) arrivals(ctx context.Context) <-chan connection {
 	return arrivals
 }
 
+// collect asks for the records of the other nodes until all have answered.
+func (t tracker) collect(ctx context.Context) {
+	unheard := func(m *command.Member) bool { return !t.table.heardFrom(m.Name) }
+	isNode := func(other identity.Identity) bool { return other.Kind == identity.Node }
+	for asks := 0; asks < asksMax && ctx.Err() == nil && slices.ContainsFunc(t.View.Others(), unheard); wait.Sleep(ctx, askEvery) {
+		if slices.ContainsFunc(t.Clients.Routed(), isNode) {
+			asks++
+		}
+		_ = t.Internal.Publish(subjectRecords, nil) // it is repeated
+	}
+}
+
 // holdHistory has the nodes keep what the links need that this node has seen recently, and forgets the others.
 func (t tracker) holdHistory(seen map[string]time.Time, now time.Time) {
 	maps.DeleteFunc(seen, func(_ string, at time.Time) bool { return now.Sub(at) > followers.SilenceMax })
@@ -120,16 +151,14 @@ func (t tracker) holdHistory(seen map[string]time.Time, now time.Time) {
 }
 
 // follow brings a new link up to date, and then records what it confirms, until ctx ends.
-func (t tracker) follow(ctx context.Context, link natsbus.LeafLink, start api.Position) {
-	restored := time.Since(time.UnixMilli(t.State().Roster.GetRestoredMillis())) < restoredFor
-	r, known := t.table.connected(link.Identity, start, restored)
+func (t tracker) follow(ctx context.Context, link natsbus.LeafLink, r record, resend bool) {
 	// The first PING may overtake the handshake, after which the leaf node sends its subscriptions.
 	for range 2 {
 		if !link.Flush(ctx) {
 			return
 		}
 	}
-	if known || restored {
+	if resend {
 		t.Delivery.Reopen() // the progress of this node must follow that of the last one
 		if !(&resender{tracker: t, link: link, record: r, pageBytes: pageBytesMin}).run(ctx, t.Delivery.Position()) {
 			return

@@ -46,6 +46,8 @@ type record struct {
 type contents struct {
 	ClusterUID string            `json:"cluster_uid"`
 	Links      map[string]record `json:"links"` // by natsbus.LeafLink.Identity
+	// AllOf is the name of the sender if these are all its records.
+	AllOf string `json:"all_of,omitempty"`
 }
 
 // table has the records of all leaf nodes of a cluster. Any goroutine may use it.
@@ -58,12 +60,13 @@ type table struct {
 	mu            sync.Mutex
 	all, unshared map[string]record
 	unsaved       bool
+	heard         map[string]bool // by contents.AllOf
 }
 
 func loadTable(dir, uid string, log *slog.Logger) *table {
 	t := &table{
 		path: filepath.Join(dir, fileName), uid: uid, log: log, shareNow: wait.NewSignal(), saveNow: wait.NewSignal(),
-		all: map[string]record{}, unshared: map[string]record{}, filled: make(chan struct{}),
+		all: map[string]record{}, unshared: map[string]record{}, heard: map[string]bool{}, filled: make(chan struct{}),
 	}
 	data, err := os.ReadFile(t.path)
 	if err == nil {
@@ -155,24 +158,24 @@ func (t *table) merge(data []byte) error {
 	for link, r := range c.Links {
 		t.put(link, r)
 	}
+	t.heard[c.AllOf] = true
 	return nil
 }
 
-func (t *table) encode(links map[string]record) []byte {
-	data, _ := json.Marshal(contents{t.uid, links}) // only strings and numbers
+// heardFrom reports whether a node has sent all its records.
+func (t *table) heardFrom(node string) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.heard[node]
+}
+
+func (t *table) encode(links map[string]record, allOf string) []byte {
+	data, _ := json.Marshal(contents{t.uid, links, allOf}) // only strings and numbers
 	return data
 }
 
-// awaitRecord spares a cluster without leaf links the timers.
-func (t *table) awaitRecord(ctx context.Context) {
-	select {
-	case <-t.filled:
-	case <-ctx.Done():
-	}
-}
-
 // share exchanges records with the other nodes until ctx ends. A later exchange makes up for a lost message.
-func (t *table) share(ctx context.Context, nc *nats.Conn) {
+func (t *table) share(ctx context.Context, nc *nats.Conn, node string) {
 	asked := wait.NewSignal()
 	_, err := nc.Subscribe(subjectRecords, func(m *nats.Msg) {
 		if len(m.Data) == 0 {
@@ -184,15 +187,16 @@ func (t *table) share(ctx context.Context, nc *nats.Conn) {
 	if err != nil {
 		return // the node is stopping
 	}
-	_ = nc.Publish(subjectRecords, nil)
-	t.awaitRecord(ctx)
-	for ticks := time.Tick(saveEvery); ; wait.Sleep(ctx, wait.Tick) {
-		links := t.all
+	var ticks <-chan time.Time // nil in a cluster without leaf links
+	for filled := t.filled; ; wait.Sleep(ctx, wait.Tick) {
+		links, allOf := t.all, node
 		select {
 		case <-ctx.Done():
 			return
 		case <-t.shareNow:
-			links = t.unshared
+			links, allOf = t.unshared, ""
+		case <-filled:
+			filled, ticks = nil, time.Tick(saveEvery)
 		case <-asked:
 		case <-ticks:
 		}
@@ -200,8 +204,8 @@ func (t *table) share(ctx context.Context, nc *nats.Conn) {
 		links = maps.Clone(links)
 		clear(t.unshared)
 		t.mu.Unlock()
-		if len(links) > 0 {
-			_ = nc.Publish(subjectRecords, t.encode(links))
+		if len(links) > 0 || allOf != "" {
+			_ = nc.Publish(subjectRecords, t.encode(links, allOf))
 		}
 	}
 }
@@ -209,7 +213,10 @@ func (t *table) share(ctx context.Context, nc *nats.Conn) {
 // keepSaved saves changes until ctx ends, and once more then.
 func (t *table) keepSaved(ctx context.Context) {
 	defer t.save()
-	t.awaitRecord(ctx)
+	select {
+	case <-t.filled: // a cluster without leaf links needs no timer
+	case <-ctx.Done():
+	}
 	for ticks := time.Tick(saveEvery); ; wait.Sleep(ctx, confirmEvery) {
 		select {
 		case <-ctx.Done():
@@ -229,7 +236,7 @@ func (t *table) save() {
 	if !unsaved {
 		return
 	}
-	if err := atomicfile.Replace(t.path, t.encode(links)); err != nil {
+	if err := atomicfile.Replace(t.path, t.encode(links, "")); err != nil {
 		t.log.Warn("cannot save the positions of leaf links", "error", err)
 		t.mu.Lock()
 		t.unsaved = true

@@ -27,7 +27,7 @@ func TestTable(t *testing.T) {
 	}
 	// A node that is behind sends older events again, so a late confirmation of the last connection must not count.
 	second.connected("hub", api.End(7), false)
-	must.OK(t, second.merge(first.encode(first.all)))
+	must.OK(t, second.merge(first.encode(first.all, "")))
 	if r, _ := second.connected("hub", api.End(20), false); r.Position != api.End(7) {
 		t.Errorf("after a connection to a node that is behind: %v", r)
 	}

@@ -29,6 +29,7 @@ func (d *Delivery) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	wg.Go(func() { d.keepRoute(ctx) })
+	wg.Go(func() { d.skipCatchUp(ctx) })
 	ticks := wait.NewSignal()
 	wg.Go(func() {
 		for range wait.Every(ctx, checkEvery) {

@@ -68,7 +68,7 @@ func (d *Delivery) onBatch(m *nats.Msg) {
 	d.sending.Lock()
 	defer d.sending.Unlock()
 	accepted := false
-	d.update(func(now fanout.Instant) { accepted = d.route != nil && d.rules.Batch(batch, now) })
+	d.update(func(now fanout.Instant) { accepted = d.route != nil && !d.catchingUp && d.rules.Batch(batch, now) })
 	switch {
 	case !accepted:
 	case batch.Compacted:

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/nats-io/nats.go"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/kvorum/kvorum/internal/core/fanout"
 	"github.com/kvorum/kvorum/internal/protocol/delivery"
@@ -19,6 +20,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/mvcc"
+	"github.com/kvorum/kvorum/libs/feed"
 	"github.com/kvorum/kvorum/libs/natsbus"
 )
 
@@ -28,14 +30,17 @@ type node struct {
 	revision, purged atomic.Int64
 }
 
-func startNode(t *testing.T, routeTLS *tls.Config) *node {
+func startNode(t *testing.T, routeTLS *tls.Config) *node { return startNodeOf(t, routeTLS, "") }
+
+// startNodeOf starts a node that has heard of a cluster's UID, but has none of its state.
+func startNodeOf(t *testing.T, routeTLS *tls.Config, uid string) *node {
 	n, log := &node{}, slog.New(slog.DiscardHandler)
 	n.revision.Store(1)
 	bus := must.Get(natsbus.StartClient(natsbus.ClientConfig{
 		Name: "n", ClusterName: "c", Secret: "secret", Listen: "127.0.0.1:0", RouteListen: "127.0.0.1:0", RouteTLS: routeTLS, Logger: log,
 	}))
 	t.Cleanup(bus.Close)
-	n.Delivery = must.Get(New(Options{Name: "n", Clients: bus, Log: log, State: func() *mvcc.Published { return &mvcc.Published{Revision: n.revision.Load(), Purged: n.purged.Load()} }}))
+	n.Delivery = must.Get(New(Options{Name: "n", KnownUID: uid, Clients: bus, Log: log, State: func() *mvcc.Published { return &mvcc.Published{Revision: n.revision.Load(), Purged: n.purged.Load()} }}))
 	n.onOffer(&nats.Msg{Data: []byte(`{"fanout":"w"}`)})
 	waittest.Run(t, func(ctx context.Context) error { n.keepRoute(ctx); return nil })
 	return n
@@ -141,5 +146,38 @@ func TestOnlyAValueFromBeforeAPurgeDisconnects(t *testing.T) {
 	n.purged.Store(5)
 	if m, err := stream(4, "purged"); !errors.Is(err, nats.ErrConnectionClosed) {
 		t.Fatalf("got %v, %v", m, err)
+	}
+}
+
+func TestEmptyNodeStartsAtTheLeadersRevision(t *testing.T) {
+	for uid, want := range map[string]int64{"ours": 30, "another": 1} {
+		n := startNodeOf(t, nil, "ours")
+		must.Get(n.conn.Subscribe(feed.SubjectLeader, func(m *nats.Msg) {
+			_ = m.Respond(must.Get(proto.Marshal(&kvpb.FeedResponse{ClusterUid: uid, Revision: 30})))
+		}))
+		waittest.Until(t, "the position", func() bool {
+			n.SkipDowntime(t.Context())
+			return n.Position() == api.End(want)
+		})
+	}
+}
+
+func TestEmptyNodeWithoutALeaderDeliversNoHistory(t *testing.T) {
+	n, ctx := startNodeOf(t, nil, "ours"), waittest.Context(t)
+	n.SkipDowntime(ctx)
+	early := n.subscribe(t)
+	waittest.Until(t, "the route", func() bool { return n.Flush(ctx) == nil })
+	n.stream(put("/a", "old"))
+	n.Restored(&mvcc.Published{Revision: 30})
+	must.OK(t, n.Flush(ctx))
+	n.Behind = func() bool { return false }
+	n.skipCatchUp(ctx)
+	if m, err := early.NextMsgWithContext(ctx); !errors.Is(err, nats.ErrConnectionClosed) || n.Position() != api.End(30) {
+		t.Fatalf("got %v, %v at %v", m, err, n.Position())
+	}
+	late := n.subscribe(t)
+	n.stream(put("/a", "new"))
+	if got := string(must.Get(late.NextMsgWithContext(ctx)).Data); got != "new" {
+		t.Errorf("got %q", got)
 	}
 }
