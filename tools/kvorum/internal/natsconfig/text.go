@@ -97,6 +97,10 @@ func (c *Config) server(w *writer, urls []string) {
 	w.line(`ping_interval: "2s"`)
 	w.line("ping_max: 2")
 	w.line("")
+	if c.LinkKey == "" && len(c.Accounts) > 0 {
+		w.line("# In a supercluster, print these settings for each cluster with another --link-account.")
+		w.line("# Otherwise subscribers get each event several times.")
+	}
 	w.line("# If these servers are older than 2.15, start the nodes with --leaf-old-servers.")
 	w.line("leafnodes {")
 	w.line("  remotes: [{")
