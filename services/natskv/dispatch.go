@@ -118,6 +118,9 @@ func (s *session) receive(m *natsbus.RouteMsg, withinShare bool) {
 		s.Metrics.dropped.Inc()
 		return
 	}
+	if write && m.Reply == "" && s.RefusesPlainWrite != nil && s.RefusesPlainWrite(m.Account, subject) {
+		return
+	}
 	r := &request{session: s, op: opWrite, account: m.Account, reply: m.Reply, sender: m.Sender, byDomain: byDomain}
 	if ack {
 		r.acknowledge(delivery, m.Data)

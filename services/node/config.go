@@ -58,6 +58,8 @@ type Config struct {
 	Listen, PeerListen, RouteListen string
 	// Doors are for browsers and for other sites.
 	Doors natsbus.Doors
+	// LeafRequireReply drops the requests without a reply subject that come over the leaf links of any node.
+	LeafRequireReply bool
 	// MaxSubscriptions bounds those of one connection or leaf link; 0: natsbus.MaxSubscriptions.
 	MaxSubscriptions int
 	// InboxPrefixes may be used by all clients, also those that may read only some keys.

@@ -134,6 +134,8 @@ func ofRaft(name, help string, read func(*sample) float64) monitor.Family[*sampl
 var buses = []monitor.Family[*sample]{
 	monitor.Gauge("kvorum_client_connections", "Client connections.", func(s *sample) float64 { return float64(s.busOf["clients"].Connections) }),
 	monitor.Gauge("kvorum_client_subscriptions", "Subscriptions of clients and of this node.", func(s *sample) float64 { return float64(s.busOf["clients"].Subscriptions) }),
+	monitor.Counters("kvorum_leaf_requests_refused_total", "Requests from leaf links that --leaf-require-reply has dropped.", nil,
+		func(s *sample, add func(float64, ...string)) { add(float64(s.replyGuard.Refused())) }),
 	monitor.Gauges("kvorum_bus_routes", "Routes to other servers.", []string{"bus"}, ofBuses(func(l natsbus.Load) float64 { return float64(l.Routes) })),
 	monitor.Gauges("kvorum_bus_pending_bytes", "Bytes waiting to be sent to other servers.", []string{"bus"}, ofBuses(func(l natsbus.Load) float64 { return float64(l.PendingBytes) })),
 	monitor.Counters("kvorum_bus_slow_consumers_total", "Times that a connection was a slow consumer.", []string{"bus"}, ofBuses(func(l natsbus.Load) float64 { return float64(l.SlowConsumers) })),

@@ -46,6 +46,11 @@ func (h KeyValueHost) Submit(principal string, m *nats.Msg, done func(*nats.Msg)
 	return h.node.server.Submit(principal, m, done)
 }
 
+// RefusesPlainWrite reports whether a write without a reply subject, in an account, must be dropped.
+func (h KeyValueHost) RefusesPlainWrite(account, subject string) bool {
+	return h.node.replyGuard.RefusesPlainWrite(account, subject)
+}
+
 // AdmitWatch counts a consumer among the watches of a principal until release is called, or refuses
 // it for the user's limit. end is called if a lower limit leaves no room for it.
 func (h KeyValueHost) AdmitWatch(principal, connection string, end func(error)) (release func(), err error) {

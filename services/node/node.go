@@ -40,6 +40,7 @@ type Node struct {
 	internal    *nats.Conn // for questions to the leader
 	users       *authn.Users
 	enforcer    *authn.Enforcer
+	replyGuard  *leaflinks.ReplyGuard
 	maintenance *maintenance.Tasks
 	audit       *requestlog.Audit // nil: none
 	usage       clients.Members
@@ -117,8 +118,9 @@ func (n *Node) connect(starting context.Context, admitted <-chan struct{}, m *me
 		Raft: n.raft, Data: data, Peers: n.peers, Clients: n.clients, Subscribers: n.subscribers,
 		Members: n.members, Maintenance: n.maintenance, Usage: n.usage, Policies: n.policies,
 	})
+	n.replyGuard = leaflinks.NewReplyGuard(cfg.LeafRequireReply, cfg.Logger)
 	n.server, err = server.New(n.ctx, server.Options{
-		Log: cfg.Logger, Fail: n.fail, Timing: cfg.timing(),
+		Log: cfg.Logger, Fail: n.fail, Timing: cfg.timing(), ReplyGuard: n.replyGuard,
 		Limits: mvcc.Limits{TxnOps: max(cfg.MaxTxnOps, api.MaxTxnOps), RequestBytes: max(cfg.MaxRequestBytes, api.MaxRequestBytes)},
 
 		Raft: n.raft, Data: data, Clients: n.clients, Subscribers: n.subscribers, Status: n.reporter, Policies: n.policies,

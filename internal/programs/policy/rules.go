@@ -28,6 +28,7 @@ const (
 	EtcdListen       = "etcd-listen"
 	WebsocketListen  = "websocket-listen"
 	LeafListen       = "leaf-listen"
+	LeafRequireReply = "leaf-require-reply"
 	MaxRequestBytes  = "max-request-bytes"
 	MaxTxnOps        = "max-txn-ops"
 	MaxSubscriptions = "max-subscriptions"
@@ -61,6 +62,7 @@ var rules = []struct {
 	{EtcdListen, neededAfterFailover},
 	{WebsocketListen, neededAfterFailover},
 	{LeafListen, neededAfterFailover},
+	{LeafRequireReply, strictest("true", ownKind, "leaf links may write without a reply subject", "Set `--leaf-require-reply`")},
 	{MaxRequestBytes, sameValue},
 	{MaxTxnOps, sameValue},
 	{MaxSubscriptions, sameValue},

@@ -45,6 +45,9 @@ func (s *Server) ServeRequest(op *wire.Operation, m *nats.Msg) {
 	if op.Leader && s.Clients.MayBeForeign(m.Subject) {
 		return // its own cluster answers it
 	}
+	if s.ReplyGuard.Refuses(m) {
+		return
+	}
 	s.receive(op, s.fromBus(op, m))
 }
 

@@ -1,0 +1,63 @@
+package leaflinks
+
+import (
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"github.com/nats-io/nats.go"
+	"golang.org/x/time/rate"
+
+	"github.com/kvorum/kvorum/libs/natsbus"
+)
+
+// headerRequestInfo is where the server names the account of a principal's request.
+const headerRequestInfo = "Nats-Request-Info"
+
+// ReplyGuard drops the requests without a reply subject that arrive over leaf links. A client of a hub can make any
+// service there reply to the subject of a write, whatever it may publish itself. Such a reply has no reply subject.
+type ReplyGuard struct {
+	enabled bool
+	log     *slog.Logger
+	refused atomic.Uint64
+	logging rate.Sometimes
+}
+
+// NewReplyGuard returns a guard, which refuses nothing unless it is enabled.
+func NewReplyGuard(enabled bool, log *slog.Logger) *ReplyGuard {
+	return &ReplyGuard{enabled: enabled, log: log, logging: rate.Sometimes{First: 1000, Interval: time.Second}}
+}
+
+// Refuses reports whether a request that the node has received from the bus must be dropped.
+func (g *ReplyGuard) Refuses(m *nats.Msg) bool {
+	if !g.enabled || m.Reply != "" {
+		return false
+	}
+	_, subject := natsbus.CutStamp(m.Subject)
+	principal, subject := natsbus.Sender(subject)
+	unreadable := principal != "" && m.Header[headerRequestInfo] == nil // a malformed header hides where it has come from
+	if !unreadable && !natsbus.ViaLeaf(principal, m.Header) {
+		return false
+	}
+	g.note(subject)
+	return true
+}
+
+// RefusesPlainWrite reports whether a KeyValue write without a reply subject, in an account, must be dropped.
+func (g *ReplyGuard) RefusesPlainWrite(account, subject string) bool {
+	if _, leaf := natsbus.AccountPrincipal(account); !g.enabled || !leaf {
+		return false
+	}
+	g.note(subject)
+	return true
+}
+
+// Refused returns the number of dropped requests.
+func (g *ReplyGuard) Refused() uint64 { return g.refused.Load() }
+
+func (g *ReplyGuard) note(subject string) {
+	total := g.refused.Add(1)
+	g.logging.Do(func() {
+		g.log.Warn("dropped a request from a leaf link, because it has no reply subject (--leaf-require-reply)", "subject", subject, "total", total)
+	})
+}
