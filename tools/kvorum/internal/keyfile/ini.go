@@ -37,8 +37,7 @@ func (p *parser) parseINI() error {
 	var keys, sections []string
 	filled := map[string]bool{} // by section
 	dir, lines := "", strings.Split(p.unixLines(), "\n")
-	for i, n := 0, 0; i < len(lines); i += n {
-		n = 1
+	for i := 0; i < len(lines); i++ {
 		text := strings.TrimSpace(lines[i])
 		switch section := iniSection.FindStringSubmatch(text); {
 		case text == "" || isINIComment(text):
@@ -48,8 +47,8 @@ func (p *parser) parseINI() error {
 			dir = p.key("", section[1]) + "/"
 			sections = append(sections, dir)
 		default:
-			var name, value string
-			if name, value, n = p.iniEntry(lines[i:]); name == "" {
+			name, value, n := p.iniEntry(lines[i:])
+			if name == "" {
 				return p.errorf(i+1, "want [SECTION] or NAME = VALUE")
 			}
 			key := p.key(dir, name)
@@ -61,6 +60,7 @@ func (p *parser) parseINI() error {
 				}
 			}
 			found[key], filled[dir] = iniValues{v.line, append(v.values, value)}, true
+			i += n - 1
 		}
 	}
 	for _, dir := range sections {
