@@ -14,7 +14,7 @@ import (
 func KeyValue() *node.KeyValue {
 	metrics := natskv.NewMetrics()
 	return &node.KeyValue{Metrics: metrics, Start: func(ctx context.Context, h node.KeyValueHost) (func(), error) {
-		return natskv.Start(ctx, natskv.Config{Node: h, Name: h.Name, Bus: h.Bus, Domain: h.Domain, Metrics: metrics, Logger: h.Logger, RefusesPlainWrite: h.RefusesPlainWrite})
+		return natskv.Start(ctx, natskv.Config{Node: h, Name: h.Name, Bus: h.Bus, Domain: h.Domain, Metrics: metrics, Logger: h.Logger})
 	}}
 }
 

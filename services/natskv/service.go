@@ -64,8 +64,6 @@ type Config struct {
 	Domain  string
 	Metrics *Metrics
 	Logger  *slog.Logger
-	// RefusesPlainWrite, if not nil, reports whether a write without a reply subject must be dropped.
-	RefusesPlainWrite func(account, subject string) bool
 }
 
 // service is what lasts as long as the node.
