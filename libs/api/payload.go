@@ -17,6 +17,10 @@ const (
 // HeaderOmitted is "true" on the reply to a write that took effect, but whose results do not fit.
 const HeaderOmitted = "Kv-Omitted"
 
+// HeaderIgnored is on the reply to a request that had a header of JetStream, such as Nats-TTL. Each of its
+// values names one that had no effect, and says what to use instead.
+const HeaderIgnored = "Kv-Ignored"
+
 const (
 	// MinReplyBytes is the smallest effective HeaderReplyMaxBytes.
 	MinReplyBytes = 4096

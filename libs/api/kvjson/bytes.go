@@ -15,7 +15,7 @@ var base64Strict = base64.StdEncoding.Strict()
 
 // bytes reads the value of the current field: text, or base64 if the name says so.
 func (r *reader) bytes() []byte {
-	text := r.text()
+	text := r.textAs("it in quotes")
 	if r.err != nil {
 		return nil
 	}

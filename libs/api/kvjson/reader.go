@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 
 	"google.golang.org/protobuf/proto"
@@ -25,8 +26,9 @@ type reader struct {
 	items   int  // of all arrays so far
 	tooMany bool // err is about their number
 	in      object
-	seen    []string // names of the known fields so far, of all objects around pos
-	lenient bool     // unknown fields are skipped
+	seen    []string  // names of the known fields so far, of all objects around pos
+	lenient bool      // unknown fields are skipped
+	asked   *[]string // if not nil, it collects the names of the fields that are looked for
 	err     *api.Error
 	path    string // of the mistake, without the leading $: put together on the way out of it
 }
@@ -84,7 +86,7 @@ func (r *reader) object(m proto.Message) (known bool) {
 			break
 		}
 		if r.pos == at {
-			r.unknown()
+			r.unknown(m)
 		}
 	}
 	r.check(m)
@@ -115,17 +117,32 @@ func (r *reader) next() {
 }
 
 // unknown passes over a field that the object's message does not have.
-func (r *reader) unknown() {
+func (r *reader) unknown(m proto.Message) {
 	if !r.lenient {
-		r.fail("unknown field")
+		r.fail("unknown field: %s", offer(m))
 		return
 	}
 	r.skip()
 	r.next()
 }
 
+// offer names the fields that m takes.
+func offer(m proto.Message) string {
+	var names []string
+	fields{r: &reader{asked: &names}}.message(m)
+	if len(names) == 0 {
+		return "this object has no fields"
+	}
+	return "the fields are " + strings.Join(names, ", ")
+}
+
 // at tells whether the value of the field called name comes next.
-func (r *reader) at(name string) bool { return string(r.in.name) == name && r.in.more }
+func (r *reader) at(name string) bool {
+	if r.asked != nil {
+		*r.asked = append(*r.asked, name)
+	}
+	return string(r.in.name) == name && r.in.more
+}
 
 // done goes on to the next field after a value was read.
 func (r *reader) done(name string) bool {

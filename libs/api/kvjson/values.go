@@ -72,7 +72,7 @@ func (w *writer) uint64(n uint64) { w.b = append(strconv.AppendUint(append(w.b, 
 
 // hex reads 16 hex digits: a node or a lease.
 func (r *reader) hex() uint64 {
-	s := r.text()
+	s := r.textAs("the 16 hex digits of the id in quotes")
 	n, err := strconv.ParseUint(string(s), 16, 64)
 	if err != nil || len(s) != 16 {
 		r.fail("want 16 hex digits in a string")
@@ -93,6 +93,14 @@ func (r *reader) leaseID() int64 { return int64(r.hex()) }
 func (w *writer) leaseID(id int64) { w.hex(uint64(id)) }
 
 func (r *reader) string() string { return string(r.text()) }
+
+// textAs is text for a value that people may write without quotes. form says what to write.
+func (r *reader) textAs(form string) []byte {
+	if c := r.peek(); c != '"' {
+		r.fail("want a string, got %s: write %s", describe(c), form)
+	}
+	return r.text()
+}
 
 // string writes a string that is no key or value: invalid UTF-8 is replaced.
 func (w *writer) string(s string) { w.b = appendText(w.b, strings.ToValidUTF8(s, "\uFFFD")) }
@@ -126,7 +134,7 @@ func (w *writer) oneOf(names []string, i int) {
 const maxMillis = math.MaxInt64 / int64(time.Millisecond)
 
 func (r *reader) millis() int64 {
-	s := r.string()
+	s := string(r.textAs(`a duration with its unit, such as "10s"`))
 	d, err := time.ParseDuration(s)
 	switch {
 	case err != nil || len(s) > 40:
@@ -145,7 +153,7 @@ func (w *writer) millis(n int64) {
 }
 
 func (r *reader) position() *kvpb.Position {
-	p, err := api.ParsePosition(r.string())
+	p, err := api.ParsePosition(string(r.textAs(`a position as "REVISION.SUB", such as "12.0"`)))
 	if err != nil {
 		r.fail("%v", err)
 	}

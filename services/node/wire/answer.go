@@ -95,14 +95,12 @@ func (r *Request) response(res *mvcc.Result) (proto.Message, error) {
 
 // write writes a response in the request's form.
 func (r *Request) write(resp proto.Message, revision int64) (a Answer, err error) {
-	if r.form == formValue {
-		a, err = r.writeValue(resp, revision)
-		a.Response = resp
-		return a, err
+	if r.form != formValue {
+		a.Header = nats.Header{api.HeaderRevision: {number(revision)}}
 	}
-	a.Response = resp
-	a.Header = nats.Header{api.HeaderRevision: {number(revision)}}
 	switch r.form {
+	case formValue:
+		a, err = r.writeValue(resp, revision)
 	case formList:
 		a.Body, err = kvjson.ListAnswer(r.Ask.(*kvpb.RangeRequest), resp.(*kvpb.RangeResponse))
 	case formProtobuf:
@@ -110,6 +108,10 @@ func (r *Request) write(resp proto.Message, revision int64) (a Answer, err error
 		a.Body, err = proto.Marshal(resp)
 	default:
 		a.Body, err = kvjson.Marshal(resp)
+	}
+	a.Response = resp
+	if err == nil && r.ignored != nil {
+		a.Header[api.HeaderIgnored] = r.ignored
 	}
 	return a, err
 }

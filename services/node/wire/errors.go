@@ -5,14 +5,13 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/kvorum/kvorum/internal/protocol/advice"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
 // ErrUnknownOperation answers a request on a subject that belongs to no operation.
-func ErrUnknownOperation(subject string) error {
-	return api.Errorf(api.KindUnknownOperation, "unknown operation %s: see `kvorum help` or the protocol document", subject)
-}
+func ErrUnknownOperation(subject string) error { return advice.UnknownOperation(subject) }
 
 // ErrorAnswer writes an error, and gives it as the client sees it.
 func ErrorAnswer(err error) (Answer, *api.Error) {

@@ -36,11 +36,15 @@ func parseHeaders(h nats.Header, known ...string) (headers, error) {
 	for name, values := range h {
 		canonical := textproto.CanonicalMIMEHeaderKey(name)
 		ours := strings.HasPrefix(canonical, "Kv-")
+		if instead := jetStreamHeaders[canonical]; instead != "" {
+			out = append(out, header{api.HeaderIgnored, name + ": " + instead})
+			continue
+		}
 		if !ours && canonical != api.HeaderMsgID && canonical != api.HeaderContentType || canonical == api.HeaderToken {
 			continue // somebody else's, tracing for example, or of a gateway for the node
 		}
 		if ours && !slices.Contains(known, canonical) {
-			return nil, api.Errorf(api.KindBadRequest, "the header %s is not supported by this operation: it takes %s", canonical, strings.Join(known, ", "))
+			return nil, errHeader(canonical, known)
 		}
 		if _, twice := out.get(canonical); twice || len(values) != 1 {
 			return nil, api.Errorf(api.KindBadRequest, "the header %s is given more than once", canonical)
@@ -48,6 +52,42 @@ func parseHeaders(h nats.Header, known ...string) (headers, error) {
 		out = append(out, header{canonical, strings.TrimSpace(values[0])})
 	}
 	return out, nil
+}
+
+func errHeader(name string, known []string) error {
+	advice := "it takes " + strings.Join(known, ", ")
+	if name == "Kv-Operation" { // JetStream's
+		advice = "to delete a key, use " + api.SubjectDelete + "KEY"
+	} else if len(known) == 0 {
+		advice = "its options go in the body"
+	}
+	return api.Errorf(api.KindBadRequest, "the header %s is not supported by this operation: %s", name, advice)
+}
+
+// jetStreamHeaders has what to use in place of each header of JetStream that changes what a write does. Releases
+// have served requests with them, so they are not refused.
+var jetStreamHeaders = map[string]string{
+	"Nats-Expected-Last-Subject-Sequence":         "use " + api.HeaderIfRevision,
+	"Nats-Expected-Last-Subject-Sequence-Subject": "compare the other key in " + api.SubjectTxn,
+	"Nats-Expected-Last-Sequence":                 "use " + api.HeaderIfRevision + ", which compares the key's revision",
+	"Nats-Expected-Last-Msg-Id":                   "use " + api.HeaderIfRevision,
+	"Nats-Expected-Stream":                        "the subject alone names the key",
+	"Nats-Ttl":                                    "use " + api.HeaderTTL,
+	"Nats-Rollup":                                 "use " + api.SubjectRetentionPurge,
+	"Nats-Incr":                                   "get the key, and put the sum with " + api.HeaderIfRevision,
+	"Nats-Batch-Id":                               "use " + api.SubjectTxn,
+	"Nats-Schedule":                               "writes cannot be scheduled",
+}
+
+// ignored returns the values of the reply's api.HeaderIgnored.
+func (h headers) ignored() (all []string) {
+	for _, x := range h {
+		if x.name == api.HeaderIgnored {
+			all = append(all, x.value)
+		}
+	}
+	slices.Sort(all)
+	return slices.CompactFunc(all, strings.EqualFold)
 }
 
 // flag reads true or false; false where the header is absent.

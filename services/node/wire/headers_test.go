@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -8,6 +9,8 @@ import (
 
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/core/mvcc"
 )
 
 func TestTTLHeader(t *testing.T) {
@@ -21,6 +24,25 @@ func TestTTLHeader(t *testing.T) {
 	for _, bad := range []string{"", "0", "0s", "-1s", "soon", "5", "1us", "1.5ms"} {
 		if got, err := (headers{{api.HeaderTTL, bad}}).ttl(); api.KindOf(err) != api.KindBadRequest || !strings.Contains(err.Error(), "100") {
 			t.Errorf("%q: %d %v", bad, got, err)
+		}
+	}
+}
+
+func TestReplyNamesIgnoredHeadersOfJetStream(t *testing.T) {
+	for _, c := range []struct {
+		header nats.Header
+		want   []string
+	}{
+		{nats.Header{"traceparent": {"x"}, api.HeaderMsgID: {"1"}}, nil},
+		{nats.Header{"Nats-TTL": {"5s"}, "Nats-Expected-Last-Subject-Sequence": {"0"}}, []string{"Nats-Expected-Last-Subject-Sequence: use Kv-If-Revision", "Nats-TTL: use Kv-Ttl"}},
+	} {
+		m := &nats.Msg{Subject: api.SubjectPut + "claim", Header: c.header}
+		r := must.Get(Find(m.Subject).Parse(m, ""))
+		if r.Command.IfRevision != nil || r.Command.GetPut().TtlMillis != 0 {
+			t.Errorf("%v: the command is %v", c.header, r.Command)
+		}
+		if got := must.Get(r.Result(mvcc.Result{Response: &kvpb.PutResponse{}})).Header[api.HeaderIgnored]; !slices.Equal(got, c.want) {
+			t.Errorf("%v: the reply names %q, want %q", c.header, got, c.want)
 		}
 	}
 }

@@ -5,11 +5,11 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/kvorum/kvorum/internal/protocol/advice"
 	"github.com/kvorum/kvorum/internal/protocol/elements"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvjson"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/api/subject"
 )
 
 // form is how a request is written, and its answer.
@@ -115,7 +115,8 @@ func (r *Request) readKey(m *nats.Msg, known ...string) (key []byte, h headers, 
 
 // onSubject decodes the key or name that the subject ends with.
 func (r *Request) onSubject(m *nats.Msg) ([]byte, error) {
-	return subject.Decode(m.Subject[len(r.Operation.Subjects[0])-1:])
+	n := len(r.Operation.Subjects[0]) - len(">")
+	return advice.Key(m.Subject[:n], m.Subject[n:])
 }
 
 func readList(r *Request, m *nats.Msg) (headers, error) {
@@ -123,7 +124,7 @@ func readList(r *Request, m *nats.Msg) (headers, error) {
 	if len(m.Subject) > len(api.SubjectList) {
 		prefix = m.Subject[len(api.SubjectList)+1:]
 	}
-	key, end, err := subject.DecodePrefix(prefix)
+	key, end, err := advice.Prefix(api.SubjectList, prefix)
 	if err != nil {
 		return nil, err
 	}

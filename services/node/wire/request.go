@@ -44,6 +44,7 @@ type Request struct {
 	MinRevision  int64
 
 	form       form
+	ignored    []string // see api.HeaderIgnored
 	limits     mvcc.Limits
 	members    *command.Roster
 	replyLimit int // see LimitReply; 0: that of the bus
@@ -102,6 +103,7 @@ func (op *Operation) parse(m *nats.Msg, principal string, limits mvcc.Limits, me
 	if err != nil {
 		return nil, err
 	}
+	r.ignored = h.ignored()
 	return r, nil
 }
 

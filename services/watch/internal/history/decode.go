@@ -10,11 +10,11 @@ import (
 
 	"github.com/kvorum/kvorum/internal/core/fanout"
 	"github.com/kvorum/kvorum/internal/flow/fair"
+	"github.com/kvorum/kvorum/internal/protocol/advice"
 	"github.com/kvorum/kvorum/internal/protocol/elements"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvjson"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/api/subject"
 	"github.com/kvorum/kvorum/libs/natsbus"
 )
 
@@ -25,6 +25,7 @@ type request struct {
 	// principal and token are who asks: see permits.
 	principal, token string
 	permitted        bool   // to read what it asks for
+	operation        string // its subject without a prefix
 	tokens           string // the prefix on the subject, "" for none
 	protobuf         bool   // of body and answer; else JSON
 	// bytes is how large the answer may become.
@@ -35,7 +36,7 @@ type request struct {
 // What others add to the headers, tracing for example, is left alone.
 func parseRequest(op operation, m *nats.Msg) (*request, error) {
 	principal, subject := natsbus.Sender(m.Subject)
-	req := &request{body: m.Data, principal: principal, tokens: strings.TrimPrefix(strings.TrimPrefix(subject, op.prefix), ".")}
+	req := &request{body: m.Data, principal: principal, operation: op.prefix, tokens: strings.TrimPrefix(strings.TrimPrefix(subject, op.prefix), ".")}
 	for name, values := range m.Header {
 		canonical := textproto.CanonicalMIMEHeaderKey(name)
 		if canonical == api.HeaderToken && len(values) == 1 {
@@ -90,7 +91,7 @@ func (req *request) decode(m ranged) (fanout.Range, error) {
 		return r, api.Errorf(api.KindBadRequest, "the subject has the prefix %s and the body has a key or range: set only one", req.tokens)
 	}
 	var err error
-	r.Key, r.End, err = subject.DecodePrefix(req.tokens)
+	r.Key, r.End, err = advice.Prefix(req.operation, req.tokens)
 	return r, err
 }
 

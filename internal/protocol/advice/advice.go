@@ -1,0 +1,134 @@
+// Package advice tells the user of a stock NATS client which subject they meant, when a request on another fails.
+// It changes only the texts of errors, and none that the state machine returns.
+package advice
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"github.com/kvorum/kvorum/internal/protocol/ops"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/subject"
+)
+
+// Key is subject.Decode for the tokens that follow an operation, such as "kv.get.".
+func Key(operation, tokens string) ([]byte, error) {
+	key, err := subject.Decode(tokens)
+	if err == nil {
+		return key, nil
+	}
+	if parent, ok := beforeWildcard(tokens); ok {
+		return nil, api.Errorf(api.KindBadKey, "a request takes no wildcards: to list the keys below a prefix, use %s; %s and %s take a range in the body",
+			prefixSubject(api.SubjectList, parent), api.SubjectRange, api.SubjectDeleteRange)
+	}
+	if pasted, ok := pastedKey(tokens); ok {
+		form, err := subject.Encode([]byte(pasted))
+		if err != nil {
+			return nil, err
+		}
+		return nil, api.Errorf(api.KindBadKey, "a subject has dots where a key has slashes: for the key %q, use %s", pasted, operation+form)
+	}
+	return nil, err
+}
+
+// Prefix is subject.DecodePrefix for the tokens that follow an operation, such as "kv.list".
+func Prefix(operation, tokens string) (key, rangeEnd []byte, err error) {
+	key, rangeEnd, err = subject.DecodePrefix(tokens)
+	if err == nil {
+		return key, rangeEnd, nil
+	}
+	if parent, ok := beforeWildcard(tokens); ok {
+		err = api.Errorf(api.KindBadKey, "a request takes no wildcards, and a prefix selects all keys below it: use %s", prefixSubject(operation, parent))
+	} else if _, ok := pastedKey(tokens); ok {
+		err = api.Errorf(api.KindBadKey, "a subject has dots where a prefix has slashes: use %s", prefixSubject(operation, tokens))
+	}
+	return nil, nil, err
+}
+
+// beforeWildcard returns the whole segments before the first wildcard, if there is one.
+func beforeWildcard(tokens string) (parent string, ok bool) {
+	i := strings.IndexAny(tokens, "*>")
+	if i < 0 {
+		return "", false
+	}
+	separator := "."
+	if strings.Contains(tokens[:i], "/") {
+		separator = "/"
+	}
+	return tokens[:strings.LastIndex(tokens[:i], separator)+1], true
+}
+
+// pastedKey returns the key that somebody meant who has put it on a subject with its slashes, plain or URL-encoded.
+// Dots before the first slash separate segments, as on any subject; later ones belong to the key, as in a host name.
+func pastedKey(tokens string) (key string, ok bool) {
+	segments, rest, ok := strings.Cut(strings.NewReplacer("%2F", "/", "%2f", "/").Replace(tokens), "/")
+	if !ok || segments == "" {
+		return "/" + rest, ok
+	}
+	parent, err := subject.Decode(strings.TrimSuffix(segments, "."))
+	return string(parent) + "/" + rest, err == nil
+}
+
+// prefixSubject returns the subject of an operation for a prefix, which is given as tokens or as a pasted key.
+func prefixSubject(operation, tokens string) string {
+	if pasted, ok := pastedKey(tokens); ok {
+		tokens, _ = subject.Encode([]byte(strings.TrimSuffix(pasted, "/"))) // without a form, the whole store has it
+	}
+	return strings.TrimSuffix(operation+"."+tokens, ".")
+}
+
+// synonyms are the verbs of command lines and of other stores, with the name of the operation that does their job.
+var synonyms = map[string]string{
+	"set": "put", "update": "put", "write": "put", "read": "get", "del": "delete", "rm": "delete", "remove": "delete",
+	"ls": "list", "keys": "list", "health": "status", "members": "member-list",
+	"lease.renew": "lease-keepalive", "lease.keep-alive": "lease-keepalive", "lease.ttl": "lease-info", "lease.create": "lease-grant",
+}
+
+// UnknownOperation returns the error for a subject that belongs to no operation.
+func UnknownOperation(asked string) error {
+	return api.Errorf(api.KindUnknownOperation, "unknown operation %s: %s", asked, operationFor(asked))
+}
+
+func operationFor(asked string) string {
+	rest := strings.TrimPrefix(asked, "kv.")
+	verb, tokens, _ := strings.Cut(rest, ".")
+	verb = strings.ToLower(verb)
+	switch verb {
+	case "watch", "sub", "subscribe":
+		return "changes need no request: subscribe to " + api.SubjectWatch + cmp.Or(tokens, ">")
+	case "create":
+		return fmt.Sprintf("to put a key only if it is new, send the header %s: 0 to %s", api.HeaderIfRevision, api.SubjectPut+cmp.Or(tokens, "KEY"))
+	}
+	var group []string
+	for _, op := range ops.All {
+		if op.Name == synonyms[rest] {
+			return "use " + subjectOf(op, "")
+		}
+		if op.Name == verb || op.Name == synonyms[verb] {
+			return "use " + subjectOf(op, tokens)
+		}
+		if strings.HasPrefix(op.Subject, "kv."+verb+".") {
+			group = append(group, subjectOf(op, ""))
+		}
+	}
+	if len(group) == 0 {
+		group = []string{api.SubjectGet + "KEY", api.SubjectPut + "KEY", api.SubjectDelete + "KEY", api.SubjectList + ".PREFIX", api.SubjectTxn, "another subject of the protocol"}
+	}
+	return "use " + strings.Join(group[:len(group)-1], ", ") + " or " + group[len(group)-1]
+}
+
+// subjectOf returns the subject of an operation, with the tokens if it takes any.
+func subjectOf(op ops.Op, tokens string) string {
+	switch {
+	case op.Subject == api.SubjectDefragment:
+		return op.Subject + "NODE"
+	case strings.HasSuffix(op.Subject, "."):
+		return op.Subject + cmp.Or(tokens, "KEY")
+	case tokens == "":
+		return op.Subject
+	case op.Has(ops.Prefixed):
+		return op.Subject + "." + tokens
+	}
+	return op.Subject + " with its arguments in the body"
+}
