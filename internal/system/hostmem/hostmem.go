@@ -10,11 +10,12 @@ import (
 	"strings"
 )
 
-// hierarchy locates the memory limit in one version of control groups.
+// hierarchy locates a memory limit in one version of control groups.
 type hierarchy struct{ controller, fstype, file string }
 
 var hierarchies = []hierarchy{
 	{"", "cgroup2", "memory.max"},
+	{"", "cgroup2", "memory.high"}, // above it, the kernel throttles the process
 	{"memory", "cgroup", "memory.limit_in_bytes"},
 }
 

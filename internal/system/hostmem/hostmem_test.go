@@ -22,6 +22,8 @@ func TestContainerMemory(t *testing.T) {
 			"system.slice/kvorum.service/memory.max": "max\n", "system.slice/memory.max": "1073741824\n"}, 1 << 30},
 		{"the least one counts", map[string]string{"cgroup": "0::/a/b/c\n", "mountinfo": v2,
 			"a/b/c/memory.max": "300\n", "a/b/memory.max": "200\n", "a/memory.max": "400\n"}, 200},
+		{"memory.high below memory.max", map[string]string{"cgroup": "0::/a\n", "mountinfo": v2, "a/memory.max": "300\n", "a/memory.high": "200\n"}, 200},
+		{"memory.max below memory.high", map[string]string{"cgroup": "0::/a\n", "mountinfo": v2, "a/memory.max": "300\n", "a/memory.high": "max\n"}, 300},
 		{"of another group", map[string]string{"cgroup": "0::/a\n", "mountinfo": v2, "a/memory.max": "max\n", "b/memory.max": "100\n"}, 0},
 		{"version 2 without limit", map[string]string{"cgroup": "0::/\n", "mountinfo": v2}, 0},
 		{"version 1 with Docker", map[string]string{"cgroup": "9:name=systemd:/docker/1f\n4:cpu,memory:/docker/1f\n0::/\n",
