@@ -5,7 +5,7 @@
 //
 // This package only reads the configuration, connects the components (node.go), and starts and
 // stops them (run.go). The components are in internal; ARCHITECTURE.md has their diagram, and
-// CONTRIBUTING.md the path of a write.
+// the path of a write.
 //
 // The first storage error stops the node: nothing is acknowledged after it. A
 // node whose data is damaged becomes one that answers for its status alone, until
