@@ -21,8 +21,6 @@ var (
 	ErrFailed       = datadir.ErrFailed       // the state takes no more writes after an error
 	ErrNoSpace      = datadir.ErrNoSpace      // the disk is too full
 	ErrNotClosed    = datadir.ErrNotClosed    // Badger may still write to the directory
-	ErrNoMapping    = datadir.ErrNoMapping    // the file system has no shared memory maps
-	ErrDescriptors  = datadir.ErrDescriptors  // the limit of open files is too low
 )
 
 // IsDiskError reports whether err is a read or write that the disk has failed.

@@ -9,7 +9,7 @@ import (
 	"github.com/kvorum/kvorum/libs/natsbus/internal/peer"
 )
 
-// The peer bus is implemented in internal/peer. This is the only file here that imports it.
+// The peer bus is implemented in internal/peer.
 type (
 	// PeerBus is a node's connection to the other nodes. It implements
 	// bus.Transport. All methods may be called from any goroutine.
@@ -26,19 +26,6 @@ type (
 	// any error of r means that the snapshot is not whole. What it returns is what
 	// SendSnapshot returns on the other node. ctx ends with the peer bus.
 	SnapshotHandler = peer.SnapshotHandler
-)
-
-// Bounds of the peer bus, which internal/peer/limits.go explains.
-const (
-	FrameGoalBytes         = peer.FrameGoalBytes
-	MaxMessageBytes        = peer.MaxMessageBytes
-	PeerQueueBytes         = peer.PeerQueueBytes
-	RouteBacklogBytes      = peer.RouteBacklogBytes
-	SnapshotChunkBytes     = peer.SnapshotChunkBytes
-	SnapshotWindow         = peer.SnapshotWindow
-	SnapshotIdle           = peer.SnapshotIdle
-	MaxSnapshotHeaderBytes = peer.MaxSnapshotHeaderBytes
-	ReachableWithin        = peer.ReachableWithin
 )
 
 // RoundTripBounds are the upper bounds of a Histogram's buckets, in seconds.
