@@ -31,6 +31,16 @@ func TestApplyWarnsOfNewKeysThatCannotBeFiles(t *testing.T) {
 	}
 }
 
+func TestPutWarnsOfASubjectAsKey(t *testing.T) {
+	t.Setenv("KVORUM_SERVER", kvorumtest.Start(t).URL())
+	for key, warns := range map[string]bool{"db.primary": true, "/db/primary": false, "/hosts/10.0.0.1": false} {
+		code, _, stderr := run(t, "", "put", key, "x")
+		if code != 0 || strings.Contains(stderr, `the key of that subject is "/db/primary"`) != warns || (stderr != "") != warns {
+			t.Errorf("%s: exit code %d, stderr %q", key, code, stderr)
+		}
+	}
+}
+
 func TestScriptsSeeTheVerdict(t *testing.T) {
 	code, stdout, stderr := run(t, "", "status", "-o", "json", "--server", fake(t))
 	lines := strings.Split(strings.TrimSpace(stdout), "\n")

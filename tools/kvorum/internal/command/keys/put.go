@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 
+	"github.com/kvorum/kvorum/internal/input/userinput"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
@@ -48,6 +49,7 @@ func PutCommand() *command.Command {
 				}
 				opts = append(opts, client.WithLease(id))
 			}
+			s.Warn(userinput.KeyWarning(args[0]))
 			c, err := s.Connect(ctx)
 			if err != nil {
 				return err
