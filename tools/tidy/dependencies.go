@@ -36,6 +36,7 @@ func checkDependencies(t *tree, report func(string, string, ...any)) {
 		allowed, isConfined := confined[owner]
 		switch {
 		case owner == "tools/kvorum" && p == "libs/core/mvcc": // it reads backups without a cluster
+		case slices.Contains(clients, owner) && strings.Contains(f.path, "/internal/testkit/"): // only tests link it
 		case isConfined && !withinAny(p, slices.Concat(allowed, contract, []string{owner, protobuf})),
 			slices.Contains(deterministic, owner) && withinAny(p, contract) && impure[p],
 			// A checker that shared code with the product would share its bugs.

@@ -3,7 +3,7 @@
 package largepage
 
 import (
-	"github.com/nats-io/nats.go"
+	"slices"
 
 	"github.com/kvorum/kvorum/internal/protocol/position"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -26,8 +26,8 @@ func Is(page *kvpb.FeedResponse) bool {
 }
 
 // Withhold turns a large page into an empty one that does not advance beyond the poll's position, if the poll has the Header.
-func Withhold(page *kvpb.FeedResponse, poll *kvpb.FeedRequest, header nats.Header) {
-	if header.Get(Header) == "true" && Is(page) {
+func Withhold(page *kvpb.FeedResponse, poll *kvpb.FeedRequest, header map[string][]string) {
+	if slices.Contains(header[Header], "true") && Is(page) {
 		page.Events, page.Through = nil, poll.GetAfter()
 	}
 }
