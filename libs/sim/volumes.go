@@ -9,7 +9,7 @@ import (
 )
 
 // discardedRevisions is more than a healed cluster writes.
-const discardedRevisions = 100_000
+const discardedRevisions = 5000
 
 // restoreVolumes restores all nodes of a healed cluster from snapshots while the fan-outs run, in some runs. No watcher or
 // subscriber may then get a discarded event, or miss a new one.
@@ -31,6 +31,7 @@ func (w *world) restoreVolumes() {
 	for _, f := range b.fanouts {
 		if p := f.streamer; p.log != nil {
 			f.feed.Restart(api.End(revision))
+			f.again() // a poll in progress has the earlier position
 			p.log.Add(&kvpb.FeedResponse{Events: []*kvpb.Event{discarded}, Through: position.Wire(api.End(revision))})
 			p.changed()
 		}

@@ -1,7 +1,6 @@
 package fanout
 
 import (
-	"github.com/kvorum/kvorum/internal/protocol/largepage"
 	"github.com/kvorum/kvorum/internal/protocol/position"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -59,15 +58,23 @@ func (d *Demand) Unwatched(now Instant) bool {
 
 // PausesAfter reports whether a Pause follows a page of the feed. If its events were withheld, the log must then skip them.
 func (d *Demand) PausesAfter(page *kvpb.FeedResponse, now Instant) bool {
-	if largepage.Withheld(page) {
+	if withheld(page) {
 		return d.Unwatched(now)
 	}
-	caughtUp := len(page.Events) > 0 && !position.End(page.Revision).After(position.From(page.Through))
+	caughtUp := len(page.Events) > 0 && !endsEarly(page)
 	return caughtUp && !d.Wanted(now)
 }
 
 // Skips takes the leader's next page at the end of a Pause, and reports whether a new log begins at its revision.
 func (d *Demand) Skips(through api.Position, page *kvpb.FeedResponse, now Instant) bool {
 	busy := page.Revision >= through.Revision+d.skipRevisions
-	return d.Unwatched(now) && (busy || largepage.Withheld(page))
+	return d.Unwatched(now) && (busy || withheld(page))
 }
+
+// endsEarly reports whether the node has revisions beyond a page.
+func endsEarly(page *kvpb.FeedResponse) bool {
+	return position.End(page.Revision).After(position.Clamped(page.Through))
+}
+
+// withheld reports whether the node has left out the next events, because they are large.
+func withheld(page *kvpb.FeedResponse) bool { return len(page.Events) == 0 && endsEarly(page) }
