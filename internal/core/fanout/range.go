@@ -13,6 +13,6 @@ func (r Range) Contains(key []byte) bool { return keyspace.Watched(r.Key, r.End,
 
 // everything reports whether the range has every key.
 func (r Range) everything() bool {
-	return len(r.Key) == 0 && len(r.End) == 0 ||
-		len(r.Key) == 1 && r.Key[0] == 0 && len(r.End) == 1 && r.End[0] == 0
+	unset := len(r.Key) == 0 && len(r.End) == 0
+	return unset || (string(r.Key) == "\x00" && string(r.End) == "\x00")
 }

@@ -82,7 +82,8 @@ func (r *Receiver) Applied(events []*kvpb.Event, revision int64, complete bool, 
 // Subscribed takes that the node has a subscriber of events, tails or progress.
 func (r *Receiver) Subscribed(now Instant) {
 	if !r.wanted {
-		r.wanted, r.urgent, r.batchAt = true, true, now
+		r.wanted, r.urgent = true, true
+		r.batchAt = now
 	}
 }
 
@@ -104,7 +105,8 @@ func (r *Receiver) Skip(through api.Position) {
 // Reopen abandons the stream. The progress messages of the next one make all watchers ask for history.
 func (r *Receiver) Reopen() {
 	r.urgent = r.urgent || r.stream != 0
-	r.stream, r.received, r.acknowledged = 0, 0, 0
+	r.stream = 0
+	r.received, r.acknowledged = 0, 0
 }
 
 // Offer takes a fan-out's answer to a poll.
@@ -166,10 +168,12 @@ func (r *Receiver) Poll(now Instant, hasLeader, leads bool) delivery.Poll {
 		r.stream = max(r.lastStream+1, r.unixMicros+uint64(now/1000))
 		r.lastStream, r.batchAt = r.stream, now
 	}
-	r.polledAt, r.urgent, r.acknowledged = now, false, r.received
+	r.polledAt, r.urgent = now, false
+	r.acknowledged = r.received
 	p := delivery.Poll{Node: r.node, Sent: int64(now), HasLeader: hasLeader, After: r.position}
 	if r.stream != 0 {
-		p.FanOut, p.Stream, p.Received, p.All = r.fanOuts.chosen.name, r.stream, r.received, now < r.allUntil
+		p.FanOut, p.Stream = r.fanOuts.chosen.name, r.stream
+		p.Received, p.All = r.received, now < r.allUntil
 	}
 	if leads {
 		p.LeaderRoundTrips = r.fanOuts.roundTrips()

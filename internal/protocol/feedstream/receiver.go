@@ -49,8 +49,8 @@ func (r *Receiver) Poll(ctx context.Context, m *nats.Msg) (*nats.Msg, error) {
 			r.Close()
 			return nil, err
 		}
-		// Errors, and pages of nodes without streams, name no position.
-		if got := reply.Header.Get(headerAfter); got == after || first && got == "" {
+		// Errors name no position.
+		if got := reply.Header.Get(headerAfter); got == after || (first && got == "") {
 			r.next = reply.Header.Get(headerNext)
 			return reply, nil
 		}

@@ -73,7 +73,7 @@ func (r *Replica) Ask(now Instant) (request *kvpb.GrantRequest, patience Instant
 	}
 	_, held := r.grant.Held(now)
 	standsBy := !held && r.heard > 0 && now < r.heard+silence && !r.HandingOver()
-	if standsBy && now < r.askedAt+probeEvery || r.publisher != nil && r.Rests(now) {
+	if (standsBy && now < r.askedAt+probeEvery) || (r.publisher != nil && r.Rests(now)) {
 		return nil, 0
 	}
 	r.asking, r.askedAt = true, now
