@@ -108,12 +108,12 @@ func (p *Publishers) keepAlive(c server.ClientAuthentication) {
 	wait.Poll(ctx, keepAliveEvery, func() bool { return !natsx.KeepAlive(c) })
 }
 
-// Publisher is the state of a client. Only the goroutine that reads the connection uses it.
+// Throttle is the state of a client. Only the goroutine that reads the connection uses it.
 //
 // Nothing tells which connection has sent a write. So a client counts as a publisher if its last message went to the
 // KeyValue API, and either many of its messages are unanswered, or the last one that a read has split was a plain
 // write. The first finds slow publishers, and the second those that also subscribe, or send large values.
-type Publisher struct {
+type Throttle struct {
 	all       *Publishers
 	id        uint64
 	count     func() (received, delivered int64, subscriptions int)
@@ -126,12 +126,12 @@ type Publisher struct {
 }
 
 // Of returns the state of a client that is logging in.
-func (p *Publishers) Of(c server.ClientAuthentication) *Publisher {
-	return &Publisher{all: p, id: c.GetID(), count: natsx.Counters(c), lastRoute: natsx.LastRoute(c)}
+func (p *Publishers) Of(c server.ClientAuthentication) *Throttle {
+	return &Throttle{all: p, id: c.GetID(), count: natsx.Counters(c), lastRoute: natsx.LastRoute(c)}
 }
 
 // publishes reports whether the client seems to add to a backlog.
-func (c *Publisher) publishes(m natsx.Partial) bool {
+func (c *Throttle) publishes(m natsx.Partial) bool {
 	if m.Failed() || c.all.backlog() == 0 {
 		c.counting, c.unanswered, c.splitPlain = false, 0, false
 		return false
@@ -149,12 +149,12 @@ func (c *Publisher) publishes(m natsx.Partial) bool {
 	return (c.splitPlain || c.unanswered > unansweredMax) && bytes.HasPrefix(c.lastRoute(), []byte("$"))
 }
 
-func (c *Publisher) mustWait(m natsx.Partial) bool {
+func (c *Throttle) mustWait(m natsx.Partial) bool {
 	return c.all.exceeds(clientPart) && c.publishes(m)
 }
 
 // await returns when the connection may be read, and how much of it.
-func (c *Publisher) await(m natsx.Partial) (bytesMax int) {
+func (c *Throttle) await(m natsx.Partial) (bytesMax int) {
 	if !c.publishes(m) {
 		return math.MaxInt
 	}
@@ -170,7 +170,7 @@ func (c *Publisher) await(m natsx.Partial) (bytesMax int) {
 }
 
 // pause polls at random times, so that publishers resume one after another.
-func (c *Publisher) pause(while func() bool) {
+func (c *Throttle) pause(while func() bool) {
 	c.all.paused.Store(c.id, nil)
 	defer c.all.paused.Delete(c.id)
 	for while() {

@@ -47,8 +47,8 @@ func NewUploads(bytes int64, backlog func() int64) *Uploads {
 }
 
 // Limit applies the limit to a client that is logging in, and that of Publishers too.
-func (u *Uploads) Limit(c server.ClientAuthentication, owner Owner, publisher *Publisher) {
-	conn := &uploader{uploads: u, publisher: publisher, client: c, sender: fair.Named(owner.String()), readBytes: math.MaxInt}
+func (u *Uploads) Limit(c server.ClientAuthentication, owner Owner, throttle *Throttle) {
+	conn := &uploader{uploads: u, throttle: throttle, client: c, sender: fair.Named(owner.String()), readBytes: math.MaxInt}
 	if socket, ok := natsx.Socket(c).(*net.TCPConn); ok && u.scarce {
 		conn.readBytes = smallReadBytes
 		if !u.sockets.limitNear(socket) {
@@ -64,7 +64,7 @@ func (u *Uploads) Abandon() { u.unanswered.expire() }
 // uploader is a connection. Only the goroutine that reads it uses it.
 type uploader struct {
 	uploads   *Uploads
-	publisher *Publisher
+	throttle  *Throttle
 	sender    fair.Sender
 	readBytes int
 	distant   socket // nil once the size of its buffer is decided
@@ -95,7 +95,7 @@ func (c *uploader) beforeRead(m natsx.Partial) (bytesMax int) {
 		c.replies.closed.Store(true)
 	}
 	if c.turn == nil && m.Size() <= fair.LargeBytes {
-		return min(c.readBytes, c.publisher.await(m))
+		return min(c.readBytes, c.throttle.await(m))
 	}
 	if c.distant != nil {
 		c.uploads.sockets.limitExcess(c.distant)
@@ -103,9 +103,9 @@ func (c *uploader) beforeRead(m natsx.Partial) (bytesMax int) {
 	}
 	if c.turn == nil {
 		c.turn = c.begin(m)
-		for c.publisher.mustWait(m) { // without the turn, which requests need too
+		for c.throttle.mustWait(m) { // without the turn, which requests need too
 			c.turn.End()
-			c.publisher.await(m)
+			c.throttle.await(m)
 			c.turn = c.begin(m)
 		}
 		c.id, c.size, c.request = m.ID(), m.Size(), c.findInbox(m.Reply())

@@ -174,8 +174,8 @@ func (w *worker) follow(ctx context.Context, c *client.Client) error {
 		return err
 	}
 	defer view.Close()
-	follower := filesync.Follower{Debounce: w.config.Debounce, Interval: *w.config.Interval, Logf: w.logf}
-	return follower.Follow(ctx, view, w.updateInTurn)
+	schedule := filesync.Schedule{Debounce: w.config.Debounce, Interval: *w.config.Interval, Logf: w.logf}
+	return schedule.Follow(ctx, view, w.updateInTurn)
 }
 
 func (w *worker) updateInTurn(ctx context.Context, keys keyset.Set) error {

@@ -7,7 +7,7 @@
 // the cluster. The journal also records which files had the value of their key: sync deletes
 // no others.
 //
-// Single updates one file without a journal, and Follower decides when either kind is updated.
+// Single updates one file without a journal, and Schedule decides when either kind is updated.
 package filesync
 
 import (

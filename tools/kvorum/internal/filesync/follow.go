@@ -43,8 +43,8 @@ func ParseDebounce(text string) (d Debounce, err error) {
 	return d, nil
 }
 
-// Follower decides when files are updated.
-type Follower struct {
+// Schedule decides when files are updated.
+type Schedule struct {
 	Debounce Debounce
 	Interval time.Duration // between updates while no key changes; 0: none
 	Logf     func(format string, args ...any)
@@ -52,10 +52,10 @@ type Follower struct {
 
 // Follow calls update at once and after each change, until the source ends or the lock of a
 // directory is lost. It logs other failures and retries.
-func (f Follower) Follow(ctx context.Context, source Source, update func(context.Context, keyset.Set) error) error {
+func (s Schedule) Follow(ctx context.Context, source Source, update func(context.Context, keyset.Set) error) error {
 	retry, logged := wait.Backoff{First: firstRetry, Max: lastRetry}, ""
 	for {
-		at, pause := "cannot read the keys", f.Interval
+		at, pause := "cannot read the keys", s.Interval
 		keys, err := source.Keys(ctx)
 		if err == nil {
 			at, err = fmt.Sprint("revision ", keys.Revision()), update(ctx, keys)
@@ -70,21 +70,21 @@ func (f Follower) Follow(ctx context.Context, source Source, update func(context
 			logged = ""
 		default:
 			if err.Error() != logged {
-				f.Logf("%s: %v", at, err)
+				s.Logf("%s: %v", at, err)
 			}
 			pause, logged = retry.Next(), err.Error()
 		}
-		if err := f.waitForUpdate(ctx, source, pause); err != nil {
+		if err := s.waitForUpdate(ctx, source, pause); err != nil {
 			return err
 		}
 	}
 }
 
 // waitForUpdate returns when a burst of changes is over, or after a pause without a change.
-func (f Follower) waitForUpdate(ctx context.Context, source Source, pause time.Duration) error {
+func (s Schedule) waitForUpdate(ctx context.Context, source Source, pause time.Duration) error {
 	changed, err := waitForChange(ctx, source, pause)
-	for deadline := time.Now().Add(f.Debounce.Max); changed; {
-		quiet := min(f.Debounce.Min, time.Until(deadline))
+	for deadline := time.Now().Add(s.Debounce.Max); changed; {
+		quiet := min(s.Debounce.Min, time.Until(deadline))
 		if quiet <= 0 {
 			break
 		}

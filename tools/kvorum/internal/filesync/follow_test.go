@@ -36,15 +36,15 @@ func (s *script) Wait(ctx context.Context) error {
 func TestFollowerSchedule(t *testing.T) {
 	debounce := Debounce{3 * time.Second, 9 * time.Second}
 	for name, c := range map[string]struct {
-		Follower
+		Schedule
 		changes  []int
 		failures int
 		want     string
 	}{
 		"every change": {changes: []int{1, 2}, want: "[0s 1s 2s]"},
-		"a burst":      {Follower{Debounce: debounce}, []int{1, 2, 4, 20}, 0, "[0s 7s 23s]"},
-		"no pause":     {Follower{Debounce: debounce}, []int{1, 3, 5, 7, 9, 11, 13}, 0, "[0s 10s 16s]"},
-		"interval":     {Follower{Interval: 40 * time.Second}, []int{5}, 0, "[0s 5s 45s 1m25s]"},
+		"a burst":      {Schedule{Debounce: debounce}, []int{1, 2, 4, 20}, 0, "[0s 7s 23s]"},
+		"no pause":     {Schedule{Debounce: debounce}, []int{1, 3, 5, 7, 9, 11, 13}, 0, "[0s 10s 16s]"},
+		"interval":     {Schedule{Interval: 40 * time.Second}, []int{5}, 0, "[0s 5s 45s 1m25s]"},
 		"retries":      {failures: 7, want: "[0s 1s 3s 7s 15s 31s 1m1s 1m31s]"},
 	} {
 		synctest.Test(t, func(t *testing.T) {

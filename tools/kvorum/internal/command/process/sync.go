@@ -182,7 +182,7 @@ func (o *syncOptions) runDir(ctx context.Context, s *command.Session, config fil
 			return err
 		}
 		defer view.Close()
-		return filesync.Follower{Debounce: debounce, Logf: s.Logf}.Follow(ctx, view, syncer.Update)
+		return filesync.Schedule{Debounce: debounce, Logf: s.Logf}.Follow(ctx, view, syncer.Update)
 	})
 }
 
