@@ -5,12 +5,14 @@ import gc
 import json
 import threading
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 from conftest import PATIENCE, command, until
+from nats.aio.msg import Msg
 
 import kvorum
-from kvorum import _follow
+from kvorum import _encoding, _follow, _hints
 
 
 @pytest.mark.parametrize(
@@ -116,6 +118,16 @@ def test_tails_alone_keep_a_watch_going(kvorum_client: kvorum.Client, monkeypatc
         for key in "flags:a", "flags:b":
             kvorum_client.put(key, "")
             until(lambda key=key: key in view)
+
+
+@pytest.mark.parametrize(("reply", "mark", "hints"), [("", "Kv-Sub", 2), ("", "Nats-Stream", 0), ("$JS.ACK.s", "a", 0)])
+def test_messages_of_jetstream_are_no_hints(reply: str, mark: str, hints: int) -> None:
+    receiver = Mock()
+    listener = _hints.Listener(_encoding.Span(b"/a", False), "", receiver)
+    message = Msg(Mock(), subject="kvwatch.a", reply=reply, headers={"Kv-Revision": "9", mark: "0"})
+    asyncio.run(listener._on_event(message))
+    asyncio.run(listener._on_tail(message))
+    assert receiver.on_hint.call_count == hints
 
 
 def test_an_event_larger_than_a_page_arrives(kv: Any) -> None:

@@ -23,6 +23,11 @@ export interface Receiver {
   end(reason: KvorumError): void;
 }
 
+/** A hub's JetStream can send to the subjects of events. A stream adds a header, and a consumer a reply subject. */
+function fromJetStream(message: Msg): boolean {
+  return Boolean(message.reply) || message.headers?.has("Nats-Stream") === true;
+}
+
 /** The two subscriptions of a span. Subjects end at a slash, so those of `flags:` cover the whole store. */
 class Listener {
   wantsEvents = true;
@@ -39,7 +44,11 @@ class Listener {
   subscribe({ nats }: Connection): void {
     const [events, tails] = this.span.hintSubjects();
     const subscribe = (subject: string, handler: (message: Msg) => void) =>
-      nats.subscribe(this.subjectPrefix + subject, { callback: (error, message) => void (error ?? handler(message)) });
+      nats.subscribe(this.subjectPrefix + subject, {
+        callback: (error, message) => {
+          if (!error && !fromJetStream(message)) handler(message);
+        },
+      });
     this.#tails = subscribe(tails, (message) => this.receiver.onHint(message));
     if (this.wantsEvents) this.#events = subscribe(events, (message) => this.#onEvent(message));
     this.receiver.onSubscribed();

@@ -62,7 +62,13 @@ class Listener:
                 await self._subscriptions.pop(subject).unsubscribe()
 
     async def _on_tail(self, message: Msg) -> None:
-        self.receiver.on_hint(message.headers or {})
+        self._hint(message)
+
+    def _hint(self, message: Msg) -> None:
+        headers = message.headers or {}
+        # A hub's JetStream can send to these subjects. A stream adds a header, and a consumer a reply subject.
+        if not message.reply and "Nats-Stream" not in headers:
+            self.receiver.on_hint(headers)
 
     async def _on_event(self, message: Msg) -> None:
         if now() > self._period_end:
@@ -70,7 +76,7 @@ class Listener:
         size = EVENT_HEADER_BYTES + len(message.data)
         if message.subject.startswith(self._own_events):
             self._foreign_bytes -= size
-            self.receiver.on_hint(message.headers or {})
+            self._hint(message)
             return
         self._foreign_bytes += size
         if self._foreign_bytes > FOREIGN_BYTES:
