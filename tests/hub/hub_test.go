@@ -78,7 +78,7 @@ func TestNATSConfig(t *testing.T) {
 			c.EnableUsers(client.AddUser(&client.Login{Name: "hub", Password: "p@ss"}), client.AddRole("app"),
 				client.GrantSpan("app", client.MayReadWrite, client.Prefix("/app/")), client.GrantRole("hub", "app"))
 			h := hubtest.Start(t, hubtest.Options{
-				Stores: []hubtest.Store{{Cluster: c, Prefix: prefix, Login: "hub:p%40ss"}}, Operator: name == "operator", Config: steady,
+				Stores: []hubtest.Store{{Cluster: c, Prefix: prefix, Login: "hub:p%40ss", Flags: keepJetStream}}, Operator: name == "operator", Config: steady,
 			})
 			var clients []*client.Client
 			for i := range h.Servers {

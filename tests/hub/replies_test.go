@@ -24,7 +24,7 @@ func TestLeafRequireReply(t *testing.T) {
 			if login != "" {
 				direct = c.EnableUsers()
 			}
-			store := hubtest.Store{Cluster: c, Login: login, Flags: []string{"--nats-kv-domain", "kvorum"}}
+			store := hubtest.Store{Cluster: c, Login: login, Flags: []string{"--nats-kv-domain", "kvorum", "--keep-jetstream"}}
 			h := hubtest.Start(t, hubtest.Options{Servers: 1, Stores: []hubtest.Store{store}, Config: steady})
 			nc := h.Conn(hubtest.App, 0)
 			bucket := must.Get(must.Get(jetstream.NewWithDomain(nc, "kvorum")).CreateKeyValue(ctx, jetstream.KeyValueConfig{Bucket: "b"}))

@@ -27,7 +27,8 @@ func TestBehindHub(t *testing.T) {
 			if login != "" {
 				native = enableUsers(t, c)
 			}
-			hub := hubtest.Start(t, hubtest.Options{Servers: 1, Stores: []hubtest.Store{{Cluster: c, Login: login, Prefix: "a", Flags: []string{"--nats-kv-domain", "store"}}}, Config: "max_payload: 1MB"})
+			flags := []string{"--nats-kv-domain", "store", "--keep-jetstream"}
+			hub := hubtest.Start(t, hubtest.Options{Servers: 1, Stores: []hubtest.Store{{Cluster: c, Login: login, Prefix: "a", Flags: flags}}, Config: "max_payload: 1MB"})
 			ctx, nc := waittest.Context(t), hub.Conn(account, 0, nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {}))
 			settings := jetstream.KeyValueConfig{Bucket: "b"}
 			js := must.Get(jetstream.NewWithDomain(nc, "store"))
@@ -75,5 +76,22 @@ func TestBehindHub(t *testing.T) {
 				t.Errorf("the link was cut:\n%s", log)
 			}
 		})
+	}
+}
+
+// The printed settings disable the hub's JetStream, which the store's buckets do not need.
+func TestBehindHubWithoutJetStream(t *testing.T) {
+	t.Parallel()
+	c := start(t, harness.Options{Nodes: 1, Doors: true, OwnUsers: true, NodeFlags: []string{"--nats-kv-domain", "store"}})
+	hub := hubtest.Start(t, hubtest.Options{Servers: 1, Stores: []hubtest.Store{{Cluster: c, Flags: []string{"--nats-kv-domain", "store"}}}})
+	for _, account := range []string{hubtest.Link(0), hubtest.App} {
+		js := must.Get(jetstream.NewWithDomain(hub.Conn(account, 0), "store"))
+		kv := retried(t, func(ctx context.Context) (jetstream.KeyValue, error) {
+			return js.CreateKeyValue(ctx, jetstream.KeyValueConfig{Bucket: account})
+		})
+		w := watch(t, kv, ">")
+		expect(t, w, "current")
+		put(t, kv, "a", "1")
+		expect(t, w, "a=1")
 	}
 }

@@ -77,7 +77,7 @@ func (c *cluster) addHub() error {
 
 // hubConfig returns the output of kvorum nats-config, with a user in each account.
 func (c *cluster) hubConfig() (string, error) {
-	args := append([]string{"nats-config", "--link-account", linkAccount, "--account", appAccount, "--nats-kv-domain", keyValueDomain}, of(c.places, func(p *place) string { return p.leaf })...)
+	args := append([]string{"nats-config", "--keep-jetstream", "--link-account", linkAccount, "--account", appAccount, "--nats-kv-domain", keyValueDomain}, of(c.places, func(p *place) string { return p.leaf })...)
 	out, err := exec.Command(filepath.Join(c.bin, "kvorum"), args...).CombinedOutput()
 	if err != nil {
 		return "", fmt.Errorf("kvorum nats-config: %w\n%s", err, out)

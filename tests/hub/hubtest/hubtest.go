@@ -49,7 +49,7 @@ type Options struct {
 	Program  string // the path of nats-server; empty: the version of go.mod
 }
 
-// Hub is a running hub. Each account has JetStream and one user.
+// Hub is a running hub. Each account has one user, and JetStream unless kvorum nats-config disables it.
 type Hub struct {
 	Servers   []*harness.Process
 	Addresses []string // host:port for clients, in the order of Servers
@@ -101,6 +101,10 @@ func (h *Hub) sharedConfig(o Options, dir string) map[string]any {
 	config := map[string]any{}
 	if o.Operator {
 		h.operator = newOperator(h.t, dir, accounts)
+	} else {
+		for _, a := range accounts {
+			merge(config, h.parse(fmt.Sprintf("accounts { %s: { jetstream: enabled, users: [{ user: %[1]s, password: secret }] } }", a)))
+		}
 	}
 	for i, s := range o.Stores {
 		text := h.natsConfig(i, s)
@@ -111,10 +115,6 @@ func (h *Hub) sharedConfig(o Options, dir string) map[string]any {
 	}
 	if o.Operator {
 		merge(config, h.operator.config())
-	} else {
-		for _, a := range accounts {
-			merge(config, h.parse(fmt.Sprintf("accounts { %s: { jetstream: enabled, users: [{ user: %[1]s, password: secret }] } }", a)))
-		}
 	}
 	merge(config, h.parse(o.Config))
 	return config

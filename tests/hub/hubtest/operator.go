@@ -104,6 +104,10 @@ func (o *operator) run(command string, flags map[string]string) {
 			Name: flags["--name"], Account: activation.Issuer, Subject: activation.ImportSubject, Type: activation.ImportType,
 			Token: token, LocalSubject: jwt.RenamingSubject(flags["--local-subject"]),
 		})
+	case "edit account":
+		if flags["--js-disable"] != "" {
+			o.accounts[flags["--name"]].Limits.JetStreamLimits = jwt.JetStreamLimits{}
+		}
 	case "add mapping":
 		account.AddMapping(jwt.Subject(flags["--from"]), jwt.WeightedMapping{Subject: jwt.Subject(flags["--to"])})
 	default:

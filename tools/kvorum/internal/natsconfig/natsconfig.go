@@ -29,6 +29,8 @@ type Config struct {
 	Prefix      string   // of the imported subjects; empty: none
 	Domain      string   // of the NATS KeyValue API, if the accounts import that too
 	MaxPayload  uint64
+	// KeepJetStream leaves JetStream on for the clients that reach the store.
+	KeepJetStream bool
 	// CA, Cert and Key are files on the hub's servers.
 	CA, Cert, Key string
 }
@@ -104,11 +106,14 @@ func (c *Config) Text() (string, error) {
 	}
 	var w writer
 	c.server(&w, urls)
+	c.explainJetStream(&w)
 	switch {
 	case c.LinkKey != "":
 		c.nscCommands(&w)
 	case c.LinkAccount != "":
 		c.accounts(&w)
+	case !c.KeepJetStream:
+		w.line("jetstream: disabled")
 	}
 	return w.String(), nil
 }

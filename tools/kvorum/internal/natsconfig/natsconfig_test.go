@@ -46,6 +46,32 @@ func TestHubWithoutAccounts(t *testing.T) {
 	}
 }
 
+func TestJetStreamIsDisabledUnlessKept(t *testing.T) {
+	key := must.Get(must.Get(nkeys.CreateAccount()).PublicKey())
+	for _, c := range []struct {
+		link, key string
+		accounts  []string
+		setting   string
+		times     int
+	}{
+		{"KVORUM", "", []string{"A", "B"}, "    jetstream: disabled", 3},
+		{"KVORUM", "", nil, "    jetstream: disabled", 1},
+		{"", "", nil, "\njetstream: disabled", 1},
+		{"KVORUM", key, []string{"A"}, "--js-disable", 2},
+		{"KVORUM", key, nil, "--js-disable", 1},
+	} {
+		config := valid()
+		config.LinkAccount, config.LinkKey, config.Accounts = c.link, c.key, c.accounts
+		if text := must.Get(config.Text()); strings.Count(text, c.setting) != c.times || !strings.Contains(text, "--keep-jetstream") {
+			t.Errorf("want %q %d times, and the flag, in\n%s", c.setting, c.times, text)
+		}
+		config.KeepJetStream = true
+		if text := must.Get(config.Text()); strings.Contains(text, "disable") || config.Notice() != nil {
+			t.Errorf("JetStream is not kept in\n%s", text)
+		}
+	}
+}
+
 // Whatever is accepted, NATS reads back the same values.
 func FuzzText(f *testing.F) {
 	f.Add("n1:7422", "a.b", "/etc/ca.crt")

@@ -101,6 +101,7 @@ func (c *Config) server(w *writer, urls []string) {
 		w.line("# In a supercluster, print these settings for each cluster with another --link-account.")
 		w.line("# Otherwise subscribers get each event several times.")
 	}
+	w.line("# Start the nodes with --leaf-require-reply, or a client can make any service write keys with its reply.")
 	w.line("# If these servers are older than 2.15, start the nodes with --leaf-old-servers.")
 	w.line("leafnodes {")
 	w.line("  remotes: [{")
@@ -122,9 +123,8 @@ func (c *Config) server(w *writer, urls []string) {
 }
 
 func (c *Config) accounts(w *writer) {
-	w.line("")
 	w.line("accounts {")
-	w.line("  %s: {", quote(c.LinkAccount))
+	c.beginAccount(w, c.LinkAccount)
 	if len(c.Accounts) == 0 {
 		w.line("    # The users of this account reach the store.")
 	} else {
@@ -140,7 +140,7 @@ func (c *Config) accounts(w *writer) {
 	}
 	w.line("  }")
 	for _, account := range c.Accounts {
-		w.line("  %s: {", quote(account))
+		c.beginAccount(w, account)
 		w.line("    # The users of this account reach the store.")
 		w.line("    imports: [")
 		for _, e := range c.exports() {
@@ -152,7 +152,6 @@ func (c *Config) accounts(w *writer) {
 		}
 		w.line("    ]")
 		w.line("    # Clients cannot forge events, by publishing or with a reply subject.")
-		w.line("    # A stream of this account can: disable its JetStream, or deny $JS.> to untrusted clients.")
 		w.line("    mappings: {")
 		for _, e := range events {
 			w.line("      %s: %s", quote(c.local(e)), quote(discarded+"."+c.local(e)))
@@ -166,11 +165,19 @@ func (c *Config) accounts(w *writer) {
 // nscCommands writes the exports and imports of operator mode, where they are part of the accounts'
 // JWTs. The exports are private: any account of the operator could import a public one.
 func (c *Config) nscCommands(w *writer) {
-	if len(c.Accounts) == 0 {
+	if len(c.Accounts) == 0 && c.KeepJetStream {
 		return
 	}
 	w.line("")
 	w.line("# Run these commands once, then publish the changed accounts (nsc push --all):")
+	if !c.KeepJetStream {
+		for _, account := range c.ownAccounts() {
+			w.line("#   nsc edit account --name %s --js-disable", account)
+		}
+	}
+	if len(c.Accounts) == 0 {
+		return
+	}
 	for _, e := range c.exports() {
 		service := ""
 		if e.kind == "service" {

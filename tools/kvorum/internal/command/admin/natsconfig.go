@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"io"
+	"strings"
 
 	"github.com/spf13/pflag"
 
@@ -20,6 +21,7 @@ func NATSConfigCommand() *command.Command {
 	fs.StringVar(&c.LinkAccount, "link-account", "KVORUM", "the hub's `account` for the link; each store needs its own. Empty if the hub has no accounts")
 	fs.StringVar(&c.LinkKey, "link-account-key", "", "for a hub in operator mode: the public `key` of that account")
 	fs.StringVar(&c.Domain, "nats-kv-domain", "", "those accounts also import the NATS KeyValue API, under this JetStream `domain` of the nodes")
+	fs.BoolVar(&c.KeepJetStream, "keep-jetstream", false, "leave JetStream on in those accounts and the link's; its clients can then write keys and forge events")
 	fs.Uint64Var(&c.MaxPayload, "max-payload-bytes", api.MaxPayloadBytes, "the hub's max_payload")
 	fs.StringVar(&c.CA, "link-ca-file", "", "`path` on the hub's servers of the CA that signed the nodes' certificates")
 	fs.StringVar(&c.Cert, "link-cert-file", "", "`path` on the hub's servers of the link's client certificate")
@@ -41,6 +43,7 @@ func NATSConfigCommand() *command.Command {
 			if err != nil {
 				return command.Usagef("%v", err)
 			}
+			s.Warn(strings.Join(c.Notice(), " "))
 			_, err = io.WriteString(s.Out, text)
 			return err
 		},
