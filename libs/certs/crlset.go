@@ -5,7 +5,6 @@ import (
 	"crypto/sha256"
 	"crypto/subtle"
 	"crypto/x509"
-	"crypto/x509/pkix"
 	"encoding/asn1"
 	"math/big"
 	"slices"
@@ -19,14 +18,22 @@ const ownCAName = "Kvorum CA "
 // deltaIndicator is the extension of a list that has only the changes since a full one (RFC 5280, 5.2.4).
 var deltaIndicator = asn1.ObjectIdentifier{2, 5, 29, 27}
 
+// The reasons of entries that are not final (RFC 5280, 5.3.1).
+const (
+	certificateHold = 6
+	removeFromCRL   = 8
+)
+
 // signedList is a revocation list whose signature has been verified. It never changes.
 type signedList struct {
 	signer       *x509.Certificate
 	signerKey    string
 	number       *big.Int // 0 if it has none
 	issued, next time.Time
-	delta        bool
-	serials      []string
+	base         *big.Int // the lowest number of a full list that this delta list extends; nil in a full list
+	serials      []string // revoked for good
+	holds        []string // revoked until a later list releases them
+	releases     map[string]bool
 	der          []byte
 }
 
@@ -34,12 +41,44 @@ func newSignedList(list *x509.RevocationList, signer *x509.Certificate) *signedL
 	s := &signedList{
 		signer: signer, signerKey: string(signer.RawSubjectPublicKeyInfo),
 		number: cmp.Or(list.Number, new(big.Int)), issued: list.ThisUpdate, next: list.NextUpdate, der: list.Raw,
-		delta: slices.ContainsFunc(list.Extensions, func(e pkix.Extension) bool { return e.Id.Equal(deltaIndicator) }),
+		releases: map[string]bool{},
+	}
+	for _, e := range list.Extensions {
+		if !e.Id.Equal(deltaIndicator) {
+			continue
+		}
+		if _, err := asn1.Unmarshal(e.Value, &s.base); err != nil {
+			s.base = s.number // only a full list that replaces this one is known to be new enough
+		}
 	}
 	for _, entry := range list.RevokedCertificateEntries {
-		s.serials = append(s.serials, entry.SerialNumber.String())
+		switch serial := entry.SerialNumber.String(); entry.ReasonCode {
+		case certificateHold:
+			s.holds = append(s.holds, serial)
+		case removeFromCRL:
+			s.releases[serial] = true
+		default:
+			s.serials = append(s.serials, serial)
+		}
 	}
 	return s
+}
+
+// lacksBase reports whether s is a delta list that extends none of the lists.
+func (s *signedList) lacksBase(lists []*signedList) bool {
+	return s.base != nil && !slices.ContainsFunc(lists, func(full *signedList) bool {
+		return full.signerKey == s.signerKey && full.base == nil && full.number.Cmp(s.base) >= 0
+	})
+}
+
+// revokes returns the serial numbers of s, except for the holds that one of the other lists has released since.
+func (s *signedList) revokes(others []*signedList) []string {
+	held := slices.DeleteFunc(slices.Clone(s.holds), func(serial string) bool {
+		return slices.ContainsFunc(others, func(other *signedList) bool {
+			return other.signerKey == s.signerKey && other.newerThan(s) && other.releases[serial]
+		})
+	})
+	return append(held, s.serials...)
 }
 
 func (s *signedList) newerThan(other *signedList) bool {
@@ -52,18 +91,21 @@ func (s *signedList) newerThan(other *signedList) bool {
 // old copy of the CA's directory. Its lists are those that need no update while their CA is valid.
 func (s *signedList) mayUndo(old *signedList) bool {
 	cumulative := strings.HasPrefix(s.signer.Subject.CommonName, ownCAName) && !s.next.Before(s.signer.NotAfter)
-	return s.signerKey == old.signerKey && s.newerThan(old) && !cumulative && (!s.delta || old.delta)
+	sameScope := s.base == nil || old.base != nil
+	releasesFinal := slices.ContainsFunc(old.serials, func(serial string) bool { return s.releases[serial] })
+	return s.signerKey == old.signerKey && s.newerThan(old) && !cumulative && sameScope && !releasesFinal
 }
 
 // verifiedCRL has the revocations that are in effect. It never changes.
 type verifiedCRL struct {
-	lists   []*signedList // those in the file, and then the kept ones
-	kept    int           // earlier lists that stay in effect
-	missing int           // revocations that only they have
-	revoked map[revocation]bool
-	byCA    map[string]*revokedByCA // by the CA's key
-	due     time.Time               // the earliest next update of a list in the file
-	skipped []string                // the issuers of the lists in Files.GatewaysCRL that do not apply
+	lists       []*signedList // those in the file, and then the kept ones
+	kept        int           // earlier lists that stay in effect
+	missing     int           // revocations that only they have
+	revoked     map[revocation]bool
+	byCA        map[string]*revokedByCA // by the CA's key
+	due         time.Time               // the earliest next update of a list in the file
+	missingBase *big.Int                // the base of a delta list in the file, if the file lacks it
+	skipped     []string                // the issuers of the lists in Files.GatewaysCRL that do not apply
 }
 
 // revokedByCA summarises the lists of one CA.
@@ -74,14 +116,18 @@ type revokedByCA struct {
 }
 
 // combine puts the lists of a file into effect. An earlier list stays if its CA is among cas, and the file
-// lacks some of its entries without having a list that may undo them.
+// lacks some of its entries without having a list that may undo them. A delta list without its base only revokes.
 func combine(file, earlier []*signedList, cas []*x509.Certificate) *verifiedCRL {
 	v := &verifiedCRL{revoked: map[revocation]bool{}, byCA: map[string]*revokedByCA{}}
 	trusted := func(list *signedList) bool {
 		return slices.ContainsFunc(cas, func(ca *x509.Certificate) bool { return string(ca.RawSubjectPublicKeyInfo) == list.signerKey })
 	}
+	complete := slices.DeleteFunc(slices.Clone(file), func(list *signedList) bool { return list.lacksBase(file) })
 	for _, list := range file {
-		v.add(list)
+		v.add(list, list.revokes(complete))
+		if trusted(list) && list.lacksBase(file) {
+			v.missingBase = list.base
+		}
 		// Nobody updates the list of an expired CA, so that is not warned of.
 		if trusted(list) && !list.next.IsZero() && (v.due.IsZero() || list.next.Before(v.due)) {
 			v.due = list.next
@@ -89,9 +135,10 @@ func combine(file, earlier []*signedList, cas []*x509.Certificate) *verifiedCRL 
 	}
 	inFile := len(v.revoked)
 	for _, old := range earlier {
-		lacking := slices.ContainsFunc(old.serials, func(serial string) bool { return !v.revoked[revocation{old.signerKey, serial}] })
-		if lacking && trusted(old) && !slices.ContainsFunc(file, func(list *signedList) bool { return list.mayUndo(old) }) {
-			v.add(old)
+		serials := old.revokes(complete)
+		lacking := slices.ContainsFunc(serials, func(serial string) bool { return !v.revoked[revocation{old.signerKey, serial}] })
+		if lacking && trusted(old) && !slices.ContainsFunc(complete, func(list *signedList) bool { return list.mayUndo(old) }) {
+			v.add(old, serials)
 			v.kept++
 		}
 	}
@@ -99,13 +146,13 @@ func combine(file, earlier []*signedList, cas []*x509.Certificate) *verifiedCRL 
 	return v
 }
 
-func (v *verifiedCRL) add(list *signedList) {
+func (v *verifiedCRL) add(list *signedList, serials []string) {
 	ca := cmp.Or(v.byCA[list.signerKey], &revokedByCA{newest: list})
 	if list.newerThan(ca.newest) {
 		ca.newest = list
 	}
 	v.lists, v.byCA[list.signerKey] = append(v.lists, list), ca
-	for _, serial := range list.serials {
+	for _, serial := range serials {
 		if r := (revocation{list.signerKey, serial}); !v.revoked[r] {
 			v.revoked[r] = true
 			ca.count++

@@ -134,6 +134,8 @@ func (l *loaded) warning(now time.Time) string {
 		return fmt.Sprintf("the CA that signed the certificate in %s expires on %s, and the certificate with it: replace it before then", l.files.Cert, issuerEnds.Format(day))
 	case l.crl.overdue(now):
 		return fmt.Sprintf("a revocation list in %s was due for an update on %s: it still applies, but may lack newer revocations", l.files.CRL, l.crl.due.Format(day))
+	case l.crl != nil && l.crl.missingBase != nil:
+		return fmt.Sprintf("a delta list in %s needs the full list number %v or a later one: add that, or revocations may be missing", l.files.CRL, l.crl.missingBase)
 	}
 	return ""
 }

@@ -17,6 +17,8 @@ type Trust struct {
 	Kept int
 	// Unapplied is the file with saved revocations that have no effect because Files.CRL is empty, while it exists.
 	Unapplied string
+	// MissingBase is the number of the full list that a delta list in Files.CRL needs, if that file lacks it.
+	MissingBase *big.Int
 	// Overdue is when a revocation list should have been replaced. It is zero unless that has passed.
 	Overdue time.Time
 }
@@ -44,7 +46,8 @@ func (s *Source) Trust() Trust {
 	}
 	var byCA map[string]*revokedByCA
 	if l.crl != nil {
-		t.Kept, byCA = l.crl.missing, l.crl.byCA
+		t.Kept, t.MissingBase = l.crl.missing, l.crl.missingBase
+		byCA = l.crl.byCA
 	}
 	if l.crl.overdue(time.Now()) {
 		t.Overdue = l.crl.due

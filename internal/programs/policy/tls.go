@@ -52,6 +52,10 @@ func SetTrust(p *kvpb.Policy, t certs.Trust) {
 		AddProblem(p, CRLFile, "the revocation list lacks earlier revocations", fmt.Sprintf("%s has lost %d of them, which stay in effect. Install the current list. "+
 			"If that is lost, run `kvorum cert revoke --none --crl-file FILE` with revocations.pem from a node's data directory.", t.Files.CRL, t.Kept))
 	}
+	if t.MissingBase != nil {
+		AddProblem(p, CRLFile, "a delta revocation list lacks its full list", fmt.Sprintf("Its entries apply, but revocations may be missing. "+
+			"Add the CA's full list number %v, or a later one, to %s.", t.MissingBase, t.Files.CRL))
+	}
 	if t.Unapplied != "" {
 		AddProblem(p, CRLFile, "the revocation list is no longer set", fmt.Sprintf("Revoked certificates work again. Set `--crl-file`, and restart. "+
 			"If that is intended, delete %s.", t.Unapplied))
