@@ -17,7 +17,6 @@ import (
 	"github.com/kvorum/kvorum/internal/system/hostmem"
 	"github.com/kvorum/kvorum/services/etcd/internal/budget"
 	"github.com/kvorum/kvorum/services/etcd/internal/convert"
-	"github.com/kvorum/kvorum/services/etcd/internal/mux"
 	"github.com/kvorum/kvorum/services/etcd/internal/store"
 	"github.com/kvorum/kvorum/services/etcd/internal/uploads"
 )
@@ -86,13 +85,13 @@ func newWaiting(memory int64, inNode bool) (pool *fair.Pool, each int) {
 	case !hostmem.Scarce():
 		return fair.NewPool(windows), streamWindowBytes
 	case windows == share:
-		return fair.NewPool(windows), mux.NarrowWindowBytes
+		return fair.NewPool(windows), smallWindowBytes
 	}
 	// More writes can wait if the node could also hold them whole, because releases without turns served
 	// such bursts. With their goroutines, they take nearly all free memory, so the reserve is small.
 	size := min(memory/10*3, free/5*4)
 	share = min(share, size/16*15)
-	return fair.NewPoolWithReserve(share, size-share), int(mux.NarrowWindowBytes * share / windows)
+	return fair.NewPoolWithReserve(share, size-share), smallWindowBytes
 }
 
 // newUploads returns the limit at which large writes wait before they are read and admitted.

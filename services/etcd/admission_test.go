@@ -118,7 +118,7 @@ func TestWaitingWritesInASmallContainer(t *testing.T) {
 	for _, c := range []struct {
 		senders, writes, size int
 		fits                  bool
-	}{{1, 2200, 17_000, true}, {1, 1200, 30_000, true}, {1, 1024, 1 << 20, true}, {1, 2700, 200_000, false}, {8, 2800, 17_000, false}} {
+	}{{1, 2200, 17_000, true}, {1, 1200, 30_000, true}, {1, 570, 1 << 20, true}, {1, 700, 200_000, false}, {8, 2800, 17_000, false}} {
 		l, fits := newUploads(128<<20, &store.Store{Node: "a"}, nil), true
 		for i := range c.writes {
 			_, fits = l.Waiting.Take(fair.Named(strconv.Itoa(i%c.senders)), int64(min(c.size, l.WaitingBytesMax)))

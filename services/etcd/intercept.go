@@ -40,7 +40,7 @@ type interceptor struct {
 func (i *interceptor) options() []grpc.ServerOption {
 	window, readBuffer := int32(streamWindowBytes), readBufferBytes
 	if hostmem.Scarce() {
-		window, readBuffer = mux.SmallestWindowBytes, smallReadBufferBytes
+		window, readBuffer = smallWindowBytes, smallReadBufferBytes
 	}
 	return []grpc.ServerOption{
 		grpc.Creds(mux.Credentials()), grpc.ForceServerCodecV2(convert.NewCodec()), grpc.MaxRecvMsgSize(i.leader.store.ReceiveBytes()), grpc.MaxSendMsgSize(sendBytesMax),

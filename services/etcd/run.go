@@ -49,6 +49,7 @@ const (
 	// request that is being read. Windows that adapt cost a ping and its answer for every few
 	// requests.
 	streamWindowBytes = 256 << 10
+	smallWindowBytes  = 64 << 10 // where memory is scarce; grpc-go has no smaller one
 	connWindowBytes   = 16 << 20
 	// Each connection has a read buffer. The small one costs more system calls.
 	readBufferBytes      = 32 << 10

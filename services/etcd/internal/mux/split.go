@@ -83,7 +83,7 @@ func (s *Split) route(raw net.Conn) {
 	}
 	_ = c.SetDeadline(time.Time{})
 	if string(head) == hello && !isMixed(c) {
-		s.GRPC.give(accepted{Conn: &conn{Conn: c, head: head, out: &pingDelayer{out: &windowNarrower{out: c}}, bytes: s.bytes}})
+		s.GRPC.give(accepted{Conn: &conn{Conn: c, head: head, out: &pingDelayer{out: c}, bytes: s.bytes}})
 	} else {
 		s.HTTP.give(accepted{Conn: &conn{Conn: c, head: head, out: c, bytes: new(Traffic)}})
 	}
