@@ -88,7 +88,7 @@ test-release: FUZZTIME = 5s
 test-release: ## before a release: all tiers, system packages, Kubernetes, macOS, slow faults, the benchmark's tests, fuzzing, the Java and Rust examples
 	@$(TESTS) $(filter-out changed,$(TIERS)) race stress release
 
-test-newest: ## the newest Go, nats-server, Badger, raft, nats-py and nats.js, in a temporary copy; needs the network, Python and npm
+test-newest: ## the newest Go, nats-server, Badger, raft, grpc-go and NATS clients, in a temporary copy; needs the network, Python and npm
 	@GOTEST='$(GOTEST)' sh tests/newest.sh
 
 fuzz: ## every fuzz target for FUZZTIME (make fuzz FUZZTIME=1m)

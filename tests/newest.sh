@@ -16,8 +16,10 @@ export GOFLAGS CGO_ENABLED=0 GOWORK=off GOTOOLCHAIN=auto KVORUM_TEST_SEED="${KVO
 nats=github.com/nats-io/nats-server/v2
 badger=github.com/dgraph-io/badger/v4
 raft=go.etcd.io/raft/v3
+grpc=google.golang.org/grpc
+natsgo=github.com/nats-io/nats.go
 GOTOOLCHAIN=$(go list -m -f '{{.Version}}' toolchain@latest)
-go get $nats@latest $badger@latest $raft@latest
+go get $nats@latest $badger@latest $raft@latest $grpc@latest $natsgo@latest
 go mod tidy
 
 sed 's/^nats-py==.*/'"$(grep -o 'nats-py>=[^"]*' libs/python/pyproject.toml)"'/' libs/python/requirements-dev.txt >"$tmp/requirements"
@@ -31,7 +33,7 @@ sh tests/conformance/install.sh "$tmp/clients" >"$tmp/clients.env"
 
 versions=$(
 	go env GOVERSION
-	go list -m $nats $badger $raft
+	go list -m $nats $badger $raft $grpc $natsgo
 	"$KVORUM_TEST_PYTHON" -m pip freeze | grep '^nats-py='
 	cd "$KVORUM_TEST_NPM_PROJECT" && npm ls --parseable --long @nats-io/nats-core | sed -n 's/.*:@/@/p'
 )
@@ -52,6 +54,8 @@ FAILED $name"
 }
 phase "nats-server" ./libs/natsbus/... ./services/natskv/...
 phase "nats-server in real processes" -parallel 4 ./tests/smoke ./tests/hub/... ./tests/natskv
+phase "grpc-go" ./services/etcd/...
+phase "nats.go" -parallel 4 ./libs/client/... ./tests/client
 phase "Badger" -short ./libs/badgerstore/...
 phase "raft" -short ./libs/core/replica/... ./libs/sim/...
 phase "nats-py and nats.js" -parallel 4 -run '^Test(PythonPackage|TypeScriptPackage|Scenarios)$' ./tests/conformance

@@ -181,6 +181,9 @@ func newServers(cfg Config, st *store.Store, m *metrics, self *mux.Loop, address
 	s.calls.clients = newClients(st)
 	memory := budget.MemoryBytes()
 	s.calls.admission, s.uploads = newAdmission(memory), newUploads(memory, st, m)
+	if err := uploads.Verify(); err != nil {
+		cfg.Logger.Warn("large writes do not wait in their clients, so a burst of them can exhaust the memory", "error", err)
+	}
 	s.grpc = grpc.NewServer(s.calls.options()...)
 	s.mixed = httpgrpc.New(st.ReceiveBytes(), &m.bytes.Received, &m.bytes.Sent, s.calls.options()...)
 	pb.RegisterKVServer(s, &kv.Server{Store: st})

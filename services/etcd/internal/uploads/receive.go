@@ -16,7 +16,7 @@ import (
 )
 
 // stream is grpc-go's transport stream. Its documented API cannot tell the size of a message without
-// receiving all of it. If a release changes these methods, there is no limit, and this package's tests fail.
+// receiving all of it. Verify checks these methods.
 type stream interface {
 	Method() string
 	RecvCompress() string

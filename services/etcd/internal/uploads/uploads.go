@@ -36,6 +36,13 @@ type Limit struct {
 
 // Apply returns a service whose puts and transactions are subject to the limit.
 func (l *Limit) Apply(desc *grpc.ServiceDesc) *grpc.ServiceDesc {
+	if Verify() != nil {
+		return desc
+	}
+	return l.apply(desc)
+}
+
+func (l *Limit) apply(desc *grpc.ServiceDesc) *grpc.ServiceDesc {
 	limited := *desc
 	limited.Methods = slices.Clone(desc.Methods)
 	for i, m := range desc.Methods {

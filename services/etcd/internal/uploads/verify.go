@@ -1,0 +1,95 @@
+package uploads
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/encoding"
+	"google.golang.org/grpc/test/bufconn"
+
+	"github.com/kvorum/kvorum/internal/flow/fair"
+)
+
+// testedVersion is the release of grpc-go whose stream this package was reviewed for.
+const testedVersion = "1.86.0"
+
+const (
+	probeBytes       = 256 << 10
+	probeWindowBytes = 64 << 10
+	// probeTimeout ends a probe that would never finish.
+	probeTimeout = 30 * time.Second
+)
+
+// Verify returns an error if a Limit does not work with the release of grpc-go that the program was linked with. Users'
+// go.mod files select that. Apply then changes nothing.
+var Verify = sync.OnceValue(func() error {
+	if grpc.Version == testedVersion {
+		return nil
+	}
+	if err := probe((*Limit).apply); err != nil {
+		return fmt.Errorf("this program was built with grpc-go %s, but Kvorum was tested with %s: %w", grpc.Version, testedVersion, err)
+	}
+	return nil
+})
+
+// probe sends a large put to a server in memory. It must get its turn before most of it was sent, and then arrive whole.
+func probe(apply func(*Limit, *grpc.ServiceDesc) *grpc.ServiceDesc) error {
+	var sent atomic.Int64
+	var waited atomic.Bool
+	limit := &Limit{
+		Turns: fair.NewUploads(4 * probeBytes), Waiting: fair.NewPool(probeBytes), WaitingBytesMax: probeWindowBytes,
+		Codec: encoding.GetCodecV2("proto"), MessageBytesMax: 2 * probeBytes, Failed: func(string, error) {},
+		Sender: func(context.Context) fair.Sender {
+			waited.Store(sent.Load() < probeBytes/2)
+			return fair.Named("probe")
+		},
+	}
+	l, server := bufconn.Listen(probeWindowBytes), grpc.NewServer(grpc.StaticStreamWindowSize(probeWindowBytes))
+	server.RegisterService(apply(limit, &pb.KV_ServiceDesc), &probeServer{})
+	go server.Serve(l) //nolint:errcheck // the put would fail too
+	defer server.Stop()
+	conn, err := grpc.NewClient("passthrough:///probe", grpc.WithTransportCredentials(insecure.NewCredentials()),
+		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) {
+			c, err := l.DialContext(ctx)
+			return countedConn{c, &sent}, err
+		}))
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	ctx, cancel := context.WithTimeout(context.Background(), probeTimeout)
+	defer cancel()
+	_, err = pb.NewKVClient(conn).Put(ctx, &pb.PutRequest{Value: make([]byte, probeBytes)})
+	if !waited.Load() {
+		return cmp.Or(err, errors.New("a request is read before it gets its turn"))
+	}
+	return err
+}
+
+type probeServer struct{ pb.UnimplementedKVServer }
+
+func (*probeServer) Put(_ context.Context, r *pb.PutRequest) (*pb.PutResponse, error) {
+	if len(r.Value) != probeBytes {
+		return nil, errors.New("a request arrives incomplete")
+	}
+	return &pb.PutResponse{}, nil
+}
+
+type countedConn struct {
+	net.Conn
+	sent *atomic.Int64
+}
+
+func (c countedConn) Write(p []byte) (int, error) {
+	c.sent.Add(int64(len(p)))
+	return c.Conn.Write(p)
+}
