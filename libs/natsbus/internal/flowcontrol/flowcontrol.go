@@ -83,7 +83,7 @@ func (c *controller) step(elapsed time.Duration, events int64) (soon bool) {
 		if conn.inboxes > 0 || conn.restricted {
 			subscribers = append(subscribers, conn)
 		}
-		t := traffic{elapsed: elapsed, sent: received - conn.received, replies: delivered - conn.delivered, subscribing: conn.subscribing()}
+		t := traffic{elapsed: elapsed, sent: received - conn.received, replies: delivered - conn.delivered}
 		t.fast = fast(min(t.sent, events), elapsed) // sent may include steps without an inspection
 		conn.received, conn.delivered = received, delivered
 		soon = conn.window.update(t) || soon

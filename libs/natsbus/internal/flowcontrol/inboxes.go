@@ -7,20 +7,6 @@ import (
 	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
 )
 
-// A connection subscribes in a loop if it sends more than inboxBurst subscriptions for each message.
-// A KeyValue watch sends one of each.
-const inboxBurst = 16
-
-// subscribing reports whether a connection with many inboxes subscribes in a loop. That would take a
-// processor, also if the subscriptions are refused.
-func (c *connection) subscribing() bool {
-	if c.inboxes <= windowMessages {
-		return false
-	}
-	subscriptions, messages := natsx.LastRead(c.client)
-	return subscriptions > inboxBurst*(messages+1)
-}
-
 // countInboxes estimates c.inboxes from the subscriptions that one hold of the connection's lock
 // yields, unless their number is unchanged. An inbox is any subscription that is not for events.
 func (c *connection) countInboxes(subscriptions int) {

@@ -3,9 +3,6 @@ package flowcontrol
 import (
 	"errors"
 	"fmt"
-	"io"
-	"net"
-	"strings"
 	"testing"
 
 	"github.com/nats-io/nats.go"
@@ -13,7 +10,6 @@ import (
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/internal/testkit/waittest"
 	"github.com/kvorum/kvorum/libs/api"
-	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
 )
 
 // subscribe adds n subscriptions, and returns how many of them the server has accepted.
@@ -50,52 +46,5 @@ func TestLeakedInboxesAreRefused(t *testing.T) {
 	b.step(pollMax, 200)
 	if _, accepted := b.subscribe(t, leaky, api.SubjectWatch, 300); accepted != 300 {
 		t.Error("the connection stays restricted")
-	}
-}
-
-// socketDialer keeps the socket of a connection, so that a test decides what shares a write.
-type socketDialer struct{ net.Conn }
-
-func (d *socketDialer) Dial(network, address string) (_ net.Conn, err error) {
-	d.Conn, err = net.Dial(network, address)
-	return d.Conn, err
-}
-
-func TestOnlyLoopsOfInboxesArePaused(t *testing.T) {
-	const many = 2 * windowMessages
-	for name, c := range map[string]struct {
-		prefix, request string
-		held, share     int
-		paused          bool
-	}{
-		"accepted":         {"_INBOX.", "", many, 2 * many, true},
-		"refused":          {"_INBOX.", "", many, many / 2, true},
-		"few":              {"_INBOX.", "", windowMessages, many, false},
-		"watches":          {api.SubjectWatch, "", many, many / 2, false},
-		"KeyValue watches": {"_INBOX.", "PUB kv.get.a 0\r\n\r\n", many, 2 * many, false},
-	} {
-		t.Run(name, func(t *testing.T) {
-			b, socket := start(t, c.share), new(socketDialer)
-			nc, conn := b.dial(t, "7", nats.SetCustomDialer(socket))
-			b.subscribe(t, nc, c.prefix, c.held)
-			must.OK(t, nc.FlushTimeout(waittest.Timeout)) // a read without subscriptions
-			burst := strings.Repeat("SUB "+c.prefix+"a 0\r\n"+c.request, 2*inboxBurst)
-			eventually(t, "the verdict on a burst", func() bool { // a PONG may replace it as the last read
-				subscriptions, _ := natsx.LastRead(conn.client)
-				b.uninspected = many
-				b.step(patience, 0)
-				if subscriptions >= 2*inboxBurst && conn.paused.Load() == c.paused {
-					return true
-				}
-				must.Get(io.WriteString(socket, burst))
-				return false
-			})
-			b.step(patience, 0)
-			must.OK(t, nc.FlushTimeout(waittest.Timeout))
-			b.step(pollMin, 0)
-			if conn.paused.Load() {
-				t.Error("the connection is paused again although it has stopped subscribing")
-			}
-		})
 	}
 }

@@ -35,7 +35,6 @@ type traffic struct {
 	elapsed       time.Duration
 	sent, replies int64 // every message to the connection counts as a reply
 	fast          bool  // it sends more than a window per second
-	subscribing   bool  // it subscribes in a loop
 }
 
 func fast(messages int64, in time.Duration) bool {
@@ -51,9 +50,6 @@ func (w *window) update(t traffic) (soon bool) {
 	}
 	if !w.full {
 		w.full, w.waited, w.replies = t.fast && w.unanswered > windowMessages, 0, 0
-		if t.subscribing && !w.full { // it gets no replies, so this pauses it for one slow poll
-			w.full, w.unanswered, w.waited = true, max(w.unanswered, windowMessages), patience<<w.doublings-pollMax
-		}
 		return t.fast
 	}
 	w.waited, w.replies = w.waited+t.elapsed, w.replies+t.replies

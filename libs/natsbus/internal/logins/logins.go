@@ -10,7 +10,6 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nkeys"
@@ -50,6 +49,7 @@ type Logins struct {
 	srv      *server.Server
 	reloader natsx.Reloader
 	refusals refusalLog
+	expiries expiries
 	prepared chan struct{}                    // closed when clients may enter: see Open
 	route    atomic.Pointer[localroute.Route] // stored under mu
 
@@ -139,9 +139,7 @@ func (l *Logins) Check(c server.ClientAuthentication) bool {
 		}
 		if in {
 			l.Connections.NoteGateway(c)
-		}
-		if in && !client.Expiry.IsZero() {
-			l.closeAt(c, client.Expiry)
+			l.expiries.set(l.srv, c, client.Expiry)
 		}
 		if in || err != nil {
 			return in
@@ -252,17 +250,4 @@ func (l *Logins) SetServer(srv *server.Server) {
 	l.Leafs = leafs.NewGuard(srv)
 	l.refusals.Logger, l.refusals.srv = &inboxGuard{l.Leafs, l}, srv
 	natsx.SetLogger(srv, &l.refusals)
-}
-
-// closeAt closes a connection when its login expires. Unlike the server's own deadline, it sends
-// no error: clients count that as an authorization error, and give up after two.
-func (l *Logins) closeAt(c server.ClientAuthentication, expiry time.Time) {
-	natsx.SetLoginTimer(c, time.Until(expiry), func() {
-		if l.srv.DisconnectClientByID(c.GetID()) == nil {
-			return
-		}
-		if socket := natsx.Socket(c); socket != nil { // a leaf node that the server has not listed yet
-			_ = socket.Close()
-		}
-	})
 }

@@ -25,7 +25,6 @@
 // # Unexported fields (flow.go)
 //
 //   - stats.inClientMsgs of the server, and stats.inMsgs and outMsgs of a client: ClientMessages and Counters.
-//   - client.in.subs and msgs, which are reset after each read: LastRead.
 //   - client.in.rts, which keeps the routes of a message until the next one: LastRoute.
 //   - client.out.sg, which wakes the writer and is nil after a close, and client.ping.out, which any PONG resets: KeepAlive.
 //   - A client's goroutine holds no lock while it reads from client.nc, and takes client.mu after each read: PauseReading.
@@ -56,8 +55,7 @@
 //
 // # The identity of routes (routes.go)
 //
-//   - client.route.remoteID and remoteName: Routes.
-//   - client.route.routeType, didSolicit and retry, which decide whether a closed route is dialed again: StopRedialing.
+//   - client.route.didSolicit and retry, which decide whether a closed route is dialed again: StopRedialing.
 //   - A server sends its route permissions in every INFO, also after a reload, and the other keeps them in its options.
 //   - The debug message of RouteRegistered is logged on the connection's goroutine, with no lock but that of the log.
 //

@@ -32,18 +32,6 @@ func Counters(c server.ClientAuthentication) func() (received, delivered int64, 
 	}
 }
 
-// LastRead returns how many subscriptions began, ended or were refused in the server's latest read
-// of a connection, and how many messages it had. Nothing else counts refused subscriptions.
-//
-// The connection's goroutine resets both counters without a lock, so they are only a hint: each is a
-// value that it has had.
-//
-//go:norace
-func LastRead(c server.ClientAuthentication) (subscriptions, messages int32) {
-	in := reflect.ValueOf(c).Elem().FieldByName("in")
-	return *field[int32](in, "subs"), *field[int32](in, "msgs")
-}
-
 // LastRoute returns a function for the subject of the subscription by which a route got a client's last
 // message, or nil. Only the goroutine that reads the connection may call it.
 func LastRoute(c server.ClientAuthentication) func() []byte {

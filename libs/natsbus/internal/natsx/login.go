@@ -2,24 +2,10 @@ package natsx
 
 import (
 	"reflect"
-	"time"
+	"sync/atomic"
 
 	"github.com/nats-io/nats-server/v2/server"
 )
-
-// SetLoginTimer calls f after d, unless the connection closes or sends another CONNECT first. It
-// uses the timer with which the server expires logins, which the server stops in both cases.
-func SetLoginTimer(c server.ClientAuthentication, d time.Duration, f func()) {
-	locked(c, func(client reflect.Value) {
-		timer := field[*time.Timer](client, "atmr")
-		if *timer != nil {
-			(*timer).Stop()
-		}
-		if *socketField(client) != nil {
-			*timer = time.AfterFunc(d, f)
-		}
-	})
-}
 
 // LimitConnectLine makes MaxControlLine the limit of CONNECT too. From 2.15.4 on, CONNECT has an option
 // of its own, which is 64 KiB by default in a server with TrustedKeys.
@@ -32,7 +18,7 @@ func LimitConnectLine(opts *server.Options) {
 // SetMaxControlLine sets the size of the longest protocol line that one connection may send, from
 // the server's next read on. From 2.15.4 on, a further CONNECT keeps the limit of the first.
 func SetMaxControlLine(c server.ClientAuthentication, bytes int32) {
-	locked(c, func(client reflect.Value) { *field[int32](client, "mcl") = bytes })
+	atomic.StoreInt32(field[int32](reflect.ValueOf(c).Elem(), "mcl"), bytes)
 }
 
 // DropTokenAsUser clears a user name that is a copy of the token. A leaf node sends the token of its

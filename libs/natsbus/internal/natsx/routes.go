@@ -2,6 +2,7 @@ package natsx
 
 import (
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -36,19 +37,23 @@ type Route struct {
 	RemoteID, RemoteName string
 	// NotExported are the subjects that the other server has said it does not export.
 	NotExported []string
+	configured  bool
 }
 
 // Routes returns a server's established route connections.
 func Routes(srv *server.Server) (all []Route) {
+	report, _ := srv.Routez(nil) // it never fails
 	for _, v := range allRoutes(srv) {
-		r := Route{ClientAuthentication: reflect.NewAt(v.Type(), v.Addr().UnsafePointer()).Interface().(server.ClientAuthentication)}
-		locked(r.ClientAuthentication, func(client reflect.Value) {
-			route := client.FieldByName("route").Elem()
-			r.RemoteID, r.RemoteName = *field[string](route, "remoteID"), *field[string](route, "remoteName")
-			if export := r.GetOpts().Export; export != nil {
-				r.NotExported = export.Deny
-			}
-		})
+		c := reflect.NewAt(v.Type(), v.Addr().UnsafePointer()).Interface().(server.ClientAuthentication)
+		i := slices.IndexFunc(report.Routes, func(info *server.RouteInfo) bool { return info.Rid == c.GetID() })
+		if i < 0 {
+			continue // it is newer than the report
+		}
+		info := report.Routes[i]
+		r := Route{ClientAuthentication: c, RemoteID: info.RemoteID, RemoteName: info.RemoteName, configured: info.IsConfigured}
+		if info.Export != nil {
+			r.NotExported = info.Export.Deny
+		}
 		all = append(all, r)
 	}
 	return all
@@ -57,10 +62,11 @@ func Routes(srv *server.Server) (all []Route) {
 // StopRedialing keeps the server from opening a route again that is not among its configured ones. It would do so
 // without a pause, for as long as the other server accepts connections.
 func (r Route) StopRedialing() {
+	if r.configured {
+		return
+	}
 	locked(r.ClientAuthentication, func(client reflect.Value) {
 		route := client.FieldByName("route").Elem()
-		if *field[server.RouteType](route, "routeType") == server.Implicit {
-			*field[bool](route, "didSolicit"), *field[bool](route, "retry") = false, false
-		}
+		*field[bool](route, "didSolicit"), *field[bool](route, "retry") = false, false
 	})
 }
