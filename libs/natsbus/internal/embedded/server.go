@@ -89,7 +89,8 @@ type Authenticator interface {
 
 // Start runs a server with routes to the addresses and returns when it listens.
 func Start(opts *server.Options, addresses []string, log *Log, password string, guard *Guard) (*Server, error) {
-	if err := natsx.Verify(); err != nil {
+	warnings, err := natsx.Verify()
+	if err != nil {
 		return nil, err
 	}
 	e := &Server{Log: log.log, Password: password, Guard: guard}
@@ -107,7 +108,10 @@ func Start(opts *server.Options, addresses []string, log *Log, password string, 
 	natsx.SetLogger(srv, log)
 	e.NATS = srv
 	if l, ok := opts.CustomClientAuthentication.(Authenticator); ok {
-		l.SetServer(srv) // it is asked as soon as the server listens
+		l.SetServer(srv)                   // it is asked as soon as the server listens
+		for _, warning := range warnings { // they concern only clients
+			e.Log.Warn(warning)
+		}
 	}
 	if a, ok := opts.CustomRouterAuthentication.(*RouteAuth); ok {
 		a.srv, a.guard, a.log = srv, guard, log // a reload keeps this RouteAuth

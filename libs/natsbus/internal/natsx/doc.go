@@ -1,6 +1,7 @@
 // Package natsx holds what depends on nats-server beyond its documented API, and lists the rest.
 // The compiler checks none of it, so TestServerVersion pins the versions. A program that was linked
-// with another version checks the fields and the security-relevant behavior at its start: see Verify.
+// with another version checks the fields, and the behavior that safety or a bound depends on, at its start: see Verify.
+// docs/internals/private-apis.md says which public API would replace each use. Add no further one.
 //
 // To support another version, check each item below against its difference from the last one, adapt
 // the code, and add it to testedVersions. Then run "make test-newest", and review the section on
@@ -31,7 +32,7 @@
 //
 // # Unexported fields (reads.go)
 //
-//   - client.nc, which the client's goroutine loads again after each read, and the field conn of Go's tls.Conn: InterceptReads.
+//   - client.nc, which the client's goroutine loads again after each read, the field conn of Go's tls.Conn, and tlsMixConn: InterceptReads.
 //   - client.msgBuf, which only that goroutine uses, and whose capacity is that of the whole message, and client.pa.subject and reply: Partial.
 //   - client.acc, and subscription.nm, which counts deliveries under the client's lock: Inbox.
 //   - client.out.mp and pb: SetMaxPending and Backlog.

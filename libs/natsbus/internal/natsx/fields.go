@@ -60,7 +60,13 @@ func allRoutes(srv *server.Server) []reflect.Value {
 
 // Socket returns the network connection of a client or leaf node without its wrappers, or nil if it is closed.
 func Socket(c server.ClientAuthentication) (conn net.Conn) {
-	locked(c, func(client reflect.Value) { conn = *socketField(client) })
+	locked(c, func(client reflect.Value) {
+		conn = *field[net.Conn](client, "nc")
+		if secure, ok := conn.(*tls.Conn); ok {
+			conn = secure.NetConn()
+		}
+		conn = *unwrapped(&conn)
+	})
 	return conn
 }
 

@@ -33,10 +33,10 @@ func Counters(c server.ClientAuthentication) func() (received, delivered int64, 
 }
 
 // LastRoute returns a function for the subject of the subscription by which a route got a client's last
-// message, or nil. Only the goroutine that reads the connection may call it.
+// message, or nil. Only the callback of InterceptReads may call it.
 func LastRoute(c server.ClientAuthentication) func() []byte {
-	targets := reflect.ValueOf(c).Elem().FieldByName("in").FieldByName("rts")
 	return func() []byte {
+		targets := reflect.ValueOf(c).Elem().FieldByName("in").FieldByName("rts")
 		if targets.Len() == 0 || targets.Index(0).FieldByName("sub").IsNil() {
 			return nil
 		}

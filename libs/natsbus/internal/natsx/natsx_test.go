@@ -2,6 +2,7 @@ package natsx
 
 import (
 	"regexp"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -16,16 +17,25 @@ func TestServerVersion(t *testing.T) {
 	}
 }
 
+func TestTLSSocketCanBeReplaced(t *testing.T) {
+	if !canReplaceTLSSocket() {
+		t.Errorf("the tls.Conn of %s has changed: adapt tlsSocketField", runtime.Version())
+	}
+}
+
 func TestVerify(t *testing.T) {
 	expect := func(fields []privateField, want string) {
 		t.Helper()
-		err := verify("9.9.9", fields)
+		err := verify("9.9.9", fields, readFields).err
 		if err == nil || !strings.Contains(err.Error(), "nats-server 9.9.9, but Kvorum was tested with "+testedVersions[0]) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want an error with both versions and %q", err, want)
 		}
 	}
-	if err := verify("9.9.9", privateFields); err != nil {
-		t.Fatal(err)
+	if v := verify("9.9.9", privateFields, readFields); v.err != nil || v.warnings != nil || v.noReads {
+		t.Fatalf("%+v", v)
+	}
+	if v := verify("9.9.9", privateFields, []privateField{fieldOf[[]byte]("routes.renamed")}); v.err != nil || len(v.warnings) != 1 || !v.noReads {
+		t.Errorf("without a field that only a bound needs: %+v", v)
 	}
 	expect([]privateField{fieldOf[int32]("routes.renamed")}, "Server.routes.renamed")
 	expect([]privateField{fieldOf[int64]("routes.mpay")}, "Server.routes.mpay of type int64")
@@ -37,10 +47,11 @@ func TestVerify(t *testing.T) {
 		check()
 	}
 	reworded(&violation, func() { expect(privateFields, "refused subscription") })
+	reworded(&routeRegistered, func() { expect(privateFields, "route's cluster is checked") })
 	reworded(&leafConnected, func() {
 		if server.VERSION == "2.15.3" {
 			expect(privateFields, "cluster name is checked")
-		} else if err := verify("9.9.9", privateFields); err != nil {
+		} else if err := verify("9.9.9", privateFields, readFields).err; err != nil {
 			t.Errorf("a server that refuses invalid cluster names itself needs no notice: %v", err)
 		}
 	})

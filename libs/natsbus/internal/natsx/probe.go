@@ -3,11 +3,13 @@ package natsx
 import (
 	"bufio"
 	"cmp"
-	"crypto/rand"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -23,8 +25,8 @@ const (
 )
 
 // prober is the authentication and the logger of a scratch server. With them it checks the behavior
-// whose loss nothing else would reveal: the log texts that trigger the guards of leaf nodes and
-// inboxes, the detection of reloads, and the PING that tells live clients from dead ones.
+// whose loss nothing else would reveal: the log texts that trigger the guards of leaf nodes, routes and
+// inboxes, who subscribes, the detection of reloads, the PING that tells live clients from dead ones, and bounds (probebounds.go).
 type prober struct {
 	srv      *server.Server
 	password string
@@ -33,40 +35,72 @@ type prober struct {
 	conn             atomic.Pointer[server.ClientAuthentication] // of the last login
 	logins           atomic.Int64
 	cleared, refused atomic.Bool
+	registered       atomic.Bool
+	reads            atomic.Pointer[readProbe] // for the next login
 	panicked         atomic.Pointer[error]
+
+	lostReads error    // why reads cannot be intercepted
+	lost      []string // the other bounds that do not work
 }
 
-// probe runs a scratch server on the loopback interface, which admits nobody else.
-func probe() (err error) {
-	p := &prober{password: rand.Text()}
+// run starts a scratch server on the loopback interface, which admits nobody else. It fails if that is not safe to use.
+func (p *prober) run() (err error) {
 	defer func() {
 		if failure := p.panicked.Load(); failure != nil {
 			err = *failure
 		}
 	}()
 	defer p.recover()
+	secure, err := scratchTLS()
+	if err != nil {
+		return err
+	}
 	opts := &server.Options{
 		Host: "127.0.0.1", Port: server.RANDOM_PORT, NoSigs: true, NoSystemAccount: true, CustomClientAuthentication: p, AuthTimeout: probeTimeout.Seconds(),
 		LeafNode: server.LeafNodeOpts{Host: "127.0.0.1", Port: server.RANDOM_PORT, AuthTimeout: probeTimeout.Seconds()},
+		Cluster: server.ClusterOpts{
+			Name: "probe", Host: "127.0.0.1", Port: server.RANDOM_PORT, Username: "probe", Password: p.password, AuthTimeout: probeTimeout.Seconds(), PoolSize: -1,
+		},
+		TLSConfig: secure, AllowNonTLS: true, TLSTimeout: probeTimeout.Seconds(),
 	}
 	p.srv, err = server.NewServer(opts)
 	if err != nil {
 		return err
 	}
-	p.srv.SetLoggerV2(p, false, false, false)
+	SetLogger(p.srv, p)
 	p.srv.Start()
 	defer p.srv.Shutdown()
 	if !p.srv.ReadyForConnections(probeTimeout) {
 		return errors.New("a scratch server does not start")
 	}
-	return cmp.Or(p.checkLeaf(opts), p.checkClient(opts))
+	route, err := p.dial(opts.Cluster.Port, `"name":"other-id","cluster":"probe"`, nil)
+	if err != nil {
+		return err
+	}
+	defer route.Close()
+	return cmp.Or(p.checkRoute(route), p.checkLeaf(opts), p.checkBounds(opts.Port), p.checkClient(opts))
 }
+
+// checkRoute verifies that a route can be identified before its first subscription is read, and that this is told from a client's.
+func (p *prober) checkRoute(route *probeConn) error {
+	const info = `INFO {"server_id":"other-id","server_name":"other","cluster":"probe","proto":1,"export":{"deny":["identity"]}}`
+	if !route.exchange(info+"\r\nRS+ $G remote\r\nPING\r\n", "PONG") || !p.registered.Load() {
+		return errors.New("the server does not log the debug message after which a route's cluster is checked")
+	}
+	interest := InterestIn(p.srv.GlobalAccount())
+	if !interest.Remote("other", "remote") || interest.Local("remote") || interest.AnyLocal(is("remote")) {
+		return errors.New("the subscriptions of other servers cannot be identified")
+	}
+	return nil
+}
+
+func is(subject string) func(string) bool { return func(s string) bool { return s == subject } }
 
 // checkLeaf verifies that a leaf node's cluster name can be removed before its next message is read,
 // and that it cannot be set again.
 func (p *prober) checkLeaf(opts *server.Options) error {
 	const name = `"cluster":"a\tb"`
-	conn, err := p.dial(opts.LeafNode.Port, leafOptions+name)
+	conn, err := p.dial(opts.LeafNode.Port, leafOptions+name, nil)
 	if err != nil {
 		return err
 	}
@@ -86,7 +120,7 @@ func (p *prober) checkLeaf(opts *server.Options) error {
 // checkValidLeaf verifies that a server that has refused an invalid cluster name did so for that name.
 // It needs no guard then.
 func (p *prober) checkValidLeaf(opts *server.Options) error {
-	conn, err := p.dial(opts.LeafNode.Port, leafOptions+`"cluster":"ab"`)
+	conn, err := p.dial(opts.LeafNode.Port, leafOptions+`"cluster":"ab"`, nil)
 	if err != nil {
 		return err
 	}
@@ -98,15 +132,21 @@ func (p *prober) checkValidLeaf(opts *server.Options) error {
 }
 
 func (p *prober) checkClient(opts *server.Options) error {
-	conn, err := p.dial(opts.Port, `"lang":"probe"`)
+	conn, err := p.dial(opts.Port, `"lang":"probe"`, nil)
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
-	if !conn.exchange("SUB denied 1\r\nPING\r\n", "PONG") || !p.refused.Load() {
+	if !conn.exchange("SUB denied 1\r\nSUB plain 2\r\nSUB queued group 3\r\nPING\r\n", "PONG") || !p.refused.Load() {
 		return errors.New("the server does not log a refused subscription in the known form")
 	}
 	c := *p.conn.Load()
+	interest := InterestIn(p.srv.GlobalAccount())
+	for _, subject := range []string{"plain", "queued"} {
+		if !interest.Local(subject) || !interest.AnyLocal(is(subject)) || !interest.Of(c, subject) {
+			return errors.New("the subscriptions of clients cannot be identified")
+		}
+	}
 	RequestPing(c)
 	_, err = p.srv.Connz(nil)
 	if err != nil || !conn.exchange("", "PING") || !conn.exchange("PONG\r\nPING\r\n", "PONG") || !Answered(c) {
@@ -140,6 +180,10 @@ func (p *prober) Check(c server.ClientAuthentication) bool {
 	if c.Kind() == server.LEAF {
 		FreezeLeafInfo(c)
 	}
+	if reads := p.reads.Swap(nil); reads != nil {
+		reads.lastRoute = LastRoute(c)
+		interceptReads(c, true, reads.before)
+	}
 	return true
 }
 
@@ -162,9 +206,20 @@ func (p *prober) Errorf(format string, args ...any) {
 	}
 }
 
+// Debugf implements server.Logger.
+func (p *prober) Debugf(format string, _ ...any) {
+	defer p.recover()
+	id, ok := RouteRegistered(format)
+	if !ok || InterestIn(p.srv.GlobalAccount()).Remote("other", "remote") {
+		return
+	}
+	p.registered.Store(slices.ContainsFunc(Routes(p.srv), func(r Route) bool {
+		return r.GetID() == id && slices.Equal(r.NotExported, []string{"identity"})
+	}))
+}
+
 func (*prober) Warnf(string, ...any)  {}
 func (*prober) Fatalf(string, ...any) {}
-func (*prober) Debugf(string, ...any) {}
 func (*prober) Tracef(string, ...any) {}
 
 // recover must be deferred. It turns a panic of reflection into the result of the probe.
@@ -177,11 +232,12 @@ func (p *prober) recover() {
 // probeConn speaks the NATS protocol.
 type probeConn struct {
 	net.Conn
-	lines *bufio.Scanner
+	lines   *bufio.Scanner
+	refused bool // the server has sent an error
 }
 
-// dial connects to the scratch server, and sends a CONNECT with further options.
-func (p *prober) dial(port int, options string) (*probeConn, error) {
+// dial connects to the scratch server, and sends a CONNECT with further options. secure is nil without TLS.
+func (p *prober) dial(port int, options string, secure *tls.Config) (*probeConn, error) {
 	conn, err := net.DialTimeout("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(port)), probeTimeout)
 	if err != nil {
 		return nil, err
@@ -189,10 +245,14 @@ func (p *prober) dial(port int, options string) (*probeConn, error) {
 	if err := conn.SetDeadline(time.Now().Add(probeTimeout)); err != nil {
 		return nil, errors.Join(err, conn.Close())
 	}
+	if secure != nil {
+		bufio.NewScanner(conn).Scan() // INFO precedes the handshake, which fails without it
+		conn = tls.Client(conn, secure)
+	}
 	if _, err := fmt.Fprintf(conn, `CONNECT {"verbose":false,"user":"probe","pass":%q,%s}`+"\r\n", p.password, options); err != nil {
 		return nil, errors.Join(err, conn.Close())
 	}
-	return &probeConn{conn, bufio.NewScanner(conn)}, nil
+	return &probeConn{Conn: conn, lines: bufio.NewScanner(conn)}, nil
 }
 
 // exchange sends text, and reports whether the server then sends a line before it closes the connection.
@@ -201,6 +261,7 @@ func (c *probeConn) exchange(text, line string) bool {
 		return false
 	}
 	for c.lines.Scan() {
+		c.refused = c.refused || strings.HasPrefix(c.lines.Text(), "-ERR")
 		if c.lines.Text() == line {
 			return true
 		}

@@ -68,10 +68,21 @@ func (c *interceptedConn) Read(b []byte) (int, error) {
 // called during the connection's login.
 //
 // It replaces the socket below TLS, because the server recognizes TLS by the type of the connection. It
-// does nothing if the server is writing to it, which a client can cause only by a PING before its CONNECT.
+// does nothing if the server is writing to it, which a client can cause only by a PING before its CONNECT,
+// or if Verify has warned of it.
 func InterceptReads(c server.ClientAuthentication, before func(Partial) (bytesMax int)) {
+	if v := verified(); !v.noReads {
+		interceptReads(c, !v.noTLSReads, before)
+	}
+}
+
+func interceptReads(c server.ClientAuthentication, belowTLS bool, before func(Partial) (bytesMax int)) {
 	locked(c, func(client reflect.Value) {
-		slot := socketField(client)
+		slot := field[net.Conn](client, "nc")
+		if secure, ok := (*slot).(*tls.Conn); ok && belowTLS {
+			slot = tlsSocketField(secure)
+		}
+		slot = unwrapped(slot)
 		if socket, ok := (*slot).(*net.TCPConn); ok && *field[int64](client.FieldByName("out"), "pb") == 0 {
 			partial := Partial{field[[]byte](client, "msgBuf"), field[[]byte](client.FieldByName("pa"), "subject"), field[[]byte](client.FieldByName("pa"), "reply")}
 			*slot = &interceptedConn{TCPConn: socket, partial: partial, before: before}
@@ -79,13 +90,12 @@ func InterceptReads(c server.ClientAuthentication, before func(Partial) (bytesMa
 	})
 }
 
-// socketField returns the field that has a connection's socket, below all wrappers.
-func socketField(client reflect.Value) *net.Conn {
-	slot := field[net.Conn](client, "nc")
-	if secure, ok := (*slot).(*tls.Conn); ok {
-		slot = field[net.Conn](reflect.ValueOf(secure).Elem(), "conn")
-	}
-	// The server wraps a connection whose first bytes it has read to detect TLS.
+func tlsSocketField(secure *tls.Conn) *net.Conn {
+	return field[net.Conn](reflect.ValueOf(secure).Elem(), "conn")
+}
+
+// unwrapped returns the field that has the socket. The server wraps a connection whose first bytes it has read to detect TLS.
+func unwrapped(slot *net.Conn) *net.Conn {
 	for v := reflect.ValueOf(*slot); v.Kind() == reflect.Pointer && v.Elem().Type().Name() == "tlsMixConn"; v = reflect.ValueOf(*slot) {
 		slot = field[net.Conn](v.Elem(), "Conn")
 	}

@@ -2,6 +2,7 @@ package natsx
 
 import (
 	"reflect"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -13,10 +14,12 @@ import (
 // it locks the log, and a logger that calls the server would deadlock with it.
 func SetLogger(srv *server.Server, log server.Logger) { srv.SetLoggerV2(log, true, false, false) }
 
+var routeRegistered = regexp.MustCompile(` - Registering remote route %q`)
+
 // RouteRegistered reports whether the format of a debug message is the one that follows a route's first INFO, and returns
 // the id of the connection. The server logs it at both ends, before it reads a subscription or a message from the route.
 func RouteRegistered(format string) (id uint64, ok bool) {
-	if !strings.Contains(format, " - Registering remote route %q") {
+	if !routeRegistered.MatchString(format) {
 		return 0, false
 	}
 	return RouteOf(format)

@@ -1,10 +1,14 @@
 package natsx
 
 import (
+	"crypto/rand"
+	"crypto/tls"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"reflect"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -17,27 +21,65 @@ import (
 // is that of go.mod. The others need a newer Go, and "make test-newest" tests the last.
 var testedVersions = []string{"2.15.3", "2.15.4"}
 
-// Verify returns an error if the program was linked with a release of nats-server that lacks something
-// that this package relies on. Users' go.mod files select the release, so Kvorum's tests may never
-// have seen it. The checks run once, and only for such a release.
-var Verify = sync.OnceValue(func() error {
-	if slices.Contains(testedVersions, server.VERSION) {
-		return nil
+// verdict is the result of the checks at the start.
+type verdict struct {
+	err      error    // something is lost that safety depends on
+	warnings []string // about the bounds that are lost
+	// noReads disables InterceptReads, and noTLSReads does so for connections with TLS.
+	noReads, noTLSReads bool
+}
+
+// verified checks Go's tls.Conn, and nats-server unless its release was tested. Users' go.mod files select the release,
+// so Kvorum's tests may never have seen it.
+var verified = sync.OnceValue(func() (v verdict) {
+	if !slices.Contains(testedVersions, server.VERSION) {
+		v = verify(server.VERSION, privateFields, readFields)
 	}
-	return verify(server.VERSION, privateFields)
+	if !canReplaceTLSSocket() {
+		v.noTLSReads = true
+		v.warnings = append(v.warnings, "with TLS, "+withoutReads+": the tls.Conn of "+runtime.Version()+" has changed")
+	}
+	return v
 })
 
-func verify(linked string, fields []privateField) error {
-	err := checkFields(fields)
+const withoutReads = "bursts of large writes can exhaust the memory, and bursts without reply subjects can be lost"
+
+// Verify returns an error if the program was linked with a release of nats-server that it cannot use safely. If only
+// bounds are lost, the program continues without them, and the warnings say so. The checks run once.
+func Verify() (warnings []string, err error) { return verified().warnings, verified().err }
+
+func verify(linked string, required, forReads []privateField) (v verdict) {
+	built := fmt.Sprintf("this program was built with nats-server %s, but Kvorum was tested with %s", linked, strings.Join(testedVersions, " and "))
+	p := &prober{password: rand.Text(), lostReads: checkFields(forReads)}
+	err := checkFields(required)
 	if err == nil { // otherwise the probe would panic
-		err = probe()
+		err = p.run()
 	}
 	if err != nil {
-		return fmt.Errorf("this program was built with nats-server %s, but Kvorum was tested with %s, and does not work with this one: "+
-			"select v%s of github.com/nats-io/nats-server/v2 in go.mod, or upgrade Kvorum: %w",
-			linked, strings.Join(testedVersions, " and "), testedVersions[len(testedVersions)-1], err)
+		v.err = fmt.Errorf("%s, and does not work with this one: select v%s of github.com/nats-io/nats-server/v2 in go.mod, or upgrade Kvorum: %w",
+			built, testedVersions[len(testedVersions)-1], err)
 	}
-	return nil
+	if p.lostReads != nil {
+		v.noReads = true
+		p.lost = append(p.lost, withoutReads+": "+p.lostReads.Error())
+	}
+	for _, lost := range p.lost {
+		v.warnings = append(v.warnings, built+", so "+lost)
+	}
+	return v
+}
+
+// canReplaceTLSSocket reports whether a tls.Conn reads from the socket that InterceptReads puts into it.
+func canReplaceTLSSocket() bool {
+	if f, _ := reflect.TypeFor[tls.Conn]().FieldByName("conn"); f.Type != reflect.TypeFor[net.Conn]() {
+		return false
+	}
+	// Reading the closed end of a pipe gives io.ErrClosedPipe, and reading the other end io.EOF.
+	closed, other := net.Pipe()
+	_ = closed.Close() // it never fails
+	secure := tls.Server(closed, &tls.Config{})
+	*tlsSocketField(secure) = other
+	return errors.Is(secure.Handshake(), io.EOF) && secure.NetConn() == other
 }
 
 // privateField is a path from the server's struct, and the type at its end. A path passes through
@@ -49,7 +91,7 @@ type privateField struct {
 
 func fieldOf[T any](path string) privateField { return privateField{path, reflect.TypeFor[T]()} }
 
-// privateFields lists all that this package reads or writes by reflection, except client.flags, whose
+// privateFields and readFields list all that this package reads or writes by reflection, except client.flags, whose
 // type is unexported too. The probe uses that.
 var privateFields = []privateField{
 	fieldOf[sync.RWMutex]("mu"),
@@ -59,8 +101,6 @@ var privateFields = []privateField{
 	fieldOf[int32]("routes.mpay"),
 	fieldOf[int32]("routes.msubs"),
 	fieldOf[int32]("routes.mcl"),
-	fieldOf[[]byte]("routes.msgBuf"),
-	fieldOf[[]byte]("routes.pa.reply"),
 	fieldOf[time.Duration]("routes.rtt"),
 	fieldOf[[]byte]("routes.subs.subject"),
 	fieldOf[string]("routes.leaf.remoteCluster"),
@@ -71,8 +111,6 @@ var privateFields = []privateField{
 	fieldOf[int]("routes.ping.out"),
 	fieldOf[int64]("routes.stats.inMsgs"),
 	fieldOf[int64]("routes.stats.outMsgs"),
-	fieldOf[[]byte]("routes.in.rts.sub.subject"),
-	fieldOf[[]byte]("routes.pa.subject"),
 	fieldOf[int64]("routes.out.mp"),
 	fieldOf[int64]("routes.out.pb"),
 	fieldOf[time.Duration]("routes.out.wdl"),
@@ -82,12 +120,20 @@ var privateFields = []privateField{
 	fieldOf[string]("routes.leaf.remoteServer"),
 	fieldOf[*server.Account]("routes.acc"),
 	fieldOf[[]byte]("routes.subs.queue"),
-	fieldOf[int64]("routes.subs.nm"),
 	fieldOf[sync.RWMutex]("routes.acc.mu"),
 	fieldOf[*server.Sublist]("routes.acc.sl"),
 	fieldOf[map[string]int64]("routes.acc.rm"),
 	fieldOf[string]("routes.acc.sl.cache.psubs.client.route.remoteName"),
 	fieldOf[string]("routes.acc.sl.cache.qsubs.client.route.remoteName"),
+}
+
+// readFields are needed only by InterceptReads and its callbacks.
+var readFields = []privateField{
+	fieldOf[[]byte]("routes.msgBuf"),
+	fieldOf[[]byte]("routes.pa.reply"),
+	fieldOf[[]byte]("routes.in.rts.sub.subject"),
+	fieldOf[[]byte]("routes.pa.subject"),
+	fieldOf[int64]("routes.subs.nm"),
 }
 
 func checkFields(fields []privateField) error {
