@@ -1,12 +1,61 @@
 package certs
 
 import (
+	"crypto/x509"
 	"encoding/pem"
 	"errors"
 	"io/fs"
 
 	"github.com/kvorum/kvorum/internal/system/atomicfile"
 )
+
+func (v *verifiedCRL) encode() (text []byte) {
+	for _, list := range v.lists {
+		text = append(text, pem.EncodeToMemory(&pem.Block{Type: "X509 CRL", Bytes: list.der})...)
+	}
+	return text
+}
+
+// Revocations returns the revocation lists that are in effect in PEM, and a digest of that text. Do not change it.
+func (s *Source) Revocations() (text []byte, digest string) {
+	crl := s.current().crl
+	if crl == nil {
+		return nil, ""
+	}
+	return crl.shared()
+}
+
+// MergeRevocations treats the Revocations of another program as if they had been in effect here until now. It skips
+// the lists that no CA in Files.CA has signed, and does nothing without Files.CRL.
+func (s *Source) MergeRevocations(text []byte) error {
+	if len(text) == 0 || s.files.CRL == "" {
+		return nil
+	}
+	parsed, err := parseCRLs(text)
+	if err != nil {
+		return err
+	}
+	s.reloading.Lock()
+	defer s.reloading.Unlock()
+	s.keep(parsed)
+	return nil
+}
+
+// keep applies earlier lists, unless the file has their entries or may undo them. s.reloading is locked.
+func (s *Source) keep(parsed []*x509.RevocationList) {
+	before := s.newest.Load()
+	earlier, _ := before.signed(parsed) // the others are of CAs that are not trusted here
+	l := *before
+	l.crl = l.crl.keeping(earlier, l.cas)
+	if !l.revokesMoreThan(before) {
+		return
+	}
+	l.dropRevokedCAs()
+	l.removals++
+	s.crl.crl = l.crl
+	s.newest.Store(&l)
+	s.warnOfKept(&l)
+}
 
 // SaveRevocations writes the revocation lists that are in effect to a file, unless they are
 // unchanged since the last call.
@@ -15,11 +64,7 @@ func (s *Source) SaveRevocations(path string) error {
 	if crl == s.saved.Load() {
 		return nil
 	}
-	var text []byte
-	for _, list := range crl.lists {
-		text = append(text, pem.EncodeToMemory(&pem.Block{Type: "X509 CRL", Bytes: list.der})...)
-	}
-	if len(text) > 0 {
+	if text := crl.encode(); len(text) > 0 {
 		if err := atomicfile.Replace(path, text); err != nil {
 			return err
 		}
@@ -34,7 +79,6 @@ func (s *Source) SaveRevocations(path string) error {
 func (s *Source) RestoreRevocations(path string) error {
 	s.reloading.Lock()
 	defer s.reloading.Unlock()
-	l := *s.newest.Load()
 	parsed, err := ReadCRL(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -42,18 +86,12 @@ func (s *Source) RestoreRevocations(path string) error {
 	if err != nil {
 		return err
 	}
-	earlier, _ := l.signed(parsed) // the others are of CAs that have been removed
-	if l.crl == nil {
-		if combine(nil, earlier, l.cas).missing > 0 {
-			s.unapplied.Store(&path)
-			s.log.Warn("revoked certificates work again, because --crl-file is no longer set", "saved", path)
-		}
-		return nil
+	l := s.newest.Load()
+	if l.crl != nil {
+		s.keep(parsed)
+	} else if earlier, _ := l.signed(parsed); combine(nil, earlier, l.cas).missing > 0 {
+		s.unapplied.Store(&path)
+		s.log.Warn("revoked certificates work again, because --crl-file is no longer set", "saved", path)
 	}
-	l.crl = l.crl.keeping(earlier, l.cas)
-	l.dropRevokedCAs()
-	s.crl.crl = l.crl
-	s.newest.Store(&l)
-	s.warnOfKept(&l)
 	return nil
 }

@@ -6,9 +6,11 @@ import (
 	"crypto/subtle"
 	"crypto/x509"
 	"encoding/asn1"
+	"fmt"
 	"math/big"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 )
 
@@ -106,6 +108,8 @@ type verifiedCRL struct {
 	due         time.Time               // the earliest next update of a list in the file
 	missingBase *big.Int                // the base of a delta list in the file, if the file lacks it
 	skipped     []string                // the issuers of the lists in Files.GatewaysCRL that do not apply
+
+	shared func() (text []byte, digest string) // see Source.Revocations
 }
 
 // revokedByCA summarises the lists of one CA.
@@ -119,6 +123,10 @@ type revokedByCA struct {
 // lacks some of its entries without having a list that may undo them. A delta list without its base only revokes.
 func combine(file, earlier []*signedList, cas []*x509.Certificate) *verifiedCRL {
 	v := &verifiedCRL{revoked: map[revocation]bool{}, byCA: map[string]*revokedByCA{}}
+	v.shared = sync.OnceValues(func() ([]byte, string) {
+		text := v.encode()
+		return text, fmt.Sprintf("%x", sha256.Sum256(text))
+	})
 	trusted := func(list *signedList) bool {
 		return slices.ContainsFunc(cas, func(ca *x509.Certificate) bool { return string(ca.RawSubjectPublicKeyInfo) == list.signerKey })
 	}

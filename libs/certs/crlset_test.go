@@ -49,7 +49,10 @@ func TestRevocationDoesNotGoBackwards(t *testing.T) {
 		must.OK(t, running.SaveRevocations(saved))
 		restarted, _ := load(t, files)
 		must.OK(t, restarted.RestoreRevocations(saved))
-		for when, s := range map[string]*certs.Source{"running": running, "restarted": restarted} {
+		merged, _ := load(t, files)
+		text, _ := running.Revocations()
+		must.OK(t, merged.MergeRevocations(text))
+		for when, s := range map[string]*certs.Source{"running": running, "restarted": restarted, "merged": merged} {
 			err := connect(t, configOrFatal(t)(s.MutualConfig()), presenting(bad)).serverErr
 			if kept := s.Trust().Kept; kept != c.kept || (err != nil) != (c.kept > 0) {
 				t.Errorf("%s, %s: %d revocations are kept, and the handshake ends with %v", name, when, kept, err)

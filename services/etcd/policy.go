@@ -10,6 +10,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/internal/programs/policy"
+	"github.com/kvorum/kvorum/internal/protocol/usage"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/services/etcd/internal/store"
@@ -46,4 +47,33 @@ func reportPolicy(ctx context.Context, cfg Config, st *store.Store, id string, a
 			refused, refusedOn = time.Now(), connection
 		}
 	}
+}
+
+// followRevocations merges the revocation lists of the gateway's node with its own, once for each connection. The first attempt
+// precedes its return, and so the first client. It goes on in the background until ctx ends.
+func followRevocations(ctx context.Context, cfg Config, st *store.Store) {
+	var merged uint64 // the number of the connection, from 1
+	merge := func() {
+		connection := st.Client.Conn().Stats().Reconnects + 1
+		if connection == merged {
+			return
+		}
+		err := policy.FetchRevocations(cfg.Certs, func(ask *kvpb.RevocationsPage) (*kvpb.RevocationsPage, error) {
+			resp, err := clientStore{st}.Report(ctx, &kvpb.GatewayRequest{Id: usage.GatewaySuffix, Revocations: ask})
+			return resp.Revocations, err
+		})
+		if api.KindOf(err).Retryable() {
+			return
+		}
+		if err != nil && ctx.Err() == nil {
+			cfg.Logger.Warn("cannot read the node's revocation lists: only --crl-file applies", "error", err)
+		}
+		merged = connection
+	}
+	merge()
+	go func() {
+		for range wait.Every(ctx, policy.Interval) {
+			merge()
+		}
+	}()
 }

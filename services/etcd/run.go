@@ -112,6 +112,7 @@ func serve(ctx context.Context, cfg Config, l net.Listener) error {
 		return err
 	}
 	if cfg.Node == nil {
+		followRevocations(ctx, cfg, st)
 		cfg.Logger.Info("serving the etcd API", "address", l.Addr().String(), "nats", svc.RedactURLs(cfg.NATS))
 		go tellReady(ctx, st, cfg.Logger)
 		go reportPolicy(ctx, cfg, st, s.calls.clients.ID(), l.Addr())

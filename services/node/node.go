@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 
 	"github.com/nats-io/nats.go"
 
@@ -49,6 +50,8 @@ type Node struct {
 	reporter    *status.Reporter
 	server      *server.Server
 	successor   sync.WaitGroup // for YieldToSuccessor, which starts before the other workers
+
+	unsaved atomic.Pointer[error] // the result of the last save of the revocation lists
 }
 
 // connect opens the state, makes the node a member and puts its parts together. It gives up
@@ -90,7 +93,7 @@ func (n *Node) connect(starting context.Context, admitted <-chan struct{}, m *me
 	if n.internal, err = n.clients.Internal(); err != nil {
 		return err
 	}
-	if n.policies, err = policies.New(n.internal, n.policy); err != nil {
+	if n.policies, err = policies.New(n.internal, data.Name, cfg.Certs, n.policy); err != nil {
 		return err
 	}
 	n.enforcer = authn.NewEnforcer(n.users, data.View, n.peers, n.clients)
@@ -184,7 +187,7 @@ func (n *Node) startWorkers(wg *sync.WaitGroup) {
 		}
 	})
 	wg.Go(func() { n.cfg.issuers.Run(n.ctx, func(prefix string) { n.enforcer.Disconnect(n.ctx, prefix) }) })
-	wg.Go(func() { n.cfg.saveRevocations(n.ctx) })
+	wg.Go(func() { n.saveRevocations() })
 	wg.Go(func() { n.policies.Run(n.ctx, n.cfg.Logger) })
 	wg.Go(func() { n.usage.Run(n.ctx) })
 	wg.Go(func() { n.subscribers.Run(n.ctx) })

@@ -2,6 +2,7 @@ package node
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -20,6 +21,10 @@ func (n *Node) policy() *kvpb.Policy {
 	p := policy.New(policy.Node, n.data.Name, c.MayDiffer)
 	p.Standby = n.data.Standby()
 	policy.SetListener(p, c.Certs, c.AllowPlain, c.ClientCertAuth)
+	if err := n.unsaved.Load(); err != nil && *err != nil {
+		policy.AddProblem(p, policy.CRLFile, "the revocation list cannot be saved",
+			fmt.Sprintf("A restart with an older list would admit revoked certificates until you correct this: %v.", *err))
+	}
 	c.issuers.Report(p)
 	policy.Set(p, policy.JWTKeyFile, (*authn.JWT)(c.WebTokens).Digest())
 	policy.Set(p, policy.AuthTokenTTL, c.tokenTTL().String())

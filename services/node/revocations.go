@@ -1,7 +1,6 @@
 package node
 
 import (
-	"context"
 	"path/filepath"
 	"time"
 
@@ -21,18 +20,21 @@ func (c *Config) restoreRevocations() {
 	}
 }
 
-// saveRevocations keeps the copy current until ctx ends, and saves it once more then.
-func (c *Config) saveRevocations(ctx context.Context) {
+// saveRevocations keeps the copy current until the node stops, and saves it once more then.
+func (n *Node) saveRevocations() {
+	c := n.cfg
 	if c.Certs == nil {
 		return
 	}
-	for failed := false; ; wait.Idle(ctx, time.Second) {
-		last := ctx.Err() != nil
+	for failed := false; ; wait.Idle(n.ctx, time.Second) {
+		last := n.ctx.Err() != nil
 		err := c.Certs.SaveRevocations(filepath.Join(c.DataDir, revocationsFile))
 		if err != nil && !failed {
 			c.Logger.Warn("cannot save the revocation lists: a restart with an older list would go unnoticed", "error", err)
 		}
-		if failed = err != nil; last {
+		n.unsaved.Store(&err)
+		failed = err != nil
+		if last {
 			return
 		}
 	}

@@ -3,6 +3,9 @@ package watch
 import (
 	"context"
 
+	"github.com/nats-io/nats.go"
+	"google.golang.org/protobuf/proto"
+
 	"github.com/kvorum/kvorum/internal/programs/policy"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/natsbus"
@@ -18,9 +21,37 @@ func announcePolicy(ctx context.Context, cfg Config, bus *natsbus.ClientBus) {
 		return // the replica cannot connect either, and says so
 	}
 	defer nc.Close()
+	if err := mergeRevocations(ctx, cfg, nc); err != nil {
+		return // the connection is closed
+	}
 	policy.Announce(ctx, nc, func() *kvpb.Policy {
 		p := policy.New(policy.FanOut, cfg.Name, nil)
 		policy.SetTrust(p, cfg.Certs.Trust())
 		return p
 	})
+}
+
+// mergeRevocations fetches the revocation lists of each node when it first announces itself. To ask
+// only one would not do, because that may be the node whose certificate is revoked.
+func mergeRevocations(ctx context.Context, cfg Config, nc *nats.Conn) error {
+	merged := map[string]bool{}
+	_, err := nc.Subscribe(policy.Subject, func(m *nats.Msg) {
+		p := new(kvpb.Policy)
+		if proto.Unmarshal(m.Data, p) != nil || p.Kind != policy.Node || merged[p.Name] {
+			return
+		}
+		err := policy.FetchRevocations(cfg.Certs, func(ask *kvpb.RevocationsPage) (*kvpb.RevocationsPage, error) {
+			ctx, cancel := context.WithTimeout(ctx, policy.Interval)
+			defer cancel()
+			body, _ := proto.Marshal(ask) // its only string was decoded from protobuf
+			reply, err := nc.RequestWithContext(ctx, policy.RevocationsSubject(p.Name), body)
+			if err != nil {
+				return nil, err
+			}
+			page := new(kvpb.RevocationsPage)
+			return page, proto.Unmarshal(reply.Data, page)
+		})
+		merged[p.Name] = err == nil // else its next announcement brings another attempt
+	})
+	return err
 }

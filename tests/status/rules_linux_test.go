@@ -1,6 +1,7 @@
 package status
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
@@ -51,7 +52,7 @@ func TestUnequalRules(t *testing.T) {
 
 	flags := slices.Concat(tls, []string{via(c)})
 	findings := strings.Join([]string{
-		"the revocation list is missing on BOTH", `the revocation list is behind on fan-out \S+`, "the trusted CAs differ on NODE",
+		`the revocation list lacks earlier revocations on fan-out \S+`, "the revocation list is missing on BOTH", "the trusted CAs differ on NODE",
 		"clients need no certificate on BOTH", "clients need no TLS on NODE", "clients may use TLS 1.2 on BOTH",
 		"the issuers of tokens differ on NODE", "the JWT key differs on NODE", "--auth-token-ttl differs on NODE", "--inbox-prefixes differs on NODE",
 		"the KeyValue API is off on NODE", "--etcd-listen is missing on NODE", "--websocket-listen is missing on NODE", "--leaf-listen is missing on NODE",
@@ -72,6 +73,20 @@ func TestUnequalRules(t *testing.T) {
 	gateway.Restart("--crl-file", behind, "--may-differ", "client-cert-auth,tls-min-version,max-request-bytes")
 	await(t, healthy, flags...)
 
+	// A gateway that restarts with an older list gets the node's.
+	gateway.Restart("--crl-file", must.TempFile(t, "crl.pem", older))
+	await(t, `Warning: the revocation list lacks earlier revocations on gateway\s\S+\.\n`, flags...)
+	gateway.Restart("--crl-file", behind)
+	await(t, healthy, flags...)
+
+	saved := filepath.Join(joiner.Flag("--data-dir"), "revocations.pem")
+	joiner.Terminate()
+	must.OK(t, errors.Join(os.Remove(saved), os.MkdirAll(filepath.Join(saved, "obstacle"), 0o700)))
+	joiner.Start()
+	await(t, "Warning: the revocation list cannot be saved on "+joiner.Name+`\.\n`, flags...)
+	must.OK(t, os.RemoveAll(saved))
+	await(t, healthy, flags...)
+
 	both := first.Name + " and " + joiner.Name + `\.\n`
 	must.WriteFile(t, crl, "corrupt")
 	await(t, "Warning: the revocation list cannot be reloaded on "+both, flags...)
@@ -83,7 +98,7 @@ func TestUnequalRules(t *testing.T) {
 	// The finding's command rebuilds the list.
 	dir := filepath.Dir(own.CA)
 	must.WriteFile(t, filepath.Join(dir, "crl.pem"), older)
-	harness.Run(t, "kvorum", "cert", "revoke", "--dir", dir, "--none", "--crl-file", filepath.Join(joiner.Flag("--data-dir"), "revocations.pem"))
+	harness.Run(t, "kvorum", "cert", "revoke", "--dir", dir, "--none", "--crl-file", saved)
 	must.WriteFile(t, crl, must.ReadFile(t, filepath.Join(dir, "crl.pem")))
 	await(t, healthy, flags...)
 
@@ -93,6 +108,6 @@ func TestUnequalRules(t *testing.T) {
 	// No comparison is needed to notice that a node has lost the setting.
 	joiner.Restart("--nats-kv-domain=kvorum", "--crl-file=", "--may-differ=crl-file")
 	await(t, "Warning: the revocation list is no longer set on "+joiner.Name+`\.\n`, flags...)
-	must.OK(t, os.Remove(filepath.Join(joiner.Flag("--data-dir"), "revocations.pem")))
+	must.OK(t, os.Remove(saved))
 	await(t, healthy, flags...)
 }

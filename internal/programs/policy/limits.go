@@ -20,3 +20,9 @@ const (
 	valueBytesMax  = 128
 	detailBytesMax = 1 << 10
 )
+
+// The limits of the revocation lists that a program fetches. A page fits the smallest max_payload of a leaf link.
+const (
+	pageBytesMax        = 32 << 10
+	revocationsBytesMax = 128 << 20
+)

@@ -2,7 +2,8 @@
 // flags and files. Where those differ, the weakest program decides who is admitted.
 //
 // Each program announces its policy to the nodes. Compare finds what differs or is not in effect, for
-// kvorum status, the console, and the nodes' logs and metrics. Nothing here changes who is admitted.
+// kvorum status, the console, and the nodes' logs and metrics. The comparison never changes who is admitted.
+// Gateways and fan-outs store nothing, so they also fetch the nodes' revocation lists: see FetchRevocations.
 //
 // To compare another setting, add a row to rules, and have the programs report it with Set.
 package policy

@@ -66,6 +66,11 @@ func (f fields) gateway(m proto.Message) bool {
 		f.strings("closed", &m.Closed, filled)
 		f.strings("unknown", &m.Unknown, filled)
 		message(f, "policy", &m.Policy)
+		message(f, "revocations", &m.Revocations)
+	case *kvpb.RevocationsPage:
+		f.string("digest", &m.Digest, filled)
+		f.uint64("offset", &m.Offset, filled)
+		f.bytes("data", &m.Data, filled)
 	case *kvpb.Throttled:
 		f.string("user", &m.User, always)
 		f.int64("connections", &m.Connections, filled)
@@ -73,6 +78,7 @@ func (f fields) gateway(m proto.Message) bool {
 	case *kvpb.GatewayResponse:
 		f.uint64("auth_revision", &m.AuthRevision, always)
 		f.strings("close", &m.Close, filled)
+		message(f, "revocations", &m.Revocations)
 	default:
 		return false
 	}

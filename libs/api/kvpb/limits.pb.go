@@ -607,6 +607,7 @@ type GatewayRequest struct {
 	Closed        []string               `protobuf:"bytes,6,rep,name=closed,proto3" json:"closed,omitempty"`           // ids from the last response that it has closed,
 	Unknown       []string               `protobuf:"bytes,7,rep,name=unknown,proto3" json:"unknown,omitempty"`         // or does not have
 	Policy        *Policy                `protobuf:"bytes,8,opt,name=policy,proto3" json:"policy,omitempty"`           // sent in a report of its own; releases up to 0.6.0 refuse it
+	Revocations   *RevocationsPage       `protobuf:"bytes,9,opt,name=revocations,proto3" json:"revocations,omitempty"` // likewise, without data; releases up to 0.7.0 refuse it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -697,6 +698,74 @@ func (x *GatewayRequest) GetPolicy() *Policy {
 	return nil
 }
 
+func (x *GatewayRequest) GetRevocations() *RevocationsPage {
+	if x != nil {
+		return x.Revocations
+	}
+	return nil
+}
+
+// RevocationsPage is a part of the revocation lists that are in effect at a node, in PEM.
+type RevocationsPage struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Digest        string                 `protobuf:"bytes,1,opt,name=digest,proto3" json:"digest,omitempty"` // of the whole text; if a request has another, the page starts at 0
+	Offset        uint64                 `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`
+	Data          []byte                 `protobuf:"bytes,3,opt,name=data,proto3" json:"data,omitempty"` // empty at the end
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RevocationsPage) Reset() {
+	*x = RevocationsPage{}
+	mi := &file_libs_api_kvpb_limits_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RevocationsPage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RevocationsPage) ProtoMessage() {}
+
+func (x *RevocationsPage) ProtoReflect() protoreflect.Message {
+	mi := &file_libs_api_kvpb_limits_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RevocationsPage.ProtoReflect.Descriptor instead.
+func (*RevocationsPage) Descriptor() ([]byte, []int) {
+	return file_libs_api_kvpb_limits_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *RevocationsPage) GetDigest() string {
+	if x != nil {
+		return x.Digest
+	}
+	return ""
+}
+
+func (x *RevocationsPage) GetOffset() uint64 {
+	if x != nil {
+		return x.Offset
+	}
+	return 0
+}
+
+func (x *RevocationsPage) GetData() []byte {
+	if x != nil {
+		return x.Data
+	}
+	return nil
+}
+
 // Throttled counts how often a user exceeded the limits that gateways enforce.
 type Throttled struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -709,7 +778,7 @@ type Throttled struct {
 
 func (x *Throttled) Reset() {
 	*x = Throttled{}
-	mi := &file_libs_api_kvpb_limits_proto_msgTypes[10]
+	mi := &file_libs_api_kvpb_limits_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -721,7 +790,7 @@ func (x *Throttled) String() string {
 func (*Throttled) ProtoMessage() {}
 
 func (x *Throttled) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_limits_proto_msgTypes[10]
+	mi := &file_libs_api_kvpb_limits_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -734,7 +803,7 @@ func (x *Throttled) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Throttled.ProtoReflect.Descriptor instead.
 func (*Throttled) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_limits_proto_rawDescGZIP(), []int{10}
+	return file_libs_api_kvpb_limits_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Throttled) GetUser() string {
@@ -762,13 +831,14 @@ type GatewayResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	AuthRevision  uint64                 `protobuf:"varint,1,opt,name=auth_revision,json=authRevision,proto3" json:"auth_revision,omitempty"` // 0 while authentication is disabled
 	Close         []string               `protobuf:"bytes,2,rep,name=close,proto3" json:"close,omitempty"`                                    // ids of connections
+	Revocations   *RevocationsPage       `protobuf:"bytes,3,opt,name=revocations,proto3" json:"revocations,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GatewayResponse) Reset() {
 	*x = GatewayResponse{}
-	mi := &file_libs_api_kvpb_limits_proto_msgTypes[11]
+	mi := &file_libs_api_kvpb_limits_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -780,7 +850,7 @@ func (x *GatewayResponse) String() string {
 func (*GatewayResponse) ProtoMessage() {}
 
 func (x *GatewayResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_limits_proto_msgTypes[11]
+	mi := &file_libs_api_kvpb_limits_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -793,7 +863,7 @@ func (x *GatewayResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GatewayResponse.ProtoReflect.Descriptor instead.
 func (*GatewayResponse) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_limits_proto_rawDescGZIP(), []int{11}
+	return file_libs_api_kvpb_limits_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *GatewayResponse) GetAuthRevision() uint64 {
@@ -806,6 +876,13 @@ func (x *GatewayResponse) GetAuthRevision() uint64 {
 func (x *GatewayResponse) GetClose() []string {
 	if x != nil {
 		return x.Close
+	}
+	return nil
+}
+
+func (x *GatewayResponse) GetRevocations() *RevocationsPage {
+	if x != nil {
+		return x.Revocations
 	}
 	return nil
 }
@@ -859,7 +936,7 @@ const file_libs_api_kvpb_limits_proto_rawDesc = "" +
 	"\x05usage\x18\a \x01(\v2\x10.kvorum.v1.UsageR\x05usage\"#\n" +
 	"\x11DisconnectRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\"\x14\n" +
-	"\x12DisconnectResponse\"\xb1\x02\n" +
+	"\x12DisconnectResponse\"\xef\x02\n" +
 	"\x0eGatewayRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05inbox\x18\x02 \x01(\tR\x05inbox\x12*\n" +
@@ -868,14 +945,20 @@ const file_libs_api_kvpb_limits_proto_rawDesc = "" +
 	"\tthrottled\x18\x05 \x03(\v2\x14.kvorum.v1.ThrottledR\tthrottled\x12\x16\n" +
 	"\x06closed\x18\x06 \x03(\tR\x06closed\x12\x18\n" +
 	"\aunknown\x18\a \x03(\tR\aunknown\x12)\n" +
-	"\x06policy\x18\b \x01(\v2\x11.kvorum.v1.PolicyR\x06policy\"[\n" +
+	"\x06policy\x18\b \x01(\v2\x11.kvorum.v1.PolicyR\x06policy\x12<\n" +
+	"\vrevocations\x18\t \x01(\v2\x1a.kvorum.v1.RevocationsPageR\vrevocations\"U\n" +
+	"\x0fRevocationsPage\x12\x16\n" +
+	"\x06digest\x18\x01 \x01(\tR\x06digest\x12\x16\n" +
+	"\x06offset\x18\x02 \x01(\x04R\x06offset\x12\x12\n" +
+	"\x04data\x18\x03 \x01(\fR\x04data\"[\n" +
 	"\tThrottled\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12 \n" +
 	"\vconnections\x18\x02 \x01(\x03R\vconnections\x12\x18\n" +
-	"\awatches\x18\x03 \x01(\x03R\awatches\"L\n" +
+	"\awatches\x18\x03 \x01(\x03R\awatches\"\x8a\x01\n" +
 	"\x0fGatewayResponse\x12#\n" +
 	"\rauth_revision\x18\x01 \x01(\x04R\fauthRevision\x12\x14\n" +
-	"\x05close\x18\x02 \x03(\tR\x05closeB(Z&github.com/kvorum/kvorum/libs/api/kvpbb\x06proto3"
+	"\x05close\x18\x02 \x03(\tR\x05close\x12<\n" +
+	"\vrevocations\x18\x03 \x01(\v2\x1a.kvorum.v1.RevocationsPageR\vrevocationsB(Z&github.com/kvorum/kvorum/libs/api/kvpbb\x06proto3"
 
 var (
 	file_libs_api_kvpb_limits_proto_rawDescOnce sync.Once
@@ -889,7 +972,7 @@ func file_libs_api_kvpb_limits_proto_rawDescGZIP() []byte {
 	return file_libs_api_kvpb_limits_proto_rawDescData
 }
 
-var file_libs_api_kvpb_limits_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
+var file_libs_api_kvpb_limits_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
 var file_libs_api_kvpb_limits_proto_goTypes = []any{
 	(*Limits)(nil),             // 0: kvorum.v1.Limits
 	(*UserLimits)(nil),         // 1: kvorum.v1.UserLimits
@@ -901,9 +984,10 @@ var file_libs_api_kvpb_limits_proto_goTypes = []any{
 	(*DisconnectRequest)(nil),  // 7: kvorum.v1.DisconnectRequest
 	(*DisconnectResponse)(nil), // 8: kvorum.v1.DisconnectResponse
 	(*GatewayRequest)(nil),     // 9: kvorum.v1.GatewayRequest
-	(*Throttled)(nil),          // 10: kvorum.v1.Throttled
-	(*GatewayResponse)(nil),    // 11: kvorum.v1.GatewayResponse
-	(*Policy)(nil),             // 12: kvorum.v1.Policy
+	(*RevocationsPage)(nil),    // 10: kvorum.v1.RevocationsPage
+	(*Throttled)(nil),          // 11: kvorum.v1.Throttled
+	(*GatewayResponse)(nil),    // 12: kvorum.v1.GatewayResponse
+	(*Policy)(nil),             // 13: kvorum.v1.Policy
 }
 var file_libs_api_kvpb_limits_proto_depIdxs = []int32{
 	0,  // 0: kvorum.v1.UserLimits.limits:type_name -> kvorum.v1.Limits
@@ -914,13 +998,15 @@ var file_libs_api_kvpb_limits_proto_depIdxs = []int32{
 	4,  // 5: kvorum.v1.ConnectionUsage.usage:type_name -> kvorum.v1.Usage
 	5,  // 6: kvorum.v1.GatewayRequest.users:type_name -> kvorum.v1.UserUsage
 	6,  // 7: kvorum.v1.GatewayRequest.connections:type_name -> kvorum.v1.ConnectionUsage
-	10, // 8: kvorum.v1.GatewayRequest.throttled:type_name -> kvorum.v1.Throttled
-	12, // 9: kvorum.v1.GatewayRequest.policy:type_name -> kvorum.v1.Policy
-	10, // [10:10] is the sub-list for method output_type
-	10, // [10:10] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	11, // 8: kvorum.v1.GatewayRequest.throttled:type_name -> kvorum.v1.Throttled
+	13, // 9: kvorum.v1.GatewayRequest.policy:type_name -> kvorum.v1.Policy
+	10, // 10: kvorum.v1.GatewayRequest.revocations:type_name -> kvorum.v1.RevocationsPage
+	10, // 11: kvorum.v1.GatewayResponse.revocations:type_name -> kvorum.v1.RevocationsPage
+	12, // [12:12] is the sub-list for method output_type
+	12, // [12:12] is the sub-list for method input_type
+	12, // [12:12] is the sub-list for extension type_name
+	12, // [12:12] is the sub-list for extension extendee
+	0,  // [0:12] is the sub-list for field type_name
 }
 
 func init() { file_libs_api_kvpb_limits_proto_init() }
@@ -935,7 +1021,7 @@ func file_libs_api_kvpb_limits_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_libs_api_kvpb_limits_proto_rawDesc), len(file_libs_api_kvpb_limits_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   12,
+			NumMessages:   13,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -17,6 +17,7 @@ import (
 	"github.com/kvorum/kvorum/internal/programs/policy"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/certs"
 )
 
 // These bound the policies of each kind of program, so that gateways cannot displace nodes, and a status fits a message.
@@ -27,8 +28,9 @@ const (
 
 // Registry has the current policies. Its methods may be called from any goroutine.
 type Registry struct {
-	own func() *kvpb.Policy
-	nc  *nats.Conn
+	own    func() *kvpb.Policy
+	nc     *nats.Conn
+	source *certs.Source // nil without TLS
 
 	mu        sync.Mutex
 	announced map[string]announcement // by label
@@ -41,14 +43,28 @@ type announcement struct {
 }
 
 // New returns a registry that listens until nc, a connection to the internal account, is closed.
-func New(nc *nats.Conn, own func() *kvpb.Policy) (*Registry, error) {
-	r := &Registry{own: own, nc: nc, announced: map[string]announcement{}}
+func New(nc *nats.Conn, node string, source *certs.Source, own func() *kvpb.Policy) (*Registry, error) {
+	r := &Registry{own: own, nc: nc, source: source, announced: map[string]announcement{}}
 	_, err := nc.Subscribe(policy.Subject, func(m *nats.Msg) {
 		if p := new(kvpb.Policy); proto.Unmarshal(m.Data, p) == nil && policy.Check(p) == nil {
 			r.add(p, time.Now())
 		}
 	})
+	if err != nil {
+		return nil, err
+	}
+	_, err = nc.Subscribe(policy.RevocationsSubject(node), func(m *nats.Msg) {
+		if ask := new(kvpb.RevocationsPage); proto.Unmarshal(m.Data, ask) == nil {
+			body, _ := proto.Marshal(r.Revocations(ask)) // its only string is ASCII
+			_ = m.Respond(body)                          // the fan-out asks again
+		}
+	})
 	return r, err
+}
+
+// Revocations returns a page of the node's revocation lists.
+func (r *Registry) Revocations(ask *kvpb.RevocationsPage) *kvpb.RevocationsPage {
+	return policy.RevocationsPage(r.source, ask)
 }
 
 // add stores a policy, and reports whether there was room.

@@ -93,11 +93,13 @@ func disconnect(ctx context.Context, s *Server, r *request) {
 func takeReport(_ context.Context, s *Server, r *request) {
 	ask, p := r.Parsed.Ask.(*kvpb.GatewayRequest), s.Raft.State()
 	switch {
-	case ask.Policy == nil:
+	case ask.Policy == nil && ask.Revocations == nil:
 		resp, err := s.Usage.Report(r.From, ask)
 		r.answer(resp, p.Revision, err)
 	case p.Judge != nil && r.From != auth.Gateway:
-		r.Fail(api.Errorf(api.KindPermissionDenied, "only a gateway with the gateway key can report a policy"))
+		r.Fail(api.Errorf(api.KindPermissionDenied, "only a gateway with the gateway key can report a policy or read the revocation lists"))
+	case ask.Revocations != nil:
+		r.answer(&kvpb.GatewayResponse{Revocations: s.Policies.Revocations(ask.Revocations)}, p.Revision, nil)
 	default:
 		r.answer(&kvpb.GatewayResponse{}, p.Revision, s.Policies.Relay(ask.Policy))
 	}

@@ -1,0 +1,49 @@
+package policy
+
+import (
+	"fmt"
+
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/certs"
+)
+
+// RevocationsSubject is where a node answers fan-outs with RevocationsPage, in the client bus's internal account.
+func RevocationsSubject(node string) string { return Subject + ".revocations." + node }
+
+// RevocationsPage returns a part of a node's revocation lists. source is nil without TLS.
+func RevocationsPage(source *certs.Source, ask *kvpb.RevocationsPage) *kvpb.RevocationsPage {
+	if source == nil {
+		return &kvpb.RevocationsPage{}
+	}
+	text, digest := source.Revocations()
+	page := &kvpb.RevocationsPage{Digest: digest}
+	if ask.Digest == digest {
+		page.Offset = min(ask.Offset, uint64(len(text)))
+	}
+	rest := text[page.Offset:]
+	page.Data = rest[:min(len(rest), pageBytesMax)]
+	return page
+}
+
+// FetchRevocations merges a node's revocation lists with those of source, so that a restart with an older list readmits
+// nobody. Only lists that a CA of source has signed count. It asks nothing if source is nil or has no list of its own.
+func FetchRevocations(source *certs.Source, ask func(*kvpb.RevocationsPage) (*kvpb.RevocationsPage, error)) error {
+	if source == nil || source.Trust().Files.CRL == "" {
+		return nil
+	}
+	var text []byte
+	for digest := ""; len(text) <= revocationsBytesMax; {
+		page, err := ask(&kvpb.RevocationsPage{Digest: digest, Offset: uint64(len(text))})
+		if err != nil {
+			return err
+		}
+		if page.GetDigest() != digest {
+			text, digest = nil, page.GetDigest()
+		}
+		if len(page.GetData()) == 0 {
+			return source.MergeRevocations(text)
+		}
+		text = append(text, page.Data...)
+	}
+	return fmt.Errorf("the node's revocation lists have more than %d MiB", revocationsBytesMax>>20)
+}
