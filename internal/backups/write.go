@@ -85,7 +85,7 @@ func createObject(ctx context.Context, location string) (objstore.Upload, error)
 		// A listing does not show who began an upload, so those of other programs are told apart by
 		// their extension. Credentials may not allow this.
 		_ = store.AbortUploads(ctx, func(other string, begun time.Time) bool {
-			return time.Since(begun) > abandonedAfter && (other == name || path.Ext(name) != "" && path.Ext(other) == path.Ext(name))
+			return time.Since(begun) > abandonedAfter && (other == name || (path.Ext(name) != "" && path.Ext(other) == path.Ext(name)))
 		})
 	}
 	return upload, err

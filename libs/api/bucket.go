@@ -35,7 +35,7 @@ func CheckBucketName(name string) error {
 	}
 	valid := name != ""
 	for _, c := range []byte(name) {
-		valid = valid && ('a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9' || c == '-' || c == '_')
+		valid = valid && (('a' <= c && c <= 'z') || ('A' <= c && c <= 'Z') || ('0' <= c && c <= '9') || c == '-' || c == '_')
 	}
 	if !valid {
 		return Errorf(KindBadRequest, "%q is not a bucket name: use letters, digits, - and _", name)

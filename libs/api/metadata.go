@@ -37,7 +37,7 @@ func EscapeText(text string) string {
 	var escaped []byte // nil while nothing needed escaping
 	for i := range len(text) {
 		c := text[i]
-		if c == '%' || unprintable(rune(c)) || c == ' ' && (i == 0 || i == len(text)-1) {
+		if c == '%' || unprintable(rune(c)) || (c == ' ' && (i == 0 || i == len(text)-1)) {
 			if escaped == nil {
 				escaped = append(make([]byte, 0, len(text)+16), text[:i]...)
 			}

@@ -32,7 +32,7 @@ type Until struct {
 
 // passed tells whether a page is of a later moment.
 func (u Until) passed(p *kvpb.BackupPage) bool {
-	return u.Revision > 0 && p.Revision > u.Revision || !u.Time.IsZero() && p.TimeMillis > u.Time.UnixMilli()
+	return (u.Revision > 0 && p.Revision > u.Revision) || (!u.Time.IsZero() && p.TimeMillis > u.Time.UnixMilli())
 }
 
 // Pages are the pages of a backup in their order, verified: those of one file, or of the
@@ -123,7 +123,7 @@ func chains(dir string) (all [][]string, err error) {
 func compressedPart(path string) bool {
 	plain := strings.TrimSuffix(path, filepath.Ext(path))
 	if !slices.Contains([]string{".gz", ".zst", ".xz", ".bz2", ".lz4"}, filepath.Ext(path)) ||
-		filepath.Ext(plain) != baseFile && filepath.Ext(plain) != eventsFile {
+		(filepath.Ext(plain) != baseFile && filepath.Ext(plain) != eventsFile) {
 		return false
 	}
 	_, err := os.Stat(plain)
@@ -211,7 +211,7 @@ func (b *Pages) read() (p *kvpb.BackupPage, err error) {
 
 // take returns what a page has up to the moment that was asked for.
 func (b *Pages) take(p *kvpb.BackupPage) (_ *kvpb.BackupPage, err error) {
-	inBase := b.last == nil || !b.inEvents() && len(p.Events) == 0 && p.Revision == b.last.Revision
+	inBase := b.last == nil || (!b.inEvents() && len(p.Events) == 0 && p.Revision == b.last.Revision)
 	read := head(p, b.last) // before it is cut
 	if b.last == nil && b.until.passed(p) {
 		return nil, fmt.Errorf("the backup begins after that point, with %s", moment(p))
@@ -221,8 +221,8 @@ func (b *Pages) take(p *kvpb.BackupPage) (_ *kvpb.BackupPage, err error) {
 			return nil, err
 		}
 	}
-	b.newer = b.newer || p.NextEntry != 0 || len(p.Events) > 0 && p.Events[len(p.Events)-1].GetKv().GetTimeNanos() != 0
-	b.lacking = b.lacking || b.newer && p.NextEntry == 0
+	b.newer = b.newer || p.NextEntry != 0 || (len(p.Events) > 0 && p.Events[len(p.Events)-1].GetKv().GetTimeNanos() != 0)
+	b.lacking = b.lacking || (b.newer && p.NextEntry == 0)
 	if p.Auth != nil {
 		b.until.auth = p.Auth.Revision
 	}

@@ -79,7 +79,7 @@ func (c *truncator) atRevision(p *kvpb.BackupPage) (*kvpb.BackupPage, error) {
 		truncate(p, c.Revision)
 	}
 	dropEntries(p, func(e *kvpb.JournalEntry) bool {
-		return e.Revision > c.Revision || e.Revision == c.Revision && !e.MadeRevision
+		return e.Revision > c.Revision || (e.Revision == c.Revision && !e.MadeRevision)
 	})
 	return p, nil
 }

@@ -79,7 +79,7 @@ func (s *Source) perHandshake(auth tls.ClientAuthType, protocols []string) func(
 					return err
 				}
 				return track(s, conn, func(l *loaded) bool {
-					return !resumed && l.removals == verifiedBy.removals || l.issued(chain) && l.checkRevoked(chain) == nil
+					return (!resumed && l.removals == verifiedBy.removals) || (l.issued(chain) && l.checkRevoked(chain) == nil)
 				})
 			},
 		}, nil

@@ -111,7 +111,7 @@ func which(m *Member) (name string, id uint64) {
 
 func memberIn(all []*Member, m *Member) *Member {
 	name, id := which(m)
-	i := slices.IndexFunc(all, func(a *Member) bool { return name != "" && a.GetName() == name || name == "" && a.GetId() == id })
+	i := slices.IndexFunc(all, func(a *Member) bool { return (name != "" && a.GetName() == name) || (name == "" && a.GetId() == id) })
 	if i < 0 {
 		return nil
 	}

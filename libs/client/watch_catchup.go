@@ -118,7 +118,7 @@ func (u *catchUp) together(list []*catchUpQuery) (rest []*catchUpQuery) {
 		return rest
 	}
 	for i, answer := range watchstate.Split(req.Ranges, &reply) {
-		if q := list[i]; answer == nil || q.since.Revision+1 < reply.Compacted && q.unchecked() {
+		if q := list[i]; answer == nil || (q.since.Revision+1 < reply.Compacted && q.unchecked()) {
 			u.separately(q)
 		} else {
 			q.finish(uid, answer, nil)

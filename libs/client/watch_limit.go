@@ -49,7 +49,7 @@ func (c *Client) listenWithinLimit(w *Watcher) error {
 	l := &c.watchLimit
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if link := c.conn.Current(); l.link != link || !l.unlimited && (l.room <= 0 || time.Now().After(l.until)) {
+	if link := c.conn.Current(); l.link != link || (!l.unlimited && (l.room <= 0 || time.Now().After(l.until))) {
 		status := c.watchStatus(w.ctx)
 		limit := status.GetLimits().GetWatches()
 		l.link, l.unlimited, l.room, l.until = link, limit == 0, limit-status.GetWatches(), time.Now().Add(usage.Interval)

@@ -42,7 +42,7 @@ const leafPlaceholder = "ignore this error - Kvorum advertises no address:0"
 func (d *Doors) CheckOrigins() error {
 	for _, origin := range d.Origins {
 		u, err := url.Parse(origin)
-		if err != nil || u.Scheme != "https" && u.Scheme != "http" || u.Host == "" || u.Path != "" || u.RawQuery != "" {
+		if err != nil || (u.Scheme != "https" && u.Scheme != "http") || u.Host == "" || u.Path != "" || u.RawQuery != "" {
 			return fmt.Errorf("invalid origin %q: want a scheme and host, such as https://app.example.com", origin)
 		}
 	}

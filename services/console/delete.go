@@ -75,7 +75,7 @@ func (d *deletion) count(v *visit) error {
 // delete deletes unless something was written after a revision, or the store is another one.
 // It returns the revision of the delete, or 0.
 func (d *deletion) delete(v *visit, store string, revision int64) (at int64, err error) {
-	if err := d.count(v); err != nil || store != "" && d.Store != "" && d.Store != store {
+	if err := d.count(v); err != nil || (store != "" && d.Store != "" && d.Store != store) {
 		return 0, err
 	}
 	newest := client.ModRevision(d.Key)

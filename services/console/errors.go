@@ -77,7 +77,7 @@ func (v *visit) explain(err error) {
 	if posted && v.r.PostForm.Get("do") != "preview" && errors.As(err, &known) && known.Kind.Unknown() {
 		t.Text += " Your change may have taken effect: check before you retry."
 	}
-	if isForm && (posted || f.Previews && v.form != nil && v.form.Subject != "") && keepForm(v, f, &t) {
+	if isForm && (posted || (f.Previews && v.form != nil && v.form.Subject != "")) && keepForm(v, f, &t) {
 		return
 	}
 	v.show(t.status, "trouble", t.Title, t)

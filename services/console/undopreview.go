@@ -31,7 +31,7 @@ func (u *undo) preview(ctx context.Context, c *client.Client, revision int64) (*
 			return nil, err
 		}
 		written += change.Size()
-		if len(p.keys) == api.TxnOpsCeiling || len(p.keys) > 0 && written > api.MaxRequestBytes {
+		if len(p.keys) == api.TxnOpsCeiling || (len(p.keys) > 0 && written > api.MaxRequestBytes) {
 			p.more = true
 			break
 		}

@@ -35,7 +35,7 @@ func newClients(st *store.Store) *clients.Registry {
 type clientStore struct{ *store.Store }
 
 func (s clientStore) Identify(ctx context.Context, token string) (*kvpb.AuthStatusResponse, error) {
-	if token == authn.NoToken || token == "" && !s.OnHub {
+	if token == authn.NoToken || (token == "" && !s.OnHub) {
 		return nil, nil
 	}
 	ctx, cancel := context.WithTimeout(client.Acting(ctx, token), clientsTimeout)

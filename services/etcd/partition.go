@@ -27,7 +27,7 @@ const redirectPause = 50 * time.Millisecond
 // redirect sends the calls that a partitioned node cannot serve to the client's other endpoints.
 func (l *leadership) redirect(ctx context.Context, req any, _ *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
 	// A node that has lost only its routes still follows a leader, and serves reads.
-	if l.isPartitioned() && (proposes(req) || isLinearizableRange(req) && !l.present()) {
+	if l.isPartitioned() && (proposes(req) || (isLinearizableRange(req) && !l.present())) {
 		wait.Sleep(ctx, redirectPause)
 		return nil, errTryElsewhere
 	}

@@ -114,7 +114,7 @@ func (s *session) receive(m *natsbus.RouteMsg, withinShare bool) {
 	write := strings.HasPrefix(subject, writePrefix)
 	delivery, ack := strings.CutPrefix(m.Subject, s.ackPrefix)
 	// Only writes and acknowledgements make sense without a reply. With a reply subject that is no inbox, nothing is done.
-	if m.IsReply() || (m.Reply != "" || !write && !ack) && !natsbus.ValidInbox(m.Account, m.Reply) {
+	if m.IsReply() || ((m.Reply != "" || (!write && !ack)) && !natsbus.ValidInbox(m.Account, m.Reply)) {
 		s.Metrics.dropped.Inc()
 		return
 	}
@@ -155,7 +155,7 @@ func (s *session) receive(m *natsbus.RouteMsg, withinShare bool) {
 func (r *request) find(subject string) error {
 	for _, op := range operations {
 		rest, ok := strings.CutPrefix(subject, op.subject)
-		if !ok || rest != "" && !strings.HasSuffix(op.subject, ".") {
+		if !ok || (rest != "" && !strings.HasSuffix(op.subject, ".")) {
 			continue
 		}
 		r.op = op

@@ -113,7 +113,8 @@ func (r *request) getNext(ask jsapi.GetRequest) error {
 	next := &kvpb.BucketEntriesRequest{Bucket: r.bucket, Filters: [][]byte{[]byte(filter.Pattern)}, After: feed.Wire(feed.End(max(0, ask.Sequence-1))), Limit: 1}
 	r.store.Go(r.to(api.SubjectBucketEntries, false), next, func(reply *nats.Msg, err error) {
 		var got kvpb.BucketEntriesResponse
-		if err = backend.Decode(reply, err, &got); len(got.Entries) == 0 {
+		err = backend.Decode(reply, err, &got)
+		if len(got.Entries) == 0 {
 			r.found(nil, err)
 			return
 		}

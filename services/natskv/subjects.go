@@ -46,7 +46,7 @@ func (r *request) addSubjects(info *jsapi.StreamInfo, ask jsapi.InfoRequest) err
 	info.State.Counts = map[string]int64{}
 	for _, subject := range slices.Sorted(maps.Keys(counts))[min(info.Offset, info.Total):] {
 		left -= jsonBytes(subject)
-		if len(info.State.Counts) == subjectsPage || left < 0 && len(info.State.Counts) > 0 {
+		if len(info.State.Counts) == subjectsPage || (left < 0 && len(info.State.Counts) > 0) {
 			info.Limit = int64(len(info.State.Counts))
 			break
 		}

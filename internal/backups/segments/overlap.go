@@ -122,7 +122,7 @@ func (w *Writer) completesCatchUp() bool {
 
 // endsAfter reports whether a segment, which may be nil, ends with a later change than another one.
 func (h *header) endsAfter(other *header) bool {
-	return h != nil && (h.Revision > other.Revision || h.Revision == other.Revision && h.NextEntry > other.NextEntry)
+	return h != nil && (h.Revision > other.Revision || (h.Revision == other.Revision && h.NextEntry > other.NextEntry))
 }
 
 // earlierEnd returns the header before an undamaged chain if that ends later than the chain, or else nil.
@@ -143,7 +143,7 @@ func (c *Catalog) earlierEnd(ctx context.Context, chain *Chain) (*header, error)
 // furthest returns a chain, or the one before it if that gets closer to a moment.
 func (c *Catalog) furthest(ctx context.Context, chain *Chain, until backup.Until) (*Chain, error) {
 	_, end := chain.Range()
-	if until.Revision != 0 && until.Revision <= end.Revision || !until.Time.IsZero() && !until.Time.After(end.Time) {
+	if (until.Revision != 0 && until.Revision <= end.Revision) || (!until.Time.IsZero() && !until.Time.After(end.Time)) {
 		return chain, nil
 	}
 	h, err := c.earlierEnd(ctx, chain)

@@ -25,7 +25,7 @@ const (
 // Pages returns the pages of a chain up to a moment. Damage after that moment is not an error.
 // The caller must cancel ctx when it has finished, which ends the downloads that run ahead.
 func (c *Catalog) Pages(ctx context.Context, chain *Chain, ids encryption.Identities, until backup.Until) (*backup.Pages, error) {
-	if chain.first == nil || chain.Damage != nil && until.Revision == 0 && until.Time.IsZero() {
+	if chain.first == nil || (chain.Damage != nil && until.Revision == 0 && until.Time.IsZero()) {
 		return nil, chain.Damage
 	}
 	r := &reader{Catalog: c, ctx: ctx, ids: ids, encrypted: chain.Encrypted(), previous: chain.first, end: chain.end, fetching: map[int64]chan fetched{}}

@@ -257,7 +257,7 @@ func (w *Writer) Append(p *kvpb.BackupPage) (err error) {
 
 // Sync writes a segment if one is due. Call it at least once a second.
 func (w *Writer) Sync() error {
-	if w.open == nil || time.Since(w.sealedAt) < max(w.interval(), w.spareInterval()) && !w.completesCatchUp() {
+	if w.open == nil || (time.Since(w.sealedAt) < max(w.interval(), w.spareInterval()) && !w.completesCatchUp()) {
 		return nil
 	}
 	err := w.Flush()
@@ -272,7 +272,7 @@ func (w *Writer) Sync() error {
 func (w *Writer) checkBase() {
 	w.checkedAt = time.Now()
 	err := tryOpen(w.ctx, w.store, w.sealed.Base)
-	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, objstore.ErrUnreadable) && !errors.Is(err, fs.ErrPermission) {
+	if errors.Is(err, fs.ErrNotExist) || (errors.Is(err, objstore.ErrUnreadable) && !errors.Is(err, fs.ErrPermission)) {
 		w.baseLost = true
 		w.Log.Error("the base of the backup was deleted or archived: starting a new one; check the lifecycle rules of the bucket", "error", err)
 	}

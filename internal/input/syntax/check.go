@@ -95,7 +95,7 @@ func parseYAML(text []byte) error { return yamlDocuments(text, func(*yaml.Node) 
 func isYAMLDocument(value []byte) bool {
 	block := false
 	err := yamlDocuments(value, func(top *yaml.Node) {
-		block = block || len(top.Content) > 0 && top.Style&yaml.FlowStyle == 0
+		block = block || (len(top.Content) > 0 && top.Style&yaml.FlowStyle == 0)
 	})
 	return err == nil && block
 }

@@ -42,7 +42,7 @@ func (s suffixes) match(key string) bool {
 		return s.contains(key) || s.contains("*")
 	}
 	segment, rest := key[:slash+1], key[slash+1:]
-	return s.after(segment).match(rest) || segment != "*/" && s.after("*/").match(rest)
+	return s.after(segment).match(rest) || (segment != "*/" && s.after("*/").match(rest))
 }
 
 func (s suffixes) search(text string) (at int, found bool) {

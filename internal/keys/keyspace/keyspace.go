@@ -23,7 +23,9 @@ func Contains[K string | []byte](key, end K, k []byte) bool {
 }
 
 // Watched is Contains for watches and their history, where no key and no end mean every key.
-func Watched(key, end, k []byte) bool { return len(key) == 0 && len(end) == 0 || Contains(key, end, k) }
+func Watched(key, end, k []byte) bool {
+	return (len(key) == 0 && len(end) == 0) || Contains(key, end, k)
+}
 
 // PrefixEnd returns the range end for all keys that begin with prefix.
 func PrefixEnd(prefix []byte) []byte {

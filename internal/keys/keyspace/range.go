@@ -82,7 +82,7 @@ func Merge(all []Range) (merged Set) {
 	slices.SortFunc(all, byLower)
 	for _, r := range all {
 		n := len(merged) - 1
-		if n < 0 || merged[n].Upper != nil && bytes.Compare(r.Lower, merged[n].Upper) > 0 {
+		if n < 0 || (merged[n].Upper != nil && bytes.Compare(r.Lower, merged[n].Upper) > 0) {
 			merged = append(merged, r)
 		} else if r.endsAfter(merged[n]) {
 			merged[n].Upper = r.Upper

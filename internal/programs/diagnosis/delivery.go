@@ -53,7 +53,7 @@ func deliveryAtNodes(e *Evidence) (found []Finding) {
 		d := st.GetDiagnostics().GetDelivery()
 		standby := slices.ContainsFunc(st.GetMembers(), func(m *kvpb.Member) bool { return m.GetName() == st.GetNode() && m.GetStandby() })
 		switch delay := time.Duration(d.GetDelayMillis()) * time.Millisecond; {
-		case d == nil || !served || standby && !d.GetSubscribers():
+		case d == nil || !served || (standby && !d.GetSubscribers()):
 			continue
 		case d.GetFanout() == "":
 			f.Summary = fmt.Sprintf("no fan-out answers %s, so its subscribers get no events", st.GetNode())

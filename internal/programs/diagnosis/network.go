@@ -90,7 +90,7 @@ func (e *Evidence) failedProbe(member, kind string) (failed *kvpb.AddressProbe) 
 		own := st.GetNode() == member
 		for _, p := range st.GetDiagnostics().GetAddresses() {
 			switch {
-			case p.GetMember() != member || p.GetKind() != kind || own && kind != "client":
+			case p.GetMember() != member || p.GetKind() != kind || (own && kind != "client"):
 			case p.GetError() == "":
 				return nil
 			default:

@@ -58,7 +58,8 @@ func sameCAs(setting string, p *kvpb.Policy, all []*kvpb.Policy) *difference {
 	if names := furtherCAs(model, p); names != nil {
 		detail += fmt.Sprintf("Trusted on %s, but not there: %s. ", Label(model), someOf(names))
 	}
-	if detail += "Install the same `--ca-file` everywhere, which needs no restart."; p.Kind != FanOut {
+	detail += "Install the same `--ca-file` everywhere, which needs no restart."
+	if p.Kind != FanOut {
 		detail += unlessIntended(setting)
 	}
 	return &difference{"the trusted CAs differ", detail}

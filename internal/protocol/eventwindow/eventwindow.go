@@ -92,7 +92,7 @@ func (w *Window[E]) Charge(bytes int) { w.bytes += bytes }
 
 // Add appends the next event. Call Trim after one or more.
 func (w *Window[E]) Add(e E, bytes int) {
-	if n := len(w.newest); n == chunkEvents || n > 0 && w.newestBytes >= w.limits.Bytes/chunkShare {
+	if n := len(w.newest); n == chunkEvents || (n > 0 && w.newestBytes >= w.limits.Bytes/chunkShare) {
 		w.full = append(w.full, newChunk(w.newest, w.newestBytes))
 		w.newest, w.newestBytes = make([]E, 0, n), 0
 	}
@@ -113,7 +113,7 @@ func newChunk[E Event](events []E, bytes int) *chunk[E] {
 // Trim drops the oldest events until the window is within its limits. It passes them to dropped,
 // unless that is nil.
 func (w *Window[E]) Trim(dropped func([]E)) {
-	w.dropWhile(func(E) bool { return w.bytes > w.limits.Bytes || w.limits.Events > 0 && w.events > w.limits.Events }, dropped)
+	w.dropWhile(func(E) bool { return w.bytes > w.limits.Bytes || (w.limits.Events > 0 && w.events > w.limits.Events) }, dropped)
 }
 
 // DropThrough drops the full chunks that have no event after a position.

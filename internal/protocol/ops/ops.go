@@ -55,7 +55,7 @@ func Find(subject string) Op {
 	for i := range All {
 		op := &All[i]
 		rest, ok := strings.CutPrefix(subject, op.Subject)
-		if ok && (strings.HasSuffix(op.Subject, ".") == (rest != "") || op.Has(Prefixed) && len(rest) > 1 && rest[0] == '.') {
+		if ok && (strings.HasSuffix(op.Subject, ".") == (rest != "") || (op.Has(Prefixed) && len(rest) > 1 && rest[0] == '.')) {
 			return *op
 		}
 	}

@@ -163,12 +163,12 @@ func (c *Call) Next(now, deadline time.Duration) Step {
 
 // hopeless reports whether no further attempt will be sent.
 func (c *Call) hopeless(now, deadline time.Duration) bool {
-	return c.exhausted() || c.outlived(now) || c.last.RetryAfter > 0 && c.due+answerTime >= deadline
+	return c.exhausted() || c.outlived(now) || (c.last.RetryAfter > 0 && c.due+answerTime >= deadline)
 }
 
 func (c *Call) exhausted() bool {
 	limit := c.policy.Attempts
-	return c.policy.Once && c.MayHaveTakenEffect() || limit > 0 && (c.newest >= limit || c.phase == refused)
+	return (c.policy.Once && c.MayHaveTakenEffect()) || (limit > 0 && (c.newest >= limit || c.phase == refused))
 }
 
 // outlived reports whether the store may have forgotten the message id of an attempt that took effect.

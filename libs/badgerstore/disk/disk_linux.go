@@ -37,7 +37,7 @@ func Forget(f *os.File) error { return unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV
 func Uncached(f *os.File, buf []byte, offset int64) bool {
 	_ = unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_RANDOM)
 	n, err := unix.Preadv2(int(f.Fd()), [][]byte{buf}, offset, unix.RWF_NOWAIT)
-	return errors.Is(err, unix.EAGAIN) || err == nil && n < len(buf)
+	return errors.Is(err, unix.EAGAIN) || (err == nil && n < len(buf))
 }
 
 // ReadAhead advises the kernel to start reading a part of a file into the page cache.

@@ -33,7 +33,8 @@ func (a *Authority) highestNumber(lists []*x509.RevocationList) (highest *big.In
 		if list.CheckSignatureFrom(a.cert) != nil {
 			continue
 		}
-		if found = true; list.Number != nil && list.Number.Cmp(highest) > 0 {
+		found = true
+		if list.Number != nil && list.Number.Cmp(highest) > 0 {
 			highest.Set(list.Number)
 		}
 	}

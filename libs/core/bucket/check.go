@@ -171,7 +171,7 @@ func checkPurge(r *kvpb.BucketPurgeRequest) *api.Error {
 }
 
 func checkFrom(name string, from []byte) *api.Error {
-	if len(from) > api.MaxKeyBytes+1 || len(from) > 0 && !bytes.HasPrefix(from, []byte(api.BucketPrefix(name))) {
+	if len(from) > api.MaxKeyBytes+1 || (len(from) > 0 && !bytes.HasPrefix(from, []byte(api.BucketPrefix(name)))) {
 		return api.Errorf(api.KindBadRequest, "from and to must be keys of the bucket")
 	}
 	return nil

@@ -35,7 +35,7 @@ func NewFilter(name string, pattern []byte) Filter {
 	}
 	segments, literal := bytes.Split(pattern, slash), 0
 	for i, s := range segments {
-		if i > 0 && (string(s) == "*" || string(s) == ">" && i == len(segments)-1) {
+		if i > 0 && (string(s) == "*" || (string(s) == ">" && i == len(segments)-1)) {
 			key, end := prefixRange(pattern[:literal:literal])
 			return Filter{Key: key, End: end, segments: segments[i:]}
 		}

@@ -33,8 +33,8 @@ func (all Filters) Spans() (spans []Span) {
 			spans = append(spans, Span{Key: f.Key, End: f.End})
 		}
 		s := &spans[len(spans)-1]
-		whole := f.segments == nil || len(f.segments) == 1 && string(f.segments[0]) == ">"
-		s.Whole = s.Whole || whole && bytes.Equal(f.Key, s.Key) && bytes.Equal(f.End, s.End)
+		whole := f.segments == nil || (len(f.segments) == 1 && string(f.segments[0]) == ">")
+		s.Whole = s.Whole || (whole && bytes.Equal(f.Key, s.Key) && bytes.Equal(f.End, s.End))
 		s.filters = append(s.filters, f)
 	}
 	return spans

@@ -74,7 +74,7 @@ func (c Chain) Outdated(heard []Link) bool {
 // ignored.
 func (l Lineage) Hear(node uint64, c Chain) (next Lineage, changed bool) {
 	heard, newest := l.Heard[node], c.Newest()
-	if newest.Origin == 0 || c.Outdated(heard) || len(heard) > 0 && heard[len(heard)-1] == newest {
+	if newest.Origin == 0 || c.Outdated(heard) || (len(heard) > 0 && heard[len(heard)-1] == newest) {
 		return l, false
 	}
 	if n := len(heard); n > 0 && heard[n-1].Origin == newest.Origin {

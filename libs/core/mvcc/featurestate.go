@@ -79,7 +79,7 @@ func (s *featureState) Replaced(key []byte, brief bool) (feature.Record, bool, e
 func (s *featureState) Scan(key, end []byte, fn func(feature.Record) (bool, error)) error {
 	return s.src.Scan(key, end, false, func(i *stored.Item) (bool, error) {
 		if s.skipOwned > 0 {
-			if head, err := i.Head(); err != nil || head.Owned && head.Mod <= s.skipOwned {
+			if head, err := i.Head(); err != nil || (head.Owned && head.Mod <= s.skipOwned) {
 				return true, err
 			}
 		}

@@ -136,7 +136,8 @@ func (t *loadTarget) Replay(c *command.Command, p *kvpb.BackupPage) (err error) 
 			} else if len(b.Changes) > 0 {
 				return errors.New("it changes keys")
 			}
-			if err = b.commit(); more {
+			err = b.commit()
+			if more {
 				return err
 			}
 			c = nil

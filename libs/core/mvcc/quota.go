@@ -57,7 +57,7 @@ func (s *featureStore) Sizes(sub int) (key []byte, before, after int64) {
 	if v.Deleted {
 		after = -1
 	}
-	if v.Adds > 0 || v.Deleted && v.Adds == 0 {
+	if v.Adds > 0 || (v.Deleted && v.Adds == 0) {
 		before = -1
 	}
 	return v.Key, before, after

@@ -51,7 +51,7 @@ func (p *Published) AddsData(c *command.Command) bool {
 		return true
 	case *command.Command_BucketSet:
 		old := p.Bucket(op.BucketSet.Name) // an update can lower the history, but a new TTL rewrites keys
-		return !op.BucketSet.Update || old != nil && old.Settings.TtlMillis != op.BucketSet.Settings.GetTtlMillis()
+		return !op.BucketSet.Update || (old != nil && old.Settings.TtlMillis != op.BucketSet.Settings.GetTtlMillis())
 	case *command.Command_BucketWrite:
 		return op.BucketWrite.Operation == kvpb.BucketWriteRequest_PUT
 	case *command.Command_Retain:
@@ -135,7 +135,7 @@ func (p *Published) NextSweep(now int64, s Space) (*command.Command, error) {
 // AlarmSweep returns the sweep that stops other commands from copying values, or nil if there is
 // room for that or the state already stops them.
 func (p *Published) AlarmSweep(s Space) *command.Command {
-	if !s.Low && !s.Busy || p.rules.Len() == 0 || p.rules.Low() || p.Roster.GetVersion() < roster.Version4 {
+	if (!s.Low && !s.Busy) || p.rules.Len() == 0 || p.rules.Low() || p.Roster.GetVersion() < roster.Version4 {
 		return nil
 	}
 	return &command.Command{Op: &command.Command_Sweep{Sweep: &command.Sweep{LowSpace: true}}}

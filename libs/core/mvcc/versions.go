@@ -98,7 +98,7 @@ type versionsPage struct {
 
 // Full reports whether the page ends before an event at a position, and if so sets More.
 func (v *versionsPage) Full(at api.Position) bool {
-	if n := len(v.resp.Events); n >= v.limit || n > 0 && v.bytesLeft <= 0 {
+	if n := len(v.resp.Events); n >= v.limit || (n > 0 && v.bytesLeft <= 0) {
 		last := v.resp.Events[n-1]
 		v.resp.More = at != api.Position{Revision: last.Kv.ModRevision, Sub: last.Sub}
 	}

@@ -49,7 +49,8 @@ func (r *Replica) stepHeartbeatResponse(m *raftpb.Message) {
 		return
 	}
 	before := c.budget
-	if r.step(m); c.budget < before {
+	r.step(m)
+	if c.budget < before {
 		c.probed = append(c.probed, m.GetFrom())
 	}
 }

@@ -42,7 +42,7 @@ func (a *applying) affects(r *Renewal) bool {
 	if a.changes == nil {
 		a.changes = leaseChangesOf(a.data)
 	}
-	return a.changes.all || len(a.changes.leases) > 0 && slices.ContainsFunc(r.Leases, func(id int64) bool { return a.changes.leases[id] })
+	return a.changes.all || (len(a.changes.leases) > 0 && slices.ContainsFunc(r.Leases, func(id int64) bool { return a.changes.leases[id] }))
 }
 
 // expediteRenewals lowers the index that released renewals wait for, if the applier is stalled.

@@ -146,7 +146,7 @@ func (r *Replica) bestMove() Move {
 			return other.reaches >= c.reaches && c.slowerThan(other, excusedIf(c.priority > other.priority, preferredFollowerDistance)) != ""
 		})
 		// Nobody would publish the events of a leader without a route to a fan-out.
-		if slow || c.reaches < self.reaches || self.fanOut && !c.fanOut && !r.isolated() {
+		if slow || c.reaches < self.reaches || (self.fanOut && !c.fanOut && !r.isolated()) {
 			continue
 		}
 		asFast := c.slowerThan(self, preferredFollowerDistance) == ""

@@ -14,7 +14,7 @@ import (
 func reachable(ctx context.Context, cfg Config) (endpoint string, why error) {
 	for i, e := range cfg.Endpoints {
 		u, err := url.Parse(e)
-		if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
+		if err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https") {
 			return "", fmt.Errorf("address %d is not a valid endpoint: want one such as https://10.0.0.1:2379", i+1)
 		}
 		if err = dial(ctx, cfg, u); err == nil {

@@ -40,7 +40,7 @@ func parseHeaders(h nats.Header, known ...string) (headers, error) {
 			out = append(out, header{api.HeaderIgnored, name + ": " + instead})
 			continue
 		}
-		if !ours && canonical != api.HeaderMsgID && canonical != api.HeaderContentType || canonical == api.HeaderToken {
+		if (!ours && canonical != api.HeaderMsgID && canonical != api.HeaderContentType) || canonical == api.HeaderToken {
 			continue // somebody else's, tracing for example, or of a gateway for the node
 		}
 		if ours && !slices.Contains(known, canonical) {

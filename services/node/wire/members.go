@@ -39,7 +39,7 @@ func checkUpdate(ask *kvpb.MemberUpdateRequest) error {
 	switch {
 	case !ask.RaiseAlarm && !ask.ClearAlarm:
 		return cmp.Or(checkOne(ask.Name, ask.Id), checkAddresses(ask))
-	case ask.RaiseAlarm && ask.ClearAlarm || ask.PeerAddress+ask.RouteAddress+ask.ClientAddress != "":
+	case (ask.RaiseAlarm && ask.ClearAlarm) || ask.PeerAddress+ask.RouteAddress+ask.ClientAddress != "":
 		return api.Errorf(api.KindBadRequest, "raise_alarm, clear_alarm and addresses are mutually exclusive")
 	case ask.Name != "":
 		return checkOne(ask.Name, ask.Id)

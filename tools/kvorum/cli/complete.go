@@ -135,7 +135,7 @@ func analyseLine(s *command.Session, before []string, typed string) (candidates 
 	case c != nil:
 		candidates, kind = nextArgument(c, fs.Args())
 		return candidates, kind, ""
-	case root.NArg() == 0 || root.NArg() == 1 && root.Arg(0) == "help":
+	case root.NArg() == 0 || (root.NArg() == 1 && root.Arg(0) == "help"):
 		for _, c := range commands() {
 			for name := range strings.SplitSeq(c.Names(), "|") {
 				candidates = append(candidates, name+"\t"+c.Summary)

@@ -40,7 +40,7 @@ func commands() []*command.Command { return command.All(groups()) }
 // commandNamed returns the command with a name or an alias, or nil.
 func commandNamed(name string) *command.Command {
 	for _, c := range commands() {
-		if c.Name == name || c.Alias != "" && c.Alias == name {
+		if c.Name == name || (c.Alias != "" && c.Alias == name) {
 			return c
 		}
 	}

@@ -18,7 +18,7 @@ func programIndex(c *command.Command, line cmdline.Line) int {
 	case c.Name == "exec" && line.Dash > at && !process.IsProgram(line.Args[at]): // more prefixes
 		at = line.Dash
 	}
-	if at >= len(line.Args) || c.Name == "exec" && strings.HasSuffix(line.Args[at], "/") { // a prefix
+	if at >= len(line.Args) || (c.Name == "exec" && strings.HasSuffix(line.Args[at], "/")) { // a prefix
 		return -1
 	}
 	return at

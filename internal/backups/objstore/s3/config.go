@@ -89,7 +89,7 @@ func (s *Store) configure(ctx context.Context) error {
 func setAddressing(o *awss3.Options) error {
 	if o.BaseEndpoint != nil {
 		endpoint, err := url.Parse(*o.BaseEndpoint)
-		if err != nil || endpoint.Scheme != "http" && endpoint.Scheme != "https" || endpoint.Host == "" || endpoint.User != nil {
+		if err != nil || (endpoint.Scheme != "http" && endpoint.Scheme != "https") || endpoint.Host == "" || endpoint.User != nil {
 			return errors.New("the S3 endpoint (AWS_ENDPOINT_URL) must be https://HOST[:PORT][/PATH] or http://HOST[:PORT][/PATH]")
 		}
 		if endpoint.Scheme == "https" && endpoint.Host == "s3.amazonaws.com" && strings.Trim(endpoint.Path, "/") == "" {

@@ -48,7 +48,7 @@ type provider struct {
 func (p *provider) Retrieve(ctx context.Context) (c aws.Credentials, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.source == nil || !p.rereadAt.IsZero() && time.Now().After(p.rereadAt) {
+	if p.source == nil || (!p.rereadAt.IsZero() && time.Now().After(p.rereadAt)) {
 		p.rereadAt = time.Time{}
 		p.source, err = loadSource(ctx)
 	}

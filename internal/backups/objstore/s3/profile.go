@@ -27,7 +27,7 @@ func adaptEnvironment() (err error) {
 	// one that AWS_DEFAULT_PROFILE names.
 	profile := os.Getenv("AWS_PROFILE")
 	hasID, _ := keyVariables()
-	if profile == "default" || profile != "" && (hasID || os.Getenv("AWS_WEB_IDENTITY_TOKEN_FILE") != "") {
+	if profile == "default" || (profile != "" && (hasID || os.Getenv("AWS_WEB_IDENTITY_TOKEN_FILE") != "")) {
 		err = errors.Join(err, os.Setenv("AWS_DEFAULT_PROFILE", profile), os.Unsetenv("AWS_PROFILE"))
 	}
 	return err

@@ -98,7 +98,7 @@ var regionPattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9_-]{0,62}$`)
 
 func (o regionObserver) Do(r *http.Request) (*http.Response, error) {
 	response, err := o.HTTPClient.Do(r)
-	if err != nil || response.StatusCode != http.StatusMovedPermanently && response.StatusCode != http.StatusBadRequest {
+	if err != nil || (response.StatusCode != http.StatusMovedPermanently && response.StatusCode != http.StatusBadRequest) {
 		return response, err
 	}
 	var start bytes.Buffer
@@ -117,7 +117,7 @@ func (o regionObserver) Do(r *http.Request) (*http.Response, error) {
 
 func isListing(r *http.Request) bool {
 	query := r.URL.Query()
-	return query.Has("list-type") || r.Method == http.MethodGet && query.Has("uploads")
+	return query.Has("list-type") || (r.Method == http.MethodGet && query.Has("uploads"))
 }
 
 // wholeDocuments turns an XML reply that ends early into a failed connection, which is retried.
@@ -151,5 +151,5 @@ func (c wholeDocuments) Do(r *http.Request) (*http.Response, error) {
 func endsEarly(document []byte) bool {
 	err := xml.Unmarshal(document, &struct{}{})
 	syntax, ok := errors.AsType[*xml.SyntaxError](err)
-	return err == io.EOF || ok && strings.HasPrefix(syntax.Msg, "unexpected EOF")
+	return err == io.EOF || (ok && strings.HasPrefix(syntax.Msg, "unexpected EOF"))
 }

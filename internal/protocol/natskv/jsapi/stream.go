@@ -79,9 +79,9 @@ func (c *StreamConfig) check(bucket string) error {
 		return StreamInvalid.Unsupported("sealed, deny_purge and mirror_direct")
 	case c.History < 1 || c.History > api.MaxBucketHistory:
 		return StreamInvalid.Errorf("the history (max_msgs_per_subject) must be from 1 to %d", api.MaxBucketHistory)
-	case c.MaxAge < 0 || c.MaxAge > 0 && c.MaxAge < 100*time.Millisecond:
+	case c.MaxAge < 0 || (c.MaxAge > 0 && c.MaxAge < 100*time.Millisecond):
 		return StreamInvalid.Errorf("max age needs to be >= 100ms")
-	case c.MarkerTTL < 0 || c.MarkerTTL > 0 && c.MarkerTTL < time.Second:
+	case c.MarkerTTL < 0 || (c.MarkerTTL > 0 && c.MarkerTTL < time.Second):
 		return StreamInvalid.Errorf("subject delete marker TTL must be at least 1 second")
 	case c.Replicas < 0, c.DuplicateWindow < 0:
 		return StreamInvalid.Errorf("num_replicas and duplicate_window cannot be negative")

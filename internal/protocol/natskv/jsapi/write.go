@@ -107,7 +107,7 @@ func parseTTL(value string) (millis int64, err error) {
 	if err != nil {
 		d, err = time.ParseDuration(value + "s")
 	}
-	if err != nil || d != 0 && d < time.Second {
+	if err != nil || (d != 0 && d < time.Second) {
 		return 0, TTLInvalid.Errorf("invalid per-message TTL")
 	}
 	return d.Milliseconds(), nil

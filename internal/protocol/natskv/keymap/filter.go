@@ -21,7 +21,7 @@ func ParseFilter(bucket, subject string) (Filter, bool) {
 		switch {
 		case i == len(tokens)-1 && tokens[i] == ">":
 			return All(bucket), true
-		case i == len(tokens)-1 || tokens[i] != want && tokens[i] != "*":
+		case i == len(tokens)-1 || (tokens[i] != want && tokens[i] != "*"):
 			return Filter{}, false
 		}
 	}
@@ -29,7 +29,7 @@ func ParseFilter(bucket, subject string) (Filter, bool) {
 	for i, token := range tokens[2:] {
 		pattern = append(pattern, '/')
 		start := len(pattern)
-		if token == "*" || token == ">" && i == len(tokens)-3 {
+		if token == "*" || (token == ">" && i == len(tokens)-3) {
 			pattern = append(pattern, token...)
 			if prefix < 0 {
 				prefix = start
@@ -95,7 +95,7 @@ func BucketsOf(subject string) (only string, some bool) {
 	switch {
 	case subject == "", subject == ">":
 		return "", true
-	case len(tokens) < 2 || tokens[0] != "$KV" && tokens[0] != "*":
+	case len(tokens) < 2 || (tokens[0] != "$KV" && tokens[0] != "*"):
 		return "", false
 	case tokens[1] == ">":
 		return "", len(tokens) == 2

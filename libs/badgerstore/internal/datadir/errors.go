@@ -89,7 +89,7 @@ func FirstLine(r any) string {
 	const most = 200
 	text := fmt.Sprint(r)
 	for i, c := range text {
-		if c == '\n' && i > 0 || i >= most {
+		if (c == '\n' && i > 0) || i >= most {
 			return text[:i]
 		}
 	}

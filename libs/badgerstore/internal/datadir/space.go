@@ -120,7 +120,7 @@ func (s *Space) Available(mergeBytes uint64) (uint64, error) {
 	if all >= reserveBelow {
 		want = 0
 	}
-	if want+reserveStep <= held || held+reserveStep <= want || want == 0 && held > 0 {
+	if want+reserveStep <= held || held+reserveStep <= want || (want == 0 && held > 0) {
 		if err := s.resize(held, want); err != nil {
 			return 0, err
 		}

@@ -110,7 +110,7 @@ func (p *pending) add(muts []store.Mutation) (full, late, tied bool) {
 // full reports whether it is time to hand over. p.mu is locked.
 func (p *pending) full() bool {
 	ws := p.young
-	return ws.bytes >= handOverBytes || len(ws.list) >= handOverWrites || p.scarce && ws.bytes >= handOverBytes/2
+	return ws.bytes >= handOverBytes || len(ws.list) >= handOverWrites || (p.scarce && ws.bytes >= handOverBytes/2)
 }
 
 // begin is called before Badger gets its first tables in another way.

@@ -77,7 +77,7 @@ func (it *pendingIterator) nextThrough(last []byte) bool {
 		if it.passed || !it.more { // even when exhausted, it reports a closed state
 			it.more = it.older.nextThrough(bound)
 		}
-		if it.Err() != nil || !it.more && !buffered {
+		if it.Err() != nil || (!it.more && !buffered) {
 			return false
 		}
 		order := it.order()

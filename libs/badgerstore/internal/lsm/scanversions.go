@@ -54,7 +54,7 @@ func (it *versionIterator) Next() bool {
 		return false
 	}
 	it.at = it.buffered[0]
-	if older := it.buffered[1]; it.at == nil || older != nil && compareVersions(older, it.at) < 0 {
+	if older := it.buffered[1]; it.at == nil || (older != nil && compareVersions(older, it.at) < 0) {
 		it.at = older
 	}
 	it.passed = false

@@ -150,7 +150,7 @@ func (it *stateIterator) read() (live bool, err error) {
 		}
 		version, value := y.ParseTs(key), it.entries.Value()
 		it.passed += int64(len(value.Value))
-		if store.TS(version) > it.view.ts || found && !it.reverse {
+		if store.TS(version) > it.view.ts || (found && !it.reverse) {
 			continue // The newest comes first, in reverse last.
 		}
 		found, live = true, value.Meta&badgerx.Tombstone == 0

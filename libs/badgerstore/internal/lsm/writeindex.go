@@ -22,7 +22,7 @@ func hashKey(key []byte) uint32 { return max(uint32(maphash.Bytes(writeSeed, key
 // slot returns the slot of a key, or the empty one where it belongs.
 func (x writeIndex) slot(list []write, key []byte, hash uint32) *indexSlot {
 	for i := hash; ; i++ {
-		if s := x.at(i); s.hash == 0 || s.hash == hash && bytes.Equal(list[s.at].Key, key) {
+		if s := x.at(i); s.hash == 0 || (s.hash == hash && bytes.Equal(list[s.at].Key, key)) {
 			return s
 		}
 	}

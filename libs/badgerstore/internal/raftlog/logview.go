@@ -112,7 +112,7 @@ func (v *view) truncate() {
 
 // whole reports whether the entries from base+1 on were all seen.
 func (v *view) whole() bool {
-	return v.base == v.last || len(v.places) > 0 && v.places[0].first <= v.base+1
+	return v.base == v.last || (len(v.places) > 0 && v.places[0].first <= v.base+1)
 }
 
 // bytes is about the size of the kept entries, and of those that they replaced.

@@ -88,7 +88,7 @@ func (m *Monitor) resolve(ctx context.Context, nc *nats.Conn, dial Dial) {
 			return
 		}
 		// One late heartbeat can make a node report a minority once.
-		if now == minority && previous == minority || time.Since(began) >= electionTime {
+		if (now == minority && previous == minority) || time.Since(began) >= electionTime {
 			interval = intervals.Next()
 			// The election that gave the target a leader may have given this node one too.
 			if target := search(ctx, nc, dial); target != nil && check(ctx, nc) != serving && nc.ConnectedServerId() == server {

@@ -18,7 +18,7 @@ const (
 // largeFits is the rule for large requests. A gateway's client that has none in flight may exceed
 // largeRequestsMax, because the others may be waiting for refusals that the leader delays.
 func largeFits(own, all, _ int64) bool {
-	return all < largeRequestsMax || own == 0 && all < 2*largeRequestsMax
+	return all < largeRequestsMax || (own == 0 && all < 2*largeRequestsMax)
 }
 
 // valueWritesMax bounds the writes in progress that return values. A leader answers many writes at
@@ -30,7 +30,7 @@ const valueWritesMax = 32
 
 // valuesFit is to writes that return values what largeFits is to large requests.
 func valuesFit(own, all, _ int64) bool {
-	return all < valueWritesMax || own == 0 && all < valueWritesMax+largeRequestsMax
+	return all < valueWritesMax || (own == 0 && all < valueWritesMax+largeRequestsMax)
 }
 
 // inFlightMax bounds the reads, and separately the writes, that a client sends and retries at a time.

@@ -96,7 +96,7 @@ func (l *lane) takes(r *Request) bool {
 	if r.Slow || len(r.Body) > batchPartBytes || !ops.Find(r.Subject).Has(ops.Batched) {
 		return false
 	}
-	return !r.returnsResults() || !r.returnsValues() && !l.refused.Load() && l.c.maxPayload() >= api.MaxPayloadBytes
+	return !r.returnsResults() || (!r.returnsValues() && !l.refused.Load() && l.c.maxPayload() >= api.MaxPayloadBytes)
 }
 
 // share sends the first attempt of a call together with others, or returns errAlone.

@@ -104,7 +104,7 @@ func beforeDeduplication(r *Request, err *api.Error) bool {
 // expired is the error of a request whose time is over. cause is the last one that
 // is known, nil where there was nothing but silence, after which nothing is certain.
 func expired(r *Request, cause *api.Error, unknown bool) *api.Error {
-	if !unknown || cause == ErrLoginEnded && !r.Write {
+	if !unknown || (cause == ErrLoginEnded && !r.Write) {
 		return cause
 	}
 	e := api.Errorf(api.KindTimeout, "no answer to %s", r.Subject)

@@ -58,7 +58,8 @@ func (k *call) withFloor(r *Request, floor []string, leaderMillis string, omit b
 	k.floor = floor
 	again := *r
 	again.Header = maps.Clone(r.Header)
-	if again.Header[api.HeaderRequestFloor] = floor; omit {
+	again.Header[api.HeaderRequestFloor] = floor
+	if omit {
 		delete(again.Header, api.HeaderRequestFloor)
 	}
 	return &again

@@ -77,7 +77,7 @@ func (l *link) run() {
 					l.failover.Suspect()
 				}
 			}
-			streaming = messages-lastMessages >= streamMessages || streaming && messages != lastMessages
+			streaming = messages-lastMessages >= streamMessages || (streaming && messages != lastMessages)
 			lastMessages, lastBytes = messages, bytes
 		case status, ok := <-l.events:
 			if !ok || status == nats.CLOSED {

@@ -12,7 +12,7 @@ var errNotConnected = offlineError{api.Errorf(api.KindUnavailable, "not connecte
 // mayBeOffline reports whether a first attempt needs the check of offline.
 func (k *call) mayBeOffline() bool {
 	c := k.conn
-	return c.config.Node == nil && (c.dialer != nil && !c.dialer.connected.Load() || k.request.Write && c.nc.Opts.ReconnectBufSize >= 0)
+	return c.config.Node == nil && ((c.dialer != nil && !c.dialer.connected.Load()) || (k.request.Write && c.nc.Opts.ReconnectBufSize >= 0))
 }
 
 // offline returns why no attempt can be sent now, or nil. It waits for a handshake in progress, but
@@ -21,7 +21,7 @@ func (k *call) mayBeOffline() bool {
 // A write never enters the reconnect buffer, where it could outlive its call and its message id.
 func (k *call) offline() error {
 	c := k.conn
-	if c.config.Node != nil || c.Over() || !k.request.Write && c.nc.Opts.ReconnectBufSize >= 0 {
+	if c.config.Node != nil || c.Over() || (!k.request.Write && c.nc.Opts.ReconnectBufSize >= 0) {
 		return nil
 	}
 	if c.dialer == nil || c.dialer.connected.Load() {

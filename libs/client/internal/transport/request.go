@@ -62,7 +62,7 @@ func (r *Request) policy(recent *pace) retry.Policy {
 // returnsResults reports whether a request is a write whose reply can be large. If that reply does
 // not fit into its batch, the results are lost: a repeated write gets only a small stored reply.
 func (r *Request) returnsResults() bool {
-	return r.Write && r.Subject == api.SubjectTxn || r.returnsValues()
+	return (r.Write && r.Subject == api.SubjectTxn) || r.returnsValues()
 }
 
 // returnsValues reports whether a request changes the store and returns values too. It shares no

@@ -41,7 +41,7 @@ func parseServers(urls string) (servers, error) {
 		}
 		// An @ after the host means that an unescaped /, ? or # has cut a credential short.
 		u, err := url.Parse(at)
-		if err != nil || strings.Count(at, "@") != strings.Count(authority(at), "@") || u.User == nil && strings.Contains(at, "@") {
+		if err != nil || strings.Count(at, "@") != strings.Count(authority(at), "@") || (u.User == nil && strings.Contains(at, "@")) {
 			return servers{}, api.Errorf(api.KindBadRequest, "address %d is not a URL like nats://HOST:PORT%s", i+1, urlHint(urls, at))
 		}
 		if user == nil {

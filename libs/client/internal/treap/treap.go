@@ -26,7 +26,7 @@ type node[V any] struct {
 }
 
 func (n *node[V]) above(o *node[V]) bool {
-	return n.priority > o.priority || n.priority == o.priority && n.key < o.key
+	return n.priority > o.priority || (n.priority == o.priority && n.key < o.key)
 }
 
 func (n *node[V]) with(left, right *node[V]) *node[V] {
@@ -124,7 +124,7 @@ func diff[V any](a, b *node[V], yield func(from, to *V) bool) bool {
 		return true
 	case a != nil && b != nil && a.key == b.key:
 		return diff(a.left, b.left, yield) && (a.value == b.value || yield(a.value, b.value)) && diff(a.right, b.right, yield)
-	case b == nil || a != nil && a.above(b):
+	case b == nil || (a != nil && a.above(b)):
 		left, right := split(b, a.key)
 		return diff(a.left, left, yield) && yield(a.value, nil) && diff(a.right, right, yield)
 	}

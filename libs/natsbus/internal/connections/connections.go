@@ -51,7 +51,7 @@ func (t *Table) List() (all []Connection) {
 	if clients, err := t.srv.Connz(&server.ConnzOptions{Limit: math.MaxInt}); err == nil {
 		for _, c := range clients.Conns {
 			if c.IP != "" {
-				all = append(all, Connection{c.Cid, c.IP, c.Name, t.Publishers.Paused(c.Cid) || backlogged && t.Owners.Paused(c.Cid)})
+				all = append(all, Connection{c.Cid, c.IP, c.Name, t.Publishers.Paused(c.Cid) || (backlogged && t.Owners.Paused(c.Cid))})
 			}
 		}
 	}

@@ -125,7 +125,7 @@ func (u unanswered) await(srv *server.Server, within time.Duration) {
 		time.Sleep(pause)
 		within -= pause
 		maps.DeleteFunc(u, func(id uint64, alive func() bool) bool {
-			return alive() || srv.GetClient(id) == nil && srv.GetLeafNode(id) == nil
+			return alive() || (srv.GetClient(id) == nil && srv.GetLeafNode(id) == nil)
 		})
 	}
 }

@@ -128,7 +128,8 @@ func (l *Log) again(text string, now time.Time) (times int, log bool) {
 		l.told[text] = &repeated{at: now}
 		return 0, true
 	}
-	if r.since++; now.Sub(r.at) < repeatAfter {
+	r.since++
+	if now.Sub(r.at) < repeatAfter {
 		return 0, false
 	}
 	times = r.since

@@ -17,7 +17,7 @@ type Secrets struct {
 
 // Accept reports whether a credential is derived from one of the secrets.
 func (s Secrets) Accept(credential string, derive func(secret string) string) bool {
-	return Equal(credential, derive(s.Primary)) || s.Secondary != "" && Equal(credential, derive(s.Secondary))
+	return Equal(credential, derive(s.Primary)) || (s.Secondary != "" && Equal(credential, derive(s.Secondary)))
 }
 
 // RouteAuth authenticates incoming routes, for which the server's own options have room for only

@@ -76,7 +76,7 @@ func (o *Owners) Admit(srv *server.Server, c server.ClientAuthentication, owner 
 	if o.connections == nil {
 		o.connections, o.counts = map[uint64]*connection{}, map[Owner]int{}
 	}
-	if len(o.connections) > 2*used || scarce && time.Now().After(o.pruneAt) {
+	if len(o.connections) > 2*used || (scarce && time.Now().After(o.pruneAt)) {
 		o.prune(srv)
 	}
 	conn := o.connections[c.GetID()]

@@ -201,7 +201,7 @@ func (r *Route) Send(m *Outgoing) bool {
 		return false
 	case m.Sender.ID != 0 && (r.replies.Len() > 0 || len(r.out) > backlogBusy):
 		return r.queueReply(m)
-	case len(r.out) > backlogMax && len(m.Data) > smallBytes || len(r.out) > 2*backlogMax:
+	case (len(r.out) > backlogMax && len(m.Data) > smallBytes) || len(r.out) > 2*backlogMax:
 		return false
 	}
 	r.out = m.append(r.out, r.cfg.DefaultAccount)

@@ -107,7 +107,7 @@ func (l *Logins) Check(c server.ClientAuthentication) bool {
 		return true
 	}
 	from := c.RemoteAddress()
-	if c.Kind() != server.CLIENT && c.Kind() != server.LEAF || from == nil {
+	if (c.Kind() != server.CLIENT && c.Kind() != server.LEAF) || from == nil {
 		return false
 	}
 	natsx.SetMaxControlLine(c, l.cfg.MaxControlLineBytes)

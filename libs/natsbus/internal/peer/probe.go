@@ -167,7 +167,7 @@ func (b *Bus) probe(p *peer, timeout time.Duration) probeResult {
 
 // hearRemoval notes what a message from a peer says of this node.
 func (b *Bus) hearRemoval(m *nats.Msg, p *peer) {
-	if by := m.Header.Get(headerRemoved); by == removedByAny || by != "" && by == b.cfg.announced().UID {
+	if by := m.Header.Get(headerRemoved); by == removedByAny || (by != "" && by == b.cfg.announced().UID) {
 		b.expel.Do(func() {
 			// Whoever owns the bus decides what that means: an empty node may be about to join with a new id.
 			b.server.Log.Debug("a peer lists this node's id as removed", "peer", p.name())

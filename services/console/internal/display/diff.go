@@ -100,7 +100,7 @@ func replaced(a, b []string, l, lEnd, r, rEnd int) Row {
 	for begin < min(len(x), len(y)) && x[begin] == y[begin] {
 		begin++
 	}
-	for begin > 0 && begin < len(x) && !utf8.RuneStart(x[begin]) || begin > 0 && begin < len(y) && !utf8.RuneStart(y[begin]) {
+	for (begin > 0 && begin < len(x) && !utf8.RuneStart(x[begin])) || (begin > 0 && begin < len(y) && !utf8.RuneStart(y[begin])) {
 		begin--
 	}
 	for end < min(len(x), len(y))-begin && x[len(x)-1-end] == y[len(y)-1-end] {

@@ -47,7 +47,7 @@ func Parts(s string) (list []Part) {
 	plain := 0
 	for i := 0; i < len(s); {
 		r, n := utf8.DecodeRuneInString(s[i:])
-		if r == utf8.RuneError && n == 1 || !unicode.IsPrint(r) {
+		if (r == utf8.RuneError && n == 1) || !unicode.IsPrint(r) {
 			if plain < i {
 				list = append(list, Part{s[plain:i], false})
 			}

@@ -114,7 +114,7 @@ func IsText(value []byte) bool {
 		return false
 	}
 	ends := bytes.Count(value, []byte("\r\n"))
-	if ends > 0 && ends != bytes.Count(value, []byte("\n")) || ends != bytes.Count(value, []byte("\r")) {
+	if (ends > 0 && ends != bytes.Count(value, []byte("\n"))) || ends != bytes.Count(value, []byte("\r")) {
 		return false
 	}
 	return !bytes.ContainsFunc(value, func(r rune) bool { return unicode.IsControl(r) && !strings.ContainsRune("\t\r\n", r) })

@@ -133,7 +133,8 @@ func (s *Server) UserAdd(ctx context.Context, r *pb.AuthUserAddRequest) (*pb.Aut
 
 // setPassword has the nodes hash a password, unless the client has done that.
 func setPassword(l *client.Login, password, hashed string) (err error) {
-	if l.Password = password; password == "" {
+	l.Password = password
+	if password == "" {
 		l.PasswordHash, err = base64.StdEncoding.DecodeString(hashed)
 	}
 	if err != nil {

@@ -163,7 +163,7 @@ func Gather[T any](ctx context.Context, read func(*Claim) (*T, error)) (*T, erro
 // are exempt until they add up to a full page.
 func (c *Claim) Take(bytes, keys int, whole bool) error {
 	b, copies := c.budget, grpcCopies
-	if b == nil || whole && c.exempt < api.MaxAnswerBytes {
+	if b == nil || (whole && c.exempt < api.MaxAnswerBytes) {
 		c.exempt += int64(bytes + keys*keyOverheadBytes)
 		return nil
 	}

@@ -28,7 +28,7 @@ func (g *Garbage) Await(ctx context.Context, patience time.Duration, fits, relea
 	g.collect()
 	waiting, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	wait.Until(waiting, func() bool { return fits() || released != nil && released() })
+	wait.Until(waiting, func() bool { return fits() || (released != nil && released()) })
 	if !fits() && ctx.Err() == nil {
 		g.collect()
 	}

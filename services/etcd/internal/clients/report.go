@@ -98,7 +98,7 @@ func (r *Registry) enforce() {
 	var closing []*Conn
 	r.mu.Lock()
 	for _, c := range r.conns {
-		if c.refused || c.user != nil && c.user.tooManyConnections() {
+		if c.refused || (c.user != nil && c.user.tooManyConnections()) {
 			closing = append(closing, c)
 		}
 	}

@@ -26,10 +26,10 @@ func (s *Server) read(ctx context.Context, r *pb.RangeRequest) (*pb.RangeRespons
 	keyOrder := r.SortTarget == pb.RangeRequest_KEY
 	// What the store has sorted by anything else comes in one page or not at all.
 	// So it sorts where only the first keys are wanted, and they fit.
-	if keyOrder || r.Limit > 0 && !convert.CutsFirst(r) {
+	if keyOrder || (r.Limit > 0 && !convert.CutsFirst(r)) {
 		resp, err := s.readAll(ctx, convert.RangeRequest(r))
 		cut := err == nil && resp.More && int64(len(resp.Kvs)) < r.Limit
-		if keyOrder || !cut && api.KindOf(err) != api.KindTooLarge {
+		if keyOrder || (!cut && api.KindOf(err) != api.KindTooLarge) {
 			return convert.Finish(r, resp, false), err
 		}
 	}
@@ -120,7 +120,8 @@ func (p *Pages) turn(last []byte) {
 		r.Revision = p.Header.Revision
 	}
 	r.Serializable, r.MinRevision = true, r.Revision
-	if r.Limit = p.left; p.left == math.MaxInt64 {
+	r.Limit = p.left
+	if p.left == math.MaxInt64 {
 		r.Limit = 0
 	}
 	if r.SortOrder == kvpb.RangeRequest_DESCEND {

@@ -94,7 +94,8 @@ func (s *Server) recall(ctx context.Context, r *pb.TxnRequest, answer *kvpb.TxnR
 		case *pb.RequestOp_RequestRange:
 			revision := answer.Revision
 			if i < lastPut {
-				if revision--; i > firstPut {
+				revision--
+				if i > firstPut {
 					return nil, errOmitted(answer.Revision)
 				}
 			}

@@ -109,7 +109,7 @@ func (s *Store) ExchangeTxn(ctx context.Context, r *pb.TxnRequest, resp *kvpb.Tx
 	}
 	if !gone {
 		from, err := s.Exchange(ctx, api.SubjectTxn, req, resp)
-		old := err == nil && from.Revision < revision || api.KindOf(err) == api.KindFutureRevision
+		old := (err == nil && from.Revision < revision) || api.KindOf(err) == api.KindFutureRevision
 		if !old || !convert.ReadOnly(r) {
 			return from, err
 		}

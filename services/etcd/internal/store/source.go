@@ -94,7 +94,8 @@ func (s source) FollowPage(ctx context.Context, r *kvpb.FeedRequest) (resp *kvpb
 
 // identified passes on a page if it is known to which store it belongs.
 func (s source) identified(resp *kvpb.FeedResponse) (*kvpb.FeedResponse, error) {
-	if s.Observe(resp.ClusterUid, resp.Revision); resp.ClusterUid == "" && s.id.known() != "" {
+	s.Observe(resp.ClusterUid, resp.Revision)
+	if resp.ClusterUid == "" && s.id.known() != "" {
 		return nil, api.Errorf(api.KindUnavailable, "node %s does not know the cluster's UID", resp.Node)
 	}
 	return resp, nil

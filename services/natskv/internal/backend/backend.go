@@ -196,7 +196,7 @@ func Decode(reply *nats.Msg, err error, response proto.Message) error {
 // attempts.
 func (c *call) fail(e *api.Error) {
 	early := e.Kind.Retryable() || e.Kind == api.KindNoSpace || e.Kind == api.KindUnauthenticated || e.Kind == api.KindUnknownOperation
-	if c.Write && (e.Kind.Unknown() || c.unknown && early) {
+	if c.Write && (e.Kind.Unknown() || (c.unknown && early)) {
 		e = &api.Error{Kind: api.KindTimeout, Message: fmt.Sprintf("the write may have taken effect: read the key before sending it again (%v)", e)}
 	}
 	c.done(nil, e)

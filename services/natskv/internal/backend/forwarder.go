@@ -159,7 +159,7 @@ func (f *forwarder) submit(s *stream) {
 func (f *forwarder) schedule(s *stream) {
 	resumes := s.throttled && s.maySubmit() && s.fitsNode()
 	switch {
-	case s.scheduled || s.pending > 0 && !resumes && (s.local || !s.maySend(f.term())):
+	case s.scheduled || (s.pending > 0 && !resumes && (s.local || !s.maySend(f.term()))):
 	case s.empty():
 		if f.streams[s.key] == s {
 			delete(f.streams, s.key)
@@ -200,7 +200,7 @@ func (f *forwarder) runExclusive(c *call) {
 func (c *call) checkOrder(reply *nats.Msg) *api.Error {
 	s := c.stream
 	// Without an earlier attempt, a duplicate is the client's own, and has the revision of its original.
-	if !c.ordered() || s.local && !c.retried || !c.unknown && reply.Header[api.HeaderDuplicate] != nil {
+	if !c.ordered() || (s.local && !c.retried) || (!c.unknown && reply.Header[api.HeaderDuplicate] != nil) {
 		return nil
 	}
 	var written kvpb.BucketWriteResponse

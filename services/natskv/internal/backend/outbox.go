@@ -108,5 +108,5 @@ func (box *outbox) fill(m *message, s *stream) {
 }
 
 func (m *message) hasRoom(c *call) bool {
-	return len(m.calls) == 0 || len(m.calls) < api.MaxBatchParts && m.bytes+c.size() <= batchBytesMax
+	return len(m.calls) == 0 || (len(m.calls) < api.MaxBatchParts && m.bytes+c.size() <= batchBytesMax)
 }

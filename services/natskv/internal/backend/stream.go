@@ -69,12 +69,12 @@ func (s *stream) maySubmit() bool { return s.hasNext() && (s.pending == 0 || s.l
 // The node would refuse an excess, and makes only large writes wait.
 func (s *stream) fitsNode() bool {
 	c := s.waiting[0]
-	return len(c.body) > fair.LargeBytes || s.pending < submittedMax && s.pending*c.size() < inFlightBytesMax
+	return len(c.body) > fair.LargeBytes || (s.pending < submittedMax && s.pending*c.size() < inFlightBytesMax)
 }
 
 // maySend reports whether the first waiting call may be sent to the leader of a term now.
 func (s *stream) maySend(term uint64) bool {
-	return s.hasNext() && (s.pending == 0 || !s.local && s.term != 0 && s.term == term)
+	return s.hasNext() && (s.pending == 0 || (!s.local && s.term != 0 && s.term == term))
 }
 
 // overtaken reports whether a pending call must not be sent again as it is: a later one has ended, or an
@@ -89,7 +89,7 @@ func (s *stream) overtaken(c *call) bool {
 func (s *stream) acknowledge(c *call, revision int64) bool {
 	all := s.acknowledged
 	i, _ := slices.BinarySearchFunc(all, c.number, func(a acknowledgement, number uint64) int { return cmp.Compare(a.number, number) })
-	if i > 0 && all[i-1].revision > revision || i < len(all) && all[i].revision < revision {
+	if (i > 0 && all[i-1].revision > revision) || (i < len(all) && all[i].revision < revision) {
 		return false
 	}
 	s.acknowledged = slices.Insert(all, i, acknowledgement{c.number, revision})

@@ -188,7 +188,7 @@ func (w *Window) add(events []*kvpb.Event, through api.Position) bool {
 		w.entries.Reset(through)
 		return false
 	}
-	if w.addedBytes >= sweepBytes || w.entries.Len() > 0 && time.Since(w.sweptAt) >= sweepInterval {
+	if w.addedBytes >= sweepBytes || (w.entries.Len() > 0 && time.Since(w.sweptAt) >= sweepInterval) {
 		w.sweep()
 	}
 	for _, event := range events {

@@ -48,7 +48,7 @@ func NewSurveyor(name string, ask Ask, timeout time.Duration) *Surveyor {
 func (s *Surveyor) Survey(ctx context.Context) (*Survey, error) {
 	s.mu.Lock()
 	r := s.latest
-	if r == nil || !r.ended.IsZero() && time.Since(r.ended) > reuseFor {
+	if r == nil || (!r.ended.IsZero() && time.Since(r.ended) > reuseFor) {
 		maps.DeleteFunc(s.silent, func(_ string, failed time.Time) bool { return time.Since(failed) > silentFor })
 		r = &round{done: make(chan struct{})}
 		s.latest = r

@@ -82,7 +82,7 @@ func (a *Authenticator) Connect(c natsbus.Credentials) (natsbus.Client, error) {
 
 // knowsUsers reports whether the node may decide about a login. One that lags asks the leader first.
 func (a *Authenticator) knowsUsers() bool {
-	if !a.raft.Behind() || a.raft.State().Judge == nil && !a.enabled.Load() {
+	if !a.raft.Behind() || (a.raft.State().Judge == nil && !a.enabled.Load()) {
 		return true
 	}
 	return a.users.refresh(a.ctx, connectTimeout) == nil

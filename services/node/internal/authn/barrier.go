@@ -39,7 +39,7 @@ func authEpoch(s *auth.State) uint64 {
 // have closed their anonymous connections.
 func (e *Enforcer) AwaitBarrier(ctx context.Context, p *mvcc.Published) bool {
 	return wait.Until(ctx, func() bool {
-		return p.Judge == nil || e.enforced.Load() >= authEpoch(p.Auth) && e.waiting.Load() == 0
+		return p.Judge == nil || (e.enforced.Load() >= authEpoch(p.Auth) && e.waiting.Load() == 0)
 	})
 }
 

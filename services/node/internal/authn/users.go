@@ -95,7 +95,8 @@ func (u *Users) refresh(ctx context.Context, timeout time.Duration) error {
 	if err != nil {
 		return err
 	}
-	if u.asked = asked; newer.Settings != nil {
+	u.asked = asked
+	if newer.Settings != nil {
 		state := &auth.State{Settings: newer.Settings, Users: newer.Users, Roles: newer.Roles}
 		u.fetched.Store(&userSet{state, auth.NewView(state)})
 		u.changed.Notify()

@@ -107,7 +107,7 @@ func (j *joiner) takeOver(ctx context.Context, leader uint64, mine *command.Memb
 		return m, j.nameInUse()
 	}
 	r := j.view.Roster()
-	sameRole := !mine.StaysLearner || j.standby && roster.IsStandby(r, mine.Id) // if it is added again
+	sameRole := !mine.StaysLearner || (j.standby && roster.IsStandby(r, mine.Id)) // if it is added again
 	if !cluster.IsVoter(r, mine.Id) && sameRole && !slices.Contains(r.Alarms, mine.Id) {
 		_, err = j.peers.MemberRequest(ctx, leader, api.SubjectMemberRemove, &kvpb.MemberRemoveRequest{Id: mine.Id})
 		return m, err

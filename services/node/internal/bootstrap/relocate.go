@@ -62,7 +62,7 @@ func locateAt(ctx context.Context, v *cluster.View, at string) error {
 	if err != nil {
 		return err
 	}
-	if uid := v.Roster().GetUid(); status.ClusterId != v.ClusterID || uid != "" && status.ClusterUid != "" && status.ClusterUid != uid {
+	if uid := v.Roster().GetUid(); status.ClusterId != v.ClusterID || (uid != "" && status.ClusterUid != "" && status.ClusterUid != uid) {
 		return fmt.Errorf("%s belongs to another cluster, or to a restored one", status.Node)
 	}
 	for id, address := range addressesIn(status) {

@@ -95,7 +95,7 @@ func (r *Restore) Run(ctx context.Context) (done Restored, err error) {
 	}
 	if done, err = r.fill(ctx, id, m, first, pages); err != nil {
 		cleanErr := badgerstore.Create(r.DataDir, id, as)
-		if cleanErr == nil && (source.InSegments() && errors.Is(err, backup.ErrDamaged) || errors.Is(err, encryption.ErrCorrupt)) {
+		if cleanErr == nil && ((source.InSegments() && errors.Is(err, backup.ErrDamaged)) || errors.Is(err, encryption.ErrCorrupt)) {
 			cleanErr = revert()
 		}
 		if cleanErr != nil {
@@ -250,7 +250,7 @@ func (r *Restore) load(ctx context.Context, loader *mvcc.Loader, p *kvpb.BackupP
 func (r *Restore) empty() error {
 	dir := r.DataDir
 	found, m := badgerstore.Inspect(dir)
-	if _, err := os.Stat(badgerstore.DamageFile(dir)); err == nil || m.State != "" && m.State != rules.StateRestoring {
+	if _, err := os.Stat(badgerstore.DamageFile(dir)); err == nil || (m.State != "" && m.State != rules.StateRestoring) {
 		return fmt.Errorf("%s contains data of node %q: nothing was changed; restore into an empty directory, or move this one away first", dir, found.Name)
 	}
 	return nil

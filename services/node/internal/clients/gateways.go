@@ -149,7 +149,7 @@ func (g *gateways) hasRoom(r report) bool {
 			own++
 		}
 	}
-	return r.Trusted && alike < trustedMax || alike < untrustedMax && own < perUserMax
+	return (r.Trusted && alike < trustedMax) || (alike < untrustedMax && own < perUserMax)
 }
 
 // ErrNoConnection is the error for an id that names nothing.

@@ -94,7 +94,7 @@ func reachedAt(listen, host string) string {
 	switch ip := net.ParseIP(at); {
 	case host == "":
 		return ""
-	case at == "" || ip != nil && ip.IsUnspecified():
+	case at == "" || (ip != nil && ip.IsUnspecified()):
 		return net.JoinHostPort(host, port)
 	case isLoopback(at) && !isLoopback(host):
 		return ""
@@ -104,7 +104,7 @@ func reachedAt(listen, host string) string {
 
 func isLoopback(host string) bool {
 	ip := net.ParseIP(host)
-	return host == "localhost" || ip != nil && ip.IsLoopback()
+	return host == "localhost" || (ip != nil && ip.IsLoopback())
 }
 
 // move says that a member is no longer at the peer address that the roster has.

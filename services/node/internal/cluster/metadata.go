@@ -46,7 +46,7 @@ func (d *Metadata) Persist(r *command.Roster) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	m, r := d.Get(), d.Roster()
-	if r.Version == 0 || r.Changes <= m.Roster.GetChanges() && m.Users == d.AuthEnabled.Load() {
+	if r.Version == 0 || (r.Changes <= m.Roster.GetChanges() && m.Users == d.AuthEnabled.Load()) {
 		return nil
 	}
 	return d.Store.SetMembership(d.Annotate(m))

@@ -72,7 +72,8 @@ func (v *View) conflictingPeers(ctx context.Context) (one, other string) {
 func (v *View) YieldToSuccessor(ctx context.Context, hasLeader func() bool, fail func(error)) {
 	const checks = 5
 	for due, leaderless := checks, 0; ; {
-		if leaderless++; hasLeader() {
+		leaderless++
+		if hasLeader() {
 			leaderless = 0
 		} else if leaderless%checks == 0 {
 			due = max(due, 1)
@@ -83,7 +84,8 @@ func (v *View) YieldToSuccessor(ctx context.Context, hasLeader func() bool, fail
 				fail(err)
 				return
 			}
-			if due--; complete {
+			due--
+			if complete {
 				due = 0
 			}
 		}
@@ -109,7 +111,8 @@ func (v *View) findSuccessor(ctx context.Context) (complete bool, err error) {
 	}
 	answered, taken := 0, 0
 	for address, other := range v.survey(ctx, 0, addresses) {
-		if answered++; !own.Differs(other) {
+		answered++
+		if !own.Differs(other) {
 			continue
 		}
 		if taken++; other.RestoredAt > own.RestoredAt || 2*taken > len(r.Voters) {

@@ -158,7 +158,7 @@ func (x *level) build(history History, at api.Position, size int) (*block, error
 		return false // so no value is read
 	}
 	page, err := history(mvcc.EventQuery{After: at, Changes: x.gap(at, size), Heeded: record})
-	if err != nil || !page.More && len(keys) < fineChanges {
+	if err != nil || (!page.More && len(keys) < fineChanges) {
 		return nil, err
 	}
 	b = &block{after: at, through: page.Through, keys: keyblock.NewSet(keys)}

@@ -74,7 +74,7 @@ func parse(text []byte) ([]settings, error) {
 		return nil, fmt.Errorf("the file lists %d issuers, more than %d", len(all), issuersMax)
 	}
 	var more any
-	if err := decoder.Decode(&more); more != nil || err != nil && !errors.Is(err, io.EOF) {
+	if err := decoder.Decode(&more); more != nil || (err != nil && !errors.Is(err, io.EOF)) {
 		return nil, errors.New("the file has several YAML documents: want one list of all issuers")
 	}
 	for i := range all {

@@ -117,10 +117,12 @@ func (i *issuer) refresh(ctx context.Context) error {
 	now := keys{all, time.Now()}
 
 	i.mu.Lock()
-	if r.err, i.running = err, nil; r.onDemand {
+	r.err, i.running = err, nil
+	if r.onDemand {
 		i.last = r
 	}
-	if i.problem = problem; err == nil {
+	i.problem = problem
+	if err == nil {
 		i.keys = now
 	} else {
 		i.failures++

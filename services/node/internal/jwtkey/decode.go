@@ -37,7 +37,7 @@ func fromPEM(text string) (best Key, ok bool) {
 		switch {
 		case valid && i == 0 && label == "PUBLIC KEY":
 			return key, true
-		case valid && (!ok || best.Private == nil && key.Private != nil):
+		case valid && (!ok || (best.Private == nil && key.Private != nil)):
 			best, ok = key, true
 		case valid, strings.Contains(block[0], "ENCRYPTED"):
 		case strings.HasSuffix(label, "KEY"), strings.HasSuffix(label, "CERTIFICATE"):

@@ -97,7 +97,8 @@ func Run(ctx context.Context, o Options, admit func()) {
 			wg.Go(func() { t.follow(connected, c.LeafLink, r, known || restored) })
 		case now := <-check:
 			for id, c := range open {
-				if seen[c.Identity] = now; c.Closed() {
+				seen[c.Identity] = now
+				if c.Closed() {
 					c.end()
 					delete(open, id)
 				}

@@ -83,7 +83,7 @@ func loadTable(dir, uid string, log *slog.Logger) *table {
 func (t *table) connected(link string, start api.Position, restored bool) (r record, known bool) {
 	r, known = t.find(link)
 	r.Connected = max(r.Connected+1, time.Now().UnixMilli())
-	if !known && !restored || r.Position.After(start) {
+	if (!known && !restored) || r.Position.After(start) {
 		r.Position = start
 	}
 	t.confirmed(link, r)
@@ -137,7 +137,8 @@ func (t *table) put(link string, r record) {
 	if len(t.all) == 0 {
 		close(t.filled)
 	}
-	if t.all[link], t.unsaved = r, true; r.Connected != old.Connected {
+	t.all[link], t.unsaved = r, true
+	if r.Connected != old.Connected {
 		t.saveNow.Notify()
 	}
 	if len(t.all) > recordsMax {

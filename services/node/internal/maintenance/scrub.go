@@ -56,7 +56,7 @@ func (s *scrubber) verify(ctx context.Context, delay time.Duration, what string,
 	switch {
 	case ctx.Err() != nil:
 		return false
-	case cluster.IsDamage(err) || err != nil && cluster.IsDiskError(err):
+	case cluster.IsDamage(err) || (err != nil && cluster.IsDiskError(err)):
 		s.Fail(fmt.Errorf("found by %s: %w", what, err))
 		return false
 	case err != nil && !errors.Is(err, store.ErrClosed):

@@ -83,7 +83,7 @@ func (s *Space) spaceForCopies(ctx context.Context, copied uint64) mvcc.Space {
 	// Before the first exchange, there are no reports.
 	ask := len(s.others.all()) == 0
 	for _, r := range s.others.all() {
-		ask = ask || r.measured() && r.CopyBytes < ampleBytes
+		ask = ask || (r.measured() && r.CopyBytes < ampleBytes)
 	}
 	if ask {
 		s.exchange(ctx, s.raft.State().Index)

@@ -66,7 +66,7 @@ func (j *Manager) keepVerified(ctx context.Context, id uint64) {
 		leads := role.Leader == id && role.Term != term
 		if number := j.data.Store.Lineage().Chain.Number; !verified || leads || number != link {
 			r, err := j.handshake(ctx, id)
-			if err != nil || leads && r.Committed == 0 {
+			if err != nil || (leads && r.Committed == 0) {
 				delay = handshakeRetry
 			}
 			if err == nil {

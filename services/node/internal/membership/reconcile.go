@@ -92,8 +92,8 @@ func (j *Manager) announceAddress(ctx context.Context) {
 		at.ClientAddress = "" // clients of every release connect to the members that have one
 	}
 	moved := func(from, to string) bool { return to != "" && from != to }
-	if j.data.Roster().Version == 0 || is == nil || leader == 0 || !moved(is.PeerAddress, at.PeerAddress) &&
-		!moved(is.RouteAddress, at.RouteAddress) && !moved(is.ClientAddress, at.ClientAddress) {
+	if j.data.Roster().Version == 0 || is == nil || leader == 0 || (!moved(is.PeerAddress, at.PeerAddress) &&
+		!moved(is.RouteAddress, at.RouteAddress) && !moved(is.ClientAddress, at.ClientAddress)) {
 		return
 	}
 	_, err := j.peers.MemberRequest(ctx, leader, api.SubjectMemberUpdate, &kvpb.MemberUpdateRequest{

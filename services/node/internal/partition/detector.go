@@ -63,7 +63,7 @@ type Detector struct {
 // Observe reports whether the node is partitioned: it has no usable leader, and others may have one.
 func (d *Detector) Observe(v View) bool {
 	reachable := v.count(func(p Peer) bool { return p.Reachable })
-	if v.Leader && v.Routed || !v.Leader && reachable == len(v.Peers) {
+	if (v.Leader && v.Routed) || (!v.Leader && reachable == len(v.Peers)) {
 		*d = Detector{}
 		return false
 	}
@@ -73,7 +73,7 @@ func (d *Detector) Observe(v View) bool {
 	if v.Leader || reachable+v.votes() >= v.quorum() || d.outage {
 		d.minority = 0
 	}
-	if d.partitioned || d.minority < minorityTicks && d.unserved < partialTicks {
+	if d.partitioned || (d.minority < minorityTicks && d.unserved < partialTicks) {
 		return d.partitioned
 	}
 	switch {

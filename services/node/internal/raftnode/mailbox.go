@@ -46,7 +46,7 @@ func (m *mailbox) put(add func(*inputs)) {
 // it would not even look at them now.
 func (m *mailbox) propose(p replica.Proposal) (ok bool) {
 	m.mu.Lock()
-	if ok = p.Priority == replica.Urgent || len(m.in.Proposals) < replica.QueueMax && m.in.proposed <= proposedBytesMax; ok {
+	if ok = p.Priority == replica.Urgent || (len(m.in.Proposals) < replica.QueueMax && m.in.proposed <= proposedBytesMax); ok {
 		m.in.Proposals = append(m.in.Proposals, p)
 		m.in.proposed += len(p.Command)
 	}

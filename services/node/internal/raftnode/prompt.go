@@ -95,7 +95,8 @@ func (s *lagSampler) begin(now time.Time) chan<- time.Duration {
 func (s *lagSampler) lags(now time.Time, limit time.Duration) bool {
 	select {
 	case took := <-s.took:
-		if s.took = nil; took <= limit {
+		s.took = nil
+		if took <= limit {
 			s.slow = 0
 			return false
 		}

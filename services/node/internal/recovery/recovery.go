@@ -19,7 +19,7 @@ func LostMajority(r *command.Roster, self uint64, replies map[uint64]joining.Rep
 	var lost []string
 	for _, m := range r.GetMembers() {
 		reply, answered := replies[m.Id]
-		if slices.Contains(r.Voters, m.Id) && (m.Id == self || answered && (reply.State == "" || reply.State == joining.StateDamaged)) {
+		if slices.Contains(r.Voters, m.Id) && (m.Id == self || (answered && (reply.State == "" || reply.State == joining.StateDamaged))) {
 			lost = append(lost, m.Name)
 		}
 	}

@@ -35,12 +35,12 @@ func NewSlow(threshold time.Duration, users func() *auth.View, log *slog.Logger)
 
 // Answered logs the request if it was slow or failed.
 func (s *Slow) Answered(r *Request, took time.Duration, err error) {
-	if s == nil || took <= s.threshold && err == nil {
+	if s == nil || (took <= s.threshold && err == nil) {
 		return
 	}
 	kind := api.KindOf(err)
-	failed := kind.Retryable() && !r.waitsToJoin(kind) || kind == api.KindInternal || kind == api.KindNoSpace
-	if !failed && took-r.wait() <= s.threshold || !r.fromClient() {
+	failed := (kind.Retryable() && !r.waitsToJoin(kind)) || kind == api.KindInternal || kind == api.KindNoSpace
+	if (!failed && took-r.wait() <= s.threshold) || !r.fromClient() {
 		return
 	}
 	skipped, ok := s.allow(r.Began.Add(took))

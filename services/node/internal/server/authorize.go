@@ -33,7 +33,7 @@ func (s *Server) screen(r *request) {
 // refuse fails a request that this node's state does not permit. If that state may lack a right
 // that the request is entitled to, refuse instead calls again once the state is current.
 func (s *Server) refuse(r *request, err error, again func()) {
-	if r.current || r.Parsed.Serializable && r.Parsed.MinRevision <= s.Raft.State().Revision {
+	if r.current || (r.Parsed.Serializable && r.Parsed.MinRevision <= s.Raft.State().Revision) {
 		r.Fail(err)
 		return
 	}
@@ -55,7 +55,7 @@ func (r *request) precheck(users *auth.View) error {
 		hashes := slices.ContainsFunc(wire.Logins(ask), func(l *kvpb.Login) bool { return l.Password != "" })
 		// Enabling authentication closes the sender's connection, so its retry must get the original reply.
 		enables := slices.ContainsFunc(ask.Changes, func(c *kvpb.AuthChange) bool { return c.GetEnable() != nil })
-		if users.OwnLogin(q.Principal, ask) != nil || q.MsgID != "" && (enables || !hashes) {
+		if users.OwnLogin(q.Principal, ask) != nil || (q.MsgID != "" && (enables || !hashes)) {
 			return nil
 		}
 	}

@@ -60,7 +60,7 @@ func (v *moves) begin(rep *replica.Replica, r *request, name string) {
 // onRole answers those that wait once somebody leads. Until then this node does
 // not serve, as a leader that hands over takes no writes.
 func (v *moves) onRole(role replica.Role) {
-	if role.Leader == 0 || role.Leading && !role.Serving {
+	if role.Leader == 0 || (role.Leading && !role.Serving) {
 		return
 	}
 	for _, m := range v.waiting {

@@ -57,7 +57,7 @@ func (s *Server) tellFloor(r *request, a wire.Answer, err error) wire.Answer {
 	expired := e != nil && e.Message == mvcc.ErrFloorExpired.Message
 	p := s.Raft.State()
 	floor := s.floor.Of(p)
-	if floor == r.stamp.Floor && !expired || !s.Raft.Role().Serving {
+	if (floor == r.stamp.Floor && !expired) || !s.Raft.Role().Serving {
 		return a
 	}
 	if a.Header == nil {

@@ -12,7 +12,7 @@ func (s *Reporter) Partitioned() bool { return s.partitioned.Load() }
 func (s *Reporter) partitionView() partition.View {
 	role, roster := s.Raft.Role(), s.Data.Roster()
 	routed := func(node string) bool { return s.Clients.Interest(api.SubjectStatus + "." + node) }
-	v := partition.View{Leader: role.Serving || role.Leader != 0 && !role.Leading, Voter: cluster.IsVoter(roster, s.Data.NodeID)}
+	v := partition.View{Leader: role.Serving || (role.Leader != 0 && !role.Leading), Voter: cluster.IsVoter(roster, s.Data.NodeID)}
 	v.Routed = v.Leader && routed(s.Data.NameOf(role.Leader))
 	for _, m := range roster.Members {
 		if m.Id == s.Data.NodeID || !cluster.IsVoter(roster, m.Id) {

@@ -82,7 +82,7 @@ func (s *Reporter) status(r *replica.Replica) *kvpb.StatusResponse {
 
 // Alarms are the kinds of errors that clients of this node meet now.
 func (s *Reporter) Alarms() (kinds []string) {
-	if role := s.Raft.Role(); role.Leader == 0 || role.Leading && !role.Serving {
+	if role := s.Raft.Role(); role.Leader == 0 || (role.Leading && !role.Serving) {
 		kinds = append(kinds, string(api.KindNoLeader))
 	}
 	if s.Data.Rebuilding() || s.Raft.Behind() {

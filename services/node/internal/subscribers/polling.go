@@ -132,7 +132,8 @@ func (p *poller) mapRequests(fanOut string) {
 		p.Log.Error("cannot direct requests for history to a fan-out", "error", err)
 		return
 	}
-	if p.answering = fanOut; fanOut == "" {
+	p.answering = fanOut
+	if fanOut == "" {
 		p.Log.Info("no fan-out serves this node: events wait")
 	} else {
 		p.Log.Info("a fan-out serves this node", "fanout", fanOut)

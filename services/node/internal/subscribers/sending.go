@@ -45,7 +45,8 @@ func (d *Delivery) keepRoute(ctx context.Context) {
 		}
 		route.Close()
 		d.sending.Lock()
-		if d.route = nil; ctx.Err() == nil {
+		d.route = nil
+		if ctx.Err() == nil {
 			d.disconnect("the route to the node's own server has closed")
 		}
 		d.sending.Unlock()
@@ -101,7 +102,8 @@ func (d *Delivery) send(account string, messages []delivery.Message) {
 		if account != "" {
 			m.Header = nil // no other node sends it
 		}
-		if out.QueueGroups = d.Clients.QueueGroups(m.Subject, m.Header); !d.route.Send(&out) {
+		out.QueueGroups = d.Clients.QueueGroups(m.Subject, m.Header)
+		if !d.route.Send(&out) {
 			d.route.Close() // keepRoute disconnects the subscribers
 			return
 		}

@@ -71,7 +71,7 @@ func SpanOf(args []string, prefix bool) client.Span {
 	switch {
 	case len(args) == 0:
 		return client.All()
-	case prefix || args[0] != "" && args[0][len(args[0])-1] == '/':
+	case prefix || (args[0] != "" && args[0][len(args[0])-1] == '/'):
 		return client.Prefix(args[0])
 	}
 	return client.Key(args[0])

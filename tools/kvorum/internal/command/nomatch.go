@@ -44,7 +44,7 @@ func (s Selection) Hint(ctx context.Context, matches suggest.Matcher) string {
 	switch {
 	case !found:
 		return ""
-	case other.Prefix && (s.needsFlag || !s.Prefix && !strings.HasSuffix(other.Key, "/")):
+	case other.Prefix && (s.needsFlag || (!s.Prefix && !strings.HasSuffix(other.Key, "/"))):
 		form = "--prefix " + form
 	case !other.Prefix && s.Prefix:
 		form = "the single key " + form

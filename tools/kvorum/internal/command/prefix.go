@@ -12,7 +12,7 @@ import (
 func (s *Session) WhileUnavailable(ctx context.Context, run func() error) error {
 	for logged := ""; ; {
 		err := run()
-		if kind := api.KindOf(err); ctx.Err() != nil || !kind.Retryable() && kind != api.KindCompacted {
+		if kind := api.KindOf(err); ctx.Err() != nil || (!kind.Retryable() && kind != api.KindCompacted) {
 			return err
 		}
 		if line := OneLine(err); line != logged {

@@ -27,7 +27,7 @@ func WhileRead(ctx context.Context, out io.Writer) (context.Context, context.Can
 				if pipe[0].Revents&(unix.POLLERR|unix.POLLHUP) != 0 {
 					cancel()
 				}
-				if n > 0 || err != nil && err != unix.EINTR {
+				if n > 0 || (err != nil && err != unix.EINTR) {
 					return
 				}
 			}

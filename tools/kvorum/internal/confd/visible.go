@@ -16,7 +16,7 @@ func (r *resource) visible(keys keyset.Set) store {
 	asWritten := map[string]client.KeyValue{}
 	for kv := range keys.List(r.root) {
 		name := kv.Key[len(r.root):]
-		if name != "" && name[0] != '/' || !r.selects(kv.Key) {
+		if (name != "" && name[0] != '/') || !r.selects(kv.Key) {
 			continue
 		}
 		kv.Key = cleanName(name)

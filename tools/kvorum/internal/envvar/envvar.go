@@ -24,7 +24,7 @@ func Name(key string) string { return Rules{}.name(key) }
 
 func (r Rules) name(key string) string {
 	name := strings.Map(func(c rune) rune {
-		if 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9' {
+		if ('a' <= c && c <= 'z') || ('A' <= c && c <= 'Z') || ('0' <= c && c <= '9') {
 			return c
 		}
 		return '_'

@@ -123,7 +123,7 @@ func (d *dir) planWrite(p *plan, f file) error {
 // emptied reports whether sync created a directory, and everything in it is deleted by the plan.
 func (d *dir) emptied(p *plan, dir string) bool {
 	return d.journal.dirs[name(dir)] && keydir.Walk(d.root, dir, func(below string, e fs.DirEntry) error {
-		if p.deleted[below] || e.IsDir() && d.journal.dirs[name(below)] {
+		if p.deleted[below] || (e.IsDir() && d.journal.dirs[name(below)]) {
 			return nil
 		}
 		return fs.ErrExist

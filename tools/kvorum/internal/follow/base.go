@@ -47,7 +47,7 @@ func (r *recorder) wantsBase(last *kvpb.BackupPage) bool {
 	lacksJournal := !hasJournal(last) && r.eventsTimed
 	lacksLeases := r.leasesJournaledAt != 0 && last.Revision > r.leasesJournaledAt
 	// BaseDue(0) says that there is a revision after the last base.
-	return scheduled || (lacksJournal || lacksLeases) && r.dest.BaseDue(0)
+	return scheduled || ((lacksJournal || lacksLeases) && r.dest.BaseDue(0))
 }
 
 // writeBase begins a new chain. Where possible, the base is as of the backup's last revision, so that no

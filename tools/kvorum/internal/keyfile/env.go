@@ -89,7 +89,7 @@ func (v *envValue) unquoted(s string, exported bool) error {
 	case strings.HasPrefix(s, `$"`), shellSyntax.MatchString(s), exported && exportSyntax.MatchString(s):
 		return errors.New("a shell reads this value differently from other dotenv dialects: put all of it in quotes, one variable per line")
 	}
-	v.text, v.disputed = []byte(s), strings.ContainsAny(s, "#\\'\"`") || expansion.MatchString(s) || exported && strings.ContainsAny(s, " \t~&|<>()")
+	v.text, v.disputed = []byte(s), strings.ContainsAny(s, "#\\'\"`") || expansion.MatchString(s) || (exported && strings.ContainsAny(s, " \t~&|<>()"))
 	return nil
 }
 

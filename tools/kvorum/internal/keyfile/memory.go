@@ -31,7 +31,7 @@ func newHeapBoundReader(in io.Reader) *heapBoundReader {
 
 func (r *heapBoundReader) Read(b []byte) (int, error) {
 	cycles, live := lastCollection()
-	r.full = r.full || cycles > r.cycles && live > maxHeapBytes
+	r.full = r.full || (cycles > r.cycles && live > maxHeapBytes)
 	if r.full {
 		return 0, errHeapFull
 	}

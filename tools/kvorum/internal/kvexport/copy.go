@@ -60,7 +60,7 @@ func (e *export) findLifetimes(ctx context.Context) error {
 				e.Lost.Add("keys with a lease, or with a TTL that the bucket does not allow, were skipped", 1, kv.Key)
 			case ttl > 0:
 				own.ttl = max(ttl, time.Second).String() // JetStream's minimum
-				e.Lost.If(ttl < time.Second || e.config.MaxAge > 0 && ttl > e.config.MaxAge, "keys whose TTL was raised to a second or is cut to the bucket's", kv.Key)
+				e.Lost.If(ttl < time.Second || (e.config.MaxAge > 0 && ttl > e.config.MaxAge), "keys whose TTL was raised to a second or is cut to the bucket's", kv.Key)
 			case e.config.AllowMsgTTL:
 				own.ttl = "never"
 			default:

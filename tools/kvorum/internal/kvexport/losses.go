@@ -12,7 +12,7 @@ func (e *export) countLosses(event *kvpb.Event) {
 	e.Lost.If(kv.Note != "" || kv.Author != "", "entries whose author or note was omitted", kv.Key)
 	e.Lost.If(put && kv.TtlMillis != 0, "entries whose TTL started again", kv.Key)
 	e.Lost.If(!put, "markers that now last as long as other entries", kv.Key)
-	e.Lost.If(event.Expired || event.Purged && !e.config.AllowRollup, "markers whose reason was omitted", kv.Key)
+	e.Lost.If(event.Expired || (event.Purged && !e.config.AllowRollup), "markers whose reason was omitted", kv.Key)
 }
 
 // countSettings adds the settings that only the native API has.

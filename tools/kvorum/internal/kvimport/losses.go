@@ -79,7 +79,7 @@ func (t *target) countLosses(lost *losses.Tally, key []byte, e *entry) {
 	}
 	lost.If(!put && len(e.value) > 0, "markers whose value was omitted", key)
 	lost.If(e.header.Get(jetstream.MarkerReasonHeader) != "", "markers whose reason was omitted", key)
-	lost.If(!put && t.settings.GetTtlMillis() == 0 && e.header.Get(jetstream.MsgTTLHeader) == "" ||
-		!put && strings.EqualFold(e.header.Get(jetstream.MsgTTLHeader), "never"), "permanent markers that now expire, with the history of their keys", key)
+	lost.If((!put && t.settings.GetTtlMillis() == 0 && e.header.Get(jetstream.MsgTTLHeader) == "") ||
+		(!put && strings.EqualFold(e.header.Get(jetstream.MsgTTLHeader), "never")), "permanent markers that now expire, with the history of their keys", key)
 	lost.If(t.settings.GetTtlMillis() > 0 && t.settings.GetExpiryMarkerMillis() == 0, "entries whose TTL started again, because the bucket has no marker TTL", key)
 }

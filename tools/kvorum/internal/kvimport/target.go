@@ -53,7 +53,7 @@ type keyState struct {
 // stateOf describes a key by its last entry, which may be nil.
 func (t *target) stateOf(e *kvpb.Event) keyState {
 	kv := e.GetKv()
-	if e == nil || e.Expired && t.settings.GetExpiryMarkerMillis() == 0 {
+	if e == nil || (e.Expired && t.settings.GetExpiryMarkerMillis() == 0) {
 		return keyState{}
 	}
 	through, started := importedAs(kv.Note, t.origin)
@@ -216,7 +216,7 @@ func (t *target) create(ctx context.Context) error {
 func (t *target) unreplaced(ctx context.Context) error {
 	var info kvpb.BucketResponse
 	err := t.c.Call(ctx, api.SubjectBucketInfo, &kvpb.BucketInfoRequest{Name: t.bucket}, &info)
-	if errors.Is(err, client.ErrNotFound) || err == nil && info.Bucket.GetId() != t.id {
+	if errors.Is(err, client.ErrNotFound) || (err == nil && info.Bucket.GetId() != t.id) {
 		return errors.New("the bucket in Kvorum was deleted during the import: run the import again")
 	}
 	return err

@@ -78,7 +78,7 @@ func leafURL(address string) (string, error) {
 		address = "nats://" + address
 	}
 	u, err := url.Parse(address)
-	if err != nil || u.Scheme != "nats" && u.Scheme != "tls" || u.Path != "" || u.RawQuery != "" || u.Fragment != "" {
+	if err != nil || (u.Scheme != "nats" && u.Scheme != "tls") || u.Path != "" || u.RawQuery != "" || u.Fragment != "" {
 		return "", errors.New("want HOST:PORT or nats://USER:PASSWORD@HOST:PORT, with special characters in the credentials encoded as %XX")
 	}
 	host, port, err := net.SplitHostPort(u.Host)

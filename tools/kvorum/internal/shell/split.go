@@ -27,7 +27,7 @@ func Split(line string) (words []string, open byte) {
 		case open == 0 && (c == '\'' || c == '"'):
 			open = c
 		case c == '\\' && open != '\'' && i+1 == len(line):
-		case c == '\\' && (open == 0 || open == '"' && strings.IndexByte("\"\\$`", line[i+1]) >= 0):
+		case c == '\\' && (open == 0 || (open == '"' && strings.IndexByte("\"\\$`", line[i+1]) >= 0)):
 			i++
 			word = append(word, line[i])
 		default:

@@ -30,7 +30,7 @@ func Children(ctx context.Context, c *client.Client, prefix string) []string {
 			if end == "" {
 				end = string(p.GetKey()) + "\x00"
 			}
-			if end == "\x00" || to != "\x00" && to < end {
+			if end == "\x00" || (to != "\x00" && to < end) {
 				end = to
 			}
 			if start := max(from, string(p.GetKey())); end == "\x00" || start < end {
@@ -63,7 +63,7 @@ func childrenIn(ctx context.Context, c *client.Client, prefix, from, to string) 
 			}
 			found = slices.Compact(append(found, child))
 		}
-		if !page.More || to != "\x00" && from >= to {
+		if !page.More || (to != "\x00" && from >= to) {
 			return found, nil
 		}
 	}

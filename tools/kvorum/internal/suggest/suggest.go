@@ -53,7 +53,7 @@ func Alternative(ctx context.Context, given Selection, matches Matcher) (Selecti
 		if s == given {
 			continue
 		}
-		if found, err := matches(ctx, s); found || err != nil && !errors.Is(err, client.ErrPermissionDenied) {
+		if found, err := matches(ctx, s); found || (err != nil && !errors.Is(err, client.ErrPermissionDenied)) {
 			return s, found
 		}
 	}

@@ -88,7 +88,7 @@ func (r *Relay) deliver(sig syscall.Signal, received bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	interrupts := sig == syscall.SIGINT || sig == syscall.SIGQUIT
-	if r.job == nil && (interrupts || sig == syscall.SIGHUP) || r.restarting && interrupts {
+	if (r.job == nil && (interrupts || sig == syscall.SIGHUP)) || (r.restarting && interrupts) {
 		r.stop()
 	}
 	r.interrupted = r.interrupted || interrupts

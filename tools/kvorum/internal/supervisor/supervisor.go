@@ -153,7 +153,7 @@ func Listen(ctx context.Context) (waiting, running context.Context) {
 				}
 			case sig, ok := <-forwarded:
 				stopWaiting(ExitCode(128 + int(sig)))
-				if !ok || sig != syscall.SIGINT && sig != syscall.SIGQUIT || !inParentGroup() || !sentToGroup(sig, own, received) {
+				if !ok || (sig != syscall.SIGINT && sig != syscall.SIGQUIT) || !inParentGroup() || !sentToGroup(sig, own, received) {
 					return
 				}
 			}

@@ -66,7 +66,7 @@ func OpenFullScreen(in io.Reader, out io.Writer) (*FullScreen, error) {
 func (t *FullScreen) read(f *os.File) {
 	defer close(t.Quit)
 	for key := make([]byte, 1); ; {
-		if n, err := f.Read(key); err != nil || n == 1 && strings.Contains("qQ\x03", string(key)) {
+		if n, err := f.Read(key); err != nil || (n == 1 && strings.Contains("qQ\x03", string(key))) {
 			return
 		}
 	}

@@ -163,7 +163,7 @@ func (a *Applier) storeBucket(next *kvpb.Bucket) error {
 
 // changeQuota follows the max_bytes of a bucket. old is nil for a new one.
 func (a *Applier) changeQuota(name string, old *stored, maxBytes int64) error {
-	if old == nil && maxBytes == 0 || old != nil && old.Settings.MaxBytes == maxBytes {
+	if (old == nil && maxBytes == 0) || (old != nil && old.Settings.MaxBytes == maxBytes) {
 		return nil
 	}
 	return a.SetQuota(name, maxBytes)

@@ -44,7 +44,7 @@ func (a *Applier) deleteRun(rule *retained.Rule, from, end []byte, drop retained
 	keys, weight, members := 0, 0, a.store.Command().Roster
 	err := a.store.Scan(from, end, func(key []byte, k Key) (bool, error) {
 		rec, err := k.Record()
-		if err != nil || !rec.Owned || !drop.Match(key) || drop.Before > 0 && rec.Mod >= drop.Before || weight >= BulkFactor*a.StepKeys {
+		if err != nil || !rec.Owned || !drop.Match(key) || (drop.Before > 0 && rec.Mod >= drop.Before) || weight >= BulkFactor*a.StepKeys {
 			next = bytes.Clone(key)
 			return false, err
 		}

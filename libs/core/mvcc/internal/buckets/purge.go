@@ -103,9 +103,9 @@ func (a *Applier) deleteOwned(rule *retained.Rule, from, end []byte, drop retain
 		}
 		rec, err := k.Record()
 		switch {
-		case err != nil || drop.Before > 0 && rec.Mod >= drop.Before:
+		case err != nil || (drop.Before > 0 && rec.Mod >= drop.Before):
 			return true, err
-		case !rec.Owned || rec.Create <= rule.Since.Revision && a.version() < roster.Version4:
+		case !rec.Owned || (rec.Create <= rule.Since.Revision && a.version() < roster.Version4):
 			resp.Adopted++
 			return true, nil
 		}

@@ -136,7 +136,7 @@ func (b *reader) find(principal string, r *kvpb.BucketGetRequest) (*retained.Ver
 		}
 		return b.first(q)
 	}
-	if v, err := retention.LiveVersion(b.snapshot.State, r.Key); err != nil || v != nil && !b.rule.Hides(v) {
+	if v, err := retention.LiveVersion(b.snapshot.State, r.Key); err != nil || (v != nil && !b.rule.Hides(v)) {
 		return v, err
 	}
 	marker, err := b.Marker(b.rule, r.Key)
@@ -275,6 +275,6 @@ func (b *reader) count(r *kvpb.BucketEntriesRequest, q retained.Query) (int64, e
 
 // selectsAll reports whether a request is for all keys and revisions, and the rule's counts are complete.
 func (b *reader) selectsAll(r *kvpb.BucketEntriesRequest) bool {
-	whole := len(r.Filters) == 0 || len(r.Filters) == 1 && string(r.Filters[0]) == b.prefix+">"
+	whole := len(r.Filters) == 0 || (len(r.Filters) == 1 && string(r.Filters[0]) == b.prefix+">")
 	return whole && r.After.GetRevision() == 0 && b.newest && !b.rule.Adopting()
 }

@@ -27,7 +27,7 @@ type write struct {
 func puts(ops []*kvpb.RequestOp) bool {
 	return slices.ContainsFunc(ops, func(op *kvpb.RequestOp) bool {
 		t := op.GetTxn()
-		return op.GetPut() != nil || t != nil && (puts(t.Success) || puts(t.Failure))
+		return op.GetPut() != nil || (t != nil && (puts(t.Success) || puts(t.Failure)))
 	})
 }
 

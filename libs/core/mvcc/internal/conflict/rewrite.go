@@ -99,7 +99,7 @@ func (c *rewriteCheck) addPuts(op int, keys ...[]byte) *api.Error {
 	for _, key := range keys {
 		_, deleted := c.deleted.Find(key)
 		other, put := c.putBy[string(key)]
-		if deleted || put && other != op {
+		if deleted || (put && other != op) {
 			return errDuplicateKey(key)
 		}
 		c.putBy[string(key)] = op

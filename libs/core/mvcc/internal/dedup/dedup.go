@@ -65,7 +65,7 @@ func (d *Window) Hash(msgID string) uint64 { return maphash.String(d.seed, msgID
 // before and from another now. users: there are some, and so they may have begun to count
 // in between, or ceased to.
 func fromSame(before, now string, users bool) bool {
-	return before == now || users && (before == auth.Anonymous || now == auth.Anonymous)
+	return before == now || (users && (before == auth.Anonymous || now == auth.Anonymous))
 }
 
 // Open reads the window from a view of the state that m describes.
@@ -194,7 +194,7 @@ func (d *Window) find(view store.View, hash uint64, c *command.Command, users bo
 		if d.at(next-1).hash != hash {
 			continue
 		}
-		if s, err = d.slot(view, next-1); err != nil || s.msgID == c.MsgId && fromSame(s.principal, c.Principal, users) {
+		if s, err = d.slot(view, next-1); err != nil || (s.msgID == c.MsgId && fromSame(s.principal, c.Principal, users)) {
 			return s, err == nil, err
 		}
 	}

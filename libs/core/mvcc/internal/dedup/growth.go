@@ -60,7 +60,7 @@ func (w Extent) Len() int { return int(w.Head - w.Tail) }
 // Covers reports whether the window has every id from a floor on: see command.Command.IdFloor. A floor beyond the
 // next id is not from this store.
 func (w Extent) Covers(floor uint64) bool {
-	return floor == 0 || w.Tail < floor && floor <= w.Head+1 || mutant.Is(mutant.FloorIgnored)
+	return floor == 0 || (w.Tail < floor && floor <= w.Head+1) || mutant.Is(mutant.FloorIgnored)
 }
 
 // retainsIDs reports whether the window grows in this cluster, so that only ticks evict ids.

@@ -27,7 +27,7 @@ func (d *Window) WrittenAfter(view store.View, name *command.Command, time int64
 
 // FitsTwo reports whether there is room for both the duplicate id and the message id of a write.
 func (d *Window) FitsTwo(r *command.Roster) bool {
-	return !d.limits.retainsIDs(r) || !d.Full(r) && d.len()+2 <= d.limits.idsMax()
+	return !d.limits.retainsIDs(r) || (!d.Full(r) && d.len()+2 <= d.limits.idsMax())
 }
 
 // RememberWrite adds the slot that WrittenAfter finds.

@@ -93,7 +93,7 @@ func (w *Writer) Record(o Outcome) (err error) {
 	if version < roster.Version4 {
 		o.Marking, o.Lease = retained.Marking{}, 0
 	}
-	needed := o.Auth != nil || o.Replay != nil || o.Lease != 0 || o.Swept && version >= roster.Version4 || madeRevision && o.Marking != retained.Marking{}
+	needed := o.Auth != nil || o.Replay != nil || o.Lease != 0 || (o.Swept && version >= roster.Version4) || (madeRevision && o.Marking != retained.Marking{})
 	if !needed || version < roster.Version3 {
 		return nil
 	}

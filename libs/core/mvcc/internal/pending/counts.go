@@ -112,9 +112,10 @@ func (s *Segments) Count(changes []*Version) {
 		if v.Adds == 0 {
 			continue
 		}
-		if g == nil || string(v.Key) < g.First || next != nil && string(v.Key) >= next.First {
+		if g == nil || string(v.Key) < g.First || (next != nil && string(v.Key) >= next.First) {
 			g = s.touch(s.of(v.Key))
-			if next = nil; len(changes) > 1 {
+			next = nil
+			if len(changes) > 1 {
 				_, next = s.around(g)
 			}
 		}
@@ -138,7 +139,8 @@ func (b *Batch) WriteSegments(s *Segments, index uint64, full int) error {
 	slices.SortFunc(s.touched, func(x, y *stored.Segment) int { return strings.Compare(x.First, y.First) })
 	counted := s.touched
 	for _, g := range counted {
-		if g.Entry.Keys = g.Keys; g.Keys < 0 {
+		g.Entry.Keys = g.Keys
+		if g.Keys < 0 {
 			return fmt.Errorf("%w: segment %q has %d keys", store.ErrCorrupt, g.First, g.Keys)
 		}
 	}

@@ -115,7 +115,7 @@ func (h *Hot) FindAll(keys [][]byte) []*hotPlace {
 
 // Set remembers the newest version of a key.
 func (h *Hot) Set(v *Version) {
-	if v.Forgotten || v.Deleted && mutant.Is(mutant.HotKeepsDeleted) {
+	if v.Forgotten || (v.Deleted && mutant.Is(mutant.HotKeepsDeleted)) {
 		return
 	}
 	rec := v.Rec

@@ -97,7 +97,8 @@ func (o *Overlay) rollback(ts store.TS) {
 	if n := len(o.deferred); n > 0 && o.deferred[n-1].ts == ts {
 		o.deferred = o.deferred[:n-1]
 	}
-	if o.All, o.hides = o.All[:o.kept.versions], o.hides[:o.kept.hides]; o.ts == ts {
+	o.All, o.hides = o.All[:o.kept.versions], o.hides[:o.kept.hides]
+	if o.ts == ts {
 		o.empty = keyrange.Set{}
 	}
 }

@@ -56,7 +56,7 @@ func (s *Source) Scan(key, end []byte, reverse bool, fn func(*stored.Item) (bool
 			}
 		}
 		from := c.nextOrigin()
-		if err := c.it.Err(); err != nil || !c.atStoredKey && len(c.fetched) == 0 {
+		if err := c.it.Err(); err != nil || (!c.atStoredKey && len(c.fetched) == 0) {
 			c.endRun()
 			return err
 		}

@@ -61,7 +61,7 @@ func PageOf(src *pending.Source, r *kvpb.RangeRequest, segmentKeys, bytesMax int
 func (p *Page) countRest(descend bool) error {
 	key, end := p.r.Key, p.r.RangeEnd
 	switch {
-	case p.last == nil || descend && keyspace.Unbounded(p.last): // no key is before that one
+	case p.last == nil || (descend && keyspace.Unbounded(p.last)): // no key is before that one
 		return nil
 	case descend:
 		end = p.last
@@ -159,6 +159,6 @@ func (a *Answer) Page(src *pending.Source, r *kvpb.RangeRequest) (*kvpb.RangeRes
 		return nil, err
 	}
 	a.Take(p.bytes)
-	a.Over = a.Over || p.cut && !own
+	a.Over = a.Over || (p.cut && !own)
 	return p.Resp, nil
 }

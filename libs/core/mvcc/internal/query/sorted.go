@@ -29,7 +29,7 @@ func (p *Page) sorted(logged bool) error {
 	err := p.src.Scan(p.r.Key, p.r.RangeEnd, false, func(i *stored.Item) (bool, error) {
 		p.Resp.Count++
 		rec, err := i.Record()
-		if err != nil || p.filtered && !passes(p.r, rec) {
+		if err != nil || (p.filtered && !passes(p.r, rec)) {
 			return err == nil, err
 		}
 		if logged {
@@ -50,7 +50,7 @@ func (p *Page) sorted(logged bool) error {
 	first.tree.Scan(func(c *candidate) bool {
 		size := c.bytes
 		p.cut = len(p.Resp.Kvs) > 0 && p.bytes+size > p.bytesMax
-		if p.cut || p.limit > 0 && int64(len(p.Resp.Kvs)) == p.limit {
+		if p.cut || (p.limit > 0 && int64(len(p.Resp.Kvs)) == p.limit) {
 			p.Resp.More = true
 			return false
 		}
@@ -119,7 +119,7 @@ func newFirst(p *Page) *topKeys {
 	}
 	f.tree = btree.NewBTreeGOptions(func(a, b *candidate) bool {
 		order := sign * compareBy(p.r.SortTarget, &a.rec, &b.rec)
-		return order < 0 || order == 0 && bytes.Compare(a.key, b.key) < 0
+		return order < 0 || (order == 0 && bytes.Compare(a.key, b.key) < 0)
 	}, btree.Options{NoLocks: true})
 	return f
 }
@@ -140,7 +140,7 @@ func compareBy(t kvpb.RangeRequest_SortTarget, a, b *stored.Record) int {
 // beyond tells whether the page ends before a key that so many others, with so many
 // bytes, come before.
 func (f *topKeys) beyond(others, bytes int) bool {
-	return f.page.limit > 0 && int64(others) > f.page.limit || others > 1 && bytes > f.page.bytesMax
+	return (f.page.limit > 0 && int64(others) > f.page.limit) || (others > 1 && bytes > f.page.bytesMax)
 }
 
 // offer keeps a key if it may come on the page. key and rec are the caller's.

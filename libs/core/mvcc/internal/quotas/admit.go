@@ -28,7 +28,7 @@ func (a *Applier) Admit() (err error) {
 	a.demanded = a.demanded[:0]
 	for sub := range a.store.Command().Changes {
 		key, before, after := a.store.Sizes(sub)
-		puts := after > 0 || after == 0 && string(key) != api.CompactionKey // compaction must always be possible
+		puts := after > 0 || (after == 0 && string(key) != api.CompactionKey) // compaction must always be possible
 		if before < 0 && after < 0 && err == nil {
 			// A bucket's marker for a key without entries frees nothing.
 			puts, err = a.rules.Writer().Empty(key)

@@ -24,7 +24,7 @@ func entriesOf(p *kvpb.BackupPage) []*kvpb.JournalEntry {
 // events, nil for none.
 func (r *Restore) checkEntries(p *kvpb.BackupPage) (*command.Command, error) {
 	for _, e := range entriesOf(p) {
-		if e.Auth != nil || e != p.Entry && (len(e.Command) > 0 || e.Swept) || e.MarkerTtlMillis < 0 || e.MarkerTtlMillis > api.MaxLeaseMillis {
+		if e.Auth != nil || (e != p.Entry && (len(e.Command) > 0 || e.Swept)) || e.MarkerTtlMillis < 0 || e.MarkerTtlMillis > api.MaxLeaseMillis {
 			return nil, fmt.Errorf("the backup's journal entry %d is invalid", e.Number)
 		}
 		if e.Lease.GetTtlMillis() != 0 {
@@ -60,7 +60,7 @@ func markingsOf(p *kvpb.BackupPage, c *command.Command) map[int64]retained.Marki
 	markings := map[int64]retained.Marking{}
 	for _, e := range entriesOf(p) {
 		if e.MadeRevision { // cluster version 3 does not say that purges and deletions leave no markers
-			markings[e.Revision] = retained.Marking{TTLMillis: e.MarkerTtlMillis, NoMarker: e.NoMarkers || e == p.Entry && c.BucketRequest() != nil}
+			markings[e.Revision] = retained.Marking{TTLMillis: e.MarkerTtlMillis, NoMarker: e.NoMarkers || (e == p.Entry && c.BucketRequest() != nil)}
 		}
 	}
 	return markings

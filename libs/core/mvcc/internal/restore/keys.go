@@ -100,7 +100,7 @@ func (r *Restore) checkLease(l *kvpb.BackupLease) error {
 // CheckMetadata refuses a time, author or note that no revision could have.
 func CheckMetadata(kv *kvpb.KeyValue) error {
 	time, author, note := kv.GetTimeNanos(), len(kv.GetAuthor()), len(kv.GetNote())
-	if time < 0 || time == 0 && author+note > 0 || author > api.MaxUserNameBytes || note > api.MaxNoteBytes {
+	if time < 0 || (time == 0 && author+note > 0) || author > api.MaxUserNameBytes || note > api.MaxNoteBytes {
 		return fmt.Errorf("the backup has an invalid time, author or note in revision %d", kv.GetModRevision())
 	}
 	return nil

@@ -41,7 +41,7 @@ func newRevision(events []*kvpb.Event, marking retained.Marking) (Revision, erro
 			return nil
 		}
 		deletes := e.Type == kvpb.Event_DELETE
-		if deletes && before.deleted || !deletes && before.put {
+		if (deletes && before.deleted) || (!deletes && before.put) {
 			return fmt.Errorf("the backup changes the key %q twice in revision %d", e.Kv.Key, e.Kv.ModRevision)
 		}
 		r.Rewrites = r.Rewrites || before.put || before.deleted

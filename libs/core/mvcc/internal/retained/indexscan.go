@@ -149,7 +149,7 @@ func (s *indexScan) add(stateKey []byte) error {
 		s.found++
 		s.versions = append(s.versions, s.q.trim(v))
 		s.budget += rowsPerList + rowsPerResult
-		s.full = s.full || len(s.versions) >= s.q.Limit || s.q.Full != nil && s.q.Full(v)
+		s.full = s.full || len(s.versions) >= s.q.Limit || (s.q.Full != nil && s.q.Full(v))
 	}
 	return err
 }

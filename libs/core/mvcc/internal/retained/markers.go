@@ -47,7 +47,7 @@ type markerIterator struct {
 // last returns the newest version of a list that is not empty. It is valid until the next call.
 func (m *markerReader) last(l *list) (*Version, error) {
 	i := m.byLength[len(l.key)]
-	if !l.deleted || l.rows() > stepsPerLookup || i == nil && len(m.byLength) == lengthsMax {
+	if !l.deleted || l.rows() > stepsPerLookup || (i == nil && len(m.byLength) == lengthsMax) {
 		return m.r.versionAt(l, l.readable()-1)
 	}
 	if m.byLength == nil {

@@ -205,7 +205,7 @@ func (r *Reader) stateIn(l *list, at Instant) (v *Version, known bool, err error
 // state is stateIn for the first rule that can tell. A key that has not changed since the instant needs no rule.
 func (r *Reader) state(key []byte, at Instant) (v *Version, known bool, err error) {
 	live, err := r.live.Get(key)
-	if err != nil || live != nil && live.Mod <= at.Revision {
+	if err != nil || (live != nil && live.Mod <= at.Revision) {
 		return live, true, err
 	}
 	for _, rule := range r.Rules.Covering(nil, key) {

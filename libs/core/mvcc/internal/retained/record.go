@@ -141,7 +141,7 @@ func (w *Writer) replace(l *list, revision int64, archive bool) error {
 func (w *Writer) archive(l *list, v Version, transient bool) error {
 	v.Replaced = w.now
 	before := w.ts - 1 // as of this TS, the key still has the replaced value
-	copyNow := transient || v.Size <= int64(w.budget.CopyBytes) || w.Rules.low && v.Size <= smallBytes
+	copyNow := transient || v.Size <= int64(w.budget.CopyBytes) || (w.Rules.low && v.Size <= smallBytes)
 	if copyNow {
 		if int64(len(v.Value)) != v.Size {
 			var err error

@@ -92,10 +92,10 @@ func (c *cursor) next() bool {
 			c.atStored, c.consumed = c.it.Next(), false
 		}
 		c.atWrite = c.atWrite && bytes.Compare(c.writes.Item().Key, c.upper) < 0
-		if c.it.Err() != nil || !c.atStored && !c.atWrite {
+		if c.it.Err() != nil || (!c.atStored && !c.atWrite) {
 			return false
 		}
-		if !c.atWrite || c.atStored && bytes.Compare(c.it.Key(), c.writes.Item().Key) < 0 {
+		if !c.atWrite || (c.atStored && bytes.Compare(c.it.Key(), c.writes.Item().Key) < 0) {
 			c.key, c.row, c.consumed = c.it.Key(), c.it.Value(), true
 			return c.it.Err() == nil
 		}

@@ -107,7 +107,7 @@ func (r *Rule) fields(c *codec) {
 	c.ts(&r.hold)
 	c.ts(&r.nextHold)
 	// These fields are absent while they are zero, so the rows of older cluster versions stay as they were.
-	if r.Expiries != (Expiries{}) || c.decoding && len(c.b) > 0 {
+	if r.Expiries != (Expiries{}) || (c.decoding && len(c.b) > 0) {
 		c.ints(&r.Expiries.Markers, &r.Expiries.Bytes, &r.Expiries.Keys)
 	}
 }
@@ -139,7 +139,7 @@ func (r *Rule) tracksAtOnce(revision int64) bool { return r.tracksNew && revisio
 
 // tracks reports whether a live record is counted and indexed.
 func (r *Rule) tracks(v *Version) bool {
-	return r.tracksAtOnce(v.Mod) || r.adopted(v.Key) && !r.Hides(v)
+	return r.tracksAtOnce(v.Mod) || (r.adopted(v.Key) && !r.Hides(v))
 }
 
 // requestPass makes sure that a pass visits every key from now on. If the current pass has already left some keys
@@ -197,7 +197,7 @@ func later(time, millis int64) int64 {
 
 // earliest returns the lesser of two times or timestamps, where 0 stands for never.
 func earliest[T int64 | store.TS](a, b T) T {
-	if a == 0 || b != 0 && b < a {
+	if a == 0 || (b != 0 && b < a) {
 		return b
 	}
 	return a

@@ -37,7 +37,7 @@ type slot struct {
 
 func slotLess(a, b slot) bool {
 	order := bytes.Compare(a.prefix, b.prefix)
-	return order < 0 || order == 0 && !a.bucket && b.bucket
+	return order < 0 || (order == 0 && !a.bucket && b.bucket)
 }
 
 // ReadRules reads the rules of a state.
@@ -165,7 +165,7 @@ func (s *Rules) Hold() store.TS { return s.hold }
 // Due reports whether a Sweep at the given time has work to do. paused says that it may copy nothing.
 func (s *Rules) Due(now int64, paused bool) bool {
 	for r := range s.All() {
-		if r.needsPass(paused) || r.due != 0 && r.due <= now {
+		if r.needsPass(paused) || (r.due != 0 && r.due <= now) {
 			return true
 		}
 	}

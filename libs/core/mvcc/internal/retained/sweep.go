@@ -207,7 +207,7 @@ func (w *Writer) visit(l *list) (done bool, err error) {
 		return false, err
 	}
 	for ; l.firstUncopied < l.next; l.firstUncopied++ {
-		if w.budget.StepRows <= 0 || w.budget.CopyBytes <= 0 && !w.copiesPaused {
+		if w.budget.StepRows <= 0 || (w.budget.CopyBytes <= 0 && !w.copiesPaused) {
 			return false, nil
 		}
 		if w.copiesPaused {

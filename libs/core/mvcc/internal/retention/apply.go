@@ -99,7 +99,7 @@ func (a *Applier) record() error {
 	var buf [api.MaxNestedRules + 1]*retained.Rule
 	for sub := range a.store.Command().Changes {
 		key := a.store.ChangedKey(sub)
-		if sub > 0 && a.Marking.Bulk && a.writer.Untouched(key) || len(a.rules.Covering(buf[:0], key)) == 0 {
+		if (sub > 0 && a.Marking.Bulk && a.writer.Untouched(key)) || len(a.rules.Covering(buf[:0], key)) == 0 {
 			continue
 		}
 		change := a.store.Change(sub)

@@ -53,7 +53,7 @@ func (o *verifier) rule(r *kvpb.BackupRule, revision int64) error {
 	}
 	if n := len(o.rules); n > 0 {
 		last := o.rules[n-1]
-		if order := bytes.Compare(last.Prefix, r.Prefix); order > 0 || order == 0 && (last.Bucket || !r.Bucket) {
+		if order := bytes.Compare(last.Prefix, r.Prefix); order > 0 || (order == 0 && (last.Bucket || !r.Bucket)) {
 			return errors.New("it is out of order")
 		}
 	}
@@ -81,11 +81,11 @@ func (o *verifier) follows(v *kvpb.BackupVersion) error {
 	// One transaction can put and delete a key, in either order.
 	rewritten := prev != nil && kv != nil && kv.ModRevision == prev.ModRevision &&
 		v.Event.Sub > o.version.Event.Sub && v.Event.Type != o.version.Event.Type
-	if order > 0 || kv.GetModRevision() <= prev.GetModRevision() && !rewritten {
+	if order > 0 || (kv.GetModRevision() <= prev.GetModRevision() && !rewritten) {
 		return errors.New("it is out of order")
 	}
 	want := prev.GetVersion() + 1 // a delete has version 0
-	if prev != nil && v.Event.Type == kvpb.Event_PUT && (kv.Version != want || want > 1 && kv.CreateRevision != prev.CreateRevision) {
+	if prev != nil && v.Event.Type == kvpb.Event_PUT && (kv.Version != want || (want > 1 && kv.CreateRevision != prev.CreateRevision)) {
 		return errors.New("the version before it is missing")
 	}
 	return nil
@@ -109,7 +109,7 @@ func checkLoadedVersion(v *kvpb.BackupVersion, revision int64) error {
 		valid = valid && kv != nil && kv.ModRevision >= 1 && kv.ModRevision <= revision && kv.CreateRevision <= kv.ModRevision &&
 			min(kv.CreateRevision, kv.TtlMillis, kv.TimeNanos, v.ReplacedNanos, e.Sub) >= 0 && e.Sub < math.MaxInt32 &&
 			len(kv.Value) <= api.RequestBytesCeiling && len(kv.Author) <= api.MaxUserNameBytes && api.CheckNote(kv.Note) == nil &&
-			(e.Type == kvpb.Event_PUT && kv.Version >= 1 && kv.CreateRevision >= 1 || e.Type == kvpb.Event_DELETE && kv.Version == 0 && len(kv.Value) == 0)
+			((e.Type == kvpb.Event_PUT && kv.Version >= 1 && kv.CreateRevision >= 1) || (e.Type == kvpb.Event_DELETE && kv.Version == 0 && len(kv.Value) == 0))
 	}
 	if !valid {
 		return fmt.Errorf("it is invalid for a store at revision %d", revision)

@@ -50,7 +50,7 @@ func Decode(stateKey, b []byte, words []uint64, tail *[]byte) error {
 		return fmt.Errorf("mvcc: row %q has format %d, this program supports %d: upgrade it", stateKey, b[4], format)
 	}
 	n := HeaderBytes + 8*len(words)
-	if len(b) < n || len(b) > n && tail == nil {
+	if len(b) < n || (len(b) > n && tail == nil) {
 		return fmt.Errorf("%w: row %q has %d bytes", store.ErrCorrupt, stateKey, len(b))
 	}
 	for i := range words {

@@ -59,7 +59,7 @@ func NewQuery(ask *kvpb.BackupRequest, features int) (*BackupQuery, error) {
 	next := q.head.Next
 	q.head.Next = nil
 	q.ts, q.part, q.from = store.TS(binary.BigEndian.Uint64(next)), next[8], next[nextHeaderBytes:]
-	if int(q.part) >= int(partFeatures)+features || q.part < partKeys && len(q.from) != 8 {
+	if int(q.part) >= int(partFeatures)+features || (q.part < partKeys && len(q.from) != 8) {
 		return nil, errNext
 	}
 	return q, nil

@@ -153,8 +153,9 @@ func decodeChangeRecord(recordKey, b []byte) (r ChangeRecord, err error) {
 	}
 	r.Complete, r.First = b[5] == 1, int64(binary.BigEndian.Uint64(b[6:]))
 	r.Index, r.rest = binary.BigEndian.Uint64(b[14:]), b[ChangeHeaderBytes:]
-	if r.At.Revision = r.First - 1; b[5] > 1 || store.At(r.Index, 0).Index() != r.Index ||
-		r.First > r.Last || r.First < r.Last && (r.Block > 0 || !r.Complete) {
+	r.At.Revision = r.First - 1
+	if b[5] > 1 || store.At(r.Index, 0).Index() != r.Index ||
+		r.First > r.Last || (r.First < r.Last && (r.Block > 0 || !r.Complete)) {
 		return r, r.malformed()
 	}
 	return r, nil

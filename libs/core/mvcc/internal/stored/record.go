@@ -132,7 +132,7 @@ func DecodeRecord(key, b []byte) (Record, error) {
 	if r.Chunks() == 0 {
 		r.Value = inline
 	}
-	if len(inline) != len(r.Value) || r.Chunks() == 0 && len(inline) != int(r.Size) {
+	if len(inline) != len(r.Value) || (r.Chunks() == 0 && len(inline) != int(r.Size)) {
 		return Record{}, fmt.Errorf("%w: record of key %q has %d bytes of value, not %d", store.ErrCorrupt, key, len(inline), r.Size)
 	}
 	return r, nil

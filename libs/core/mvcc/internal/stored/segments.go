@@ -66,7 +66,8 @@ func SegmentKeys(words [2]uint64, tail []byte, ts store.TS) (int64, error) {
 		if n <= 0 || m <= 0 || command >= store.MaxCommands {
 			return 0, fmt.Errorf("%w: the steps of a segment %x", store.ErrCorrupt, tail)
 		}
-		if tail = tail[n+m:]; words[0] == ts.Index() && store.At(words[0], int(command)) > ts {
+		tail = tail[n+m:]
+		if words[0] == ts.Index() && store.At(words[0], int(command)) > ts {
 			keys -= change
 		}
 	}
@@ -118,7 +119,8 @@ func (s *Reader) wholeSegments(key, end []byte) (m middle, err error) {
 	var from, to string
 	var last int64
 	err = s.SegmentsFrom(key, end, func(first string, keys int64) {
-		if m.keys += last; !m.found {
+		m.keys += last
+		if !m.found {
 			m.found, from = true, first
 		}
 		to, last = first, keys
@@ -129,8 +131,10 @@ func (s *Reader) wholeSegments(key, end []byte) (m middle, err error) {
 	m.from = []byte(from)
 	if keyspace.Unbounded(end) {
 		m.keys += last
-	} else if m.to = []byte(to); from == to {
+	} else if from == to {
 		return middle{}, nil
+	} else {
+		m.to = []byte(to)
 	}
 	if !m.found {
 		return m, nil
@@ -193,7 +197,7 @@ func (s *Reader) About(key, end []byte) (n int, err error) {
 func netCreated(changes []livekeys.Change, from, to []byte) (n int64) {
 	for _, c := range changes {
 		switch key := c.Key[1:]; {
-		case key < string(from) || to != nil && key >= string(to):
+		case key < string(from) || (to != nil && key >= string(to)):
 		case c.Created:
 			n++
 		default:

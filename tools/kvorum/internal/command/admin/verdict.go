@@ -72,7 +72,7 @@ func verdictText(v diagnosis.Verdict, width int) string {
 	}
 	text := wrap("", v.Headline()+" "+v.Note)
 	for i, f := range v.Findings {
-		if i > 0 || len(v.Findings) > 1 && v.Findings[1].Level == v.Level { // else it is the headline
+		if i > 0 || (len(v.Findings) > 1 && v.Findings[1].Level == v.Level) { // else it is the headline
 			text += "\n" + wrap("", f.Summary+":")
 		}
 		text += wrap("  ", f.Detail)

@@ -43,5 +43,5 @@ func normalizePermissions(a *kvpb.BackupAuth, warnings io.Writer) *kvpb.BackupAu
 // after all others.
 func emptyRange(p *kvpb.Permission) bool {
 	bounded := len(p.RangeEnd) > 0 && !bytes.Equal(p.RangeEnd, []byte{0})
-	return len(p.Key) == 0 || bounded && bytes.Compare(p.Key, p.RangeEnd) >= 0
+	return len(p.Key) == 0 || (bounded && bytes.Compare(p.Key, p.RangeEnd) >= 0)
 }

@@ -38,7 +38,7 @@ func PutCommand() *command.Command {
 			if err != nil {
 				return err
 			}
-			if *ttl < 0 || fs.Changed("ttl") && *ttl == 0 {
+			if *ttl < 0 || (fs.Changed("ttl") && *ttl == 0) {
 				return command.Usagef("--ttl %s: want more than 0", *ttl)
 			}
 			opts = append(opts, client.WithTTL(*ttl))

@@ -38,7 +38,7 @@ func RetainCommand() *command.Command {
 			switch {
 			case err != nil:
 				return err
-			case set && (*remove || *purge) || *remove && *purge:
+			case (set && (*remove || *purge)) || (*remove && *purge):
 				return command.Usagef("--versions, --remove and --purge are mutually exclusive")
 			case set && (*versions < 1 || *versions > api.MaxRetainedVersions):
 				return command.Usagef("--versions %d: want 1 to %d; --remove removes a rule", *versions, api.MaxRetainedVersions)

@@ -106,7 +106,7 @@ func (r *revert) add(ctx context.Context, d changeset.Change) error {
 			return err
 		}
 	}
-	if len(r.pending) == api.TxnOpsCeiling || r.bytes+d.Size() > api.MaxRequestBytes && r.bytes > 0 {
+	if len(r.pending) == api.TxnOpsCeiling || (r.bytes+d.Size() > api.MaxRequestBytes && r.bytes > 0) {
 		if !r.inParts {
 			return nil // it is counted, and refused in the end
 		}

@@ -67,7 +67,7 @@ func ExecCommand() *command.Command {
 // "--", and then have one among its own arguments.
 func (e *execution) setArguments(args []string) error {
 	prefixes, _ := e.session.SplitCommand(args)
-	if n := len(prefixes); n == 0 || !slices.Contains(e.session.Args, "--") || n > 1 && IsProgram(prefixes[1]) {
+	if n := len(prefixes); n == 0 || !slices.Contains(e.session.Args, "--") || (n > 1 && IsProgram(prefixes[1])) {
 		prefixes = args[:1]
 	}
 	e.Command = args[len(prefixes):]

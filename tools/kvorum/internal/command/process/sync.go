@@ -85,7 +85,7 @@ func (o *syncOptions) run(ctx context.Context, s *command.Session, args []string
 // until every writer has closed it, which a daemon would never do.
 func (o *syncOptions) reloadOutput() *os.File {
 	info, err := os.Stderr.Stat()
-	if err != nil || o.once && info.Mode()&(os.ModeNamedPipe|os.ModeSocket) != 0 {
+	if err != nil || (o.once && info.Mode()&(os.ModeNamedPipe|os.ModeSocket) != 0) {
 		return nil
 	}
 	return os.Stderr
