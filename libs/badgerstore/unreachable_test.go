@@ -22,7 +22,8 @@ func TestPathIsNoPattern(t *testing.T) {
 func TestUnreachableIsNotCorrupt(t *testing.T) {
 	cfg := config(t.TempDir(), nil)
 	ok(t, open(t, cfg).Close())
-	for _, name := range []string{"log", filepath.Base(open(t, config(t.TempDir(), nil)).stateDir(1))} {
+	state := filepath.Base(open(t, config(t.TempDir(), nil)).stateDir(1))
+	for _, name := range []string{"log", state, "IDENTITY", filepath.Join(state, "MANIFEST")} {
 		path, disk := filepath.Join(cfg.Dir, name), filepath.Join(t.TempDir(), "disk")
 		ok(t, os.Rename(path, disk+".unmounted"))
 		ok(t, os.Symlink(disk, path))

@@ -70,12 +70,16 @@ func Unreadable(dir string, err error) error {
 // has no such entry, not even a link to a file system that is not mounted.
 func Missing(path, what string, err error) error {
 	dir := filepath.Dir(path)
-	_, entry := os.Lstat(path)
-	_, parent := os.Stat(dir)
-	if errors.Is(entry, fs.ErrNotExist) && parent == nil {
+	if _, parent := os.Stat(dir); parent == nil && Absent(path) {
 		return fmt.Errorf("%w: %w", Corruptf(dir, "%s is missing", what), err)
 	}
 	return fmt.Errorf("badgerstore: %s cannot be reached: %w", what, err)
+}
+
+// Absent reports whether a path has no directory entry. A dangling link is one.
+func Absent(path string) bool {
+	_, err := os.Lstat(path)
+	return errors.Is(err, fs.ErrNotExist)
 }
 
 // Guard turns a panic of Badger's, which damaged files cause, into err.

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -91,7 +90,7 @@ func OpenIdentity(dir string, want Identity) (file IdentityFile, err error) {
 func readIdentity(dir string) (*IdentityFile, error) {
 	path := filepath.Join(dir, "IDENTITY")
 	raw, err := os.ReadFile(path)
-	if errors.Is(err, fs.ErrNotExist) {
+	if err != nil && Absent(path) {
 		if _, err := os.Stat(filepath.Join(dir, "log")); err == nil {
 			return nil, Corruptf(dir, "the file IDENTITY is missing, but a Raft log exists")
 		}

@@ -25,8 +25,9 @@ import (
 // of. Others may be in the directory, cut short: a crash leaves what was being
 // written, and Badger removes it.
 func ListedTables(dir string, opts badger.Options) (tables []uint64, err error) {
-	f, err := os.Open(filepath.Join(dir, badger.ManifestFilename))
-	if errors.Is(err, fs.ErrNotExist) {
+	path := filepath.Join(dir, badger.ManifestFilename)
+	f, err := os.Open(path)
+	if err != nil && datadir.Absent(path) {
 		// Badger would take the directory for a new one and remove the tables.
 		left, err := listing.Match(dir, "*.sst")
 		if len(left) > 0 {
