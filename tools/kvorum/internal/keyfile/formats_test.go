@@ -47,11 +47,12 @@ func TestFormats(t *testing.T) {
 		{Properties, "[db]\nhost=a", keys{"[db]": "", "host": "a"}, `--format ini reads sections: "[db]"`},
 		{YAML, "a: {b/c: 1}\nl: [{d/e: 1}]", keys{"a/b/c": "1", "l": `[{"d/e":1}]`}, `--escape-slashes keeps such names: "b/c"`},
 		{INI, "; c\r\ntop=1\r\n[DEFAULT]\r\ntop = a#b;c\r\n[a.b] ; see [c]\r\n\tvalid users = x\r\n\t\tidmap * : backend = tdb\r\nurl: http://a?b=c\r\n[DEFAULT]\r\ne =\r\n- = 1",
-			keys{"top": "1", "DEFAULT/top": "a#b;c", "a.b/valid users": "x", "a.b/idmap * : backend": "tdb", "a.b/url": "http://a?b=c", "DEFAULT/e": "", "DEFAULT/-": "1"}, ""},
+			keys{"top": "1", "DEFAULT/top": "a#b;c", "a.b/valid users": "x", "a.b/idmap * : backend": "tdb", "a.b/url": "http://a?b=c", "DEFAULT/e": "", "DEFAULT/-": "1"}, `so check: "valid users", "idmap * : backend"`},
+		{INI, "opts:-Dx=y", keys{"opts:-Dx": "y"}, `so check: "opts:-Dx"`},
 		{INI, "a = 1 ; c\nb = \"x ; y\"\t# don't\nc = C:\\tmp\\\nd = x \\\ny\ne = #fff", keys{"a": "1", "b": "x ; y", "c": `C:\tmp\`, "d": "x y", "e": "#fff"}, `check: "a", "b", "c" and 2 more`},
 		{INI, "[o]\ndeps =\n  a>=1\n# c\n\n  b\n\nc = 1", keys{"o/deps": "\na>=1\n\nb", "o/c": "1"}, `as in Python: "deps"`},
 		{INI, "[s]\na=1\na=\na=2", keys{"s/a": `["1","","2"]`}, `stored as a list: "s/a"`},
-		{INI, "[mysqld]\nskip-networking # c", keys{"mysqld/skip-networking": "true"}, `stored as true: "skip-networking"`},
+		{INI, "[mysqld]\nskip-networking # default=off", keys{"mysqld/skip-networking": "true"}, `stored as true: "skip-networking"`},
 		{INI, "[a]\n[b]\nc=1", keys{"b/c": "1"}, `no key: "a"`},
 		{INI, "!includedir /etc/a", keys{}, `not included: "!includedir /etc/a"`},
 		{Env, "A: b c\nB='it'\\''s'\nC=\"it's\"\nD='C:\\'\nE=$'\\e\\''\nexport A\nF # c", keys{"A": "b c", "B": "it's", "C": "it's", "D": `C:\`, "E": "\x1b'"}, `no key: "F"`},
@@ -75,7 +76,7 @@ func TestDocuments(t *testing.T) {
 }
 
 func TestFormatOf(t *testing.T) {
-	for name, want := range map[string]Format{"a/tsconfig.JSONC": JSON, "a.yml.dist": YAML, "Cargo.toml": TOML, "a.properties": Properties, "php.ini": INI, ".env.ini": Env,
+	for name, want := range map[string]Format{"a/tsconfig.JSONC": JSON, "a.yml.dist": YAML, "Cargo.toml": TOML, "a.properties": Properties, "php.ini": INI, ".env.ini": Env, ".env.prod.ini": Env,
 		".env": Env, ".env.local": Env, "app.env.example": Env, ".env.json": JSON, "a.example": "", "json": ""} {
 		if got := FormatOf(name); got != want {
 			t.Errorf("%s: %q", name, got)

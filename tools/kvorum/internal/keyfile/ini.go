@@ -11,6 +11,8 @@ var (
 	iniSection = regexp.MustCompile(`^\s*\[\s*(.+?)\s*\]\s*([;#].*)?$`)
 	// iniColon matches an entry whose name ends at a colon. Samba has colons in names that end at =.
 	iniColon = regexp.MustCompile(`^[^=\s]+:\s|^[^=]*$`)
+	// iniBareComment matches a name without a value, and a comment, which may contain a delimiter.
+	iniBareComment = regexp.MustCompile(`^([^\s=:]+)\s+[;#].*`)
 	// iniTabComment matches up to a comment after a tab. The library finds only those after a space.
 	iniTabComment = regexp.MustCompile(`^((?:[^"']|"[^"]*"|'[^']*')*?)\t([;#])`)
 )
@@ -18,6 +20,7 @@ var (
 const (
 	iniValueNotice    = "INI dialects read quotes, comments and backslashes differently, so check"
 	iniIndentNotice   = "indented lines continue the value, as in Python"
+	iniPythonNotice   = "Python would end a name at its colon, and continue an indented entry on deeper lines, so check"
 	iniBareNotice     = "a name without a value is stored as true"
 	iniRepeatedNotice = "defined more than once, so the values are stored as a list"
 )
@@ -90,9 +93,19 @@ func isIndented(line string) bool {
 	return strings.HasPrefix(line, " ") || strings.HasPrefix(line, "\t")
 }
 
+// indentation returns the width of the white space before an entry, and 0 for a line without one.
+func indentation(line string) int {
+	text := strings.TrimLeft(line, " \t")
+	if text == "" || isINIComment(text) {
+		return 0
+	}
+	return len(line) - len(text)
+}
+
 // iniEntry reads the entry that begins at the first line, and returns the number of its lines. name is empty if it is invalid.
 func (p *parser) iniEntry(lines []string) (name, value string, n int) {
 	text, n := continuedLine(lines)
+	text = iniBareComment.ReplaceAllString(text, "$1")
 	options := ini.LoadOptions{KeyValueDelimiters: "=", AllowBooleanKeys: true, SpaceBeforeInlineComment: true, IgnoreContinuation: true}
 	if iniColon.MatchString(text) {
 		options.KeyValueDelimiters = ":"
@@ -115,6 +128,10 @@ func (p *parser) iniEntry(lines []string) (name, value string, n int) {
 		return name, value, n
 	case n > 1, value != strings.TrimSpace(written), isINIComment(value), strings.HasSuffix(value, `\`):
 		p.note(iniValueNotice, name)
+	}
+	deeper := isIndented(lines[0]) && n < len(lines) && indentation(lines[n]) > indentation(lines[0])
+	if deeper || strings.Contains(name, ":") {
+		p.note(iniPythonNotice, name)
 	}
 	if more, count := indentedLines(lines[0], lines[n:]); count > 0 {
 		p.note(iniIndentNotice, name)

@@ -57,7 +57,7 @@ func FormatOf(path string) Format {
 		return JSON
 	case ext == ".yml":
 		return YAML
-	case name == ".env.ini": // like .env.local
+	case ext == ".ini" && strings.HasPrefix(name, ".env."): // like .env.local
 		return Env
 	case ext != "" && Format(ext[1:]).Readable():
 		return Format(ext[1:])
