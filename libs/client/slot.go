@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/protocol/retry"
+	"github.com/kvorum/kvorum/internal/protocol/slots"
 	"github.com/kvorum/kvorum/libs/api"
 )
 
@@ -120,13 +121,9 @@ func (p *place) confirm(ctx context.Context) error {
 	now, err := p.s.client.Range(p.slot.store.in(ctx), Key(contender(p.name, p.s.lease)), KeysOnly())
 	switch {
 	case api.KindOf(err) == api.KindCompacted:
-		return p.errRestored()
+		return slots.ErrRestored(p.name)
 	case err == nil && (len(now.KVs) == 0 || now.KVs[0].CreateRevision != p.fence):
 		return api.Errorf(api.KindNotHeld, "the place in the queue for %q was deleted", p.name)
 	}
 	return err
-}
-
-func (p *place) errRestored() error {
-	return api.Errorf(api.KindNotHeld, "the store was set up anew or restored: the place in the queue for %q is no longer valid", p.name)
 }

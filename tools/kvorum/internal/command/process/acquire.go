@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/internal/protocol/slots"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
@@ -41,7 +42,9 @@ func acquire(ctx, limited context.Context, s *command.Session, ttl time.Duration
 // temporary reports whether a new session may succeed after err.
 func temporary(s *command.Session, err error) bool {
 	switch kind := api.KindOf(err); {
-	case errors.Is(err, context.DeadlineExceeded), kind == api.KindOverloaded:
+	case kind == api.KindUnauthenticated, kind == api.KindLoginFailed: // the client has already tried until its deadline
+		return false
+	case errors.Is(err, context.DeadlineExceeded), kind == api.KindOverloaded, kind == api.KindNoSpace, slots.IsRestored(err):
 		return true
 	case s.Client == nil: // Connect fails early only for a lasting cause, such as an unknown CA
 		return false
