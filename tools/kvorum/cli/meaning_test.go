@@ -59,6 +59,19 @@ func TestScriptsSeeTheVerdict(t *testing.T) {
 	}
 }
 
+func TestStatusInAPipeHasOneLinePerMember(t *testing.T) {
+	code, stdout, stderr := run(t, "", "status", "--server", kvorumtest.Start(t).URL())
+	if code != 0 || strings.Count(stdout, "\n") != 2 {
+		t.Errorf("exit code %d, stdout %q, stderr %q", code, stdout, stderr)
+	}
+}
+
+func TestExportRefusesStdout(t *testing.T) {
+	if code, stdout, stderr := run(t, "", "export", "etcd", "-"); code != cli.ExitUsage || !strings.Contains(stderr, "name a file") {
+		t.Errorf("exit code %d, stdout %q, stderr %q", code, stdout, stderr)
+	}
+}
+
 func TestBinaryOutputRefusesATerminal(t *testing.T) {
 	s := newStore(t)
 	s.values["/k"] = []byte("\xff\x00")

@@ -30,7 +30,7 @@ func StatusCommand() *command.Command {
 			"kvorum status --check --node node-2",
 		Details: "Prints a verdict and one line per member. The command tries a linearizable read and the fan-out, and names each\n" +
 			"problem with its next step. In a pipe, problems go to stderr; in JSON, each line has verdict and findings.\n" +
-			"The exit code does not follow the verdict. On a terminal, only --wide and --node show the log's\n" +
+			"--node gives no verdict, and the exit code does not follow it. On a terminal, only --wide and --node show the log's\n" +
 			"indexes and size, COMPACTED and DIGEST. DIGEST is the hash of the state at the log index APPLIED: members\n" +
 			"with the same APPLIED and different digests have diverged.\n\n" +
 			"ROLE is leader, follower, learner (catching up, without a vote), standby (at another site, without a vote),\n" +
@@ -136,7 +136,7 @@ func statusTable(s *command.Session, all []client.NodeStatus, wide bool) error {
 	if s.Width > 0 && slices.ContainsFunc(lines, func(l string) bool { return term.TextWidth(l) > s.Width }) {
 		lines = term.Align(columns, s.Width)
 	}
-	if wide {
+	if wide && s.Width > 0 { // scripts take every line for a member
 		reasons = append(reasons, latencyLines(all, s.Width)...)
 	}
 	if err := s.Print(nil, append(lines, reasons...)...); err != nil {

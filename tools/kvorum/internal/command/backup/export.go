@@ -33,6 +33,9 @@ func ExportCommand() *command.Command {
 				if *from == "" && len(*identities) > 0 {
 					return command.Usagef("--identity requires --from")
 				}
+				if args[0] == "-" {
+					return command.Usagef("an etcd snapshot cannot be written to stdout: name a file, or ./- for one with that name")
+				}
 				return exportEtcd(ctx, s, *from, *identities, args[0])
 			}},
 		command.Verb{Name: "nats-kv", Args: "URL [BUCKET]", Flags: targetFlags, Summary: "copy a bucket, or all, to JetStream", Run: func(ctx context.Context, s *command.Session, args []string) error {
