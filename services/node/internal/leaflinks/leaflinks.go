@@ -80,21 +80,31 @@ func Run(ctx context.Context, o Options, admit func()) {
 		defer close(collected)
 		t.collect(ctx)
 	})
+	open, seen := map[uint64]connection{}, map[string]time.Time{}
+	begin := func(c connection) {
+		r, known := t.table.connected(c.Identity, c.start, t.restored())
+		connected, end := context.WithCancel(ctx)
+		c.end = end
+		open[c.ID], seen[c.Identity] = c, time.Now()
+		wg.Go(func() { t.follow(connected, c.LeafLink, r, known || t.restored()) })
+	}
+	var unknown []connection   // another node may know them, so they wait for its records
 	var check <-chan time.Time // nil while there has been no link recently
-	for open, seen := map[uint64]connection{}, map[string]time.Time{}; ; {
+	for collecting := collected; ; {
 		select {
 		case <-ctx.Done():
 			return
 		case c := <-arrivals:
-			if _, known := t.table.find(c.Identity); !known {
-				<-collected // another node may know it
+			if collecting != nil && t.table.recordIfUnknown(c.Identity, c.start, t.restored()) {
+				unknown = append(unknown, c)
+			} else {
+				begin(c)
 			}
-			restored := time.Since(time.UnixMilli(t.State().Roster.GetRestoredMillis())) < restoredFor
-			r, known := t.table.connected(c.Identity, c.start, restored)
-			connected, end := context.WithCancel(ctx)
-			c.end = end
-			open[c.ID], seen[c.Identity] = c, time.Now()
-			wg.Go(func() { t.follow(connected, c.LeafLink, r, known || restored) })
+		case <-collecting:
+			for _, c := range unknown {
+				begin(c)
+			}
+			collecting, unknown = nil, nil
 		case now := <-check:
 			for id, c := range open {
 				seen[c.Identity] = now
@@ -113,6 +123,10 @@ func Run(ctx context.Context, o Options, admit func()) {
 }
 
 func (o Options) hasUID() bool { return o.State().Roster.GetUid() != "" }
+
+func (o Options) restored() bool {
+	return time.Since(time.UnixMilli(o.State().Roster.GetRestoredMillis())) < restoredFor
+}
 
 // arrivals returns the new links, however briefly they last: a node that is behind may have sent one an old value.
 func (o Options) arrivals(ctx context.Context) <-chan connection {

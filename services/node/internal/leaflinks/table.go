@@ -42,6 +42,9 @@ type record struct {
 	Position  api.Position `json:"position"`
 }
 
+// provisional is the Connected of a link that this node has seen before it had the records of the others. Any of theirs replaces it.
+const provisional = 1
+
 // contents is the JSON of the file and of the messages.
 type contents struct {
 	ClusterUID string            `json:"cluster_uid"`
@@ -78,10 +81,25 @@ func loadTable(dir, uid string, log *slog.Logger) *table {
 	return t
 }
 
+// recordIfUnknown reports whether a link has at most a provisional record, and makes one. The link already gets the
+// events after start, so a node at which it returns must not take it for a new one.
+func (t *table) recordIfUnknown(link string, start api.Position, restored bool) bool {
+	r, known := t.find(link)
+	if known {
+		return r.Connected == provisional
+	}
+	if restored {
+		start = api.Position{}
+	}
+	t.confirmed(link, record{Connected: provisional, Position: start})
+	return true
+}
+
 // connected records a new connection, which gets the events after start. That may be before those that the leaf node had.
 // An unknown leaf node lacks nothing, unless the store is restored.
 func (t *table) connected(link string, start api.Position, restored bool) (r record, known bool) {
 	r, known = t.find(link)
+	known = known && r != record{Connected: provisional, Position: start}
 	r.Connected = max(r.Connected+1, time.Now().UnixMilli())
 	if (!known && !restored) || r.Position.After(start) {
 		r.Position = start
@@ -94,7 +112,7 @@ func (t *table) connected(link string, start api.Position, restored bool) (r rec
 func (t *table) find(link string) (r record, known bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if r, known = t.all[link]; known {
+	if r, known = t.all[link]; known && r.Connected != provisional {
 		return r, true
 	}
 	leafNode, _, _ := strings.Cut(link, ".")

@@ -32,3 +32,29 @@ func TestTable(t *testing.T) {
 		t.Errorf("after a connection to a node that is behind: %v", r)
 	}
 }
+
+// A link can leave a starting node before that has the records of the others.
+func TestProvisionalRecord(t *testing.T) {
+	empty := func() *table { return loadTable(t.TempDir(), "uid", slog.New(slog.DiscardHandler)) }
+	starting, other := empty(), empty()
+	other.connected("old", api.End(3), false)
+	other.connected("renamed.alice", api.End(4), false)
+	for _, link := range []string{"new", "moved", "old", "renamed.bob", "new"} {
+		if !starting.recordIfUnknown(link, api.End(9), false) {
+			t.Fatalf("%s does not wait for the other nodes", link)
+		}
+	}
+	must.OK(t, other.merge(starting.encode(starting.all, "")))
+	if r, known := other.connected("moved", api.End(20), false); !known || r.Position != api.End(9) {
+		t.Errorf("at the next node: %v, %t", r, known)
+	}
+	must.OK(t, starting.merge(other.encode(other.all, "other")))
+	if starting.recordIfUnknown("old", api.End(9), false) {
+		t.Error("a known link waits")
+	}
+	for link, want := range map[string]int64{"new": 9, "old": 3, "renamed.bob": 4} {
+		if r, known := starting.connected(link, api.End(9), false); known != (link != "new") || r.Position != api.End(want) {
+			t.Errorf("%s: %v, %t", link, r, known)
+		}
+	}
+}
