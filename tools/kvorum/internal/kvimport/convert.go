@@ -90,7 +90,7 @@ func (e *entry) ttlMillis(settings *kvpb.BucketSettings, now time.Time) (int64, 
 		return 0, fmt.Errorf("its time to live %q is invalid", header)
 	case settings.GetExpiryMarkerMillis() == 0 && (own > 0 || (never && life > 0)):
 		return 0, errors.New("it has its own time to live, which requires a bucket with a marker TTL")
-	case never && e.operation() == kvpb.BucketWriteRequest_PUT && settings.GetAllowTtl():
+	case never && e.operation() == kvpb.BucketWriteRequest_PUT && (settings.GetAllowTtl() || settings.GetExpiryMarkerMillis() > 0):
 		return -1, nil
 	case settings.GetExpiryMarkerMillis() == 0:
 		return 0, nil

@@ -96,4 +96,8 @@ func TestRemainingTTL(t *testing.T) {
 			t.Errorf("%+v: got %d, %v", c, got, err)
 		}
 	}
+	permanent := &entry{header: nats.Header{jetstream.MsgTTLHeader: {"never"}}, time: now}
+	if got, err := permanent.ttlMillis(&kvpb.BucketSettings{AllowTtl: true}, now); got != -1 {
+		t.Errorf("never in a bucket that may get a TTL later: got %d, %v", got, err)
+	}
 }
