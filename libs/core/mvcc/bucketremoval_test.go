@@ -2,6 +2,7 @@ package mvcc
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/kvorum/kvorum/libs/api"
@@ -48,12 +49,17 @@ func TestRemovalIsOneChange(t *testing.T) {
 		p := b.m.Published()
 		for text, waits := range map[string]bool{
 			`key: "/a/k/last"`: true, `key: "/" range_end: "0" count_only: true`: true, `key: "/a/k/adopted"`: false, `key: "/a/k/new"`: false,
+			`key: "/a/k/adopted" range_end: "/a/k/b"`: false, `key: "/a/k/adopted" range_end: "/a/k/m"`: true,
 			`key: "/a0" range_end: "\x00"`: false, `key: "/a/k/last" revision: 1`: false, `key: "/" range_end: "0" count_only: true keys_only: true`: false,
 		} {
 			if err := p.CheckRemovals(parse(t, text, &kvpb.RangeRequest{})); (err != nil) != waits {
 				t.Fatalf("after %s, the range %s: %v", first, text, err)
 			}
 		}
+		if err := p.CheckRemovals(&kvpb.LeaseInfoRequest{Key: []byte("/a/k/last")}); err == nil || !strings.Contains(err.Error(), "disk space") {
+			t.Fatalf("after %s, the time to live: %v", first, err)
+		}
+		b.run(`txn {compare {key: "/a/k/adopted" range_end: "/a/k/b" target: CREATE} success {put {key: "/a0"}}}`)
 		got, err := p.BucketGet(auth.System, &kvpb.BucketGetRequest{Bucket: "a", Key: []byte("/a/k/last")})
 		page, _ := p.BucketEntries(&kvpb.BucketEntriesRequest{Bucket: "a"})
 		create := b.apply(bucketCommand(t, `bucket_write {key: "/a/k/last" expected_revision: 1000}`)).Results[0][0]
@@ -81,11 +87,18 @@ func TestRemovalIsOneChange(t *testing.T) {
 	}
 }
 
-// A bucket's own puts do not wait for a purge, and stay. A second purge waits, unless it is of all entries.
+// A bucket's own puts do not wait for a purge, and stay. A second purge waits, unless it takes one step or is of all entries.
 func TestWritesDuringAPurge(t *testing.T) {
 	for _, first := range removals[2:] {
 		b := removedBucket(t, roster.Version)
 		b.run(first, `bucket_write {key: "/a/k/last"}`, `put {key: "/a/k/last"}`, `bucket_purge {bucket: "a" background: true filter: "/a/k/58"}`)
+		b.run(`bucket_write {key: "/a/small/1"}`, `bucket_purge {bucket: "a" background: true filter: "/a/small/>"}`)
+		for range 3 { // few keys, but more rows than a step removes
+			b.run(`bucket_write {key: "/a/rows/1" operation: DELETE}`, `bucket_write {key: "/a/rows/2" operation: DELETE}`, `bucket_write {key: "/a/rows/3" operation: DELETE}`)
+		}
+		if res := b.apply(bucketCommand(t, `bucket_purge {bucket: "a" background: true filter: "/a/rows/>"}`)).Results[0][0]; kindOf(res) != api.KindUnavailable {
+			t.Errorf("after %s, a purge of many markers: %+v", first, res)
+		}
 		if res := b.apply(bucketCommand(t, removals[4])).Results[0][0]; kindOf(res) != api.KindUnavailable {
 			t.Errorf("after %s, a second purge: %+v", first, res)
 		}
@@ -115,4 +128,57 @@ func TestRemovalAcrossAnUpgrade(t *testing.T) {
 	}
 	b.finishRemovals()
 	b.wantKeys("/a/k/adopted")
+}
+
+// In the middle of a purge, the bucket's own requests get the answers that they get after it.
+func TestBucketRequestsDuringAPurge(t *testing.T) {
+	b := removedBucket(t, roster.Version)
+	b.run(`bucket_write {key: "/a/k/57" operation: DELETE}`, `put {key: "/a/k/adopted"}`, `bucket_write {key: "/a/other"}`, removals[4])
+	b.run(`bucket_write {key: "/a/k/58" expected_revision: 0}`, `bucket_write {key: "/a/k/56"}`)
+	revision := b.m.Published().Revision
+	answers := func(revision int64) (all string) {
+		p := b.m.Published()
+		for _, text := range []string{``, `limit: 1`, `last_only: true`, `limit: 1 last_only: true`, `limit: 1 filters: "/a/k/>"`, `filters: "/a/k/57"`, `limit: 1 after {revision: 9}`} {
+			ask := parse(t, `bucket: "a" count: true `+text, &kvpb.BucketEntriesRequest{})
+			ask.Revision = revision
+			page, err := p.BucketEntries(ask)
+			must(t, err)
+			all += fmt.Sprintln(text, page.Count, page.More, page.Entries)
+		}
+		for _, key := range []string{"/a/k/adopted", "/a/k/57", "/a/k/58", "/a/k/last"} {
+			got, err := p.BucketGet(auth.System, &kvpb.BucketGetRequest{Bucket: "a", Key: []byte(key)})
+			must(t, err)
+			all += fmt.Sprintln(key, got.Entry)
+		}
+		return all
+	}
+	during, base := answers(0), b.backup()
+	empty := b.m.Published().PurgeStep()
+	b.run(fmt.Sprintf(`bucket_purge {bucket: "a" filter: "/a/k/*" before: %d from: %[2]q to: %[2]q}`, empty.Before, empty.From))
+	if p := b.m.Published(); p.Revision != revision || string(p.PurgeStep().GetFrom()) != string(empty.From) {
+		t.Errorf("after an empty step, the next is %v", p.PurgeStep())
+	}
+	b.finishRemovals()
+	b.checkRestore(base, "the purge")
+	if after, earlier := answers(0), answers(revision); during != after || earlier != after {
+		t.Errorf("during the purge:\n%s\nafter it:\n%s\nat the earlier revision:\n%s", during, after, earlier)
+	}
+}
+
+// The search for a key that is about to go is bounded in a command, but not in a read.
+func TestLongRangeDuringARemoval(t *testing.T) {
+	b := removedBucket(t, roster.Version)
+	for i := range 1025 {
+		b.run(fmt.Sprintf(`put {key: "/a/native/%04d"}`, i))
+	}
+	b.run(removals[0])
+	for end, waits := range map[string]bool{"/a/native/1024": false, "/a/native0": true} {
+		if err := b.m.Published().CheckRemovals(&kvpb.RangeRequest{Key: []byte("/a/native/"), RangeEnd: []byte(end)}); err != nil {
+			t.Errorf("a read up to %s: %v", end, err)
+		}
+		txn := fmt.Sprintf(`txn {compare {key: "/a/native/" range_end: %q target: CREATE} success {put {key: "/b"}} failure {put {key: "/b"}}}`, end)
+		if res := b.apply(bucketCommand(t, txn)).Results[0][0]; (res.Err != nil) != waits {
+			t.Errorf("a comparison up to %s: %v", end, res.Err)
+		}
+	}
 }

@@ -1,6 +1,8 @@
 package mvcc
 
 import (
+	"math"
+
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kvorum/kvorum/internal/core/capability"
@@ -55,15 +57,15 @@ func (p *Published) PurgeStep() *kvpb.BucketPurgeRequest {
 	return p.buckets.PurgeStep(p.removals, p.rules)
 }
 
-// CheckRemovals returns a retryable error if a linearizable range or transaction would read keys that the deletion or
-// purge of a bucket has yet to remove. It accepts a range at a given revision, and one with both count_only and
-// keys_only, with which watches ask for a permission.
+// CheckRemovals returns a retryable error if a linearizable range, transaction or request for a key's time to live would
+// read keys that the deletion or purge of a bucket has yet to remove. It accepts a range at a given revision, and one
+// with both count_only and keys_only, with which watches ask for a permission.
 func (p *Published) CheckRemovals(ask proto.Message) error {
 	if len(p.removals) == 0 {
 		return nil
 	}
 	switch ask := ask.(type) {
-	case *kvpb.TxnRequest:
+	case *kvpb.TxnRequest, *kvpb.LeaseInfoRequest:
 	case *kvpb.RangeRequest:
 		if ask.Revision > 0 || (ask.CountOnly && ask.KeysOnly) {
 			return nil
@@ -76,7 +78,7 @@ func (p *Published) CheckRemovals(ask proto.Message) error {
 		return err
 	}
 	defer view.Close()
-	return p.removals.Check(newest.state(newest.current(view)), auth.Needs(ask, false))
+	return p.removals.Check(newest.state(newest.current(view)), auth.Needs(ask, false), math.MaxInt) // the read's budget applies
 }
 
 // checkRemovals is CheckRemovals for a command. A bucket's own commands are checked when they are applied.
@@ -85,7 +87,8 @@ func (b *batch) checkRemovals(c *command.Command) error {
 	if len(removals) == 0 || c.BucketRequest() != nil || !capability.GuardedRemovals.In(b.roster) {
 		return nil
 	}
-	return removals.Check(b.m.features.store.Read(), auth.OfCommand(c))
+	const searchMax = 1024 // all other commands wait for the search
+	return removals.Check(b.m.features.store.Read(), auth.OfCommand(c), searchMax)
 }
 
 // BucketInfo returns a bucket with as much of its state as the principal may see.

@@ -40,6 +40,9 @@ func (s *Server) keyLeft(r leading, key []byte, lease int64) {
 	ownLeft, modRevision := r.member.Leases.KeyLeft(string(key))
 	leaseTTL, leaseLeft, timed := r.member.Leases.Left(lease)
 	r.member.ReadInTerm(s.confirmed(r, func(p *mvcc.Published) (proto.Message, error) {
+		if err := p.CheckRemovals(r.Parsed.Ask); err != nil {
+			return nil, err
+		}
 		kv, err := keyWithoutValue(p, key)
 		if err != nil {
 			return nil, err

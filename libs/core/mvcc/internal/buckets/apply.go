@@ -22,6 +22,8 @@ import (
 type Store interface {
 	feature.Store
 	feature.Rows
+	// Read returns the current state.
+	Read() feature.State
 	// ModRevision returns the mod revision of a key, 0 if it does not exist.
 	ModRevision(key []byte) (int64, error)
 	// Put puts a key, with a Record.OwnTTLMillis. If that creates it, the key is owned by a bucket.

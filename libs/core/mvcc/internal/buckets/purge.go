@@ -29,10 +29,12 @@ func (a *Applier) purgeBucket(r *kvpb.BucketPurgeRequest) (*kvpb.BucketPurgeResp
 		}
 	}
 	running, begun := in.purgeStep(a.rules.Rules()), a.purgeToStore(r)
-	if running != nil && begun != nil && !a.store.Command().Replayed {
-		return nil, errRemoving(in.Name)
-	}
 	filter, from, end := purgeRange(r)
+	if running != nil && begun != nil && !a.store.Command().Replayed {
+		if err := a.requireOneStep(rule, in.Name, from, end); err != nil {
+			return nil, err
+		}
+	}
 	if len(r.To) > 0 && bytes.Compare(r.To, end) < 0 {
 		end = r.To
 	}
@@ -81,6 +83,25 @@ func (a *Applier) purgeBucket(r *kvpb.BucketPurgeRequest) (*kvpb.BucketPurgeResp
 		a.store.Journal(&command.Command{Op: &command.Command_BucketPurge{BucketPurge: done}})
 	}
 	return resp, err
+}
+
+// requireOneStep refuses a purge that may take several steps, and would have to be stored beside another one.
+func (a *Applier) requireOneStep(rule *retained.Rule, name string, from, end []byte) error {
+	atOnce, err := a.rules.Writer().DropsAtOnce(rule, from, end)
+	if err != nil {
+		return err
+	}
+	if !atOnce {
+		return errRemoving(name)
+	}
+	left := a.StepKeys
+	return a.store.Scan(from, end, func(key []byte, _ Key) (bool, error) {
+		if left <= 0 {
+			return false, errRemoving(name)
+		}
+		left -= StepWeight(a.store.Command().Roster, key)
+		return true, nil
+	})
 }
 
 // deleteOwned deletes the keys in [from, end) that drop selects and that were created through

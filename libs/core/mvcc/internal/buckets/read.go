@@ -44,7 +44,8 @@ type reader struct {
 	*retained.Reader
 	snapshot *Snapshot
 	rule     *retained.Rule
-	newest   bool // the moment is the snapshot's
+	newest   bool                         // the moment is the snapshot's
+	purged   func(*retained.Version) bool // see purgedEntries
 }
 
 func (s *Snapshot) reader(name string) (*reader, error) {
@@ -56,7 +57,7 @@ func (s *Snapshot) reader(name string) (*reader, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &reader{stored: b, Reader: readerOf(s.State, s.Rules, rule), snapshot: s, rule: rule, newest: true}, nil
+	return &reader{stored: b, Reader: readerOf(s.State, s.Rules, rule), snapshot: s, rule: rule, newest: true, purged: purgedEntries(b.Bucket)}, nil
 }
 
 // readerOf returns a reader for one rule, which passes the keys that the rule hides without reading their values.
@@ -85,6 +86,7 @@ func (b *reader) rewind(state State, revision int64) error {
 		return err
 	}
 	b.Reader, b.rule, b.newest = readerOf(state, rules, rule), rule.Through(revision), false
+	b.purged = purgedEntries(then)
 	return nil
 }
 
@@ -116,11 +118,8 @@ func (s *Snapshot) Get(principal string, r *kvpb.BucketGetRequest) (*kvpb.Bucket
 	}
 	resp := &kvpb.BucketGetResponse{Revision: s.Revision}
 	v, err := b.find(principal, r)
-	if err != nil || v == nil {
+	if err != nil || v == nil || (b.purged != nil && b.purged(v)) {
 		return resp, err
-	}
-	if err := b.checkEntry(v.Key, v.Mod); err != nil {
-		return nil, err
 	}
 	resp.Entry, err = b.entry(v, true)
 	return resp, err
@@ -150,9 +149,6 @@ func (b *reader) find(principal string, r *kvpb.BucketGetRequest) (*retained.Ver
 func (s *Snapshot) Entries(r *kvpb.BucketEntriesRequest) (*kvpb.BucketEntriesResponse, error) {
 	b, err := s.reader(r.Bucket)
 	if err != nil {
-		return nil, err
-	}
-	if err := b.checkFilters(r.Filters); err != nil {
 		return nil, err
 	}
 	resp := &kvpb.BucketEntriesResponse{Revision: cmp.Or(r.Revision, s.Revision), BucketId: b.Id}
@@ -211,6 +207,7 @@ func (b *reader) query(r *kvpb.BucketEntriesRequest) retained.Query {
 		NewestOnly: r.LastOnly, KeysOnly: r.KeysOnly, Match: filters.Match, After: api.Position{Revision: r.After.GetRevision(), Sub: r.After.GetSub()},
 		Limit: int(min(cmp.Or(r.Limit, pageEntries), pageEntries)),
 		First: r.After.GetRevision() == 0,
+		Hides: b.purged,
 		Full: func(v *retained.Version) bool {
 			left -= entryBytes(v, r)
 			return left <= 0
@@ -276,5 +273,5 @@ func (b *reader) count(r *kvpb.BucketEntriesRequest, q retained.Query) (int64, e
 // selectsAll reports whether a request is for all keys and revisions, and the rule's counts are complete.
 func (b *reader) selectsAll(r *kvpb.BucketEntriesRequest) bool {
 	whole := len(r.Filters) == 0 || (len(r.Filters) == 1 && string(r.Filters[0]) == b.prefix+">")
-	return whole && r.After.GetRevision() == 0 && b.newest && !b.rule.Adopting()
+	return whole && r.After.GetRevision() == 0 && b.newest && !b.rule.Adopting() && b.purged == nil
 }

@@ -19,9 +19,10 @@ import (
 // A removal is a deletion, or a purge that the leader finishes. It is certain from its first step on, but its keys
 // exist until a step reaches them. A request that depends on such a key is refused meanwhile: a write would be lost, and
 // a reader would rely on a key that is about to go. So a removal is one change at its first revision to all requests
-// for the current state. Only events and earlier revisions show its steps.
+// for the current state. Only events and earlier revisions show its steps. The bucket's own requests are not refused:
+// they pass over the entries that are about to go.
 
-const stillRemoving = " is still removing keys: try again"
+const stillRemoving = " is still removing keys: try again. If this lasts, a node lacks disk space: add some, or run kvorum defrag --compact"
 
 // errRemoving is not remembered with a message id, so that a retry can succeed.
 func errRemoving(name string) error {
@@ -47,10 +48,6 @@ func removalOf(next *kvpb.BucketPurgeRequest) removal {
 	return removal{bucket: next.Bucket, keys: keyspace.Of(from, end), filter: filter, before: next.Before}
 }
 
-func (r removal) overlaps(key, end []byte) bool {
-	return !r.keys.Intersect(keyspace.Of(key, end)).Empty()
-}
-
 // selects reports whether the removal has yet to reach an entry.
 func (r removal) selects(key []byte, revision int64) bool {
 	inTime := r.before == 0 || revision < r.before
@@ -72,50 +69,47 @@ func (all Removals) with(name string, b *stored, rules *retained.Rules) Removals
 	return next
 }
 
-// Check returns an *api.Error if a request needs a key that is about to be removed, or a range that may have one.
-func (all Removals) Check(s feature.State, needs []auth.Need) error {
+// Check returns an *api.Error if a request needs a key that is about to be removed, or if its ranges have more
+// than searchMax other keys that would have to be read to rule that out.
+func (all Removals) Check(s feature.State, needs []auth.Need, searchMax int) error {
 	if mutant.Is(mutant.RemovalUnguarded) {
 		return nil
 	}
+	left := searchMax
 	for _, r := range all {
 		for _, need := range needs {
-			if len(need.Key) == 0 || !r.overlaps(need.Key, need.End) {
+			keys := r.keys.Intersect(keyspace.Of(need.Key, need.End))
+			if len(need.Key) == 0 || keys.Empty() {
 				continue
 			}
-			if len(need.End) > 0 {
-				return errRemoving(r.bucket)
-			}
-			rec, found, err := s.Record(need.Key)
+			err := s.Scan(keys.Lower, keys.End(), func(rec feature.Record) (bool, error) {
+				if len(need.End) > 0 {
+					left--
+				}
+				if left < 0 || (rec.Owned && r.selects(rec.Key, rec.Mod)) {
+					return false, errRemoving(r.bucket)
+				}
+				return true, nil
+			})
 			if err != nil {
 				return err
-			}
-			if found && rec.Owned && r.selects(need.Key, rec.Mod) {
-				return errRemoving(r.bucket)
 			}
 		}
 	}
 	return nil
 }
 
-// checkEntry is Check for a bucket's own requests, and the entry that one has found. The other removals do not need
-// it: a deletion hides the bucket, and the purge of a whole large bucket its entries.
-func (b *stored) checkEntry(key []byte, revision int64) error {
-	if b.Purge != nil && revision > 0 && removalOf(b.Purge).selects(key, revision) {
-		return errRemoving(b.Name)
-	}
-	return nil
-}
-
-// checkFilters is checkEntry for a listing.
-func (b *stored) checkFilters(patterns [][]byte) error {
+// purgedEntries returns the test for the entries that a stored purge has yet to remove, or nil without such a purge.
+// The other removals need none: a deletion hides the bucket, and the purge of a whole large bucket its entries.
+func purgedEntries(b *kvpb.Bucket) func(*retained.Version) bool {
 	if b.Purge == nil {
 		return nil
 	}
 	r := removalOf(b.Purge)
-	if slices.ContainsFunc(bucket.NewFilters(b.Name, patterns), func(f bucket.Filter) bool { return r.overlaps(f.Key, f.End) }) {
-		return errRemoving(b.Name)
+	return func(v *retained.Version) bool {
+		adopted := v.Live() && !v.Owned
+		return !adopted && r.selects(v.Key, v.Mod)
 	}
-	return nil
 }
 
 // continues reports whether a step removes all that a stored purge would, from that one's cursor on.

@@ -75,8 +75,14 @@ func (a *Applier) expectEntry(in *stored, key []byte, want int64) error {
 			last = marker.Mod
 		}
 	}
-	if err := in.checkEntry(key, last); err != nil {
-		return err
+	if in.Purge != nil && removalOf(in.Purge).selects(key, last) {
+		rec, live, err := a.store.Read().Record(key)
+		if err != nil {
+			return err
+		}
+		if !live || rec.Owned {
+			last = 0
+		}
 	}
 	if last == want {
 		return nil

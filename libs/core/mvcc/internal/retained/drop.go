@@ -58,6 +58,16 @@ func (w *Writer) Drop(rule *Rule, key, end []byte, d Drop) (dropped int64, next 
 	return dropped, next, nil
 }
 
+// DropsAtOnce reports whether one step of Drop is certain to finish a range of a rule.
+func (w *Writer) DropsAtOnce(rule *Rule, key, end []byte) (bool, error) {
+	lists, next, err := w.firstLists([]*Rule{rule}, keyspace.Of(key, end))
+	var rows int64
+	for _, l := range lists {
+		rows += l.rows()
+	}
+	return next == nil && rows <= int64(w.budget.StepRows), err
+}
+
 // firstLists returns the first lists of a range in several rules, sorted by key. It chooses next so that there are
 // about Limits.StepRows of them, and returns every list whose key is less than next. next is nil if the lists reach
 // the end of the range.

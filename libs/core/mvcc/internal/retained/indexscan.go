@@ -123,8 +123,8 @@ func (s *indexScan) scan(to []byte) error {
 	return c.err()
 }
 
-// add handles one index row. A count reads the row's version only if it has to know whether that is its key's newest,
-// and some key has several.
+// add handles one index row. A count reads the row's version only if it may be hidden, or if it has to know whether
+// that is its key's newest, and some key has several.
 func (s *indexScan) add(stateKey []byte) error {
 	if len(stateKey) <= indexKeyBytes {
 		return corrupt(stateKey, "has a malformed key")
@@ -132,7 +132,7 @@ func (s *indexScan) add(stateKey []byte) error {
 	if s.q.Match != nil && !s.q.Match(stateKey[indexKeyBytes:]) {
 		return nil
 	}
-	if s.counting && (!s.q.NewestOnly || s.rule.Counts.Versions == s.rule.Keys+s.rule.Deleted) {
+	if s.counting && s.q.Hides == nil && (!s.q.NewestOnly || s.rule.Counts.Versions == s.rule.Keys+s.rule.Deleted) {
 		s.found++
 		return nil
 	}
@@ -141,6 +141,7 @@ func (s *indexScan) add(stateKey []byte) error {
 	switch {
 	case err != nil || v == nil:
 		s.replaced++
+	case s.q.hides(v):
 	case s.counting:
 		s.found++
 	case s.full && v.Position() != s.versions[len(s.versions)-1].Position():

@@ -14,6 +14,8 @@ type Query struct {
 	Match func(key []byte) bool
 	// Spans, if there are any, contain all keys that Match selects. They are sorted and disjoint.
 	Spans []Span
+	// Hides, if it is not nil, excludes versions.
+	Hides func(*Version) bool
 
 	After      api.Position // only versions after this position are selected
 	Through    int64        // only versions up to this revision are selected; 0 means no bound
@@ -77,7 +79,7 @@ func (r *Reader) Ordered(rule *Rule, q Query) (p Page, err error) {
 // revisions of a bucket it takes constant time.
 func (r *Reader) Count(rule *Rule, q Query) (n int64, err error) {
 	s := r.newScan(rule, q)
-	if q.After.Revision > 0 || s.q.Through < rule.Last || !rule.Bucket || rule.adopting || rule.Purging {
+	if q.After.Revision > 0 || s.q.Through < rule.Last || !rule.Bucket || rule.adopting || rule.Purging || q.Hides != nil {
 		index, err := s.run()
 		if index != nil {
 			return index.found, err
@@ -303,8 +305,11 @@ func (s *listScan) add(l *list, markers *markerReader) error {
 }
 
 // offer counts a version if the query selects its position, and gives a copy to the page. It returns false if the
-// version is not selected or is beyond the page.
+// position is not selected or is beyond the page.
 func (s *listScan) offer(v *Version) bool {
+	if s.q.hides(v) {
+		return true
+	}
 	if !v.Position().After(s.q.After) || v.Mod > s.q.Through {
 		return false
 	}
@@ -318,6 +323,8 @@ func (s *listScan) offer(v *Version) bool {
 	kept := *v // a markerReader reuses v
 	return s.top.Add(s.q.trim(&kept))
 }
+
+func (q *Query) hides(v *Version) bool { return q.Hides != nil && q.Hides(v) }
 
 // trim removes a version's value if the caller needs none, and returns the version.
 func (q *Query) trim(v *Version) *Version {
