@@ -175,6 +175,9 @@ func (r *request) purge(ask *kvpb.BucketPurgeRequest, begun bool) (purged int64,
 			ask.Bulk = false
 			continue
 		}
+		if e, ok := errors.AsType[*api.Error](err); ok && len(ask.From) > 0 {
+			err = api.Errorf(e.Kind, "the purge has begun, but not all entries are removed yet: %s", e.Message)
+		}
 		if err != nil {
 			return purged, err
 		}

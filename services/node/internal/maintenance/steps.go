@@ -14,12 +14,19 @@ import (
 // finishDeletions proposes the remaining steps of deleted and purged buckets.
 func (s *Space) finishDeletions(ctx context.Context) {
 	bulk := func(p *mvcc.Published) bool { return p.Roster.GetVersion() >= roster.Version8 && !s.least().Scarce() }
-	s.proposeSteps(ctx, "a step of a bucket's deletion or purge failed", func(p *mvcc.Published) *command.Command {
+	var purge takeover
+	s.proposeSteps(ctx, "a bucket's deletion or purge", func(p *mvcc.Published) *command.Command {
 		if step := p.DeletionStep(); step != nil {
 			step.Bulk = bulk(p)
 			return &command.Command{Op: &command.Command_BucketDelete{BucketDelete: step}}
 		}
-		if step := p.PurgeStep(); step != nil {
+		step := p.PurgeStep()
+		if p.Bucket(step.GetBucket()).GetPurge() == nil { // any other purge is counted by its first step
+			purge = takeover{}
+		} else {
+			step = purge.step(step, time.Now())
+		}
+		if step != nil {
 			step.Bulk = bulk(p)
 			return &command.Command{Op: &command.Command_BucketPurge{BucketPurge: step}}
 		}
@@ -29,17 +36,28 @@ func (s *Space) finishDeletions(ctx context.Context) {
 
 // countQuotas proposes the steps in which quotas count existing keys.
 func (s *Space) countQuotas(ctx context.Context) {
-	s.proposeSteps(ctx, "a step of counting a quota's keys failed", (*mvcc.Published).QuotaStep)
+	s.proposeSteps(ctx, "counting a quota's keys", (*mvcc.Published).QuotaStep)
 }
 
 // proposeSteps proposes what next returns while this node leads, until ctx ends. Like sweep, it
 // pauses after a step for as long as the step took.
-func (s *Space) proposeSteps(ctx context.Context, failed string, next func(*mvcc.Published) *command.Command) {
+func (s *Space) proposeSteps(ctx context.Context, work string, next func(*mvcc.Published) *command.Command) {
 	var pause time.Duration
+	var warned time.Time
 	for ; ctx.Err() == nil; wait.Idle(ctx, pause) {
 		pause = wait.Tick
+		if !s.raft.Role().Serving {
+			continue
+		}
 		c := next(s.raft.State())
-		if c == nil || !s.raft.Role().Serving || !s.Fits(c) {
+		if c == nil {
+			continue
+		}
+		if !s.Fits(c) {
+			if time.Since(warned) > time.Minute {
+				warned = time.Now()
+				s.Log.Warn(work+" waits for disk space: add some, or run kvorum defrag --compact", "cause", s.cause())
+			}
 			continue
 		}
 		entry, err := command.Encode(c, "", auth.System)
@@ -49,7 +67,7 @@ func (s *Space) proposeSteps(ctx context.Context, failed string, next func(*mvcc
 		}
 		began := time.Now()
 		if err := s.raft.SubmitAndWait(ctx, entry); err != nil {
-			s.Log.Debug(failed, "error", err)
+			s.Log.Debug("a step of "+work+" failed", "error", err)
 			continue
 		}
 		pause = wait.Awaited.After(time.Since(began))
