@@ -64,3 +64,26 @@ func TestExportKnowsEveryChangeOfUsers(t *testing.T) {
 		must.OK(t, u.add(parsePage(t, `auth {changes {add_user {}} changes {add_role {}} changes {`+string(fields.Get(i).Name())+` {}}}`).Auth))
 	}
 }
+
+func TestExportFinishesRemovals(t *testing.T) {
+	const keys = `revision: 9
+		kvs {key: "/b/k/adopted" create_revision: 2 mod_revision: 2 version: 1}
+		kvs {key: "/b/k/new" create_revision: 7 mod_revision: 7 version: 1 bucket_owned: true}
+		kvs {key: "/b/k/old" create_revision: 3 mod_revision: 3 version: 1 bucket_owned: true}
+		kvs {key: "/b/other" create_revision: 4 mod_revision: 4 version: 1 bucket_owned: true}`
+	for removal, want := range map[string]string{
+		``:                     "/b/k/adopted /b/k/new /b/k/old /b/other ",
+		`deleting_from: "/b/"`: "/b/k/adopted ",
+		`purging_from: "/b/"`:  "/b/k/adopted /b/k/new ",
+		`purge {bucket: "b" filter: "/b/k/*" before: 7}`: "/b/k/adopted /b/k/new /b/other ",
+	} {
+		rules := `revision: 9 rules {prefix: "/b/" bucket: true since {revision: 6} owner {name: "b" ` + removal + `}}`
+		got := ""
+		for _, kv := range exported(t, parsePage(t, keys), parsePage(t, rules)).Kvs {
+			got += string(kv.Key) + " "
+		}
+		if got != want {
+			t.Errorf("with %s, the export has %s", removal, got)
+		}
+	}
+}

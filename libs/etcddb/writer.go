@@ -32,10 +32,12 @@ type writer struct {
 	revision int64 // the newest
 	base     int64 // that of the first page
 	own      int64 // the last lease for a key's own time to live
+	removals removals
 }
 
 func (w *writer) begin(db *bbolt.DB, dir string) (err error) {
 	w.db, w.keys, w.own = db, newSorter(dir), ownLeases
+	w.removals = removals{}
 	w.users.begin(1)
 	if w.tx, err = db.Begin(true); err != nil {
 		return err
@@ -56,6 +58,9 @@ func (w *writer) Add(p *kvpb.BackupPage) error {
 	w.revision = max(w.revision, p.Revision)
 	if err := w.users.add(p.Auth); err != nil {
 		return err
+	}
+	for _, rule := range p.Rules {
+		w.removals.add(rule, w.base)
 	}
 	for _, l := range p.Leases {
 		if err := w.lease(l.Id, l.TtlMillis); err != nil {
@@ -166,6 +171,9 @@ func (w *writer) changes() error {
 		var e kvpb.Event
 		if err := proto.Unmarshal(v, &e); err != nil {
 			return err
+		}
+		if w.removals.selects(e.Kv) {
+			return nil
 		}
 		sub++
 		if revision := int64(binary.BigEndian.Uint64(k)); revision != last {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
+	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/kvorum/kvorum/internal/testkit/must"
@@ -164,4 +165,19 @@ func TestMigrationToItself(t *testing.T) {
 	m.url = m.cluster.URLs[0]
 	m.all("export", false, "the target is this Kvorum cluster")
 	m.all("import", true, "the source is this Kvorum cluster")
+}
+
+// In a bucket without a TTL, only the header tells the keys that outlive a later one.
+func TestExportKeepsNever(t *testing.T) {
+	m := startMigration(t, server.Options{})
+	must.Get(m.to.CreateKeyValue(m.ctx, jetstream.KeyValueConfig{Bucket: "b", LimitMarkerTTL: time.Minute}))
+	must.Get(m.to.Publish(m.ctx, "$KV.b.usual", nil))
+	must.Get(m.to.PublishMsg(m.ctx, &nats.Msg{Subject: "$KV.b.permanent", Header: nats.Header{"Nats-TTL": {"never"}}}))
+	t.Log(m.stderr("export", "nats-kv", m.url, "b"))
+	stream := must.Get(m.from.Stream(m.ctx, "KV_b"))
+	for key, want := range map[string]string{"usual": "", "permanent": "never"} {
+		if got := must.Get(stream.GetLastMsgForSubject(m.ctx, "$KV.b."+key)).Header.Get("Nats-TTL"); got != want {
+			t.Errorf("%s has the TTL %q", key, got)
+		}
+	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/kvorum/kvorum/internal/keys/keyspace"
 	"github.com/kvorum/kvorum/internal/protocol/natskv/jsapi"
 	"github.com/kvorum/kvorum/internal/protocol/natskv/keymap"
 	"github.com/kvorum/kvorum/libs/api"
@@ -35,6 +36,7 @@ type export struct {
 	// lifetimes has the keys that end at another time than the bucket's TTL says. Their history is not
 	// copied, because JetStream would show an older entry once the last one has expired.
 	lifetimes   map[string]lifetime
+	permanent   map[int64]bool // the revisions of current values that were put with Nats-TTL: never
 	timeout     time.Duration
 	longestLine int // that the target has accepted
 }
@@ -47,7 +49,10 @@ type lifetime struct {
 
 // findLifetimes also proves that the user may read the whole bucket, before the target is changed.
 func (e *export) findLifetimes(ctx context.Context) error {
-	e.lifetimes = map[string]lifetime{}
+	e.lifetimes, e.permanent = map[string]lifetime{}, map[int64]bool{}
+	if err := e.findPermanent(ctx); err != nil {
+		return fmt.Errorf("reading it in Kvorum: %w", err)
+	}
 	ask := &kvpb.BucketEntriesRequest{Bucket: e.Bucket, Revision: e.Revision, LastOnly: true, KeysOnly: true}
 	return eachPage(ctx, e.c, ask, func(entries []*kvpb.BucketEntry) error {
 		for _, entry := range entries {
@@ -72,6 +77,31 @@ func (e *export) findLifetimes(ctx context.Context) error {
 		}
 		return nil
 	})
+}
+
+// findPermanent is for a bucket without a TTL, whose entries do not show which keys must outlive a later one.
+func (e *export) findPermanent(ctx context.Context) error {
+	if e.config.MaxAge > 0 || !e.config.AllowMsgTTL {
+		return nil
+	}
+	key := []byte(api.BucketPrefix(e.Bucket))
+	end := keyspace.PrefixEnd(key)
+	for {
+		var page kvpb.RangeResponse
+		ask := &kvpb.RangeRequest{Key: key, RangeEnd: end, Revision: e.Revision, KeysOnly: true, Limit: pageEntries}
+		if err := e.c.Call(ctx, api.SubjectRange, ask, &page); err != nil {
+			return err
+		}
+		for _, kv := range page.Kvs {
+			if kv.OwnTtlMillis < 0 {
+				e.permanent[kv.ModRevision] = true
+			}
+		}
+		if !page.More || len(page.Kvs) == 0 {
+			return nil
+		}
+		key = []byte(string(page.Kvs[len(page.Kvs)-1].Key) + "\x00")
+	}
 }
 
 // copy publishes the entries in their order. Each must get the next sequence number, so none
@@ -143,6 +173,8 @@ func (e *export) message(event *kvpb.Event) *nats.Msg {
 			return nil
 		}
 		m.Header.Set(jetstream.MsgTTLHeader, own.ttl)
+	} else if e.permanent[event.Kv.ModRevision] {
+		m.Header.Set(jetstream.MsgTTLHeader, "never")
 	}
 	e.countLosses(event)
 	switch {
