@@ -199,11 +199,14 @@ func TestDeleteRetainedWithoutSpaceDuringUpgrade(t *testing.T) {
 	f.follow(refusal, "retain PREFIX --remove")
 	f.deleteBucket()
 	must.OK(t, must.Err(f.cl.DeleteRange(f.ctx, client.Prefix("/app/"))))
-	f.follow(refusal, "defrag --compact")
-	f.wantRoom()
 	if version := c.Status(f.ctx, f.cl, 0).GetClusterVersion(); version != roster.Version3 {
 		t.Errorf("the cluster has version %d", version)
 	}
+	c.Nodes[2].From(harness.Bin()) // a defragmentation fails if a member is down
+	c.Nodes[2].Start()
+	c.AwaitVersion(len(c.Nodes), uint64(roster.Version))
+	f.follow(refusal, "defrag --compact")
+	f.wantRoom()
 }
 
 // The third release filled its disk with such copies, and stopped again at every start.
