@@ -10,6 +10,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"google.golang.org/protobuf/proto"
 
+	busidentity "github.com/kvorum/kvorum/internal/protocol/identity"
 	"github.com/kvorum/kvorum/internal/protocol/position"
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/api"
@@ -20,12 +21,20 @@ import (
 	"github.com/kvorum/kvorum/tests/harness"
 )
 
+// anyFanOut announces a fan-out that does not know its cluster yet.
+type anyFanOut struct{}
+
+func (anyFanOut) Announced() busidentity.Identity {
+	return busidentity.Identity{Kind: busidentity.FanOut}
+}
+func (anyFanOut) Met(busidentity.Identity) {}
+
 // observe joins the bus as a fan-out does, and returns a connection in the internal account.
 func observe(t *testing.T, fanout *harness.Process) *nats.Conn {
 	t.Helper()
 	bus := must.Get(natsbus.StartClient(natsbus.ClientConfig{
 		Name: "observer", ClusterName: "kvorum", RouteListen: "127.0.0.1:0", Routes: strings.Split(fanout.Flag("--routes"), ","),
-		Secret: string(must.ReadFile(t, fanout.Flag("--secret-file"))),
+		Secret: string(must.ReadFile(t, fanout.Flag("--secret-file"))), Cluster: anyFanOut{},
 	}))
 	t.Cleanup(bus.Close)
 	return must.Get(bus.Internal())

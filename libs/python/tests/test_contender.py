@@ -47,7 +47,7 @@ def test_contender(kvorum_client: kvorum.Client, kvorum_url: str) -> None:
             leader = kvorum_client.leader("/leader")
             assert leader is not None
             kvorum_client.delete(leader.key)
-            expect(first, "server-1 no longer leads: ")
+            expect(first, "server-1 does not lead: ")
             second_token = int(expect(second, "server-2 leads with token "))
 
             second.send_signal(signal.SIGINT)
