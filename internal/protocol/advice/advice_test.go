@@ -1,6 +1,7 @@
 package advice
 
 import (
+	"errors"
 	"regexp"
 	"strings"
 	"testing"
@@ -15,10 +16,11 @@ var subjects = regexp.MustCompile(`\bkv(watch)?\.[^ ,;]+`)
 // follow returns the first subject that an error recommends.
 func follow(t *testing.T, err error, kind api.Kind) string {
 	t.Helper()
-	if api.KindOf(err) != kind {
+	e, ok := errors.AsType[*api.Error](err)
+	if !ok || e.Kind != kind {
 		t.Fatalf("the error is %v, want %s", err, kind)
 	}
-	_, advice, _ := strings.Cut(err.(*api.Error).Message, ": ")
+	_, advice, _ := strings.Cut(e.Message, ": ")
 	return subjects.FindString(advice)
 }
 
