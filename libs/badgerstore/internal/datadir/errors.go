@@ -76,7 +76,7 @@ func Missing(path, what string, err error) error {
 	return fmt.Errorf("badgerstore: %s cannot be reached: %w", what, err)
 }
 
-// Absent reports whether a path has no directory entry. A dangling link is one.
+// Absent reports whether a path has no directory entry. It is false for a dangling symbolic link.
 func Absent(path string) bool {
 	_, err := os.Lstat(path)
 	return errors.Is(err, fs.ErrNotExist)
