@@ -97,7 +97,7 @@ func change(rng *rand.Rand, m protoreflect.Message) string {
 		switch {
 		case f.Name() == "results_omitted" || f.ContainingMessage().Name() == "TxnResponse" && f.Name() == "revision" && m.Get(f).Int() == 0:
 			continue
-		case f.Name() == "time_nanos" || f.Name() == "purged": // the model has no clock and no buckets
+		case f.Name() == "time_nanos" || f.Name() == "purged" || f.Name() == "folder": // the model has no clock, buckets or folders
 			continue
 		case f.IsList():
 			if list := m.Mutable(f).List(); list.Len() > 0 {

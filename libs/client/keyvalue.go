@@ -27,6 +27,9 @@ type KeyValue struct {
 	// BucketOwned says that the key was created through a KeyValue bucket, and is deleted with it.
 	// Only ListAt reports it, so that a program can restore a deleted key: see WithBucketOwned.
 	BucketOwned bool
+
+	// Folder says that Key is the name of a folder, and that the other fields are empty: see Folders.
+	Folder bool
 }
 
 // Ephemeral reports whether the key has a lease or a time to live. Such a key belongs to a
@@ -38,7 +41,7 @@ func (kv KeyValue) Proto() *kvpb.KeyValue {
 	return &kvpb.KeyValue{
 		Key: []byte(kv.Key), Value: kv.Value, CreateRevision: kv.CreateRevision,
 		ModRevision: kv.ModRevision, Version: kv.Version, Lease: kv.Lease, TtlMillis: kv.TTL.Milliseconds(),
-		TimeNanos: nanosOf(kv.Time), Author: kv.Author, Note: kv.Note,
+		TimeNanos: nanosOf(kv.Time), Author: kv.Author, Note: kv.Note, Folder: kv.Folder,
 	}
 }
 
@@ -63,6 +66,7 @@ func keyValueOf(kv *kvpb.KeyValue) KeyValue {
 		Key: string(kv.GetKey()), Value: kv.GetValue(), CreateRevision: kv.GetCreateRevision(),
 		ModRevision: kv.GetModRevision(), Version: kv.GetVersion(), Lease: kv.GetLease(),
 		TTL: millis(kv.GetTtlMillis()), Time: timeOf(kv.GetTimeNanos()), Author: kv.GetAuthor(), Note: kv.GetNote(),
+		Folder: kv.GetFolder(),
 	}
 }
 

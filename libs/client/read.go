@@ -39,6 +39,11 @@ func KeysOnly() ReadOption { return func(r *kvpb.RangeRequest) { r.KeysOnly = tr
 // CountOnly gives the number of keys and no keys.
 func CountOnly() ReadOption { return func(r *kvpb.RangeRequest) { r.CountOnly = true } }
 
+// Folders makes Range and List read one level of a Prefix. All keys with a further slash after the
+// prefix appear as one entry for their folder, such as /db/, and are neither read nor counted.
+// SortBy, CountOnly, transactions, ListAt and nodes before 0.8.0 refuse it with ErrBadRequest.
+func Folders() ReadOption { return func(r *kvpb.RangeRequest) { r.Folders = true } }
+
 // SortBy orders the answer of Range by something else than ascending keys. List
 // refuses it.
 func SortBy(target kvpb.RangeRequest_SortTarget, order kvpb.RangeRequest_SortOrder) ReadOption {

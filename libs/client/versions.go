@@ -110,6 +110,10 @@ func (c *Client) ListAt(ctx context.Context, s Span, at Moment, opts ...ReadOpti
 			return
 		}
 		options := rangeRequest(s, opts)
+		if options.Folders {
+			yield(KeyValue{}, api.Errorf(api.KindBadRequest, "ListAt cannot list folders: use List with AtRevision"))
+			return
+		}
 		req.Limit, req.KeysOnly = options.Limit, options.KeysOnly
 		for {
 			page, err := c.rangeAt(ctx, req)

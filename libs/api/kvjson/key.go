@@ -12,6 +12,7 @@ func (f fields) key(m proto.Message) bool {
 	switch m := m.(type) {
 	case *kvpb.KeyValue:
 		f.bytes("key", &m.Key, always)
+		f.bool("folder", &m.Folder, filled)
 		f.bytes("value", &m.Value, filled)
 		f.int64("create_revision", &m.CreateRevision, filled)
 		f.int64("mod_revision", &m.ModRevision, filled)
@@ -86,6 +87,7 @@ func (f fields) rangeOptions(m *kvpb.RangeRequest, sorted bool) {
 	f.bool("serializable", &m.Serializable, filled)
 	f.bool("keys_only", &m.KeysOnly, filled)
 	f.bool("count_only", &m.CountOnly, filled)
+	f.bool("folders", &m.Folders, filled)
 	f.int64("min_mod_revision", &m.MinModRevision, filled)
 	f.int64("max_mod_revision", &m.MaxModRevision, filled)
 	f.int64("min_create_revision", &m.MinCreateRevision, filled)

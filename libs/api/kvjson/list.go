@@ -39,7 +39,7 @@ func ParseList(body, key, rangeEnd []byte) (*kvpb.RangeRequest, error) {
 // its revision, which stays the same over all pages of a list, and the token
 // that continues it where more follows.
 func ListAnswer(req *kvpb.RangeRequest, resp *kvpb.RangeResponse) ([]byte, error) {
-	list := &listAnswer{RangeResponse: resp, revision: resp.Revision}
+	list := &listAnswer{RangeResponse: resp, revision: resp.Revision, counted: !req.Folders}
 	if req.Revision > 0 {
 		list.revision = req.Revision
 	}
@@ -58,6 +58,7 @@ type (
 	listAnswer struct {
 		*kvpb.RangeResponse
 		revision int64
+		counted  bool
 		more     bool
 		token    string
 	}
@@ -71,7 +72,7 @@ func (f fields) list(m proto.Message) bool {
 		f.rangeOptions(m.RangeRequest, false)
 	case *listAnswer:
 		messages(f, "kvs", &m.Kvs, always)
-		f.int64("count", &m.Count, always)
+		f.int64("count", &m.Count, m.counted)
 		f.int64("revision", &m.revision, always)
 		f.bool("more", &m.more, filled)
 		f.string("continue", &m.token, filled)

@@ -304,6 +304,7 @@ type KeyValue struct {
 	Author      string `protobuf:"bytes,9,opt,name=author,proto3" json:"author,omitempty"`                         // the authenticated user; empty without authentication, and for expiry
 	Note        string `protobuf:"bytes,10,opt,name=note,proto3" json:"note,omitempty"`
 	BucketOwned bool   `protobuf:"varint,11,opt,name=bucket_owned,json=bucketOwned,proto3" json:"bucket_owned,omitempty"` // the key was created through a bucket, and is deleted with it
+	Folder      bool   `protobuf:"varint,13,opt,name=folder,proto3" json:"folder,omitempty"`                              // see RangeRequest.folders; key is the folder's name, and the other fields are empty
 	// The time to live that its last put has asked a bucket for, whatever the bucket's is; -1: it never expires.
 	OwnTtlMillis  int64 `protobuf:"varint,12,opt,name=own_ttl_millis,json=ownTtlMillis,proto3" json:"own_ttl_millis,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -413,6 +414,13 @@ func (x *KeyValue) GetNote() string {
 func (x *KeyValue) GetBucketOwned() bool {
 	if x != nil {
 		return x.BucketOwned
+	}
+	return false
+}
+
+func (x *KeyValue) GetFolder() bool {
+	if x != nil {
+		return x.Folder
 	}
 	return false
 }
@@ -647,7 +655,10 @@ type RangeRequest struct {
 	MinRevision int64 `protobuf:"varint,14,opt,name=min_revision,json=minRevision,proto3" json:"min_revision,omitempty"`
 	// The answer stops before it grows past this many bytes (at least one key is
 	// given) and sets more. 0: the server's own limit.
-	MaxBytes      int64 `protobuf:"varint,15,opt,name=max_bytes,json=maxBytes,proto3" json:"max_bytes,omitempty"`
+	MaxBytes int64 `protobuf:"varint,15,opt,name=max_bytes,json=maxBytes,proto3" json:"max_bytes,omitempty"`
+	// List one level: one entry for each folder instead of its keys. The range is that of a prefix,
+	// or its rest from any key on. Not with an order or count_only, and not in a transaction.
+	Folders       bool `protobuf:"varint,16,opt,name=folders,proto3" json:"folders,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -787,12 +798,19 @@ func (x *RangeRequest) GetMaxBytes() int64 {
 	return 0
 }
 
+func (x *RangeRequest) GetFolders() bool {
+	if x != nil {
+		return x.Folders
+	}
+	return false
+}
+
 type RangeResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Revision      int64                  `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"` // the store's, even for a read in the past
 	Kvs           []*KeyValue            `protobuf:"bytes,2,rep,name=kvs,proto3" json:"kvs,omitempty"`
 	More          bool                   `protobuf:"varint,3,opt,name=more,proto3" json:"more,omitempty"`   // keys follow that limit or max_bytes left out
-	Count         int64                  `protobuf:"varint,4,opt,name=count,proto3" json:"count,omitempty"` // keys in the range at that revision, whatever limit and filters
+	Count         int64                  `protobuf:"varint,4,opt,name=count,proto3" json:"count,omitempty"` // keys in the range at that revision, whatever limit and filters; 0 with folders
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4548,7 +4566,7 @@ var File_libs_api_kvpb_kv_proto protoreflect.FileDescriptor
 
 const file_libs_api_kvpb_kv_proto_rawDesc = "" +
 	"\n" +
-	"\x16libs/api/kvpb/kv.proto\x12\tkvorum.v1\x1a\x1flibs/api/kvpb/diagnostics.proto\x1a libs/api/kvpb/measurements.proto\x1a\x18libs/api/kvpb/task.proto\"\xe1\x02\n" +
+	"\x16libs/api/kvpb/kv.proto\x12\tkvorum.v1\x1a\x1flibs/api/kvpb/diagnostics.proto\x1a libs/api/kvpb/measurements.proto\x1a\x18libs/api/kvpb/task.proto\"\xf9\x02\n" +
 	"\bKeyValue\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value\x12'\n" +
@@ -4563,7 +4581,8 @@ const file_libs_api_kvpb_kv_proto_rawDesc = "" +
 	"\x06author\x18\t \x01(\tR\x06author\x12\x12\n" +
 	"\x04note\x18\n" +
 	" \x01(\tR\x04note\x12!\n" +
-	"\fbucket_owned\x18\v \x01(\bR\vbucketOwned\x12$\n" +
+	"\fbucket_owned\x18\v \x01(\bR\vbucketOwned\x12\x16\n" +
+	"\x06folder\x18\r \x01(\bR\x06folder\x12$\n" +
 	"\x0eown_ttl_millis\x18\f \x01(\x03R\fownTtlMillis\"\xfa\x01\n" +
 	"\x05Event\x12)\n" +
 	"\x04type\x18\x01 \x01(\x0e2\x15.kvorum.v1.Event.TypeR\x04type\x12#\n" +
@@ -4582,7 +4601,7 @@ const file_libs_api_kvpb_kv_proto_rawDesc = "" +
 	"\x03sub\x18\x02 \x01(\x03R\x03sub\")\n" +
 	"\x05Epoch\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\x12\f\n" +
-	"\x01n\x18\x02 \x01(\x04R\x01n\"\xbe\x05\n" +
+	"\x01n\x18\x02 \x01(\x04R\x01n\"\xd8\x05\n" +
 	"\fRangeRequest\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x1b\n" +
 	"\trange_end\x18\x02 \x01(\fR\brangeEnd\x12\x14\n" +
@@ -4602,7 +4621,8 @@ const file_libs_api_kvpb_kv_proto_rawDesc = "" +
 	"\x13min_create_revision\x18\f \x01(\x03R\x11minCreateRevision\x12.\n" +
 	"\x13max_create_revision\x18\r \x01(\x03R\x11maxCreateRevision\x12!\n" +
 	"\fmin_revision\x18\x0e \x01(\x03R\vminRevision\x12\x1b\n" +
-	"\tmax_bytes\x18\x0f \x01(\x03R\bmaxBytes\".\n" +
+	"\tmax_bytes\x18\x0f \x01(\x03R\bmaxBytes\x12\x18\n" +
+	"\afolders\x18\x10 \x01(\bR\afolders\".\n" +
 	"\tSortOrder\x12\b\n" +
 	"\x04NONE\x10\x00\x12\n" +
 	"\n" +

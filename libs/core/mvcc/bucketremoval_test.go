@@ -51,6 +51,7 @@ func TestRemovalIsOneChange(t *testing.T) {
 			`key: "/a/k/last"`: true, `key: "/" range_end: "0" count_only: true`: true, `key: "/a/k/adopted"`: false, `key: "/a/k/new"`: false,
 			`key: "/a/k/adopted" range_end: "/a/k/b"`: false, `key: "/a/k/adopted" range_end: "/a/k/m"`: true,
 			`key: "/a0" range_end: "\x00"`: false, `key: "/a/k/last" revision: 1`: false, `key: "/" range_end: "0" count_only: true keys_only: true`: false,
+			`key: "/" range_end: "0" folders: true`: true,
 		} {
 			if err := p.CheckRemovals(parse(t, text, &kvpb.RangeRequest{})); (err != nil) != waits {
 				t.Fatalf("after %s, the range %s: %v", first, text, err)

@@ -60,6 +60,9 @@ func CheckRange(r *kvpb.RangeRequest) error {
 	if e := checkRange(r); e != nil {
 		return e
 	}
+	if r.Folders {
+		return query.CheckFolders(r)
+	}
 	return nil
 }
 
@@ -264,6 +267,9 @@ func checkOps(r *kvpb.TxnRequest, budget opsBudget, size *int) *api.Error {
 func checkOp(op *kvpb.RequestOp, budget opsBudget, size *int) *api.Error {
 	switch op := op.GetRequest().(type) {
 	case *kvpb.RequestOp_Range:
+		if op.Range.GetFolders() { // it must never enter the log: earlier releases would ignore it
+			return api.Errorf(api.KindBadRequest, "a transaction cannot list folders: use %s or %s", api.SubjectList, api.SubjectRange)
+		}
 		return checkRange(op.Range)
 	case *kvpb.RequestOp_Put:
 		return checkPut(op.Put, size)

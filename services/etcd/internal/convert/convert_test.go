@@ -26,7 +26,7 @@ func TestNoFieldIsForgotten(t *testing.T) {
 		{&pb.RangeRequest{}, func(m proto.Message) proto.Message { return RangeRequest(m.(*pb.RangeRequest)) }, ""},
 		{&pb.PutRequest{}, func(m proto.Message) proto.Message { return putRequest(m.(*pb.PutRequest)) }, ""},
 		{&pb.DeleteRangeRequest{}, func(m proto.Message) proto.Message { return DeleteRequest(m.(*pb.DeleteRangeRequest)) }, ""},
-		{&kvpb.KeyValue{}, func(m proto.Message) proto.Message { return keyValue(m.(*kvpb.KeyValue)) }, "ttl_millis own_ttl_millis time_nanos author note bucket_owned"},
+		{&kvpb.KeyValue{}, func(m proto.Message) proto.Message { return keyValue(m.(*kvpb.KeyValue)) }, "ttl_millis own_ttl_millis time_nanos author note bucket_owned folder"},
 	} {
 		fields := c.from.ProtoReflect().Descriptor().Fields()
 		for i := range fields.Len() {

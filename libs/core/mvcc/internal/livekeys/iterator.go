@@ -206,6 +206,15 @@ func Stable(it store.Iterator) bool {
 	return ok && own.scan == nil
 }
 
+// Skip makes an ascending iterator continue at a later key, without reading those before it. It does
+// nothing to the iterator of a nil Index.
+func Skip(it store.Iterator, to []byte) {
+	if own, ok := it.(*iterator); ok {
+		own.Close()
+		own.cached, own.rest.lower = nil, own.prefix+string(to)
+	}
+}
+
 func (it *iterator) Err() error { return it.err }
 
 func (it *iterator) Close() {

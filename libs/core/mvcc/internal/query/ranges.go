@@ -50,6 +50,9 @@ func PageOf(src *pending.Source, r *kvpb.RangeRequest, segmentKeys, bytesMax int
 		return p, p.sorted(logged)
 	}
 	p.shares = !logged
+	if r.Folders {
+		return p, p.oneLevel()
+	}
 	descend := r.SortOrder == kvpb.RangeRequest_DESCEND
 	if err := src.Scan(r.Key, r.RangeEnd, descend, p.add); err != nil {
 		return p, err

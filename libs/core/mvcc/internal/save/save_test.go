@@ -45,7 +45,7 @@ func TestKeysAreProtobuf(t *testing.T) {
 		t.Errorf("%v, %v", got, err)
 	}
 	for i, m := 0, want.Kvs[1].ProtoReflect(); i < m.Descriptor().Fields().Len(); i++ {
-		if field := m.Descriptor().Fields().Get(i); !m.Has(field) {
+		if field := m.Descriptor().Fields().Get(i); !m.Has(field) && field.Name() != "folder" { // which is no key
 			t.Errorf("the test does not set %s", field.Name())
 		}
 	}
