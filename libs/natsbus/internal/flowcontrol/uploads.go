@@ -46,9 +46,10 @@ func NewUploads(bytes int64, backlog func() int64) *Uploads {
 	return u
 }
 
-// Limit applies the limit to a client that is logging in, and that of Publishers too.
-func (u *Uploads) Limit(c server.ClientAuthentication, owner Owner, throttle *Throttle) {
-	conn := &uploader{uploads: u, throttle: throttle, client: c, sender: fair.Named(owner.String()), readBytes: math.MaxInt}
+// Limit applies the limit to a client that is logging in, and that of Publishers too. Only a request whose subject is
+// served keeps its turn until its reply.
+func (u *Uploads) Limit(c server.ClientAuthentication, owner Owner, throttle *Throttle, served func(subject string) bool) {
+	conn := &uploader{uploads: u, throttle: throttle, served: served, client: c, sender: fair.Named(owner.String()), readBytes: math.MaxInt}
 	if socket, ok := natsx.Socket(c).(*net.TCPConn); ok && u.scarce {
 		conn.readBytes = smallReadBytes
 		if !u.sockets.limitNear(socket) {
@@ -65,6 +66,7 @@ func (u *Uploads) Abandon() { u.unanswered.expire() }
 type uploader struct {
 	uploads   *Uploads
 	throttle  *Throttle
+	served    func(subject string) bool
 	sender    fair.Sender
 	readBytes int
 	distant   socket // nil once the size of its buffer is decided
@@ -108,7 +110,8 @@ func (c *uploader) beforeRead(m natsx.Partial) (bytesMax int) {
 			c.throttle.await(m)
 			c.turn = c.begin(m)
 		}
-		c.id, c.size, c.request = m.ID(), m.Size(), c.findInbox(m.Reply())
+		c.id, c.size = m.ID(), m.Size()
+		c.request = c.served(string(m.Subject())) && c.findInbox(m.Reply())
 	}
 	if c.request {
 		c.before = c.replies.delivered()

@@ -12,6 +12,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/flow/fair"
 	"github.com/kvorum/kvorum/internal/testkit/must"
+	"github.com/kvorum/kvorum/internal/testkit/must/connect"
 	"github.com/kvorum/kvorum/internal/testkit/waittest"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
 )
@@ -63,5 +64,39 @@ func TestUploaderNeedNotAnswerPingsUntilItsTurn(t *testing.T) {
 	}
 	if !strings.Contains(lines.Text(), "Stale Connection") {
 		t.Errorf("a client that is silent after its turn got %q, %v", lines.Text(), lines.Err())
+	}
+}
+
+// servedLogin serves only the subject "served".
+type servedLogin struct{ uploads *Uploads }
+
+func (l servedLogin) Check(c server.ClientAuthentication) bool {
+	throttle := NewPublishers(1<<20, func() int64 { return 0 }).Of(c)
+	l.uploads.Limit(c, Owner{}, throttle, func(subject string) bool { return subject == "served" })
+	return true
+}
+
+func TestOnlyServedRequestsKeepTheirTurns(t *testing.T) {
+	const size = 100_000
+	u := NewUploads(100*size, func() int64 { return 0 })
+	defer u.Abandon()
+	srv := must.Get(server.NewServer(&server.Options{Host: "127.0.0.1", Port: server.RANDOM_PORT, NoSigs: true, CustomClientAuthentication: servedLogin{u}}))
+	srv.Start()
+	defer srv.Shutdown()
+	if !srv.ReadyForConnections(waittest.Timeout) {
+		t.Fatal("the server has not started")
+	}
+	for want, subject := range []string{"misaddressed", "served"} {
+		nc := connect.NATS(t, srv.ClientURL())
+		must.Get(nc.SubscribeSync("inbox"))
+		must.OK(t, nc.PublishRequest(subject, "inbox", make([]byte, size)))
+		must.OK(t, nc.Flush())
+		must.OK(t, nc.Flush()) // the turn is handed over before the next read
+		u.unanswered.mu.Lock()
+		got := len(u.unanswered.requests)
+		u.unanswered.mu.Unlock()
+		if got != want {
+			t.Errorf("%d requests have a turn after one on %s, want %d", got, subject, want)
+		}
 	}
 }

@@ -141,6 +141,14 @@ func Unsubscribe(r *Route, account string) {
 	r.pending.Signal()
 }
 
+// Subjects returns what Subscribe subscribes to, or nil if the route is nil or has ended.
+func Subjects(r *Route) []string {
+	if r == nil || r.Err() != nil {
+		return nil
+	}
+	return r.cfg.Subjects
+}
+
 // Backlog returns the bytes of the messages without a reply subject that wait for the handler, or that it has not
 // finished. For the latter, a Handler may have a method Backlog. r may be nil.
 func Backlog(r *Route) int64 {

@@ -2,6 +2,7 @@ package logins
 
 import (
 	"context"
+	"strings"
 	"time"
 
 	"github.com/kvorum/kvorum/libs/natsbus/internal/accounts"
@@ -21,6 +22,12 @@ func (l *Logins) SetRoute(r *localroute.Route) {
 
 // Route returns the route of SetRoute, or nil.
 func (l *Logins) Route() *localroute.Route { return l.route.Load() }
+
+// serves reports whether Kvorum answers a client's requests on a subject. Others get no reply, or the server's
+// "no responders", which it does not count as a message. Interest would not tell, because subjects are mapped later.
+func (l *Logins) serves(subject string) bool {
+	return strings.HasPrefix(subject, "kv.") || accounts.Covered(subject, localroute.Subjects(l.route.Load()))
+}
 
 func (l *Logins) plainBacklog() int64 { return localroute.Backlog(l.route.Load()) }
 
