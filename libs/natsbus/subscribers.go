@@ -29,6 +29,12 @@ func (b *ClientBus) OpenEventRoute(ctx context.Context, subscribed func()) (*Loc
 	return b.openRoute(ctx, nil, func(*LocalRoute) RouteHandler { return eventInterest(subscribed) }, b.eventRoute.Store)
 }
 
+// SendEvent is Send for the route of OpenEventRoute. While too much waits for the subscribers, it waits for them, and
+// disconnects those that do not read. Calls must not overlap.
+func (b *ClientBus) SendEvent(route *LocalRoute, m *Outgoing) bool {
+	return b.logins.Connections.SendEvent(b.interest, route, m)
+}
+
 // QueueGroups returns Outgoing.QueueGroups for an event that every node delivers. Of the nodes at which a group has members, the one
 // with the highest hash of its name and the event serves it. header is in the form of the NATS protocol, or nil if no other node
 // delivers the event. If the groups do not fit on one protocol line, the connections with most of them are closed.

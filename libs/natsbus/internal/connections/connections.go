@@ -5,7 +5,9 @@ package connections
 import (
 	"cmp"
 	"math"
+	"runtime/debug"
 	"sync"
+	"sync/atomic"
 
 	"github.com/nats-io/nats-server/v2/server"
 
@@ -19,17 +21,21 @@ import (
 type Table struct {
 	Owners     flowcontrol.Owners
 	Publishers *flowcontrol.Publishers
+	// BacklogMax bounds the bytes that wait for all subscribers of events: see SendEvent.
+	BacklogMax int64
 
 	srv          *server.Server
 	plainBacklog func() int64
 	gateways     openGateways
-	silence      sync.Map // the running checks, by principal
+	silence      sync.Map     // the running checks, by principal
+	unmeasured   atomic.Int64 // the bytes of events for all subscribers since their backlog was measured
 }
 
 // New returns the table of a server. plainBacklog returns the bytes of the waiting writes that have no reply subject.
 func New(srv *server.Server, plainBacklog func() int64) *Table {
 	return &Table{
 		Publishers: flowcontrol.NewPublishers(localroute.QueueBytes(), plainBacklog),
+		BacklogMax: debug.SetMemoryLimit(-1) / 3,
 		srv:        srv, plainBacklog: plainBacklog, gateways: openGateways{addresses: map[uint64]string{}},
 	}
 }
@@ -74,6 +80,15 @@ func (t *Table) Disconnect(id uint64) {
 
 // DisconnectSubscribers closes the connections that subscribe to events, tails or progress, and returns their number.
 func (t *Table) DisconnectSubscribers() (closed int) {
+	all := t.subscribers()
+	for _, conn := range all {
+		t.Disconnect(conn.GetID())
+	}
+	return len(all)
+}
+
+// subscribers returns the clients and leaf nodes that subscribe to events, tails or progress.
+func (t *Table) subscribers() (all []server.ClientAuthentication) {
 	for _, c := range t.List() {
 		conn := cmp.Or(t.srv.GetClient(c.ID), t.srv.GetLeafNode(c.ID))
 		if conn == nil {
@@ -81,13 +96,12 @@ func (t *Table) DisconnectSubscribers() (closed int) {
 		}
 		for subject := range natsx.Subjects(conn) {
 			if accounts.GetsEvents(string(subject)) {
-				t.Disconnect(c.ID)
-				closed++
+				all = append(all, conn)
 				break
 			}
 		}
 	}
-	return closed
+	return all
 }
 
 // closersMax is how many goroutines end connections at once.

@@ -3,6 +3,7 @@ package embedded
 import (
 	"crypto/tls"
 	"net"
+	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -40,6 +41,14 @@ func ShortestRoundTrip(conn net.Conn) time.Duration {
 		return 0
 	}
 	return time.Duration(min(info.Min_rtt, info.Rtt)) * time.Microsecond // Min_rtt starts at its maximum
+}
+
+// Unacknowledged returns the bytes in the send buffer of a socket, or 0 if it is closed.
+func Unacknowledged(conn syscall.Conn) (bytes int) {
+	if raw, err := conn.SyscallConn(); err == nil {
+		_ = raw.Control(func(fd uintptr) { bytes, _ = unix.IoctlGetInt(int(fd), unix.SIOCOUTQ) })
+	}
+	return bytes
 }
 
 // tcpInfo returns nil unless conn is an open TCP connection.

@@ -4,6 +4,7 @@ package embedded
 
 import (
 	"net"
+	"syscall"
 	"time"
 )
 
@@ -12,3 +13,6 @@ func (e *Server) keepBusyRoutes() {}
 
 // ShortestRoundTrip needs them too.
 func ShortestRoundTrip(net.Conn) time.Duration { return 0 }
+
+// Unacknowledged needs them too.
+func Unacknowledged(syscall.Conn) int { return 0 }

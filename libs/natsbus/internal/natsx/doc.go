@@ -35,11 +35,12 @@
 //   - client.nc, which the client's goroutine loads again after each read, the field conn of Go's tls.Conn, and tlsMixConn: InterceptReads.
 //   - client.msgBuf, which only that goroutine uses, and whose capacity is that of the whole message, and client.pa.subject and reply: Partial.
 //   - client.acc, and subscription.nm, which counts deliveries under the client's lock: Inbox.
-//   - client.out.mp and pb: SetMaxPending and Backlog.
+//   - client.out.mp and pb: SetMaxPending, Queued and Backlog.
 //
 // # Unexported fields (interest.go)
 //
 //   - Account.sl, SublistResult.psubs and qsubs, subscription.client and queue, and client.route: Interest.
+//   - A delivery locks client.mu of one subscriber after another, and holds no other lock: Interest.Pause.
 //   - Account.mu and rm, whose keys have the subject as their second word: Interest.AnyLocal.
 //   - leaf.remoteAccName: LeafAccount. leaf.remoteServer and client.acc: LeafNames. client.ping and rtt, as above: Ping.
 //

@@ -107,6 +107,20 @@ func SetMaxPending(c server.ClientAuthentication, bytes int64) {
 	locked(c, func(client reflect.Value) { *field[int64](client.FieldByName("out"), "mp") = bytes })
 }
 
+// Queued returns a function for the bytes that the server has yet to write to a connection. It never blocks, and
+// returns 0 while the connection is locked.
+func Queued(c server.ClientAuthentication) func() int64 {
+	client := reflect.ValueOf(c).Elem()
+	mu, queued := field[sync.RWMutex](client, "mu"), field[int64](client.FieldByName("out"), "pb")
+	return func() int64 {
+		if !mu.TryRLock() {
+			return 0
+		}
+		defer mu.RUnlock()
+		return *queued
+	}
+}
+
 // Backlog returns the most bytes that the server has yet to write to one of the clients with these ids,
 // or to one route. Routes of pinned accounts do not count.
 func Backlog(srv *server.Server, clients []uint64) (most int64) {

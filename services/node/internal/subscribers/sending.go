@@ -103,7 +103,7 @@ func (d *Delivery) send(account string, messages []delivery.Message) {
 			m.Header = nil // no other node sends it
 		}
 		out.QueueGroups = d.Clients.QueueGroups(m.Subject, m.Header)
-		if !d.route.Send(&out) {
+		if !d.Clients.SendEvent(d.route, &out) {
 			d.route.Close() // keepRoute disconnects the subscribers
 			return
 		}

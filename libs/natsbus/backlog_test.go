@@ -1,0 +1,161 @@
+package natsbus
+
+import (
+	"bufio"
+	"context"
+	"io"
+	"net"
+	"strconv"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/internal/testkit/must"
+	"github.com/kvorum/kvorum/internal/testkit/waittest"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/embedded"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
+)
+
+const (
+	eventSubject, eventBytes = "kvwatch.routes", 1_000_000
+	smallBacklogMax          = 64 << 20 // that of a container with 256 MiB
+)
+
+// startWithBacklog returns a server with a leaf port, and a function that sends it an event.
+func startWithBacklog(t *testing.T, backlogMax int64) (*ClientBus, func(size int)) {
+	_, b := bystander(t, false)
+	b.logins.Connections.BacklogMax = backlogMax
+	route := must.Get(b.OpenEventRoute(waittest.Context(t), func() {}))
+	t.Cleanup(route.Close)
+	return b, func(size int) {
+		route.AwaitRoom()
+		if !b.SendEvent(route, &Outgoing{Inbox: eventSubject, Data: make([]byte, size)}) {
+			t.Error("the route has ended")
+		}
+	}
+}
+
+// rawSubscriber returns a connection that takes only what the test reads.
+func rawSubscriber(t *testing.T, b *ClientBus, subject string) *bufio.Reader {
+	conn := must.Get(net.Dial("tcp", strings.TrimPrefix(b.URL(), "nats://")))
+	t.Cleanup(func() { conn.Close() })
+	must.Get(io.WriteString(conn, "CONNECT {\"verbose\":false}\r\nSUB "+subject+" 1\r\nPING\r\n"))
+	lines := bufio.NewReader(conn)
+	for must.Get(lines.ReadString('\n')) != "PONG\r\n" {
+	}
+	return lines
+}
+
+// skipMessages reads a number of messages, and the other lines before them.
+func skipMessages(r *bufio.Reader, count int) error {
+	for count > 0 {
+		line, err := r.ReadString('\n')
+		if fields := strings.Fields(line); err == nil && len(fields) == 4 && fields[0] == "MSG" {
+			_, err = io.CopyN(io.Discard, r, int64(must.Get(strconv.Atoi(fields[3]))))
+			count--
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// peakBacklog returns the largest backlog of all clients, with their sockets, that it sees while f runs.
+func peakBacklog(b *ClientBus, f func()) (peak int64) {
+	queued := map[syscall.Conn]func() int64{}
+	for _, c := range b.Connections() {
+		if client := b.server.NATS.GetClient(c.ID); client != nil {
+			queued[natsx.Socket(client).(syscall.Conn)] = natsx.Queued(client)
+		}
+	}
+	ctx, done := context.WithCancel(context.Background())
+	go func() {
+		defer done()
+		f()
+	}()
+	wait.Until(context.Background(), func() bool {
+		var sum int64
+		for socket, inServer := range queued {
+			if inSocket := embedded.Unacknowledged(socket); inSocket > 0 { // a closed one keeps its counter
+				sum += int64(inSocket) + inServer()
+			}
+		}
+		peak = max(peak, sum)
+		return ctx.Err() != nil
+	})
+	return peak
+}
+
+func TestPromptSubscribersOfLargeEventsStayConnected(t *testing.T) {
+	const subscribers, events = 400, 10
+	b, send := startWithBacklog(t, smallBacklogMax)
+	var readers sync.WaitGroup
+	for range subscribers {
+		conn := rawSubscriber(t, b, eventSubject)
+		readers.Go(func() {
+			if err := skipMessages(conn, events); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	for range events {
+		send(eventBytes)
+	}
+	readers.Wait()
+}
+
+// One event would take six times the limit.
+func TestSlowSubscribersAreClosedDuringAnEvent(t *testing.T) {
+	t.Parallel()
+	b, send := startWithBacklog(t, smallBacklogMax)
+	for range 400 {
+		rawSubscriber(t, b, eventSubject)
+	}
+	peak := peakBacklog(b, func() { send(eventBytes) })
+	t.Logf("the backlog has reached %d MiB", peak>>20)
+	if peak > 3*smallBacklogMax {
+		t.Error("that is over three times the limit")
+	}
+	if len(b.Connections()) == 0 {
+		t.Error("the subscribers that fit were closed too")
+	}
+}
+
+// A client that waits for large replies, such as a gateway, is no subscriber.
+func TestOnlySlowSubscribersAreClosed(t *testing.T) {
+	t.Parallel()
+	const backlogMax, size, events, replies = 8 << 20, 10_000, 300, 10
+	b, send := startWithBacklog(t, backlogMax)
+	var prompt []*nats.Subscription
+	for _, nc := range []*nats.Conn{dial(t, b, nats.NoReconnect()), far(t, b, "", nil)} {
+		prompt = append(prompt, must.Get(nc.SubscribeSync(eventSubject)))
+	}
+	mustEventually(t, "both subscriptions", func() bool { return b.interest.Copies(eventSubject) == 2 })
+	gateway, inside := rawSubscriber(t, b, "_INBOX.gateway"), service(t, b)
+	for range replies {
+		must.OK(t, inside.Publish("_INBOX.gateway", make([]byte, eventBytes)))
+	}
+	must.OK(t, inside.Flush())
+	for range 10 {
+		rawSubscriber(t, b, eventSubject)
+	}
+	for range events {
+		send(size)
+	}
+	const others, fitting = 3, 4
+	mustEventually(t, "slow subscribers are closed", func() bool { return len(b.Connections()) <= others+fitting })
+	must.OK(t, skipMessages(gateway, replies))
+	if closed := b.server.NATS.NumSlowConsumers(); closed > 0 {
+		t.Errorf("the server's own limits have closed %d connections", closed)
+	}
+	for _, sub := range prompt {
+		for range events {
+			must.Get(sub.NextMsg(waittest.Timeout))
+		}
+	}
+}
