@@ -27,10 +27,10 @@ func (h *Hub) revised(users uint64) {
 	}
 }
 
-// authorized reports whether the watch was authorized at this auth revision or a later one.
-// Auth revisions only rise, but lagging nodes report older ones.
+// authorized reports whether the watch was authorized at this auth revision. A lower one is checked
+// too: it may come from a lagging node, but also from restored volumes that lack a grant.
 func (w *watch) authorized(users uint64) bool {
-	return users <= w.users || w.stream.May == nil
+	return users == 0 || users == w.users || w.stream.May == nil
 }
 
 // authorize checks whether a late watch may read at an auth revision, and cancels it if not.

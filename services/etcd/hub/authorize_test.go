@@ -67,6 +67,25 @@ func TestRightIsLost(t *testing.T) {
 	}
 }
 
+// Restored volumes can discard a grant and no key. Then only the auth revision falls.
+func TestGrantIsDiscarded(t *testing.T) {
+	m := newMemory()
+	m.users = 5
+	s := start(t, m).Stream(time.Hour)
+	defer s.Close()
+	s.May = func(context.Context, string, string) (string, error) { return "no", nil }
+	watch1(t, s, 1, Spec{Key: "a", Users: 5})
+	want(t, s, Message{Kind: Created, Watch: 1, Revision: 1})
+	m.write([]string{"a"}, []byte("v"))
+	want(t, s, Message{Kind: Events, Watch: 1, Revision: 2})
+
+	m.revise(4)
+	m.write([]string{"a"}, []byte("secret"))
+	if got := next(t, s); got.Kind != Canceled || got.Refused != "no" {
+		t.Errorf("got %+v, want the refusal", got)
+	}
+}
+
 // A watch is authorized before it gets any event, also if it begins in the past.
 func TestAuthorizedBeforeAnything(t *testing.T) {
 	m := newMemory()
