@@ -2,13 +2,13 @@ package console
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"sync"
 
 	"github.com/kvorum/kvorum/internal/keys/keyspace"
 	"github.com/kvorum/kvorum/libs/api"
-	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/services/console/internal/display"
 )
@@ -30,54 +30,45 @@ type listing struct {
 	Folder     string // of the prefix: up to its last slash
 	Entries    []entry
 	Count      int64  // of all keys with the prefix
-	Next       string // key with which the next page begins, "" on the last one
+	Next       string // where the next page begins, "" on the last one
 	Revision   int64
 	Unmeasured string // why folders lack their sizes
+	Flat       bool   // the node cannot list folders, so their keys are entries too
 }
 
-// list reads a page. It passes over what is in folders, however much that is, and does not
-// read what comes after the page.
+// list reads a page, with as many previews as one reply has values.
 func list(ctx context.Context, c *client.Client, prefix, from string) (*listing, error) {
 	l := &listing{Prefix: prefix, Folder: prefix[:strings.LastIndex(prefix, "/")+1]}
 	at, end := max(prefix, from), endOf(prefix)
-	previews := previewsBytes
-	for limit := int64(entriesMax + 1); end == "" || at < end; {
-		small, values := client.KeysOnly(), previews > 0
-		if values {
-			small = func(r *kvpb.RangeRequest) { r.MaxBytes = previewBytes }
-		}
-		page, err := c.Range(ctx, client.Interval(at, end), l.asOf(client.Limit(limit), small)...)
+	if end != "" && at >= end {
+		return l, l.countAll(ctx, c)
+	}
+	span, opts := client.Interval(at, end), []client.ReadOption{client.Limit(entriesMax), client.Folders()}
+	page, err := c.Range(ctx, span, opts...)
+	if errors.Is(err, client.ErrBadRequest) { // a node of an older release
+		l.Flat, opts = true, []client.ReadOption{client.Limit(entriesMax)}
+		page, err = c.Range(ctx, span, opts...)
+	}
+	if err != nil {
+		return nil, err
+	}
+	l.Revision = page.Revision
+	values := page.KVs
+	if page.More && len(values) < entriesMax {
+		page, err = c.Range(ctx, span, l.asOf(append(opts, client.KeysOnly())...)...)
 		if err != nil {
 			return nil, err
 		}
-		if l.Revision == 0 {
-			l.Revision = page.Revision
+	}
+	for i, kv := range page.KVs {
+		e := entry{Name: kv.Key[len(l.Folder):], Key: kv.Key, Folder: kv.Folder, KV: kv}
+		if i < len(values) {
+			e.Shown = display.PreviewOf(values[i].Value)
 		}
-		before := len(l.Entries)
-		for _, kv := range page.KVs {
-			previews -= len(kv.Value)
-			if kv.Key < at {
-				continue // in a folder that is listed
-			}
-			if len(l.Entries) == entriesMax {
-				l.Next = kv.Key
-				return l, l.countAll(ctx, c)
-			}
-			e := l.entry(kv, values)
-			l.Entries = append(l.Entries, e)
-			at = after(kv.Key)
-			if e.Folder {
-				at = endOf(e.Key)
-			}
-			if at == "" { // nothing can follow
-				return l, l.countAll(ctx, c)
-			}
-		}
-		if !page.More {
-			break
-		}
-		// Where much is in folders, most of what is read is passed over.
-		limit = min(entriesMax+1, 4*int64(len(l.Entries)-before)+1)
+		l.Entries = append(l.Entries, e)
+	}
+	if page.More {
+		l.Next = after(page.KVs[len(page.KVs)-1].Key)
 	}
 	return l, l.countAll(ctx, c)
 }
@@ -88,23 +79,6 @@ func (l *listing) asOf(opts ...client.ReadOption) []client.ReadOption {
 		opts = append(opts, client.AtRevision(l.Revision), client.MinRevision(l.Revision))
 	}
 	return opts
-}
-
-func (l *listing) entry(kv client.KeyValue, read bool) entry {
-	name := kv.Key[len(l.Folder):]
-	first := 0
-	if l.Folder == "" && strings.HasPrefix(name, "/") {
-		first = 1 // the slash with which most keys begin is no folder of its own
-	}
-	if i := strings.IndexByte(name[first:], '/'); i >= 0 {
-		name = name[:first+i+1]
-		return entry{Name: name, Key: l.Folder + name, Folder: true}
-	}
-	e := entry{Name: name, Key: kv.Key, KV: kv}
-	if read {
-		e.Shown = display.PreviewOf(kv.Value)
-	}
-	return e
 }
 
 // countAll counts the keys of the folders and of the whole. The requests share a message.

@@ -19,9 +19,7 @@ const (
 
 	// entriesMax are the lines of a page that lists keys or versions.
 	entriesMax = 100
-	// previewBytes are read of values with one request, and previewsBytes for a page. Large
-	// values have no preview.
-	previewBytes  = 64 << 10
+	// previewsBytes are read of values for a page. Further values have no preview.
 	previewsBytes = 4 << 20
 
 	// sizesPatience bounds the measuring of the folders on a page.

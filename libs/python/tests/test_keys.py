@@ -49,6 +49,16 @@ def test_random_keys_and_values_round_trip(kv: Any) -> None:
     assert [kv.get(entry.key) for entry in listed] == listed
 
 
+def test_list_folders(kv: Any) -> None:
+    for key in ["/a", "/a-b", "/a/", "/a//b", "/a/x/y", b"/\xff/k"]:
+        kv.put(key, "v")
+    level = [("/a", False), ("/a-b", False), ("/a/", True), ("/\udcff/", True)]
+    assert [(entry.key, entry.folder) for entry in kv.list("/", folders=True)] == level
+    assert [entry.key for entry in kv.list("/", folders=True, after="/a/")] == ["/\udcff/"]
+    assert [entry.key for entry in kv.list("/a/", folders=True)] == ["/a/", "/a//", "/a/x/"]
+    assert kv.list("/", folders=True, after="0") == []
+
+
 def test_list_in_pages(kv: Any) -> None:
     keys = ["/big/" + letter * 4091 for letter in "abcde"]
     revision = [kv.put(key, "x" * 1_200_000) for key in keys][-1]

@@ -40,7 +40,7 @@ export class Kvorum {
 
   /** Returns the keys that start with a prefix, all as of one revision. */
   async list(prefix: Data, options: ListOptions = {}): Promise<Listing> {
-    only(options, "after", "limit", "keysOnly", "revision", "signal");
+    only(options, "after", "limit", "keysOnly", "folders", "revision", "signal");
     const span = new Span(binaryPrefix(prefix), true);
     const [entries, { revision, more }] = await readSpan(this.#session, span, options, (kv) => new Entry(kv));
     return { entries, revision, more };
@@ -48,7 +48,7 @@ export class Kvorum {
 
   /** Yields the entries of list, with one page in memory. Throws compacted if their revision is compacted. */
   async *scan(prefix: Data, options: ScanOptions = {}): AsyncGenerator<Entry, void> {
-    const cursor = new Cursor(this.#session, new Span(binaryPrefix(prefix), true), only(options, "after", "keysOnly", "revision", "signal"));
+    const cursor = new Cursor(this.#session, new Span(binaryPrefix(prefix), true), only(options, "after", "keysOnly", "folders", "revision", "signal"));
     while (!cursor.done) {
       for (const kv of await cursor.readPage()) yield new Entry(kv);
     }

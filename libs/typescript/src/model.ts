@@ -16,6 +16,7 @@ export interface WireEntry {
   time?: string;
   author?: string;
   note?: string;
+  folder?: boolean;
 }
 
 export interface WireEvent {
@@ -39,6 +40,8 @@ export class Entry {
   readonly time?: Date;
   readonly author?: string;
   readonly note?: string;
+  /** True in a list with folders, if key is the name of a folder. The other fields are empty then. */
+  readonly folder?: boolean;
 
   /** @internal */
   constructor(kv: WireEntry, key = readKey(kv), value = readValue(kv)) {
@@ -52,6 +55,7 @@ export class Entry {
     this.time = kv.time === undefined ? undefined : new Date(kv.time);
     this.author = kv.author;
     this.note = kv.note;
+    this.folder = kv.folder;
   }
 
   /** Decodes the value as UTF-8. Throws a TypeError if it is not. */

@@ -11,6 +11,8 @@ export interface ScanOptions extends GetOptions {
   /** Returns only the keys that sort after this one. */
   after?: Data;
   keysOnly?: boolean;
+  /** Replaces the keys with a further slash after the prefix by one entry for each of their folders. */
+  folders?: boolean;
 }
 
 export interface ListOptions extends ScanOptions {
@@ -44,7 +46,8 @@ export class Cursor {
   async readPage(): Promise<WireEntry[]> {
     const { span, options } = this;
     const keys = this.#after === undefined || this.#after < span.key ? span.message() : keysAfter(span.key, this.#after);
-    const body = { ...keys, revision: this.revision, limit: this.#left, keys_only: options.keysOnly };
+    const folders = options.folders ? true : undefined; // Older nodes refuse the field, even if it is false.
+    const body = { ...keys, revision: this.revision, limit: this.#left, keys_only: options.keysOnly, folders };
     const reply = await this.session.requestPage("kv.range", body, { signal: options.signal, elastic: options.elastic });
     if (!this.pin.matches(reply)) throw new KvorumError("compacted", "the store was restored or set up anew while the keys were read");
     const { kvs, revision, more = false } = reply.json<WirePage>();

@@ -115,6 +115,18 @@ withClient("a key that is not UTF-8 can be passed back, and lists continue after
   assert.deepEqual((await kv.list("/", { after: "0" })).entries, []);
 });
 
+withClient("a list with folders has one level", async (kv) => {
+  await Promise.all(["/a", "/a-b", "/a/", "/a//b", "/a/x/y", "/\udcff/k"].map((key) => kv.put(key, "v")));
+  const level = async (prefix, after) => (await kv.list(prefix, { folders: true, after })).entries.map(({ key, folder }) => (folder ? [key] : key));
+  assert.deepEqual(await level("/"), ["/a", "/a-b", ["/a/"], ["/\udcff/"]]);
+  assert.deepEqual(await level("/", "/a/"), [["/\udcff/"]]);
+  assert.deepEqual(await level("/", "0"), []);
+  assert.deepEqual(await level("/a/"), ["/a/", ["/a//"], ["/a/x/"]]);
+  const scanned = [];
+  for await (const { key } of kv.scan("/a/", { folders: true })) scanned.push(key);
+  assert.deepEqual(scanned, ["/a/", "/a//", "/a/x/"]);
+});
+
 withClient("bad input changes nothing", async (kv) => {
   const revision = await kv.put("/k", "v");
   for (const [kind, call] of [

@@ -206,15 +206,26 @@ class Client:
         limit: int | None = None,
         revision: int | None = None,
         keys_only: bool = False,
+        folders: bool = False,
     ) -> Listing:
-        """Returns the keys that start with a prefix and sort after `after`, all as of one revision."""
-        return self._run(lambda session: read_listing(session, open_cursor(prefix, after, limit, revision, keys_only)))
+        """Returns the keys that start with a prefix and sort after `after`, all as of one revision.
+
+        With `folders`, the keys with a further slash are replaced by one entry for each of their folders.
+        """
+        cursor = open_cursor(prefix, after, limit, revision, keys_only, folders)
+        return self._run(lambda session: read_listing(session, cursor))
 
     def scan(
-        self, prefix: Data, *, after: Data | None = None, revision: int | None = None, keys_only: bool = False
+        self,
+        prefix: Data,
+        *,
+        after: Data | None = None,
+        revision: int | None = None,
+        keys_only: bool = False,
+        folders: bool = False,
     ) -> Iterator[Entry]:
         """Yields the entries of `list`, with one page in memory. Raises Compacted if their revision is compacted."""
-        cursor = open_cursor(prefix, after, None, revision, keys_only)
+        cursor = open_cursor(prefix, after, None, revision, keys_only, folders)
         while not cursor.done:
             for kv in self._run(cursor.read_page):
                 yield parse_entry(kv)

@@ -23,6 +23,8 @@ class Entry:
     time: datetime | None = None
     author: str | None = None
     note: str | None = None
+    folder: bool = False
+    """In a list with `folders`: `key` is the name of a folder, and the other fields are empty."""
 
     def text(self) -> str:
         """Decodes the value as UTF-8. Raises UnicodeDecodeError if it is not."""
@@ -69,6 +71,7 @@ def _fields(kv: Json) -> dict[str, Any]:
         "time": datetime.fromisoformat(kv["time"]) if "time" in kv else None,
         "author": kv.get("author"),
         "note": kv.get("note"),
+        "folder": kv.get("folder", False),
     }
 
 

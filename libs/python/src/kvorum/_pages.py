@@ -25,9 +25,11 @@ class Cursor:
         limit: int | None = None,
         revision: int | None = None,
         keys_only: bool = False,
+        folders: bool = False,
     ) -> None:
         self._span = span
         self._keys_only = bool(keys_only)
+        self._folders = bool(folders)
         self._start = None if after is None else key_bytes(after)
         self._limit = 0 if limit is None else integer("limit", limit, 1)
         self._given_revision = 0 if revision is None else integer("revision", revision, 1)
@@ -46,6 +48,8 @@ class Cursor:
 
     async def read_page(self, session: Session, elastic: bool = False) -> list[Json]:
         keys = self._span.message() if self._after is None else _keys_after(self._span.key, self._after)
+        if self._folders:  # Older nodes refuse the field, even if it is false.
+            keys["folders"] = True
         limit = self._limit and self._limit - self._count
         reply = await session.request_page(
             "kv.range", keys | {"keys_only": self._keys_only, "revision": self.revision, "limit": limit}, elastic
@@ -76,8 +80,10 @@ class Cursor:
         return found
 
 
-def open_cursor(prefix: Data, after: Data | None, limit: int | None, revision: int | None, keys_only: bool) -> Cursor:
-    return Cursor(Span(prefix_bytes(prefix), prefix=True), after, limit, revision, keys_only)
+def open_cursor(
+    prefix: Data, after: Data | None, limit: int | None, revision: int | None, keys_only: bool, folders: bool
+) -> Cursor:
+    return Cursor(Span(prefix_bytes(prefix), prefix=True), after, limit, revision, keys_only, folders)
 
 
 async def read_listing(session: Session, cursor: Cursor) -> Listing:

@@ -295,15 +295,25 @@ class Client:
         limit: int | None = None,
         revision: int | None = None,
         keys_only: bool = False,
+        folders: bool = False,
     ) -> Listing:
-        """Returns the keys that start with a prefix and sort after `after`, all as of one revision."""
-        return await read_listing(self._session, open_cursor(prefix, after, limit, revision, keys_only))
+        """Returns the keys that start with a prefix and sort after `after`, all as of one revision.
+
+        With `folders`, the keys with a further slash are replaced by one entry for each of their folders.
+        """
+        return await read_listing(self._session, open_cursor(prefix, after, limit, revision, keys_only, folders))
 
     async def scan(
-        self, prefix: Data, *, after: Data | None = None, revision: int | None = None, keys_only: bool = False
+        self,
+        prefix: Data,
+        *,
+        after: Data | None = None,
+        revision: int | None = None,
+        keys_only: bool = False,
+        folders: bool = False,
     ) -> AsyncIterator[Entry]:
         """Yields the entries of `list`, with one page in memory. Raises Compacted if their revision is compacted."""
-        cursor = open_cursor(prefix, after, None, revision, keys_only)
+        cursor = open_cursor(prefix, after, None, revision, keys_only, folders)
         while not cursor.done:
             for kv in await cursor.read_page(self._session):
                 yield parse_entry(kv)

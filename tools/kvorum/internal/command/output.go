@@ -58,6 +58,9 @@ const KVHeading = "KEY\tVALUE\tMOD\tCREATE\tVERSION"
 
 // KVRow formats a key as a row of a table.
 func (s *Session) KVRow(kv client.KeyValue) string {
+	if kv.Folder {
+		return KeyText(kv.Key) + "\t(folder)\t-\t-\t-"
+	}
 	return fmt.Sprintf("%s\t%s\t%d\t%d\t%d", KeyText(kv.Key), s.Cell(kv.Value), kv.ModRevision, kv.CreateRevision, kv.Version)
 }
 

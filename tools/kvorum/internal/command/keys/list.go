@@ -17,10 +17,12 @@ func ListCommand() *command.Command {
 	limit := fs.Int64("limit", 0, "print at most `N` keys")
 	keys := fs.Bool("keys", false, "print only the keys, one per line")
 	count := fs.Bool("count", false, "print only the number of keys")
+	folders := fs.Bool("folders", false, "list one level: print each folder below PREFIX instead of its keys")
 	reads.Add(fs)
 	return &command.Command{
 		Name: "list", Alias: "ls", Args: "[PREFIX]", Summary: "list keys by prefix", Most: 1, Flags: fs, ReadsAll: true,
 		Example: "kvorum list /db/\n" +
+			"kvorum list --folders /\n" +
 			"kvorum list --count",
 		Details: "All keys are read at one revision. PREFIX is matched byte by byte: /db also matches /dbx, and /db/ does not.\n\n" + command.TimeHelp,
 		Run: func(ctx context.Context, s *command.Session, args []string) (err error) {
@@ -32,6 +34,10 @@ func ListCommand() *command.Command {
 				return err
 			case *limit < 0:
 				return command.Usagef("--limit %d: want 0 or more", *limit)
+			case *folders && (*count || fs.Changed("at")):
+				return command.Usagef("--folders cannot be used with --count or --at")
+			case *folders:
+				opts = append(opts, client.Folders())
 			}
 			if *limit > 0 && !*count {
 				opts = append(opts, client.Limit(*limit))
