@@ -29,8 +29,7 @@ const (
 	// the sender's share of a node, which would refuse the excess.
 	windowBytes = 16 << 20
 
-	// bytesShare is what a single sender can take of each pool. For keys, it can take a third of the
-	// heap's limit if that is more.
+	// bytesShare is what a single sender can take of each pool. For keys, it can be more: see sharesOf.
 	bytesShare = 64 << 20
 
 	// uploadBytesMax keeps the leader's queue short, because the gateway repeats the writes whose replies are late.
@@ -58,14 +57,40 @@ type admission struct {
 // newAdmission returns the admission of a process with so much memory.
 func newAdmission(memory int64) admission {
 	return admission{
-		keys: fair.NewPool(keysShare(memory)), waits: fair.NewPool(bytesShare), other: fair.NewPool(bytesShare),
+		keys: fair.NewPool(sharesOf(memory, false).keys), waits: fair.NewPool(bytesShare), other: fair.NewPool(bytesShare),
 		window:    fair.NewGate(func(own, _, n int64) bool { return own == 0 || own+n <= windowBytes }),
 		responses: budget.New(memory, timing.Scale(0).Request()),
 	}
 }
 
-func keysShare(memory int64) int64 {
-	return max(min(memory/4*3, debug.SetMemoryLimit(-1))/3, bytesShare)
+// shares are the bytes that a gateway's calls may take.
+type shares struct {
+	keys     int64 // one sender's calls that have been read
+	waiting  int64 // one sender's large writes that wait unread
+	reserve  int64 // what those leave for other senders
+	perWrite int   // the most that one of them takes: a stream window
+}
+
+// sharesOf returns the shares in a process with so much memory.
+func sharesOf(memory int64, inNode bool) shares {
+	heap := min(memory/4*3, debug.SetMemoryLimit(-1))
+	keys := max(heap/3, bytesShare)
+	s := shares{keys: keys, waiting: keys, reserve: (keys + 2) / 3, perWrite: streamWindowBytes}
+	if !hostmem.Scarce() {
+		return s
+	}
+	s.perWrite = smallWindowBytes
+	if inNode {
+		free := max(memory-nodeBytes, memory/16*3) // a node below 100 MiB cannot have all that it needs
+		all := min(
+			s.waiting+s.reserve,
+			free/5*4,    // the rest is for the goroutines of the calls
+			memory/10*3, // two fifths of the heap
+		)
+		s.waiting = min(keys, all/16*15) // room for a burst matters more here than the reserve
+		s.reserve = all - s.waiting
+	}
+	return s
 }
 
 // newTurns returns turns for so many bytes. Slow uploads can exceed that, because admission still bounds
@@ -74,31 +99,12 @@ func newTurns(bytes int64) *fair.Uploads {
 	return fair.NewUploads(bytes).WithSpare(min(fair.BurstBytes(), hostmem.SurplusBytes()))
 }
 
-// newWaiting returns the pool of the large writes that wait, and the most that one of them counts.
-func newWaiting(memory int64, inNode bool) (pool *fair.Pool, each int) {
-	share, free := keysShare(memory), max(memory-nodeBytes, memory/16*3)
-	windows := share // the bytes of one sender's stream windows
-	if inNode {
-		windows = min(share, free/3)
-	}
-	switch {
-	case !hostmem.Scarce():
-		return fair.NewPool(windows), streamWindowBytes
-	case windows == share:
-		return fair.NewPool(windows), smallWindowBytes
-	}
-	// More writes can wait if the node could also hold them whole, because releases without turns served
-	// such bursts. With their goroutines, they take nearly all free memory, so the reserve is small.
-	size := min(memory/10*3, free/5*4)
-	share = min(share, size/16*15)
-	return fair.NewPoolWithReserve(share, size-share), smallWindowBytes
-}
-
 // newUploads returns the limit at which large writes wait before they are read and admitted.
 func newUploads(memory int64, st *store.Store, m *metrics) *uploads.Limit {
-	waiting, each := newWaiting(memory, st.Node != "")
+	s := sharesOf(memory, st.Node != "")
 	return &uploads.Limit{
-		Turns: newTurns(min(fair.UploadBytes(), uploadBytesMax)), Waiting: waiting, WaitingBytesMax: each, Sender: uploader,
+		Turns: newTurns(min(fair.UploadBytes(), uploadBytesMax)), Sender: uploader,
+		Waiting: fair.NewPoolWithReserve(s.waiting, s.reserve), WaitingBytesMax: s.perWrite,
 		Failed: func(method string, err error) {
 			c := m.methods[method].start(nil)
 			c.end(err)

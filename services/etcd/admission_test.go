@@ -128,3 +128,24 @@ func TestWaitingWritesInASmallContainer(t *testing.T) {
 		}
 	}
 }
+
+func TestSharesByContainer(t *testing.T) {
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(-1))
+	for _, c := range []struct {
+		container int64 // MiB
+		inNode    bool
+		want      shares // MiB, and KiB per write
+	}{
+		{128, true, shares{64, 35, 2, 64}},
+		{128, false, shares{64, 64, 21, 64}},
+		{256, true, shares{64, 64, 12, 64}},
+		{512, true, shares{128, 128, 42, 256}},
+		{4096, false, shares{1024, 1024, 341, 256}},
+	} {
+		debug.SetMemoryLimit(c.container << 20 / 4 * 3)
+		s := sharesOf(c.container<<20, c.inNode)
+		if got := (shares{s.keys >> 20, s.waiting >> 20, s.reserve >> 20, s.perWrite >> 10}); got != c.want {
+			t.Errorf("%d MiB, in a node %t: %+v, want %+v", c.container, c.inNode, got, c.want)
+		}
+	}
+}
