@@ -43,3 +43,26 @@ func TestQueueGroupsThatDoNotFitCloseOnlyTheirConnection(t *testing.T) {
 	deliver(1)
 	mustEventually(t, "the connection with most groups is closed", greedy.IsClosed)
 }
+
+func TestQueueGroupsThatDoNotFitLeaveALeafLinkOpen(t *testing.T) {
+	const subject, nameBytes = "kvwatch.jobs", 3000
+	const groups = routeLineBytesMax/nameBytes + 2
+	_, b := bystander(t, false)
+	ctx := waittest.Context(t)
+	route := must.Get(b.OpenEventRoute(ctx, func() {}))
+	defer route.Close()
+	hub := far(t, b, "", nil)
+	for i := range groups {
+		must.Get(hub.QueueSubscribeSync(subject, fmt.Sprintf("%0*d", nameBytes, i)))
+	}
+	subs := []*nats.Subscription{must.Get(hub.SubscribeSync(subject)), must.Get(hub.QueueSubscribeSync(subject, "workers"))}
+	mustEventually(t, "all subscriptions", func() bool { return b.interest.Copies(subject) == groups+len(subs) })
+	link := b.Connections()[0].ID
+	route.Send(&Outgoing{Inbox: subject, Data: []byte("job"), QueueGroups: b.QueueGroups(subject, nil)})
+	if b.server.NATS.GetLeafNode(link) == nil {
+		t.Fatal("the link was closed")
+	}
+	for _, sub := range subs {
+		must.Get(sub.NextMsgWithContext(ctx))
+	}
+}

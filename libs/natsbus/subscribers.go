@@ -9,6 +9,7 @@ import (
 
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/accounts"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/connections"
 )
 
 // Subscribed reports whether a client or leaf link of this server subscribes to a subject. It is exact: a subscription counts
@@ -37,7 +38,7 @@ func (b *ClientBus) SendEvent(route *LocalRoute, m *Outgoing) bool {
 
 // QueueGroups returns Outgoing.QueueGroups for an event that every node delivers. Of the nodes at which a group has members, the one
 // with the highest hash of its name and the event serves it. header is in the form of the NATS protocol, or nil if no other node
-// delivers the event. If the groups do not fit on one protocol line, the connections with most of them are closed.
+// delivers the event. If the groups do not fit on one protocol line, the clients with most of them are closed.
 func (b *ClientBus) QueueGroups(subject string, header []byte) (groups []byte) {
 	b.interest.QueueGroups(subject, func(group []byte, others []string) {
 		_, revision, _ := bytes.Cut(header, []byte("\n"+api.HeaderRevision+":"))
@@ -47,8 +48,8 @@ func (b *ClientBus) QueueGroups(subject string, header []byte) (groups []byte) {
 			groups = append(append(groups, group...), ' ')
 		}
 	})
-	if room := routeLineBytesMax - len(subject); len(groups) > room {
-		return b.logins.Connections.FitQueueGroups(b.interest, subject, groups, room)
+	if len(groups) > connections.LinkGroupsBytesMax {
+		return b.logins.Connections.FitQueueGroups(b.interest, subject, groups, routeLineBytesMax-len(subject))
 	}
 	return groups
 }

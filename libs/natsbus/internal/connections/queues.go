@@ -11,9 +11,13 @@ import (
 	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
 )
 
+// LinkGroupsBytesMax bounds the names of the groups that an event reaches over one leaf link. By default, a hub closes the
+// link for a line above 64 KiB, which also has the subject.
+const LinkGroupsBytesMax = 56 << 10
+
 // FitQueueGroups takes the names of some queue groups of a subject, each followed by a space, and returns at most bytesMax
-// of them. The connections with the shortest lists come first. One whose groups do not fit is closed, so that no
-// subscriber misses an event and stays connected.
+// of them. The connections with the shortest lists come first. A client whose groups do not fit is closed, so that it
+// cannot miss an event and stay connected. A leaf link has other clients too, so only its longest groups are left out.
 func (t *Table) FitQueueGroups(interest natsx.Interest, subject string, groups []byte, bytesMax int) (fitting []byte) {
 	missing := map[string]bool{}
 	for name := range strings.SplitSeq(string(groups), " ") {
@@ -28,13 +32,21 @@ func (t *Table) FitQueueGroups(interest natsx.Interest, subject string, groups [
 	}
 	for _, c := range slices.SortedFunc(maps.Keys(members), bySize) {
 		names := slices.DeleteFunc(slices.Compact(members[c]), func(name string) bool { return !missing[name] })
-		if len(names) > 0 && len(fitting)+len(strings.Join(names, " ")) >= bytesMax {
+		end := bytesMax
+		if c.Kind() == server.LEAF {
+			end = min(end, len(fitting)+LinkGroupsBytesMax)
+		} else if len(names) > 0 && len(fitting)+len(strings.Join(names, " ")) >= bytesMax {
 			t.srv.Warnf("closing the connection from %v: the names of the queue groups on one key exceed %d bytes", c.RemoteAddress(), bytesMax)
 			natsx.QueueError(c, server.ErrTooManySubs)
 			t.Disconnect(c.GetID())
 			continue
 		}
+		slices.SortFunc(names, func(a, b string) int { return cmp.Or(cmp.Compare(len(a), len(b)), cmp.Compare(a, b)) })
 		for _, name := range names {
+			if len(fitting)+len(name) >= end {
+				t.srv.Warnf("queue groups behind the leaf link from %v get no events: the names of the groups on one key are too long", c.RemoteAddress())
+				break
+			}
 			fitting = append(append(fitting, name...), ' ')
 			delete(missing, name)
 		}
