@@ -4,6 +4,7 @@ import (
 	"net"
 	"testing"
 	"testing/synctest"
+	"time"
 )
 
 // fakeSocket has an empty send buffer.
@@ -48,4 +49,22 @@ func TestClientsAndLinksAreClosedForTheirOwnBacklog(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestSubscriberThatReadsInTimeIsNotClosed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, readAt := new(fakeSocket), time.Now().Add(drainWithin/2)
+		queued := func() int64 {
+			if time.Now().Before(readAt) {
+				return 200
+			}
+			return 75
+		}
+		b := &backlog{limit: 100, clients: []*subscriber{{socket: s, queued: queued}}}
+		b.measure()
+		b.reduce()
+		if s.closed || queued() > b.limit {
+			t.Errorf("closed: %t, with a backlog of %d", s.closed, queued())
+		}
+	})
 }
