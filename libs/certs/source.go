@@ -59,14 +59,6 @@ func (s *Source) current() *loaded {
 	return s.newest.Load()
 }
 
-// Ends is when the certificate does; zero without one.
-func (s *Source) Ends() (end time.Time) {
-	if l := s.current(); l.pair != nil {
-		end = l.pair.Leaf.NotAfter
-	}
-	return end
-}
-
 // look reads everything again: sizes and times of files can stay the same when
 // their content changes, and it is done in less time than a handshake. For a large
 // revocation list, see crlCache.

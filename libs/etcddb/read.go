@@ -25,17 +25,12 @@ const (
 	sortKey
 )
 
-// Read gives the pages of a database: the store as of its newest revision. For this it may
-// need as much room in the folder dir as the database takes. The last page has the count of keys.
-// The file may be gzipped, which takes as much room again.
-func Read(path, dir string, add func(*kvpb.BackupPage) error) error {
-	return ReadReporting(path, dir, add, nil)
-}
-
 // Report is told what the pages lack or change: a description, a count and an example. A description can come many times.
 type Report func(what string, count int64, example []byte)
 
-// ReadReporting is Read with a Report, which may be nil.
+// ReadReporting gives the pages of a database: the store as of its newest revision. For this it may
+// need as much room in the folder dir as the database takes. The last page has the count of keys.
+// The file may be gzipped, which takes as much room again. report may be nil.
 func ReadReporting(path, dir string, add func(*kvpb.BackupPage) error, report Report) error {
 	if report == nil {
 		report = func(string, int64, []byte) {}

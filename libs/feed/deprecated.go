@@ -2,7 +2,9 @@ package feed
 
 import (
 	"context"
+	"errors"
 
+	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
@@ -25,4 +27,38 @@ var Heeded = Subjects{First: SubjectHeeded, Second: SubjectHeeded}
 func AskGrant(ctx context.Context, nc Conn, r *kvpb.GrantRequest) (*kvpb.GrantResponse, error) {
 	answer := new(kvpb.GrantResponse)
 	return answer, request(ctx, nc, SubjectGrant, r, answer)
+}
+
+// Newest is the end of what is committed now, as the node that answers knows, to
+// follow from there on.
+//
+// Deprecated: use Ask with a position in the future, whose page has the newest revision.
+func Newest(ctx context.Context, nc Conn, at Subjects) (api.Position, error) {
+	page, err := Latest(ctx, nc, at)
+	return End(page.GetRevision()), err
+}
+
+// Latest is a page of a store that is not compacted faster than one can ask: it tells the
+// newest revision, and that of the users.
+//
+// Deprecated: use Ask with a position in the future.
+func Latest(ctx context.Context, nc Conn, at Subjects) (*kvpb.FeedResponse, error) {
+	var after api.Position
+	for range 3 {
+		r := &kvpb.FeedRequest{After: Wire(after), MaxBytes: 1, WaitMillis: 1}
+		answer, err := Ask(ctx, nc, at.First, r)
+		if err != nil && api.KindOf(err) != api.KindCompacted {
+			answer, err = Ask(ctx, nc, at.Second, r)
+		}
+		var e *api.Error
+		switch {
+		case err == nil:
+			return answer, nil
+		case errors.As(err, &e) && e.Kind == api.KindCompacted && e.Compacted > after.Revision:
+			after = api.End(e.Compacted)
+		default:
+			return nil, err
+		}
+	}
+	return nil, api.Errorf(api.KindUnavailable, "the store is being compacted faster than its newest revision can be read")
 }

@@ -6,6 +6,7 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
+	"net"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -27,7 +28,6 @@ import (
 	"github.com/kvorum/kvorum/internal/testkit/waittest"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/etcddb"
-	"github.com/kvorum/kvorum/libs/svc"
 	"github.com/kvorum/kvorum/tests/harness"
 )
 
@@ -148,7 +148,7 @@ func TestEtcdctlAtNodes(t *testing.T) {
 		t.Fatalf("snapshot save: %v\n%s", err, c.Nodes[0].Log())
 	}
 	saved := &kvpb.BackupPage{}
-	must.OK(t, etcddb.Read(file, t.TempDir(), func(p *kvpb.BackupPage) error { proto.Merge(saved, p); return nil }))
+	must.OK(t, etcddb.ReadReporting(file, t.TempDir(), func(p *kvpb.BackupPage) error { proto.Merge(saved, p); return nil }, nil))
 	if !slices.ContainsFunc(saved.Kvs, func(kv *kvpb.KeyValue) bool { return string(kv.Value) == "survives" }) {
 		t.Errorf("the snapshot has %v", saved.Kvs)
 	}
@@ -160,7 +160,7 @@ func TestPortIsTaken(t *testing.T) {
 	p := c.Nodes[0]
 	p.Signal(syscall.SIGTERM)
 	p.Wait()
-	l, err := svc.ListenFree()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
 	must.OK(t, err)
 	defer l.Close()
 	p.With("--etcd-listen", l.Addr().String())

@@ -57,11 +57,6 @@ func (op *Operation) Parse(m *nats.Msg, principal string) (*Request, error) {
 	return op.parse(m, principal, mvcc.LimitsOf(nil), nil)
 }
 
-// ParseWithLimit is Parse on a node with a --max-txn-ops, in a cluster with this roster.
-func (op *Operation) ParseWithLimit(m *nats.Msg, principal string, txnOps int, members *command.Roster) (*Request, error) {
-	return op.ParseWithin(m, principal, mvcc.Limits{TxnOps: txnOps, RequestBytes: api.MaxRequestBytes}, members)
-}
-
 // ParseWithin is Parse on a node with these limits, in a cluster with this roster.
 func (op *Operation) ParseWithin(m *nats.Msg, principal string, limits mvcc.Limits, members *command.Roster) (*Request, error) {
 	r, err := op.parse(m, principal, limits, members)
