@@ -113,14 +113,11 @@ func (f *fakeNodes) read(m *nats.Msg) proto.Message {
 	return &kvpb.RangeResponse{Revision: 42}
 }
 
-// defragment is done at once, and not known by the first node.
+// defragment is done at once.
 func (f *fakeNodes) defragment(m *nats.Msg) proto.Message {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.defragmented = append(f.defragmented, strings.TrimPrefix(m.Subject, api.SubjectDefragment))
-	if strings.HasSuffix(m.Subject, ".node-1") {
-		return &kvpb.Error{Kind: string(api.KindUnknownOperation), Message: "old"}
-	}
 	return &kvpb.DefragmentResponse{}
 }
 

@@ -2,11 +2,13 @@ package etcd
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/services/etcd/internal/store"
 )
 
@@ -86,10 +88,5 @@ func (l *leadership) ask() bool {
 	if l.store.Client.Conn().Opts.InProcessServer != nil {
 		return false
 	}
-	for _, n := range l.store.Others(ctx, first) {
-		if n.Leader != "" {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(l.store.Others(ctx, first), func(n *kvpb.StatusResponse) bool { return n.Leader != "" })
 }

@@ -53,7 +53,7 @@ func (s *leaseServer) LeaseGrant(ctx context.Context, r *pb.LeaseGrantRequest) (
 
 func (s *leaseServer) LeaseRevoke(ctx context.Context, r *pb.LeaseRevokeRequest) (*pb.LeaseRevokeResponse, error) {
 	if r.ID == 0 {
-		return nil, cmp.Or(s.store.Authority().NeedLogin(ctx), rpctypes.ErrGRPCLeaseNotFound) // for the store it is no id
+		return nil, cmp.Or(s.store.NeedLogin(ctx), rpctypes.ErrGRPCLeaseNotFound) // for the store it is no id
 	}
 	header, err := s.store.Call(ctx, api.SubjectLeaseRevoke, &kvpb.LeaseRevokeRequest{Id: r.ID}, new(kvpb.LeaseRevokeResponse))
 	if err != nil {

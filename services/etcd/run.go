@@ -178,7 +178,7 @@ func newServers(cfg Config, st *store.Store, m *metrics, self *mux.Loop, address
 	s.watches.ProgressBeforeCompaction = cfg.ProgressBeforeCompaction
 	s.calls.leader.store, s.calls.metrics = st, m
 	s.calls.leader.partitioned = cfg.Partitioned
-	s.calls.logins = authn.NewLogins(st.Authority())
+	s.calls.logins = authn.NewLogins(st)
 	s.calls.clients = newClients(st)
 	memory := budget.MemoryBytes()
 	s.calls.admission, s.uploads = newAdmission(memory), newUploads(memory, st, m)
@@ -192,7 +192,7 @@ func newServers(cfg Config, st *store.Store, m *metrics, self *mux.Loop, address
 	pb.RegisterWatchServer(s, &watchServer{store: st, hub: s.watches, clients: s.calls.clients, interval: cfg.ProgressInterval})
 	pb.RegisterClusterServer(s, &cluster.Server{Store: st, Advertise: cfg.Advertise, Address: address.String(), TLS: cfg.TLS != nil, Inside: cfg.Node != nil})
 	pb.RegisterMaintenanceServer(s, maintenance.NewServer(st, cfg.Logger))
-	pb.RegisterAuthServer(s, authn.NewServer(st.Authority(), cfg.Logger, cfg.Key != ""))
+	pb.RegisterAuthServer(s, authn.NewServer(st, cfg.Logger, cfg.Key != ""))
 	v3lockpb.RegisterLockServer(s, &lockServer{client: self.Client})
 	v3electionpb.RegisterElectionServer(s, &electionServer{client: self.Client})
 	grpc_health_v1.RegisterHealthServer(s, s.health)

@@ -26,14 +26,14 @@ func TestCertificateSessions(t *testing.T) {
 	root := logIn(t, s.address, "root")
 	st := connect(ctx, Config{NATS: s.nats, Key: testKey, Logger: slog.New(slog.DiscardHandler)})
 	defer st.Client.Close()
-	logins := authn.NewLogins(st.Authority())
+	logins := authn.NewLogins(st)
 	certificate := &x509.Certificate{Subject: pkix.Name{CommonName: "ann"}}
 	state := tls.ConnectionState{PeerCertificates: []*x509.Certificate{certificate}, VerifiedChains: [][]*x509.Certificate{{certificate}}}
 	asAnn := peer.NewContext(ctx, &peer.Peer{AuthInfo: credentials.TLSInfo{State: state}})
 	for changes := range 2 {
 		acting, _, err := logins.StreamContext(asAnn)
 		if err == nil {
-			err = st.Authority().NeedLogin(acting)
+			err = st.NeedLogin(acting)
 		}
 		if err != nil {
 			t.Fatalf("after %d password changes: %v", changes, err)

@@ -18,7 +18,6 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/services/etcd/hub"
-	"github.com/kvorum/kvorum/services/etcd/internal/authn"
 	"github.com/kvorum/kvorum/services/etcd/internal/clients"
 	"github.com/kvorum/kvorum/services/etcd/internal/convert"
 	"github.com/kvorum/kvorum/services/etcd/internal/store"
@@ -135,7 +134,7 @@ func (w *watchStream) create(ctx context.Context, r *pb.WatchCreateRequest) erro
 // may tells, in etcd's words, why the caller may not read a range, if he may not.
 func (w *watchStream) may(ctx context.Context, key, end string) (refusal string, err error) {
 	ask := &kvpb.RangeRequest{Key: []byte(key), RangeEnd: []byte(end), CountOnly: true, KeysOnly: true} // with both, it waits for no bucket's deletion
-	if _, err = w.store.Call(ctx, api.SubjectRange, ask, new(kvpb.RangeResponse)); authn.IsRefused(err) {
+	if _, err = w.store.Call(ctx, api.SubjectRange, ask, new(kvpb.RangeResponse)); store.IsRefused(err) {
 		return err.Error(), nil
 	}
 	if err == nil && client.TokenOf(ctx) == "" {

@@ -17,20 +17,21 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/services/etcd/internal/convert"
+	"github.com/kvorum/kvorum/services/etcd/internal/store"
 )
 
 // Server is the Auth service, except for roles: see roles.go. What etcd finds wrong
 // with a request by itself, it only tells those who may make it.
 type Server struct {
-	authority Authority
-	log       *slog.Logger
-	keyed     bool // the nodes know this gateway: see etcd.Config.Key
+	store *store.Store
+	log   *slog.Logger
+	keyed bool // the nodes know this gateway: see etcd.Config.Key
 	pb.UnsafeAuthServer
 }
 
 // NewServer returns the Auth service of a gateway. keyed says that the gateway has the cluster's key.
-func NewServer(authority Authority, log *slog.Logger, keyed bool) *Server {
-	return &Server{authority: authority, log: log, keyed: keyed}
+func NewServer(st *store.Store, log *slog.Logger, keyed bool) *Server {
+	return &Server{store: st, log: log, keyed: keyed}
 }
 
 var (
@@ -42,7 +43,7 @@ var (
 // change changes users and roles.
 func (s *Server) change(ctx context.Context, changes ...*kvpb.AuthChange) (*pb.ResponseHeader, error) {
 	resp := new(kvpb.AuthChangeResponse)
-	h, err := s.authority.Call(ctx, api.SubjectAuthChange, &kvpb.AuthChangeRequest{Changes: changes}, resp)
+	h, err := s.store.Call(ctx, api.SubjectAuthChange, &kvpb.AuthChangeRequest{Changes: changes}, resp)
 	if len(resp.Behind) > 0 {
 		s.log.Warn("some nodes are lagging: until they apply this change of users or roles, they allow reads with the old permissions", "nodes", resp.Behind)
 	}
@@ -51,21 +52,17 @@ func (s *Server) change(ctx context.Context, changes ...*kvpb.AuthChange) (*pb.R
 
 func (s *Server) list(ctx context.Context, user, role string) (*kvpb.AuthListResponse, *pb.ResponseHeader, error) {
 	resp := new(kvpb.AuthListResponse)
-	h, err := s.authority.Call(ctx, api.SubjectAuthList, &kvpb.AuthListRequest{User: user, Role: role}, resp)
+	h, err := s.store.Call(ctx, api.SubjectAuthList, &kvpb.AuthListRequest{User: user, Role: role}, resp)
 	return resp, h, err
 }
 
 func (s *Server) AuthStatus(ctx context.Context, _ *pb.AuthStatusRequest) (*pb.AuthStatusResponse, error) {
 	resp := new(kvpb.AuthStatusResponse)
-	from, err := s.authority.Exchange(ctx, api.SubjectAuthStatus, &kvpb.AuthStatusRequest{}, resp)
-	if api.KindOf(err) == api.KindUnknownOperation { // a node that knows no users
-		h, err := s.authority.HeaderNow(ctx)
-		return &pb.AuthStatusResponse{Header: h, AuthRevision: 1}, err
-	}
+	from, err := s.store.Exchange(ctx, api.SubjectAuthStatus, &kvpb.AuthStatusRequest{}, resp)
 	if err != nil {
 		return nil, convert.Error(ctx, err)
 	}
-	return &pb.AuthStatusResponse{Header: s.authority.Header(from), Enabled: resp.Enabled, AuthRevision: resp.AuthRevision}, nil
+	return &pb.AuthStatusResponse{Header: s.store.Header(from, from.Revision), Enabled: resp.Enabled, AuthRevision: resp.AuthRevision}, nil
 }
 
 // AuthEnable has the nodes end all connections, also this gateway's. What it asks again
@@ -81,8 +78,8 @@ func (s *Server) AuthEnable(ctx context.Context, _ *pb.AuthEnableRequest) (*pb.A
 	}
 	h, err := s.change(ctx, client.EnableUsers())
 	if err == nil || err == convert.ErrNoToken {
-		s.authority.ExpectUsers()
-		_, _ = s.authority.loginByCertificate(ctx, "gateway") // whether there is such a user or not, they listen
+		s.store.Guarded.Store(true)                        // new watches are authorized at once
+		_, _ = loginByCertificate(ctx, s.store, "gateway") // whether there is such a user or not, they listen
 	}
 	if err == convert.ErrNoToken && !before.Enabled {
 		now, err := s.AuthStatus(ctx, nil)
@@ -107,19 +104,19 @@ func (s *Server) AuthDisable(ctx context.Context, _ *pb.AuthDisableRequest) (*pb
 // Authenticate looks at no token.
 func (s *Server) Authenticate(ctx context.Context, r *pb.AuthenticateRequest) (*pb.AuthenticateResponse, error) {
 	resp := new(kvpb.LoginResponse)
-	from, err := s.authority.Exchange(client.Acting(ctx, ""), api.SubjectLogin, &kvpb.LoginRequest{Name: r.Name, Password: r.Password}, resp)
+	from, err := s.store.Exchange(client.Acting(ctx, ""), api.SubjectLogin, &kvpb.LoginRequest{Name: r.Name, Password: r.Password}, resp)
 	switch {
 	case api.KindOf(err) == api.KindBadRequest: // no user can have that name or password
 		return nil, rpctypes.ErrGRPCAuthFailed
 	case err != nil:
 		return nil, convert.Error(ctx, err)
 	}
-	return &pb.AuthenticateResponse{Header: s.authority.Header(from), Token: resp.Token}, nil
+	return &pb.AuthenticateResponse{Header: s.store.Header(from, from.Revision), Token: resp.Token}, nil
 }
 
 func (s *Server) UserAdd(ctx context.Context, r *pb.AuthUserAddRequest) (*pb.AuthUserAddResponse, error) {
 	if r.Name == "" {
-		return nil, cmp.Or(s.authority.NeedRoot(ctx), rpctypes.ErrGRPCUserEmpty)
+		return nil, cmp.Or(s.store.NeedRoot(ctx), rpctypes.ErrGRPCUserEmpty)
 	}
 	login := &client.Login{Name: r.Name}
 	if !r.Options.GetNoPassword() {
@@ -164,7 +161,7 @@ func (s *Server) UserChangePassword(ctx context.Context, r *pb.AuthUserChangePas
 
 func (s *Server) user(ctx context.Context, name string) (*kvpb.User, *pb.ResponseHeader, error) {
 	if name == "" { // which would mean all
-		return nil, nil, cmp.Or(s.authority.NeedRoot(ctx), rpctypes.ErrGRPCUserNotFound)
+		return nil, nil, cmp.Or(s.store.NeedRoot(ctx), rpctypes.ErrGRPCUserNotFound)
 	}
 	resp, h, err := s.list(ctx, name, "")
 	if err == nil && len(resp.Users) != 1 {

@@ -76,9 +76,9 @@ func certified(ctx context.Context) string {
 // and is repeated.
 func (l *Logins) CallUnary(ctx context.Context, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
 	switch login := info.FullMethod == pb.Auth_Authenticate_FullMethodName; {
-	case login && l.authority.OnHub:
+	case login && l.store.OnHub:
 		return nil, errLoginOnHub
-	case login, l.authority.OnHub:
+	case login, l.store.OnHub:
 		return handler(ctx, req) // clients send their expired token along
 	}
 	session, err := l.sessionOf(ctx, callsItself(info.FullMethod))
@@ -145,7 +145,7 @@ func (l *Logins) callExpiring(ctx context.Context, session sessions.Session, req
 // forRoot returns a handler that refuses callers without the role root.
 func (l *Logins) forRoot(handler grpc.UnaryHandler) grpc.UnaryHandler {
 	return func(ctx context.Context, req any) (any, error) {
-		if err := l.authority.NeedRoot(ctx); err != nil {
+		if err := l.store.NeedRoot(ctx); err != nil {
 			return nil, err
 		}
 		return handler(ctx, req)
@@ -160,7 +160,7 @@ func callsItself(method string) bool { return !strings.HasPrefix(method, "/etcds
 // StreamContext returns the context in which a stream acts for its caller. It ends when a workload
 // token expires. Unless there is an error, call release when the stream has ended.
 func (l *Logins) StreamContext(ctx context.Context) (_ context.Context, release func(), err error) {
-	if l.authority.OnHub {
+	if l.store.OnHub {
 		return ctx, func() {}, nil
 	}
 	session, err := l.sessionOf(ctx, true)

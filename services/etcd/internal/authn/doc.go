@@ -12,36 +12,5 @@
 //
 // A client with a certificate presents no token, so the gateway logs it in by the certificate's name
 // (logins.go). A handler that would answer without a request that the nodes can refuse first calls
-// Authority.NeedLogin or Authority.NeedRoot (permits.go).
+// the store's NeedLogin or NeedRoot.
 package authn
-
-import (
-	"context"
-
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"google.golang.org/protobuf/proto"
-
-	"github.com/kvorum/kvorum/libs/client"
-)
-
-// Store is the gateway's connection to the nodes. Each request acts for the token in its context.
-type Store interface {
-	// Exchange sends a request. Its error is one of package api.
-	Exchange(ctx context.Context, subject string, req, resp proto.Message) (client.Answerer, error)
-	// Call sends a request, and returns the header for etcd's response. Its error is a gRPC error.
-	Call(ctx context.Context, subject string, req, resp proto.Message) (*pb.ResponseHeader, error)
-	// Header returns the header for the response to a request that Exchange has sent.
-	Header(from client.Answerer) *pb.ResponseHeader
-	// HeaderNow asks a node for the header of a response that needs no other request.
-	HeaderNow(ctx context.Context) (*pb.ResponseHeader, error)
-	// ExpectUsers records that authentication is enabled, so that new watches are authorized at once.
-	ExpectUsers()
-}
-
-// Authority asks the nodes who a caller is, and what it may do.
-type Authority struct {
-	Store
-	// OnHub is set behind a NATS hub. There the nodes ignore tokens, and every client acts as the
-	// user of the hub's link.
-	OnHub bool
-}

@@ -58,7 +58,7 @@ func (l *Logins) verifyAgain(ctx context.Context) (complete bool) {
 		call := key.(*workloadCall)
 		kind, asked := results[call.token]
 		if !asked {
-			_, err := l.authority.session(ctx, call.token)
+			_, err := l.session(ctx, call.token)
 			kind = api.KindOf(err)
 			results[call.token] = kind
 		}

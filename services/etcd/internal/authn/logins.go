@@ -13,12 +13,13 @@ import (
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/services/etcd/internal/convert"
 	"github.com/kvorum/kvorum/services/etcd/internal/sessions"
+	"github.com/kvorum/kvorum/services/etcd/internal/store"
 )
 
 // Logins finds out who makes a call, and caches the session tokens with which calls act for their
 // users. Its methods may be called from any goroutine.
 type Logins struct {
-	authority Authority
+	store *store.Store
 
 	// mu guards byUser, which has the logins of users with client certificates. It has at most one
 	// for each past or present user, because a name that the nodes refuse is removed again.
@@ -32,8 +33,8 @@ type Logins struct {
 }
 
 // NewLogins returns a Logins whose caches are empty.
-func NewLogins(authority Authority) *Logins {
-	return &Logins{authority: authority, byUser: map[string]*login{}}
+func NewLogins(st *store.Store) *Logins {
+	return &Logins{store: st, byUser: map[string]*login{}}
 }
 
 // login is a user's token. Its lock is held while one is requested, so concurrent calls share the request.
@@ -93,15 +94,15 @@ const (
 )
 
 // loginByCertificate asks the nodes to log in a user whose certificate the gateway has verified.
-func (a Authority) loginByCertificate(ctx context.Context, user string) (*kvpb.LoginResponse, error) {
-	return a.loginAsGateway(client.Acting(ctx, ""), &kvpb.LoginRequest{Name: user, Certificate: true})
+func loginByCertificate(ctx context.Context, st *store.Store, user string) (*kvpb.LoginResponse, error) {
+	return loginAsGateway(client.Acting(ctx, ""), st, &kvpb.LoginRequest{Name: user, Certificate: true})
 }
 
 // loginAsGateway sends a login request that only gateways may make.
-func (a Authority) loginAsGateway(ctx context.Context, req *kvpb.LoginRequest) (*kvpb.LoginResponse, error) {
+func loginAsGateway(ctx context.Context, st *store.Store, req *kvpb.LoginRequest) (*kvpb.LoginResponse, error) {
 	for tries := 1; ; tries++ {
 		resp := new(kvpb.LoginResponse)
-		_, err := a.Exchange(ctx, api.SubjectLogin, req, resp)
+		_, err := st.Exchange(ctx, api.SubjectLogin, req, resp)
 		if api.KindOf(err) != api.KindPermissionDenied || tries == settleMax {
 			return resp, err
 		}
@@ -120,10 +121,10 @@ func (l *Logins) enter(ctx context.Context, user string) (context.Context, error
 	if token := one.current(); token != "" {
 		return client.Acting(ctx, token), nil
 	}
-	session, err := l.authority.certificateSession(ctx, user)
+	session, err := l.certificateSession(ctx, user)
 	switch api.KindOf(err) {
 	case "":
-	case api.KindAuthNotEnabled, api.KindUnknownOperation:
+	case api.KindAuthNotEnabled:
 		err = nil
 	case api.KindLoginFailed, api.KindUserNotFound: // etcd accepts the certificate, but finds no permissions
 		err = rpctypes.ErrGRPCPermissionDenied
@@ -143,7 +144,7 @@ func (l *Logins) enter(ctx context.Context, user string) (context.Context, error
 func (l *Logins) enterVerified(ctx context.Context, user string) (context.Context, error) {
 	if token := l.known(user); token != "" {
 		acting := client.Acting(ctx, token)
-		if err := l.authority.NeedLogin(acting); !IsRefused(err) {
+		if err := l.store.NeedLogin(acting); !store.IsRefused(err) {
 			return acting, err
 		}
 		l.forget(user, token)
@@ -152,14 +153,14 @@ func (l *Logins) enterVerified(ctx context.Context, user string) (context.Contex
 }
 
 // certificateSession returns a session for the user whom a certificate names.
-func (a Authority) certificateSession(ctx context.Context, user string) (sessions.Session, error) {
+func (l *Logins) certificateSession(ctx context.Context, user string) (sessions.Session, error) {
 	for tries := 1; ; tries++ {
-		resp, err := a.loginByCertificate(ctx, user)
+		resp, err := loginByCertificate(ctx, l.store, user)
 		if err != nil {
 			return sessions.Session{}, err
 		}
 		// The token can expire or be revoked between the two requests.
-		session, err := a.session(ctx, resp.Token)
+		session, err := l.session(ctx, resp.Token)
 		if api.KindOf(err) != api.KindUnauthenticated || tries == 3 {
 			return session, err
 		}

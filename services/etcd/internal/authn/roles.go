@@ -10,11 +10,12 @@ import (
 
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/services/etcd/internal/store"
 )
 
 func (s *Server) RoleAdd(ctx context.Context, r *pb.AuthRoleAddRequest) (*pb.AuthRoleAddResponse, error) {
 	if r.Name == "" {
-		return nil, cmp.Or(s.authority.NeedRoot(ctx), rpctypes.ErrGRPCRoleEmpty)
+		return nil, cmp.Or(s.store.NeedRoot(ctx), rpctypes.ErrGRPCRoleEmpty)
 	}
 	h, err := s.change(ctx, client.AddRole(r.Name))
 	return &pb.AuthRoleAddResponse{Header: h}, err
@@ -27,7 +28,7 @@ func (s *Server) RoleDelete(ctx context.Context, r *pb.AuthRoleDeleteRequest) (*
 
 func (s *Server) role(ctx context.Context, name string) (*kvpb.Role, *pb.ResponseHeader, error) {
 	if name == "" { // which would mean all
-		return nil, nil, cmp.Or(s.authority.NeedRoot(ctx), rpctypes.ErrGRPCRoleNotFound)
+		return nil, nil, cmp.Or(s.store.NeedRoot(ctx), rpctypes.ErrGRPCRoleNotFound)
 	}
 	resp, h, err := s.list(ctx, "", name)
 	if err == nil && len(resp.Roles) != 1 {
@@ -42,7 +43,7 @@ func (s *Server) role(ctx context.Context, name string) (*kvpb.Role, *pb.Respons
 func (s *Server) RoleGet(ctx context.Context, r *pb.AuthRoleGetRequest) (*pb.AuthRoleGetResponse, error) {
 	role, h, err := s.role(ctx, r.Role)
 	resp := &pb.AuthRoleGetResponse{Header: h}
-	if role.GetName() == rootRole {
+	if role.GetName() == store.RootRole {
 		resp.Perm = []*authpb.Permission{everything}
 		return resp, err
 	}
@@ -64,9 +65,9 @@ func (s *Server) RoleList(ctx context.Context, _ *pb.AuthRoleListRequest) (*pb.A
 func (s *Server) RoleGrantPermission(ctx context.Context, r *pb.AuthRoleGrantPermissionRequest) (*pb.AuthRoleGrantPermissionResponse, error) {
 	switch {
 	case r.Perm == nil:
-		return nil, cmp.Or(s.authority.NeedRoot(ctx), rpctypes.ErrGRPCPermissionNotGiven)
+		return nil, cmp.Or(s.store.NeedRoot(ctx), rpctypes.ErrGRPCPermissionNotGiven)
 	case !isRange(r.Perm.Key, r.Perm.RangeEnd):
-		return nil, cmp.Or(s.authority.NeedRoot(ctx), rpctypes.ErrGRPCInvalidAuthMgmt)
+		return nil, cmp.Or(s.store.NeedRoot(ctx), rpctypes.ErrGRPCInvalidAuthMgmt)
 	}
 	h, err := s.change(ctx, &kvpb.AuthChange{Change: &kvpb.AuthChange_Grant{Grant: &kvpb.RolePermission{Role: r.Name, Permission: &kvpb.Permission{
 		Access: kvpb.Permission_Access(r.Perm.PermType), Key: r.Perm.Key, RangeEnd: r.Perm.RangeEnd}}}})
@@ -75,7 +76,7 @@ func (s *Server) RoleGrantPermission(ctx context.Context, r *pb.AuthRoleGrantPer
 
 func (s *Server) RoleRevokePermission(ctx context.Context, r *pb.AuthRoleRevokePermissionRequest) (*pb.AuthRoleRevokePermissionResponse, error) {
 	if !isRange(r.Key, r.RangeEnd) { // no role has that
-		if err := s.authority.NeedRoot(ctx); err != nil {
+		if err := s.store.NeedRoot(ctx); err != nil {
 			return nil, err
 		}
 		_, _, err := s.role(ctx, r.Role)

@@ -41,7 +41,7 @@ func (l *Logins) sessionOf(ctx context.Context, renew bool) (sessions.Session, e
 	if s, ok := l.sessions.Use(token, now); ok && (s.Expiry.IsZero() || !renew) {
 		return s, nil
 	}
-	s, err := l.authority.session(ctx, token)
+	s, err := l.session(ctx, token)
 	switch refused := api.KindOf(err) == api.KindUnauthenticated; {
 	case refused && token == longToken:
 		return sessions.Session{}, errLongToken
@@ -55,15 +55,11 @@ func (l *Logins) sessionOf(ctx context.Context, renew bool) (sessions.Session, e
 }
 
 // session exchanges a token for a session token. As in etcd, use does not extend a JWT.
-func (a Authority) session(ctx context.Context, token string) (sessions.Session, error) {
+func (l *Logins) session(ctx context.Context, token string) (sessions.Session, error) {
 	jwt := strings.HasPrefix(token, "ey") || strings.HasPrefix(token, "ew") // a JSON object in base64
 	ctx, asked := client.Acting(ctx, token), time.Now()
-	resp, err := a.loginAsGateway(ctx, &kvpb.LoginRequest{AcceptExpiring: jwt})
-	if jwt && api.KindOf(err) == api.KindBadRequest { // a node that does not know the field
-		resp, err = a.loginAsGateway(ctx, &kvpb.LoginRequest{})
-	}
-	switch api.KindOf(err) {
-	case api.KindBadRequest, api.KindUnknownOperation, api.KindAuthNotEnabled: // the first two: an older node
+	resp, err := loginAsGateway(ctx, l.store, &kvpb.LoginRequest{AcceptExpiring: jwt})
+	if kind := api.KindOf(err); kind == api.KindBadRequest || kind == api.KindAuthNotEnabled {
 		return sessions.Session{Token: strings.Clone(token), TTL: sessionRetry}, nil
 	}
 	s := sessions.Session{Token: resp.Token, TTL: time.Duration(resp.LeftMillis) * time.Millisecond, Sliding: !jwt}

@@ -13,9 +13,6 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// unsupportedPause is between reports to nodes that do not know them.
-const unsupportedPause = 10 * time.Second
-
 // ID returns the id of the gateway in its reports.
 func (r *Registry) ID() string { return r.id }
 
@@ -27,12 +24,10 @@ func (r *Registry) Run(ctx context.Context) {
 			return
 		case <-r.opened:
 		}
-		for since, busy, pause := time.Now(), true, usage.Interval; busy && wait.Sleep(ctx, pause); {
+		for since, busy := time.Now(), true; busy && wait.Sleep(ctx, usage.Interval); {
 			report := r.report(time.Since(since))
-			since, busy, pause = time.Now(), len(report.Connections) > 0, usage.Interval
-			if api.KindOf(r.exchange(ctx, report)) == api.KindUnknownOperation {
-				pause = unsupportedPause
-			}
+			since, busy = time.Now(), len(report.Connections) > 0
+			_ = r.exchange(ctx, report) // the next report makes up for a failure
 		}
 	}
 }

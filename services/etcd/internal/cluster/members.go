@@ -15,7 +15,6 @@ import (
 
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/services/etcd/internal/authn"
 	"github.com/kvorum/kvorum/services/etcd/internal/convert"
 	"github.com/kvorum/kvorum/services/etcd/internal/store"
 )
@@ -88,7 +87,7 @@ func (s *Server) change(ctx context.Context, c change) ([]*kvpb.Member, *pb.Resp
 		}
 	}).Stop()
 	began, attempt := time.Now(), changeAttempt
-	if err := s.Store.Authority().NeedRoot(soon); authn.IsRefused(err) { // the leader authorizes as well, but etcd does it first
+	if err := s.Store.NeedRoot(soon); store.IsRefused(err) { // the leader authorizes as well, but etcd does it first
 		return nil, nil, err
 	}
 	var refusal error

@@ -14,7 +14,6 @@ import (
 
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/services/etcd/internal/authn"
 	"github.com/kvorum/kvorum/services/etcd/internal/convert"
 	"github.com/kvorum/kvorum/services/etcd/internal/store"
 )
@@ -41,7 +40,7 @@ func (s *Server) MemberList(ctx context.Context, r *pb.MemberListRequest) (*pb.M
 	if err == nil && s.Inside {
 		_, _ = s.Store.Survey(ctx) // who does not tell its URLs now has those of before
 	}
-	if err = convert.Error(ctx, err); err == nil || authn.IsRefused(err) || (r.Linearizable && !errors.Is(err, errOldLeader)) {
+	if err = convert.Error(ctx, err); err == nil || store.IsRefused(err) || (r.Linearizable && !errors.Is(err, errOldLeader)) {
 		return &pb.MemberListResponse{Header: header, Members: s.list(ctx, members)}, err
 	}
 	n, err := s.Store.Status(ctx, "")

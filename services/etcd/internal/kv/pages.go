@@ -69,10 +69,7 @@ type Pages struct {
 // ReadPages begins a range. The first page has so many keys at most, 0 for no
 // bound of its own.
 func ReadPages(st *store.Store, r *kvpb.RangeRequest, first int64) *Pages {
-	p := &Pages{store: st, next: r, left: r.Limit}
-	if p.left == 0 {
-		p.left = math.MaxInt64
-	}
+	p := &Pages{store: st, next: r, left: cmp.Or(r.Limit, math.MaxInt64)}
 	if first > 0 {
 		r.Limit = min(first, p.left)
 	}

@@ -139,7 +139,7 @@ func (s *Server) txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, er
 
 func (s *Server) Compact(ctx context.Context, r *pb.CompactionRequest) (*pb.CompactionResponse, error) {
 	if r.Revision < 1 {
-		return nil, cmp.Or(s.Store.Authority().NeedRoot(ctx), rpctypes.ErrGRPCCompacted) // the store begins with revision 1
+		return nil, cmp.Or(s.Store.NeedRoot(ctx), rpctypes.ErrGRPCCompacted) // the store begins with revision 1
 	}
 	header, err := s.Store.Call(ctx, api.SubjectCompact, &kvpb.CompactRequest{Revision: r.Revision, Physical: r.Physical}, new(kvpb.CompactResponse))
 	if err != nil {

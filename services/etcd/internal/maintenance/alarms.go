@@ -16,9 +16,9 @@ import (
 // Alarm lists the alarms of the nodes, and raises or clears NOSPACE by hand. An alarm that a node
 // has raised itself lasts as long as its cause.
 func (s *Server) Alarm(ctx context.Context, r *pb.AlarmRequest) (*pb.AlarmResponse, error) {
-	need := s.store.Authority().NeedRoot
+	need := s.store.NeedRoot
 	if r.Action == pb.AlarmRequest_GET {
-		need = s.store.Authority().NeedLogin
+		need = s.store.NeedLogin
 	}
 	if err := need(ctx); err != nil {
 		return nil, err

@@ -43,7 +43,7 @@ func NewServer(st *store.Store, log *slog.Logger) *Server {
 
 // Status reports the status of the node that the gateway represents.
 func (s *Server) Status(ctx context.Context, _ *pb.StatusRequest) (*pb.StatusResponse, error) {
-	if err := s.store.Authority().NeedLogin(ctx); err != nil {
+	if err := s.store.NeedLogin(ctx); err != nil {
 		return nil, err
 	}
 	v, err := s.store.Survey(ctx)
@@ -70,9 +70,9 @@ func (s *Server) Status(ctx context.Context, _ *pb.StatusRequest) (*pb.StatusRes
 }
 
 // Defragment has one node after the other give disk space back, so that the others are quick
-// meanwhile. It leaves out who cannot be reached, and nodes of a version that does not know how.
+// meanwhile. It leaves out those that cannot be reached.
 func (s *Server) Defragment(ctx context.Context, _ *pb.DefragmentRequest) (*pb.DefragmentResponse, error) {
-	if err := s.store.Authority().NeedRoot(ctx); err != nil {
+	if err := s.store.NeedRoot(ctx); err != nil {
 		return nil, err
 	}
 	v, err := s.store.Survey(ctx)
@@ -80,7 +80,7 @@ func (s *Server) Defragment(ctx context.Context, _ *pb.DefragmentRequest) (*pb.D
 		return nil, err
 	}
 	for _, n := range v.Nodes {
-		if _, err := s.store.Client.Defragment(ctx, n.Node); err != nil && api.KindOf(err) != api.KindUnknownOperation {
+		if _, err := s.store.Client.Defragment(ctx, n.Node); err != nil {
 			return nil, convert.Error(ctx, s.store.Refused(err))
 		}
 	}
@@ -90,7 +90,7 @@ func (s *Server) Defragment(ctx context.Context, _ *pb.DefragmentRequest) (*pb.D
 // MoveLeader has any member lead that votes. Without a leader no gateway can speak
 // for it.
 func (s *Server) MoveLeader(ctx context.Context, r *pb.MoveLeaderRequest) (*pb.MoveLeaderResponse, error) {
-	if err := s.store.Authority().NeedRoot(ctx); err != nil {
+	if err := s.store.NeedRoot(ctx); err != nil {
 		return nil, err
 	}
 	n, err := s.store.Status(ctx, "")
@@ -112,7 +112,7 @@ func (s *Server) MoveLeader(ctx context.Context, r *pb.MoveLeaderRequest) (*pb.M
 
 // Downgrade checks what etcd checks. There is no older version to go back to.
 func (s *Server) Downgrade(ctx context.Context, r *pb.DowngradeRequest) (*pb.DowngradeResponse, error) {
-	if err := s.store.Authority().NeedRoot(ctx); err != nil {
+	if err := s.store.NeedRoot(ctx); err != nil {
 		return nil, err
 	}
 	switch r.Action {
@@ -150,7 +150,7 @@ func (s *Server) Hash(ctx context.Context, _ *pb.HashRequest) (*pb.HashResponse,
 // HashKV hashes what can be read at a revision, unlike etcd not its history as
 // well. It is the same for the same state, whichever gateway and node answer.
 func (s *Server) HashKV(ctx context.Context, r *pb.HashKVRequest) (*pb.HashKVResponse, error) {
-	if err := s.store.Authority().NeedRoot(ctx); err != nil {
+	if err := s.store.NeedRoot(ctx); err != nil {
 		return nil, err
 	}
 	n, err := s.store.Status(ctx, "")

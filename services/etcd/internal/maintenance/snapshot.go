@@ -33,7 +33,7 @@ const (
 // never fails with Unavailable, which clientv3 would silently retry a hundred times.
 func (s *Server) Snapshot(_ *pb.SnapshotRequest, stream pb.Maintenance_SnapshotServer) error {
 	ctx := stream.Context()
-	err := s.store.Authority().NeedBackup(ctx)
+	err := s.store.NeedBackup(ctx)
 	var f *etcddb.File
 	if err == nil {
 		f, err = s.writeCurrent(ctx)

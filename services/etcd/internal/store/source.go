@@ -40,10 +40,7 @@ func (s source) Revision(ctx context.Context) (revision int64, users uint64, err
 	s.Observe(n.ClusterUid, n.Revision)
 	auth := new(kvpb.AuthStatusResponse)
 	err = s.Client.Call(ctx, api.SubjectAuthStatus, &kvpb.AuthStatusRequest{}, auth)
-	switch {
-	case api.KindOf(err) == api.KindUnknownOperation: // a node that knows no users
-		err = nil
-	case auth.Enabled:
+	if auth.Enabled {
 		users = auth.AuthRevision
 	}
 	return n.Revision, users, err

@@ -230,3 +230,9 @@ func (s *Store) URLs(node string) []string {
 	urls, _ := stored.([]string)
 	return urls
 }
+
+// IssuersDigest identifies the issuers of workload tokens that the nearest node accepts.
+func (s *Store) IssuersDigest(ctx context.Context) (string, error) {
+	n, err := s.Status(ctx, "")
+	return n.GetIssuersDigest(), err
+}

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -61,7 +62,7 @@ func newSurvey(first *kvpb.StatusResponse, others []*kvpb.StatusResponse) *Surve
 
 // Others asks all members but first that first can reach, at the same time, and
 // leaves out who does not answer. A standby is not asked: its delay and its alarms do not concern clients.
-func (s *Store) Others(ctx context.Context, first *kvpb.StatusResponse) (answered []*kvpb.StatusResponse) {
+func (s *Store) Others(ctx context.Context, first *kvpb.StatusResponse) []*kvpb.StatusResponse {
 	ctx, cancel := context.WithTimeout(ctx, s.Timing.Survey())
 	defer cancel()
 	answers := make([]*kvpb.StatusResponse, len(first.Members))
@@ -72,21 +73,11 @@ func (s *Store) Others(ctx context.Context, first *kvpb.StatusResponse) (answere
 		}
 	}
 	wait.Wait()
-	for _, a := range answers {
-		if a != nil {
-			answered = append(answered, a)
-		}
-	}
-	return answered
+	return slices.DeleteFunc(answers, func(n *kvpb.StatusResponse) bool { return n == nil })
 }
 
 // Teller is the node whose word stands for the store's: the leader, if there is one.
-func (v *Survey) Teller() *kvpb.StatusResponse {
-	if v.Leader != nil {
-		return v.Leader
-	}
-	return v.Nodes[0]
-}
+func (v *Survey) Teller() *kvpb.StatusResponse { return cmp.Or(v.Leader, v.Nodes[0]) }
 
 // Member returns the status of the node that the gateway represents: its own if it runs
 // inside one, otherwise the leader.
