@@ -3,7 +3,6 @@ package natskv
 import (
 	"errors"
 	"slices"
-	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -22,8 +21,6 @@ const (
 	// listPage is how many buckets a page of STREAM.LIST has. With the largest settings, it fits in
 	// the default max_payload of a hub.
 	listPage = 48
-	// earlierSettings is in the error of a leader whose release lacks a setting.
-	earlierSettings = "fields that this version of BucketSetRequest does not know"
 	// throttledMax bounds how long a step of a deletion or purge waits for its user's rate limit.
 	throttledMax = time.Minute
 )
@@ -88,9 +85,6 @@ func (r *request) setBucket(body []byte, update bool) (any, error) {
 	}
 	var set kvpb.BucketResponse
 	err = r.store.Call(r.ctx, r.to(api.SubjectBucketSet, true), &kvpb.BucketSetRequest{Name: r.bucket, Settings: settings, Update: update}, &set)
-	if settings.MaxBytes > 0 && api.KindOf(err) == api.KindBadRequest && strings.Contains(err.Error(), earlierSettings) {
-		return nil, api.Errorf(api.KindUnavailable, "the leader does not support max_bytes: upgrade all nodes")
-	}
 	if kind := api.KindOf(err); kind == api.KindBadRequest || kind == api.KindTooLarge {
 		return nil, jsapi.StreamInvalid.Errorf("%v", err)
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/kvorum/kvorum/libs/backup"
 	"github.com/kvorum/kvorum/libs/svc"
 	"github.com/kvorum/kvorum/services/node/internal/bootstrap"
+	"github.com/kvorum/kvorum/services/node/internal/cluster"
 )
 
 // bumpMax keeps revisions far from overflowing.
@@ -98,23 +99,10 @@ func warnOfCopiedSettings(nodeFlags *pflag.FlagSet, self Peer) {
 	}
 	advertise := setting("advertise")
 	host, _, _ := net.SplitHostPort(self.Address) // empty without --peers
-	if advertise != host && isForeignIP(advertise) {
+	if advertise != host && cluster.IsForeignIP(advertise) {
 		slog.Warn("advertise is not an address of this machine: unless it is forwarded here, "+
 			"the other nodes cannot join; correct or remove it before you start this node", "advertise", advertise)
 	}
-}
-
-// isForeignIP reports whether host is an IP address that no interface of this machine has.
-func isForeignIP(host string) bool {
-	ip := net.ParseIP(host)
-	own, err := net.InterfaceAddrs()
-	if ip == nil || ip.IsLoopback() || err != nil {
-		return false
-	}
-	return !slices.ContainsFunc(own, func(address net.Addr) bool {
-		network, ok := address.(*net.IPNet)
-		return ok && network.IP.Equal(ip)
-	})
 }
 
 // parseUntil echoes a local or relative time with its zone.

@@ -73,15 +73,22 @@ func sourceFor(address string) string {
 func (v *View) WarnIfForeign() {
 	own, _, _ := net.SplitHostPort(v.configured(v.Name)) // validated with the flags
 	for _, s := range []struct{ flag, host string }{{"--peers", own}, {"--advertise", v.Options.Advertise}} {
-		if net.ParseIP(s.host) == nil {
-			continue
-		}
-		if conn, err := net.ListenPacket("udp", net.JoinHostPort(s.host, "0")); err == nil {
-			_ = conn.Close() // nothing was sent
-		} else if errors.Is(err, syscall.EADDRNOTAVAIL) {
+		if IsForeignIP(s.host) {
 			v.Options.Log.Warn("this node advertises an address that its machine does not have: unless that address is forwarded here, correct "+s.flag+" and restart the node", "address", s.host)
 		}
 	}
+}
+
+// IsForeignIP reports whether host is an IP address that this machine does not have.
+func IsForeignIP(host string) bool {
+	if net.ParseIP(host) == nil {
+		return false
+	}
+	conn, err := net.ListenPacket("udp", net.JoinHostPort(host, "0"))
+	if err == nil {
+		_ = conn.Close() // nothing was sent
+	}
+	return errors.Is(err, syscall.EADDRNOTAVAIL)
 }
 
 // reachedAt combines a listen address with the advertised host. It is empty if others cannot

@@ -2,7 +2,6 @@ package membership
 
 import (
 	"context"
-	"encoding/json"
 
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
 	"github.com/kvorum/kvorum/services/node/internal/shutdown"
@@ -45,10 +44,6 @@ func (j *Manager) peerReady(ctx context.Context, id uint64) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, j.peers.CallTimeout(id))
 	defer cancel()
-	m, err := j.peers.Forward(ctx, id, cluster.SubjectReady, nil, nil)
-	if err != nil {
-		return false
-	}
-	var ready bool
-	return json.Unmarshal(m.Data, &ready) == nil && ready
+	ready, err := cluster.Call[bool](ctx, j.peers, id, cluster.SubjectReady, nil)
+	return err == nil && ready
 }
