@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/testkit/must"
-	"github.com/kvorum/kvorum/internal/testkit/waittest"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/services/console/internal/display"
 )
@@ -36,27 +35,23 @@ func TestPast(t *testing.T) {
 		t.Helper()
 		now, err := s.client.Range(t.Context(), client.All(), client.CountOnly())
 		must.OK(t, err)
-		p, err := pastOf(t.Context(), s.client, "/k", now.Revision)
+		p, err := storedPast(t.Context(), s.client, "/k", now.Revision)
 		must.OK(t, err)
 		var b strings.Builder
 		for _, v := range p.Versions {
 			fmt.Fprintf(&b, "%d %s%v, ", v.Revision, v.Value, v.Deleted)
 		}
-		return b.String() + fmt.Sprint(p.Next, p.Compacted, p.Unknown)
+		return b.String() + fmt.Sprint(p.Next, p.Compacted)
 	}
-	if got, want := described(), "7 threefalse, 5 true, 4 twofalse, 2 onefalse, 0 false false"; got != want {
+	if got, want := described(), "7 threefalse, 5 true, 4 twofalse, 2 onefalse, 0 false"; got != want {
 		t.Errorf("%s, want %s", got, want)
 	}
 	s.remove("/k")
-	if got, want := described(), "9 true, 7 threefalse, 5 true, 4 twofalse, 2 onefalse, 0 false false"; got != want {
+	if got, want := described(), "9 true, 7 threefalse, 5 true, 4 twofalse, 2 onefalse, 0 false"; got != want {
 		t.Errorf("%s, want %s", got, want)
 	}
 	must.OK(t, must.Err(s.client.Compact(t.Context(), 6, false)))
-	waittest.Until(t, "the fan-out to learn of the compaction", func() bool {
-		state, err := s.client.Sync(t.Context(), client.All())
-		return err == nil && state.Compacted == 6
-	})
-	if got, want := described(), "9 true, 7 threefalse, 0 true false"; got != want {
+	if got, want := described(), "9 true, 7 threefalse, 0 true"; got != want {
 		t.Errorf("%s, want %s", got, want)
 	}
 }

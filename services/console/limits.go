@@ -24,8 +24,6 @@ const (
 
 	// sizesPatience bounds the measuring of the folders on a page.
 	sizesPatience = 1500 * time.Millisecond
-	// pastPatience bounds the search for earlier lives of a key.
-	pastPatience = 2 * time.Second
 	// eventsMax changes are shown at a time, from at most rangesMax ranges that a user may read.
 	eventsMax = 200
 	rangesMax = 100

@@ -144,9 +144,7 @@ func (view *liveView) latest(v *visit, ranges []keyspace.Range, after api.Positi
 		}
 		return nil
 	})
-	if api.KindOf(err) == api.KindUnknownOperation { // a node of an older release: follow from now on
-		return false, nil
-	} else if err != nil {
+	if err != nil {
 		return false, err
 	}
 	complete = slices.Max(compacted) <= after.Revision

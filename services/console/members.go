@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/kvorum/kvorum/internal/programs/diagnosis"
-	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
 )
 
@@ -37,26 +36,12 @@ func membersOf(all []client.NodeStatus) []memberView {
 			m.Answers, m.Ready, m.Revision, m.Version = true, st.GetReady(), st.GetRevision(), st.GetVersion()
 			m.Lag = int64(commit - min(commit, st.GetAppliedIndex()))
 			m.Data, m.Free = st.GetLogBytes()+st.GetStateBytes(), st.GetFreeBytes()
-			m.Role, m.Open = roleOf(n), strings.Join(st.GetOpenListeners(), ", ")
+			m.Role, m.Open = diagnosis.Role(st), strings.Join(st.GetOpenListeners(), ", ")
 		}
 		views[i] = m
 	}
 	slices.SortFunc(views, func(a, b memberView) int { return strings.Compare(a.Name, b.Name) })
 	return views
-}
-
-func roleOf(n client.NodeStatus) string {
-	switch st := n.Status; {
-	case st.GetState() == api.StateDamaged || st.GetState() == api.StateRebuilding:
-		return st.GetState()
-	case st.GetLeader() == st.GetNode():
-		return "leader"
-	case n.Member.GetStandby():
-		return "standby"
-	case n.Member.GetLearner():
-		return "learner"
-	}
-	return "follower"
 }
 
 // serving counts the members that serve.

@@ -123,10 +123,7 @@ func draw(name string, values []float64, text func(float64) string) curve {
 	if len(values) == 0 {
 		return c
 	}
-	var most float64
-	for _, f := range values {
-		most = max(most, f)
-	}
+	most := slices.Max(values)
 	c.Now = text(values[len(values)-1])
 	if most > 0 {
 		c.Most = text(most)

@@ -2,39 +2,15 @@ package console
 
 import (
 	"cmp"
-	"fmt"
 	"strings"
 
 	"github.com/kvorum/kvorum/internal/input/userinput"
+	"github.com/kvorum/kvorum/internal/programs/sizes"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/services/console/internal/display"
 )
 
-// usedOf is a usage, with its limit if there is one.
-func usedOf(used, limit int64, format func(int64) string) string {
-	if limit == 0 {
-		return format(used)
-	}
-	return fmt.Sprintf("%s of %s (%.0f%%)", format(used), format(limit), 100*float64(used)/float64(limit))
-}
-
-// limitOnly is usedOf for a user who may not see the usage.
-func limitOnly(limit int64, format func(int64) string) string {
-	if limit == 0 {
-		return "?"
-	}
-	return "? of " + format(limit)
-}
-
 var quotaColumns = []column{{"Size", "num"}, {"Keys", "num"}, {"History", "num"}}
-
-// quotaUsage has a text for each of quotaColumns.
-func quotaUsage(q client.Quota) []string {
-	if q.Hidden {
-		return []string{limitOnly(q.Limit.Bytes, display.Size), limitOnly(q.Limit.Keys, display.Count), limitOnly(q.Limit.HistoryBytes, display.Size)}
-	}
-	return []string{usedOf(q.Used.Bytes, q.Limit.Bytes, display.Size), usedOf(q.Used.Keys, q.Limit.Keys, display.Count), usedOf(q.Used.HistoryBytes, q.Limit.HistoryBytes, display.Size)}
-}
 
 func quotasTable(v *visit, r *rights) (*table, error) {
 	quotas, err := v.Quotas(v.ctx)
@@ -48,7 +24,7 @@ func quotasTable(v *visit, r *rights) (*table, error) {
 	var exceeded []string
 	for _, q := range quotas {
 		row, source := tableRow{Link: href("/keys", "prefix", q.Prefix), Cells: []cell{{q.Prefix}}}, "quota"
-		for _, text := range quotaUsage(q) {
+		for _, text := range sizes.QuotaUsage(q, display.Size, display.Count) {
 			row.Cells = append(row.Cells, cell{text})
 		}
 		if q.Bucket {
@@ -79,7 +55,7 @@ func (f *formView) quota(v *visit) (*client.QuotaAmounts, error) {
 	quotas, err := v.Quotas(v.ctx)
 	for _, q := range quotas {
 		if q.Prefix == f.get("prefix") && !q.Bucket {
-			for i, text := range quotaUsage(q) {
+			for i, text := range sizes.QuotaUsage(q, display.Size, display.Count) {
 				f.figure(quotaColumns[i].Name, text)
 			}
 			return &q.Limit, nil

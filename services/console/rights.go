@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/kvorum/kvorum/internal/keys/keyspace"
-	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
 )
@@ -36,7 +35,7 @@ func (v *visit) rights() (*rights, error) {
 
 func (v *visit) userRights() (*rights, error) {
 	status, err := v.AuthStatus(v.ctx)
-	if err != nil && api.KindOf(err) != api.KindUnknownOperation { // a release without users
+	if err != nil {
 		return nil, err
 	}
 	r := &rights{enabled: status.GetEnabled(), root: true, readable: keyspace.Set{everything}, writable: keyspace.Set{everything}}

@@ -2,6 +2,8 @@ package console
 
 import (
 	"crypto/rand"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 )
@@ -59,10 +61,7 @@ func (s *sessions[T]) end(key string) {
 
 func (s *sessions[T]) endAll() {
 	s.mu.Lock()
-	keys := make([]string, 0, len(s.all))
-	for key := range s.all {
-		keys = append(keys, key)
-	}
+	keys := slices.Collect(maps.Keys(s.all))
 	s.mu.Unlock()
 	for _, key := range keys {
 		s.end(key)

@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/kvorum/kvorum/internal/programs/sizes"
-	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
 )
@@ -37,8 +36,6 @@ func (l *listing) measure(ctx context.Context, c *client.Client) {
 			folders = folders[1:]
 		}
 		switch {
-		case api.KindOf(err) == api.KindUnknownOperation:
-			l.Unmeasured = "Folders have no sizes until all nodes are upgraded."
 		case err != nil && ctx.Err() != nil:
 			l.Unmeasured = "Not all folders could be measured in time. The command kvorum du shows their sizes."
 		case err != nil:

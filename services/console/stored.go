@@ -12,9 +12,7 @@ import (
 // storedPast lists the stored versions of a key up to a revision, retained ones included.
 func storedPast(ctx context.Context, c *client.Client, key string, at int64) (*keyHistory, error) {
 	page, err := c.Versions(ctx, client.Key(key), client.VersionsQuery{Before: api.Position{Revision: at + 1}, Limit: entriesMax})
-	if api.KindOf(err) == api.KindUnknownOperation { // a node of an older release
-		return pastOf(ctx, c, key, at)
-	} else if err != nil {
+	if err != nil {
 		return nil, err
 	}
 	if err := completeRevision(ctx, c, key, page); err != nil {
@@ -53,8 +51,6 @@ func completeRevision(ctx context.Context, c *client.Client, key string, page *c
 func storedChange(ctx context.Context, c *client.Client, key string, at int64) (of version, before *version, err error) {
 	page, err := c.Versions(ctx, client.Key(key), client.VersionsQuery{Before: api.Position{Revision: at + 1}, Limit: 1, Prev: true})
 	switch {
-	case api.KindOf(err) == api.KindUnknownOperation:
-		return changeAt(ctx, c, key, at)
 	case err != nil:
 		return of, nil, err
 	case len(page.Events) == 0:

@@ -2,8 +2,12 @@ package diagnosis
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
+
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
 // Latency formats a sync time or a round trip.
@@ -35,4 +39,19 @@ func list(items []string) string {
 		return strings.Join(items[:n], ", ") + " and " + items[n]
 	}
 	return strings.Join(items, "")
+}
+
+// Role returns the Raft role of a member, or its state if it is damaged or rebuilding.
+func Role(st *kvpb.StatusResponse) string {
+	switch {
+	case st.GetState() == api.StateDamaged || st.GetState() == api.StateRebuilding:
+		return st.GetState()
+	case st.GetLeader() == st.GetNode():
+		return "leader"
+	case IsStandby(st):
+		return "standby"
+	case slices.ContainsFunc(st.GetMembers(), func(m *kvpb.Member) bool { return m.GetName() == st.GetNode() && m.GetLearner() }):
+		return "learner"
+	}
+	return "follower"
 }

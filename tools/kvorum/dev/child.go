@@ -5,7 +5,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strconv"
-	"strings"
 	"syscall"
 
 	"github.com/kvorum/kvorum/internal/system/process"
@@ -52,21 +51,6 @@ func (c *child) running() bool { return c.process.Pid() != 0 && !c.ended }
 
 // outcome is how an ended child ended.
 func (c *child) outcome() string { return c.process.State().String() }
-
-// command is the command line that starts the child again, for a shell.
-func (c *child) command() string {
-	quoted := make([]string, len(c.argv))
-	for i, a := range c.argv {
-		if strings.ContainsFunc(a, func(r rune) bool { return !strings.ContainsRune(plain, r) }) {
-			a = "'" + strings.ReplaceAll(a, "'", `'\''`) + "'"
-		}
-		quoted[i] = a
-	}
-	return strings.Join(quoted, " ")
-}
-
-// plain are the characters that mean nothing to a shell.
-const plain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_./:,=+@%"
 
 // lastWords are the last lines of the child's log.
 func (c *child) lastWords() string {

@@ -8,6 +8,8 @@ import (
 	"log/slog"
 	"slices"
 	"time"
+
+	"github.com/kvorum/kvorum/tools/kvorum/internal/shell"
 )
 
 // cluster runs the children. One goroutine, that of run, owns it.
@@ -53,7 +55,7 @@ func (c *cluster) run(ctx context.Context, announcement func() string, ready fun
 		case ch := <-c.exits:
 			c.relayLogs()
 			c.ended(ch)
-			fmt.Fprintf(c.stderr, "kvorum dev: %s exited (%s), the other processes keep running; restart it with:\n  %s\n", ch.name, ch.outcome(), ch.command())
+			fmt.Fprintf(c.stderr, "kvorum dev: %s exited (%s), the other processes keep running; restart it with:\n  %s\n", ch.name, ch.outcome(), shell.Join(ch.argv...))
 		}
 	}
 	return errors.New("all nodes have exited")

@@ -17,6 +17,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/internal/testkit/waittest"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/shell"
 )
 
 func TestUsage(t *testing.T) {
@@ -170,14 +171,14 @@ func TestClusterKeepsStrays(t *testing.T) {
 
 func TestCommands(t *testing.T) {
 	l := &layout{dir: "/d", host: "127.0.0.1", ports: []nodePorts{{Peer: 1, Route: 2, client: 3}, {Peer: 4, Route: 5, client: 6}, {Peer: 7, Route: 8, client: 9}}}
-	node := l.nodeChildren("/b/kvorum-node", "info")[1].command()
+	node := shell.Join(l.nodeChildren("/b/kvorum-node", "info")[1].argv...)
 	want := "/b/kvorum-node --name node-2 --peers node-1=127.0.0.1:1,node-2=127.0.0.1:4,node-3=127.0.0.1:7 --data-dir /d/node-2" +
 		" --listen 127.0.0.1:6 --peer-listen 127.0.0.1:4 --route-listen 127.0.0.1:5 --routes 127.0.0.1:2,127.0.0.1:8 --secret-file /d/secret --log-level info --nats-kv"
 	if node != want {
 		t.Errorf("got  %s\nwant %s", node, want)
 	}
 	l.dir, l.fanouts = "/it's here", 1
-	watch := l.fanoutChildren("/b/kvorum-watch", "warn")[0].command()
+	watch := shell.Join(l.fanoutChildren("/b/kvorum-watch", "warn")[0].argv...)
 	want = `/b/kvorum-watch --name watch-1 --routes 127.0.0.1:2,127.0.0.1:5,127.0.0.1:8 --secret-file '/it'\''s here/secret' --route-listen 127.0.0.1:0 --log-level warn`
 	if watch != want {
 		t.Errorf("got  %s\nwant %s", watch, want)
@@ -261,7 +262,7 @@ func TestClusterLosesNodes(t *testing.T) {
 	if got := stdout.String(); got != "hello\nready\n" {
 		t.Errorf("stdout %q", got)
 	}
-	for _, want := range []string{"node-1 exited (signal: killed)", "node-2 exited", "  " + c.children[1].command()} {
+	for _, want := range []string{"node-1 exited (signal: killed)", "node-2 exited", "  " + shell.Join(c.children[1].argv...)} {
 		if !strings.Contains(stderr.String(), want) {
 			t.Errorf("stderr lacks %q: %s", want, stderr)
 		}

@@ -1,6 +1,7 @@
 package dev
 
 import (
+	"cmp"
 	"crypto/rand"
 	"encoding/hex"
 	"encoding/json"
@@ -95,10 +96,7 @@ func (l *layout) load(nodes int) error {
 	path := filepath.Join(l.dir, savedFile)
 	raw, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		if nodes == 0 {
-			nodes = defaultNodes
-		}
-		l.ports = make([]nodePorts, nodes)
+		l.ports = make([]nodePorts, cmp.Or(nodes, defaultNodes))
 		return nil
 	}
 	if err != nil {

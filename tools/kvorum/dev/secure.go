@@ -23,6 +23,7 @@ import (
 	"github.com/kvorum/kvorum/libs/certs/authority"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/libs/svc"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/shell"
 )
 
 const (
@@ -194,12 +195,12 @@ func (l *layout) examples() string {
 	if !l.secure {
 		return ""
 	}
-	ca := (&child{argv: []string{l.tls("").CA}}).command()
+	ca := shell.Join(l.tls("").CA)
 	var b strings.Builder
 	if l.otherPassword {
 		fmt.Fprintf(&b, "Users keep the passwords that they had in the backup or were given since: set KVORUM_USER to NAME:PASSWORD.\n")
 	} else {
-		fmt.Fprintf(&b, "export KVORUM_USER=\"%s:$(cat %s)\"\n", rootUser, (&child{argv: []string{l.password()}}).command())
+		fmt.Fprintf(&b, "export KVORUM_USER=\"%s:$(cat %s)\"\n", rootUser, shell.Join(l.password()))
 	}
 	fmt.Fprintf(&b, "Clients need TLS and a login. With these variables, for example:\n  kvorum --ca-file %s get /a\n", ca)
 	if l.etcd != 0 {

@@ -29,7 +29,7 @@ func Row(e client.Event, cell func([]byte) string) string {
 		value = cell(e.KV.Value)
 	}
 	return fmt.Sprintf("%d\t%s\t%s\t%s\t%s\t%s\t%s",
-		e.Position.Revision, timeText(e.KV.Time), optional(e.KV.Author), kind(e), term.QuoteKey(e.KV.Key), value, optional(e.KV.Note))
+		e.Position.Revision, timeText(e.KV.Time), optional(e.KV.Author), Kind(e), term.QuoteKey(e.KV.Key), value, optional(e.KV.Note))
 }
 
 // Title is the line above the changes of a revision, on a terminal.
@@ -51,7 +51,7 @@ func Title(e client.Event) string {
 func Patch(e client.Event) string {
 	var b strings.Builder
 	key := term.QuoteKey(e.KV.Key)
-	fmt.Fprintf(&b, "revision %d: %s %s\n", e.Position.Revision, kind(e), key)
+	fmt.Fprintf(&b, "revision %d: %s %s\n", e.Position.Revision, Kind(e), key)
 	for _, f := range [][2]string{{"Time:  ", timeText(e.KV.Time)}, {"Author:", optional(e.KV.Author)}, {"Note:  ", optional(e.KV.Note)}} {
 		if f[1] != absent {
 			fmt.Fprintln(&b, f[0], f[1])
@@ -91,7 +91,8 @@ func endLine(text string) string {
 
 func isText(value []byte) bool { return utf8.Valid(value) && bytes.IndexByte(value, 0) < 0 }
 
-func kind(e client.Event) string {
+// Kind returns put, delete or expire.
+func Kind(e client.Event) string {
 	switch {
 	case e.Expired:
 		return "expire"

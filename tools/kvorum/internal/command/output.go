@@ -14,6 +14,7 @@ import (
 
 	"github.com/kvorum/kvorum/libs/api/kvjson"
 	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/changelog"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/term"
 )
 
@@ -112,17 +113,6 @@ func Each[T any](list iter.Seq2[T, error], limit int64, fn func(T) error) error 
 	return nil
 }
 
-// EventType names what an event did.
-func EventType(e client.Event) string {
-	switch {
-	case e.Expired:
-		return "expire"
-	case e.Delete:
-		return "delete"
-	}
-	return "put"
-}
-
 // PrintEvent prints an event on a line.
 func (s *Session) PrintEvent(e client.Event) error {
 	if s.Output == "json" {
@@ -133,7 +123,7 @@ func (s *Session) PrintEvent(e client.Event) error {
 
 // EventLine formats an event after a lead-in.
 func EventLine(s *Session, lead string, e client.Event) string {
-	head := lead + " " + EventType(e) + " " + KeyText(e.KV.Key)
+	head := lead + " " + changelog.Kind(e) + " " + KeyText(e.KV.Key)
 	if e.Delete {
 		return head
 	}

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/filesync"
@@ -156,10 +157,7 @@ func (w *worker) run(ctx context.Context, c *client.Client) error {
 			logged = err.Error()
 			w.logf("retrying: %v", err)
 		}
-		select {
-		case <-time.After(reopenPause):
-		case <-ctx.Done():
-		}
+		wait.Sleep(ctx, reopenPause)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/hook"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/keydir"
 )
@@ -56,9 +57,7 @@ func (s *Single) Lock(ctx context.Context, waiting func()) (unlock func(), err e
 			return nil, fmt.Errorf("cannot lock %s: %w", path, err)
 		}
 		waiting()
-		select {
-		case <-time.After(lockPause):
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, lockPause) {
 			return nil, ctx.Err()
 		}
 	}

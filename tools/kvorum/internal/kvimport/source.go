@@ -11,6 +11,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/internal/protocol/natskv/keymap"
 )
 
@@ -139,10 +140,7 @@ func (s *Source) scan(ctx context.Context, idle time.Duration, visit func(e *ent
 		default:
 			r.close()
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(pollEvery):
-		}
+		wait.Sleep(ctx, pollEvery)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/hook"
@@ -72,9 +73,7 @@ func Keep(ctx context.Context, c *client.Client, config Config) error {
 		default:
 			r.enter("failing "+string(kind), fmt.Sprintf("cannot be registered: %v", err))
 		}
-		select {
-		case <-time.After(r.Interval):
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, r.Interval) {
 			return nil
 		}
 	}

@@ -7,8 +7,6 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/programs/diagnosis"
-	"github.com/kvorum/kvorum/libs/api"
-	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/term"
 )
@@ -122,7 +120,7 @@ func newReport(all []client.NodeStatus) *Report {
 			continue
 		}
 		p.Members = append(p.Members, memberReport{
-			Name: st.GetNode(), Role: Role(st), Ready: st.GetReady(), Lag: committed - min(committed, st.GetAppliedIndex()),
+			Name: st.GetNode(), Role: diagnosis.Role(st), Ready: st.GetReady(), Lag: committed - min(committed, st.GetAppliedIndex()),
 			State: st.GetStateBytes(), Log: st.GetLogBytes(), Free: st.GetFreeBytes(),
 			Alarms: strings.Join(st.GetAlarms(), ","), Version: st.GetVersion(),
 			LocksWaiting: st.GetLocksWaiting(), SlowClients: st.GetSlowClients(),
@@ -130,19 +128,4 @@ func newReport(all []client.NodeStatus) *Report {
 	}
 	p.Problems = problemsOf(all, p.Members)
 	return p
-}
-
-// Role returns the Raft role of a member, or its state if it is damaged or rebuilding.
-func Role(st *kvpb.StatusResponse) string {
-	switch {
-	case st.GetState() == api.StateDamaged || st.GetState() == api.StateRebuilding:
-		return st.GetState()
-	case st.GetLeader() == st.GetNode():
-		return "leader"
-	case diagnosis.IsStandby(st):
-		return "standby"
-	case slices.ContainsFunc(st.GetMembers(), func(m *client.Member) bool { return m.GetName() == st.GetNode() && m.GetLearner() }):
-		return "learner"
-	}
-	return "follower"
 }

@@ -7,6 +7,7 @@ import (
 	"io"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/term"
 )
@@ -22,9 +23,7 @@ func Once(ctx context.Context, c *client.Client, judge Judge) (*Report, error) {
 	if _, err := m.sample(ctx); err != nil {
 		return nil, err
 	}
-	select {
-	case <-time.After(onceInterval):
-	case <-ctx.Done():
+	if !wait.Sleep(ctx, onceInterval) {
 		return nil, ctx.Err()
 	}
 	p, err := m.sample(ctx)

@@ -8,6 +8,7 @@ import (
 	"github.com/kvorum/kvorum/libs/certs"
 	"github.com/kvorum/kvorum/libs/certs/authority"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/shell"
 )
 
 // defaultCertDir is the default of --dir.
@@ -60,7 +61,7 @@ func certInit(s *command.Session, f certFlags, _ []string) error {
 	}
 	dirFlag := ""
 	if f.dir != defaultCertDir {
-		dirFlag = " --dir " + shellWord(f.dir)
+		dirFlag = " --dir " + shell.Join(f.dir)
 	}
 	return s.Print(nil,
 		a.Files().Cert+"  the CA certificate, valid until "+a.Ends().Format(time.DateOnly)+". All nodes and clients need it",
@@ -104,7 +105,7 @@ func certIssue(kind certs.Kind) func(*command.Session, certFlags, []string) erro
 		return s.Print(nil,
 			files.Cert+"  valid until "+p.Certs[0].NotAfter.Format(time.DateOnly)+", "+about,
 			files.Key+"  its private key",
-			"Use them with: --cert-file "+shellWord(files.Cert)+" --key-file "+shellWord(files.Key)+" --ca-file "+shellWord(files.CA))
+			"Use them with: --cert-file "+shell.Join(files.Cert)+" --key-file "+shell.Join(files.Key)+" --ca-file "+shell.Join(files.CA))
 	}
 }
 
@@ -127,12 +128,4 @@ func certRenew(s *command.Session, f certFlags, _ []string) error {
 		return err
 	}
 	return joinLines(failed)
-}
-
-// shellWord is a path as a shell takes it.
-func shellWord(path string) string {
-	if strings.ContainsAny(path, " \t\n'\"\\$`&|;<>()*?[]#~!{}") {
-		return "'" + strings.ReplaceAll(path, "'", `'\''`) + "'"
-	}
-	return path
 }

@@ -5,12 +5,14 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
 
 	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/internal/input/userinput"
+	"github.com/kvorum/kvorum/internal/programs/sizes"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
@@ -133,28 +135,12 @@ func printQuotas(s *command.Session, quotas ...client.Quota) error {
 		} else if q.Counting {
 			state = "counting"
 		}
-		usage := usedOf
 		if q.Hidden {
-			usage, state = limitOnly, "hidden"
+			state = "hidden"
 		}
 		messages = append(messages, q.Proto())
-		rows = append(rows, fmt.Sprintf("%s\t%s\t%s\t%s\t%s\t%s", command.KeyText(q.Prefix), usage(q.Used.Bytes, q.Limit.Bytes, bytes),
-			usage(q.Used.Keys, q.Limit.Keys, count), usage(q.Used.HistoryBytes, q.Limit.HistoryBytes, bytes), source, state))
+		usage := strings.Join(sizes.QuotaUsage(q, bytes, count), "\t")
+		rows = append(rows, fmt.Sprintf("%s\t%s\t%s\t%s", command.KeyText(q.Prefix), usage, source, state))
 	}
 	return command.PrintAll(s, messages, "PREFIX\tBYTES\tKEYS\tHISTORY\tSOURCE\tSTATE", rows)
-}
-
-func usedOf(used, limit int64, format func(int64) string) string {
-	if limit == 0 {
-		return format(used)
-	}
-	return fmt.Sprintf("%s of %s (%.0f%%)", format(used), format(limit), 100*float64(used)/float64(limit))
-}
-
-// limitOnly is usedOf for a user who may not see the usage.
-func limitOnly(_, limit int64, format func(int64) string) string {
-	if limit == 0 {
-		return "?"
-	}
-	return "? of " + format(limit)
 }

@@ -15,7 +15,6 @@ import (
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/term"
-	"github.com/kvorum/kvorum/tools/kvorum/internal/top"
 )
 
 // StatusCommand returns kvorum status.
@@ -72,9 +71,7 @@ func noAnswer(node string, err error) error {
 
 // checkNode is the health check of a container.
 func checkNode(ctx context.Context, c *client.Client, node string) error {
-	if node == "" {
-		node = c.Conn().ConnectedServerName()
-	}
+	node = cmp.Or(node, c.Conn().ConnectedServerName())
 	status, err := c.StatusOf(ctx, node)
 	switch {
 	case err != nil:
@@ -221,7 +218,7 @@ func statusRow(n client.NodeStatus) string {
 		return n.Member.GetName() + "\tno answer" + strings.Repeat("\t-", strings.Count(statusHeading, "\t")-1)
 	}
 	alarms := cmp.Or(strings.Join(alarmsOf(st), ","), "-")
-	return fmt.Sprintf("%s\t%s\t%v\t%d\t%d\t%d\t%d\t%d\t%d\t%s\t%s\t%s\t%.16s\t%s", st.GetNode(), top.Role(st), st.GetReady(), st.GetTerm(),
+	return fmt.Sprintf("%s\t%s\t%v\t%d\t%d\t%d\t%d\t%d\t%d\t%s\t%s\t%s\t%.16s\t%s", st.GetNode(), diagnosis.Role(st), st.GetReady(), st.GetTerm(),
 		st.GetRevision(), st.GetCompacted(), st.GetAppliedIndex(), st.GetCommitIndex(), st.GetCheckpointIndex(),
 		command.Size(st.GetLogBytes()), command.Size(st.GetStateBytes()), command.Size(st.GetFreeBytes()), st.GetDigest(), alarms)
 }

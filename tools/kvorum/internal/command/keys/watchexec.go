@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/changelog"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
 )
 
@@ -27,7 +28,7 @@ func eventHandler(ctx context.Context, s *command.Session, program []string) (fu
 	return func(e client.Event) error {
 		cmd := exec.CommandContext(ctx, program[0], program[1:]...)
 		cmd.Stdin, cmd.Stdout, cmd.Stderr = bytes.NewReader(e.KV.Value), s.Out, s.Err
-		cmd.Env = append(os.Environ(), "KVORUM_EVENT="+command.EventType(e), "KVORUM_KEY="+e.KV.Key, fmt.Sprint("KVORUM_REVISION=", e.Position.Revision))
+		cmd.Env = append(os.Environ(), "KVORUM_EVENT="+changelog.Kind(e), "KVORUM_KEY="+e.KV.Key, fmt.Sprint("KVORUM_REVISION=", e.Position.Revision))
 		cmd.Cancel, cmd.WaitDelay = func() error { return cmd.Process.Signal(syscall.SIGTERM) }, commandGrace
 		if err := cmd.Run(); err != nil && ctx.Err() == nil {
 			s.Logf("the command failed for %s at revision %d: %v", command.KeyText(e.KV.Key), e.Position.Revision, err)

@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
@@ -108,10 +109,7 @@ func (e *execution) first(ctx context.Context) ([]string, error) {
 			logged = command.OneLine(err)
 			s.Logf("waiting: %s", logged)
 		}
-		select {
-		case <-time.After(waitInterval):
-		case <-ctx.Done():
-		}
+		wait.Sleep(ctx, waitInterval)
 	}
 }
 
