@@ -41,6 +41,7 @@ func TestStack(t *testing.T) {
 // TestProcesses runs the same files as plain processes, with all checks of TestStack that need no container.
 func TestProcesses(t *testing.T) {
 	t.Run("secure", func(t *testing.T) { testSecure(t, processStack(t, plainFile, secureFile)) })
+	t.Run("seed", testSeed)
 	t.Run("manual", func(t *testing.T) {
 		s := processStack(t, plainFile)
 		s.up()

@@ -149,6 +149,19 @@ func TestApplyIsConditional(t *testing.T) {
 	}
 }
 
+func TestApplyMissing(t *testing.T) {
+	f := single(t)
+	f.write(tree{"a.json": `{"kept": 2, "new": 2, "raced": 2}`})
+	f.put(tree{"/m/kept": "1", "/m/extra": "1"})
+	f.run(2, "only creates", "apply", "a.json", "/m/", "--missing", "--prune")
+	f.run(2, "only creates", "apply", "a.json", "/m/", "--missing", "--include-ephemeral")
+	proxy := f.beforeTxn(func() { f.client.Put(f.ctx, "/m/raced", []byte("theirs")) })
+	f.run(3, "wrote nothing", "apply", "a.json", "/m/", "--missing", "--server", proxy)
+	f.run(0, "1 changed", "apply", "a.json", "/m/", "--missing")
+	f.run(0, "no changes", "apply", "a.json", "/m/", "--missing")
+	f.equal(f.keys("/m/"), tree{"kept": "1", "extra": "1", "new": "2", "raced": "theirs"})
+}
+
 // numbered returns a .env file and its keys.
 func numbered(n int) (text string, keys tree) {
 	keys = tree{}

@@ -27,6 +27,7 @@ const Never = math.MaxInt64
 // Options of a plan.
 type Options struct {
 	Prune            bool // delete the keys that have no entry
+	Missing          bool // only create keys
 	IncludeEphemeral bool // also overwrite and delete keys with a lease or TTL
 }
 

@@ -19,7 +19,7 @@ func NewPlan(prefix string, current *client.Snapshot, entries []keyfile.Entry, o
 	for _, e := range entries {
 		c := changeset.Change{To: &client.KeyValue{Key: prefix + e.Key, Value: e.Value}}
 		wanted[c.Key()] = true
-		if kv, found := current.Get(c.Key()); found && bytes.Equal(kv.Value, e.Value) {
+		if kv, found := current.Get(c.Key()); found && (o.Missing || bytes.Equal(kv.Value, e.Value)) {
 			continue
 		} else if found && p.Skips(kv) {
 			p.Skipped++

@@ -19,15 +19,25 @@ const rootName = "root"
 
 // AuthCommand returns kvorum auth.
 func AuthCommand() *command.Command {
-	return command.WithVerbs(&command.Command{Name: "auth", Summary: "enable or disable authentication",
+	flags := command.FlagSet()
+	return command.WithVerbs(&command.Command{Name: "auth", Summary: "enable or disable authentication, or load users from a file", Args: "[FILE]", Flags: flags,
 		Example: "kvorum auth status\n" +
-			"kvorum auth enable"},
+			"kvorum auth enable\n" +
+			"kvorum auth apply users.yaml --dry-run"},
 		"enable prompts for the password of the user root, or reads it from --password-file, and creates that user if\n"+
 			"needed. All clients must then authenticate. Manage users and roles, before or afterwards, with kvorum user and\n"+
-			"kvorum role. The cluster secret (--secret-file) always grants access, for example to reset a lost password.",
+			"kvorum role. The cluster secret (--secret-file) always grants access, for example to reset a lost password.\n\n"+
+			"apply gives the users and roles in FILE exactly these roles and permissions. It sets passwords only for new users, and\n"+
+			"never changes root or the caller. A key that ends with / is a prefix, and {prefix: KEY} is any other one, or with \"\"\n"+
+			"all keys. Password files are relative to FILE, and must exist at every run. FILE has at most 1 MiB; - is stdin.\n\n"+
+			"  roles:\n"+
+			"    app: {read: [/config/], readwrite: [/app/]}\n"+
+			"  users:\n"+
+			"    app: {roles: [app], password_file: app.password} # or password_env: VARIABLE, or no_password: true",
 		command.Verb{Name: "status", Summary: "print whether it is enabled, and the current user and limits", Run: command.Connected(authStatus)},
 		command.Verb{Name: "enable", Summary: "require all clients to authenticate", Run: command.Connected(enableUsers)},
 		command.Verb{Name: "disable", Summary: "allow anonymous access to everything; users and roles are kept", Run: authChange(func([]string) *client.AuthChange { return client.DisableUsers() })},
+		applyVerb(flags),
 		command.Verb{Name: "revoke-tokens", Summary: "invalidate all tokens, except JWTs, by replacing their signing key", Run: command.Connected(revokeTokens)})
 }
 
@@ -117,9 +127,13 @@ func changeUsers(ctx context.Context, s *command.Session, c *client.Client, chan
 }
 
 func printChange(s *command.Session, resp *kvpb.AuthChangeResponse) error {
+	warnIfBehind(s, resp)
+	return s.Print(resp)
+}
+
+func warnIfBehind(s *command.Session, resp *kvpb.AuthChangeResponse) {
 	if behind := resp.GetBehind(); len(behind) > 0 {
 		fmt.Fprintf(s.Err, "kvorum: %s has not applied this change yet, and still allows reads under the old permissions: see kvorum status, and stop it if it does not catch up\n",
 			strings.Join(behind, ", "))
 	}
-	return s.Print(resp)
 }

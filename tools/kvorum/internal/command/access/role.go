@@ -9,6 +9,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/libs/client/watchstate"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/authfile"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
 )
 
@@ -50,7 +51,7 @@ func RoleCommand() *command.Command {
 			return change(ctx, s, client.AddRole(args[0]))
 		}},
 		command.Verb{Name: "grant", Args: "ROLE ACCESS KEY", Flags: "prefix to", Summary: "grant access to a key or range", Run: func(ctx context.Context, s *command.Session, args []string) error {
-			access, ok := map[string]client.Access{"read": client.MayRead, "write": client.MayWrite, "readwrite": client.MayReadWrite}[args[1]]
+			access, ok := authfile.Accesses[args[1]]
 			keys, err := span(args[2])
 			switch {
 			case !ok:

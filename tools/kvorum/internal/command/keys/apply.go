@@ -24,6 +24,7 @@ func ApplyCommand() *command.Command {
 	dry := fs.Bool("dry-run", false, "print what would change, and check permissions, request limits and quotas")
 	diff := fs.Bool("diff", false, "only print what would change; unlike --dry-run, it needs no write permission")
 	prune := fs.Bool("prune", false, "delete the keys below PREFIX that are not in SOURCE")
+	missing := fs.Bool("missing", false, "only create keys: those that exist keep their values")
 	parts := fs.Bool("parts", false, "write several revisions if the changes do not fit in one transaction")
 	format := fs.String("format", "", "json, yaml, toml, ini, properties or env, if the file name of SOURCE does not indicate the format")
 	document := fs.Int("document", 0, "read the `N`th document of a YAML or properties file, from 1")
@@ -42,6 +43,9 @@ func ApplyCommand() *command.Command {
 			prefix, err := command.PrefixOf(args[1])
 			if err != nil {
 				return err
+			}
+			if *missing && (*prune || ephemeral.Include) {
+				return command.Usagef("--missing only creates keys, so it cannot be used with --prune or --include-ephemeral")
 			}
 			if fs.Changed("document") && *document < 1 {
 				return command.Usagef("--document %d: want 1 or more", *document)
@@ -66,7 +70,7 @@ func ApplyCommand() *command.Command {
 					entries = append(entries, e)
 				}
 			}
-			plan, err := apply.NewPlan(prefix, current, entries, changeset.Options{Prune: *prune, IncludeEphemeral: ephemeral.Include})
+			plan, err := apply.NewPlan(prefix, current, entries, changeset.Options{Prune: *prune, Missing: *missing, IncludeEphemeral: ephemeral.Include})
 			if err != nil {
 				return err
 			}

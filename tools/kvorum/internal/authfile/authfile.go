@@ -1,0 +1,198 @@
+// Package authfile reads a YAML file of users and roles, and the passwords that it refers to.
+// Errors name their line, and quote nothing that may be a password in the wrong place.
+package authfile
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/kvorum/kvorum/internal/input/textfile"
+	"github.com/kvorum/kvorum/internal/input/userinput"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/keyfile"
+)
+
+// File is the users and roles of a file, in its order.
+type File struct {
+	Users    []User
+	Roles    []Role
+	Warnings []string
+}
+
+// User has an empty Password only if the file says no_password.
+type User struct {
+	Name, Place, Password string
+	Roles                 []keyfile.Node
+}
+
+// Role has one permission for each range.
+type Role struct {
+	Name, Place string
+	Permissions []*kvpb.Permission
+}
+
+// Parse reads the content of a file. Relative password files are in its directory.
+func Parse(path string, data []byte) (*File, error) {
+	top, err := keyfile.ParseTree(path, data)
+	if err != nil {
+		return nil, err
+	}
+	f := &File{}
+	return f, each(top, yaml.MappingNode, func(section keyfile.Node) error {
+		switch section.Name {
+		case "users":
+			return each(section, yaml.MappingNode, func(n keyfile.Node) error { return f.addUser(n, filepath.Dir(path)) })
+		case "roles":
+			return each(section, yaml.MappingNode, f.addRole)
+		}
+		return Errorf(section, "unknown section: want users or roles")
+	})
+}
+
+// Errorf returns an error at the line of a node.
+func Errorf(n keyfile.Node, format string, args ...any) error {
+	return api.Errorf(api.KindBadRequest, "%s: %s", n.Place, fmt.Sprintf(format, args...))
+}
+
+// each visits the members of a map or the items of a list, which may be null.
+func each(n keyfile.Node, kind yaml.Kind, visit func(keyfile.Node) error) error {
+	if n.Kind != kind && n.Kind != 0 {
+		return Errorf(n, "want %s", map[yaml.Kind]string{yaml.MappingNode: "a map", yaml.SequenceNode: "a list, such as [a, b]"}[kind])
+	}
+	for _, child := range n.Children {
+		if err := visit(child); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// warn adds a warning of package userinput, if there is one.
+func (f *File) warn(n keyfile.Node, warning string) {
+	if warning != "" {
+		f.Warnings = append(f.Warnings, n.Place+": "+warning)
+	}
+}
+
+func (f *File) checkName(n keyfile.Node, name string) error {
+	if name == "" || len(name) > api.MaxUserNameBytes || strings.ContainsFunc(name, unicode.IsControl) {
+		return Errorf(n, "want a name of 1 to %d bytes, without control characters", api.MaxUserNameBytes)
+	}
+	f.warn(n, userinput.NameWarning(name))
+	return nil
+}
+
+func (f *File) addRole(n keyfile.Node) error {
+	if err := f.checkName(n, n.Name); err != nil {
+		return err
+	}
+	r := Role{Name: n.Name, Place: n.Place}
+	err := each(n, yaml.MappingNode, func(field keyfile.Node) error {
+		access, ok := Accesses[field.Name]
+		if !ok {
+			return Errorf(field, "unknown access: want read, write or readwrite")
+		}
+		return each(field, yaml.SequenceNode, func(key keyfile.Node) error { return f.addPermission(&r, access, key) })
+	})
+	f.Roles = append(f.Roles, r)
+	return err
+}
+
+// addPermission takes a key, a prefix that ends with a slash, or {prefix: PREFIX}.
+func (f *File) addPermission(r *Role, access client.Access, n keyfile.Node) error {
+	key, prefix := n.Text, strings.HasSuffix(n.Text, "/")
+	if len(n.Children) == 1 && n.Children[0].Name == "prefix" && n.Children[0].Kind == yaml.ScalarNode {
+		key, prefix = n.Children[0].Text, true
+	}
+	if (key == "" && !prefix) || len(key) > api.MaxKeyBytes {
+		return Errorf(n, "want a key of 1 to %d bytes, or {prefix: PREFIX}", api.MaxKeyBytes)
+	}
+	f.warn(n, userinput.SelectionWarning(key))
+	span := client.Key(key)
+	if prefix {
+		span = client.Prefix(key)
+	}
+	p := client.GrantSpan(r.Name, access, span).GetGrant().GetPermission()
+	switch i := IndexRange(r.Permissions, p); {
+	case i < 0 && len(r.Permissions) == api.MaxRolePermissions:
+		return Errorf(n, "a role has at most %d permissions", api.MaxRolePermissions)
+	case i < 0:
+		r.Permissions = append(r.Permissions, p)
+	case r.Permissions[i].GetAccess() != access:
+		r.Permissions[i].Access = client.MayReadWrite
+	}
+	return nil
+}
+
+// IndexRange returns the index of the permission with the same range as p, or -1.
+func IndexRange(all []*kvpb.Permission, p *kvpb.Permission) int {
+	return slices.IndexFunc(all, func(other *kvpb.Permission) bool {
+		return bytes.Equal(other.GetKey(), p.GetKey()) && bytes.Equal(other.GetRangeEnd(), p.GetRangeEnd())
+	})
+}
+
+// Accesses has the kinds of access by their names.
+var Accesses = map[string]client.Access{"read": client.MayRead, "write": client.MayWrite, "readwrite": client.MayReadWrite}
+
+func (f *File) addUser(n keyfile.Node, dir string) error {
+	if err := f.checkName(n, n.Name); err != nil {
+		return err
+	}
+	u, logins := User{Name: n.Name, Place: n.Place}, 0
+	err := each(n, yaml.MappingNode, func(field keyfile.Node) (err error) {
+		if field.Name != "roles" {
+			logins++
+			u.Password, err = password(field, dir)
+			return err
+		}
+		return each(field, yaml.SequenceNode, func(role keyfile.Node) error {
+			if !slices.ContainsFunc(u.Roles, func(r keyfile.Node) bool { return r.Text == role.Text }) {
+				u.Roles = append(u.Roles, role)
+			}
+			return f.checkName(role, role.Text)
+		})
+	})
+	if err == nil && logins != 1 {
+		return Errorf(n, "a user needs exactly one of password_file, password_env and no_password")
+	}
+	f.Users = append(f.Users, u)
+	return err
+}
+
+func password(field keyfile.Node, dir string) (text string, err error) {
+	switch {
+	case field.Name == "no_password" && strings.EqualFold(field.Text, "true"):
+		return "", nil
+	case field.Name == "password_env":
+		text = os.Getenv(field.Text)
+		if text == "" {
+			return "", Errorf(field, "the variable that password_env names is unset or empty")
+		}
+	case field.Name == "password_file" && field.Text != "":
+		path := field.Text
+		if !filepath.IsAbs(path) {
+			path = filepath.Join(dir, path)
+		}
+		p, err := textfile.ReadPassword(path)
+		if err != nil {
+			return "", Errorf(field, "%s", strings.Replace(err.Error(), path, "password_file", 1))
+		}
+		text = p.Text
+	default:
+		return "", Errorf(field, "want roles, password_file: PATH, password_env: VARIABLE or no_password: true")
+	}
+	if len(text) > api.MaxPasswordBytes || !utf8.ValidString(text) || strings.ContainsAny(text, "\r\n") {
+		return "", Errorf(field, "the password must be UTF-8 of at most %d bytes, without a carriage return or line feed", api.MaxPasswordBytes)
+	}
+	return text, nil
+}

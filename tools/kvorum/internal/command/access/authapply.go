@@ -1,0 +1,130 @@
+package access
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/pflag"
+	"golang.org/x/crypto/bcrypt"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/kvorum/kvorum/internal/input/textfile"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/authfile"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
+)
+
+// applyVerb adds the flags of auth apply.
+func applyVerb(flags *pflag.FlagSet) command.Verb {
+	prune := flags.Bool("prune", false, "apply: delete the users and roles that are not in FILE")
+	dry := flags.Bool("dry-run", false, "apply: only print what would change")
+	reset := flags.Bool("reset-passwords", false, "apply: also set the passwords of existing users, which closes their connections")
+	parts := flags.Bool("parts", false, "apply: use several requests, revocations first, if the changes do not fit in one")
+	return command.Verb{Name: "apply", Args: "FILE", Flags: "prune dry-run reset-passwords parts", Summary: "make users and roles match a YAML file, in one atomic change",
+		Run: func(ctx context.Context, s *command.Session, args []string) error {
+			file, err := readAuthFile(ctx, s, args[0])
+			if err != nil {
+				return err
+			}
+			if *prune && len(file.Users)+len(file.Roles) == 0 {
+				return api.Errorf(api.KindBadRequest, "%s has no users or roles, so --prune would delete all of them", command.Text(args[0]))
+			}
+			steps, err := planSteps(ctx, s, file, &authPlan{prune: *prune, resetPasswords: *reset, logf: s.Logf})
+			switch {
+			case err != nil:
+				return err
+			case len(steps) == 0:
+				s.Logf("no changes")
+			case len(steps) > api.MaxAuthChanges && !*parts:
+				return api.Errorf(api.KindTooLarge, "%d changes do not fit in one request of %d, and nothing was changed: --parts makes them in several", len(steps), api.MaxAuthChanges)
+			case *dry:
+				return printSteps(s, steps)
+			}
+			done := 0
+			for part := range slices.Chunk(steps, api.MaxAuthChanges) {
+				if err := applySteps(ctx, s, part); err != nil && done > 0 {
+					return fmt.Errorf("after %d of %d changes: %w", done, len(steps), err)
+				} else if err != nil {
+					return err
+				}
+				done += len(part)
+			}
+			return nil
+		}}
+}
+
+func readAuthFile(ctx context.Context, s *command.Session, path string) (_ *authfile.File, err error) {
+	var data []byte
+	if path == "-" {
+		path = "stdin"
+		data, err = s.Argument(ctx, "-", textfile.MaxBytes)
+	} else {
+		data, err = textfile.ReadRaw(path)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return authfile.Parse(path, data)
+}
+
+// planSteps connects, and compares a file with the cluster's users and roles.
+func planSteps(ctx context.Context, s *command.Session, file *authfile.File, p *authPlan) ([]step, error) {
+	for _, warning := range file.Warnings {
+		s.Warn(warning)
+	}
+	c, err := s.Connect(ctx)
+	if err != nil {
+		return nil, err
+	}
+	status, err := c.AuthStatus(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if !status.GetEnabled() {
+		s.Logf("users and roles have no effect until authentication is enabled: see kvorum auth enable")
+	}
+	current, err := c.Users(ctx)
+	if err != nil {
+		return nil, err
+	}
+	given, _, _ := strings.Cut(s.Login.User, ":") // without authentication, the cluster does not know the caller
+	p.protected = []string{rootName, status.GetUser(), given}
+	err = p.compare(file, current)
+	return slices.Concat(p.revocations, p.grants), err
+}
+
+// applySteps sends one request. It hashes the passwords itself: for a node, so many would take longer than a request may.
+func applySteps(ctx context.Context, s *command.Session, steps []step) (err error) {
+	var changes []*client.AuthChange
+	for _, st := range steps {
+		change := proto.CloneOf(st.change)
+		if st.password != "" {
+			login := cmp.Or(change.GetAddUser(), change.GetSetLogin())
+			login.PasswordHash, err = bcrypt.GenerateFromPassword([]byte(st.password), bcrypt.DefaultCost)
+		}
+		if err := cmp.Or(err, ctx.Err()); err != nil {
+			return err
+		}
+		changes = append(changes, change)
+	}
+	resp, err := s.Client.ChangeUsers(ctx, changes...)
+	if err != nil {
+		return err
+	}
+	warnIfBehind(s, resp)
+	return printSteps(s, steps)
+}
+
+func printSteps(s *command.Session, steps []step) error {
+	request := &kvpb.AuthChangeRequest{}
+	var lines []string
+	for _, st := range steps {
+		request.Changes, lines = append(request.Changes, st.change), append(lines, st.line)
+	}
+	return s.Print(request, lines...)
+}

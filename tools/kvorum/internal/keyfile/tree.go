@@ -1,0 +1,66 @@
+package keyfile
+
+import (
+	"errors"
+	"regexp"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/kvorum/kvorum/libs/api"
+)
+
+// Node is a map, a list or a scalar of a YAML document. Null is none of them.
+type Node struct {
+	Name     string // in its map
+	Place    string // where it was read, for messages
+	Kind     yaml.Kind
+	Text     string // of a scalar
+	Children []Node
+}
+
+// unwanted matches the parts of the parser's errors that quote a value which begins with ! or *,
+// or that name a flag of kvorum apply.
+var unwanted = regexp.MustCompile(` "!.*"| '.+' referenced|: choose one with --document.*`)
+
+// ParseTree returns the top of a YAML file that is not made of keys. Its errors quote no value.
+func ParseTree(name string, data []byte) (Node, error) {
+	y := &yamlParser{parser: &parser{name: name}}
+	tree, err := y.tree(data)
+	if e, ok := errors.AsType[*api.Error](err); ok {
+		err = api.Errorf(e.Kind, "%s", unwanted.ReplaceAllString(e.Message, ""))
+	}
+	return tree, err
+}
+
+func (y *yamlParser) tree(data []byte) (Node, error) {
+	if err := y.decode(File{Format: YAML, Data: data}); err != nil {
+		return Node{}, err
+	}
+	top, err := y.document(0)
+	if top == nil {
+		return Node{}, err
+	}
+	return y.node(pair{line: top.Line, value: top}, 1)
+}
+
+func (y *yamlParser) node(p pair, depth int) (Node, error) {
+	value, err := y.resolve(p.value)
+	if err != nil || value.ShortTag() == "!!null" {
+		return Node{Name: p.name, Place: y.place(p.line)}, err
+	}
+	n := Node{Name: p.name, Place: y.place(p.line), Kind: value.Kind, Text: value.Value}
+	var children []pair
+	if value.Kind == yaml.MappingNode {
+		children, err = y.pairs(value, "", depth)
+	} else {
+		err = y.checkMap(p.line, "", depth)
+		for _, item := range value.Content {
+			children = append(children, pair{line: item.Line, value: item})
+		}
+	}
+	n.Children = make([]Node, len(children))
+	for i := 0; err == nil && i < len(children); i++ {
+		n.Children[i], err = y.node(children[i], depth+1)
+	}
+	return n, err
+}
