@@ -93,7 +93,7 @@ func TestUsage(t *testing.T) {
 		"export etcd /none/a --from /b":   {1, "", "open /none/a: no such file"},
 		"auth":                            {2, "", "usage: kvorum auth status|enable|disable"},
 		"auth enbale":                     {2, "", "did you mean enable?"},
-		"auth status x":                   {2, "", "got 2 arguments"},
+		"auth status x":                   {2, "", "got 1 argument after status"},
 		"user add":                        {2, "", "usage: kvorum user add NAME"},
 		"user add a --nkey SUAXX":         {2, "", "invalid --nkey"},
 		"user add a --no-password --new-password-file f": {2, "", "mutually exclusive"},

@@ -66,7 +66,7 @@ var everyUse = []string{
 	"quota <set> --keys 9 </q/>", "quota remove </q/>", "move-leader <node-1>", "compact <1>", "defrag <node-1>", "nats-config <a:1>",
 	"snapshot <save> <backup>", "snapshot save --follow <backups>", "snapshot status <backup>", "snapshot list <backup>", "snapshot verify <backup>",
 	"import <etcd> <none> <backup>", "import nats-kv <$URL> <b>", "export <etcd> <snapshot>",
-	"export nats-kv <$URL> <b>", "auth <status>",
+	"export nats-kv <$URL> <b>", "auth <status>", "auth apply <users.yaml>",
 	"user <list>", "user show <u>", "user add --no-password <v>", "user passwd --no-password <u>", "user grant <u> <r>", "user revoke <u> <r>",
 	"user limit --rate 9 <u>", "user delete <v>", "user key <key>",
 	"role <grant> <r> <read> </a>", "role grant --prefix r read </a>", "role grant --to b r read </a>", "role show <r>", "role add <s>",

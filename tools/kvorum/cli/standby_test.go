@@ -60,6 +60,37 @@ func TestWaiterStartsBeforeTheCluster(t *testing.T) {
 	}
 }
 
+func TestFollowersWaitForTheirFirstConnection(t *testing.T) {
+	url := cluster(t, map[string]func(*nats.Msg) *nats.Msg{
+		"kv.>": func(*nats.Msg) *nats.Msg { return refuse(api.Errorf(api.KindBadRequest, "it has arrived")) },
+	})
+	for _, line := range []string{"watch /a", "elect --follow /l"} {
+		link := relay.Start(t, strings.TrimPrefix(url, "nats://"), relay.Link{})
+		link.SetCut(true)
+		var stdout, stderr listener
+		start := writerFunc(func(text string) {
+			_, _ = stderr.Write([]byte(text))
+			link.SetCut(false)
+		})
+		args := append([]string{"--server", link.Address, "--timeout", "1s"}, strings.Fields(line)...)
+		cli.Main(context.Background(), args, cli.Streams{In: strings.NewReader(""), Out: &stdout, Err: start})
+		if text := string(stderr.text); !strings.Contains(text, "still waiting") || !strings.Contains(text, "it has arrived") {
+			t.Errorf("%s: %s", line, text)
+		}
+	}
+}
+
+// If it took the whole --timeout, this test would not end.
+func TestWaitBoundsConnecting(t *testing.T) {
+	t.Setenv(programVariable, "1")
+	link := relay.Start(t, strings.TrimPrefix(newLocked(t).url, "nats://"), relay.Link{})
+	link.SetCut(true)
+	code, _, stderr := run(t, "", "--server", link.Address, "--timeout", "24h", "lock", "--wait", "1ms", "/l", "--", "true")
+	if code != cli.ExitError || !strings.Contains(stderr, "cannot connect") {
+		t.Errorf("exit code %d, stderr %q", code, stderr)
+	}
+}
+
 // Exit code 3 tells a script that somebody else has the lock.
 func TestOutageIsNotAHeldLock(t *testing.T) {
 	t.Setenv(programVariable, "1")

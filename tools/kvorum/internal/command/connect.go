@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -29,12 +30,26 @@ func (s *Session) Connect(ctx context.Context, opts ...client.Option) (*client.C
 	return c, err
 }
 
+// AwaitConnection is Connect, but waits for a cluster that starts later.
+func (s *Session) AwaitConnection(ctx context.Context, opts ...client.Option) (*client.Client, error) {
+	for logged := ""; ; {
+		c, err := s.Connect(ctx, opts...)
+		if ctx.Err() != nil || !errors.Is(err, context.DeadlineExceeded) || !errors.Is(err, client.ErrUnavailable) {
+			return c, err
+		}
+		if line := OneLine(err); line != logged {
+			logged = line
+			s.Logf("still waiting: %s", line)
+		}
+	}
+}
+
 func connectOnce(ctx context.Context, s *Session, opts ...client.Option) (*client.Client, error) {
 	connection, err := s.ConnectionOptions(ctx)
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, s.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(s.ConnectWithin, s.Timeout))
 	defer cancel()
 	defer s.warnIfNoResponse()()
 	if s.timeoutGiven || s.Timeout != client.DefaultTimeout {

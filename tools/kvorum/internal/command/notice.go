@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -21,7 +22,7 @@ func (s *Session) warnIfNoResponse() (stop func() bool) {
 	}
 	to := s.Err
 	return time.AfterFunc(NoticeAfter, func() {
-		fmt.Fprintf(to, "kvorum: no response yet from %s: retrying for up to %v\n", svc.RedactURLs(s.Server), s.Timeout)
+		fmt.Fprintf(to, "kvorum: no response yet from %s: retrying for up to %v\n", svc.RedactURLs(s.Server), cmp.Or(s.ConnectWithin, s.Timeout))
 	}).Stop
 }
 

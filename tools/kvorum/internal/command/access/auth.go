@@ -33,7 +33,9 @@ func AuthCommand() *command.Command {
 			"  roles:\n"+
 			"    app: {read: [/config/], readwrite: [/app/]}\n"+
 			"  users:\n"+
-			"    app: {roles: [app], password_file: app.password} # or password_env: VARIABLE, or no_password: true",
+			"    app: {roles: [app], password_file: app.password}\n"+
+			"    web: {roles: [app], password_env: WEB_PASSWORD}\n"+
+			"    job: {roles: [app], no_password: true}",
 		command.Verb{Name: "status", Summary: "print whether it is enabled, and the current user and limits", Run: command.Connected(authStatus)},
 		command.Verb{Name: "enable", Summary: "require all clients to authenticate", Run: command.Connected(enableUsers)},
 		command.Verb{Name: "disable", Summary: "allow anonymous access to everything; users and roles are kept", Run: authChange(func([]string) *client.AuthChange { return client.DisableUsers() })},

@@ -47,7 +47,8 @@ func applyVerb(flags *pflag.FlagSet) command.Verb {
 			}
 			done := 0
 			for part := range slices.Chunk(steps, api.MaxAuthChanges) {
-				if err := applySteps(ctx, s, part); err != nil && done > 0 {
+				err := applySteps(ctx, s, part)
+				if err != nil && done > 0 {
 					return fmt.Errorf("after %d of %d changes: %w", done, len(steps), err)
 				} else if err != nil {
 					return err

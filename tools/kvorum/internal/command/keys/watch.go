@@ -44,7 +44,7 @@ func WatchCommand() *command.Command {
 			if err != nil {
 				return err
 			}
-			c, err := s.Connect(ctx, client.OnWatchSilence(command.SilentAfter, s.LogWatchSilence))
+			c, err := s.AwaitConnection(ctx, client.OnWatchSilence(command.SilentAfter, s.LogWatchSilence))
 			if err != nil {
 				return err
 			}

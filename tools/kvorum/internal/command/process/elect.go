@@ -31,12 +31,12 @@ func ElectCommand() *command.Command {
 				return lead(s, ctx, args[0], []byte(args[1]), *ttl)
 			}
 			command.WarnIgnored(s, fs, "elect without VALUE", "ttl")
+			if *follow {
+				return observe(s, ctx, args[0])
+			}
 			c, err := s.Connect(ctx)
 			if err != nil {
 				return err
-			}
-			if *follow {
-				return observe(s, ctx, c, args[0])
 			}
 			l, err := c.Leader(ctx, args[0])
 			if err != nil {
@@ -88,7 +88,11 @@ func lead(s *command.Session, ctx context.Context, name string, value []byte, tt
 	return nil
 }
 
-func observe(s *command.Session, ctx context.Context, c *client.Client, name string) error {
+func observe(s *command.Session, ctx context.Context, name string) error {
+	c, err := s.AwaitConnection(ctx)
+	if err != nil {
+		return err
+	}
 	ctx, cancel := command.WhileRead(ctx, s.Out)
 	defer cancel()
 	for l, err := range c.Observe(ctx, name) {

@@ -13,6 +13,9 @@ import (
 	"github.com/kvorum/kvorum/tools/kvorum/internal/supervisor"
 )
 
+// connectAtLeast is the time for connecting under a shorter --wait, which must still get a free lock.
+const connectAtLeast = 2 * time.Second
+
 // tryOnce is the wait of --no-wait.
 const tryOnce time.Duration = -1
 
@@ -91,6 +94,9 @@ func superviseLock(s *command.Session, ctx context.Context, ttl, wait time.Durat
 		limited, cancel = context.WithTimeout(waiting, wait)
 	}
 	defer cancel()
+	if wait > 0 {
+		s.ConnectWithin = min(s.Timeout, max(wait, connectAtLeast))
+	}
 	var lock claim
 	held, err := acquire(waiting, limited, s, ttl, func(attempt context.Context, held *client.Session) error {
 		lock = newClaim(attempt, s, held, args[0], limit)
