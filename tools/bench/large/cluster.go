@@ -30,6 +30,7 @@ const (
 type node struct {
 	process.Process
 	name, url string
+	groups    cgroups
 }
 
 // cluster begins with one node. The others are started by join.
@@ -39,6 +40,7 @@ type cluster struct {
 	nodes   [nodes]*node
 	version string
 	value   []byte
+	gone    int // keys that a step has deleted
 	// admin carries out the steps, and writer the steady load.
 	admin, writer *client.Client
 	// abort ends the run when a node exits by itself.
@@ -59,7 +61,11 @@ func startCluster(ctx context.Context, o options, abort context.CancelCauseFunc)
 }
 
 func (c *cluster) start(ctx context.Context) error {
-	if err := errors.Join(c.configure(), os.Setenv("GOMEMLIMIT", fmt.Sprint(memoryBytes/4*3))); err != nil {
+	err := c.configure()
+	if c.mebibytes == 0 { // otherwise the nodes derive it from their limit
+		err = errors.Join(err, os.Setenv("GOMEMLIMIT", fmt.Sprint(memoryBytes/4*3)))
+	}
+	if err != nil {
 		return err
 	}
 	if err := c.nodes[0].Start(); err != nil {
@@ -88,7 +94,8 @@ func (c *cluster) configure() error {
 	for i := range c.nodes {
 		name, at := fmt.Sprintf("node-%d", i+1), addresses[3*i:]
 		settings := process.Node{Name: name, DataDir: filepath.Join(c.home, name), SecretFile: secret, Listen: at[0], PeerListen: at[1], RouteListen: at[2]}
-		n := &node{name: name, url: "nats://" + settings.Listen}
+		n := &node{name: name, url: "nats://" + settings.Listen, groups: cgroups{}}
+		n.Launch = n.groups.launch
 		n.Path, n.LogFile = filepath.Join(c.bin, "kvorum-node"), filepath.Join(c.dir, "large-"+name+".log")
 		n.Args = settings.Args([]process.Node{settings}, nil)
 		if i > 0 {
@@ -100,8 +107,34 @@ func (c *cluster) configure() error {
 			}
 		}
 		c.nodes[i] = n
+		if err := c.confine(n); err != nil {
+			return err
+		}
 	}
 	return os.WriteFile(secret, []byte(rand.Text()), 0o600)
+}
+
+// confine creates a node's control groups, and limits its memory.
+func (c *cluster) confine(n *node) (err error) {
+	name := filepath.Base(c.home) + "-" + n.name
+	if c.cpus > 0 {
+		err = n.groups.add("cpu", name)
+	}
+	if c.mebibytes > 0 && err == nil {
+		err = n.groups.add("memory", name)
+	}
+	if err != nil {
+		return err
+	}
+	return n.groups.set("memory.limit_in_bytes", int64(c.mebibytes)<<20)
+}
+
+// limitCPUs follows the joins, which would otherwise take most of a short run.
+func (c *cluster) limitCPUs() (err error) {
+	for _, n := range c.nodes {
+		err = errors.Join(err, n.groups.set("cpu.cfs_quota_us", int64(c.cpus*cpuPeriod)))
+	}
+	return err
 }
 
 func (c *cluster) stop() {
@@ -110,12 +143,14 @@ func (c *cluster) stop() {
 			cl.Close()
 		}
 	}
+	var err error
 	for _, n := range c.nodes {
 		if n != nil {
 			n.Kill()
+			err = errors.Join(err, n.groups.remove())
 		}
 	}
-	if err := os.RemoveAll(c.home); err != nil {
+	if err := errors.Join(err, os.RemoveAll(c.home)); err != nil {
 		fmt.Fprintln(os.Stderr, "large:", err)
 	}
 }

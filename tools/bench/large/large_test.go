@@ -34,3 +34,11 @@ func TestMissedGoals(t *testing.T) {
 		}
 	}
 }
+
+func TestStepsAreChecked(t *testing.T) {
+	for steps, want := range map[string]string{"backup,delete-parts": "", "defrag": "none of alone,", "delete,delete-parts": "only one delete"} {
+		if _, err := flags([]string{"--bin", "b", "--steps", steps}); (err == nil) != (want == "") || (err != nil && !strings.Contains(err.Error(), want)) {
+			t.Errorf("%s: %v", steps, err)
+		}
+	}
+}

@@ -4,6 +4,9 @@
 //
 //	go run ./large --bin ../../bin --gigabytes 20 --keys 10000000
 //
+// With --cpus and --memory, a small store shows what a store larger than the memory does on busy processors.
+// --bin can have the programs of another release.
+//
 // It fails if a step fails, if a node's anonymous memory exceeds 512 MiB, or if a write waits for more
 // than a second in another step than the load, the delete and the restart.
 package main
@@ -12,18 +15,24 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"os/signal"
+	"slices"
+	"strings"
 	"syscall"
+	"time"
 
 	"github.com/spf13/pflag"
 	"golang.org/x/sys/unix"
 )
 
 type options struct {
-	gigabytes          float64
-	keys, rate         int
-	bin, dir, markdown string
+	gigabytes, cpus       float64
+	keys, rate, mebibytes int
+	steps                 []string
+	stepLimit             time.Duration
+	bin, dir, markdown    string
 }
 
 const (
@@ -34,13 +43,17 @@ const (
 	diskBase   = 1.5 * giga
 )
 
-func (o options) valueBytes() int { return int(o.gigabytes*giga/float64(o.keys)) - len(key(0)) }
+func (o options) valueBytes() int { return int(o.gigabytes*giga/float64(o.keys)) - len(o.key(0)) }
 
 func flags(args []string) (o options, err error) {
 	f := pflag.NewFlagSet("large", pflag.ContinueOnError)
 	f.Float64Var(&o.gigabytes, "gigabytes", 20, "size of all keys and values")
 	f.IntVar(&o.keys, "keys", 0, "number of keys; 0: 500,000 per gigabyte")
 	f.IntVar(&o.rate, "rate", 500, "puts per second beside every step")
+	f.Float64Var(&o.cpus, "cpus", 0, "CPU quota of each node, from after the joins; needs control groups of version 1")
+	f.IntVar(&o.mebibytes, "memory", 0, "memory limit of each node in MiB, with its page cache; needs control groups of version 1")
+	f.StringSliceVar(&o.steps, "steps", strings.Fields("alone compact defragment backup delete restart"), "steps after the joins, in this order; delete-parts can replace delete")
+	f.DurationVar(&o.stepLimit, "step-limit", 0, "stop waiting for a backup or a defragmentation after this long; the latter goes on, so make it the last step")
 	f.StringVar(&o.bin, "bin", "", "folder with kvorum and kvorum-node")
 	f.StringVar(&o.dir, "dir", os.TempDir(), "folder for the nodes' logs, and for their data, which is removed afterwards")
 	f.StringVar(&o.markdown, "markdown", "", "file for the report, besides stdout")
@@ -50,7 +63,20 @@ func flags(args []string) (o options, err error) {
 	if o.keys == 0 {
 		o.keys = int(o.gigabytes * 500_000)
 	}
+	known, deletes := (&cluster{options: o}).selectable(), 0
+	for _, name := range o.steps {
+		if known[name].run == nil {
+			return o, fmt.Errorf("--steps: %q is none of %s", name, strings.Join(slices.Sorted(maps.Keys(known)), ", "))
+		}
+		if strings.HasPrefix(name, "delete") {
+			deletes++
+		}
+	}
 	switch {
+	case deletes > 1:
+		return o, errors.New("--steps can have only one delete")
+	case (o.cpus != 0 && o.cpus < 0.01) || o.mebibytes < 0 || o.stepLimit < 0:
+		return o, errors.New("--cpus must be at least 0.01, and --memory and --step-limit must not be negative")
 	case o.bin == "" || f.NArg() > 0:
 		return o, errors.New("--bin is required, and there are no arguments")
 	case o.keys < 100 || o.keys > keysMax || o.rate < 1 || o.rate > 100_000:

@@ -42,6 +42,9 @@ func (c *cluster) measure(ctx context.Context, s step) (result, error) {
 	began := time.Now()
 	err := s.run(ctx)
 	r.took = time.Since(began)
+	if err == errStopped {
+		r.name, err = r.name+", "+err.Error(), nil
+	}
 	if err == nil {
 		wait.Sleep(ctx, settleFor)
 	}
@@ -58,7 +61,7 @@ func (c *cluster) writeSteadily(ctx, during context.Context, r *result) {
 	defer wg.Wait()
 	for due := time.Now(); wait.Sleep(during, time.Until(due)); due = due.Add(time.Second / time.Duration(c.rate)) {
 		wg.Go(func() {
-			_, err := c.writer.Put(ctx, key(c.deleted()+rand.IntN(c.keys-c.deleted())), c.value)
+			_, err := c.writer.Put(ctx, c.key(c.deleted()+rand.IntN(c.keys-c.deleted())), c.value)
 			mu.Lock()
 			defer mu.Unlock()
 			r.writes, r.longest = r.writes+1, max(r.longest, time.Since(due))
