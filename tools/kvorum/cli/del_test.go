@@ -6,7 +6,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/nats-io/nats.go"
+
 	"github.com/kvorum/kvorum/internal/testkit/must"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/libs/kvorumtest"
 	"github.com/kvorum/kvorum/tools/kvorum/cli"
@@ -76,6 +79,19 @@ func TestDelAsksBeforeItLeavesTheFolder(t *testing.T) {
 		left := must.Get(c.Client().Range(t.Context(), client.All(), client.CountOnly())).Count
 		if left != tt.left || !strings.Contains(output, tt.question) || strings.Contains(output, "[y/N]") != (tt.question != "") {
 			t.Errorf("%+v: %d keys are left: %s", tt, left, output)
+		}
+	}
+}
+
+func TestLongDeleteSuggestsParts(t *testing.T) {
+	for deleted, suggests := range map[int64]bool{50_000: false, 50_001: true} {
+		url := cluster(t, map[string]func(*nats.Msg) *nats.Msg{
+			"kv.delete-range": func(*nats.Msg) *nats.Msg { return answer(&kvpb.DeleteRangeResponse{Revision: 20, Deleted: deleted}) },
+			"kv.range":        func(*nats.Msg) *nats.Msg { return answer(&kvpb.RangeResponse{Revision: 20, Count: 1}) },
+		})
+		code, stdout, stderr := run(t, "", "del", "--prefix", "/many/", "--server", url)
+		if code != 0 || strings.Contains(stderr, "--parts") != suggests {
+			t.Errorf("%d keys: exit code %d, stdout %q, stderr %q", deleted, code, stdout, stderr)
 		}
 	}
 }

@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
+	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
@@ -18,7 +20,7 @@ import (
 func DelCommand() *command.Command {
 	fs := command.FlagSet()
 	prefix := fs.Bool("prefix", false, "delete all keys that begin with KEY, in one revision")
-	parts := fs.Bool("parts", false, "with --prefix: delete any number of keys, up to 10,000 per revision")
+	parts := fs.Bool("parts", false, "with --prefix: delete any number of keys, up to 10,000 per revision, with pauses for other writes")
 	dry := fs.Bool("dry-run", false, "print the keys that would be deleted, and check that the cluster would accept it")
 	ifRevision := fs.Int64("if-revision", 0, "delete only if the key's mod revision is `N`")
 	prev := fs.Bool("prev", false, "print the deleted keys and values")
@@ -79,6 +81,9 @@ func DelCommand() *command.Command {
 				if d.total.Deleted == earlier && what.Report(ctx, s, suggest.Keys(c)) {
 					mistaken = command.ErrNo
 				}
+				if d.total.Deleted-earlier > longDeleteKeys && d.resumeAt.IsZero() && !*parts {
+					s.Logf("all other writes wait while %d keys are deleted in one revision: --parts lets them through", d.total.Deleted-earlier)
+				}
 			}
 			if *dry {
 				s.Logf("%d would be deleted", d.total.Deleted)
@@ -99,8 +104,9 @@ type deletion struct {
 	prev bool
 	opts []client.WriteOption
 
-	total  client.DeleteResult
-	before int64 // the revision before the first key was deleted
+	total    client.DeleteResult
+	before   int64     // the revision before the first key was deleted
+	resumeAt time.Time // when the next part may begin; zero before the first
 }
 
 // add counts the result of a request, and reads the previous values that it omits.
@@ -169,7 +175,10 @@ const (
 	partBytes = 512 << 10
 )
 
-// deleteParts deletes the keys that a span has now, in steps that let others through.
+// longDeleteKeys in one revision can hold other writes for a second.
+const longDeleteKeys = 5 * partKeys
+
+// deleteParts deletes the keys that a span has now, in steps. After each, the writes that waited for it get as much time as it took.
 func (d *deletion) deleteParts(ctx context.Context, span client.Span) error {
 	ctx = client.OneStore(ctx)
 	now, err := d.c.Range(ctx, span, client.CountOnly())
@@ -179,11 +188,15 @@ func (d *deletion) deleteParts(ctx context.Context, span client.Span) error {
 	d.total.Revision = now.Revision
 	first, last, seen, bytes, deleted := "", "", 0, 0, int64(0)
 	step := func() error {
-		part := client.Interval(first, last+"\x00")
+		if !wait.Sleep(ctx, time.Until(d.resumeAt)) {
+			return ctx.Err()
+		}
+		part, began := client.Interval(first, last+"\x00"), time.Now()
 		res, err := d.c.DeleteRange(ctx, part)
 		if err != nil {
 			return err
 		}
+		d.resumeAt = time.Now().Add(time.Since(began))
 		first, seen, bytes, deleted = "", 0, 0, deleted+res.Deleted
 		fmt.Fprintf(d.s.Err, "kvorum: %d of %d keys deleted\n", deleted, now.Count)
 		return d.add(ctx, part, res)
