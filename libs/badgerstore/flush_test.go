@@ -6,7 +6,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/kvorum/kvorum/libs/badgerstore/internal/datadir"
+	"github.com/kvorum/kvorum/libs/badgerstore/internal/testkit"
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
@@ -24,7 +24,7 @@ func TestLogStaysSmall(t *testing.T) {
 	if n := s.Log().Bytes(); n < 3_000_000 || n > 4_000_000 {
 		t.Errorf("Bytes is %d for 3 MB", n)
 	}
-	if n := datadir.FileBytes(filepath.Join(cfg.Dir, "log"), ""); n > 12<<20 {
+	if n := testkit.DiskBytes(t, filepath.Join(cfg.Dir, "log"), "*"); n > 12<<20 {
 		t.Errorf("the log of 3 MB takes %d bytes on disk", n)
 	}
 }

@@ -46,6 +46,7 @@ func newOptions(cfg Config) (o options) {
 		segmentBytes /= 4
 	}
 	o.Shape, o.ScanOnly, o.Head, o.rollBack = cfg.tune.state, cfg.ScanOnly, cfg.Head, cfg.RollBack
+	o.Budget = cfg.Budget
 	o.NewTables = cmp.Or(o.NewTables, newTables+int(cfg.Identity.NodeID%7))
 	o.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	o.Verification = sstable.NewVerification(cfg.Dir, cmp.Or(cfg.tune.atOnceBytes, defaultAtOnceBytes))

@@ -60,6 +60,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/kvorum/kvorum/internal/flow/background"
 	"github.com/kvorum/kvorum/libs/badgerstore/internal/datadir"
 	"github.com/kvorum/kvorum/libs/badgerstore/internal/lsm"
 	"github.com/kvorum/kvorum/libs/badgerstore/internal/raftlog"
@@ -94,6 +95,8 @@ type Config struct {
 	// RollBack makes Open remove the state's versions above the checkpoint. Replay then need not
 	// write the same keys as the program that ran before.
 	RollBack bool
+	// Budget, if not nil, paces merges and Sync together with the node's other background work.
+	Budget *background.Budget
 
 	tune tuning // tests only
 }

@@ -111,6 +111,7 @@ var families = slices.Concat([]monitor.Family[*sample]{
 	monitor.Gauge("kvorum_state_bytes", "Disk space used by the state, without table summaries.", func(s *sample) float64 { return float64(s.data.Store.State().Bytes()) }),
 	monitor.Gauge("kvorum_quota_bytes", "Storage quota: the size of the state above which writes that grow the store are refused; 0: no quota.", func(s *sample) float64 { return float64(s.cfg.QuotaBytes) }),
 	monitor.Gauge("kvorum_log_bytes", "Disk space used by the Raft log.", func(s *sample) float64 { return float64(s.data.Store.Log().Bytes()) }),
+	monitor.Gauge("kvorum_background_budget_ratio", "Share of the time for background work: 0.5, and down to 0.05 while writes wait.", func(s *sample) float64 { return float64(s.data.Budget.Share()) }),
 	monitor.Gauge("kvorum_disk_free_bytes", "Free disk space.", func(s *sample) float64 { return float64(s.maintenance.Space.Free()) }),
 	monitor.Gauge("kvorum_disk_min_free_bytes", "Free disk space below which writes that grow the store are refused.", func(s *sample) float64 { return float64(s.cfg.MinFreeBytes) }),
 

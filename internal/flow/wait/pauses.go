@@ -28,39 +28,13 @@ func (b *Backoff) AtLeast(d time.Duration) { b.next = max(b.next, d) }
 // Reset starts again from First, after a success.
 func (b *Backoff) Reset() { b.next = 0 }
 
-// Throttle is the ratio of pause to work with which background work leaves the processors and the
-// disk to requests.
-type Throttle int
-
-const (
-	// Unhurried work takes a quarter of the time. Nobody waits for it.
-	Unhurried Throttle = 3
-	// Awaited work takes half of the time. A client waits for its result, or will see it.
-	Awaited Throttle = 1
-)
-
 const (
 	// PauseMin is the shortest pause that is worth a timer.
 	PauseMin = time.Millisecond
-	// PauseMax bounds a pause, because requests can come to wait for the work meanwhile. A step that
-	// would deserve more has usually included a stall of the process.
+	// PauseMax bounds a pause in work that requests wait for. A step that would deserve more has
+	// usually included a stall of the process.
 	PauseMax = 500 * time.Millisecond
 )
 
-// After returns the pause that follows a step of work.
-func (t Throttle) After(work time.Duration) time.Duration {
-	return min(time.Duration(t)*min(max(work, 0), PauseMax), PauseMax)
-}
-
-// Pacer returns a function for work to call after each of many small steps. It calls sleep whenever
-// the work since the last pause deserves one of at least PauseMin.
-func (t Throttle) Pacer(sleep func(time.Duration)) func() {
-	resumed := time.Now()
-	return func() {
-		pause := t.After(time.Since(resumed))
-		if pause >= PauseMin {
-			sleep(pause)
-			resumed = time.Now()
-		}
-	}
-}
+// Cooldown is how long to wait before an expensive operation is repeated, so that it takes a quarter of the time.
+func Cooldown(took time.Duration) time.Duration { return min(3*took, PauseMax) }

@@ -1,10 +1,7 @@
 package wait
 
 import (
-	"math"
-	"math/rand/v2"
 	"testing"
-	"testing/synctest"
 	"time"
 )
 
@@ -27,47 +24,8 @@ func TestBackoff(t *testing.T) {
 	expect(11)
 }
 
-// Work keeps its share of the time, and no stall or jump of the clock stops it for long.
-func TestThrottle(t *testing.T) {
-	random := rand.New(rand.NewPCG(66, 6))
-	for _, throttle := range []Throttle{Unhurried, Awaited} {
-		for range 1000 {
-			work := time.Duration(random.Int64N(int64(PauseMax) / int64(throttle)))
-			if got := throttle.After(work); got != time.Duration(throttle)*work {
-				t.Fatalf("%v after %v of work", got, work)
-			}
-			jump := time.Duration(random.Int64N(math.MaxInt64 - int64(PauseMax)))
-			if forward, back := throttle.After(PauseMax+jump), throttle.After(-jump); forward != PauseMax || back != 0 {
-				t.Fatalf("%v and %v after jumps of %v", forward, back, jump)
-			}
-		}
+func TestCooldown(t *testing.T) {
+	if short, stalled := Cooldown(time.Millisecond), Cooldown(time.Hour); short != 3*time.Millisecond || stalled != PauseMax {
+		t.Errorf("%v after a millisecond, and %v after an hour", short, stalled)
 	}
-}
-
-func TestPacer(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) { // with virtual time
-		random := rand.New(rand.NewPCG(66, 7))
-		var worked, paused time.Duration
-		stalls := 0
-		pace := Unhurried.Pacer(func(d time.Duration) {
-			if d < PauseMin || d > PauseMax {
-				t.Fatalf("a pause of %v", d)
-			}
-			paused += d
-			time.Sleep(d)
-		})
-		for range 10_000 {
-			work := time.Duration(random.Int64N(int64(PauseMin / 4)))
-			worked += work
-			if random.IntN(5000) == 0 {
-				work, stalls = time.Hour, stalls+1
-			}
-			time.Sleep(work)
-			pace()
-		}
-		excess := paused - 3*worked - time.Duration(stalls)*PauseMax
-		if stalls == 0 || excess.Abs() > time.Duration(2*stalls+2)*PauseMin {
-			t.Errorf("%v of pauses for %v of work and %d stalls", paused, worked, stalls)
-		}
-	})
 }

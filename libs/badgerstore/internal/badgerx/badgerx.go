@@ -9,7 +9,9 @@ package badgerx
 
 import (
 	"context"
+	"fmt"
 	"math"
+	"path/filepath"
 	"reflect"
 	"slices"
 	"sync"
@@ -87,12 +89,16 @@ func MarkMemtableFull(db *badger.DB) {
 	field(field(db, "mt").Interface(), "opt").Addr().Interface().(*badger.Options).MemTableSize = 0
 }
 
-// Memtables counts the current memtable and those that wait for their flush.
-func Memtables(db *badger.DB) int {
+// Memtables returns the files of the memtables that wait for their flush, and of the current one.
+func Memtables(db *badger.DB) (paths []string) {
 	lock := field(db, "flushCond").Interface().(*sync.Cond).L.(*sync.RWMutex)
 	lock.RLock()
 	defer lock.RUnlock()
-	return 1 + field(db, "imm").Len()
+	next := int(field(db, "nextMemFid").Int())
+	for number := next - 1 - field(db, "imm").Len(); number < next; number++ {
+		paths = append(paths, filepath.Join(db.Opts().Dir, fmt.Sprintf("%05d.mem", number)))
+	}
+	return paths
 }
 
 // AwaitFlushes returns when at most unflushed memtables wait for their flush, or ctx ends.

@@ -161,7 +161,11 @@ func probeFlushes(s scratch) error {
 	if err := cmp.Or(s.write(), s.rotate(), AwaitFlushes(ctx, s.DB, 0)); err != nil {
 		return err
 	}
-	if Memtables(s.DB) != 1 || len(Tables(s.DB, 0)) != before+1 {
+	paths := Memtables(s.DB)
+	if _, err := os.Stat(paths[0]); err != nil {
+		return fmt.Errorf("the current memtable has another file: %w", err)
+	}
+	if len(paths) != 1 || len(Tables(s.DB, 0)) != before+1 {
 		return errors.New("a memtable is not flushed on request")
 	}
 	obstacle := table.NewFilename(NextTableID(s.DB)+1, s.Opts().Dir)

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 
 	"golang.org/x/sys/unix"
 )
@@ -69,19 +68,11 @@ func descriptorsEnough(limit unix.Rlimit) error {
 	return nil
 }
 
-// FileBytes is how much disk the files in dir take whose names end in suffix, holes not
-// counted.
-func FileBytes(dir, suffix string) uint64 {
-	entries, err := os.ReadDir(dir)
-	if err != nil {
+// FileBytes is how much disk a file takes, without its holes. It is 0 for a missing file.
+func FileBytes(path string) uint64 {
+	var st unix.Stat_t
+	if unix.Stat(path, &st) != nil {
 		return 0
 	}
-	var total uint64
-	for _, e := range entries {
-		var st unix.Stat_t
-		if strings.HasSuffix(e.Name(), suffix) && unix.Stat(filepath.Join(dir, e.Name()), &st) == nil {
-			total += uint64(st.Blocks) * 512
-		}
-	}
-	return total
+	return uint64(st.Blocks) * 512
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/table"
 
+	"github.com/kvorum/kvorum/internal/flow/background"
 	"github.com/kvorum/kvorum/libs/badgerstore/internal/datadir"
 	"github.com/kvorum/kvorum/libs/badgerstore/internal/keyindex"
 	"github.com/kvorum/kvorum/libs/badgerstore/internal/sstable"
@@ -34,6 +35,7 @@ type compactor struct {
 	db     *badger.DB
 	dir    string
 	space  *datadir.Space
+	budget *background.Budget // nil during a rollback, which the start waits for
 	logger *slog.Logger
 	index  *keyindex.Index
 	head   sstable.HeadFunc
@@ -144,8 +146,6 @@ func (c *compactor) mergePicked(level int, keep uint64, pick tablePicker) (err e
 	if job == nil {
 		return nil
 	}
-	// Below level 0, Reclaim pauses between its merges instead.
-	job.throttled = level == 0 || keep > 0
 	return c.runJob(job, keep)
 }
 
@@ -160,19 +160,17 @@ func (c *compactor) runJob(job *mergeJob, keep uint64) error {
 		}
 	}
 	inputs := slices.Concat(job.lower, job.upper)
+	pace := c.budget.Pacer(context.Background(), c.mergeShare)
 	for _, t := range inputs { // Corruption would otherwise get valid checksums in the output.
-		began := time.Now()
 		if err := sstable.VerifyBlocks(t); err != nil {
 			return datadir.Corruptf(c.dir, "%v", err)
 		}
-		c.pause(job, began)
+		pace()
 	}
-	made, err := c.rewrite(job, keep)
+	made, err := c.rewrite(job, keep, pace)
 	if err == nil {
 		c.index.RemoveTables(inputs...)
-		if job.throttled {
-			defer c.holdFiles(job, inputs)()
-		}
+		defer c.holdFiles(inputs)()
 		err = c.committer.replace(job, made)
 	}
 	if err != nil {
@@ -181,12 +179,26 @@ func (c *compactor) runJob(job *mergeJob, keep uint64) error {
 	return errors.Join(err, sstable.Release(made))
 }
 
-// rewrite writes the versions that are still needed to new tables.
-func (c *compactor) rewrite(job *mergeJob, keep uint64) ([]*table.Table, error) {
-	out := sstable.NewWriter(func(b *sstable.Builder) (*table.Table, error) {
-		defer c.pause(job, time.Now())
-		return c.write(b, keep)
-	})
+// holdFiles keeps tables from being deleted all at once, and while flushes wait. release deletes the replaced ones.
+func (c *compactor) holdFiles(tables []*table.Table) (release func()) {
+	for _, t := range tables {
+		t.IncrRef()
+	}
+	return func() {
+		c.wakeWriters(false)
+		pace := c.budget.Pacer(context.Background(), c.mergeShare)
+		for _, t := range tables {
+			if err := t.DecrRef(); err != nil {
+				c.logger.Warn("a merged table stays on disk until the next start", "dir", c.dir, "err", err)
+			}
+			pace()
+		}
+	}
+}
+
+// rewrite writes the versions that are still needed to new tables. pace sets the rate at which they are built, and so written.
+func (c *compactor) rewrite(job *mergeJob, keep uint64, pace func()) ([]*table.Table, error) {
+	out := sstable.NewWriter(func(b *sstable.Builder) (*table.Table, error) { return c.write(b, keep) })
 	it := job.iterator()
 	defer it.Close()
 	filter := versionFilter{floor: c.floor.Load(), job: job}
@@ -195,6 +207,7 @@ func (c *compactor) rewrite(job *mergeJob, keep uint64) ([]*table.Table, error) 
 		if key, value := it.Key(), it.Value(); filter.next(key, value.Meta) {
 			tables.add(key, value)
 		}
+		pace()
 	}
 	tables.finish()
 	return out.Wait()

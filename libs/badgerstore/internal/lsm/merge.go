@@ -18,7 +18,6 @@ type mergeJob struct {
 	below        []*table.Table // overlapping tables of level to+1
 	above        []*table.Table // overlapping tables above level to that are not merged
 	deeper       bool           // some level below to overlaps the input
-	throttled    bool           // see compactor.pause
 	dropFrom     uint64         // if not 0, this version of the state's keys and all later ones are dropped
 }
 

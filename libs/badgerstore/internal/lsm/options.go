@@ -12,6 +12,7 @@ import (
 	"github.com/dgraph-io/badger/v4"
 	badgeroptions "github.com/dgraph-io/badger/v4/options"
 
+	"github.com/kvorum/kvorum/internal/flow/background"
 	"github.com/kvorum/kvorum/libs/badgerstore/internal/datadir"
 	"github.com/kvorum/kvorum/libs/badgerstore/internal/sstable"
 )
@@ -22,6 +23,7 @@ type Options struct {
 	Logger       *slog.Logger
 	Verification *sstable.Verification
 	Space        *datadir.Space
+	Budget       *background.Budget    // for merges and checkpoints; may be nil
 	ScanOnly     func(key []byte) bool // selects keys that the key index leaves out; may be nil
 	Head         sstable.HeadFunc      // for the summaries of tables; may be nil
 }

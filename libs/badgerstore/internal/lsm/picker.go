@@ -8,6 +8,8 @@ import (
 
 	"github.com/dgraph-io/badger/v4/table"
 	"github.com/dgraph-io/badger/v4/y"
+
+	"github.com/kvorum/kvorum/libs/badgerstore/internal/badgerx"
 )
 
 // tablePicker chooses the table of a level to merge into the next one. Both levels are in key order, and
@@ -49,4 +51,9 @@ func (c *compactor) picker() tablePicker {
 		return leastOverlappingTable
 	}
 	return oldestTable
+}
+
+// hasBacklog reports whether level 0 has grown well beyond the size at which its merge is due.
+func (c *compactor) hasBacklog() bool {
+	return len(badgerx.Tables(c.db, 0)) > c.db.Opts().NumLevelZeroTables*5/4
 }

@@ -13,6 +13,7 @@ package lsm
 
 import (
 	"cmp"
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -106,7 +107,7 @@ func OpenAt(dir string, opts Options, ts store.TS) (*State, error) {
 		return nil, errors.Join(err, closeBadger(dir, c.close, true))
 	}
 	s.pending = newPending(c, opts)
-	s.pending.compactor.fail = c.onError
+	s.pending.compactor.fail, s.pending.compactor.budget = c.onError, opts.Budget
 	s.background.Go(s.pending.compactor.run)
 	s.background.Go(s.maintainIndex)
 	mark, err := s.readMark()
@@ -224,8 +225,11 @@ func (s *State) Sync() error {
 	}
 	s.syncMu.Lock()
 	defer s.syncMu.Unlock()
-	if err := s.flushThrottled(); err != nil {
-		return err
+	s.pending.handing.Lock()
+	err := s.pending.flushLocked(s.db, s.pending.compactor.budget.Pacer(context.Background(), s.pending.checkpointShare))
+	s.pending.handing.Unlock()
+	if err != nil {
+		return s.fail(err)
 	}
 	if err := s.pending.space.Require(datadir.WorkBytes); err != nil {
 		return s.fail(err)
@@ -337,7 +341,10 @@ func (s *State) Bytes() (bytes uint64) {
 	for _, t := range allTables(s.db) {
 		bytes += sstable.DataBytes(t)
 	}
-	return bytes + datadir.FileBytes(s.dir, ".mem") + s.BufferedBytes()
+	for _, path := range badgerx.Memtables(s.db) {
+		bytes += datadir.FileBytes(path)
+	}
+	return bytes + s.BufferedBytes()
 }
 
 // BufferedBytes are the writes that wait for Badger.
@@ -352,7 +359,7 @@ func (s *State) MergingBytes() (bytes uint64) {
 	if s.closed {
 		return 0
 	}
-	bytes = uint64(badgerx.Memtables(s.db)+1) * uint64(s.db.Opts().MemTableSize) // and one that is begun meanwhile
+	bytes = uint64(len(badgerx.Memtables(s.db))+1) * uint64(s.db.Opts().MemTableSize) // and one that is begun meanwhile
 	most := int64(math.MaxInt64)
 	for _, l := range s.db.Levels() {
 		bytes += uint64(min(l.Size, most))

@@ -1,6 +1,7 @@
 package lsm
 
 import (
+	"bytes"
 	"log/slog"
 	"math"
 	"math/rand/v2"
@@ -9,6 +10,8 @@ import (
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/badgerstore/internal/datadir"
 	"github.com/kvorum/kvorum/libs/badgerstore/internal/sstable"
+	"github.com/kvorum/kvorum/libs/badgerstore/internal/testkit"
+	"github.com/kvorum/kvorum/libs/core/store"
 )
 
 var ok = must.OK
@@ -46,4 +49,18 @@ func open(t testing.TB, cfg testConfig) *State {
 func merge(t *testing.T, s *State) {
 	t.Helper()
 	ok(t, s.MergeDown(s.inBackground))
+}
+
+// Bytes finds the memtable's file by its number, also after a rotation.
+func TestBytesIncludeTheMemtable(t *testing.T) {
+	s := open(t, config(t.TempDir(), nil))
+	for ts := store.TS(2); ts < 4; ts++ {
+		ok(t, s.pending.rotateMemtable())
+		before := s.Bytes()
+		ok(t, s.Write([]store.Mutation{{Key: []byte("k"), Value: bytes.Repeat([]byte("v"), 512<<10), TS: ts}}))
+		ok(t, s.Sync())
+		if got := testkit.DiskBytes(t, s.dir, "*.mem"); s.BufferedBytes() > 0 || s.Bytes() < got || s.Bytes() < before {
+			t.Errorf("%d bytes with a memtable of %d, and %d before", s.Bytes(), got, before)
+		}
+	}
 }

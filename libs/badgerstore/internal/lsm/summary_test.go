@@ -10,7 +10,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kvorum/kvorum/libs/badgerstore/internal/datadir"
 	"github.com/kvorum/kvorum/libs/badgerstore/internal/testkit"
 	"github.com/kvorum/kvorum/libs/core/store"
 	"github.com/kvorum/kvorum/libs/core/store/memstore"
@@ -151,7 +150,7 @@ func TestSizeExcludesSummaries(t *testing.T) {
 		for _, of := range allTables(s.db) {
 			files += uint64(of.Size())
 		}
-		return s.Bytes() - datadir.FileBytes(s.dir, ".mem"), files
+		return s.Bytes() - testkit.DiskBytes(t, s.dir, "*.mem"), files
 	}
 	_, want := size(summaryFreeBytes - 1)
 	if got, files := size(plenty); got < want*99/100 || got > want*101/100 || files < want*102/100 {

@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/kvorum/kvorum/libs/badgerstore/internal/datadir"
 )
 
 // Image copies what a process that is killed now leaves behind. Badger may be
@@ -124,4 +126,17 @@ func Change(t *testing.T, path string, at int64, edit func(b []byte)) {
 func FlipIn(t *testing.T, path string, needle []byte) {
 	t.Helper()
 	Change(t, path, 0, func(b []byte) { b[bytes.Index(b, needle)+3] ^= 1 })
+}
+
+// DiskBytes is how much disk the files in dir take whose names match a pattern.
+func DiskBytes(t testing.TB, dir, pattern string) (bytes uint64) {
+	t.Helper()
+	paths, err := filepath.Glob(filepath.Join(dir, pattern))
+	if err != nil || len(paths) == 0 {
+		t.Fatalf("no %s in %s: %v", pattern, dir, err)
+	}
+	for _, path := range paths {
+		bytes += datadir.FileBytes(path)
+	}
+	return bytes
 }

@@ -16,7 +16,7 @@ import (
 )
 
 // The loop runs every pollMin while a connection is fast, and backs off to pollMax while any sends. It
-// waits pollEach longer for each connection that it has inspected. The throttle for background work would
+// waits pollEach longer for each connection that it has inspected. wait.Cooldown would
 // not do for that: it makes longer pauses when the processors are busy, as they are during a flood.
 const (
 	pollMin  = 5 * time.Millisecond

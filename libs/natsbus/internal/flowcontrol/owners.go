@@ -40,7 +40,7 @@ type Owners struct {
 	mu          sync.Mutex
 	connections map[uint64]*connection // by id
 	counts      map[Owner]int          // of connections; it has no zeros
-	pruneAt     time.Time              // when the throttle lets a login search for closed connections again
+	pruneAt     time.Time              // when a login may search for closed connections again
 }
 
 // connection is a client or a leaf node that has logged in.
@@ -114,7 +114,7 @@ func (o *Owners) prune(srv *server.Server) {
 			o.forget(conn)
 		}
 	}
-	o.pruneAt = time.Now().Add(wait.Unhurried.After(time.Since(began)))
+	o.pruneAt = time.Now().Add(wait.Cooldown(time.Since(began)))
 }
 
 func (o *Owners) forget(conn *connection) {

@@ -15,7 +15,7 @@ import (
 type Garbage struct {
 	mu    sync.Mutex
 	began time.Time // of the last forced collection
-	next  time.Time // the throttle allows no other before it
+	next  time.Time // no other may begin before it
 }
 
 // Await reports whether fits is true, or becomes so within patience. It forces at most two collections:
@@ -46,5 +46,5 @@ func (g *Garbage) collect() {
 	time.Sleep(time.Until(g.next))
 	g.began = time.Now()
 	runtime.GC()
-	g.next = time.Now().Add(wait.Unhurried.After(time.Since(g.began)))
+	g.next = time.Now().Add(wait.Cooldown(time.Since(g.began)))
 }

@@ -13,6 +13,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/flow/background"
 	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/internal/protocol/timing"
 	"github.com/kvorum/kvorum/libs/badgerstore"
@@ -54,6 +55,8 @@ type View struct {
 	AuthEnabled atomic.Bool
 	// Changed is notified when the roster, AuthEnabled or the result of PeerAddresses changes.
 	Changed wait.Signal
+	// Budget is for the background work of the store and of the node.
+	Budget background.Budget
 
 	known atomic.Pointer[command.Roster] // at cluster version 0, the initial members
 	moves sync.Map                       // of move, by member id
@@ -167,7 +170,7 @@ func (v *View) Annotate(m rules.Membership) rules.Membership {
 // that has only the members; the log of a node that joins later starts empty.
 func (v *View) StoreConfig() badgerstore.Config {
 	c := badgerstore.Config{
-		Dir: v.Options.DataDir, Identity: v.Identity, Logger: v.Options.Log,
+		Dir: v.Options.DataDir, Identity: v.Identity, Logger: v.Options.Log, Budget: &v.Budget,
 		ScanOnly: mvcc.ScanOnly, Head: mvcc.Head, KeepFreeBytes: v.Options.MinFreeBytes, RollBack: true,
 	}
 	if r := v.Roster(); r.Version == 0 {

@@ -106,7 +106,9 @@ func (k *housekeeping) run(ctx context.Context) {
 		err := k.raft.Checkpoint(ctx, history, func() {
 			k.discards.Store(&discarded)
 			released()
-			if k.space.Alarm() || k.reclaimer.quotaNeeds(&k.space.quota) {
+			short := k.space.Alarm() || k.reclaimer.quotaNeeds(&k.space.quota)
+			k.view.Budget.SpaceShort.Store(short)
+			if short {
 				k.reclaimer.makeRoom()
 			}
 		}, k.retention)

@@ -28,7 +28,6 @@ const (
 type reclaimer struct {
 	*env
 	due      wait.Signal
-	asked    atomic.Bool               // a client waits
 	remained atomic.Int64              // the state's bytes after the last run that had something to free
 	failed   atomic.Pointer[error]     // the last error, until a client has been told
 	retryAt  atomic.Pointer[time.Time] // when makeRoom may start it again
@@ -79,16 +78,8 @@ func (r *reclaimer) run(ctx context.Context) {
 		began, before := time.Now(), r.store.State().Bytes()
 		done, possible := r.store.Reclaimed()
 		end := r.tasks.Begin(r.Log, progress.Task{Kind: progress.Defragment, Bytes: r.store.ReclaimProgress})
-		err := r.store.Reclaim(func(took time.Duration) error {
-			throttle := wait.Unhurried
-			if r.asked.Load() {
-				throttle = wait.Awaited
-			}
-			wait.Sleep(ctx, throttle.After(took))
-			return ctx.Err()
-		})
+		err := r.store.Reclaim(func(time.Duration) error { return ctx.Err() }) // the store paces its merges
 		end()
-		r.asked.Store(false)
 		if err == nil {
 			r.retries.Store(0)
 		}
@@ -142,7 +133,6 @@ func (t *Tasks) Defragment(ctx context.Context, upTo uint64) (*kvpb.DefragmentRe
 	}
 	if done < possible {
 		resp.UpTo = uint64(possible)
-		r.asked.Store(true)
 		r.due.Notify()
 	} else if r.QuotaBytes > 0 || t.Space.Free() < r.MinFreeBytes+nearBytes {
 		t.Space.exchange(ctx, r.raft.State().Index) // tells the leader of the free space before the client writes again

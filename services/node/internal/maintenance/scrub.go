@@ -7,7 +7,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/flow/background"
 	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/libs/badgerstore"
 	"github.com/kvorum/kvorum/libs/core/command"
 	"github.com/kvorum/kvorum/libs/core/store"
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
@@ -24,18 +26,14 @@ type scrubber struct {
 // turns: each has its own share of the interval, by the clock on the wall. What
 // the start left unverified comes first.
 func (s *scrubber) run(ctx context.Context) {
-	if s.store.Unverified() && !s.verify(ctx, 0, "the verification behind the start", func() (int64, error) {
-		p := newPacer(ctx)
-		err := s.store.Scrub(p.pace)
-		return p.bytes, err
-	}) {
+	if s.store.Unverified() && !s.verify(ctx, 0, "the verification behind the start", s.store.Scrub) {
 		return
 	}
 	interval := s.ScrubInterval
 	if interval == 0 {
 		return
 	}
-	for s.verify(ctx, untilTurn(time.Now(), interval, s.turn(interval)), "the scrub", func() (int64, error) { return s.scrubOnce(ctx) }) {
+	for s.verify(ctx, untilTurn(time.Now(), interval, s.turn(interval)), "the scrub", s.scrubOnce) {
 	}
 }
 
@@ -47,12 +45,17 @@ func (s *scrubber) turn(interval time.Duration) time.Duration {
 }
 
 // verify runs a verification after a delay; false ends all of them.
-func (s *scrubber) verify(ctx context.Context, delay time.Duration, what string, run func() (bytes int64, err error)) bool {
+func (s *scrubber) verify(ctx context.Context, delay time.Duration, what string, run func(badgerstore.Pace) error) bool {
 	if !wait.Sleep(ctx, delay) {
 		return false
 	}
-	began := time.Now()
-	bytes, err := run()
+	var bytes int64
+	began, pace := time.Now(), s.view.Budget.Pacer(ctx, background.Least.Floor)
+	err := run(func(read int) error {
+		bytes += int64(read)
+		pace()
+		return ctx.Err()
+	})
 	switch {
 	case ctx.Err() != nil:
 		return false
@@ -67,23 +70,6 @@ func (s *scrubber) verify(ctx context.Context, delay time.Duration, what string,
 	return true
 }
 
-// pacer throttles a verification, and counts what it reads.
-type pacer struct {
-	ctx   context.Context
-	pause func()
-	bytes int64
-}
-
-func newPacer(ctx context.Context) *pacer {
-	return &pacer{ctx: ctx, pause: wait.Unhurried.Pacer(func(d time.Duration) { wait.Sleep(ctx, d) })}
-}
-
-func (p *pacer) pace(read int) error {
-	p.bytes += int64(read)
-	p.pause()
-	return p.ctx.Err()
-}
-
 // untilTurn is how long it is until a time that is turn past a multiple of
 // interval; never 0.
 func untilTurn(now time.Time, interval, turn time.Duration) time.Duration {
@@ -95,26 +81,25 @@ func untilTurn(now time.Time, interval, turn time.Duration) time.Duration {
 }
 
 // scrubOnce verifies the files' checksums, then those of every version in the
-// state, and returns how many bytes it has read. If much of that is of no use any more, its
+// state. If much of that is of no use any more, its
 // disk space is given back.
-func (s *scrubber) scrubOnce(ctx context.Context) (int64, error) {
-	p := newPacer(ctx)
-	if err := s.store.Scrub(p.pace); err != nil {
-		return p.bytes, err
+func (s *scrubber) scrubOnce(pace badgerstore.Pace) error {
+	if err := s.store.Scrub(pace); err != nil {
+		return err
 	}
 	// Reading a version verifies its own checksum.
 	view, err := s.store.State().Read(s.raft.State().TS)
 	if err != nil {
-		return p.bytes, err
+		return err
 	}
 	defer view.Close()
 	c := wasteCounter{floor: s.raft.State().DiscardTS}
 	err = view.Versions(func(m store.Mutation) error {
 		c.add(m)
-		return p.pace(len(m.Key) + len(m.Value))
+		return pace(len(m.Key) + len(m.Value))
 	})
 	if err == nil && c.wasteful() {
 		s.reclaimer.due.Notify()
 	}
-	return p.bytes, err
+	return err
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/flow/background"
 	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/libs/core/auth"
 	"github.com/kvorum/kvorum/libs/core/command"
@@ -40,7 +41,7 @@ func (s *Space) countQuotas(ctx context.Context) {
 }
 
 // proposeSteps proposes what next returns while this node leads, until ctx ends. Like sweep, it
-// pauses after a step for as long as the step took.
+// gets half of the time, because requests wait for the result.
 func (s *Space) proposeSteps(ctx context.Context, work string, next func(*mvcc.Published) *command.Command) {
 	var pause time.Duration
 	var warned time.Time
@@ -70,6 +71,7 @@ func (s *Space) proposeSteps(ctx context.Context, work string, next func(*mvcc.P
 			s.Log.Debug("a step of "+work+" failed", "error", err)
 			continue
 		}
-		pause = wait.Awaited.After(time.Since(began))
+		s.view.Budget.Pause(ctx, began, time.Now(), background.Half.Floor)
+		pause = 0
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/flow/background"
 	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/libs/core/auth"
 	"github.com/kvorum/kvorum/libs/core/command"
@@ -15,7 +16,7 @@ import (
 const ampleBytes = 4 << 30
 
 // sweep proposes the work of retention rules while this node leads, until ctx ends. It proposes
-// one step at a time, and then pauses for as long as the step took.
+// one step at a time, and gets half of the time, because clients see versions until they are swept.
 func (s *Space) sweep(ctx context.Context) {
 	// ahead is how far this node's clock was ahead of the cluster's at the last sweep. Without
 	// it, a fast clock would cause sweeps that find nothing due.
@@ -44,7 +45,8 @@ func (s *Space) sweep(ctx context.Context) {
 		}
 		ahead = max(began.UnixNano()-p.Time, 0)
 		if p.SweepDue(0) {
-			pause = wait.Awaited.After(time.Since(began))
+			s.view.Budget.Pause(ctx, began, time.Now(), background.Half.Floor)
+			pause = 0
 		}
 	}
 }

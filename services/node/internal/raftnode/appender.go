@@ -4,6 +4,7 @@ import (
 	"context"
 	"runtime"
 	"runtime/trace"
+	"sync/atomic"
 	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -23,6 +24,8 @@ type appender struct {
 	clock   func() int64
 	metrics *Metrics
 	began   logWrite // the write that is under way
+	// fastest is the duration of the fastest recent durable write. Each slower one raises it a little.
+	fastest atomic.Int64
 }
 
 func (a *appender) put(it member.LogItem) { a.queue.Put(it) }
@@ -49,8 +52,11 @@ func (a *appender) run(ctx context.Context) {
 				a.node.opts.Fail(err)
 				return
 			}
-			ended := a.clock()
-			a.metrics.wrote(&w, time.Duration(ended-began))
+			took := a.clock() - began
+			a.metrics.wrote(&w, time.Duration(took))
+			if w.Durable() && !w.Installs() {
+				a.fastest.Store(min(took, (127*a.fastest.Load()+took)/128))
+			}
 			items = items[w.Len():]
 		}
 	}

@@ -3,6 +3,7 @@ package raftnode
 import (
 	"context"
 	"runtime/trace"
+	"sync/atomic"
 
 	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -18,11 +19,16 @@ type applier struct {
 	queue         *wait.Queue[member.ApplyItem]
 	bytes         int // applied since checkpointDue was last notified
 	checkpointDue wait.Signal
+	// When the oldest item in the queue, and the oldest in progress, was put; 0 for none.
+	queued, taken atomic.Int64
 
 	resultcache.Cache // for member.Apply
 }
 
-func (a *applier) put(it member.ApplyItem) { a.queue.Put(it) }
+func (a *applier) put(it member.ApplyItem) {
+	a.queued.CompareAndSwap(0, a.node.Now())
+	a.queue.Put(it)
+}
 
 // do runs fn between two applies and waits for it; false if the applier has
 // stopped.
@@ -44,6 +50,7 @@ func (a *applier) run(ctx context.Context) {
 		if items == nil {
 			return
 		}
+		a.taken.Store(a.queued.Swap(0))
 		for len(items) > 0 {
 			tasks := member.Run(items, member.ApplyEntriesMax)
 			if len(tasks) == 0 {
@@ -64,6 +71,7 @@ func (a *applier) run(ctx context.Context) {
 				a.checkpointDue.Notify()
 			}
 		}
+		a.taken.Store(0)
 	}
 }
 

@@ -19,6 +19,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/kvorum/kvorum/internal/flow/background"
 	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/internal/protocol/timing"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -36,6 +37,7 @@ import (
 type Options struct {
 	ID      uint64
 	Store   store.Node
+	Budget  *background.Budget // is told how long writes wait
 	Cluster Cluster
 	Metrics *Metrics
 	Log     *slog.Logger
@@ -111,6 +113,7 @@ func Open(ctx context.Context, o Options) (*Node, error) {
 	n.applier = &applier{node: n, queue: wait.NewQueue[member.ApplyItem](), checkpointDue: wait.NewSignal()}
 	n.appender = &appender{node: n, queue: wait.NewQueue[member.LogItem](), log: o.Store.Log(), clock: n.Now, metrics: o.Metrics}
 	n.appender.began.clock = n.Now
+	o.Budget.Delay.Store(new(n.writeDelay))
 	return n, nil
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/kvorum/kvorum/internal/flow/background"
 	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -63,7 +64,7 @@ func TestSingleNode(t *testing.T) {
 		one, s := uint64(1), &solo{}
 		st := memstore.New(&raftpb.SnapshotMetadata{ConfState: &raftpb.ConfState{Voters: []uint64{1}}, Index: &one, Term: &one})
 		n, err := Open(ctx, Options{
-			ID: 1, Store: st, Cluster: s, Metrics: NewMetrics(func(...prometheus.Collector) {}),
+			ID: 1, Store: st, Budget: new(background.Budget), Cluster: s, Metrics: NewMetrics(func(...prometheus.Collector) {}),
 			Log: slog.New(slog.DiscardHandler), Fail: func(err error) { t.Error(err) },
 		})
 		must.OK(t, err)

@@ -67,7 +67,7 @@ func (s *snapshots) stream(m *raftpb.Message) error {
 	pr, pw := io.Pipe()
 	written := make(chan error, 1)
 	go func() {
-		err := member.Export(newThrottledWriter(n.ctx, pw, n.promptness.backlog.Load), n.opts.Store, m)
+		err := member.Export(&pacedWriter{node: n, to: pw, resumed: time.Now()}, n.opts.Store, m)
 		pw.CloseWithError(err)
 		written <- err
 	}()

@@ -2,11 +2,12 @@ package server
 
 import (
 	"cmp"
+	"context"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/internal/flow/background"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/member"
@@ -66,12 +67,10 @@ func (s *Server) backup(r *request) {
 	index, revision := q.Awaits()
 	// The client chose the position, so waiting for it does not mean that this node is behind.
 	awaited := member.Awaited{Since: r.deadline, Index: index, Revision: revision, Reads: []replica.Read{{Deadline: r.deadline, Tag: rd}}}
-	pause := min(s.backups.pauseLeft(s.Raft.Now()), r.Left()/4)
-	if pause > 0 && len(ask.Next) > 0 {
-		time.AfterFunc(pause, func() { s.Raft.Await(awaited) })
-		return
-	}
-	s.Raft.Await(awaited)
+	go func() {
+		s.backups.pause(&s.Data.Budget, s.Raft.State().Revision, r.Left())
+		s.Raft.Await(awaited)
+	}()
 }
 
 // backupPage encodes the page that a request asks for, with about size bytes.
@@ -80,8 +79,8 @@ func (s *Server) backupPage(r *request, p *mvcc.Published, size int) (wire.Answe
 	if err != nil {
 		return wire.Answer{}, err
 	}
-	began := s.Raft.Now()
-	defer func() { s.backups.worked(began, s.Raft.Now(), s.Raft.State().Revision) }()
+	began := time.Now()
+	defer func() { s.backups.last.Store(&pageWork{began, time.Now(), p.Revision}) }()
 	q.Held = s.backups.take(q.Moment())
 	page, err := p.Backup(q, time.Now().UnixMilli(), s.Data.ClusterID, size)
 	if q.Held != nil {
@@ -112,24 +111,28 @@ const (
 
 // backups keeps the state of each backup in progress readable, whatever is compacted meanwhile.
 type backups struct {
-	saved    atomic.Int64 // see LastBackup
-	revision atomic.Int64 // of the store after the last page
-	resumeAt atomic.Int64 // on the node's clock; no further page begins before it
+	saved atomic.Int64 // see LastBackup
+	last  atomic.Pointer[pageWork]
 
 	mu   sync.Mutex
 	held map[store.TS]*heldView
 }
 
-// worked throttles backups after a page, unless nothing was written since the page before. A backup
-// would otherwise take all spare processor time, which writes need to catch up after a stall.
-func (b *backups) worked(began, ended, revision int64) {
-	if b.revision.Swap(revision) != revision {
-		b.resumeAt.Store(ended + int64(wait.Awaited.After(time.Duration(ended-began))))
-	}
+// pageWork is when a page was made, and the store's revision before that.
+type pageWork struct {
+	began, ended time.Time
+	revision     int64
 }
 
-// pauseLeft returns how long the next page has to wait. The client's own time for a page is part of the pause.
-func (b *backups) pauseLeft(now int64) time.Duration { return time.Duration(b.resumeAt.Load() - now) }
+// pause pays for the last page, unless nothing was written since it began. The client's own time for a page is part of
+// the pause, which ends long before the request times out or the backup's view is closed.
+func (b *backups) pause(budget *background.Budget, revision int64, timeout time.Duration) {
+	if last := b.last.Load(); last != nil && last.revision != revision {
+		ctx, cancel := context.WithTimeout(context.Background(), min(timeout, heldFor)/4)
+		defer cancel()
+		budget.Pause(ctx, last.began, last.ended, background.Least.Floor)
+	}
+}
 
 type heldView struct{ store.View }
 

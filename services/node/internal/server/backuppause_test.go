@@ -2,27 +2,35 @@ package server
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/internal/flow/background"
 )
 
 func TestBackupYieldsOnlyToWrites(t *testing.T) {
-	var b backups
-	var now int64
-	for i, page := range []struct {
-		took, client time.Duration
-		revision     int64
-		want         time.Duration
+	const ms = time.Millisecond
+	for _, page := range []struct {
+		name                        string
+		written                     int64
+		took, client, timeout, want time.Duration
 	}{
-		{10, 0, 1, 10}, {10, 0, 1, 0}, {10, 4, 2, 6}, {10, 20, 3, 0}, {time.Hour, 0, 4, wait.PauseMax},
+		{"without writes", 0, 10 * ms, 0, time.Minute, 0},
+		{"with writes", 1, 10 * ms, 0, time.Minute, 10 * ms},
+		{"the client's time is part of the pause", 1, 10 * ms, 4 * ms, time.Minute, 6 * ms},
+		{"a slow client", 1, 10 * ms, 20 * ms, time.Minute, 0},
+		{"the request must not time out", 1, time.Hour, 0, 4 * time.Second, time.Second},
+		{"the view must stay open", 1, time.Hour, 0, time.Hour, heldFor / 4},
 	} {
-		b.worked(now, now+int64(page.took), page.revision)
-		now += int64(page.took + page.client)
-		pause := max(b.pauseLeft(now), 0)
-		if pause != page.want {
-			t.Errorf("page %d is followed by a pause of %v, want %v", i, pause, page.want)
-		}
-		now += int64(pause)
+		synctest.Test(t, func(t *testing.T) {
+			var b backups
+			b.last.Store(&pageWork{time.Now().Add(-page.took), time.Now(), 7})
+			time.Sleep(page.client)
+			asked := time.Now()
+			b.pause(new(background.Budget), 7+page.written, page.timeout)
+			if got := time.Since(asked); got != page.want {
+				t.Errorf("%s: a pause of %v, want %v", page.name, got, page.want)
+			}
+		})
 	}
 }

@@ -18,7 +18,7 @@ func (s *Reporter) gatherStatus() (*kvpb.StatusResponse, error) {
 	s.Raft.Do(func(on *member.Member) { done <- s.status(on.Replica) })
 	select {
 	case resp := <-done:
-		resp.StateBytes = s.Data.Store.State().Bytes() // reads a directory
+		resp.StateBytes = s.Data.Store.State().Bytes() // visits every table
 		resp.OpenListeners = s.openListeners()         // takes the NATS server's lock
 		resp.ReclaimableBytes = s.Maintenance.Reclaimable(resp.StateBytes)
 		resp.Tasks = append(s.Raft.Transfers(), s.Maintenance.Running()...)

@@ -1,0 +1,95 @@
+// Package background divides a node's time between requests and background work. All such work
+// shares one Budget, which shrinks while writes wait.
+package background
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/flow/wait"
+)
+
+// Share is a fraction of the time. As a task's floor, it is what the task gets however small the budget is.
+type Share float64
+
+// The budget is between Least and Half. It is never Full, because it does not see reads wait.
+const (
+	Least   Share = 0.05
+	Quarter Share = 0.25
+	Half    Share = 0.5
+	Full    Share = 1
+)
+
+// Floor returns s, for a task whose floor never changes.
+func (s Share) Floor() Share { return s }
+
+const (
+	// In each period the budget grows by Least. It is halved, at most once per period, when a write has waited for delayMax.
+	period   = 100 * time.Millisecond
+	delayMax = 25 * time.Millisecond
+	// slice is how long a Pacer lets work run without a pause.
+	slice = 2 * time.Millisecond
+	// recheck is how soon a pause notices a larger budget or floor.
+	recheck = 5 * time.Millisecond
+)
+
+// Budget is the share of the time for all background work of a node. The zero value is ready for use.
+type Budget struct {
+	// SpaceShort is set while writes are refused, or soon will be, unless merges free disk space.
+	SpaceShort atomic.Bool
+	// Delay, once it is set, returns for how long writes are waiting now.
+	Delay atomic.Pointer[func() time.Duration]
+
+	pausing atomic.Int32 // tasks
+	mu      sync.Mutex
+	halved  time.Time
+	base    Share // after that halving
+}
+
+// Share adjusts the budget and returns it. No timer does that, so a node without background work is not woken.
+func (b *Budget) Share() Share {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	periods := time.Since(b.halved) / period
+	share := min(b.base+Least*Share(periods), Half)
+	if delay := b.Delay.Load(); periods > 0 && delay != nil && (*delay)() > delayMax {
+		share = max(share/2, Least)
+		b.base, b.halved = share, time.Now()
+	}
+	return share
+}
+
+// Pause returns when the work from began to ended fits the task's part of the budget or its floor, or when ctx ends.
+// The time since ended is part of the pause. A floor of Quarter or more means that somebody waits for the work, and
+// limits the pause to wait.PauseMax. A nil budget never pauses.
+func (b *Budget) Pause(ctx context.Context, began, ended time.Time, floor func() Share) {
+	if b == nil {
+		return
+	}
+	tasks := b.pausing.Add(1)
+	defer b.pausing.Add(-1)
+	for {
+		tasks = max(tasks, b.pausing.Load())
+		least := floor()
+		pause := time.Duration(float64(ended.Sub(began)) * float64(1/max(b.Share()/Share(tasks), least)-1))
+		if least >= Quarter {
+			pause = min(pause, wait.PauseMax)
+		}
+		if left := pause - time.Since(ended); left < wait.PauseMin || !wait.Sleep(ctx, min(left, recheck)) {
+			return
+		}
+	}
+}
+
+// Pacer returns a function for one goroutine to call after each of many small steps. It pauses after each slice of work.
+func (b *Budget) Pacer(ctx context.Context, floor func() Share) func() {
+	resumed := time.Now()
+	return func() {
+		if time.Since(resumed) >= slice {
+			b.Pause(ctx, resumed, time.Now(), floor)
+			resumed = time.Now()
+		}
+	}
+}

@@ -1,0 +1,43 @@
+package raftnode
+
+import (
+	"cmp"
+	"io"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/flow/background"
+)
+
+// writeDelay is how long the oldest committed entry has waited for the applier, plus how much longer than
+// usual the log write in progress has taken. So it shows a lack of processor time and a busy disk, on any node.
+func (n *Node) writeDelay() time.Duration {
+	now := n.Now()
+	applying := now - cmp.Or(n.applier.taken.Load(), n.applier.queued.Load(), now)
+	writing := now - cmp.Or(n.appender.began.began.Load(), now)
+	return time.Duration(applying + max(writing-n.appender.fastest.Load(), 0))
+}
+
+// snapshotShare is the floor of a snapshot's export, which must outrun the log that is kept for it.
+func (n *Node) snapshotShare() background.Share {
+	if n.promptness.backlog.Load() {
+		return background.Quarter
+	}
+	return background.Full
+}
+
+// pacedWriter paces the export of a snapshot. The time within a write counts as a pause, so a transfer
+// that mostly waits for a narrow link does not become slower.
+type pacedWriter struct {
+	node    *Node
+	to      io.Writer
+	resumed time.Time // when the last write returned
+}
+
+// Write implements io.Writer.
+func (w *pacedWriter) Write(p []byte) (int, error) {
+	ended := time.Now()
+	n, err := w.to.Write(p)
+	w.node.opts.Budget.Pause(w.node.ctx, w.resumed, ended, w.node.snapshotShare)
+	w.resumed = time.Now()
+	return n, err
+}
