@@ -18,6 +18,9 @@ type revocation struct{ issuerKey, serial string }
 // maxCRLBytes limits a file of revocation lists. In PEM, that is about a million certificates.
 const maxCRLBytes = 64 << 20
 
+// maxSavedBytes limits the file of SaveRevocations, which also has kept lists, and is a third larger than DER.
+const maxSavedBytes = 2 * maxCRLBytes
+
 // loadCRL applies the revocation lists. A CA that is revoked itself is no longer trusted.
 func (l *loaded) loadCRL(cache *crlCache, now time.Time) (err error) {
 	if l.roots == nil {
@@ -73,7 +76,7 @@ func hasSigned(ca *x509.Certificate, list *x509.RevocationList) bool {
 
 // ReadCRL reads a file with one revocation list in DER, or any number in PEM. It verifies no signatures.
 func ReadCRL(path string) ([]*x509.RevocationList, error) {
-	raw, err := textfile.ReadRawUpTo(path, maxCRLBytes)
+	raw, err := textfile.ReadRawUpTo(path, maxSavedBytes)
 	if err != nil {
 		return nil, err
 	}

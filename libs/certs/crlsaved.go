@@ -1,10 +1,14 @@
 package certs
 
 import (
+	"bytes"
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
+	"fmt"
 	"io/fs"
+	"os"
+	"slices"
 
 	"github.com/kvorum/kvorum/internal/system/atomicfile"
 )
@@ -41,30 +45,43 @@ func (s *Source) MergeRevocations(text []byte) error {
 	return nil
 }
 
-// keep applies earlier lists, unless the file has their entries or may undo them. s.reloading is locked.
+// keep applies earlier lists, as combine does. s.reloading is locked.
 func (s *Source) keep(parsed []*x509.RevocationList) {
 	before := s.newest.Load()
 	earlier, _ := before.signed(parsed) // the others are of CAs that are not trusted here
 	l := *before
 	l.crl = l.crl.keeping(earlier, l.cas)
-	if !l.revokesMoreThan(before) {
+	if slices.Equal(l.crl.lists, before.crl.lists) {
 		return
 	}
 	l.dropRevokedCAs()
-	l.removals++
+	if l.revokesMoreThan(before) {
+		l.removals++
+	}
 	s.crl.crl = l.crl
 	s.newest.Store(&l)
 	s.warnOfKept(&l)
 }
 
 // SaveRevocations writes the revocation lists that are in effect to a file, unless they are
-// unchanged since the last call.
+// unchanged since the last call. It does not replace a file that RestoreRevocations could not read.
 func (s *Source) SaveRevocations(path string) error {
+	if unread := s.unread.Load(); unread != nil {
+		if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
+			return fmt.Errorf("the saved lists are unreadable, so revoked certificates may work already. "+
+				"Copy another node's file and restart, or check --crl-file and delete this one: %w", *unread)
+		}
+		s.unread.Store(nil)
+	}
 	crl := s.current().crl
 	if crl == s.saved.Load() {
 		return nil
 	}
-	if text := crl.encode(); len(text) > 0 {
+	text := crl.encode()
+	if len(text) > maxSavedBytes {
+		return fmt.Errorf("the lists in effect have more than %d MiB: install the current list", maxSavedBytes>>20)
+	}
+	if len(text) > 0 {
 		if err := atomicfile.Replace(path, text); err != nil {
 			return err
 		}
@@ -77,6 +94,14 @@ func (s *Source) SaveRevocations(path string) error {
 // now, so that a restart with an older list readmits nobody. Call it before the first handshake. It does
 // nothing without that file. Without Files.CRL, it only sets Trust.Unapplied.
 func (s *Source) RestoreRevocations(path string) error {
+	err := s.restore(path)
+	if err != nil {
+		s.unread.Store(&err)
+	}
+	return err
+}
+
+func (s *Source) restore(path string) error {
 	s.reloading.Lock()
 	defer s.reloading.Unlock()
 	parsed, err := ReadCRL(path)
@@ -93,5 +118,15 @@ func (s *Source) RestoreRevocations(path string) error {
 		s.unapplied.Store(&path)
 		s.log.Warn("revoked certificates work again, because --crl-file is no longer set", "saved", path)
 	}
+	if slices.ContainsFunc(parsed, l.damaged) {
+		return fmt.Errorf("%s: a list has an invalid signature", path)
+	}
 	return nil
+}
+
+// damaged reports whether a list names the key of a trusted CA, but does not have its signature.
+func (l *loaded) damaged(list *x509.RevocationList) bool {
+	named := func(ca *x509.Certificate) bool { return bytes.Equal(ca.SubjectKeyId, list.AuthorityKeyId) }
+	signed := func(ca *x509.Certificate) bool { return hasSigned(ca, list) }
+	return len(list.AuthorityKeyId) > 0 && slices.ContainsFunc(l.cas, named) && !slices.ContainsFunc(l.cas, signed)
 }

@@ -1,6 +1,7 @@
 package certs
 
 import (
+	"bytes"
 	"cmp"
 	"crypto/sha256"
 	"crypto/subtle"
@@ -20,6 +21,9 @@ const ownCAName = "Kvorum CA "
 // deltaIndicator is the extension of a list that has only the changes since a full one (RFC 5280, 5.2.4).
 var deltaIndicator = asn1.ObjectIdentifier{2, 5, 29, 27}
 
+// distributionPoint is the extension of a list that covers only some of its CA's certificates (RFC 5280, 5.2.5).
+var distributionPoint = asn1.ObjectIdentifier{2, 5, 29, 28}
+
 // The reasons of entries that are not final (RFC 5280, 5.3.1).
 const (
 	certificateHold = 6
@@ -30,6 +34,7 @@ const (
 type signedList struct {
 	signer       *x509.Certificate
 	signerKey    string
+	partition    string   // its distributionPoint, if it has one
 	number       *big.Int // 0 if it has none
 	issued, next time.Time
 	base         *big.Int // the lowest number of a full list that this delta list extends; nil in a full list
@@ -46,6 +51,9 @@ func newSignedList(list *x509.RevocationList, signer *x509.Certificate) *signedL
 		releases: map[string]bool{},
 	}
 	for _, e := range list.Extensions {
+		if e.Id.Equal(distributionPoint) {
+			s.partition = string(e.Value)
+		}
 		if !e.Id.Equal(deltaIndicator) {
 			continue
 		}
@@ -66,10 +74,17 @@ func newSignedList(list *x509.RevocationList, signer *x509.Certificate) *signedL
 	return s
 }
 
+// sameScope reports whether two lists are about the same certificates.
+func (s *signedList) sameScope(other *signedList) bool {
+	return s.signerKey == other.signerKey && s.partition == other.partition
+}
+
+func (s *signedList) equal(other *signedList) bool { return bytes.Equal(s.der, other.der) }
+
 // lacksBase reports whether s is a delta list that extends none of the lists.
 func (s *signedList) lacksBase(lists []*signedList) bool {
 	return s.base != nil && !slices.ContainsFunc(lists, func(full *signedList) bool {
-		return full.signerKey == s.signerKey && full.base == nil && full.number.Cmp(s.base) >= 0
+		return full.sameScope(s) && full.base == nil && full.number.Cmp(s.base) >= 0
 	})
 }
 
@@ -77,7 +92,7 @@ func (s *signedList) lacksBase(lists []*signedList) bool {
 func (s *signedList) revokes(others []*signedList) []string {
 	held := slices.DeleteFunc(slices.Clone(s.holds), func(serial string) bool {
 		return slices.ContainsFunc(others, func(other *signedList) bool {
-			return other.signerKey == s.signerKey && other.newerThan(s) && other.releases[serial]
+			return other.sameScope(s) && other.newerThan(s) && other.releases[serial]
 		})
 	})
 	return append(held, s.serials...)
@@ -93,9 +108,21 @@ func (s *signedList) newerThan(other *signedList) bool {
 // old copy of the CA's directory. Its lists are those that need no update while their CA is valid.
 func (s *signedList) mayUndo(old *signedList) bool {
 	cumulative := strings.HasPrefix(s.signer.Subject.CommonName, ownCAName) && !s.next.Before(s.signer.NotAfter)
-	sameScope := s.base == nil || old.base != nil
+	deltaAfterFull := s.base != nil && old.base == nil
 	releasesFinal := slices.ContainsFunc(old.serials, func(serial string) bool { return s.releases[serial] })
-	return s.signerKey == old.signerKey && s.newerThan(old) && !cumulative && sameScope && !releasesFinal
+	return s.sameScope(old) && s.newerThan(old) && !cumulative && !deltaAfterFull && !releasesFinal
+}
+
+// covers reports whether s is a newer full list that revokes for good everything that old names.
+func (s *signedList) covers(old *signedList) bool {
+	if s.signerKey != old.signerKey || s.base != nil || !s.newerThan(old) || len(old.releases) > 0 {
+		return false
+	}
+	final := slices.Sorted(slices.Values(s.serials))
+	return !slices.ContainsFunc(slices.Concat(old.serials, old.holds), func(serial string) bool {
+		_, found := slices.BinarySearch(final, serial)
+		return !found
+	})
 }
 
 // verifiedCRL has the revocations that are in effect. It never changes.
@@ -114,13 +141,13 @@ type verifiedCRL struct {
 
 // revokedByCA summarises the lists of one CA.
 type revokedByCA struct {
-	newest *signedList
+	newest *signedList // in the file, unless that has none
 	count  int
 	digest [sha256.Size]byte // of the serial numbers, in any order
 }
 
-// combine puts the lists of a file into effect. An earlier list stays if its CA is among cas, and the file
-// lacks some of its entries without having a list that may undo them. A delta list without its base only revokes.
+// combine puts the lists of a file into effect. An earlier list of a CA among cas stays, unless a list in the file may
+// undo it, or another list covers it. A delta list without its base only revokes.
 func combine(file, earlier []*signedList, cas []*x509.Certificate) *verifiedCRL {
 	v := &verifiedCRL{revoked: map[revocation]bool{}, byCA: map[string]*revokedByCA{}}
 	v.shared = sync.OnceValues(func() ([]byte, string) {
@@ -131,8 +158,24 @@ func combine(file, earlier []*signedList, cas []*x509.Certificate) *verifiedCRL 
 		return slices.ContainsFunc(cas, func(ca *x509.Certificate) bool { return string(ca.RawSubjectPublicKeyInfo) == list.signerKey })
 	}
 	complete := slices.DeleteFunc(slices.Clone(file), func(list *signedList) bool { return list.lacksBase(file) })
+	var kept []*signedList
+	all := slices.Concat(file, earlier)
+	for _, old := range earlier {
+		if !trusted(old) || slices.ContainsFunc(slices.Concat(file, kept), old.equal) {
+			continue
+		}
+		undone := slices.ContainsFunc(complete, func(list *signedList) bool { return list.mayUndo(old) })
+		if !undone && !slices.ContainsFunc(all, func(list *signedList) bool { return list.covers(old) }) {
+			kept = append(kept, old)
+		}
+	}
+	v.lists, v.kept = slices.Concat(file, kept), len(kept)
+	complete = append(complete, slices.DeleteFunc(slices.Clone(kept), func(list *signedList) bool { return list.lacksBase(v.lists) })...)
 	for _, list := range file {
-		v.add(list, list.revokes(complete))
+		ca := v.add(list, list.revokes(complete))
+		if list.newerThan(ca.newest) {
+			ca.newest = list
+		}
 		if trusted(list) && list.lacksBase(file) {
 			v.missingBase = list.base
 		}
@@ -142,24 +185,16 @@ func combine(file, earlier []*signedList, cas []*x509.Certificate) *verifiedCRL 
 		}
 	}
 	inFile := len(v.revoked)
-	for _, old := range earlier {
-		serials := old.revokes(complete)
-		lacking := slices.ContainsFunc(serials, func(serial string) bool { return !v.revoked[revocation{old.signerKey, serial}] })
-		if lacking && trusted(old) && !slices.ContainsFunc(complete, func(list *signedList) bool { return list.mayUndo(old) }) {
-			v.add(old, serials)
-			v.kept++
-		}
+	for _, old := range kept {
+		v.add(old, old.revokes(complete))
 	}
 	v.missing = len(v.revoked) - inFile
 	return v
 }
 
-func (v *verifiedCRL) add(list *signedList, serials []string) {
+func (v *verifiedCRL) add(list *signedList, serials []string) *revokedByCA {
 	ca := cmp.Or(v.byCA[list.signerKey], &revokedByCA{newest: list})
-	if list.newerThan(ca.newest) {
-		ca.newest = list
-	}
-	v.lists, v.byCA[list.signerKey] = append(v.lists, list), ca
+	v.byCA[list.signerKey] = ca
 	for _, serial := range serials {
 		if r := (revocation{list.signerKey, serial}); !v.revoked[r] {
 			v.revoked[r] = true
@@ -168,6 +203,7 @@ func (v *verifiedCRL) add(list *signedList, serials []string) {
 			subtle.XORBytes(ca.digest[:], ca.digest[:], sum[:])
 		}
 	}
+	return ca
 }
 
 // keeping returns the result of combine with further earlier lists.

@@ -23,6 +23,7 @@ type Source struct {
 	failure   atomic.Pointer[error]       // the result of the last reload
 	saved     atomic.Pointer[verifiedCRL] // see SaveRevocations
 	unapplied atomic.Pointer[string]      // see Trust.Unapplied
+	unread    atomic.Pointer[error]       // why RestoreRevocations has failed, until its file is deleted
 
 	reloading sync.Mutex // of these:
 	every     time.Duration

@@ -28,7 +28,7 @@ type TrustedCA struct {
 	Certificate *x509.Certificate
 	Revoked     int
 	Digest      [32]byte  // of the revoked serial numbers
-	Number      *big.Int  // of the newest list
+	Number      *big.Int  // of the newest list in Files.CRL, or else of a kept one
 	Issued      time.Time // likewise
 }
 
