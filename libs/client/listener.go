@@ -234,10 +234,6 @@ func (l *listener) all() (list []*Watcher) {
 	return list
 }
 
-// fromJetStream reports whether a hub's JetStream has sent a message. Its mappings do not keep that from the subjects
-// of events. A stream adds a header, and a consumer a reply subject.
-func fromJetStream(m *nats.Msg) bool { return m.Reply != "" || m.Header[nats.JSStream] != nil }
-
 // receive gives a message to the watches that it is for.
 func (l *listener) receive(m *nats.Msg) {
 	if fromJetStream(m) {

@@ -113,7 +113,7 @@ func (c *Config) Text() (string, error) {
 	case c.LinkAccount != "":
 		c.accounts(&w)
 	case !c.KeepJetStream:
-		w.line("jetstream: disabled")
+		w.line("jetstream: disabled # start nats-server without -js, which overrides this")
 	}
 	return w.String(), nil
 }
