@@ -3,6 +3,7 @@ package etcd
 import (
 	"cmp"
 	"context"
+	"log/slog"
 	"net"
 	"os"
 	"strconv"
@@ -49,8 +50,8 @@ func reportPolicy(ctx context.Context, cfg Config, st *store.Store, id string, a
 	}
 }
 
-// followRevocations merges the revocation lists of the gateway's node with its own, once for each connection. The first attempt
-// precedes its return, and so the first client. It goes on in the background until ctx ends.
+// followRevocations merges the revocation lists of the gateway's node with its own, once for each connection. It returns
+// when a node has sent or refused them for the first time, and goes on in the background until ctx ends.
 func followRevocations(ctx context.Context, cfg Config, st *store.Store) {
 	var merged uint64 // the number of the connection, from 1
 	merge := func() {
@@ -59,12 +60,8 @@ func followRevocations(ctx context.Context, cfg Config, st *store.Store) {
 			return
 		}
 		err := policy.FetchRevocations(cfg.Certs, func(ask *kvpb.RevocationsPage) (*kvpb.RevocationsPage, error) {
-			resp, err := clientStore{st}.Report(ctx, &kvpb.GatewayRequest{Id: usage.GatewaySuffix, Revocations: ask})
-			return resp.Revocations, err
+			return awaitRevocations(ctx, st, ask, cfg.Logger)
 		})
-		if api.KindOf(err).Retryable() {
-			return
-		}
 		if err != nil && ctx.Err() == nil {
 			cfg.Logger.Warn("cannot read the node's revocation lists: only --crl-file applies", "error", err)
 		}
@@ -76,4 +73,16 @@ func followRevocations(ctx context.Context, cfg Config, st *store.Store) {
 			merge()
 		}
 	}()
+}
+
+// awaitRevocations asks for a page until a node sends or refuses it, or ctx ends.
+func awaitRevocations(ctx context.Context, st *store.Store, ask *kvpb.RevocationsPage, log *slog.Logger) (*kvpb.RevocationsPage, error) {
+	for {
+		resp := new(kvpb.GatewayResponse)
+		err := st.Client.Call(ctx, api.SubjectGateway, &kvpb.GatewayRequest{Id: usage.GatewaySuffix, Revocations: ask}, resp)
+		if !api.KindOf(err).Retryable() || !wait.Sleep(ctx, connectPause) {
+			return resp.Revocations, err
+		}
+		log.Warn("no node has sent its revocation lists yet: retrying", "error", err)
+	}
 }

@@ -101,6 +101,12 @@ func serve(ctx context.Context, cfg Config, l net.Listener) error {
 	if cfg.exposed != "" {
 		go warnIfOpen(ctx, st, cfg.exposed, cfg.Logger)
 	}
+	if cfg.Node == nil {
+		followRevocations(ctx, cfg, st)
+	}
+	if ctx.Err() != nil {
+		return nil // the lists may be incomplete, so no waiting client is served
+	}
 	m.store.Store(st)
 	self, err := mux.NewLoop(st.ReceiveBytes(), sendBytesMax)
 	if err != nil {
@@ -112,7 +118,6 @@ func serve(ctx context.Context, cfg Config, l net.Listener) error {
 		return err
 	}
 	if cfg.Node == nil {
-		followRevocations(ctx, cfg, st)
 		cfg.Logger.Info("serving the etcd API", "address", l.Addr().String(), "nats", svc.RedactURLs(cfg.NATS))
 		go tellReady(ctx, st, cfg.Logger)
 		go reportPolicy(ctx, cfg, st, s.calls.clients.ID(), l.Addr())

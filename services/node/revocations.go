@@ -16,7 +16,7 @@ func (c *Config) restoreRevocations() {
 		return
 	}
 	if err := c.Certs.RestoreRevocations(filepath.Join(c.DataDir, revocationsFile)); err != nil {
-		c.Logger.Warn("cannot read the saved revocation lists: only --crl-file applies", "error", err)
+		c.Logger.Warn("cannot read the saved revocation lists: revoked certificates may work", "error", err)
 	}
 }
 

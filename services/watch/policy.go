@@ -2,6 +2,7 @@ package watch
 
 import (
 	"context"
+	"errors"
 
 	"github.com/nats-io/nats.go"
 	"google.golang.org/protobuf/proto"
@@ -51,6 +52,9 @@ func mergeRevocations(ctx context.Context, cfg Config, nc *nats.Conn) error {
 			page := new(kvpb.RevocationsPage)
 			return page, proto.Unmarshal(reply.Data, page)
 		})
+		if err != nil && !errors.Is(err, nats.ErrNoResponders) && ctx.Err() == nil { // nodes up to 0.7.0 do not respond
+			cfg.Logger.Warn("cannot read a node's revocation lists: retrying", "node", p.Name, "error", err)
+		}
 		merged[p.Name] = err == nil // else its next announcement brings another attempt
 	})
 	return err

@@ -21,8 +21,8 @@ const (
 	detailBytesMax = 1 << 10
 )
 
-// The limits of the revocation lists that a program fetches. A page fits the smallest max_payload of a leaf link.
+// The limits of the revocation lists that a program fetches.
 const (
-	pageBytesMax        = 32 << 10
+	pageBytesMax        = 256 << 10
 	revocationsBytesMax = 128 << 20
 )

@@ -10,8 +10,9 @@ import (
 // RevocationsSubject is where a node answers fan-outs with RevocationsPage, in the client bus's internal account.
 func RevocationsSubject(node string) string { return Subject + ".revocations." + node }
 
-// RevocationsPage returns a part of a node's revocation lists. source is nil without TLS.
-func RevocationsPage(source *certs.Source, ask *kvpb.RevocationsPage) *kvpb.RevocationsPage {
+// RevocationsPage returns a part of a node's revocation lists that fits a reply of replyBytes, even in JSON.
+// source is nil without TLS.
+func RevocationsPage(source *certs.Source, ask *kvpb.RevocationsPage, replyBytes int) *kvpb.RevocationsPage {
 	if source == nil {
 		return &kvpb.RevocationsPage{}
 	}
@@ -21,7 +22,7 @@ func RevocationsPage(source *certs.Source, ask *kvpb.RevocationsPage) *kvpb.Revo
 		page.Offset = min(ask.Offset, uint64(len(text)))
 	}
 	rest := text[page.Offset:]
-	page.Data = rest[:min(len(rest), pageBytesMax)]
+	page.Data = rest[:min(len(rest), pageBytesMax, replyBytes/2)]
 	return page
 }
 
@@ -31,11 +32,15 @@ func FetchRevocations(source *certs.Source, ask func(*kvpb.RevocationsPage) (*kv
 	if source == nil || source.Trust().Files.CRL == "" {
 		return nil
 	}
-	var text []byte
-	for digest := ""; len(text) <= revocationsBytesMax; {
+	// It starts at the end of its own text, so a node with the same lists sends nothing.
+	text, own := source.Revocations()
+	for digest := own; len(text) <= revocationsBytesMax; {
 		page, err := ask(&kvpb.RevocationsPage{Digest: digest, Offset: uint64(len(text))})
 		if err != nil {
 			return err
+		}
+		if page.GetDigest() == own {
+			return nil
 		}
 		if page.GetDigest() != digest {
 			text, digest = nil, page.GetDigest()

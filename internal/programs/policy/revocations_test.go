@@ -29,6 +29,7 @@ func revoking(t *testing.T, ca certs.Files, n int64) *certs.Source {
 }
 
 func TestFetchRevocations(t *testing.T) {
+	const replyBytes = 64 << 10
 	ca, foreign := must.Get(authority.Create(t.TempDir(), false)).Files(), must.Get(authority.Create(t.TempDir(), false)).Files()
 	long, longer := revoking(t, ca, 3000), revoking(t, ca, 4000)
 	for name, c := range map[string]struct {
@@ -43,8 +44,8 @@ func TestFetchRevocations(t *testing.T) {
 	} {
 		own, node := revoking(t, ca, 2), c.first
 		must.OK(t, FetchRevocations(own, func(ask *kvpb.RevocationsPage) (*kvpb.RevocationsPage, error) {
-			page := RevocationsPage(node, ask)
-			if len(page.Data) > pageBytesMax {
+			page := RevocationsPage(node, ask, replyBytes)
+			if len(page.Data) > replyBytes/2 {
 				t.Errorf("%s: a page has %d bytes", name, len(page.Data))
 			}
 			node = cmp.Or(c.then, node)
@@ -54,8 +55,17 @@ func TestFetchRevocations(t *testing.T) {
 			t.Errorf("%s: %d are revoked, of which %d are not in the file; want %d", name, trust.CAs[0].Revoked, trust.Kept, c.revoked)
 		}
 	}
+	asked := 0
+	must.OK(t, FetchRevocations(long, func(ask *kvpb.RevocationsPage) (*kvpb.RevocationsPage, error) {
+		asked++
+		page := RevocationsPage(long, ask, replyBytes)
+		if asked > 1 || len(page.Data) > 0 {
+			t.Errorf("the same lists: page %d has %d bytes", asked, len(page.Data))
+		}
+		return page, nil
+	}))
 	_, digest := long.Revocations()
-	if page := RevocationsPage(long, &kvpb.RevocationsPage{Digest: digest, Offset: 1 << 63}); len(page.Data) > 0 {
+	if page := RevocationsPage(long, &kvpb.RevocationsPage{Digest: digest, Offset: 1 << 63}, replyBytes); len(page.Data) > 0 {
 		t.Errorf("%d bytes follow the end", len(page.Data))
 	}
 }

@@ -55,16 +55,16 @@ func New(nc *nats.Conn, node string, source *certs.Source, own func() *kvpb.Poli
 	}
 	_, err = nc.Subscribe(policy.RevocationsSubject(node), func(m *nats.Msg) {
 		if ask := new(kvpb.RevocationsPage); proto.Unmarshal(m.Data, ask) == nil {
-			body, _ := proto.Marshal(r.Revocations(ask)) // its only string is ASCII
-			_ = m.Respond(body)                          // the fan-out asks again
+			body, _ := proto.Marshal(r.Revocations(ask, api.MaxPayloadBytes)) // its only string is ASCII
+			_ = m.Respond(body)                                               // the fan-out asks again
 		}
 	})
 	return r, err
 }
 
 // Revocations returns a page of the node's revocation lists.
-func (r *Registry) Revocations(ask *kvpb.RevocationsPage) *kvpb.RevocationsPage {
-	return policy.RevocationsPage(r.source, ask)
+func (r *Registry) Revocations(ask *kvpb.RevocationsPage, replyBytes int) *kvpb.RevocationsPage {
+	return policy.RevocationsPage(r.source, ask, replyBytes)
 }
 
 // add stores a policy, and reports whether there was room.

@@ -99,7 +99,7 @@ func takeReport(_ context.Context, s *Server, r *request) {
 	case p.Judge != nil && r.From != auth.Gateway:
 		r.Fail(api.Errorf(api.KindPermissionDenied, "only a gateway with the gateway key can report a policy or read the revocation lists"))
 	case ask.Revocations != nil:
-		r.answer(&kvpb.GatewayResponse{Revocations: s.Policies.Revocations(ask.Revocations)}, p.Revision, nil)
+		r.answer(&kvpb.GatewayResponse{Revocations: s.Policies.Revocations(ask.Revocations, r.replyLimit)}, p.Revision, nil)
 	default:
 		r.answer(&kvpb.GatewayResponse{}, p.Revision, s.Policies.Relay(ask.Policy))
 	}
