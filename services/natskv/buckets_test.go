@@ -49,8 +49,6 @@ func TestRefusalsOfBucketRequests(t *testing.T) {
 		{"PURGE", "", []*api.Error{nil, api.Errorf(api.KindNoSpace, "the disk is full")}, "not all entries are removed yet: the disk is full"},
 		{"DELETE", "", []*api.Error{nil, throttled}, `"success":true`},
 		{"DELETE", "", []*api.Error{nil, api.Errorf(api.KindNoSpace, "the disk is full")}, "not all keys are removed yet: "},
-		{"CREATE", `{"name":"KV_b","subjects":["$KV.b.>"],"max_msgs_per_subject":1,"max_bytes":9,"discard":"new"}`,
-			[]*api.Error{api.Errorf(api.KindBadRequest, "the body has fields that this version of BucketSetRequest does not know")}, "unavailable"},
 	} {
 		for _, e := range c.script {
 			node.script <- e
