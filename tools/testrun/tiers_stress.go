@@ -46,7 +46,7 @@ func stressPhases(g groups) []phase {
 				{script: planted + `batch-reversed lose-batches 'FAILED: plain subscribers: .*out of order'`},
 			}},
 		{name: "torture-hub", about: "faults behind stock NATS servers", slots: 4, needs: programs, requires: linux, takes: time.Minute,
-			steps: script(torture + `--bin "$KVORUM_BIN" --hub --time 20s --rate 200 --faults kill-hub,kill-all-hubs,kill-leader`)},
+			steps: script(torture + `--bin "$KVORUM_BIN" --hub --time 20s --rate 200 --faults kill-hub,kill-all-hubs,kill-leader,lost-disk`)},
 		{name: "soak", about: "scaled-down lifetimes and sizes", slots: 6, requires: linux, takes: 4 * time.Minute, steps: script(torture + "--soak --time 2m")},
 		{name: "releases", about: "upgrades from every release", slots: 2, needs: programs,
 			steps: []step{{dirs: upgrades.dirs(), run: upgrades.pattern(), env: "KVORUM_TEST_RELEASES=", flags: "-p 2"}}},
