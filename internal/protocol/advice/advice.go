@@ -27,7 +27,11 @@ func Key(operation, tokens string) ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		return nil, api.Errorf(api.KindBadKey, "a subject has dots where a key has slashes: for the key %q, use %s", pasted, operation+form)
+		advice := fmt.Sprintf("for the key %q, use %s", pasted, operation+form)
+		if strings.HasSuffix(pasted, "/") {
+			advice += fmt.Sprintf(`; for the keys below it, send {"key":%q,"prefix":true} to %s or %s`, pasted, api.SubjectRange, api.SubjectDeleteRange)
+		}
+		return nil, api.Errorf(api.KindBadKey, "a subject has dots where a key has slashes: %s", advice)
 	}
 	return nil, err
 }
@@ -60,9 +64,10 @@ func beforeWildcard(tokens string) (parent string, ok bool) {
 }
 
 // pastedKey returns the key that somebody meant who has put it on a subject with its slashes, plain or URL-encoded.
-// Dots before the first slash separate segments, as on any subject; later ones belong to the key, as in a host name.
+// Dots before the first slash separate segments, as on any subject; later ones belong to the key, as in a host name, escaped or not.
 func pastedKey(tokens string) (key string, ok bool) {
 	segments, rest, ok := strings.Cut(strings.NewReplacer("%2F", "/", "%2f", "/").Replace(tokens), "/")
+	rest = strings.NewReplacer("%2E", ".", "%2e", ".").Replace(rest)
 	if !ok || segments == "" {
 		return "/" + rest, ok
 	}
@@ -80,8 +85,9 @@ func prefixSubject(operation, tokens string) string {
 
 // synonyms are the verbs of command lines and of other stores, with the name of the operation that does their job.
 var synonyms = map[string]string{
-	"set": "put", "update": "put", "write": "put", "read": "get", "del": "delete", "rm": "delete", "remove": "delete",
-	"ls": "list", "keys": "list", "health": "status", "members": "member-list",
+	"set": "put", "write": "put", "read": "get", "del": "delete", "rm": "delete", "remove": "delete",
+	"ls": "list", "keys": "list", "health": "status", "members": "member-list", "member.list": "member-list",
+	"log": "versions", "delete_range": "delete-range", "deleterange": "delete-range",
 	"lease.renew": "lease-keepalive", "lease.keep-alive": "lease-keepalive", "lease.ttl": "lease-info", "lease.create": "lease-grant",
 }
 
@@ -96,7 +102,9 @@ func operationFor(asked string) string {
 	verb = strings.ToLower(verb)
 	switch verb {
 	case "watch", "sub", "subscribe":
-		return "changes need no request: subscribe to " + api.SubjectWatch + cmp.Or(tokens, ">")
+		return "changes need no request: subscribe to " + subscriptionFor(tokens)
+	case "update":
+		return fmt.Sprintf("to put a key only if it is unchanged, send its revision in the header %s to %s", api.HeaderIfRevision, api.SubjectPut+cmp.Or(tokens, "KEY"))
 	case "create":
 		return fmt.Sprintf("to put a key only if it is new, send the header %s: 0 to %s", api.HeaderIfRevision, api.SubjectPut+cmp.Or(tokens, "KEY"))
 	}
@@ -116,6 +124,19 @@ func operationFor(asked string) string {
 		group = []string{api.SubjectGet + "KEY", api.SubjectPut + "KEY", api.SubjectDelete + "KEY", api.SubjectList + ".PREFIX", api.SubjectTxn, "another subject of the protocol"}
 	}
 	return "use " + strings.Join(group[:len(group)-1], ", ") + " or " + group[len(group)-1]
+}
+
+// subscriptionFor returns the subjects of the events of a key or prefix, which is given as tokens or as a pasted key.
+func subscriptionFor(tokens string) string {
+	parent, wildcard := beforeWildcard(tokens)
+	if !wildcard {
+		parent = tokens
+	}
+	key := prefixSubject(strings.TrimSuffix(api.SubjectWatch, "."), parent)
+	if wildcard || tokens == "" || strings.HasSuffix(tokens, "/") {
+		return key + ".>"
+	}
+	return key + " for that key, or " + key + ".> for the keys below it"
 }
 
 // subjectOf returns the subject of an operation, with the tokens if it takes any.

@@ -33,6 +33,8 @@ func TestAdviceLeadsToTheKey(t *testing.T) {
 		"services.api/10.0.0.2:80": "/services/api/10.0.0.2:80",
 		"db./primary":              "/db/primary",
 		"~.db/primary":             "db/primary",
+		"/hosts/example%2Ecom":     "/hosts/example.com",
+		"hosts.a%2Eb/port":         "/hosts/a.b/port",
 		"/sale/50%":                "/sale/50%",
 	} {
 		_, err := Key(api.SubjectPut, tokens)
@@ -68,7 +70,8 @@ func TestAdviceLeadsToTheOperation(t *testing.T) {
 		"kv.del.db.primary": "kv.delete.db.primary", "kv.ls.db": "kv.list.db", "kv.keys": "kv.list", "kv.get": "kv.get.KEY",
 		"kv.status": "kv.admin.status", "kv.lease.renew": "kv.lease.keepalive", "kv.lease": "kv.lease.grant",
 		"kv.txn.db": "kv.txn", "kv.elect.db": "kv.elect.campaign", "kv.db.primary": "kv.get.KEY",
-		"kv.watch.db.>": "kvwatch.db.>", "kv.watch": "kvwatch.>",
+		"kv.watch.db.>": "kvwatch.db.>", "kv.watch": "kvwatch.>", "kv.watch./db/": "kvwatch.db.>", "kv.watch./db/a.b": "kvwatch.db.a%2Eb",
+		"kv.update.db.primary": "kv.put.db.primary",
 	} {
 		got := follow(t, UnknownOperation(asked), api.KindUnknownOperation)
 		if got != want || (ops.Find(got).Name == "" && !strings.HasPrefix(got, api.SubjectWatch)) {
@@ -78,6 +81,17 @@ func TestAdviceLeadsToTheOperation(t *testing.T) {
 	for synonym, name := range synonyms {
 		if got := ops.Find(follow(t, UnknownOperation("kv."+synonym), api.KindUnknownOperation)).Name; got != name {
 			t.Errorf("%s leads to %q, want %s", synonym, got, name)
+		}
+	}
+}
+
+func TestAdviceOffersTheOtherMeaning(t *testing.T) {
+	_, folder := Key(api.SubjectDelete, "/db/")
+	for want, err := range map[string]error{
+		`{"key":"/db/","prefix":true}`: folder, "kvwatch.db.>": UnknownOperation("kv.watch.db"), api.HeaderIfRevision: UnknownOperation("kv.update.db"),
+	} {
+		if !strings.Contains(err.Error(), want) {
+			t.Errorf("%v lacks %s", err, want)
 		}
 	}
 }

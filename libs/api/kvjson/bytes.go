@@ -15,7 +15,7 @@ var base64Strict = base64.StdEncoding.Strict()
 
 // bytes reads the value of the current field: text, or base64 if the name says so.
 func (r *reader) bytes() []byte {
-	text := r.textAs("it in quotes")
+	text := r.textAs(`it in quotes, with \" for each quote in it`)
 	if r.err != nil {
 		return nil
 	}

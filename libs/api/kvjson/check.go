@@ -49,13 +49,16 @@ func (r *reader) check(m proto.Message) {
 	}
 }
 
+// prefixExample selects few keys, because people also send what an error shows to kv.delete-range.
+const prefixExample = `the keys below /db/ are {"key":"/db/","prefix":true}`
+
 func (r *reader) keys(key, rangeEnd *[]byte) {
 	switch {
 	case !r.in.prefix:
 	case r.given("range_end"):
 		r.fail("prefix and range_end are mutually exclusive")
 	case !r.given("key"):
-		r.fail("prefix needs a key; \"key\":\"\" means every key")
+		r.fail("prefix needs a key: %s", prefixExample)
 	case len(*key) == 0:
 		*key, *rangeEnd = []byte{0}, []byte{0}
 	default:

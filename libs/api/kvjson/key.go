@@ -102,6 +102,9 @@ func (f fields) keys(key, rangeEnd *[]byte, zero bool) {
 	f.bytes("key", key, zero)
 	f.bytes("range_end", rangeEnd, filled)
 	if f.r != nil {
+		if string(f.r.in.name) == "prefix" && f.r.in.more && f.r.peek() == '"' {
+			f.r.fail("want true or false, got a string: %s", prefixExample)
+		}
 		f.bool("prefix", &f.r.in.prefix, filled)
 	}
 }

@@ -76,6 +76,9 @@ func (r *reader) finish() error {
 func (r *reader) object(m proto.Message) (known bool) {
 	outer := r.in
 	r.in = object{seen: len(r.seen), revision: -1}
+	if r.depth == 0 && r.peek() == end {
+		r.fail("want '{', got the end of the body: %s", offer(m))
+	}
 	r.enter('{')
 	r.next()
 	for {

@@ -138,7 +138,7 @@ func (r *reader) millis() int64 {
 	d, err := time.ParseDuration(s)
 	switch {
 	case err != nil || len(s) > 40:
-		r.fail(`want a duration in a string, such as "1.5s", "500ms" or "2m30s"`)
+		r.fail(`want a duration in a string, in ms, s, m or h, such as "1.5s", "2m30s" or "720h"`)
 	case d%time.Millisecond != 0:
 		r.fail("want a duration of whole milliseconds")
 	}

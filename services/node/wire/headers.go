@@ -60,9 +60,14 @@ func errHeader(name string, known []string) error {
 		advice = "to delete a key, use " + api.SubjectDelete + "KEY"
 	} else if len(known) == 0 {
 		advice = "its options go in the body"
+	} else if field := txnFields[name]; field != "" {
+		advice += "; " + api.SubjectTxn + " has " + field
 	}
 	return api.Errorf(api.KindBadRequest, "the header %s is not supported by this operation: %s", name, advice)
 }
+
+// txnFields has what a transaction takes in place of a header of a put.
+var txnFields = map[string]string{api.HeaderIfRevision: `"if"`, api.HeaderTTL: `"ttl" in each put`, api.HeaderLease: `"lease" in each put`}
 
 // jetStreamHeaders has what to use in place of each header of JetStream that changes what a write does. Releases
 // have served requests with them, so they are not refused.
@@ -137,8 +142,8 @@ func (h headers) ttl() (millis int64, err error) {
 	}
 	d, err := time.ParseDuration(v)
 	if err != nil || d <= 0 || d%time.Millisecond != 0 {
-		return 0, api.Errorf(api.KindBadRequest, "%s: %q is not a duration of whole milliseconds from %d to %d ms, such as 1500ms or 2m",
-			api.HeaderTTL, v, api.MinTTLMillis, int64(api.MaxLeaseMillis))
+		return 0, api.Errorf(api.KindBadRequest, "%s: %q is not a duration with its unit (ms, s, m or h), such as 1500ms or 2m, "+
+			"of at least %d whole milliseconds; a key without this header does not expire", api.HeaderTTL, v, api.MinTTLMillis)
 	}
 	return d.Milliseconds(), nil
 }

@@ -46,3 +46,12 @@ func TestReplyNamesIgnoredHeadersOfJetStream(t *testing.T) {
 		}
 	}
 }
+
+func TestTransactionNamesItsFieldForAHeaderOfAPut(t *testing.T) {
+	for header, want := range map[string]string{api.HeaderTTL: `"ttl"`, api.HeaderIfRevision: `"if"`, api.HeaderLease: `"lease"`} {
+		m := &nats.Msg{Subject: api.SubjectTxn, Header: nats.Header{header: {"1"}}, Data: []byte("{}")}
+		if _, err := Find(m.Subject).Parse(m, ""); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v, want advice to use %s", header, err, want)
+		}
+	}
+}
