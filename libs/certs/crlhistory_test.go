@@ -56,6 +56,7 @@ func TestHistoriesOfLists(t *testing.T) {
 		"another partition is no base":                {history{slices.Concat(heldUser, ofCAs, list(13, 12, release, users))}, "1 revoked, 0 kept, number 13"},
 		"another partition does not end a release":    {history{slices.Concat(heldUser, list(11, 10, release, users)), ofCAs}, "0 revoked, 0 kept, number 12"},
 		"the same partition undoes":                   {history{list(10, 0, compromised, users), list(11, 0, none, users)}, "0 revoked, 0 kept, number 11"},
+		"another partition takes nothing over":        {history{list(10, 0, compromised, users), list(11, 0, compromised, cas), ofCAs}, "1 revoked, 1 kept, number 12"},
 		"a new partition takes the entries over":      {history{list(10, 0, compromised), list(11, 0, compromised, users), list(12, 0, none, users)}, "0 revoked, 0 kept, number 12"},
 	} {
 		saved := filepath.Join(t.TempDir(), "saved")

@@ -114,8 +114,10 @@ func (s *signedList) mayUndo(old *signedList) bool {
 }
 
 // covers reports whether s is a newer full list that revokes for good everything that old names.
+// A list with a distribution point can take over from one without, but not from another partition.
 func (s *signedList) covers(old *signedList) bool {
-	if s.signerKey != old.signerKey || s.base != nil || !s.newerThan(old) || len(old.releases) > 0 {
+	succeeds := s.sameScope(old) || (s.signerKey == old.signerKey && old.partition == "")
+	if !succeeds || s.base != nil || !s.newerThan(old) || len(old.releases) > 0 {
 		return false
 	}
 	final := slices.Sorted(slices.Values(s.serials))

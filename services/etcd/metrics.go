@@ -103,7 +103,7 @@ func totalOf(name, help string, n *atomic.Int64) prometheus.Collector {
 func (m *metrics) ready(ctx context.Context) error {
 	st := m.store.Load()
 	if st == nil {
-		return errors.New("no node has responded yet")
+		return errors.New("no node has responded yet, or the revocation lists are still arriving")
 	}
 	if err := st.Confirm(ctx, false); err != nil {
 		return errors.New(status.Convert(err).Message())

@@ -3,11 +3,15 @@ package etcd
 import (
 	"cmp"
 	"context"
+	"errors"
 	"log/slog"
 	"net"
 	"os"
 	"strconv"
+	"strings"
 	"time"
+
+	"github.com/nats-io/nats.go"
 
 	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/internal/programs/policy"
@@ -75,14 +79,22 @@ func followRevocations(ctx context.Context, cfg Config, st *store.Store) {
 	}()
 }
 
-// awaitRevocations asks for a page until a node sends or refuses it, or ctx ends.
+// awaitRevocations asks for a page until a node sends it, the node or a hub refuses, or ctx ends.
 func awaitRevocations(ctx context.Context, st *store.Store, ask *kvpb.RevocationsPage, log *slog.Logger) (*kvpb.RevocationsPage, error) {
 	for {
 		resp := new(kvpb.GatewayResponse)
 		err := st.Client.Call(ctx, api.SubjectGateway, &kvpb.GatewayRequest{Id: usage.GatewaySuffix, Revocations: ask}, resp)
+		if denied := st.Client.Conn().LastError(); err != nil && deniesGatewaySubject(denied) {
+			return nil, denied
+		}
 		if !api.KindOf(err).Retryable() || !wait.Sleep(ctx, connectPause) {
 			return resp.Revocations, err
 		}
 		log.Warn("no node has sent its revocation lists yet: retrying", "error", err)
 	}
+}
+
+// deniesGatewaySubject recognises a hub's refusal, which is an error of the connection. The request only times out.
+func deniesGatewaySubject(err error) bool {
+	return errors.Is(err, nats.ErrPermissionViolation) && strings.Contains(err.Error(), api.SubjectGateway)
 }

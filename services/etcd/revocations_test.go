@@ -1,19 +1,25 @@
 package etcd
 
 import (
+	"context"
 	"log/slog"
 	"sync/atomic"
 	"testing"
+	"time"
 
+	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kvorum/kvorum/internal/programs/policy"
 	"github.com/kvorum/kvorum/internal/testkit/must"
+	mustconnect "github.com/kvorum/kvorum/internal/testkit/must/connect"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/certs"
 	"github.com/kvorum/kvorum/libs/certs/authority"
+	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/services/etcd/internal/store"
 	"github.com/kvorum/kvorum/services/etcd/internal/testkit"
 )
 
@@ -55,5 +61,30 @@ func TestGatewayWaitsForTheRevocations(t *testing.T) {
 		if kept := own.Trust().Kept; !warned.Load() || (kept == 0) != refuses {
 			t.Errorf("refuses %v: warned %v, and kept %d revocations", refuses, warned.Load(), kept)
 		}
+	}
+}
+
+func TestGatewayDoesNotWaitForRevocationsThatItsHubDenies(t *testing.T) {
+	ca := must.Get(authority.Create(t.TempDir(), false))
+	files := must.Get(ca.Issue(authority.Request{Kind: certs.Gateway, Name: "etcd-1", Hosts: []string{"127.0.0.1"}}, true))
+	path, _, err := ca.Revoke()
+	must.OK(t, err)
+	files.CRL = path
+	denied := &server.Permissions{Publish: &server.SubjectPermission{Deny: []string{"kv.admin.>"}}}
+	hub := must.Get(server.NewServer(&server.Options{
+		Host: "127.0.0.1", Port: server.RANDOM_PORT, NoSigs: true, NoAuthUser: "gateway", Users: []*server.User{{Username: "gateway", Permissions: denied}},
+	}))
+	hub.Start()
+	t.Cleanup(hub.Shutdown)
+	if !hub.ReadyForConnections(time.Minute) {
+		t.Fatal("the hub does not start")
+	}
+	st := &store.Store{Client: mustconnect.Client(t, hub.ClientURL(), client.Timeout(100*time.Millisecond))}
+	ctx, cancel := context.WithCancel(t.Context()) // a deadline would replace the client's timeout
+	defer time.AfterFunc(time.Minute, cancel).Stop()
+	log := slog.New(slog.DiscardHandler)
+	followRevocations(ctx, Config{Certs: must.Get(files.Load(log)), Logger: log}, st)
+	if ctx.Err() != nil {
+		t.Error("the gateway keeps waiting")
 	}
 }

@@ -21,8 +21,8 @@ const (
 	detailBytesMax = 1 << 10
 )
 
-// The limits of the revocation lists that a program fetches.
+// The limits of the revocation lists that a program fetches. At 100 kbit/s, a page arrives before its request times out.
 const (
-	pageBytesMax        = 256 << 10
+	pageBytesMax        = 64 << 10
 	revocationsBytesMax = 128 << 20
 )
