@@ -53,15 +53,15 @@ var operation = regexp.MustCompile(`^(kvwatch|kv\.(get|put|delete|list))\.`)
 // SelectionWarning is KeyWarning for a key or prefix that selects keys. It also warns of the
 // wildcards of shells and NATS, which select only keys that contain those very characters.
 func SelectionWarning(key string) string {
-	if strings.HasSuffix(key, ".>") || strings.HasSuffix(key, ".*") {
+	if i := strings.IndexAny(key, "*>"); i > 0 && key[i-1] == '.' {
 		// The token of an empty segment, in place of the wildcard, makes the key end with a slash.
-		if meant := keyOfSubject(key[:len(key)-1] + "%"); meant != "" {
+		if meant := keyOfSubject(key[:i] + "%"); meant != "" {
 			return fmt.Sprintf("%q looks like a NATS subject, but is used as a key: the prefix %q selects the keys below that subject", key, meant)
 		}
 	}
 	before, _, found := strings.Cut(key, "*")
 	wildcard := "*"
-	if !found && strings.HasSuffix(key, "/>") {
+	if !found && (key == ">" || strings.HasSuffix(key, "/>")) {
 		before, wildcard, found = strings.TrimSuffix(key, ">"), ">", true
 	}
 	if found {

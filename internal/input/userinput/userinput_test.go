@@ -42,6 +42,7 @@ func TestParseCount(t *testing.T) {
 func TestWarnings(t *testing.T) {
 	for key, want := range map[string]string{
 		"/shop/*": `the prefix "/shop/"`, "/shop/>": `the prefix "/shop/"`, "/a/*/b": `the prefix "/a/"`,
+		"billing.*.x": `the prefix "/billing/"`, ">": `the prefix ""`,
 		"billing.>": `the prefix "/billing/"`, "kvwatch.a.b.*": `the prefix "/a/b/"`, "/logs/app.*": `the prefix "/logs/app."`,
 		"db.primary": `subject is "/db/primary"`, "kv.put.hosts.a%2Eb": `subject is "/hosts/a.b"`, "/hosts/example.com": "", "flags.": "",
 		"dave ": "ends with", "\u00a0dave": "begins with", "da\u200bve": `"da\u200bve" has an invisible`,

@@ -3,6 +3,7 @@ package cli_test
 import (
 	"context"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/nats-io/nats.go"
@@ -80,14 +81,25 @@ func TestFollowersWaitForTheirFirstConnection(t *testing.T) {
 	}
 }
 
-// If it took the whole --timeout, this test would not end.
-func TestWaitBoundsConnecting(t *testing.T) {
-	t.Setenv(programVariable, "1")
-	link := relay.Start(t, strings.TrimPrefix(newLocked(t).url, "nats://"), relay.Link{})
-	link.SetCut(true)
-	code, _, stderr := run(t, "", "--server", link.Address, "--timeout", "24h", "lock", "--wait", "1ms", "/l", "--", "true")
-	if code != cli.ExitError || !strings.Contains(stderr, "cannot connect") {
-		t.Errorf("exit code %d, stderr %q", code, stderr)
+func TestFollowersWaitForAQuorum(t *testing.T) {
+	for _, line := range []string{"watch /a", "watch --initial /a", "elect --follow /l"} {
+		var waited atomic.Bool
+		url := cluster(t, map[string]func(*nats.Msg) *nats.Msg{"kv.>": func(*nats.Msg) *nats.Msg {
+			if waited.Load() {
+				return refuse(api.Errorf(api.KindBadRequest, "it has arrived"))
+			}
+			return refuse(api.Errorf(api.KindNoLeader, "there is no quorum"))
+		}})
+		var stdout, stderr listener
+		start := writerFunc(func(text string) {
+			_, _ = stderr.Write([]byte(text))
+			waited.CompareAndSwap(false, strings.Contains(text, "still waiting"))
+		})
+		args := append([]string{"--server", url, "--timeout", "1s"}, strings.Fields(line)...)
+		cli.Main(context.Background(), args, cli.Streams{In: strings.NewReader(""), Out: &stdout, Err: start})
+		if text := string(stderr.text); !strings.Contains(text, "it has arrived") {
+			t.Errorf("%s: %s", line, text)
+		}
 	}
 }
 

@@ -54,9 +54,8 @@ type Session struct {
 	ConnectionArgs []string // its flags that select the cluster and the user
 	Server         string
 	Timeout        time.Duration
-	timeoutGiven   bool          // it is exact: see client.Timeout
-	ConnectWithin  time.Duration // bounds connecting in place of Timeout, unless it is 0
-	Transfers      bool          // the command shows its progress: see showProgress
+	timeoutGiven   bool // it is exact: see client.Timeout
+	Transfers      bool // the command shows its progress: see showProgress
 	Output         string
 	Login          login
 	Width          int // of the terminal that Out is, 0 where it is none

@@ -1,7 +1,6 @@
 package command
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +12,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/natscontext"
@@ -30,12 +30,20 @@ func (s *Session) Connect(ctx context.Context, opts ...client.Option) (*client.C
 	return c, err
 }
 
-// AwaitConnection is Connect, but waits for a cluster that starts later.
-func (s *Session) AwaitConnection(ctx context.Context, opts ...client.Option) (*client.Client, error) {
+// Await connects, and calls first. It repeats either until a cluster that starts later can answer.
+func (s *Session) Await(ctx context.Context, first func(*client.Client) error, opts ...client.Option) error {
 	for logged := ""; ; {
-		c, err := s.Connect(ctx, opts...)
-		if ctx.Err() != nil || !errors.Is(err, context.DeadlineExceeded) || !errors.Is(err, client.ErrUnavailable) {
-			return c, err
+		var err error
+		if s.Client == nil {
+			_, err = s.Connect(ctx, opts...)
+		}
+		outage := errors.Is(err, context.DeadlineExceeded) && errors.Is(err, client.ErrUnavailable)
+		if err == nil {
+			err = first(s.Client)
+			outage = api.KindOf(err).Retryable() && !s.Client.Conn().IsClosed()
+		}
+		if !outage || !wait.Sleep(ctx, wait.Tick) {
+			return err
 		}
 		if line := OneLine(err); line != logged {
 			logged = line
@@ -49,7 +57,7 @@ func connectOnce(ctx context.Context, s *Session, opts ...client.Option) (*clien
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, cmp.Or(s.ConnectWithin, s.Timeout))
+	ctx, cancel := context.WithTimeout(ctx, s.Timeout)
 	defer cancel()
 	defer s.warnIfNoResponse()()
 	if s.timeoutGiven || s.Timeout != client.DefaultTimeout {

@@ -1,7 +1,6 @@
 package command
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -22,7 +21,7 @@ func (s *Session) warnIfNoResponse() (stop func() bool) {
 	}
 	to := s.Err
 	return time.AfterFunc(NoticeAfter, func() {
-		fmt.Fprintf(to, "kvorum: no response yet from %s: retrying for up to %v\n", svc.RedactURLs(s.Server), cmp.Or(s.ConnectWithin, s.Timeout))
+		fmt.Fprintf(to, "kvorum: no response yet from %s: retrying for up to %v\n", svc.RedactURLs(s.Server), s.Timeout)
 	}).Stop
 }
 

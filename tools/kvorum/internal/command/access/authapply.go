@@ -113,12 +113,33 @@ func applySteps(ctx context.Context, s *command.Session, steps []step) (err erro
 		}
 		changes = append(changes, change)
 	}
+	if err := refreshNkeys(ctx, s.Client, changes); err != nil {
+		return err
+	}
 	resp, err := s.Client.ChangeUsers(ctx, changes...)
 	if err != nil {
 		return err
 	}
 	warnIfBehind(s, resp)
 	return printSteps(s, steps)
+}
+
+// refreshNkeys lets new passwords keep the current nkeys. Hashing takes long, and an nkey that was replaced meanwhile must not return.
+func refreshNkeys(ctx context.Context, c *client.Client, changes []*client.AuthChange) error {
+	current, err := c.Users(ctx)
+	if err != nil {
+		return err
+	}
+	nkeys := map[string][]string{}
+	for _, u := range current.GetUsers() {
+		nkeys[u.GetName()] = u.GetNkeys()
+	}
+	for _, change := range changes {
+		if login := change.GetSetLogin(); login != nil {
+			login.Nkeys = nkeys[login.GetName()]
+		}
+	}
+	return nil
 }
 
 func printSteps(s *command.Session, steps []step) error {

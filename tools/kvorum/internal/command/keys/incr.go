@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/kvorum/kvorum/internal/input/userinput"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
@@ -26,6 +27,7 @@ func IncrCommand() *command.Command {
 					return command.Usagef("AMOUNT %q: want a decimal integer of 64 bits", args[1])
 				}
 			}
+			s.Warn(userinput.KeyWarning(key))
 			c, err := s.Connect(ctx)
 			if err != nil {
 				return err

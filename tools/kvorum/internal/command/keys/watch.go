@@ -44,10 +44,6 @@ func WatchCommand() *command.Command {
 			if err != nil {
 				return err
 			}
-			c, err := s.AwaitConnection(ctx, client.OnWatchSilence(command.SilentAfter, s.LogWatchSilence))
-			if err != nil {
-				return err
-			}
 			ctx = client.OneStore(ctx)
 			if len(program) == 0 {
 				var cancel context.CancelFunc
@@ -55,13 +51,17 @@ func WatchCommand() *command.Command {
 				defer cancel()
 			}
 			span, current := command.SpanOf(args, *prefix), &client.Snapshot{}
-			if *initial {
-				if current, err = c.Snapshot(ctx, span); err != nil {
-					return err
+			var w *client.Watcher
+			err = s.Await(ctx, func(c *client.Client) (err error) {
+				if *initial {
+					if current, err = c.Snapshot(ctx, span); err != nil {
+						return err
+					}
+					*from = current.Revision() + 1
 				}
-				*from = current.Revision() + 1
-			}
-			w, err := c.Watch(ctx, span, client.From(*from), client.InParts())
+				w, err = c.Watch(ctx, span, client.From(*from), client.InParts())
+				return err
+			}, client.OnWatchSilence(command.SilentAfter, s.LogWatchSilence))
 			switch {
 			case err != nil && ctx.Err() != nil:
 				return command.ErrInterrupted // before it was in place
@@ -70,8 +70,8 @@ func WatchCommand() *command.Command {
 			}
 			defer w.Close()
 			if len(args) == 1 && (*from == 0 || *initial) && current.Len() == 0 {
-				if what := command.SelectionOf(args[0], *prefix); what.IsEmpty(ctx, command.LocalKeys(c)) {
-					s.Logf("%s yet%s", what.NoMatch(), what.Hint(ctx, command.LocalKeys(c)))
+				if what := command.SelectionOf(args[0], *prefix); what.IsEmpty(ctx, command.LocalKeys(s.Client)) {
+					s.Logf("%s yet%s", what.NoMatch(), what.Hint(ctx, command.LocalKeys(s.Client)))
 				}
 			}
 			err = command.Each(events(current, w), *limit, handle)

@@ -89,24 +89,22 @@ func lead(s *command.Session, ctx context.Context, name string, value []byte, tt
 }
 
 func observe(s *command.Session, ctx context.Context, name string) error {
-	c, err := s.AwaitConnection(ctx)
-	if err != nil {
-		return err
-	}
 	ctx, cancel := command.WhileRead(ctx, s.Out)
 	defer cancel()
-	for l, err := range c.Observe(ctx, name) {
-		if errors.Is(err, context.Canceled) {
-			return nil // interrupted, as it is meant to be
+	return s.Await(ctx, func(c *client.Client) error {
+		for l, err := range c.Observe(ctx, name) {
+			if errors.Is(err, context.Canceled) {
+				return nil // interrupted, as it is meant to be
+			}
+			if err != nil {
+				return err
+			}
+			if err := printLeader(s, l); err != nil {
+				return err
+			}
 		}
-		if err != nil {
-			return err
-		}
-		if err := printLeader(s, l); err != nil {
-			return err
-		}
-	}
-	return nil
+		return nil
+	})
 }
 
 // printLeader prints a leader on a line; nobody has the fence 0.

@@ -13,9 +13,6 @@ import (
 	"github.com/kvorum/kvorum/tools/kvorum/internal/supervisor"
 )
 
-// connectAtLeast is the time for connecting under a shorter --wait, which must still get a free lock.
-const connectAtLeast = 2 * time.Second
-
 // tryOnce is the wait of --no-wait.
 const tryOnce time.Duration = -1
 
@@ -54,7 +51,8 @@ func LockCommand() *command.Command {
 			"command, which keeps the lock while it is suspended.\n\n" +
 			"The exit code is the command's, or 128 plus the signal that terminated it. After a lost lock, that is usually\n" +
 			"143, or 1 if the command exits with 0. The code is 3 if --wait timed out, with --no-wait if the lock is held, or\n" +
-			"with --list if nobody holds the lock. It is 1 if --wait ends during an outage, or the waiter's key is deleted.",
+			"with --list if nobody holds the lock. It is 1 if --wait ends during an outage, or the waiter's key is deleted.\n" +
+			"The first attempt can take --timeout, even with a shorter --wait.",
 		Run: func(ctx context.Context, s *command.Session, args []string) error {
 			switch {
 			case *list && len(args) > 1:
@@ -94,9 +92,6 @@ func superviseLock(s *command.Session, ctx context.Context, ttl, wait time.Durat
 		limited, cancel = context.WithTimeout(waiting, wait)
 	}
 	defer cancel()
-	if wait > 0 {
-		s.ConnectWithin = min(s.Timeout, max(wait, connectAtLeast))
-	}
 	var lock claim
 	held, err := acquire(waiting, limited, s, ttl, func(attempt context.Context, held *client.Session) error {
 		lock = newClaim(attempt, s, held, args[0], limit)
