@@ -43,7 +43,14 @@ func TestQuickStart(t *testing.T) {
 		p.followRest()
 	})
 	t.Run("nats", func(t *testing.T) { open(t, "docs/use/nats.md", 3).followRest() })
-	for _, guide := range []string{"leader-election", "run-once", "service-registration", "counters"} {
+	t.Run("service-registration", func(t *testing.T) {
+		p := open(t, "docs/use/service-registration.md", 1)
+		p.follow("With a NATS client")
+		p.followNext("With the kvorum command") // it registers in the background
+		p.do("kvorum wait /services/api/a", "admin")
+		p.followRest()
+	})
+	for _, guide := range []string{"leader-election", "run-once", "counters"} {
 		t.Run(guide, func(t *testing.T) { open(t, "docs/use/"+guide+".md", 1).followRest() })
 	}
 }
