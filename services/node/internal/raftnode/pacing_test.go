@@ -57,9 +57,9 @@ func TestWriteDelay(t *testing.T) {
 		n := &Node{epoch: time.Now(), appender: &appender{}}
 		n.applier = &applier{node: n, queue: wait.NewQueue[member.ApplyItem]()}
 		go n.applier.run(t.Context())
-		after := func(seconds time.Duration, when string, want time.Duration) {
-			time.Sleep(seconds * time.Second)
-			if got := n.writeDelay(); got != want*time.Second {
+		after := func(seconds int, when string, want int) {
+			time.Sleep(time.Duration(seconds) * time.Second)
+			if got := n.writeDelay(); got != time.Duration(want)*time.Second {
 				t.Errorf("%s: a delay of %v, want %d s", when, got, want)
 			}
 		}
