@@ -1,6 +1,8 @@
 package sim
 
 import (
+	"slices"
+
 	"github.com/kvorum/kvorum/internal/protocol/position"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -21,10 +23,13 @@ func (w *world) restoreVolumes() {
 		return
 	}
 	w.tell("all volumes are restored")
-	for _, n := range w.nodes {
-		n.crash(false)
+	for running := true; running; { // an earlier fault may have planned a restart
+		for _, n := range w.nodes {
+			n.crash(false)
+		}
+		w.run(5000 * ms)
+		running = slices.ContainsFunc(w.nodes, func(n *node) bool { return n.up })
 	}
-	w.run(5000 * ms)
 	b.restored = true
 	revision := b.top() + discardedRevisions
 	discarded := &kvpb.Event{Kv: &kvpb.KeyValue{Key: []byte(watchedKeys[0]), Value: []byte("discarded"), ModRevision: revision}, Last: true}

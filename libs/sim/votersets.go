@@ -73,10 +73,18 @@ func (w *world) sound(voters []uint64, without *node) bool {
 // noticed is after how long every leader knows that a node does not answer.
 const noticed = 15_000 * ms
 
-// foreseeable: what a change of the members leaves of the cluster does not depend on a
-// loss that no leader can know of yet, or on damage that nobody has found.
+// safeChange reports whether a change of the members is safe both now and after each pending one, which may come first.
 func (w *world) safeChange(c *command.Change) bool {
-	next, err := roster.Change(w.roster(), c)
+	return w.safeChangeOf(w.roster(), c) && !slices.ContainsFunc(w.pending, func(p *pendingChange) bool {
+		before, err := roster.Change(w.roster(), p.change)
+		return p.until > w.now && err == nil && !w.safeChangeOf(before, c)
+	})
+}
+
+// safeChangeOf reports whether the quorum after a change is independent of any loss that no leader can know of yet,
+// and of damage that nobody has found.
+func (w *world) safeChangeOf(r *command.Roster, c *command.Change) bool {
+	next, err := roster.Change(r, c)
 	if err != nil || w.sound(next.Voters, nil) {
 		return true
 	}
