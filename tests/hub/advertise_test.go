@@ -32,7 +32,7 @@ func advertised(ctx context.Context, t *testing.T, address string) []string {
 func TestNoLeafAddressIsAdvertised(t *testing.T) {
 	ctx := begin(t)
 	c := harness.Start(t, harness.Options{Nodes: 1, Doors: true})
-	if got := advertised(ctx, t, c.Leafs[0]); got != nil {
+	if got := advertised(ctx, t, c.Leafs[0]); len(got) > 0 {
 		t.Errorf("by default, the node advertises %q", got)
 	}
 	c.Nodes[0].Restart("--leaf-old-servers")
