@@ -14,6 +14,7 @@ import (
 	"github.com/kvorum/kvorum/libs/core/member"
 	"github.com/kvorum/kvorum/libs/core/mvcc"
 	"github.com/kvorum/kvorum/libs/core/replica"
+	"github.com/kvorum/kvorum/libs/core/roster"
 	"github.com/kvorum/kvorum/libs/core/store/memstore"
 )
 
@@ -81,7 +82,7 @@ func (n *node) start() {
 	n.must(err)
 	n.replica, n.clock, n.machine = n.member.Replica, n.member.Leases, n.w.scaled(machine)
 	n.schedule = stamp.Schedule{Retention: idRetention}
-	n.replica.SetFitness(len(n.w.nodes))                                                                     // whatever it reaches, so that transfers also fail
+	n.replica.SetFitness(roster.VotersMax)                                                                   // whatever it reaches, so that transfers also fail
 	n.clock.SetTiming(lease.Timing{TickMillis: 60, SlackMillis: 90, GraceMillis: 100, LongLeaseMillis: 700}) // the TTLs are about a second
 	n.up, n.paused, n.role = true, false, replica.Role{}
 	n.in, n.waiting, n.socket, n.held = member.Inputs{}, member.Waiting{}, nil, nil

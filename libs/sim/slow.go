@@ -32,9 +32,10 @@ const (
 )
 
 // staySlow slows down a healed cluster, which must keep serving writes, reads, renewals and events.
-// An election timeout below the default makes no such promise.
+// An election timeout below the default makes no such promise, nor does a replication window that carries less than the load.
 func (w *world) staySlow() {
-	if w.o.Slow == 0 || w.o.ElectionTicks != 0 && w.o.ElectionTicks < 20 {
+	window := w.o.MessageBytes * w.o.InflightMessages // 0 with a default
+	if w.o.Slow == 0 || (w.o.ElectionTicks != 0 && w.o.ElectionTicks < 20) || (window != 0 && window < 1000) {
 		return
 	}
 	holder := &tenure{client: w.newClient(), id: slowLease, ttl: slowLeaseTTL}
