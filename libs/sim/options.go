@@ -151,6 +151,9 @@ func Draw(seed uint64, millis int64) Options {
 	o.Priority = pick(0, 0, 0, 0, PriorityByID, PriorityCrashing)
 	o.Slow = pick(0, 0, 0, 0, SlowLeader, SlowAny, SlowAll, SlowAll)
 	o.SlowRoundTripMillis, o.SlowSyncMillis = pick(0, 260, 500, 800), pick(0, 400, 1100, 2000)
+	if o.Slow != 0 && o.MessageBytes == 300 && o.InflightMessages == 2 { // a slow follower would get less than the load, and never catch up
+		o.InflightMessages = 8
+	}
 	if pick(0, 0, 0, 0, 0, 1) != 0 && o.Upgrade != 0 && o.Members == 0 {
 		o.Late, o.KV, o.Watchers, o.Leases, o.Locks = 1, 0, 0, 0, 0
 		o.Buckets = pick(0, 1, 1)

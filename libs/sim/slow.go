@@ -32,10 +32,9 @@ const (
 )
 
 // staySlow slows down a healed cluster, which must keep serving writes, reads, renewals and events.
-// An election timeout below the default makes no such promise, nor does a replication window that carries less than the load.
+// An election timeout below the default makes no such promise.
 func (w *world) staySlow() {
-	window := w.o.MessageBytes * w.o.InflightMessages // 0 with a default
-	if w.o.Slow == 0 || (w.o.ElectionTicks != 0 && w.o.ElectionTicks < 20) || (window != 0 && window < 1000) {
+	if w.o.Slow == 0 || w.o.ElectionTicks != 0 && w.o.ElectionTicks < 20 {
 		return
 	}
 	holder := &tenure{client: w.newClient(), id: slowLease, ttl: slowLeaseTTL}
