@@ -47,18 +47,24 @@ func SetMemoryLimit(leastBytes int64) {
 const (
 	quietBytes = 32 << 20
 	quietEvery = 30 * time.Second
+	// startup covers the reloads of the NATS servers' settings while a node joins its cluster. They leave
+	// about 10 MiB of garbage, which an idle service would keep for minutes.
+	startup = 5 * time.Second
 )
 
 // boundMemory sets the limit, tunes the garbage collector unless the environment sets GOGC, and
-// gives the memory of a load that has ended back to the system.
+// gives memory back to the system after the start and after each load.
 func boundMemory(ctx context.Context) {
 	SetMemoryLimit(MemoryLimitBytes)
 	if os.Getenv("GOGC") == "" {
 		go tuneGC(ctx)
 	}
 	go func() {
+		if wait.Sleep(ctx, startup) {
+			debug.FreeOSMemory()
+		}
 		allocated := []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}}
-		l := load{busy: true} // the start leaves garbage too
+		var l load
 		for range wait.Every(ctx, quietEvery) {
 			metrics.Read(allocated)
 			if l.ended(allocated[0].Value.Uint64()) {

@@ -29,7 +29,7 @@ func TestGOGCDisablesTheTuner(t *testing.T) {
 
 var garbage []byte
 
-// A service returns its memory once, within a minute after a load. It does so with GOGC too.
+// A service returns its memory once after its start, and once within a minute after a load. It does so with GOGC too.
 func TestMemoryIsReturnedAfterALoad(t *testing.T) {
 	t.Setenv("GOMEMLIMIT", "off")
 	t.Setenv("GOGC", "100")
@@ -39,8 +39,13 @@ func TestMemoryIsReturnedAfterALoad(t *testing.T) {
 		return sample[0].Value.Uint64()
 	}
 	synctest.Test(t, func(t *testing.T) {
+		atStart := forcedCollections()
 		boundMemory(t.Context())
-		time.Sleep(2*quietEvery + time.Second) // what earlier tests allocated counts as a load
+		time.Sleep(startup + time.Second)
+		if got := forcedCollections() - atStart; got != 1 {
+			t.Errorf("after the start, memory was returned %d times, want 1", got)
+		}
+		time.Sleep(2 * quietEvery) // what earlier tests allocated counts as a load
 		before := forcedCollections()
 		garbage = make([]byte, quietBytes)
 		garbage = nil
