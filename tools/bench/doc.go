@@ -99,6 +99,7 @@
 //     gets. compare-and-put compares the revision of the client's own key,
 //     after a check that a wrong revision is refused. JetStream's get may be
 //     stale, so it is compared with the serializable ones.
+//   - list-3000/CLIENTS: a closed loop that lists the last 3,000 keys without their values.
 //   - connections-put, connections-get, each /CALLERS/CONNECTIONS: the same loops
 //     with the numbers of connections that --connections gives. limit-connections
 //     is request/reply on bare NATS with the same connections, spread over three
@@ -112,7 +113,7 @@
 //     figure for the resident memory of a node since its start.
 //   - uploads-memory/N: N clients put 1 MB in a loop, for four times --time, on servers with the
 //     soft memory limit of a container of 128 MiB. The row reports the peak, and sets no hard limit.
-//     uploads-fairness/600: 200 clients at each node put 100 kB, with a deadline of 5 s.
+//     uploads-fairness/N: 24 or 600 clients, spread over the nodes, put 100 kB, with a deadline of 5 s.
 //   - lease-grant/64; lease-keepalive/64, -leader/64, -follower/64: connections
 //     to all nodes, the leader, a follower. An operation is one renewed lease.
 //     Each client renews 100 leases at a time in the best way that its protocol

@@ -172,7 +172,7 @@ func groups() []tableOf {
 		}, ratios)},
 		{"Writes", []string{"put/", "compare-and-put/", "txn-4/"}, slices.Concat(throughput, operations, ratios)},
 		{"Many large writes", []string{"uploads-"}, uploadColumns()},
-		{"Reads", []string{"get/", "get-serializable/", "range-100/"}, slices.Concat(throughput, operations, ratios, []column{ofLimit})},
+		{"Reads", []string{"get/", "get-serializable/", "range-100/", "list-3000/"}, slices.Concat(throughput, operations, ratios, []column{ofLimit})},
 		{"Reads and locks in an aged store", []string{"aged-"}, slices.Concat(throughput, operations, ratios)},
 		{"Several stores behind one hub", []string{"stores/"}, throughput},
 		{"Leases", []string{"lease-"}, slices.Concat(throughput, operations, ratios)},

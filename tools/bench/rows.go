@@ -63,7 +63,7 @@ func loadRows(clients []int) (rows []row) {
 		kind drivers.Kind
 	}{
 		{"put", drivers.Put}, {"compare-and-put", drivers.CompareAndPut}, {"get", drivers.Get}, {"get-serializable", drivers.GetSerializable},
-		{"range-100", drivers.RangeOf100}, {"txn-4", drivers.TxnOf4},
+		{"range-100", drivers.RangeOf100}, {"list-3000", drivers.KeysOf3000}, {"txn-4", drivers.TxnOf4},
 	} {
 		for _, n := range clients {
 			rows = append(rows, row{name: fmt.Sprintf("%s/%d", l.name, n), needs: l.kind,
@@ -97,6 +97,8 @@ func (b *bench) loopOver(ctx context.Context, s drivers.System, k drivers.Kind, 
 	switch k {
 	case drivers.RangeOf100:
 		key = func(int) string { return b.key(rand.IntN(b.keys - 99)) }
+	case drivers.KeysOf3000:
+		key = func(int) string { return b.key(max(0, b.keys-3000)) }
 	case drivers.CompareAndPut:
 		own := drivers.Prefix + strconv.FormatUint(rand.Uint64(), 36) + "/" // nobody has written these
 		key = func(client int) string { return own + strconv.Itoa(client) }

@@ -40,6 +40,7 @@ func uploadRows() (rows []row) {
 	}
 	add("memory", uploadLoad{64, 1_000_000, time.Minute, smallContainer})
 	add("memory", uploadLoad{640, 1_000_000, time.Minute, smallContainer})
+	add("fairness", uploadLoad{24, 100_000, 5 * time.Second, ""})
 	add("fairness", uploadLoad{600, 100_000, 5 * time.Second, ""})
 	return rows
 }

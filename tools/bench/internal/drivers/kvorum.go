@@ -198,11 +198,9 @@ func (s *KvorumSession) Do(ctx context.Context, k Kind, n int, key string, value
 		s.revisions[n] = res.Revision
 		return nil
 	case RangeOf100:
-		res, err := c.Range(ctx, client.Interval(key, prefixEnd), client.Limit(100))
-		if err == nil && len(res.KVs) != 100 {
-			err = fmt.Errorf("%d keys from %s on, not 100", len(res.KVs), key)
-		}
-		return err
+		return readRange(ctx, c, key, 100)
+	case KeysOf3000:
+		return readRange(ctx, c, key, 3000, client.KeysOnly())
 	case TxnOf4:
 		_, err := c.Txn().Then(client.Put(key, value), client.Put(key+"/a", value), client.Get(key), client.Get(key+"/a")).Commit(ctx)
 		return err
@@ -211,6 +209,15 @@ func (s *KvorumSession) Do(ctx context.Context, k Kind, n int, key string, value
 		return err
 	}
 	return ErrUnsupported
+}
+
+// readRange fails unless it finds so many keys, beginning with first.
+func readRange(ctx context.Context, c *client.Client, first string, keys int, options ...client.ReadOption) error {
+	res, err := c.Range(ctx, client.Interval(first, prefixEnd), append(options, client.Limit(int64(keys)))...)
+	if err == nil && len(res.KVs) != keys {
+		err = fmt.Errorf("%d keys from %s on, not %d", len(res.KVs), first, keys)
+	}
+	return err
 }
 
 func (s *KvorumSession) PutAll(ctx context.Context, n int, keys []string, value []byte) error {

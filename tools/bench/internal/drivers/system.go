@@ -77,6 +77,7 @@ const (
 	GetSerializable
 	CompareAndPut
 	RangeOf100
+	KeysOf3000 // a listing without values
 	TxnOf4
 	LeaseGrant
 	Watching
