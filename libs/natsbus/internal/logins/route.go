@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/protocol/ops"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/accounts"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/localroute"
 )
@@ -23,9 +24,12 @@ func (l *Logins) SetRoute(r *localroute.Route) {
 // Route returns the route of SetRoute, or nil.
 func (l *Logins) Route() *localroute.Route { return l.route.Load() }
 
-// serves reports whether Kvorum answers a client's requests on a subject. Others get no reply, or the server's
+// serves reports whether Kvorum is sure to answer a client's requests on a subject. Others can get no reply, or the server's
 // "no responders", which it does not count as a message. Interest would not tell, because subjects are mapped later.
 func (l *Logins) serves(subject string) bool {
+	if ops.Find(subject).Has(ops.Separate | ops.Fanout) { // the named node or the fan-out may not be running
+		return false
+	}
 	return strings.HasPrefix(subject, "kv.") || accounts.Covered(subject, localroute.Subjects(l.route.Load()))
 }
 

@@ -11,7 +11,10 @@ func TestServedSubjects(t *testing.T) {
 	var l Logins
 	expect := func(when string, keyValue bool) {
 		t.Helper()
-		for subject, want := range map[string]bool{"kv.put.a": true, "kv.unknown": true, "$KV.files.a": keyValue, "$JS.other.API.INFO": false, "kvwatch.a": false, "files.a": false} {
+		for subject, want := range map[string]bool{
+			"kv.put.a": true, "kv.unknown": true, "$KV.files.a": keyValue, "$JS.other.API.INFO": false, "kvwatch.a": false, "files.a": false,
+			"kv.history": false, "kv.history.a": false, "kv.admin.status.absent": false,
+		} {
 			if got := l.serves(subject); got != want {
 				t.Errorf("%s, %s is served: %t, want %t", when, subject, got, want)
 			}
