@@ -3,8 +3,10 @@ package natsbus
 import (
 	"bufio"
 	"context"
+	"fmt"
 	"io"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -40,10 +42,14 @@ func startWithBacklog(t *testing.T, backlogMax int64) (*ClientBus, func(size int
 }
 
 // rawSubscriber returns a connection that takes only what the test reads.
-func rawSubscriber(t *testing.T, b *ClientBus, subject string) *bufio.Reader {
+func rawSubscriber(t *testing.T, b *ClientBus, subjects ...string) *bufio.Reader {
 	conn := must.Get(net.Dial("tcp", strings.TrimPrefix(b.URL(), "nats://")))
 	t.Cleanup(func() { conn.Close() })
-	must.Get(io.WriteString(conn, "CONNECT {\"verbose\":false}\r\nSUB "+subject+" 1\r\nPING\r\n"))
+	must.Get(io.WriteString(conn, "CONNECT {\"verbose\":false}\r\n"))
+	for id, subject := range subjects {
+		must.Get(fmt.Fprintf(conn, "SUB %s %d\r\n", subject, id))
+	}
+	must.Get(io.WriteString(conn, "PING\r\n"))
 	lines := bufio.NewReader(conn)
 	for must.Get(lines.ReadString('\n')) != "PONG\r\n" {
 	}
@@ -112,17 +118,33 @@ func TestPromptSubscribersOfLargeEventsStayConnected(t *testing.T) {
 // One event would take six times the limit.
 func TestSlowSubscribersAreClosedDuringAnEvent(t *testing.T) {
 	t.Parallel()
-	b, send := startWithBacklog(t, smallBacklogMax)
-	for range 400 {
-		rawSubscriber(t, b, eventSubject)
+	for _, each := range []int{1, 20} {
+		t.Run(fmt.Sprint(each, " subscriptions per connection"), func(t *testing.T) {
+			b, send := startWithBacklog(t, smallBacklogMax)
+			for range 400 / each {
+				rawSubscriber(t, b, slices.Repeat([]string{eventSubject}, each)...)
+			}
+			peak := peakBacklog(b, func() { send(eventBytes) })
+			t.Logf("the backlog has reached %d MiB", peak>>20)
+			if peak > 3*smallBacklogMax {
+				t.Error("that is over three times the limit")
+			}
+			if len(b.Connections()) == 0 {
+				t.Error("the subscribers that fit were closed too")
+			}
+		})
 	}
-	peak := peakBacklog(b, func() { send(eventBytes) })
-	t.Logf("the backlog has reached %d MiB", peak>>20)
-	if peak > 3*smallBacklogMax {
-		t.Error("that is over three times the limit")
-	}
-	if len(b.Connections()) == 0 {
-		t.Error("the subscribers that fit were closed too")
+}
+
+// The backlog of a link would otherwise count twice.
+func TestLeafLinkIsListedOnce(t *testing.T) {
+	t.Parallel()
+	_, b := bystander(t, false)
+	before := len(b.Connections())
+	far(t, b, "", nil)
+	mustEventually(t, "the link", func() bool { return b.server.NATS.NumLeafNodes() == 1 })
+	if got := b.Connections(); len(got) != before+1 {
+		t.Errorf("got %v, want one connection more than %d", got, before)
 	}
 }
 

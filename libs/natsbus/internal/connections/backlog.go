@@ -15,8 +15,14 @@ import (
 	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
 )
 
-// drainWithin is how long events wait for the subscribers to read a quarter of a full backlog.
-const drainWithin = time.Second
+const (
+	// Events wait for a full backlog while the subscribers together read drainBytesPerSecond.
+	drainBytesPerSecond = 8 << 20
+	// That rate is measured over drainPeriod. An event with many copies fills the backlog many times, so
+	// the period is shorter once the event has met slow subscribers.
+	drainPeriod      = time.Second
+	shortDrainPeriod = drainPeriod / 10
+)
 
 // SendEvent sends an event on a local route, and keeps the subscribers' backlog near BacklogMax. It measures that after
 // each quarter of the limit, and throughout the delivery of an event whose copies take more.
@@ -59,9 +65,10 @@ type backlog struct {
 }
 
 type subscriber struct {
-	socket socket
-	queued func() int64
-	bytes  int64 // at the last measurement
+	socket       socket
+	queued       func() int64
+	acknowledged func() int64 // by its TCP, since it connected
+	bytes        int64        // at the last measurement
 }
 
 // socket is a TCP connection.
@@ -75,12 +82,13 @@ func (t *Table) newBacklog() *backlog {
 	b := &backlog{limit: t.BacklogMax}
 	for _, c := range t.subscribers() {
 		conn, open := natsx.Socket(c).(socket)
+		s := &subscriber{socket: conn, queued: natsx.Queued(c), acknowledged: func() int64 { return embedded.Acknowledged(conn) }}
 		switch {
 		case !open:
 		case c.Kind() == server.LEAF:
-			b.links = append(b.links, &subscriber{socket: conn, queued: natsx.Queued(c)})
+			b.links = append(b.links, s)
 		default:
-			b.clients = append(b.clients, &subscriber{socket: conn, queued: natsx.Queued(c)})
+			b.clients = append(b.clients, s)
 		}
 	}
 	return b
@@ -97,11 +105,53 @@ func (b *backlog) measure() (bytes int64) {
 // reduce waits for the subscribers, and otherwise closes some. Clients and leaf links may each keep half of the limit, so
 // neither lose their connections for the others.
 func (b *backlog) reduce() {
-	ctx, cancel := context.WithTimeout(context.Background(), drainWithin)
-	defer cancel()
-	if !wait.Until(ctx, func() bool { return b.measure() <= b.limit/4*3 }) {
+	if !b.drains() {
 		b.clients = b.closeLargest(b.clients)
 		b.links = b.closeLargest(b.links)
+	}
+}
+
+// drains waits until the backlog is a quarter below the limit. It reports false if the subscribers are too slow, or if the
+// backlog grows by the limit meanwhile: Pause cannot hold back the copies for a connection's further subscriptions.
+func (b *backlog) drains() bool {
+	period := drainPeriod
+	if b.closed > 0 {
+		period = shortDrainPeriod
+	}
+	first := b.measure()
+	newlyRead := b.countReading()
+	due := time.Now().Add(period)
+	for bytes := first; bytes > b.limit/4*3; bytes = b.measure() {
+		if bytes-first > b.limit {
+			return false
+		}
+		if time.Now().After(due) {
+			if float64(newlyRead()) < drainBytesPerSecond*period.Seconds() {
+				return false
+			}
+			due = time.Now().Add(period)
+		}
+		time.Sleep(wait.PauseMin)
+	}
+	return true
+}
+
+// countReading returns a function for how much of the measured backlog has been read since its last call. The backlog itself
+// would not show that, because the server counts a write to a socket only when all of it is done.
+func (b *backlog) countReading() func() int64 {
+	all := slices.Concat(b.clients, b.links)
+	from, to := make([]int64, len(all)), make([]int64, len(all))
+	for i, s := range all {
+		from[i] = s.acknowledged()
+		to[i] = from[i] + s.bytes
+	}
+	return func() (read int64) {
+		for i, s := range all {
+			reached := max(from[i], min(s.acknowledged(), to[i]))
+			read += reached - from[i]
+			from[i] = reached
+		}
+		return read
 	}
 }
 

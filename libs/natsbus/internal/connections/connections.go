@@ -56,7 +56,7 @@ func (t *Table) List() (all []Connection) {
 	// Connz and Leafz fail only for invalid options.
 	if clients, err := t.srv.Connz(&server.ConnzOptions{Limit: math.MaxInt}); err == nil {
 		for _, c := range clients.Conns {
-			if c.IP != "" {
+			if c.IP != "" && c.Kind == "Client" { // Connz has the leaf nodes too
 				all = append(all, Connection{c.Cid, c.IP, c.Name, t.Publishers.Paused(c.Cid) || (backlogged && t.Owners.Paused(c.Cid))})
 			}
 		}

@@ -51,8 +51,16 @@ func Unacknowledged(conn syscall.Conn) (bytes int) {
 	return bytes
 }
 
+// Acknowledged returns the bytes that the other end of a socket has received, or 0 if it is closed.
+func Acknowledged(conn syscall.Conn) int64 {
+	if info := socketInfo(conn); info != nil {
+		return int64(info.Bytes_acked)
+	}
+	return 0
+}
+
 // tcpInfo returns nil unless conn is an open TCP connection.
-func tcpInfo(conn net.Conn) (info *unix.TCPInfo) {
+func tcpInfo(conn net.Conn) *unix.TCPInfo {
 	if secure, ok := conn.(*tls.Conn); ok {
 		conn = secure.NetConn()
 	}
@@ -60,6 +68,10 @@ func tcpInfo(conn net.Conn) (info *unix.TCPInfo) {
 	if !ok {
 		return nil
 	}
+	return socketInfo(tcp)
+}
+
+func socketInfo(tcp syscall.Conn) (info *unix.TCPInfo) {
 	raw, err := tcp.SyscallConn()
 	if err != nil {
 		return nil

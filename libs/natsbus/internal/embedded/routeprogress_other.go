@@ -16,3 +16,6 @@ func ShortestRoundTrip(net.Conn) time.Duration { return 0 }
 
 // Unacknowledged needs them too.
 func Unacknowledged(syscall.Conn) int { return 0 }
+
+// Acknowledged needs them too.
+func Acknowledged(syscall.Conn) int64 { return 0 }
