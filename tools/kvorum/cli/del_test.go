@@ -95,3 +95,26 @@ func TestLongDeleteSuggestsParts(t *testing.T) {
 		}
 	}
 }
+
+func TestDelInPartsOutlastsCompactions(t *testing.T) {
+	c := kvorumtest.Start(t)
+	const txns, each = 12, 100
+	for i := range txns { // long keys, so that the listing has several pages
+		txn := c.Client().Txn()
+		for j := range each {
+			txn.Then(client.Put(fmt.Sprintf("/long/%04000d", i*each+j), nil))
+		}
+		must.Get(txn.Commit(t.Context()))
+	}
+	compact := writerFunc(func(progress string) {
+		t.Log(progress)
+		last := must.Get(c.Client().Put(t.Context(), "/other", nil))
+		must.Get(c.Client().Compact(t.Context(), last.Revision, false))
+	})
+	var out strings.Builder
+	code := cli.Main(t.Context(), []string{"del", "--prefix", "--parts", "/long/", "--server", c.URL()},
+		cli.Streams{In: strings.NewReader(""), Out: &out, Err: compact})
+	if code != 0 || out.String() != fmt.Sprintln(txns*each) {
+		t.Errorf("exit code %d, after %q keys", code, out.String())
+	}
+}

@@ -212,6 +212,9 @@ func (d *deletion) deleteParts(ctx context.Context, span client.Span) error {
 		}
 		return step()
 	})
+	if errors.Is(err, client.ErrCompacted) && deleted > 0 { // the listing's revision is gone
+		return d.deleteParts(ctx, span)
+	}
 	if err == nil && first != "" {
 		err = step()
 	}
