@@ -56,7 +56,8 @@ func connectionsSection(f *figures) (chart.Bars, [][]string) {
 			for _, s := range ours {
 				rate := f.of(row, s.system, result.perSecond)
 				group.Bars = append(group.Bars, s.bar(rate))
-				line = append(line, fmt.Sprintf("%s (%.1f×)", rounded(rate.Median), over(rate.Median, etcd.Median)))
+				times, _ := ratio(f.report.Results[row][s.system], f.report.Results[row][shownEtcd.system], result.perSecond)
+				line = append(line, fmt.Sprintf("%s (%.1f–%.1f×)", rounded(rate.Median), times.Low, times.High))
 			}
 			group.Bars = append(group.Bars, shownEtcd.bar(etcd), bare.bar(limit))
 			bars.Groups = append(bars.Groups, group)

@@ -60,7 +60,7 @@ func sectionReport(t *testing.T, name string) *report {
 
 func TestEachRunReplacesOnlyItsSection(t *testing.T) {
 	for name, wanted := range map[string][]string{
-		"connections": {"| gets, 1,000 clients | 30,000 (3.0×) | 20,000 (2.0×) | 10,000 | 60,000 |", "Medians of 3 runs of 8 s on "},
+		"connections": {"| gets, 1,000 clients | 30,000 (3.0–3.0×) | 20,000 (2.0–2.0×) | 10,000 | 60,000 |", "Medians of 3 runs of 8 s on "},
 		"memory":      {"| under load: peak resident MiB | 150 (3.0×) | 100 (2.0×) | 50.0 |"},
 		"light":       {"| 500 gets per second | 25.0 (2.00×) | 12.5 | 2.00 | 1.00 |"},
 		"tail":        {"| put to watcher | 3,000 | 5.00 | 1.00 | 100 (50.0–150) | 20.0 (10.0–30.0) |"},
