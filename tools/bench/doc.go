@@ -12,6 +12,7 @@
 // of a real control plane; see tools/bench/results/kubernetes.md.
 //
 // The system stock is Kvorum driven by nats.go alone, without the Go client's batches.
+// It runs all processes and APIs of docker-compose.yml.
 //
 // The system kvorum-zones has one fan-out in the zone of each node, whereas the two
 // fan-outs of kvorum are in a zone of their own. It runs only the latency rows.

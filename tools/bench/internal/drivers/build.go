@@ -45,7 +45,8 @@ func BuildOurs(ctx context.Context, bin string) error {
 		version = "dev" // not a clone
 	}
 	version = " -X github.com/kvorum/kvorum/libs/svc.Version=" + strings.TrimSpace(version)
-	return goBuild(ctx, root, version, bin+"/", "-tags=grpcnotrace", "./services/node/cmd/kvorum-node", "./services/watch/cmd/kvorum-watch", "./services/etcd/cmd/kvorum-etcd", "./tools/kvorum")
+	return goBuild(ctx, root, version, bin+"/", "-tags=grpcnotrace", "./services/node/cmd/kvorum-node", "./services/watch/cmd/kvorum-watch",
+		"./services/etcd/cmd/kvorum-etcd", "./services/console/cmd/kvorum-console", "./tools/kvorum")
 }
 
 // goBuild runs go build. The arguments are further flags, and packages.

@@ -4,19 +4,42 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"path/filepath"
 	"strings"
 
 	"github.com/nats-io/nats.go"
 
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/tools/bench/internal/procs"
 )
 
 // stock is Kvorum driven by nats.go alone, as the recipes for other languages do: one message for
-// each request, without batches, retries or message ids.
+// each request, without batches, retries or message ids. It runs all processes and APIs of docker-compose.yml.
 type stock struct{ Kvorum }
 
 func (s *stock) Name() string { return "stock" }
+
+// Start adds the standalone gateway and the console, which get no requests.
+func (s *stock) Start(ctx context.Context, dir string) error {
+	if err := s.Kvorum.Start(ctx, dir); err != nil {
+		return err
+	}
+	ports, err := procs.FreePorts(2)
+	if err != nil {
+		return err
+	}
+	nodes := strings.Join(s.URLs, ",")
+	gateway := s.group.Add(dir, "gateway", filepath.Join(s.Bin, "kvorum-etcd"), "--nats", nodes, "--listen", ports[0], "--secret-file", filepath.Join(dir, "secret"))
+	console := s.group.Add(dir, "console", filepath.Join(s.Bin, "kvorum-console"), "--nats", nodes, "--listen", ports[1])
+	for _, p := range []*procs.Proc{gateway, console} {
+		p.Stateless = true
+		if err := p.Start(); err != nil {
+			return err
+		}
+	}
+	return etcdReady(ctx, []string{"http://" + ports[0]})
+}
 
 func (s *stock) Has(k Kind) bool {
 	return k == Put || k == Get || k == GetSerializable || k == CompareAndPut

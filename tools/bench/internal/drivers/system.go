@@ -135,7 +135,7 @@ func New(name, bin string) (System, error) {
 	case Zoned:
 		return &zoned{Kvorum{Bin: bin, FanOuts: 3, fanOutPerZone: true}}, nil
 	case "stock":
-		return &stock{Kvorum{Bin: bin, FanOuts: 2}}, nil
+		return &stock{Kvorum{Bin: bin, FanOuts: 2, inside: true, Flags: []string{"--nats-kv"}}}, nil
 	case "gateway":
 		return &gateway{Kvorum: Kvorum{Bin: bin}}, nil
 	case "gateway-inside":
