@@ -13,7 +13,7 @@ import (
 const baselineSuffix = "-baseline"
 
 // baselinePrograms are the programs that the folder of --baseline must contain.
-var baselinePrograms = []string{"kvorum", "kvorum-node", "kvorum-watch", "kvorum-etcd"}
+var baselinePrograms = []string{"kvorum", "kvorum-node", "kvorum-watch", "kvorum-etcd", "kvorum-console"}
 
 // checkBaseline fails if dir, the value of --baseline, lacks a program.
 func checkBaseline(dir string) error {
