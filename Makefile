@@ -15,7 +15,7 @@ GOTEST ?= go test
 OUT ?= .
 
 .DEFAULT_GOAL := help
-.PHONY: help build dist release image notices vulncheck test test-lint test-integration test-system test-kubernetes test-race test-all stress cover test-release test-newest run up down lint api tidy stale generate docs docs-site fuzz sim mutants torture torture-slow soak race race-compile bench
+.PHONY: help build dist release image notices vulncheck test test-lint test-integration test-system test-kubernetes test-race test-all stress cover test-release test-newest run up down modules lint api tidy stale generate docs docs-site fuzz sim mutants torture torture-slow soak race race-compile bench
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  %-17s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -139,6 +139,12 @@ tidy: stale ## the repository's own rules, and generated code up to date
 LINTER = GOPROXY="file://$$(go env GOMODCACHE)/cache/download,$$(go env GOPROXY)" go run github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
 # Lines from before the first release stay as they are.
 LINT   = $(LINTER) run --new-from-rev df563af
+
+# The tests compile at a low priority, at which a download's handshake can time out.
+modules: ## download the Go modules that the tests and the linter need
+	go mod download
+	for module in tools/*/go.mod tests/*/go.mod; do GOWORK=off go -C "$$(dirname $$module)" mod download || exit 1; done
+	out=$$(GOFLAGS=-n $(LINTER) 2>&1) || { echo "$$out"; exit 1; }
 
 lint: ## golangci-lint on everything that has changed since the first release
 	$(LINT)
