@@ -32,9 +32,10 @@ func TestKeyPageHasNATSCommands(t *testing.T) {
 func TestListsHideValues(t *testing.T) {
 	s := start(t)
 	s.put("/passwords/db", "hunter2")
+	s.contend("/sessions", "hunter2")
 	b := s.browser()
 	listed := regexp.MustCompile(`<span class="listed">hunter2</span>`)
-	for _, list := range []string{"/keys?prefix=/passwords/", "/keys?contains=db&values=on", "/live"} {
+	for _, list := range []string{"/keys?prefix=/passwords/", "/keys?contains=db&values=on", "/live", "/locks"} {
 		for cookie, hides := range map[string]bool{"": false, cookieHidesValues + "=1": true} {
 			b.cookie = cookie
 			page := b.open(http.StatusOK, list)

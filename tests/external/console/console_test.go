@@ -149,7 +149,7 @@ func hiddenValues(t *testing.T, b *tab) {
 	b.until("the value", shows(value))
 	b.do(chromedp.Click("#hide-values"))
 	b.until("no value", "!"+shows(value))
-	for _, list := range []string{"/keys", "/live", "/undo?prefix=%2F&revision=1"} {
+	for _, list := range []string{"/keys", "/live", "/undo?prefix=%2F&revision=1", "/history?key=%2Fshared"} {
 		b.goTo(list)
 		if text := b.text(); !strings.Contains(text, "/shared") || strings.Contains(text, value) {
 			t.Errorf("%s shows:\n%s", list, text)
