@@ -2,7 +2,6 @@ package natsx
 
 import (
 	"reflect"
-	"sync/atomic"
 
 	"github.com/nats-io/nats-server/v2/server"
 )
@@ -18,7 +17,7 @@ func LimitConnectLine(opts *server.Options) {
 // SetMaxControlLine sets the size of the longest protocol line that one connection may send, from
 // the server's next read on. From 2.15.4 on, a further CONNECT keeps the limit of the first.
 func SetMaxControlLine(c server.ClientAuthentication, bytes int32) {
-	atomic.StoreInt32(field[int32](reflect.ValueOf(c).Elem(), "mcl"), bytes)
+	locked(c, func(client reflect.Value) { *field[int32](client, "mcl") = bytes })
 }
 
 // DropTokenAsUser clears a user name that is a copy of the token. A leaf node sends the token of its
