@@ -33,23 +33,30 @@ func (k *Kvorum) login() client.Option {
 }
 
 func (k *Kvorum) EnableUsers(ctx context.Context, users bool) error {
+	if users {
+		k.user = BenchUser
+		return k.changeUsers(ctx,
+			client.AddUser(&client.Login{Name: RootUser, Password: RootUser}), client.GrantRole(RootUser, RootUser),
+			client.AddUser(&client.Login{Name: BenchUser, Password: BenchUser}), client.AddRole(BenchUser),
+			client.GrantSpan(BenchUser, client.MayReadWrite, client.Prefix(Prefix)), client.GrantRole(BenchUser, BenchUser),
+			client.EnableUsers())
+	}
+	k.user = ""
+	// Disabling closes the connection, so the client may repeat the request. That is recognized only while a user exists.
+	if err := k.changeUsers(ctx, client.DisableUsers()); err != nil {
+		return err
+	}
+	return k.changeUsers(ctx, client.DeleteUser(RootUser), client.DeleteUser(BenchUser), client.DeleteRole(BenchUser))
+}
+
+// changeUsers makes the changes as root, on a new connection.
+func (k *Kvorum) changeUsers(ctx context.Context, changes ...*client.AuthChange) error {
 	// While authentication is disabled, every login is accepted.
 	c, err := client.Connect(ctx, strings.Join(k.URLs, ","), client.NATS(nats.UserInfo(RootUser, RootUser)))
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	changes := []*client.AuthChange{client.DisableUsers(), client.DeleteUser(RootUser), client.DeleteUser(BenchUser), client.DeleteRole(BenchUser)}
-	k.user = ""
-	if users {
-		changes = []*client.AuthChange{
-			client.AddUser(&client.Login{Name: RootUser, Password: RootUser}), client.GrantRole(RootUser, RootUser),
-			client.AddUser(&client.Login{Name: BenchUser, Password: BenchUser}), client.AddRole(BenchUser),
-			client.GrantSpan(BenchUser, client.MayReadWrite, client.Prefix(Prefix)), client.GrantRole(BenchUser, BenchUser),
-			client.EnableUsers(),
-		}
-		k.user = BenchUser
-	}
 	for {
 		_, err := c.ChangeUsers(ctx, changes...)
 		if api.KindOf(err) != api.KindUnavailable || ctx.Err() != nil {
