@@ -96,6 +96,7 @@ func (f *fault) cutFanouts() error {
 
 // loseBatches breaks the routes between the only running fan-out and the followers, several times and so briefly that their
 // streams continue afterwards, with a gap. With a second fan-out, the nodes would open new streams instead.
+// In the end it kills that fan-out, so that every node opens a new stream, whichever fan-out it followed before.
 func (f *fault) loseBatches() error {
 	spare, from, leader := f.c.fanouts[1], f.c.net.Hosts[placesCount], f.leader()
 	spare.Kill()
@@ -114,5 +115,11 @@ func (f *fault) loseBatches() error {
 			return err
 		}
 	}
-	return spare.Start()
+	if err := spare.Start(); err != nil {
+		return err
+	}
+	only := f.c.fanouts[0]
+	only.Kill()
+	f.hold(3*time.Second, 4*time.Second)
+	return only.Start()
 }
