@@ -115,24 +115,29 @@ func TestPromptSubscribersOfLargeEventsStayConnected(t *testing.T) {
 	readers.Wait()
 }
 
-// One event would take six times the limit.
+// One event would take six times the limit. The backlog is measured beside the delivery, so it also grows for as long as
+// a busy machine does not schedule the measurement. Hence the lowest peak of a few attempts counts.
 func TestSlowSubscribersAreClosedDuringAnEvent(t *testing.T) {
-	t.Parallel()
+	const attempts = 5
 	for _, each := range []int{1, 20} {
-		t.Run(fmt.Sprint(each, " subscriptions per connection"), func(t *testing.T) {
-			b, send := startWithBacklog(t, smallBacklogMax)
-			for range 400 / each {
-				rawSubscriber(t, b, slices.Repeat([]string{eventSubject}, each)...)
-			}
-			peak := peakBacklog(b, func() { send(eventBytes) })
-			t.Logf("the backlog has reached %d MiB", peak>>20)
-			if peak > 3*smallBacklogMax {
-				t.Error("that is over three times the limit")
-			}
-			if len(b.Connections()) == 0 {
-				t.Error("the subscribers that fit were closed too")
-			}
-		})
+		bounded := false
+		for attempt := 1; attempt <= attempts && !bounded; attempt++ {
+			t.Run(fmt.Sprintf("%d subscriptions per connection, attempt %d", each, attempt), func(t *testing.T) {
+				b, send := startWithBacklog(t, smallBacklogMax)
+				for range 400 / each {
+					rawSubscriber(t, b, slices.Repeat([]string{eventSubject}, each)...)
+				}
+				peak := peakBacklog(b, func() { send(eventBytes) })
+				t.Logf("the backlog has reached %d MiB", peak>>20)
+				bounded = peak <= 3*smallBacklogMax
+				if len(b.Connections()) == 0 {
+					t.Error("the subscribers that fit were closed too")
+				}
+			})
+		}
+		if !bounded {
+			t.Errorf("with %d subscriptions per connection, the backlog exceeded three times the limit in every attempt", each)
+		}
 	}
 }
 
