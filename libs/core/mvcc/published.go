@@ -3,14 +3,13 @@ package mvcc
 import (
 	"errors"
 
-	"github.com/tidwall/btree"
-
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/auth"
 	"github.com/kvorum/kvorum/libs/core/command"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/dedup"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/lockqueue"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/ordered"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/pending"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/query"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/stored"
@@ -56,7 +55,7 @@ type Published struct {
 	Judge *auth.View
 
 	m        *Machine
-	segments *btree.BTreeG[*stored.Segment]
+	segments ordered.Tree[*stored.Segment]
 	queues   lockqueue.View
 	budget   Budget
 

@@ -3,10 +3,9 @@ package dedup
 import (
 	"cmp"
 
-	"github.com/tidwall/btree"
-
 	"github.com/kvorum/kvorum/internal/keys/keyspace"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/feature"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/ordered"
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
@@ -21,7 +20,7 @@ import (
 type replyIndex struct {
 	// tree is nil before the first purge. Entries are never removed: when half of the indexed ids have been evicted,
 	// the index starts anew.
-	tree *btree.BTreeG[replyKey]
+	tree ordered.Tree[replyKey]
 	// Invariant: the tree has the keys of all values in the replies with the numbers in [from, next) that are still
 	// in the window.
 	from, next uint64
@@ -44,7 +43,7 @@ func (x *replyIndex) find(d *Window, view store.View, purged *feature.Purged) ([
 	halfEvicted := d.tail > x.from+(x.next-x.from)/2
 	if x.tree == nil || halfEvicted {
 		less := func(a, b replyKey) bool { return cmp.Or(cmp.Compare(a.key, b.key), cmp.Compare(a.first, b.first)) < 0 }
-		*x = replyIndex{tree: btree.NewBTreeGOptions(less, btree.Options{NoLocks: true}), from: d.tail, next: d.tail}
+		*x = replyIndex{tree: ordered.NewTree(less), from: d.tail, next: d.tail}
 	}
 	records, err := x.catchUp(d, view)
 	if err != nil {

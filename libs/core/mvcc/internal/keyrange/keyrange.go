@@ -5,10 +5,9 @@ package keyrange
 import (
 	"strings"
 
-	"github.com/tidwall/btree"
-
 	"github.com/kvorum/kvorum/internal/keys/keyspace"
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/ordered"
 )
 
 // Interval is the user keys in [Lower, Upper). It is empty unless Lower < Upper.
@@ -39,14 +38,14 @@ func (i Interval) Contains(key []byte) bool { return i.Lower <= string(key) && s
 
 // Set is a set of keys, stored as intervals. The zero value is empty.
 type Set struct {
-	// uppers maps the lower bound of each interval to its upper bound.
+	// uppers maps the lower bound of each interval to its upper bound. It is nil before the first Add.
 	// Invariant: the intervals neither overlap nor touch.
-	uppers btree.Map[string, string]
+	uppers ordered.Map[string, string]
 }
 
 // Find returns the interval of the set that contains a key, or false if the key is not in the set.
 func (s *Set) Find(key []byte) (found Interval, ok bool) {
-	if s.uppers.Len() == 0 {
+	if s.uppers == nil || s.uppers.Len() == 0 {
 		return Interval{}, false
 	}
 	found = s.from(string(key))
@@ -65,6 +64,9 @@ func (s *Set) from(key string) (found Interval) {
 // Add adds an interval, and merges it with all that it overlaps or touches. For example, adding [c, f) to [a, c) and
 // [e, h) gives the one interval [a, h).
 func (s *Set) Add(i Interval) {
+	if s.uppers == nil {
+		s.uppers = ordered.NewMap[string, string]()
+	}
 	for s.uppers.Len() > 0 {
 		other := s.from(i.Upper)
 		if other.Upper == "" || other.Upper < i.Lower {
@@ -94,6 +96,12 @@ func (s *Set) Remove(key []byte) {
 // Split divides an interval into the parts inside the set and those outside it, each in key order. For example, if
 // the set is [c, e), then [a, h) has [c, e) inside, and [a, c) and [e, h) outside.
 func (s *Set) Split(i Interval) (inside, outside []Interval) {
+	if i.Lower >= i.Upper {
+		return nil, nil
+	}
+	if s.uppers == nil {
+		return nil, []Interval{i}
+	}
 	rest := i // the part of i that is in neither result yet
 	s.uppers.Ascend(s.from(i.Lower).Lower, func(lower, upper string) bool {
 		common := Interval{max(lower, rest.Lower), min(upper, rest.Upper)}

@@ -55,8 +55,8 @@ type Index struct {
 // New returns an empty index of a store that has been written up to ts.
 func New(ts store.TS, limits Limits) *Index {
 	limits.SpanKeys = max(limits.SpanKeys, 2)
-	past := &Index{limits: Limits{SpanKeys: limits.SpanKeys, Bytes: limits.Bytes / pastShare}, spans: spans{keysMax: limits.SpanKeys}}
-	return &Index{limits: limits, past: past, ts: ts, floor: ts, spans: spans{keysMax: limits.SpanKeys}}
+	past := &Index{limits: Limits{SpanKeys: limits.SpanKeys, Bytes: limits.Bytes / pastShare}, spans: newSpans(limits.SpanKeys)}
+	return &Index{limits: limits, past: past, ts: ts, floor: ts, spans: newSpans(limits.SpanKeys)}
 }
 
 // Clear is the deletion of all keys in [Lower, Upper), which are too many to list.

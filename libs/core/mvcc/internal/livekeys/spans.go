@@ -4,7 +4,7 @@ import (
 	"container/list"
 	"slices"
 
-	"github.com/tidwall/btree"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/ordered"
 )
 
 // bounds is the key range [lower, upper).
@@ -31,9 +31,13 @@ func (s *span) within(b bounds) []string {
 // the number of spans in a cached range is proportional to its live keys.
 type spans struct {
 	keysMax int
-	tree    btree.Map[string, *span] // by lower bound
-	lru     list.List                // most recently used first
+	tree    ordered.Map[string, *span] // by lower bound
+	lru     list.List                  // most recently used first
 	bytes   int
+}
+
+func newSpans(keysMax int) spans {
+	return spans{keysMax: keysMax, tree: ordered.NewMap[string, *span]()}
 }
 
 // containing returns the span whose range contains key, or nil.

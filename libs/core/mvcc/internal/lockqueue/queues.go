@@ -8,8 +8,7 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"github.com/tidwall/btree"
-
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/ordered"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/pending"
 	"github.com/kvorum/kvorum/libs/core/store"
 )
@@ -22,8 +21,8 @@ import (
 // Past limits.queueBytes all queues are forgotten, to be read again when they are asked
 // for; one that is larger by itself is always read.
 type Queues struct {
-	Tree  *btree.BTreeG[Contender]
-	shown *btree.BTreeG[Contender] // a copy of tree to publish; nil: another has to be made
+	Tree  ordered.Tree[Contender]
+	shown ordered.Tree[Contender] // a copy of tree to publish; nil: another has to be made
 	bytes int
 	max   int
 	asked atomic.Pointer[string] // a name that readers have missed: the next apply reads its queue
@@ -77,7 +76,7 @@ func PlaceOf(key []byte, create int64) (p Contender, ok bool) {
 // New returns an empty cache that takes up to bytesMax.
 func New(bytesMax int) *Queues {
 	less := func(a, b Contender) bool { return a.compare(b) < 0 }
-	return &Queues{Tree: btree.NewBTreeGOptions(less, btree.Options{NoLocks: true}), max: bytesMax}
+	return &Queues{Tree: ordered.NewTree(less), max: bytesMax}
 }
 
 // Live is what the applier reads, show what readers do, as of now.
@@ -86,7 +85,7 @@ func (q *Queues) Live() View { return View{q.Tree, q.keep} }
 // Show returns an immutable view for readers.
 func (q *Queues) Show() View {
 	if q.shown == nil {
-		q.shown = q.Tree.Copy()
+		q.shown = ordered.Copy(q.Tree)
 	}
 	return View{q.shown, q.ask}
 }
@@ -161,7 +160,7 @@ func (q *Queues) Follow(changes []*pending.Version) error {
 
 // View is how a source finds the contenders of a name.
 type View struct {
-	tree *btree.BTreeG[Contender]
+	tree ordered.Tree[Contender]
 	// missed is told of a queue that is not in the tree, and was read.
 	missed func(name []byte, queue []Contender)
 }

@@ -6,9 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tidwall/btree"
-
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/ordered"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/row"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/stored"
 	"github.com/kvorum/kvorum/libs/core/store"
@@ -17,16 +16,16 @@ import (
 // Segments are all of them, as of the last entry applied and what has been
 // applied since.
 type Segments struct {
-	Tree    *btree.BTreeG[*stored.Segment]
-	shown   *btree.BTreeG[*stored.Segment] // a copy of tree to publish; nil: another has to be made
-	touched []*stored.Segment              // that have an entry
+	Tree    ordered.Tree[*stored.Segment]
+	shown   ordered.Tree[*stored.Segment] // a copy of tree to publish; nil: another has to be made
+	touched []*stored.Segment             // that have an entry
 	pivot   stored.Segment
 }
 
 // Show is the segments as they are, for readers.
-func (s *Segments) Show() *btree.BTreeG[*stored.Segment] {
+func (s *Segments) Show() ordered.Tree[*stored.Segment] {
 	if s.shown == nil {
-		s.shown = s.Tree.Copy()
+		s.shown = ordered.Copy(s.Tree)
 	}
 	return s.shown
 }
@@ -34,7 +33,7 @@ func (s *Segments) Show() *btree.BTreeG[*stored.Segment] {
 // OpenSegments reads the segments of a view as of the end of an entry.
 func OpenSegments(view store.View) (Segments, error) {
 	less := func(a, b *stored.Segment) bool { return a.First < b.First }
-	s := Segments{Tree: btree.NewBTreeGOptions(less, btree.Options{NoLocks: true})}
+	s := Segments{Tree: ordered.NewTree(less)}
 	var words [2]uint64
 	var tail []byte
 	err := row.Scan(view, []byte{stored.PrefixSegment}, []byte{stored.PrefixSegment + 1}, words[:], &tail, func(stateKey []byte) (bool, error) {

@@ -4,9 +4,8 @@ import (
 	"bytes"
 	"slices"
 
-	"github.com/tidwall/btree"
-
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/keyrange"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/ordered"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/prefixsum"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/stored"
 	"github.com/kvorum/kvorum/libs/core/store"
@@ -37,7 +36,7 @@ var NoRecord = new(stored.Record)
 // not have yet, all versions of it: a transaction may read a revision that an
 // earlier command of its own batch has made.
 type Overlay struct {
-	tree  *btree.BTreeG[*Version] // newest version of each key
+	tree  ordered.Tree[*Version] // newest version of each key
 	pivot Version
 	All   []*Version // in the order in which they were written
 	kept  logSize    // before the current command
@@ -57,7 +56,7 @@ type Overlay struct {
 
 func newOverlay() *Overlay {
 	less := func(a, b *Version) bool { return bytes.Compare(a.Key, b.Key) < 0 }
-	return &Overlay{tree: btree.NewBTreeGOptions(less, btree.Options{NoLocks: true})}
+	return &Overlay{tree: ordered.NewTree(less)}
 }
 
 // Put makes v the newest version of its key.

@@ -3,9 +3,8 @@ package pending
 import (
 	"sort"
 
-	"github.com/tidwall/btree"
-
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/keyrange"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/ordered"
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
@@ -42,7 +41,7 @@ type hiddenByCommand struct {
 	own keyrange.Set
 	// parts has the ranges of this command and of all earlier ones, by their lower bounds.
 	// Invariant: the parts are disjoint, and each belongs to the last delete that covers its keys.
-	parts *btree.Map[string, hiddenPart]
+	parts ordered.Map[string, hiddenPart]
 }
 
 // hiddenPart is a part of a hidden range that no later delete covers.
@@ -72,15 +71,15 @@ func (o *Overlay) Hide(i keyrange.Interval, keys int, ts store.TS) []keyrange.In
 // hiddenBy returns the entry of the current command. The command's first delete creates it, with a copy of the parts
 // so far.
 func (o *Overlay) hiddenBy(ts store.TS) *hiddenByCommand {
-	var parts *btree.Map[string, hiddenPart]
+	var parts ordered.Map[string, hiddenPart]
 	if len(o.deferred) == 0 {
-		parts = new(btree.Map[string, hiddenPart])
+		parts = ordered.NewMap[string, hiddenPart]()
 	} else {
 		last := o.deferred[len(o.deferred)-1]
 		if last.ts == ts {
 			return last
 		}
-		parts = last.parts.Copy()
+		parts = ordered.CopyMap(last.parts)
 	}
 	command := &hiddenByCommand{ts: ts, parts: parts}
 	o.deferred = append(o.deferred, command)

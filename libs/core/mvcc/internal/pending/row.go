@@ -3,8 +3,7 @@ package pending
 import (
 	"bytes"
 
-	"github.com/tidwall/btree"
-
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/ordered"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/row"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/stored"
 	"github.com/kvorum/kvorum/libs/core/store"
@@ -26,8 +25,8 @@ func (b *Batch) Row(stateKey, tail []byte, words ...uint64) store.Mutation {
 // command reads an older one.
 type Rows struct {
 	View store.View
-	tree *btree.BTreeG[*rowVersion] // nil before the first write
-	undo []*rowVersion              // one for each row that the current command has written
+	tree ordered.Tree[*rowVersion] // nil before the first write
+	undo []*rowVersion             // one for each row that the current command has written
 	// leases is how many of undo KeepFinal has left.
 	leases int
 	// detached are leases whose attachments in view are gone.
@@ -64,7 +63,7 @@ func (r *Rows) get(key []byte, words []uint64, tail *[]byte) (found bool, err er
 func (r *Rows) Put(mut store.Mutation) {
 	if r.tree == nil {
 		less := func(a, b *rowVersion) bool { return bytes.Compare(a.Key, b.Key) < 0 }
-		r.tree = btree.NewBTreeGOptions(less, btree.Options{NoLocks: true})
+		r.tree = ordered.NewTree(less)
 	}
 	if v := r.find(mut.Key); v != nil && v.TS == mut.TS {
 		v.Mutation = mut

@@ -4,8 +4,7 @@ import (
 	"bytes"
 	"errors"
 
-	"github.com/tidwall/btree"
-
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/ordered"
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
@@ -14,16 +13,16 @@ import (
 type rows struct {
 	view store.View
 	// written has the batch's newest write of each state key, deletions included. It is nil outside a Writer.
-	written *btree.BTreeG[*store.Mutation]
+	written ordered.Tree[*store.Mutation]
 	// largeDelete is set from the first EndPart of a command until that command ends.
 	largeDelete *largeDelete
 	// pivot is reused for lookups in written.
 	pivot store.Mutation
 }
 
-func newWritten() *btree.BTreeG[*store.Mutation] {
+func newWritten() ordered.Tree[*store.Mutation] {
 	less := func(a, b *store.Mutation) bool { return bytes.Compare(a.Key, b.Key) < 0 }
-	return btree.NewBTreeGOptions(less, btree.Options{NoLocks: true})
+	return ordered.NewTree(less)
 }
 
 // get returns a row, or nil if there is none. A deletion among the writes has a nil value.
@@ -70,7 +69,7 @@ type cursor struct {
 	atStored bool // the iterator is at a row
 	consumed bool // the iterator must advance before it is used again
 
-	writes  btree.IterG[*store.Mutation]
+	writes  ordered.Iterator[*store.Mutation]
 	atWrite bool   // writes is at a write, which may be beyond upper
 	upper   []byte // the end of the range, exclusive
 }
@@ -79,7 +78,7 @@ type cursor struct {
 func (r *rows) scan(lower, upper []byte) *cursor {
 	c := &cursor{it: r.view.Scan(lower, upper, false), consumed: true, upper: upper}
 	if r.written != nil {
-		c.writes = r.written.Iter()
+		c.writes = ordered.Iterate(r.written)
 		c.atWrite = c.writes.Seek(&store.Mutation{Key: lower})
 	}
 	return c

@@ -6,9 +6,8 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/tidwall/btree"
-
 	"github.com/kvorum/kvorum/internal/keys/keyspace"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/ordered"
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
@@ -16,7 +15,7 @@ import (
 // batch.
 type Rules struct {
 	// tree has the rules that are in use.
-	tree *btree.BTreeG[slot]
+	tree ordered.Tree[slot]
 	// removed has the removed rules that still have rows, sorted by id.
 	removed []*Rule
 	// hold is the earliest hold of the rules in tree, or 0. It is up to date between commands.
@@ -42,7 +41,7 @@ func slotLess(a, b slot) bool {
 
 // ReadRules reads the rules of a state.
 func ReadRules(view store.View) (*Rules, error) {
-	s := &Rules{tree: btree.NewBTreeGOptions(slotLess, btree.Options{NoLocks: true})}
+	s := &Rules{tree: ordered.NewTree(slotLess)}
 	it := view.Scan([]byte{PrefixRule}, []byte{PrefixRule + 1}, false)
 	defer it.Close()
 	for it.Next() {
@@ -90,7 +89,7 @@ func (s *Rules) load(stateKey, row []byte) error {
 func (s *Rules) put(r *Rule) { s.tree.Set(slot{[]byte(r.Prefix), r.Bucket, r}) }
 
 func (s *Rules) clone() *Rules {
-	return &Rules{tree: s.tree.Copy(), removed: slices.Clone(s.removed), hold: s.hold, lastID: s.lastID, low: s.low}
+	return &Rules{tree: ordered.Copy(s.tree), removed: slices.Clone(s.removed), hold: s.hold, lastID: s.lastID, low: s.low}
 }
 
 func (s *Rules) updateHold() {

@@ -1,12 +1,7 @@
 package retained
 
 import (
-	"bytes"
-
-	"github.com/tidwall/btree"
-
 	"github.com/kvorum/kvorum/internal/keys/keyspace"
-	"github.com/kvorum/kvorum/libs/core/store"
 )
 
 // Size is the bytes of the rows that one rule has for a key.
@@ -19,7 +14,7 @@ type Size struct {
 // cover the keys before next, which is nil at the end of the range.
 func (r *Reader) Sizes(keys keyspace.Range, rows int) (sizes []Size, next []byte, err error) {
 	w := &Writer{Reader: *r, limits: Limits{StepRows: rows}} // only a Writer may keep lists; this one writes nothing
-	w.rows.written = btree.NewBTreeG(func(a, b *store.Mutation) bool { return bytes.Compare(a.Key, b.Key) < 0 })
+	w.rows.written = newWritten()
 	next, err = w.measure(r.Rules.overlapping(keys), keys, func(key []byte, n int64) { sizes = append(sizes, Size{key, n}) })
 	return sizes, next, err
 }

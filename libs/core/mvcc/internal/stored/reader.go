@@ -5,10 +5,9 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/tidwall/btree"
-
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/livekeys"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/ordered"
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
@@ -28,7 +27,7 @@ type Reader struct {
 	Budget func(bytes int) error
 
 	// Segments are those of the view, or of a newer state. If they are nil, a count reads their rows.
-	Segments *btree.BTreeG[*Segment]
+	Segments ordered.Tree[*Segment]
 	Later    []livekeys.Change // the creations and deletions between the view and newer segments
 	Sums     *SegmentSums      // speeds up repeated counts over segments; nil outside a batch
 

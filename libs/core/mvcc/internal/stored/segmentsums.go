@@ -3,9 +3,8 @@ package stored
 import (
 	"slices"
 
-	"github.com/tidwall/btree"
-
 	"github.com/kvorum/kvorum/internal/keys/keyspace"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/ordered"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/prefixsum"
 )
 
@@ -25,7 +24,7 @@ const segmentWalksMax = 4
 // example, segments that begin at a, f and p with 3, 4 and 5 keys are reported as (a, 7) and (p, 5).
 //
 // It returns false, without calling fn, if the caller has to walk. For a nil SegmentSums it always does.
-func (s *SegmentSums) merged(tree *btree.BTreeG[*Segment], key, end []byte, fn func(first string, keys int64)) bool {
+func (s *SegmentSums) merged(tree ordered.Tree[*Segment], key, end []byte, fn func(first string, keys int64)) bool {
 	if s == nil || s.Visits <= segmentWalksMax*tree.Len() {
 		return false
 	}
