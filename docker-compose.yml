@@ -1,7 +1,7 @@
 # A whole cluster on this machine: docker compose up --build
 # With Prometheus and Grafana beside it: docker compose --profile monitoring up --build
 # Works with Compose v2 and with docker-compose 1.28 or later.
-# docs/install/compose.md lists the variables, and says why the secret must be replaced.
+# docs/reference/deployment.md lists the variables. docs/install/compose.md says why the secret must be replaced.
 
 x-kvorum: &kvorum
   image: ${KVORUM_IMAGE:-kvorum:dev}

@@ -21,7 +21,7 @@ import (
 	"github.com/kvorum/kvorum/tests/harness"
 )
 
-// What operators see of all services: docs/operate/monitoring.md has every metric and no other, a
+// What operators see of all services: docs/reference/metrics.md has every metric and no other, a
 // node without a quorum is live and not ready, and the log has the requests that are slow or
 // fail, with their traces and without their keys and values.
 func TestMonitoring(t *testing.T) {
@@ -49,14 +49,14 @@ func TestMonitoring(t *testing.T) {
 	must.Get(cl.SetQuota(bounded(t), "/limited/", client.QuotaAmounts{Keys: 1}))
 	documented := documentedMetrics(t)
 	for _, m := range documented {
-		c.Until("docs/operate/monitoring.md has "+m+", and a service has it", func(context.Context) bool { // some need an occasion
+		c.Until("docs/reference/metrics.md has "+m+", and a service has it", func(context.Context) bool { // some need an occasion
 			return slices.ContainsFunc(slices.Concat(c.Nodes, c.Fanouts, c.Gateways), func(p *harness.Process) bool { return slices.Contains(metricsOf(t, p), m) })
 		})
 	}
 	for _, p := range slices.Concat(c.Nodes, c.Fanouts, c.Gateways) {
 		for _, m := range metricsOf(t, p) {
 			if !slices.Contains(documented, m) {
-				t.Errorf("docs/operate/monitoring.md does not have %s of %s", m, p.Name)
+				t.Errorf("docs/reference/metrics.md does not have %s of %s", m, p.Name)
 			}
 		}
 	}
@@ -155,7 +155,7 @@ var (
 // documentedMetrics are those of the tables, as name{label,label}.
 func documentedMetrics(t *testing.T) (all []string) {
 	t.Helper()
-	text := must.ReadFile(t, "../../docs/operate/monitoring.md")
+	text := must.ReadFile(t, "../../docs/reference/metrics.md")
 	for _, m := range metricRow.FindAllSubmatch(text, -1) {
 		all = append(all, string(m[1]))
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/kvorum/kvorum/tests/harness"
 )
 
-// The steps of docs/operate/security.md, under load: writes and a watch continue after every restart.
+// The steps of docs/operate/credentials.md, under load: writes and a watch continue after every restart.
 func TestSecretRotation(t *testing.T) {
 	t.Parallel()
 	c := startWithUsers(t, harness.Options{Fanouts: 1})

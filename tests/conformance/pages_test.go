@@ -30,7 +30,7 @@ func TestExamplePrograms(t *testing.T) {
 		t.Run(l.name, func(t *testing.T) {
 			l.require(t)
 			t.Parallel()
-			want := regexp.MustCompile(`(?m)^\$ .*\n`).ReplaceAllString(block(t, l.name, "Run the example"), "")
+			want := regexp.MustCompile(`(?m)^\$ .*\n`).ReplaceAllString(block(t, "../../../examples/"+l.name+"/README", "Run the example"), "")
 			s := newScene(t, l)
 			cmd := exec.CommandContext(s.ctx, l.example.main[0], l.example.main[1:]...)
 			cmd.Args = append(cmd.Args, s.cluster.URLs[0])

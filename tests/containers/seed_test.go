@@ -15,7 +15,7 @@ import (
 
 // testSeed starts the guide's services for own users and keys twice, as plain processes.
 func testSeed(t *testing.T) {
-	_, section, _ := strings.Cut(string(must.ReadFile(t, filepath.Join(repository, composeGuide))), "## Start with your own users and keys\n")
+	_, section, _ := strings.Cut(string(must.ReadFile(t, filepath.Join(repository, "docs/reference/deployment.md"))), "## Loading users and keys with Compose\n")
 	files := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllStringSubmatch(section, 2)
 	override := filepath.Join(t.TempDir(), "seed.yml")
 	must.WriteFile(t, override, files[1][1])

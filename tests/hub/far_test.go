@@ -23,7 +23,7 @@ import (
 // it shows.
 func page(t *testing.T, path string, replace ...string) string {
 	t.Helper()
-	text := must.ReadFile(t, filepath.Join("../../docs/use", path))
+	text := must.ReadFile(t, filepath.Join("../../docs/reference", path))
 	for i := 0; i < len(replace); i += 2 {
 		if !strings.Contains(string(text), replace[i]) {
 			t.Fatalf("%s does not mention %s", path, replace[i])
@@ -50,7 +50,7 @@ func blocks(t *testing.T, text, language string) string {
 func farSite(t *testing.T, c *harness.Cluster) (url string) {
 	t.Helper()
 	dir, port := t.TempDir(), harness.FreePorts(t, 1)[0]
-	text := page(t, "your-nats.md", "10.0.0.1:7422", c.Leafs[0], "10.0.0.2:7422", c.Leafs[1], "10.0.0.3:7422", c.Leafs[2], "127.0.0.1:4222", port)
+	text := page(t, "nats-hubs.md", "10.0.0.1:7422", c.Leafs[0], "10.0.0.2:7422", c.Leafs[1], "10.0.0.3:7422", c.Leafs[2], "127.0.0.1:4222", port)
 	config := filepath.Join(dir, "far.conf")
 	must.WriteFile(t, config, []byte(blocks(t, text, "conf")))
 	harness.NewProcess(t, "far", harness.NATSServer(t), "-c", config).Start()

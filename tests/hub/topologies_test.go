@@ -71,7 +71,7 @@ func TestSuperclusterGetsEachEventOnce(t *testing.T) {
 func TestEdgeServerWithALinkOfItsOwn(t *testing.T) {
 	ctx := begin(t)
 	c := harness.Start(t, harness.Options{Nodes: 1, Fanouts: 1, Doors: true, OwnUsers: true})
-	deny := regexp.MustCompile(`deny_(im|ex)ports: .*`).FindAllString(string(must.Get(os.ReadFile("../../docs/use/your-nats.md"))), -1)
+	deny := regexp.MustCompile(`deny_(im|ex)ports: .*`).FindAllString(string(must.Get(os.ReadFile("../../docs/reference/nats-hubs.md"))), -1)
 	port := harness.FreePorts(t, 1)[0]
 	hub := linkedServer(t, c, "hub", "KVORUM", "", fmt.Sprintf("listen: %q\nremotes: [", port))
 	edge := linkedServer(t, c, "edge", "KVORUM", "", fmt.Sprintf(`remotes: [{ url: "nats://app:app@%s", account: APP, %s }, `, port, strings.Join(deny, ", ")))

@@ -36,12 +36,16 @@ func main() { ctx, url := context.Background(), os.Args[1]
 func TestRecipes(t *testing.T) {
 	t.Parallel()
 	for language, r := range map[string]struct {
+		page    string
 		program string
 		build   func(testing.TB, string) string
-	}{"c": {cProgram, harness.CompileC}, "go": {goProgram, buildGo}} {
+	}{
+		"c":  {"examples/c/README.md", cProgram, harness.CompileC},
+		"go": {"docs/use/recipes/go.md", goProgram, buildGo},
+	} {
 		t.Run(language, func(t *testing.T) {
 			t.Parallel()
-			page := must.ReadFile(t, "../../docs/use/recipes/"+language+".md")
+			page := must.ReadFile(t, "../../"+r.page)
 			_, section, _ := strings.Cut(string(page), "\n## The KeyValue API\n")
 			_, code, _ := strings.Cut(section, "\n```"+language+"\n")
 			code, _, _ = strings.Cut(code, "\n```")

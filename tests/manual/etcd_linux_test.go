@@ -50,7 +50,7 @@ func TestEtcd(t *testing.T) {
 	l.do("mv kubernetes /etc/\n"+startEtcd, controlPlane...)
 	l.do("until "+etcdctlAtEtcd+"endpoint health; do sleep 0.2; done\n"+
 		"for key in default kube-public kube-system; do "+etcdctlAtEtcd+"put /registry/namespaces/$key x; done", "cp-1")
-	l.open(secureCluster).follow("1. Install the package", "2. Create the secret and the certificates", "3. Configure the nodes")
+	l.open(secureCluster).follow(prepareNodes...)
 
 	l.open("docs/reference/etcd-compatibility.md").follow("The gateway key")
 	migration := l.open("docs/install/from-etcd.md")

@@ -30,6 +30,15 @@ const (
 	restoreFirstNode = "3. Restore on the first node"
 )
 
+// Several guides refer to this step of replacing a machine.
+const (
+	membershipGuide = "docs/operate/membership.md"
+	copySettings    = "Copy the settings to a new machine"
+)
+
+// prepareNodes are the steps of the installation guide before the nodes start.
+var prepareNodes = []string{"1. Install the package", "The certificates", "The secret", "3. Configure the nodes"}
+
 var nodes = []string{"node-1", "node-2", "node-3"}
 
 // installSecure follows the installation guide, on which the other operating guides build.
@@ -78,7 +87,7 @@ func TestRestore(t *testing.T) {
 func TestRestoreDrill(t *testing.T) {
 	l := installSecure(t)
 	l.do("kvorum snapshot save monday.backup", "admin")
-	l.open("docs/operate/restore-drill.md").followRest()
+	l.open(backupGuide).follow("1. Restore the copy", "2. Use it", "3. Remove it")
 }
 
 // The machines are new, so they have no data directory yet.
@@ -90,7 +99,7 @@ func TestRestoreFromObjectStorage(t *testing.T) {
 	for _, name := range nodes {
 		l.boot(name)
 	}
-	l.open(secureCluster).follow("1. Install the package", "2. Create the secret and the certificates", "3. Configure the nodes")
+	l.open(secureCluster).follow(prepareNodes...)
 	l.do(credentials+"(umask 077; echo "+key.String()+" >backup.key)", "node-1")
 	restore := l.open(backupGuide)
 	restore.follow(moveDataAside)
@@ -150,7 +159,11 @@ func TestLostMajority(t *testing.T) {
 	recovery.follow("1. Confirm the loss", "2. Save and verify the survivor's data")
 	l.boot("node-1")
 	l.boot("node-2")
-	recovery.follow("3. Replace the lost machines", "4. Restore on the first node")
+	recovery.follow("3. Replace the lost machines")
+	for _, name := range []string{"node-1", "node-2"} {
+		l.open(membershipGuide).replacing("node-1", "node-3", "node-4", name).follow(copySettings)
+	}
+	recovery.follow("4. Restore on the first node")
 	// With those settings unchanged, a restore warns. The survivor's address is foreign only on another machine.
 	const restore = `kvorum-node restore restore.backup --config joined.conf --data-dir trial 2>warnings
 		grep 'join or replaces' warnings
@@ -174,7 +187,10 @@ func TestSecuringARunningCluster(t *testing.T) {
 	l.do("kvorum put /db/primary 10.0.0.6", "node-1")
 
 	anyNode := newMask(`, gateway 10.0.0.3:2379$`, "") // the gateway reports to the node that it is connected to
-	l.open("docs/operate/security.md", anyNode).follow("1. Cluster secret", "2. Certificates", "3. TLS", "4. Users")
+	security := l.open("docs/operate/security.md", anyNode)
+	security.follow("1. Cluster secret")
+	l.open(secureCluster).follow("The certificates")
+	security.follow("2. Certificates", "3. TLS", "4. Users")
 	// The fan-outs and the gateway work with their new settings, and the console has started.
 	l.do("kvorum --user alice --password-file alice.password watch /db/ --from 3 --limit 1", "admin")
 	l.do(`until kvorum-etcd --config /etc/kvorum/etcd.conf --check; do sleep 0.2; done; kill -0 $(</run/kvorum-console.pid)`, "node-3")

@@ -28,7 +28,7 @@ func installWithRules(t *testing.T, joiner string) (*lab, *issuertest.Issuer) {
 		go func() { _ = server.Serve(listener) }()
 	}
 	install := l.open(secureCluster)
-	install.follow("1. Install the package", "2. Create the secret and the certificates", "3. Configure the nodes")
+	install.follow(prepareNodes...)
 	l.do("kvorum cert user thief; kvorum cert user nobody; kvorum cert revoke thief", "admin")
 	l.do(`scp admin:certs/crl.pem /etc/kvorum/
 		echo '`+issuer.Entry("ci")+`  keys-url: http://127.0.0.1:9000/keys' >/etc/kvorum/issuers.yaml

@@ -15,7 +15,7 @@ func TestRunbooks(t *testing.T) {
 	needs(t, "curl")
 	l := newLab(t, "admin", "node-1", "node-2", "node-3")
 	install := l.open(secureCluster)
-	install.follow("1. Install the package", "2. Create the secret and the certificates", "3. Configure the nodes")
+	install.follow(prepareNodes...)
 	l.do("echo 'slow-request = 1ns' >>/etc/kvorum/node.conf", "node-1")
 	install.followRest()
 
@@ -30,6 +30,7 @@ func TestRunbooks(t *testing.T) {
 	p := l.open("docs/operate/troubleshooting.md", masks...)
 	slowWrites := l.open("docs/operate/slow-writes.md", masks...)
 	l.open("docs/operate/status.md").followRest()
+	l.open("docs/reference/status.md").followRest()
 
 	const stop = "systemctl stop kvorum-node"
 	l.do(stop, "node-2")
@@ -98,8 +99,8 @@ func explainPause(p *page) {
 func TestReplacingAMachine(t *testing.T) {
 	l, _ := installWithRules(t, "node-4")
 	l.lose("node-3")
-	membership := l.open("docs/operate/membership.md", roles)
-	membership.follow("Replace a machine")
+	membership := l.open(membershipGuide, roles)
+	membership.follow("Replace a machine", copySettings, "Join the cluster")
 	l.wantRules("node-4")
 
 	// The services start with the settings that the page has left.

@@ -51,11 +51,20 @@ func (l *lab) awaitStandby() {
 	l.do("until kvorum status --check --node far-1; do sleep 0.2; done", "admin")
 }
 
+// addStandby follows the standby guide until far-1 has joined and caught up.
+func addStandby(p *page) {
+	p.t.Helper()
+	const add = "Add a standby"
+	p.followNext(add)
+	p.open(membershipGuide).replacing("node-4", "far-1").follow(copySettings)
+	p.follow(add)
+	p.awaitStandby()
+}
+
 func TestLosingTheFirstSite(t *testing.T) {
 	l, issuer := installWithRules(t, "far-1")
 	p := l.open(standbyGuide, roles, newMask(`^(far-1 standby true) \d+ `, "$1 TERM "))
-	p.follow("Add a standby")
-	l.awaitStandby()
+	addStandby(p)
 	p.follow("The standby is lost or behind")
 	l.awaitStandby()
 
@@ -86,8 +95,7 @@ func TestMovingToTheOtherSite(t *testing.T) {
 	l := installSecure(t)
 	l.boot("far-1")
 	p := l.open(standbyGuide, roles)
-	p.follow("Add a standby")
-	l.awaitStandby()
+	addStandby(p)
 	p.follow("Move to the other site")
 	l.do("until kvorum member list | grep '^far-1 *voter.*10.1.0.1:4222'; do sleep 0.2; done", "admin")
 }

@@ -59,7 +59,7 @@ func TestGuides(t *testing.T) {
 	t.Parallel()
 	for _, page := range []string{
 		"concepts/revisions", "concepts/reads", "concepts/watches", "concepts/leases", "concepts/locks", "concepts/retries",
-		"use/database-failover", "use/live-configuration", "use/keys", "use/semaphores", "use/validate",
+		"use/live-configuration", "use/keys", "use/semaphores",
 	} {
 		t.Run(path.Base(page), func(t *testing.T) {
 			develop(t, 1).open("docs/" + page + ".md").followRest()
@@ -90,7 +90,7 @@ func TestKeyValueAPI(t *testing.T) {
 func TestImportFromConsul(t *testing.T) {
 	l := develop(t, 1)
 	l.do(`consul() { echo '[{"key": "app/", "flags": 0, "value": ""}, {"key": "app/db", "flags": 0, "value": "MTAuMC4wLjY="}]'; }`, "admin")
-	l.open("docs/use/from-confd-and-consul.md").followRest()
+	l.open("docs/reference/confd-and-consul.md").followRest()
 }
 
 func TestHistory(t *testing.T) {

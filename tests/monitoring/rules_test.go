@@ -17,7 +17,8 @@ const (
 	folder     = "../../deploy/monitoring/"
 	rules      = folder + "alerts.yml"
 	dashboard  = folder + "grafana/kvorum.json"
-	reference  = "../../docs/operate/monitoring.md"
+	reference  = "../../docs/reference/metrics.md"
+	guide      = "../../docs/operate/monitoring.md"
 	operations = "../../docs/operate/troubleshooting.md"
 )
 
@@ -56,7 +57,7 @@ var (
 
 // tests/cluster sees to it that the reference has the metrics that there are.
 func TestMetricsExist(t *testing.T) {
-	known := text(t, reference) + text(t, "../../docs/operate/backup.md") // the writer of a backup has its own
+	known := text(t, reference) + text(t, "../../docs/reference/backups.md") // the writer of a backup has its own
 	for _, path := range []string{rules, dashboard} {
 		for _, name := range metric.FindAllString(text(t, path), -1) {
 			name = part.ReplaceAllString(name, "")
@@ -67,9 +68,9 @@ func TestMetricsExist(t *testing.T) {
 	}
 }
 
-// Every alert leads to a section that says what to do, also from the reference.
+// Every alert leads to a section that says what to do, also from the guide.
 func TestAlertsAreExplained(t *testing.T) {
-	known, sections := text(t, reference), map[string]bool{}
+	known, sections := text(t, guide), map[string]bool{}
 	for _, line := range strings.Split(text(t, operations), "\n") {
 		if title, ok := strings.CutPrefix(line, "### "); ok {
 			sections["#"+strings.ReplaceAll(strings.ToLower(title), " ", "-")] = true
@@ -85,7 +86,7 @@ func TestAlertsAreExplained(t *testing.T) {
 			t.Errorf("%s leads to %s, which is not there", name, section)
 		}
 		if row := regexp.MustCompile("\n\\| `" + name + "` \\| " + severity + " \\| \\[.*\\]\\(troubleshooting.md" + section + "\\) \\|"); !row.MatchString(known) {
-			t.Errorf("%s has no row with %s and %s", reference, name, section)
+			t.Errorf("%s has no row with %s and %s", guide, name, section)
 		}
 	}
 }

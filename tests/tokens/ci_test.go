@@ -28,12 +28,12 @@ func TestCIJobs(t *testing.T) {
 			t.Skipf("needs %s", program)
 		}
 	}
-	const guide = "../../docs/operate/ci-jobs.md"
-	blocks := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllStringSubmatch(string(must.ReadFile(t, guide)), -1)
+	_, guide, _ := strings.Cut(string(must.ReadFile(t, "../../docs/operate/workload-tokens.md")), "\n## Log in from CI jobs\n")
+	blocks := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllStringSubmatch(guide, -1)
 	a := issuertest.Start(t)
 	local := "  keys-url: " + a.URL + "/keys\n"
 	c := start(t, 1, blocks[0][1]+local+blocks[2][1]+local)
-	users := regexp.MustCompile(`(?m)^    kvorum user .*`).FindAllString(string(must.ReadFile(t, guide)), -1)
+	users := regexp.MustCompile(`(?m)^    kvorum user .*`).FindAllString(guide, -1)
 	c.job(strings.Join(users, "\n"), "", map[string]string{"KVORUM_USER": "root:root"})
 
 	runner := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

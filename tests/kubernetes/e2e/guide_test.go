@@ -55,6 +55,8 @@ func testGuide(t *testing.T, c *cluster) {
 		nats.ClientCert(sh.dir+"/certs/kvorum-clients.crt", sh.dir+"/certs/kvorum-clients.key"),
 	}
 	sh.run("for name in watch etcd console; do kubectl rollout status deployment/kvorum-$name; done")
+	backupUser := must.CodeBlocks(t, repository+"/docs/operate/backup.md")["A read-only user for backups"][0]
+	sh.run(strings.NewReplacer("kvorum cert ", "kvorum cert ", "kvorum ", kvorum).Replace(backupUser))
 	follow("With a read-only user")
 	sh.run("kubectl create job tuesday --from=cronjob/kvorum-backup\nkubectl wait --for=condition=complete job/tuesday --timeout=5m")
 
