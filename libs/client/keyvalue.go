@@ -27,6 +27,9 @@ type KeyValue struct {
 	// BucketOwned says that the key was created through a KeyValue bucket, and is deleted with it.
 	// Only ListAt reports it, so that a program can restore a deleted key: see WithBucketOwned.
 	BucketOwned bool
+	// NeverExpires says that the key was put through a KeyValue bucket with "Nats-TTL: never", so it stays whatever
+	// time to live the bucket gets. Only ListAt reports it, and not for the versions before the compacted revision.
+	NeverExpires bool
 
 	// Folder says that Key is the name of a folder, and that the other fields are empty: see Folders.
 	Folder bool

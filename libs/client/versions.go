@@ -124,6 +124,7 @@ func (c *Client) ListAt(ctx context.Context, s Span, at Moment, opts ...ReadOpti
 			for _, kv := range page.Kvs {
 				found := keyValueOf(kv)
 				found.BucketOwned = kv.BucketOwned
+				found.NeverExpires = kv.OwnTtlMillis < 0
 				if !yield(found, nil) {
 					return
 				}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
 )
 
@@ -105,4 +106,15 @@ func TestUndoReadsTimesInTheBrowsersZone(t *testing.T) {
 			t.Errorf("%q: the note about an unknown zone is wrong", zone)
 		}
 	}
+}
+
+func TestUndoWarnsThatItCannotRestoreNeverExpiry(t *testing.T) {
+	s := start(t)
+	bucket := &kvpb.BucketSetRequest{Name: "b", Settings: &kvpb.BucketSettings{AllowTtl: true}}
+	must.OK(t, s.client.Call(t.Context(), api.SubjectBucketSet, bucket, new(kvpb.BucketResponse)))
+	permanent := &kvpb.BucketWriteRequest{Key: []byte("/b/permanent"), TtlMillis: -1}
+	must.OK(t, s.client.Call(t.Context(), api.SubjectBucketWrite, permanent, new(kvpb.BucketWriteResponse)))
+	b := s.browser()
+	deleted := b.done(b.open(http.StatusOK, href("/delete", "key", "/b/permanent")))
+	has(t, b.follow(deleted, "/undo"), "Nats-TTL: never")
 }

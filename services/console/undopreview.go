@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/kvorum/kvorum/internal/programs/changeset"
 	"github.com/kvorum/kvorum/libs/api"
@@ -79,6 +80,9 @@ func (p *undoPreview) describe(f *formView, u *undo) {
 		keys = "more than " + keys
 	}
 	f.Button, f.Keys = "Undo changes of "+keys, p.keys
+	if i := slices.IndexFunc(p.plan.Changes, changeset.Change.LosesNeverExpiry); i >= 0 {
+		f.Notes = append(f.Notes, fmt.Sprintf(`An undo cannot restore "Nats-TTL: never", for example of %q. %s`, p.keys[i].Key, changeset.NeverExpiryAdvice))
+	}
 	if !p.inParts {
 		f.Notes = append(f.Notes, fmt.Sprintf("Restoring %s changes %s, in one transaction:", u.then, keys))
 		return

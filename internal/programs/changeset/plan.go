@@ -40,6 +40,19 @@ func (c Change) Key() string { return cmp.Or(c.From, c.To).Key }
 // restoresBucketKey reports whether the change recreates a key that had been created through a bucket.
 func (c Change) restoresBucketKey() bool { return c.From == nil && c.To.BucketOwned }
 
+// LosesNeverExpiry reports whether the change puts a key that has, or should get back, "Nats-TTL: never". Only a write
+// through the KeyValue API can set that, and a transaction drops it. The current version counts too, because the
+// versions before the compacted revision do not tell.
+func (c Change) LosesNeverExpiry() bool {
+	if c.To == nil {
+		return false
+	}
+	return c.To.NeverExpires || (c.From != nil && c.From.NeverExpires)
+}
+
+// NeverExpiryAdvice is the sentence that follows a warning about LosesNeverExpiry.
+const NeverExpiryAdvice = "Such a key can expire once its bucket's TTL changes. To prevent that, put it again through the KeyValue API, with that header."
+
 // Size is the bytes of keys and values that the change adds to a transaction.
 func (c Change) Size() int {
 	if c.To == nil {

@@ -102,6 +102,7 @@ func (r *revert) add(ctx context.Context, d changeset.Change) error {
 	r.undoBytes += changeset.Change{From: d.To, To: d.From}.Size()
 	r.keys++
 	if r.dry {
+		r.warnOfExpiry(d)
 		if err := printChanges(r.Session, d); err != nil {
 			return err
 		}
@@ -124,6 +125,7 @@ func (r *revert) commit(ctx context.Context) error {
 	r.pending, r.bytes = nil, 0
 	err := plan.Commit(ctx, r.c, r.inParts, func(_ int64, changes []changeset.Change) error {
 		r.done += len(changes)
+		r.warnOfExpiry(changes...)
 		return printChanges(r.Session, changes...)
 	})
 	if r.dry && errors.Is(err, client.ErrPermissionDenied) { // a user who may only read can preview
@@ -131,4 +133,13 @@ func (r *revert) commit(ctx context.Context) error {
 		return nil
 	}
 	return err
+}
+
+// warnOfExpiry names the keys that are restored without "Nats-TTL: never".
+func (r *revert) warnOfExpiry(changes ...changeset.Change) {
+	for _, change := range changes {
+		if change.LosesNeverExpiry() {
+			r.Logf(`warning: %q is restored without "Nats-TTL: never". %s`, change.Key(), changeset.NeverExpiryAdvice)
+		}
+	}
 }
