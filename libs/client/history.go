@@ -49,12 +49,12 @@ func (c *Client) History(ctx context.Context, s Span, from int64, opts ...Histor
 }
 
 // currentRevision reads the store's revision linearizably. It needs no permission beyond
-// the span.
+// the span. With both of these options, a node answers even while a bucket's purge has yet to remove the key.
 func (c *Client) currentRevision(ctx context.Context, s Span) (int64, error) {
 	if err := s.check(); err != nil {
 		return 0, err
 	}
-	r, err := c.Range(ctx, Span{key: s.key}, CountOnly())
+	r, err := c.Range(ctx, Span{key: s.key}, CountOnly(), KeysOnly())
 	if err != nil {
 		return 0, err
 	}

@@ -70,7 +70,8 @@ func livePage(v *visit) error {
 
 func (view *liveView) read(v *visit, ranges []keyspace.Range) error {
 	var now kvpb.RangeResponse
-	from, err := v.Exchange(v.ctx, api.SubjectRange, &kvpb.RangeRequest{Key: ranges[0].Lower, CountOnly: true}, &now)
+	// With both options, a node answers even while a bucket's purge has yet to remove the key.
+	from, err := v.Exchange(v.ctx, api.SubjectRange, &kvpb.RangeRequest{Key: ranges[0].Lower, CountOnly: true, KeysOnly: true}, &now)
 	if err != nil {
 		return err
 	}

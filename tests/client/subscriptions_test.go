@@ -47,6 +47,21 @@ func laggingFan(t *testing.T) *fan {
 	return f
 }
 
+// While a bucket's purge has yet to remove a key, a node answers only ranges of it with both count_only and keys_only.
+func TestWatchStartsWhileItsKeyAwaitsAPurge(t *testing.T) {
+	t.Parallel()
+	f := newFanWithoutNode(t)
+	f.b.serve(api.SubjectRange, func(_ int, m *nats.Msg) *nats.Msg {
+		if ask := reads(t, m, &kvpb.RangeRequest{}); !ask.CountOnly || !ask.KeysOnly {
+			return fails(api.KindBadRequest) // a node's error is retryable, which would only delay the failure of this test
+		}
+		return answers(&kvpb.RangeResponse{Revision: 1})
+	})
+	w := watch(t, f, client.Key("/a"))
+	f.commit(false, "/a")
+	expect(t, w, "2 /a")
+}
+
 func TestHistoryWaitsForTheFanOut(t *testing.T) {
 	t.Parallel()
 	f := laggingFan(t)

@@ -198,7 +198,8 @@ export class Follower {
   }
 
   async #storeRevision(): Promise<number> {
-    const body = { ...this.span.message(), limit: 1, keys_only: true };
+    // With both options, a node answers even while a bucket's purge has yet to remove some of the keys.
+    const body = { ...this.span.message(), count_only: true, keys_only: true };
     const reply = await this.session.request("kv.range", body, { signal: this.signal });
     this.#checkStore(reply);
     return readNumber(reply.json<WirePage>().revision);

@@ -216,7 +216,8 @@ class Follower:
         self._due = 0
 
     async def _store_revision(self) -> int:
-        reply = await self._session.request("kv.range", self._span.message() | {"limit": 1, "keys_only": True})
+        # With both options, a node answers even while a bucket's purge has yet to remove some of the keys.
+        reply = await self._session.request("kv.range", self._span.message() | {"count_only": True, "keys_only": True})
         self._check_store(reply)
         return int(reply.json()["revision"])
 
