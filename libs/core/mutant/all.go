@@ -15,5 +15,5 @@ var All = []Bug{
 	OldEpoch, Duplicates, FullForgets, InterruptionIgnored, AnchorForgotten,
 	FutureForgotten, HalfRevision, ProgressTrusted, CatchUpCutShort, BackfillSkipped, ListedIgnored,
 	ForeignRouteKept, BatchGapAccepted, StreamRepeats, BatchReversed, OmittedUnchecked, RestoreIgnored,
-	RemovalUnguarded,
+	RemovalUnguarded, FirstRemovalOnly,
 }

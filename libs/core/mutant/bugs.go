@@ -75,6 +75,8 @@ const (
 	ExpireAnyGeneration Bug = "expire-any-generation"
 	// RemovalUnguarded serves the keys that a bucket's deletion or purge has yet to remove.
 	RemovalUnguarded Bug = "removal-unguarded"
+	// FirstRemovalOnly makes the leader look only at the first bucket that has a deletion or purge in progress.
+	FirstRemovalOnly Bug = "first-removal-only"
 	// HotKeepsDeleted: what is remembered of a key outlives its deletion.
 	HotKeepsDeleted Bug = "hot-keeps-deleted"
 	// FenceIgnored: the compare of a lock's fence holds for everybody.

@@ -48,13 +48,24 @@ func (p *Published) readRetained(fn func(*retained.Reader) error) error {
 // Bucket returns a bucket without its state, or nil. The caller must not change it.
 func (p *Published) Bucket(name string) *kvpb.Bucket { return p.buckets.Find(name) }
 
-// DeletionStep returns the request that continues the deletion of a bucket, or nil if none is in
-// progress. A leader proposes it, because the client that began the deletion may be gone.
+// RemovalSteps returns the remaining work of each deletion and each purge in the background, in the order of the buckets'
+// names. For a purge, that is the request for its next step. A deletion has only Bucket, and its cursor in From.
+// A leader proposes the steps, because the client that began them may be gone.
+func (p *Published) RemovalSteps() []*kvpb.BucketPurgeRequest {
+	return p.buckets.RemovalSteps(p.removals, p.rules)
+}
+
+// DeletionStep returns the request that continues the first deletion of RemovalSteps, or nil if none is in progress.
 func (p *Published) DeletionStep() *kvpb.BucketDeleteRequest { return p.buckets.DeletionStep() }
 
-// PurgeStep is DeletionStep for the purge of a bucket in the background.
+// PurgeStep returns the first purge of RemovalSteps, or nil if none is in progress.
 func (p *Published) PurgeStep() *kvpb.BucketPurgeRequest {
-	return p.buckets.PurgeStep(p.removals, p.rules)
+	for _, step := range p.RemovalSteps() {
+		if p.Bucket(step.Bucket) != nil {
+			return step
+		}
+	}
+	return nil
 }
 
 // CheckRemovals returns a retryable error if a linearizable range, transaction or request for a key's time to live would

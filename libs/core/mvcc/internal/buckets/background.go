@@ -13,15 +13,43 @@ import (
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/retained"
 )
 
-// The first step of a purge in the background stores the rest in the bucket's row. Ordinary steps, of the client or the
-// leader, then delete the keys and move its cursor. A bucket has at most one such purge, in one of two forms:
+// A purge in the background takes several steps. Its first step stores the rest of the work in the bucket's row. Ordinary
+// steps, of the client or the leader, then delete the keys and move the cursor in that row. A bucket is in one of these states:
 //
-//   - PurgingFrom: all entries of a large bucket. The first step restarts the bucket's rule so that it hides them, and
-//     the bucket's own requests need not wait.
-//   - Purge: any other, as the request for its next step.
+//	                          +------------+
+//	        +-------(1)-------|    idle    |-------(2)-------+
+//	        |                 +------------+                 |
+//	        |                    ^      ^                    |
+//	        v                    |      |                    v
+//	 +--------------+            |      |            +---------------+
+//	 |    stored    |----(4)-----+      +-----(4)----|    hiding     |
+//	 | Bucket.Purge |                                |  PurgingFrom  |
+//	 |              |--------------(2)-------------->|               |
+//	 +--------------+                                +---------------+
+//	     |      ^                                        |       ^
+//	     +-(3)--+                                        +(2, 3)-+
 //
-// In the journal, background marks the first step, together with bulk, and the last. A restore that stops between them
-// starts the deletes over.
+//	(1) The first step of a purge leaves keys for further steps. Bucket.Purge is the request for the next step.
+//	(2) The first bulk step of a purge of all entries of a large bucket restarts the bucket's rule, which then hides
+//	    those entries. This purge includes any purge in progress, and replaces it.
+//	(3) A step deletes keys, and moves the cursor if it has left none of the purge's keys behind.
+//	(4) A step reaches the end of the range. In the state hiding, that must be a step that deletes nothing.
+//
+// A purge that ends with its first step, or has no background, stores nothing. In the states stored and hiding, a purge that
+// could need transition 1 is refused with errRemoving. The deletion of the bucket ends the purge in any state: see delete.go.
+//
+// A restore replays the steps from the journal. The backup's events delete the keys, so a replayed step removes only
+// older entries and markers. The flags of the journaled request say which transition the step has made:
+//
+//	state            flags of the step                    what the replay does
+//	idle             bulk and background, with before     (1), with the cursor at the beginning of the range
+//	any              bulk and background, without before  (2), with the cursor at the beginning of the bucket
+//	idle or stored   bulk                                 restarts the rule without hiding, and keeps the state
+//	any              none                                 keeps the state, and does not move the cursor
+//	stored, hiding   background                           (4)
+//
+// So if a restore stops before the last step, the new cluster's leader repeats the steps from the last cursor that the
+// backup has: the one in the bucket's saved row, or else the beginning.
 
 // hiding reports whether the bucket's rule hides the keys of a purge.
 func (b *stored) hiding() bool { return len(b.PurgingFrom) > 0 }
@@ -41,14 +69,20 @@ func (b *stored) purgeStep(rules *retained.Rules) *kvpb.BucketPurgeRequest {
 	return &kvpb.BucketPurgeRequest{Bucket: b.Name, From: b.PurgingFrom, Before: rule.Since.Revision + 1}
 }
 
-// PurgeStep returns the request that continues a purge in the background, or nil if none is in progress.
-func (all Set) PurgeStep(removals Removals, rules *retained.Rules) *kvpb.BucketPurgeRequest {
-	for _, r := range removals {
-		if step := all[r.bucket].purgeStep(rules); step != nil {
-			return step
-		}
+// removalStep is purgeStep, but also describes a deletion: as a purge of all keys from its cursor on, without Before.
+func (b *stored) removalStep(rules *retained.Rules) *kvpb.BucketPurgeRequest {
+	if b.deleting() {
+		return &kvpb.BucketPurgeRequest{Bucket: b.Name, From: b.DeletingFrom}
 	}
-	return nil
+	return b.purgeStep(rules)
+}
+
+// RemovalSteps returns the removalStep of each removal.
+func (all Set) RemovalSteps(removals Removals, rules *retained.Rules) (steps []*kvpb.BucketPurgeRequest) {
+	for _, r := range removals {
+		steps = append(steps, all[r.bucket].removalStep(rules))
+	}
+	return steps
 }
 
 // beginBulkPurge does the first step of a bulk purge of all entries. For a small bucket, it does nothing and returns nil.

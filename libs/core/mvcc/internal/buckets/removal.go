@@ -22,6 +22,7 @@ import (
 // for the current state. Only events and earlier revisions show its steps. The bucket's own requests are not refused:
 // they pass over the entries that are about to go.
 
+// stillRemoving must never change: isRemoving decides by it what the state remembers. The node rewords the error in its reply.
 const stillRemoving = " is still removing keys: try again. If this lasts, a node lacks disk space: add some, or run kvorum defrag --compact"
 
 // errRemoving is not remembered with a message id, so that a retry can succeed.
@@ -60,9 +61,7 @@ type Removals []removal
 // with returns the removals after a change of a bucket. b is nil if it is gone.
 func (all Removals) with(name string, b *stored, rules *retained.Rules) Removals {
 	next := slices.DeleteFunc(slices.Clone(all), func(r removal) bool { return r.bucket == name })
-	if b.deleting() {
-		next = append(next, removalOf(&kvpb.BucketPurgeRequest{Bucket: name, From: b.DeletingFrom}))
-	} else if step := b.purgeStep(rules); step != nil {
+	if step := b.removalStep(rules); step != nil {
 		next = append(next, removalOf(step))
 	}
 	slices.SortFunc(next, func(a, b removal) int { return strings.Compare(a.bucket, b.bucket) })
