@@ -60,8 +60,9 @@ func deliveryAtNodes(e *Evidence) (found []Finding) {
 			f.Detail = fmt.Sprintf("Other nodes have a fan-out. Check that kvorum-watch can reach the route port of %s. The events wait until it can.", st.GetNode())
 		case delay > delayMax:
 			f.Summary = fmt.Sprintf("the subscribers of %s have waited %v for events", st.GetNode(), delay.Round(time.Second))
-			f.Detail = fmt.Sprintf("They have revision %d of %d. Either the fan-out %s is slow: check its log, its CPU and its network. "+
-				"Or a leaf link is stuck catching up: the node's log then names it.", d.GetRevision(), st.GetRevision(), d.GetFanout())
+			f.Detail = fmt.Sprintf("They have revision %d of %d. Look at the subscribers first: events wait while many of them read large values "+
+				"or a leaf link is stuck catching up, and the node's log then names slow subscribers or that link. "+
+				"Otherwise the fan-out %s is slow: check its log, its CPU and its network.", d.GetRevision(), st.GetRevision(), d.GetFanout())
 		default:
 			continue
 		}
