@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 
@@ -87,7 +86,7 @@ func peakBacklog(b *ClientBus, f func()) (peak int64) {
 	wait.Until(context.Background(), func() bool {
 		var sum int64
 		for socket, inServer := range queued {
-			if inSocket := embedded.Unacknowledged(socket); inSocket > 0 { // a closed one keeps its counter
+			if inSocket, err := embedded.Unacknowledged(socket); err == nil { // a closed one keeps its counter
 				sum += int64(inSocket) + inServer()
 			}
 		}
@@ -97,22 +96,23 @@ func peakBacklog(b *ClientBus, f func()) (peak int64) {
 	return peak
 }
 
-func TestPromptSubscribersOfLargeEventsStayConnected(t *testing.T) {
-	const subscribers, events = 400, 10
-	b, send := startWithBacklog(t, smallBacklogMax)
-	var readers sync.WaitGroup
-	for range subscribers {
-		conn := rawSubscriber(t, b, eventSubject)
-		readers.Go(func() {
-			if err := skipMessages(conn, events); err != nil {
-				t.Error(err)
-			}
-		})
+// Closed subscribers return and get their keys, from this node, another one or a fan-out. No event is sent meanwhile.
+func TestSubscribersAreClosedForUnreadReplies(t *testing.T) {
+	t.Parallel()
+	const backlogMax, replies = 2 << 20, 12
+	b, _ := startWithBacklog(t, backlogMax)
+	rawSubscriber(t, b, eventSubject, "_INBOX.slow")
+	idle, gateway := rawSubscriber(t, b, eventSubject, "_INBOX.idle"), rawSubscriber(t, b, "_INBOX.gateway")
+	before, inside := len(b.Connections()), service(t, b)
+	for range replies {
+		must.OK(t, inside.Publish("_INBOX.slow", make([]byte, eventBytes)))
+		must.OK(t, inside.Publish("_INBOX.gateway", make([]byte, eventBytes)))
 	}
-	for range events {
-		send(eventBytes)
-	}
-	readers.Wait()
+	mustEventually(t, "a subscriber is closed", func() bool { return len(b.Connections()) < before })
+	must.Equal(t, b.server.NATS.NumSlowConsumers(), 0) // it was not one of the server's own limits
+	must.OK(t, inside.Publish("_INBOX.idle", nil))
+	must.OK(t, skipMessages(idle, 1))
+	must.OK(t, skipMessages(gateway, replies))
 }
 
 // One event would take six times the limit. The backlog is measured beside the delivery, so it also grows for as long as

@@ -26,15 +26,23 @@ func (b *ClientBus) HasSubscribers() bool { return b.interest.AnyLocal(accounts.
 
 // OpenEventRoute opens a local route on which events reach the subscribers of this server, and of no other. subscribed, which
 // must not block, is called soon after a subject of events, tails or progress gets its first subscriber, unless that uses a wildcard.
+// While the route is open, the unread messages of the subscribers have a limit.
 func (b *ClientBus) OpenEventRoute(ctx context.Context, subscribed func()) (*LocalRoute, error) {
-	return b.openRoute(ctx, nil, func(*LocalRoute) RouteHandler { return eventInterest(subscribed) }, b.eventRoute.Store)
+	route, err := b.openRoute(ctx, nil, func(*LocalRoute) RouteHandler { return eventInterest(subscribed) }, b.eventRoute.Store)
+	if err == nil {
+		go b.logins.Connections.WatchBacklog(route.Done())
+	}
+	return route, err
 }
 
 // SendEvent is Send for the route of OpenEventRoute. While too much waits for the subscribers, it waits for them, and
-// disconnects those that do not read. Calls must not overlap.
+// disconnects the slowest once events are two seconds late. Calls must not overlap.
 func (b *ClientBus) SendEvent(route *LocalRoute, m *Outgoing) bool {
 	return b.logins.Connections.SendEvent(b.interest, route, m)
 }
+
+// NotifyLargeReply makes the server watch the unread messages of its subscribers closely for some seconds. It does not block.
+func (b *ClientBus) NotifyLargeReply() { b.logins.Connections.LargeReply.Notify() }
 
 // QueueGroups returns Outgoing.QueueGroups for an event that every node delivers. Of the nodes at which a group has members, the one
 // with the highest hash of its name and the event serves it. header is in the form of the NATS protocol, or nil if no other node

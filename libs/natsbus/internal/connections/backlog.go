@@ -3,6 +3,7 @@ package connections
 import (
 	"cmp"
 	"context"
+	"math/bits"
 	"slices"
 	"syscall"
 	"time"
@@ -16,24 +17,22 @@ import (
 )
 
 const (
-	// Events wait for a full backlog while the subscribers together read drainBytesPerSecond.
-	drainBytesPerSecond = 8 << 20
-	// That rate is measured over drainPeriod. An event with many copies fills the backlog many times, so
-	// the period is shorter once the event has met slow subscribers.
-	drainPeriod      = time.Second
-	shortDrainPeriod = drainPeriod / 10
+	// lateMax is how late events may become by waiting for a full backlog.
+	lateMax = 2 * time.Second
+	// After a measurement or a large reply, WatchBacklog polls every alertPoll for alertFor. Closed subscribers return within that time.
+	alertPoll = 5 * time.Millisecond
+	alertFor  = 5 * time.Second
 )
 
-// SendEvent sends an event on a local route, and keeps the subscribers' backlog near BacklogMax. It measures that after
-// each quarter of the limit, and throughout the delivery of an event whose copies take more.
+// SendEvent sends an event on a local route. After each quarter of BacklogMax, it waits until the subscribers' backlog is within that limit.
+// The server cannot wait between the copies of one event, so subscribers are closed at once if those exceed the limit by half.
 func (t *Table) SendEvent(interest natsx.Interest, route *localroute.Route, m *localroute.Outgoing) bool {
-	size := int64(len(m.Inbox) + len(m.Header) + len(m.Data))
-	copies, step := size*int64(interest.Copies(m.Inbox)), t.BacklogMax/4
+	copies, step := int64(len(m.Inbox)+len(m.Header)+len(m.Data))*int64(interest.Copies(m.Inbox)), t.BacklogMax/4
 	if t.unmeasured.Add(copies) < step {
 		return route.Send(m)
 	}
 	t.unmeasured.Store(0)
-	b := t.newBacklog()
+	idle, b := time.Since(t.waitEnded), t.newBacklog()
 	if !route.Send(m) {
 		return false
 	}
@@ -42,33 +41,66 @@ func (t *Table) SendEvent(interest natsx.Interest, route *localroute.Route, m *l
 		defer delivered()
 		_ = route.Flush(delivering) // the next Send reports the end of the route
 	}()
-	for copies > step && wait.Sleep(delivering, time.Millisecond) {
-		if b.measure() > b.limit {
-			interest.Pause(m.Inbox, size, b.reduce)
-		}
+	for copies > step && wait.Sleep(delivering, wait.PauseMin) {
+		b.reduce(t.BacklogMax / 2 * 3)
 	}
 	<-delivering.Done()
-	if b.measure() > b.limit {
-		b.reduce()
-	}
-	if b.closed > 0 {
-		t.srv.Warnf("closed %d connections of slow subscribers, because their unread messages exceeded %d MiB in total", b.closed, b.limit>>20)
-	}
+	t.awaitRoom(b, idle)
 	return true
 }
 
-// backlog is what waits for the subscribers, in the server and in their sockets. Its methods take no lock of the server.
+// awaitRoom waits until the backlog is within BacklogMax, and closes subscribers when events would become more than lateMax late.
+// Waits add up, and only the idle time between them makes up for that.
+func (t *Table) awaitRoom(b *backlog, idle time.Duration) {
+	onTime := time.Now().Add(-max(0, t.late-idle))
+	for time.Since(onTime) < lateMax && b.measure() > t.BacklogMax {
+		time.Sleep(wait.PauseMin)
+	}
+	t.late = min(time.Since(onTime), lateMax)
+	if t.late == lateMax {
+		b.reduce(t.BacklogMax)
+	}
+	t.waitEnded = time.Now()
+}
+
+// WatchBacklog closes subscribers whose unread messages take twice BacklogMax, until done is closed. Replies do not wait for the
+// backlog, and they also come from fan-outs and other nodes. So it measures whenever the server has sent a quarter of the limit.
+func (t *Table) WatchBacklog(done <-chan struct{}) {
+	count := natsx.SentBytes(t.srv)
+	var measured int64
+	var alertUntil time.Time
+	for {
+		if sent := count(); sent-measured >= t.BacklogMax/4 {
+			t.newBacklog().reduce(2 * t.BacklogMax)
+			measured, alertUntil = sent, time.Now().Add(alertFor)
+		}
+		pause := alertPoll
+		if time.Now().After(alertUntil) {
+			pause = wait.Aligned(wait.Tick)
+		}
+		select {
+		case <-done:
+			return
+		case <-t.LargeReply:
+			alertUntil = time.Now().Add(alertFor)
+		case <-time.After(pause):
+		}
+	}
+}
+
+// backlog has the unread messages of the subscribers, both in the server and in their sockets.
 type backlog struct {
-	limit          int64
 	clients, links []*subscriber
-	closed         int
+	warn           func(format string, args ...any)
 }
 
 type subscriber struct {
-	socket       socket
-	queued       func() int64
-	acknowledged func() int64 // by its TCP, since it connected
-	bytes        int64        // at the last measurement
+	id     uint64 // older connections have lower ids
+	socket socket
+	unread func() (inServer, inSocket int64)
+	// bytes and magnitude are the results of the last measurement. Backlogs of the same magnitude differ by less than a factor of two.
+	bytes     int64
+	magnitude int
 }
 
 // socket is a TCP connection.
@@ -79,10 +111,17 @@ type socket interface {
 }
 
 func (t *Table) newBacklog() *backlog {
-	b := &backlog{limit: t.BacklogMax}
+	b := &backlog{warn: t.srv.Warnf}
 	for _, c := range t.subscribers() {
 		conn, open := natsx.Socket(c).(socket)
-		s := &subscriber{socket: conn, queued: natsx.Queued(c), acknowledged: func() int64 { return embedded.Acknowledged(conn) }}
+		s := &subscriber{id: c.GetID(), socket: conn}
+		queued := natsx.Queued(c)
+		s.unread = func() (inServer, inSocket int64) {
+			if bytes, err := embedded.Unacknowledged(conn); err == nil {
+				return queued(), int64(bytes)
+			}
+			return 0, 0 // a closed connection keeps its counter
+		}
 		switch {
 		case !open:
 		case c.Kind() == server.LEAF:
@@ -96,79 +135,40 @@ func (t *Table) newBacklog() *backlog {
 
 func (b *backlog) measure() (bytes int64) {
 	for _, s := range slices.Concat(b.clients, b.links) {
-		s.bytes = s.queued() + int64(embedded.Unacknowledged(s.socket))
+		inServer, inSocket := s.unread()
+		// The server counts a write until all of it is in the socket, so the sum grows as a transfer proceeds. The magnitude must not.
+		s.bytes, s.magnitude = inServer+inSocket, bits.Len64(uint64(max(inServer, inSocket)))
 		bytes += s.bytes
 	}
 	return bytes
 }
 
-// reduce waits for the subscribers, and otherwise closes some. Clients and leaf links may each keep half of the limit, so
+// reduce closes subscribers if the backlog exceeds a limit. Clients and leaf links may each keep half of the limit, so
 // neither lose their connections for the others.
-func (b *backlog) reduce() {
-	if !b.drains() {
-		b.clients = b.closeLargest(b.clients)
-		b.links = b.closeLargest(b.links)
+func (b *backlog) reduce(limit int64) {
+	if b.measure() <= limit {
+		return
 	}
+	before := len(b.clients) + len(b.links)
+	b.clients, b.links = closeLargest(b.clients, limit/2), closeLargest(b.links, limit/2)
+	b.warn("closed %d connections of slow subscribers, because their unread messages exceeded %d MiB in total", before-len(b.clients)-len(b.links), limit>>20)
 }
 
-// drains waits until the backlog is a quarter below the limit. It reports false if the subscribers are too slow, or if the
-// backlog grows by the limit meanwhile: Pause cannot hold back the copies for a connection's further subscriptions.
-func (b *backlog) drains() bool {
-	period := drainPeriod
-	if b.closed > 0 {
-		period = shortDrainPeriod
-	}
-	first := b.measure()
-	newlyRead := b.countReading()
-	due := time.Now().Add(period)
-	for bytes := first; bytes > b.limit/4*3; bytes = b.measure() {
-		if bytes-first > b.limit {
-			return false
-		}
-		if time.Now().After(due) {
-			if float64(newlyRead()) < drainBytesPerSecond*period.Seconds() {
-				return false
-			}
-			due = time.Now().Add(period)
-		}
-		time.Sleep(wait.PauseMin)
-	}
-	return true
-}
-
-// countReading returns a function for how much of the measured backlog has been read since its last call. The backlog itself
-// would not show that, because the server counts a write to a socket only when all of it is done.
-func (b *backlog) countReading() func() int64 {
-	all := slices.Concat(b.clients, b.links)
-	from, to := make([]int64, len(all)), make([]int64, len(all))
-	for i, s := range all {
-		from[i] = s.acknowledged()
-		to[i] = from[i] + s.bytes
-	}
-	return func() (read int64) {
-		for i, s := range all {
-			reached := max(from[i], min(s.acknowledged(), to[i]))
-			read += reached - from[i]
-			from[i] = reached
-		}
-		return read
-	}
-}
-
-// closeLargest returns the subscribers with the smallest backlogs that fit into half of the limit, and resets the sockets of the
-// others. An orderly close would keep their buffers until they read.
-func (b *backlog) closeLargest(all []*subscriber) (kept []*subscriber) {
-	slices.SortFunc(all, func(x, y *subscriber) int { return cmp.Compare(x.bytes, y.bytes) })
-	room := b.limit / 2
+// closeLargest returns the subscribers with the smallest backlogs that fit into room, and resets the sockets of the others. An orderly
+// close would keep their buffers until they read. Of similar backlogs the oldest connections stay, so that they finish while
+// the others reconnect.
+func closeLargest(all []*subscriber, room int64) (kept []*subscriber) {
+	slices.SortFunc(all, func(x, y *subscriber) int {
+		return cmp.Or(cmp.Compare(x.magnitude, y.magnitude), cmp.Compare(x.id, y.id))
+	})
 	for _, s := range all {
-		room -= s.bytes
-		if room >= 0 {
+		if s.bytes <= room {
+			room -= s.bytes
 			kept = append(kept, s)
 			continue
 		}
-		_ = s.socket.SetLinger(0) // both fail only if it is closed
+		_ = s.socket.SetLinger(0) // both fail only if the socket is closed
 		_ = s.socket.Close()
-		b.closed++
 	}
 	return kept
 }

@@ -5,82 +5,106 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/kvorum/kvorum/internal/testkit/must"
 )
 
-// fakeSocket has an empty send buffer.
-type fakeSocket struct {
+// fakeConnection is a subscriber whose backlog the test sets.
+type fakeConnection struct {
 	net.TCPConn
-	closed bool
+	id                 uint64
+	inServer, inSocket int64
+	readsAllAt         time.Time // zero if it never reads
+	closed             bool
 }
 
-func (s *fakeSocket) Close() error {
-	s.closed = true
+func (c *fakeConnection) Close() error {
+	c.closed = true
 	return nil
 }
 
-func TestClientsAndLinksAreClosedForTheirOwnBacklog(t *testing.T) {
+func (c *fakeConnection) unread() (inServer, inSocket int64) {
+	if !c.readsAllAt.IsZero() && !time.Now().Before(c.readsAllAt) {
+		return 0, 0
+	}
+	return c.inServer, c.inSocket
+}
+
+func fakeBacklog(clients, links []*fakeConnection) *backlog {
+	subscribers := func(connections []*fakeConnection) (all []*subscriber) {
+		for _, c := range connections {
+			all = append(all, &subscriber{id: c.id, socket: c, unread: c.unread})
+		}
+		return all
+	}
+	return &backlog{clients: subscribers(clients), links: subscribers(links), warn: func(string, ...any) {}}
+}
+
+func TestWhichSubscribersAreClosed(t *testing.T) {
+	const limit = 200
 	for name, c := range map[string]struct {
-		clients, links []int64
-		want           int64 // the bytes that are closed
+		clients, links []*fakeConnection
+		want           []uint64
 	}{
-		"the largest client": {[]int64{0, 70, 20, 30}, nil, 70},
-		"not a larger link":  {[]int64{20, 20, 20, 20}, []int64{45}, 40},
-		"only the link":      {[]int64{1, 40}, []int64{5, 90}, 90},
+		"none within the limit": {clients: []*fakeConnection{{id: 1, inServer: 150, inSocket: 50}}},
+		"the largest client": {
+			clients: []*fakeConnection{{id: 1, inServer: 140}, {id: 2, inServer: 40}, {id: 3, inServer: 60}}, want: []uint64{1},
+		},
+		"a client and not a larger link": {
+			clients: []*fakeConnection{{id: 1, inServer: 60}, {id: 2, inServer: 60}},
+			links:   []*fakeConnection{{id: 3, inServer: 90}}, want: []uint64{2},
+		},
+		"a link and no client": {
+			clients: []*fakeConnection{{id: 1, inServer: 80}},
+			links:   []*fakeConnection{{id: 2, inServer: 180}, {id: 3, inServer: 10}}, want: []uint64{2},
+		},
+		"not the oldest, whose transfer has filled its socket": {
+			clients: []*fakeConnection{{id: 4, inServer: 60}, {id: 3, inServer: 60}, {id: 2, inServer: 60}, {id: 1, inServer: 61, inSocket: 30}},
+			want:    []uint64{4, 3, 2},
+		},
+		"not a new one that has read nearly everything": {
+			clients: []*fakeConnection{{id: 1, inSocket: 100}, {id: 2, inSocket: 100}, {id: 3, inServer: 1}, {id: 4}}, want: []uint64{1, 2},
+		},
 	} {
-		synctest.Test(t, func(t *testing.T) {
-			sockets := map[*fakeSocket]int64{}
-			stuck := func(backlogs []int64) (all []*subscriber) {
-				for _, bytes := range backlogs {
-					s := new(fakeSocket)
-					sockets[s] = bytes
-					all = append(all, &subscriber{socket: s, queued: func() int64 { return bytes }, acknowledged: func() int64 { return 0 }})
-				}
-				return all
-			}
-			(&backlog{limit: 100, clients: stuck(c.clients), links: stuck(c.links)}).reduce()
-			var closed int64
-			for s, bytes := range sockets {
-				if s.closed {
-					closed += bytes
+		t.Run(name, func(t *testing.T) {
+			fakeBacklog(c.clients, c.links).reduce(limit)
+			var closed []uint64
+			for _, conn := range append(c.clients, c.links...) {
+				if conn.closed {
+					closed = append(closed, conn.id)
 				}
 			}
-			if closed != c.want {
-				t.Errorf("%s: %d bytes were closed, want %d", name, closed, c.want)
-			}
+			must.DeepEqual(t, closed, c.want)
 		})
 	}
 }
 
-func TestWaitForTheBacklog(t *testing.T) {
-	const mib, limit = 1 << 20, 256 << 20
+// Each event overfills the backlog of a subscriber that then needs some time to read it. The clock is virtual.
+func TestEventsWaitUntilTheyAreTwoSecondsLate(t *testing.T) {
+	const ms = time.Millisecond
+	type event struct{ idleBefore, reading time.Duration }
 	for name, c := range map[string]struct {
-		reads, gets  int64 // bytes per second
-		closedBefore int
-		closed       bool
-		within       time.Duration
+		events []event
+		waited time.Duration // in total
+		closed bool
 	}{
-		"a fast link":               {reads: 200 * mib, within: drainPeriod},
-		"a narrow link":             {reads: 10 * mib, within: 7 * time.Second},
-		"a slow reader":             {reads: 4 * mib, closed: true, within: drainPeriod + shortDrainPeriod},
-		"a stalled one":             {closed: true, within: drainPeriod + shortDrainPeriod},
-		"further stalled ones":      {closedBefore: 1, closed: true, within: 2 * shortDrainPeriod},
-		"a narrow link after those": {reads: 10 * mib, closedBefore: 1, within: 7 * time.Second},
-		"copies that keep arriving": {gets: 1000 * mib, closed: true, within: drainPeriod / 3},
-		"a flood of replies":        {reads: 128 * mib, gets: 128 * mib, closed: true, within: 4 * drainPeriod},
+		"a prompt subscriber":           {events: []event{{0, 1900 * ms}}, waited: 1900 * ms},
+		"a slow subscriber":             {events: []event{{0, time.Hour}}, waited: lateMax, closed: true},
+		"a second event a minute later": {events: []event{{0, 1900 * ms}, {time.Minute, 1900 * ms}}, waited: 3800 * ms},
+		"idle time cannot be saved up":  {events: []event{{time.Hour, time.Hour}}, waited: lateMax, closed: true},
+		"just in time, again and again": {events: []event{{0, 900 * ms}, {100 * ms, 900 * ms}, {100 * ms, 900 * ms}}, waited: 2200 * ms, closed: true},
 	} {
-		synctest.Test(t, func(t *testing.T) {
-			socket, began := new(fakeSocket), time.Now()
-			soFar := func(rate int64) int64 { return rate * time.Since(began).Milliseconds() / 1000 }
-			s := &subscriber{socket: socket, acknowledged: func() int64 { return soFar(c.reads) }}
-			// The server counts only complete writes.
-			s.queued = func() int64 { return limit + soFar(c.gets) - soFar(c.reads)/(limit/4)*(limit/4) }
-			(&backlog{limit: limit, closed: c.closedBefore, clients: []*subscriber{s}}).reduce()
-			if socket.closed != c.closed || time.Since(began) > c.within {
-				t.Errorf("%s: closed: %t, after %v of virtual time", name, socket.closed, time.Since(began))
-			}
-			if !socket.closed && s.queued() > limit/4*3 {
-				t.Errorf("%s: the wait has ended with a backlog of %d MiB", name, s.queued()/mib)
-			}
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				table, conn := &Table{BacklogMax: 100}, &fakeConnection{inServer: 101}
+				began := time.Now()
+				for _, e := range c.events {
+					conn.readsAllAt = time.Now().Add(e.reading)
+					table.awaitRoom(fakeBacklog([]*fakeConnection{conn}, nil), e.idleBefore)
+				}
+				must.Equal(t, time.Since(began), c.waited)
+				must.Equal(t, conn.closed, c.closed)
+			})
 		})
 	}
 }

@@ -8,9 +8,11 @@ import (
 	"runtime/debug"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
 
+	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/accounts"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/flowcontrol"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/localroute"
@@ -23,20 +25,25 @@ type Table struct {
 	Publishers *flowcontrol.Publishers
 	// BacklogMax bounds the bytes that wait for all subscribers of events: see SendEvent.
 	BacklogMax int64
+	// LargeReply wakes WatchBacklog.
+	LargeReply wait.Signal
 
 	srv          *server.Server
 	plainBacklog func() int64
 	gateways     openGateways
 	silence      sync.Map     // the running checks, by principal
 	unmeasured   atomic.Int64 // the bytes of events for all subscribers since their backlog was measured
+	// late is how late events were at waitEnded, because they had waited for the backlog. Only SendEvent uses both fields.
+	late      time.Duration
+	waitEnded time.Time
 }
 
 // New returns the table of a server. plainBacklog returns the bytes of the waiting writes that have no reply subject.
 func New(srv *server.Server, plainBacklog func() int64) *Table {
 	return &Table{
 		Publishers: flowcontrol.NewPublishers(localroute.QueueBytes(), plainBacklog),
-		BacklogMax: debug.SetMemoryLimit(-1) / 3,
-		srv:        srv, plainBacklog: plainBacklog, gateways: openGateways{addresses: map[uint64]string{}},
+		BacklogMax: debug.SetMemoryLimit(-1) / 3, LargeReply: wait.NewSignal(),
+		srv: srv, plainBacklog: plainBacklog, gateways: openGateways{addresses: map[uint64]string{}},
 	}
 }
 

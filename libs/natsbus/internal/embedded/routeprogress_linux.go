@@ -43,24 +43,17 @@ func ShortestRoundTrip(conn net.Conn) time.Duration {
 	return time.Duration(min(info.Min_rtt, info.Rtt)) * time.Microsecond // Min_rtt starts at its maximum
 }
 
-// Unacknowledged returns the bytes in the send buffer of a socket, or 0 if it is closed.
-func Unacknowledged(conn syscall.Conn) (bytes int) {
-	if raw, err := conn.SyscallConn(); err == nil {
-		_ = raw.Control(func(fd uintptr) { bytes, _ = unix.IoctlGetInt(int(fd), unix.SIOCOUTQ) })
+// Unacknowledged returns the bytes in the send buffer of a socket. It fails if the socket is closed.
+func Unacknowledged(conn syscall.Conn) (bytes int, err error) {
+	raw, err := conn.SyscallConn()
+	if err == nil {
+		err = raw.Control(func(fd uintptr) { bytes, _ = unix.IoctlGetInt(int(fd), unix.SIOCOUTQ) })
 	}
-	return bytes
-}
-
-// Acknowledged returns the bytes that the other end of a socket has received, or 0 if it is closed.
-func Acknowledged(conn syscall.Conn) int64 {
-	if info := socketInfo(conn); info != nil {
-		return int64(info.Bytes_acked)
-	}
-	return 0
+	return bytes, err
 }
 
 // tcpInfo returns nil unless conn is an open TCP connection.
-func tcpInfo(conn net.Conn) *unix.TCPInfo {
+func tcpInfo(conn net.Conn) (info *unix.TCPInfo) {
 	if secure, ok := conn.(*tls.Conn); ok {
 		conn = secure.NetConn()
 	}
@@ -68,10 +61,6 @@ func tcpInfo(conn net.Conn) *unix.TCPInfo {
 	if !ok {
 		return nil
 	}
-	return socketInfo(tcp)
-}
-
-func socketInfo(tcp syscall.Conn) (info *unix.TCPInfo) {
 	raw, err := tcp.SyscallConn()
 	if err != nil {
 		return nil

@@ -15,7 +15,4 @@ func (e *Server) keepBusyRoutes() {}
 func ShortestRoundTrip(net.Conn) time.Duration { return 0 }
 
 // Unacknowledged needs them too.
-func Unacknowledged(syscall.Conn) int { return 0 }
-
-// Acknowledged needs them too.
-func Acknowledged(syscall.Conn) int64 { return 0 }
+func Unacknowledged(syscall.Conn) (int, error) { return 0, nil }

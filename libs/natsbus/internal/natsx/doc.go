@@ -25,7 +25,7 @@
 //
 // # Unexported fields (flow.go)
 //
-//   - stats.inClientMsgs of the server, and stats.inMsgs and outMsgs of a client: ClientMessages and Counters.
+//   - stats.inClientMsgs and outBytes of the server, and stats.inMsgs and outMsgs of a client: ClientMessages, SentBytes and Counters.
 //   - client.in.rts, which keeps the routes of a message until the next one: LastRoute.
 //   - client.out.sg, which wakes the writer and is nil after a close, and client.ping.out, which any PONG resets: KeepAlive.
 //   - A client's goroutine holds no lock while it reads from client.nc, and takes client.mu after each read: PauseReading.
@@ -40,7 +40,6 @@
 // # Unexported fields (interest.go)
 //
 //   - Account.sl, SublistResult.psubs and qsubs, subscription.client and queue, and client.route: Interest.
-//   - A delivery locks client.mu of one subscriber after another, and holds no other lock: Interest.Pause.
 //   - Account.mu and rm, whose keys have the subject as their second word: Interest.AnyLocal.
 //   - leaf.remoteAccName: LeafAccount. leaf.remoteServer and client.acc: LeafNames. client.ping and rtt, as above: Ping.
 //

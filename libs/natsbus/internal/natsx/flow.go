@@ -14,9 +14,14 @@ import (
 )
 
 // ClientMessages returns a function that counts the messages that the server has received from clients.
-func ClientMessages(srv *server.Server) func() int64 {
-	in := field[int64](reflect.ValueOf(srv).Elem().FieldByName("stats"), "inClientMsgs")
-	return func() int64 { return atomic.LoadInt64(in) }
+func ClientMessages(srv *server.Server) func() int64 { return counter(srv, "inClientMsgs") }
+
+// SentBytes returns a function that counts the bytes of the messages that the server has queued for all of its connections.
+func SentBytes(srv *server.Server) func() int64 { return counter(srv, "outBytes") }
+
+func counter(srv *server.Server, name string) func() int64 {
+	count := field[int64](reflect.ValueOf(srv).Elem().FieldByName("stats"), name)
+	return func() int64 { return atomic.LoadInt64(count) }
 }
 
 // Counters returns a function that counts the messages from and to a connection, and its subscriptions.

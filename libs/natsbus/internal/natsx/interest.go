@@ -61,28 +61,6 @@ func (i Interest) Copies(subject string) int {
 	return plain + queued
 }
 
-// Pause stops the delivery of a message of some size while wait runs. The server copies a message to all subscribers in one loop,
-// so Pause locks those that have less queued. Their other messages wait too. wait must take no lock of the server.
-func (i Interest) Pause(subject string, size int64, wait func()) {
-	var held []*sync.RWMutex
-	i.any(subject, func(client reflect.Value) bool {
-		mu := field[sync.RWMutex](client, "mu")
-		if !client.Field(indexes().route).IsNil() || !mu.TryLock() {
-			return false
-		}
-		if *field[int64](client.FieldByName("out"), "pb") < size {
-			held = append(held, mu)
-		} else {
-			mu.Unlock()
-		}
-		return false
-	})
-	wait()
-	for _, mu := range held {
-		mu.Unlock()
-	}
-}
-
 // any reports whether the connection of any subscriber of a subject satisfies is. That is called without a lock, and may read only
 // what is constant after the handshake.
 func (i Interest) any(subject string, is func(client reflect.Value) bool) bool {

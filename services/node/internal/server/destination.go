@@ -16,11 +16,17 @@ type destination interface {
 	deliver(*request, wire.Answer)
 }
 
+// largeReplyBytes is the size above which unread replies can quickly exhaust the node's memory.
+const largeReplyBytes = 16 << 10
+
 // toBus is the request's reply subject.
 type toBus struct{}
 
 func (toBus) deliver(r *request, a wire.Answer) {
 	if r.Msg.Reply != "" {
+		if len(a.Body) > largeReplyBytes {
+			r.out.largeReply()
+		}
 		_ = r.Msg.RespondMsg(r.out.message(a)) // fails only if the connection is closing
 	}
 }

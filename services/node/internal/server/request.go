@@ -58,6 +58,8 @@ type responder struct {
 	slow            *requestlog.Slow // nil: nobody wants to know
 	// gathered is what is kept in memory for answers: gather.
 	gathered *fair.Pool
+	// largeReply is ClientBus.NotifyLargeReply.
+	largeReply func()
 	// tellFloor is Server.tellFloor.
 	tellFloor func(*request, wire.Answer, error) wire.Answer
 	// damaged is called for every reply that found the node's data damaged.
