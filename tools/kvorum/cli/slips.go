@@ -74,7 +74,7 @@ func flagWarning(c *command.Command, fs *pflag.FlagSet, f cmdline.Flag) string {
 		return ""
 	case name == "note" || name == "link-account": // there is none
 		return ""
-	case slices.Contains([]string{"at", "since", "for", "to", "confd", "template", "encrypt-to", "recipients-file", "data-dir", "client-host"}, name): // refused
+	case slices.Contains([]string{"at", "author", "since", "for", "to", "confd", "template", "encrypt-to", "recipients-file", "data-dir", "client-host"}, name): // refused
 		return ""
 	}
 	return f.Warning(fs)

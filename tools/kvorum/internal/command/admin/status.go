@@ -21,23 +21,32 @@ import (
 func StatusCommand() *command.Command {
 	fs := command.FlagSet()
 	check := fs.Bool("check", false, "print nothing; exit code 0 if the node serves linearizable requests, else 1")
+	healthy := fs.Bool("healthy", false, "exit with 1 if the verdict is Degraded, Unavailable or Diverged")
 	node := fs.String("node", "", "query only the node `NAME`; with --check, the default is the connected node")
 	wide := fs.Bool("wide", false, "on a terminal, show all columns, and the sync times and round trips")
 	return &command.Command{
 		Name: "status", Summary: "show the status of each member", Flags: fs,
 		Example: "kvorum status\n" +
+			"kvorum status --healthy\n" +
 			"kvorum status --check --node node-2",
 		Details: "Prints a verdict and one line per member. The command tries a linearizable read and the fan-out, and names each\n" +
 			"problem with its next step. In a pipe, problems go to stderr; in JSON, each line has verdict and findings.\n" +
-			"--node gives no verdict, and the exit code does not follow it. On a terminal, only --wide and --node show the log's\n" +
+			"The exit code is 1 if a member does not answer, and ignores the verdict unless you give --healthy.\n" +
+			"--node prints no verdict. On a terminal, only --wide and --node show the log's\n" +
 			"indexes and size, COMPACTED and DIGEST. DIGEST is the hash of the state at the log index APPLIED: members\n" +
 			"with the same APPLIED and different digests have diverged.\n\n" +
 			"ROLE is leader, follower, learner (catching up, without a vote), standby (at another site, without a vote),\n" +
 			"damaged (serves no requests until it is rebuilt) or rebuilding (copying its data from other members). The\n" +
 			"cause of the last two is printed below the table, and so are a standby's lag and the progress of snapshot\n" +
 			"transfers and of defragmentation. A terminal also shows leader priorities there.",
-		Run: command.Connected(func(ctx context.Context, s *command.Session, c *client.Client, _ []string) error {
+		Run: func(ctx context.Context, s *command.Session, _ []string) error {
+			if *healthy && (*check || *node != "") {
+				return command.Usagef("--healthy judges the whole cluster, so it cannot be used with --check or --node")
+			}
+			c, err := s.Connect(ctx)
 			switch {
+			case err != nil:
+				return err
 			case *check:
 				return checkNode(ctx, c, *node)
 			case *node != "":
@@ -55,8 +64,13 @@ func StatusCommand() *command.Command {
 				return err
 			}
 			evidence := gatherEvidence(s, ctx, c, all)
-			return printStatus(s, evidence.Members, diagnosis.Judge(evidence), *wide)
-		}),
+			verdict := diagnosis.Judge(evidence)
+			err = printStatus(s, evidence.Members, verdict, *wide)
+			if err == nil && *healthy && verdict.Level >= diagnosis.Degraded {
+				return fmt.Errorf("the cluster is not healthy: the verdict is %s", verdict.Level)
+			}
+			return err
+		},
 	}
 }
 

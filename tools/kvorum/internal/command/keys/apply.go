@@ -23,6 +23,7 @@ func ApplyCommand() *command.Command {
 	fs := command.FlagSet()
 	dry := fs.Bool("dry-run", false, "print what would change, and check permissions, request limits and quotas")
 	diff := fs.Bool("diff", false, "only print what would change; unlike --dry-run, it needs no write permission")
+	exitCode := fs.Bool("exit-code", false, "with --diff or --dry-run, exit with 3 if something would change")
 	prune := fs.Bool("prune", false, "delete the keys below PREFIX that are not in SOURCE")
 	missing := fs.Bool("missing", false, "only create keys: those that exist keep their values")
 	parts := fs.Bool("parts", false, "write several revisions if the changes do not fit in one transaction")
@@ -32,7 +33,8 @@ func ApplyCommand() *command.Command {
 	ephemeral := command.NewEphemeralFilter(fs)
 	return &command.Command{
 		Name: "apply", Args: "SOURCE PREFIX", Summary: "load keys from a file or directory", Least: 2, Most: 2, Flags: fs,
-		Example: "kvorum apply config.yaml /app/",
+		Example: "kvorum apply config.yaml /app/\n" +
+			"kvorum apply --diff --prune --exit-code config.yaml /app/",
 		Details: "Prints the differences and writes only those, in one transaction. If another client changes one of those keys meanwhile, or with\n" +
 			"--prune adds or changes any key below PREFIX, nothing is written: exit code 3. Keys with a lease or TTL are neither\n" +
 			"overwritten nor pruned; with --include-ephemeral, an overwritten key loses its lease or TTL.\n\n" +
@@ -46,6 +48,9 @@ func ApplyCommand() *command.Command {
 			}
 			if *missing && (*prune || ephemeral.Include) {
 				return command.Usagef("--missing only creates keys, so it cannot be used with --prune or --include-ephemeral")
+			}
+			if *exitCode && !*diff && !*dry {
+				return command.Usagef("--exit-code needs --diff or --dry-run")
 			}
 			if fs.Changed("document") && *document < 1 {
 				return command.Usagef("--document %d: want 1 or more", *document)
@@ -85,7 +90,7 @@ func ApplyCommand() *command.Command {
 			case *dry || *diff:
 				plan.DryRun = true
 				if err := printChanges(s, plan.Changes...); err != nil || *diff {
-					return err
+					return cmp.Or(err, differenceError(*exitCode, len(plan.Changes) > 0))
 				}
 			}
 			done := 0
@@ -99,7 +104,7 @@ func ApplyCommand() *command.Command {
 			} else if *dry && errors.Is(err, client.ErrPermissionDenied) {
 				return fmt.Errorf("%w; --diff prints the changes without this check", err)
 			}
-			return err
+			return cmp.Or(err, differenceError(*exitCode, len(plan.Changes) > 0))
 		},
 	}
 }

@@ -1,6 +1,7 @@
 package keys
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/kvorum/kvorum/internal/programs/changeset"
@@ -14,6 +15,7 @@ import (
 func DiffCommand() *command.Command {
 	fs := command.FlagSet()
 	key := fs.String("key", "", "compare only `KEY`, or all keys below it if it ends with /")
+	exitCode := fs.Bool("exit-code", false, "exit with 3 if there is a difference")
 	ephemeral := command.NewEphemeralFilter(fs)
 	return &command.Command{
 		Name: "diff", Args: "FROM [TO]", Summary: "compare two revisions or times", Least: 1, Most: 2, Flags: fs, ReadsAll: true,
@@ -48,9 +50,17 @@ func DiffCommand() *command.Command {
 			if err == nil && !differs && *key != "" {
 				command.SelectionOf(*key, false).ReportIfEmpty(ctx, s, suggest.Versions(c))
 			}
-			return err
+			return cmp.Or(err, differenceError(*exitCode, differs))
 		},
 	}
+}
+
+// differenceError implements --exit-code: it ends a command that has printed a difference with exit code 3.
+func differenceError(exitCode, differs bool) error {
+	if exitCode && differs {
+		return command.ErrNo
+	}
+	return nil
 }
 
 // printChanges prints changes as events in JSON, or as the lines of a diff.

@@ -21,17 +21,22 @@ func LogCommand() *command.Command {
 	prefix := fs.Bool("prefix", false, "select all keys that begin with KEY")
 	limit := fs.Int64P("limit", "n", 0, "print at most `N` changes")
 	since := fs.String("since", "", "print only the changes from this `TIME` or revision on; 1h means 1h ago")
+	author := fs.String("author", "", "print only the changes that the user `NAME` has made")
 	patch := fs.BoolP("patch", "p", false, "print each change as a diff; with -o json, add the previous value")
 	return &command.Command{
 		Name: "log", Args: "[KEY]", Summary: "show who changed keys, when and why", Most: 1, Flags: fs, ReadsAll: true,
 		Example: "kvorum log /db/primary\n" +
-			"kvorum log --patch --since 1h /app/",
+			"kvorum log --patch --since 1h /app/\n" +
+			"kvorum log --author alice --since yesterday",
 		Details: "Prints the changes newest first, with revision, time, author, value and note. A KEY that ends with / is a prefix.\n" +
+			"Changes have an author only while authentication is enabled.\n" +
 			"Compaction removes replaced versions unless kvorum retain keeps them.\n\n" + command.TimeHelp,
 		Run: func(ctx context.Context, s *command.Session, args []string) error {
 			switch {
 			case *limit < 0:
 				return command.Usagef("--limit %d: want 0 or more", *limit)
+			case fs.Changed("author") && *author == "":
+				return command.Usagef("--author is empty")
 			case *patch && s.Output == "table":
 				return command.Usagef("--patch cannot be printed as a table")
 			}
@@ -43,46 +48,97 @@ func LogCommand() *command.Command {
 			if err != nil {
 				return err
 			}
-			older := func(e client.Event) bool { return e.Position.Revision < from.Revision || e.KV.Time.Before(from.Time) }
-			q := client.VersionsQuery{Limit: *limit, Prev: *patch}
-			for {
-				page, err := c.Versions(ctx, command.SpanOf(args, *prefix), q)
-				if err != nil {
-					return err
-				}
-				if *patch && s.Output != "json" {
-					if err := addReplaced(ctx, c, page.Events); err != nil {
-						return err
-					}
-				}
-				if i := slices.IndexFunc(page.Events, older); i >= 0 {
-					if i == 0 && q.Before.Revision == 0 {
-						s.Logf("no changes since then are stored")
-					}
-					warnIfCompacted(ctx, s, page, from, page.Events[i].Position.Revision < page.Compacted)
-					return printLog(s, page.Events[:i], *patch, q.Before.Revision)
-				}
-				if err := printLog(s, page.Events, *patch, q.Before.Revision); err != nil {
-					return err
-				}
-				n := int64(len(page.Events))
-				if !page.More {
-					if n == 0 && q.Before.Revision == 0 {
-						hint := ""
-						if len(args) == 1 {
-							hint = command.SelectionOf(args[0], *prefix).Hint(ctx, suggest.Versions(c))
-						}
-						s.Logf("no changes are stored%s", hint)
-					}
-					warnIfCompacted(ctx, s, page, from, page.Truncated)
-					return nil
-				} else if n == q.Limit || n == 0 {
-					return nil
-				}
-				q.Before, q.Limit = page.Events[n-1].Position, max(q.Limit-n, 0)
+			q := logQuery{span: command.SpanOf(args, *prefix), from: from, author: *author, limit: *limit, patch: *patch}
+			last, printed, err := q.print(ctx, s)
+			if err != nil || last == nil {
+				return err
 			}
+			older := slices.IndexFunc(last.Events, q.isOlder)
+			if printed == 0 {
+				hint := ""
+				if len(args) == 1 && len(last.Events) == 0 {
+					hint = command.SelectionOf(args[0], *prefix).Hint(ctx, suggest.Versions(c))
+				}
+				s.Logf("%s%s", q.nothingFound(older >= 0), hint)
+			}
+			reachedCompacted := last.Truncated
+			if older >= 0 {
+				reachedCompacted = last.Events[older].Position.Revision < last.Compacted
+			}
+			warnIfCompacted(ctx, s, last, from, reachedCompacted)
+			return nil
 		},
 	}
+}
+
+// logQuery selects the changes that kvorum log prints.
+type logQuery struct {
+	span   client.Span
+	from   client.Moment
+	author string // "" for all authors
+	limit  int64  // 0 for no limit
+	patch  bool
+}
+
+func (q logQuery) isOlder(e client.Event) bool {
+	return e.Position.Revision < q.from.Revision || e.KV.Time.Before(q.from.Time)
+}
+
+// print prints the selected changes and counts them. It returns the last page that it has read, or nil if
+// it has stopped at the limit.
+func (q logQuery) print(ctx context.Context, s *command.Session) (last *client.VersionsPage, printed int64, err error) {
+	request := client.VersionsQuery{Prev: q.patch}
+	for {
+		if q.limit > 0 && q.author == "" { // the server does not filter by author
+			request.Limit = q.limit - printed
+		}
+		page, err := s.Client.Versions(ctx, q.span, request)
+		if err != nil {
+			return nil, printed, err
+		}
+		events := q.selectFrom(page.Events, printed)
+		if q.patch && s.Output != "json" {
+			if err := addReplaced(ctx, s.Client, events); err != nil {
+				return nil, printed, err
+			}
+		}
+		if err := printLog(s, events, q.patch, request.Before.Revision); err != nil {
+			return nil, printed, err
+		}
+		printed += int64(len(events))
+		switch {
+		case !page.More || slices.ContainsFunc(page.Events, q.isOlder):
+			return page, printed, nil
+		case len(page.Events) == 0 || (q.limit > 0 && printed >= q.limit):
+			return nil, printed, nil
+		}
+		request.Before = page.Events[len(page.Events)-1].Position
+	}
+}
+
+// selectFrom returns the events of a page that the query selects, after so many have been printed.
+func (q logQuery) selectFrom(page []client.Event, printed int64) (events []client.Event) {
+	for _, e := range page {
+		if q.isOlder(e) || (q.limit > 0 && printed+int64(len(events)) == q.limit) {
+			break
+		}
+		if q.author == "" || e.KV.Author == q.author {
+			events = append(events, e)
+		}
+	}
+	return events
+}
+
+// nothingFound is the message for an empty log. hasOlder says that there are changes before --since.
+func (q logQuery) nothingFound(hasOlder bool) string {
+	text := "no changes"
+	if q.author != "" {
+		text += " by " + command.KeyText(q.author)
+	}
+	if hasOlder {
+		text += " since then"
+	}
+	return text + " are stored"
 }
 
 // parseSince parses the value of --since. Without one, it returns the zero moment, which precedes every change.
