@@ -132,6 +132,8 @@ func troubleOf(err error) *pageError {
 		t.status, t.Title = http.StatusConflict, "This name is in use"
 	case api.KindBadRequest, api.KindBadKey, api.KindFutureRevision, api.KindRootIsNeeded:
 		t.status, t.Title = http.StatusBadRequest, "Invalid request"
+	case api.KindCompareFailed:
+		t.status, t.Title = http.StatusConflict, "A key was changed later"
 	case api.KindQuotaExceeded:
 		t.status, t.Title = http.StatusInsufficientStorage, "Quota exceeded"
 	case api.KindCompacted:

@@ -60,7 +60,9 @@ type keysView struct {
 
 func keysPage(v *visit) error {
 	prefix, from := v.query("prefix"), v.query("from")
-	view := keysView{listing: &listing{Prefix: prefix}, Crumbs: crumbs(prefix), Paged: from != "", Contains: v.query("contains"), Values: v.query("values") != ""}
+	view := keysView{listing: &listing{Prefix: prefix}, Crumbs: crumbs(prefix), Paged: from != "", Values: v.query("values") != ""}
+	// Earlier releases called the field "contains", which hides the method of that name of its form.
+	view.Contains = cmp.Or(v.query("text"), v.query("contains"))
 	if display.IsText([]byte(prefix)) {
 		view.Typed = prefix
 	}

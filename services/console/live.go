@@ -33,7 +33,7 @@ type liveView struct {
 	Typed    string
 	May      *rights
 	Crumbs   []crumb
-	Folder   bool         // the prefix is one, so an undo restores all of it, not one key
+	Folder   bool         // the prefix is one, so the page offers to revert it
 	Changes  []change     // the newest first
 	After    api.Position // to continue from
 	Store    string       // the UID of the store that it belongs to

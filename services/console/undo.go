@@ -3,25 +3,25 @@ package console
 import (
 	"context"
 	"errors"
+	"fmt"
 	"iter"
 	"net/http"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/kvorum/kvorum/internal/input/moment"
 	"github.com/kvorum/kvorum/internal/programs/changeset"
-	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/services/console/internal/display"
 )
 
 var undoForm = form{
-	Title: "Undo changes", Text: "Restores this key or folder to an earlier revision or time.",
-	Button: "Undo", Danger: true, Previews: true, Back: "/keys", About: "prefix", load: loadUndo,
+	Title: "Revert changes", Text: "Restores this key or folder to an earlier revision or time.",
+	Button: "Revert", Danger: true, Previews: true, Back: "/keys", About: "prefix", load: loadUndo,
 	Fields: []field{
 		{Name: "to", Label: "Restore to", Hint: `A revision, "2 hours ago", "yesterday 14:00" or 2026-12-25 14:00.`, Zoned: true},
+		{Name: "below", Label: "Only keys that begin with", Hint: "Optional, unless you may not read all keys or the revision is compacted. The revision's other changes then stay."},
 		{Name: "only-deleted", Label: "Only restore deleted keys, and leave existing keys as they are", Type: fieldCheckbox},
 		{Name: "include-ephemeral", Label: "Include keys with a lease or TTL", Type: fieldCheckbox},
 		noteField,
@@ -32,11 +32,12 @@ var undoForm = form{
 	},
 }
 
-// undo restores a span to an earlier moment.
+// undo restores a span to an earlier moment, or takes back one revision.
 type undo struct {
 	span        client.Span
 	then        moment.Moment
 	onlyDeleted bool // keys that exist are neither overwritten nor deleted
+	onlyNext    bool // only the revision that follows then is taken back
 	ephemeral   bool // keys with a lease or TTL are included
 	skipped     int
 }
@@ -44,8 +45,13 @@ type undo struct {
 func loadUndo(v *visit, f *formView) error {
 	if v.query("only-deleted") != "" {
 		f.initial("only-deleted", "on")
+		f.Title, f.Button = "Undo a delete", "Undo"
 	}
-	u := &undo{onlyDeleted: f.has("only-deleted"), ephemeral: f.has("include-ephemeral")}
+	u := &undo{onlyDeleted: f.has("only-deleted"), onlyNext: v.query("only-next") != "", ephemeral: f.has("include-ephemeral")}
+	if u.onlyNext {
+		return u.loadRevision(v, f)
+	}
+	f.omit("below")
 	switch key, prefix := v.query("key"), v.query("prefix"); {
 	case (key == "") == (prefix == ""):
 		return badRequest("The URL is missing a key or prefix.")
@@ -63,13 +69,32 @@ func loadUndo(v *visit, f *formView) error {
 	if err != nil {
 		return err
 	}
-	revision, at := f.previewed(now.Revision)
+	previewed, at := f.previewed(now.Revision)
 	if u.then, err = f.moment(text, at); err != nil {
 		return err
 	}
+	return u.offer(v, f, now.Revision, previewed)
+}
+
+// loadRevision previews the undo of one revision. As in every URL of this page, "revision" is the state to restore.
+func (u *undo) loadRevision(v *visit, f *formView) error {
+	before, err := strconv.ParseUint(v.query("revision"), 10, 62)
+	if err != nil {
+		return badRequest("The URL is missing a revision.")
+	}
+	u.span, u.then.Revision = client.Prefix(f.get("below")), int64(before)
+	f.omit("to", "only-deleted")
+	f.Title, f.Button = "Undo a change", "Undo"
+	f.Text = "Takes back this revision, and keeps all other changes."
+	f.Subject, f.Back = fmt.Sprint("revision ", before+1), "/live"
+	return u.offer(v, f, 0, 0)
+}
+
+// offer adds the preview of the current revision to the page. An undo in parts starts from the revision that was previewed.
+func (u *undo) offer(v *visit, f *formView, current, previewed int64) error {
 	ctx, cancel := v.prolonged()
 	defer cancel()
-	p, err := u.preview(ctx, v.Client, now.Revision)
+	p, err := u.preview(ctx, v.Client, current)
 	if err != nil {
 		return err
 	}
@@ -79,14 +104,14 @@ func loadUndo(v *visit, f *formView) error {
 	}
 	state := []any{p.state}
 	if p.inParts { // the hash may not cover all changes, so what selects them must be the same too
-		state = append(state, u.then.Revision, u.then.Time.UnixNano(), u.onlyDeleted, u.ephemeral)
+		state = append(state, u.then.Revision, u.then.Time.UnixNano(), u.onlyDeleted, u.ephemeral, u.span)
 	}
 	f.confirm(func() error {
-		if p.inParts {
-			return u.commitInParts(v, revision)
-		}
 		ctx, cancel := v.prolonged()
 		defer cancel()
+		if p.inParts { // a later write is never overwritten, even if the preview did not list its key
+			return unfinishedUndo(changeset.CommitInParts(ctx, v.Client, u.changes(ctx, v.Client, previewed)))
+		}
 		return undoError(p.plan.Commit(ctx, v.Client, false, ignoreCommit))
 	}, state...)
 	return nil
@@ -124,46 +149,15 @@ func (v *visit) prolonged() (context.Context, context.CancelFunc) {
 // changes yields what the undo changes in the state of a revision.
 func (u *undo) changes(ctx context.Context, c *client.Client, revision int64) iter.Seq2[changeset.Change, error] {
 	u.skipped = 0
-	skip := func(versions ...*client.KeyValue) bool {
-		if u.onlyDeleted && versions[0] != nil { // the first version is the current one
-			return true
-		}
-		if u.ephemeral || !slices.ContainsFunc(versions, func(kv *client.KeyValue) bool { return kv != nil && kv.Ephemeral() }) {
-			return false
-		}
-		u.skipped++
-		return true
+	skip := changeset.SkipEphemeral(u.ephemeral, &u.skipped)
+	if u.onlyNext {
+		one := changeset.Undo{Span: u.span, Revision: u.then.Revision + 1, IncludeEphemeral: u.ephemeral, Skipped: &u.skipped}
+		return one.Changes(ctx, c)
+	}
+	if u.onlyDeleted {
+		skip = skip.OnlyDeleted()
 	}
 	return changeset.Revert(ctx, c, u.span, revision, client.Moment{Revision: u.then.Revision, Time: u.then.Time}, skip)
-}
-
-// commitInParts makes any number of changes, with the memory of one transaction. They are
-// computed from the revision of the preview, and each is conditional on its key's version then.
-// So a later write is never overwritten, even if the preview did not list its key.
-func (u *undo) commitInParts(v *visit, previewed int64) error {
-	ctx, cancel := v.prolonged()
-	defer cancel()
-	var part changeset.Plan
-	var bytes, done int
-	commit := func() error {
-		err := part.Commit(ctx, v.Client, true, func(_ int64, changes []changeset.Change) error {
-			done += len(changes)
-			return nil
-		})
-		part.Changes, bytes = nil, 0
-		return err
-	}
-	for c, err := range u.changes(ctx, v.Client, previewed) {
-		if err == nil && (len(part.Changes) == api.MaxTxnOps || bytes+c.Size() > api.MaxRequestBytes) {
-			err = commit()
-		}
-		if err != nil {
-			return unfinishedUndo(done, err)
-		}
-		part.Changes, bytes = append(part.Changes, withoutOldValue(c)), bytes+c.Size()
-	}
-	err := commit()
-	return unfinishedUndo(done, err)
 }
 
 // unfinishedUndo explains an error that came after some keys were changed.
@@ -185,11 +179,3 @@ func undoError(err error) error {
 }
 
 func ignoreCommit(int64, []changeset.Change) error { return nil }
-
-// withoutOldValue drops the value that a change replaces. Its transaction needs only the revision.
-func withoutOldValue(c changeset.Change) changeset.Change {
-	if c.From != nil {
-		c.From.Value = nil
-	}
-	return c
-}

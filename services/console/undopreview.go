@@ -51,7 +51,7 @@ func (u *undo) preview(ctx context.Context, c *client.Client, revision int64) (*
 		} else {
 			k.What += ", too large to show"
 		}
-		p.keys, p.plan.Changes = append(p.keys, k), append(p.plan.Changes, withoutOldValue(change))
+		p.keys, p.plan.Changes = append(p.keys, k), append(p.plan.Changes, change.WithoutOldValue())
 	}
 	p.state = state.Sum(nil)
 	dry := changeset.Plan{Changes: p.plan.Changes, DryRun: true, WithoutOldValues: true}
@@ -79,18 +79,22 @@ func (p *undoPreview) describe(f *formView, u *undo) {
 	if p.more {
 		keys = "more than " + keys
 	}
-	f.Button, f.Keys = "Undo changes of "+keys, p.keys
+	f.Button, f.Keys = f.Button+" changes of "+keys, p.keys
 	if i := slices.IndexFunc(p.plan.Changes, changeset.Change.LosesNeverExpiry); i >= 0 {
 		f.Notes = append(f.Notes, fmt.Sprintf(`An undo cannot restore "Nats-TTL: never", for example of %q. %s`, p.keys[i].Key, changeset.NeverExpiryAdvice))
 	}
+	action := "Restoring " + u.then.String()
+	if u.onlyNext {
+		action = "The undo"
+	}
 	if !p.inParts {
-		f.Notes = append(f.Notes, fmt.Sprintf("Restoring %s changes %s, in one transaction:", u.then, keys))
+		f.Notes = append(f.Notes, fmt.Sprintf("%s changes %s, in one transaction:", action, keys))
 		return
 	}
 	f.Keys = p.keys[:min(len(p.keys), entriesMax)]
 	f.Notes = append(f.Notes,
-		fmt.Sprintf("Restoring %s changes %s. That takes several transactions, so readers see the states between them. Keep this page open until it has finished.", u.then, keys))
-	if !u.onlyDeleted {
+		fmt.Sprintf("%s changes %s. That takes several transactions, so readers see the states between them. Keep this page open until it has finished.", action, keys))
+	if !u.onlyDeleted && !u.onlyNext {
 		f.Notes = append(f.Notes, "Keys that were written since then are overwritten or deleted, also those that are not listed here.")
 	}
 	f.Notes = append(f.Notes, "The first "+display.Many(len(f.Keys), "key", "keys")+":")

@@ -5,12 +5,29 @@ import (
 	"context"
 	"errors"
 	"iter"
+	"slices"
 
 	"github.com/kvorum/kvorum/libs/client"
 )
 
 // Filter reports whether to leave out a key that has these versions, of which any may be nil.
 type Filter func(versions ...*client.KeyValue) bool
+
+// SkipEphemeral returns a filter that leaves out and counts the keys with a lease or TTL, unless include is set.
+func SkipEphemeral(include bool, skipped *int) Filter {
+	return func(versions ...*client.KeyValue) bool {
+		if include || !slices.ContainsFunc(versions, func(kv *client.KeyValue) bool { return kv != nil && kv.Ephemeral() }) {
+			return false
+		}
+		*skipped++
+		return true
+	}
+}
+
+// OnlyDeleted extends the filter of a revert so that it leaves out all keys that exist now.
+func (f Filter) OnlyDeleted() Filter {
+	return func(versions ...*client.KeyValue) bool { return versions[0] != nil || f(versions...) }
+}
 
 // Diff yields the keys of a span that differ between two moments, in order.
 func Diff(ctx context.Context, c *client.Client, span client.Span, from, to client.Moment, skip Filter) iter.Seq2[Change, error] {
@@ -66,17 +83,11 @@ func same(d Change) bool {
 // whose lease has ended since then is not restored, and is deleted if it exists.
 func Revert(ctx context.Context, c *client.Client, span client.Span, now int64, then client.Moment, skip Filter) iter.Seq2[Change, error] {
 	return func(yield func(Change, error) bool) {
-		exists := map[int64]bool{0: true} // by lease
+		leases := leaseCache{}
 		for d, err := range Diff(ctx, c, span, client.Moment{Revision: now}, then, skip) {
 			if err == nil && d.To != nil {
-				if _, known := exists[d.To.Lease]; !known {
-					_, err = c.LeaseInfo(ctx, d.To.Lease, false)
-					exists[d.To.Lease] = err == nil
-					if errors.Is(err, client.ErrLeaseNotFound) {
-						err = nil
-					}
-				}
-				if !exists[d.To.Lease] {
+				var exists bool
+				if exists, err = leases.exists(ctx, c, d.To.Lease); !exists {
 					d.To = nil
 				}
 			}
@@ -89,4 +100,23 @@ func Revert(ctx context.Context, c *client.Client, span client.Span, now int64, 
 			}
 		}
 	}
+}
+
+// leaseCache remembers which leases exist.
+type leaseCache map[int64]bool
+
+// exists reports whether a key can be put with a lease. The lease 0 means none, and always can.
+func (cache leaseCache) exists(ctx context.Context, c *client.Client, lease int64) (bool, error) {
+	if lease == 0 {
+		return true, nil
+	}
+	if exists, known := cache[lease]; known {
+		return exists, nil
+	}
+	_, err := c.LeaseInfo(ctx, lease, false)
+	if err != nil && !errors.Is(err, client.ErrLeaseNotFound) {
+		return false, err
+	}
+	cache[lease] = err == nil
+	return err == nil, nil
 }

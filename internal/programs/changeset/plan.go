@@ -1,4 +1,4 @@
-// Package changeset finds the keys that differ between two moments, and writes changes with
+// Package changeset finds the changes of a revert, an undo, a copy or a move, and writes them with
 // conditional transactions. The command line and the console share it.
 package changeset
 
@@ -32,7 +32,24 @@ type Options struct {
 }
 
 // Change is a key that differs. From is nil for a new key, and To for a deleted one.
-type Change struct{ From, To *client.KeyValue }
+type Change struct {
+	From, To *client.KeyValue
+	// Counterpart is another key that must be unmodified too, such as the source of a copy; nil for none.
+	Counterpart *client.KeyValue
+	// DeletesCounterpart makes the change a move. Both writes are always in the same transaction.
+	DeletesCounterpart bool
+}
+
+// Writes returns one change for each key that the changes put or delete.
+func Writes(changes []Change) (writes []Change) {
+	for _, c := range changes {
+		if c.DeletesCounterpart {
+			writes = append(writes, Change{From: c.Counterpart})
+		}
+		writes = append(writes, Change{From: c.From, To: c.To})
+	}
+	return writes
+}
 
 // Key is the name of the key.
 func (c Change) Key() string { return cmp.Or(c.From, c.To).Key }
@@ -55,10 +72,14 @@ const NeverExpiryAdvice = "Such a key can expire once its bucket's TTL changes. 
 
 // Size is the bytes of keys and values that the change adds to a transaction.
 func (c Change) Size() int {
-	if c.To == nil {
-		return 2 * len(c.From.Key)
+	size := 2 * len(c.Key())
+	if c.To != nil {
+		size += len(c.To.Value)
 	}
-	return 2*len(c.To.Key) + len(c.To.Value)
+	if c.Counterpart != nil {
+		size += 2 * len(c.Counterpart.Key)
+	}
+	return size
 }
 
 // Plan is the difference between a snapshot of a prefix and a source. One with only Changes
@@ -90,7 +111,11 @@ func (p *Plan) Fit(changes []Change, ops int) int {
 	}
 	for i, c := range changes {
 		size += c.Size()
-		if i == ops || size > api.MaxRequestBytes {
+		ops--
+		if c.Counterpart != nil {
+			ops--
+		}
+		if ops < 0 || size > api.MaxRequestBytes {
 			return i
 		}
 	}
@@ -107,7 +132,7 @@ func (p *Plan) Commit(ctx context.Context, c *client.Client, parts bool, committ
 		return err
 	}
 	var err error = api.Errorf(api.KindTooLarge, "the transaction has more than %d bytes of keys and values", api.MaxRequestBytes)
-	if len(p.Changes) == 1 || p.Fit(p.Changes, len(p.Changes)+1) == len(p.Changes) {
+	if len(p.Changes) == 1 || p.Fit(p.Changes, math.MaxInt) == len(p.Changes) {
 		err = p.commit(ctx, c, p.Changes, committed) // only the cluster knows its --max-txn-ops and --max-request-bytes
 	}
 	if !errors.Is(err, client.ErrTooManyOps) && !errors.Is(err, client.ErrTooLarge) {
@@ -140,7 +165,7 @@ func (p *Plan) commitParts(ctx context.Context, c *client.Client, committed func
 			n /= 2 // a NATS hub may carry less than the nodes take
 		}
 		if err == nil {
-			err = usage.add(rest[:n])
+			err = usage.add(Writes(rest[:n]))
 		}
 		if err != nil {
 			return err
@@ -205,13 +230,13 @@ func (p *Plan) txn(c *client.Client, changes []Change) *client.Txn {
 		txn.Else(client.Range(client.Prefix(p.Prefix), client.KeysOnly(), client.ModifiedBetween(p.Revision+1, 0)))
 	}
 	for _, change := range changes {
-		var seen int64
-		if p.DryRun && !p.version7 {
-			seen = Never
-		} else if change.From != nil {
-			seen = change.From.ModRevision
+		txn.If(p.unmodified(change.Key(), change.From))
+		if other := change.Counterpart; other != nil {
+			txn.If(p.unmodified(other.Key, other))
 		}
-		txn.If(client.ModRevision(change.Key()).Equal(seen))
+		if change.DeletesCounterpart {
+			txn.Then(client.Delete(change.Counterpart.Key))
+		}
 		if change.To == nil {
 			txn.Then(client.Delete(change.Key()))
 			continue
@@ -223,4 +248,15 @@ func (p *Plan) txn(c *client.Client, changes []Change) *client.Txn {
 		txn.Then(client.Put(change.Key(), change.To.Value, options...))
 	}
 	return txn
+}
+
+// unmodified is the condition that a key still has a version, or does not exist if that is nil.
+func (p *Plan) unmodified(key string, version *client.KeyValue) client.Compare {
+	var seen int64
+	if p.DryRun && !p.version7 {
+		seen = Never
+	} else if version != nil {
+		seen = version.ModRevision
+	}
+	return client.ModRevision(key).Equal(seen)
 }

@@ -24,6 +24,7 @@ func TestConsole(t *testing.T) {
 	t.Run("forms", func(t *testing.T) { forms(t, b.of(t), c) })
 	t.Run("copy and zone", func(t *testing.T) { copyAndZone(t, b.of(t), c) })
 	t.Run("hidden values", func(t *testing.T) { hiddenValues(t, b.of(t)) })
+	t.Run("undo", func(t *testing.T) { undo(t, b.of(t), c) })
 	t.Run("pages", func(t *testing.T) { pages(t, b.of(t)) })
 	t.Run("dead leader", func(t *testing.T) { deadLeader(t, b.of(t), c) })
 }
@@ -107,8 +108,9 @@ func search(t *testing.T, b *tab) {
 	must.OK(t, must.Err(chromedp.RunResponse(b.ctx, chromedp.KeyEvent("\r"))))
 	b.until("the key", shows("level: theirs"))
 	b.goTo("/keys")
-	b.do(chromedp.Click("[name=values]"), chromedp.SendKeys("#contains", "THEIRS"))
+	b.do(chromedp.Click("[name=values]"), chromedp.SendKeys("#text", "THEIRS"))
 	b.until("a value that was searched", shows("1 match in"))
+	must.Equal(t, eval[string](b, `typeof document.querySelector("form.search").contains`), "function")
 }
 
 // forms keep what the console cannot send back: passwords, and a value above its limit.
@@ -160,6 +162,19 @@ func hiddenValues(t *testing.T, b *tab) {
 	b.until("the value again", shows(value))
 }
 
+// undo takes back one change from a filtered list, and keeps a later change in the same folder.
+func undo(t *testing.T, b *tab, c *harness.Cluster) {
+	cl := c.Client()
+	for _, write := range [][2]string{{"/svc/pool", "10"}, {"/svc/pool", "0"}, {"/svc/host", "b"}} {
+		must.Get(cl.Put(t.Context(), write[0], []byte(write[1])))
+	}
+	b.goTo("/live?prefix=%2Fsvc%2F")
+	b.press(`#changes li:nth-child(2) a[href*="only-next"]`)
+	b.press("button[value=apply]")
+	must.Equal(t, string(must.Get(cl.Get(t.Context(), "/svc/pool")).Value), "10")
+	must.Equal(t, string(must.Get(cl.Get(t.Context(), "/svc/host")).Value), "b")
+}
+
 // pages opens each page, and none is wider than a telephone.
 func pages(t *testing.T, b *tab) {
 	defer b.do(chromedp.ResetViewport())
@@ -167,7 +182,7 @@ func pages(t *testing.T, b *tab) {
 	for path, part := range map[string]string{
 		"/": "Healthy: every member is ready", "/keys": "/shared", "/key?key=%2Fshared": "level: theirs", "/history?key=%2Fshared": "Changes in revision",
 		"/edit?key=%2Fshared": "Review changes", "/edit?prefix=%2F": "New key", "/delete?key=%2Fshared": "Delete this key?",
-		"/live": "/shared", "/locks": "Locks and elections", "/nothing": "Page not found",
+		"/live": "/shared", "/live?prefix=%2F": "Revert folder", "/locks": "Locks and elections", "/nothing": "Page not found",
 		"/users": "carol", "/add-user": "New password", "/roles": "New role", "/buckets": "New bucket", "/retention": "New rule", "/quotas": "New quota",
 		"/usage": "Usage by user", "/clients": "kvorum-console", "/undo?prefix=%2F&revision=1": "level: theirs",
 	} {

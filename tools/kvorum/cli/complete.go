@@ -75,7 +75,7 @@ const (
 
 // argumentKinds has the placeholders of usage lines and flags, also after the name of their command or flag.
 var argumentKinds = map[string]argumentKind{
-	"KEY": keyArgument, "PREFIX": keyArgument, "lock NAME": keyArgument, "elect NAME": keyArgument, "to key": keyArgument,
+	"KEY": keyArgument, "PREFIX": keyArgument, "TARGET": keyArgument, "lock NAME": keyArgument, "elect NAME": keyArgument, "to key": keyArgument,
 	"NODE": nodeArgument, "member NAME": nodeArgument, "node NAME": nodeArgument, "user NAME": userArgument, "ROLE": roleArgument,
 	"FILE": fileArgument, "file": fileArgument, "DIR": fileArgument, "DIRECTORY": fileArgument, "directory": fileArgument,
 	"SOURCE": fileArgument, "COMMAND": fileArgument, "BACKUP": fileArgument, "path": fileArgument, "SRC:DEST": fileArgument,

@@ -57,6 +57,7 @@ var everyUse = []string{
 	"incr </n> <1>", "txn <{}>", "watch </a/>", "watch --prefix </a>", "watch /a/ -- <true>", "history </a/>", "history --prefix </a>",
 	"ttl </a/k>", "wait </a/k>", "wait --gone </gone>",
 	"log </a/>", "log --prefix </a>", "diff <1> <2>", "revert --dry-run --to 2 </a/>", "revert --dry-run --to 2 --prefix </a>",
+	"undo --dry-run <2> </a/>", "mv --dry-run </a/> </c/>", "cp --dry-run </a/k> </c/k>",
 	"retain --versions 2 </a/>", "retain </a/>", "retain --remove </a/>", "retain --purge </a/>",
 	"apply <source> </b/>", "dump </a/> <out>", "sync --once </a/> <out>", "exec --restart </a/> -- <true>",
 	"lease <grant> <1m>", "lease revoke <0000000000000007>", "lease keepalive <0000000000000007>", "lease info <0000000000000007>",

@@ -51,7 +51,7 @@ func ExplainDenied(ctx context.Context, s *Session, name string, args []string, 
 func readHint(s *Session, name string, args []string, what suggest.Selection) string {
 	words, folder := KeyArgs(what.Key, false), strings.HasSuffix(what.Key, "/")
 	switch {
-	case name == "du" && !what.Prefix:
+	case name == "du" && !what.Prefix, name == "undo" && !what.Prefix && folder:
 		return ""
 	case !what.Prefix && (name == "list" || folder):
 		name = "get"
@@ -59,6 +59,8 @@ func readHint(s *Session, name string, args []string, what suggest.Selection) st
 		return ""
 	case name == "diff":
 		words = append([]string{"--key=" + what.Key}, args...)
+	case name == "undo":
+		words = append([]string{args[0]}, KeyArgs(what.Key, what.Prefix)...)
 	case name != "list" && name != "du":
 		words = KeyArgs(what.Key, what.Prefix)
 	}

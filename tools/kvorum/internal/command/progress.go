@@ -9,7 +9,7 @@ import (
 )
 
 // TransferCommands may move much data, and then end. kvorum snapshot has its own progress line.
-var TransferCommands = []string{"get", "put", "list", "txn", "history", "log", "dump", "export", "import", "apply", "diff", "revert"}
+var TransferCommands = []string{"get", "put", "list", "txn", "history", "log", "dump", "export", "import", "apply", "diff", "revert", "undo", "mv", "cp"}
 
 // Progress is printed after every progressSeconds in a row that each moved at least progressBytes.
 const (

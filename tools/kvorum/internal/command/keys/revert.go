@@ -27,7 +27,8 @@ func RevertCommand() *command.Command {
 			"kvorum revert --to 120 --dry-run /db/primary",
 		Details: "A KEY that ends with / is a prefix. Prints the changes, like diff. They are one transaction: if one of the\n" +
 			"keys is modified concurrently, nothing changes and the exit code is 3. Before the compacted revision, it\n" +
-			"needs the versions that kvorum retain keeps. The exit code is also 3 if KEY matches nothing.\n\n" +
+			"needs the versions that kvorum retain keeps. The exit code is also 3 if KEY matches nothing.\n" +
+			"It discards all later changes of the keys: to take back only one revision, use kvorum undo.\n\n" +
 			"Keys that have a lease or TTL, now or at the earlier revision, are skipped. With --include-ephemeral they are\n" +
 			"restored with their lease or TTL, and a key whose lease has ended is deleted.\n\n" + command.TimeHelp,
 		Run: func(ctx context.Context, s *command.Session, args []string) error {
@@ -49,11 +50,8 @@ func RevertCommand() *command.Command {
 			}
 			err = command.Each(changeset.Revert(ctx, r.c, span, now.Revision, then, ephemeral.Skip), 0, func(d changeset.Change) error { return r.add(ctx, d) })
 			ephemeral.Report(s)
-			if err == nil && r.keys > len(r.pending) && !r.inParts {
-				err = api.Errorf(api.KindTooLarge, "%d keys do not fit in one transaction: --parts writes them as several revisions", r.keys)
-			}
 			if err == nil {
-				err = r.commit(ctx)
+				err = r.finish(ctx)
 			}
 			switch what, versions := command.SelectionOf(args[0], *prefix), suggest.Versions(r.c); {
 			case err != nil && !r.dry:
@@ -82,6 +80,7 @@ type revert struct {
 	pending      []changeset.Change // from now to then; at most one transaction
 	bytes        int                // of pending
 	keys, done   int                // that differ; that were changed
+	revision     int64              // of the last transaction
 	undoBytes    int                // of the transaction that would undo all changes
 }
 
@@ -119,11 +118,20 @@ func (r *revert) add(ctx context.Context, d changeset.Change) error {
 	return nil
 }
 
+// finish writes the changes that remain after the last call of add.
+func (r *revert) finish(ctx context.Context) error {
+	if r.keys > len(r.pending) && !r.inParts {
+		return api.Errorf(api.KindTooLarge, "%d keys do not fit in one transaction: --parts writes them as several revisions", r.keys)
+	}
+	return r.commit(ctx)
+}
+
 // commit writes the pending changes, and prints them.
 func (r *revert) commit(ctx context.Context) error {
 	plan := changeset.Plan{Changes: r.pending, DryRun: r.dry}
 	r.pending, r.bytes = nil, 0
-	err := plan.Commit(ctx, r.c, r.inParts, func(_ int64, changes []changeset.Change) error {
+	err := plan.Commit(ctx, r.c, r.inParts, func(revision int64, changes []changeset.Change) error {
+		r.revision = revision
 		r.done += len(changes)
 		r.warnOfExpiry(changes...)
 		return printChanges(r.Session, changes...)

@@ -1,0 +1,115 @@
+package changeset
+
+import (
+	"bytes"
+	"context"
+	"strings"
+
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/client"
+)
+
+// Transfer copies or moves a key, or all keys of a prefix. Keys with a lease or TTL belong to running programs,
+// so it neither transfers nor overwrites them: a moved contender, for example, could take another lock.
+type Transfer struct {
+	Source, Target string
+	Prefix         bool // Source and Target are prefixes
+	Move           bool // delete the sources
+	Force          bool // overwrite targets that have another value
+}
+
+// TransferPlan is what a transfer changes, and why it leaves other keys alone. All names are sorted.
+type TransferPlan struct {
+	Plan // has one change for each source, so that no transaction deletes a key without writing its copy
+
+	Sources       int      // the keys that Source selects, without the ephemeral ones
+	EphemeralKeys []string // sources that stay because they have a lease or TTL
+	// LoseNeverExpiry has the targets that will lack "Nats-TTL: never", although they or their sources have it.
+	LoseNeverExpiry []string
+	// The plan must not be committed if there are targets of the following two kinds.
+	EphemeralTargets []string // have a lease or TTL
+	DifferentTargets []string // have another value; empty with Force
+}
+
+// Overlaps reports whether a key can be both a source and a target.
+func (t Transfer) Overlaps() bool {
+	if t.Prefix {
+		return strings.HasPrefix(t.Source, t.Target) || strings.HasPrefix(t.Target, t.Source)
+	}
+	return t.Source == t.Target
+}
+
+func (t Transfer) span(name string) client.Span {
+	if t.Prefix {
+		return client.Prefix(name)
+	}
+	return client.Key(name)
+}
+
+// Plan reads the sources and the targets at one revision. The transactions of the plan fail if one of their
+// sources or targets has changed since then, or if a permanent key was written below the source prefix.
+func (t Transfer) Plan(ctx context.Context, c *client.Client) (*TransferPlan, error) {
+	if t.Overlaps() {
+		return nil, api.Errorf(api.KindBadRequest, "%q and %q overlap", t.Source, t.Target)
+	}
+	ctx = client.OneStore(ctx)
+	// Unlike the reads at a revision below, this one waits until a bucket's purge has removed the sources.
+	now, err := c.Range(ctx, t.span(t.Source), client.CountOnly())
+	if err != nil {
+		return nil, err
+	}
+	at, targets := client.Moment{Revision: now.Revision}, map[string]client.KeyValue{}
+	for target, err := range c.ListAt(ctx, t.span(t.Target), at) {
+		if err != nil {
+			return nil, err
+		}
+		targets[target.Key] = target
+	}
+	// With Prune, a plan checks that no key was added to its prefix.
+	p := &TransferPlan{Plan: Plan{Prefix: t.Source, Options: Options{Prune: t.Prefix}, Revision: at.Revision}}
+	for source, err := range c.ListAt(ctx, t.span(t.Source), at) {
+		if err == nil {
+			err = t.add(p, &source, targets)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return p, nil
+}
+
+// add adds what happens to one source.
+func (t Transfer) add(p *TransferPlan, source *client.KeyValue, targets map[string]client.KeyValue) error {
+	if source.Ephemeral() {
+		p.EphemeralKeys = append(p.EphemeralKeys, source.Key)
+		return nil
+	}
+	p.Sources++
+	name := t.Target + strings.TrimPrefix(source.Key, t.Source)
+	if len(name) > api.MaxKeyBytes {
+		return api.Errorf(api.KindBadKey, "the new name of %q would have %d bytes, the limit is %d", source.Key, len(name), api.MaxKeyBytes)
+	}
+	put := Change{To: &client.KeyValue{Key: name, Value: source.Value, BucketOwned: source.BucketOwned}, Counterpart: source, DeletesCounterpart: t.Move}
+	target, exists := targets[name]
+	losesNeverExpiry := source.NeverExpires || target.NeverExpires
+	switch {
+	case !exists:
+		p.Changes = append(p.Changes, put)
+	case target.Ephemeral():
+		p.EphemeralTargets = append(p.EphemeralTargets, name)
+	case bytes.Equal(target.Value, source.Value):
+		losesNeverExpiry = source.NeverExpires && !target.NeverExpires // the target is not written
+		if t.Move {
+			p.Changes = append(p.Changes, Change{From: source, Counterpart: &target})
+		}
+	case t.Force:
+		put.From = &target
+		p.Changes = append(p.Changes, put)
+	default:
+		p.DifferentTargets = append(p.DifferentTargets, name)
+	}
+	if losesNeverExpiry {
+		p.LoseNeverExpiry = append(p.LoseNeverExpiry, name)
+	}
+	return nil
+}

@@ -1,0 +1,184 @@
+package changeset
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/client"
+)
+
+// Undo takes back what one revision did to the keys of a span, and keeps all other changes.
+//
+// The events of the revision only show where to look. The changes come from comparing the states before and
+// after the revision, because such a read is exact or fails. An event lacks its previous value both if the key
+// was new and if that value is compacted or purged.
+type Undo struct {
+	Span             client.Span
+	Revision         int64
+	IncludeEphemeral bool
+	// Resume accepts a later change that gave a key its earlier state, as an interrupted undo has done.
+	// A revision that is too large for one transaction is always treated so.
+	Resume bool
+	// Skipped counts the keys that are left alone because they have a lease or TTL. It must not be nil.
+	Skipped *int
+
+	leases leaseCache
+}
+
+// Changes yields the changes that undo the revision, in the order of their keys. It checks all keys before it
+// yields the first change. The error is ErrCompareFailed if a key was changed later, ErrNotFound if the revision
+// changed no key of the span, and ErrCompacted if the earlier state is no longer stored.
+func (u *Undo) Changes(ctx context.Context, c *client.Client) iter.Seq2[Change, error] {
+	return func(yield func(Change, error) bool) {
+		u.leases = leaseCache{}
+		err := u.each(client.OneStore(ctx), c, func(change Change) bool { return yield(change, nil) })
+		if errors.Is(err, client.ErrCompacted) {
+			err = fmt.Errorf("the state before revision %d is no longer stored: %w", u.Revision, err)
+		}
+		if err != nil {
+			yield(Change{}, err)
+		}
+	}
+}
+
+// each checks all changes, and then passes them to yield. It reads them again if they were too many to keep.
+func (u *Undo) each(ctx context.Context, c *client.Client, yield func(Change) bool) error {
+	spans, err := spansOfRevision(ctx, c, u.Span, u.Revision)
+	if err != nil {
+		return err
+	}
+	kept, complete, err := u.check(ctx, c, spans)
+	if err != nil {
+		return err
+	}
+	if complete {
+		slices.Values(kept)(yield)
+		return nil
+	}
+	for batch, err := range u.batches(ctx, c, spans, SkipEphemeral(u.IncludeEphemeral, new(int))) {
+		if err != nil {
+			return err
+		}
+		for _, change := range batch.pending {
+			if !yield(change) {
+				return nil
+			}
+		}
+	}
+	return nil
+}
+
+// check reads all changes once, to find any reason to refuse the undo. It returns the changes if they fit in a batch.
+func (u *Undo) check(ctx context.Context, c *client.Client, spans []client.Span) (kept []Change, complete bool, err error) {
+	var keys, written, held int
+	var restored error // names a key that has its earlier state again
+	for batch, err := range u.batches(ctx, c, spans, SkipEphemeral(u.IncludeEphemeral, u.Skipped)) {
+		if err != nil {
+			return nil, false, err
+		}
+		for _, change := range batch.all {
+			keys++
+			written += change.Size()
+			held += heldBytes(change)
+		}
+		complete = keys <= undoBatchKeys && held <= undoBatchBytes
+		if complete {
+			kept = append(kept, batch.pending...)
+		}
+		if restored == nil {
+			restored = batch.restored
+		}
+	}
+	if restored != nil && !u.Resume && keys <= api.MaxTxnOps && written <= api.MaxRequestBytes {
+		return nil, false, restored
+	}
+	return kept, complete || keys == 0, nil
+}
+
+// An undo keeps at most so many changes in memory, with about so many bytes of keys and values.
+const (
+	undoBatchKeys  = 1000
+	undoBatchBytes = 4 << 20
+)
+
+// heldBytes is the size of both sides of a change.
+func heldBytes(c Change) int { return c.Size() + Change{From: c.To, To: c.From}.Size() }
+
+// undoBatch is a run of the keys that a revision changed.
+type undoBatch struct {
+	all      []Change // from the state after the revision to the state before it
+	pending  []Change // those that remain to be made
+	restored error    // names a key that a later change has returned to its earlier state; nil if there is none
+}
+
+// batches yields the keys that differ before and after the revision, and fails at a key that cannot be restored.
+func (u *Undo) batches(ctx context.Context, c *client.Client, spans []client.Span, skip Filter) iter.Seq2[undoBatch, error] {
+	return func(yield func(undoBatch, error) bool) {
+		after, before := client.Moment{Revision: u.Revision}, client.Moment{Revision: u.Revision - 1}
+		for _, span := range spans {
+			for changes, err := range chunks(Diff(ctx, c, span, after, before, skip), undoBatchKeys, undoBatchBytes, heldBytes) {
+				batch := undoBatch{all: changes}
+				if err == nil {
+					err = u.examine(ctx, c, &batch)
+				}
+				if !yield(batch, err) || err != nil {
+					return
+				}
+			}
+		}
+	}
+}
+
+// examine sets the other fields of a batch from batch.all.
+func (u *Undo) examine(ctx context.Context, c *client.Client, batch *undoBatch) error {
+	later, err := laterChanges(ctx, c, batch.all, u.Revision)
+	if err != nil {
+		return err
+	}
+	for _, change := range batch.all {
+		if e, changed := later[change.Key()]; changed {
+			conflict := fmt.Sprintf("revision %d has changed the key %q again, after revision %d", e.Position.Revision, change.Key(), u.Revision)
+			if !isRestoredBy(change, e) {
+				return api.Errorf(api.KindCompareFailed, "%s", conflict)
+			}
+			batch.restored = api.Errorf(api.KindCompareFailed, "%s, and has already restored its earlier state", conflict)
+			continue
+		}
+		possible, err := u.isPossible(ctx, c, change)
+		if err != nil {
+			return err
+		}
+		if possible {
+			batch.pending = append(batch.pending, change)
+		}
+	}
+	return nil
+}
+
+// isRestoredBy reports whether an event has left a key in the state that a change would give it.
+func isRestoredBy(change Change, e client.Event) bool {
+	if e.Delete {
+		return change.To == nil
+	}
+	return same(Change{From: &e.KV, To: change.To})
+}
+
+// isPossible reports whether a change can be made. A deleted key whose lease has ended stays deleted, as in a
+// revert. It is an error if the undo would have to delete a key that the revision did not create.
+func (u *Undo) isPossible(ctx context.Context, c *client.Client, change Change) (bool, error) {
+	if change.To == nil {
+		if change.From.CreateRevision != u.Revision {
+			return false, api.Errorf(api.KindCompacted, "the earlier value of the key %q was compacted or purged", change.Key())
+		}
+		return true, nil
+	}
+	exists, err := u.leases.exists(ctx, c, change.To.Lease)
+	if err == nil && !exists && change.From != nil {
+		err = api.Errorf(api.KindLeaseNotFound, "the lease that the key %q had before revision %d has ended", change.Key(), u.Revision)
+	}
+	return exists, err
+}

@@ -1,0 +1,142 @@
+package keys
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/kvorum/kvorum/internal/programs/changeset"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
+)
+
+// MoveCommand returns kvorum mv.
+func MoveCommand() *command.Command {
+	c := transferCommand(true)
+	c.Name, c.Summary = "mv", "rename a key or prefix"
+	c.Example = "kvorum mv /app/db/ /app/database/\n" +
+		"kvorum mv --dry-run /app/host /app/db/host"
+	c.Details += "\n\nWith --parts, each key is written and deleted in the same transaction. An interrupted run loses nothing: repeat\n" +
+		"it to move the remaining keys. Watchers see a delete of the old key and a put of the new one."
+	return c
+}
+
+// CopyCommand returns kvorum cp.
+func CopyCommand() *command.Command {
+	c := transferCommand(false)
+	c.Name, c.Summary = "cp", "copy a key or prefix"
+	c.Example = "kvorum cp /staging/app/ /test/app/\n" +
+		"kvorum cp --force /staging/app/pool /prod/app/"
+	return c
+}
+
+// transferCommand returns what mv and cp share.
+func transferCommand(move bool) *command.Command {
+	fs := command.FlagSet()
+	dry := fs.Bool("dry-run", false, "print what would change, and check permissions, request limits and quotas")
+	force := fs.Bool("force", false, "overwrite targets that have another value")
+	parts := fs.Bool("parts", false, "write several revisions if the changes do not fit in one transaction")
+	return &command.Command{
+		Args: "KEY TARGET", Least: 2, Most: 2, Flags: fs,
+		Details: "A KEY that ends with / is a prefix, and then TARGET is one too. The two must not overlap. A single key keeps its\n" +
+			"last segment if TARGET ends with /. Other keys below TARGET stay. Prints the changes, like diff.\n\n" +
+			"The changes are one transaction, which by default holds 63 keys. Nothing is written, and the exit code is 3, if\n" +
+			"KEY matches nothing, if a target has another value and --force is not given, or if another client meanwhile\n" +
+			"changes a source or target. Keys with a lease or TTL, such as locks, are named and left alone: such a source is\n" +
+			"skipped, and such a target is refused even with --force.\n\n" +
+			"History stays with the old name, and so do permissions, quotas and retention rules. A new key belongs to the\n" +
+			"bucket of its new name, and is deleted with that bucket only if the source was created through a bucket. It does\n" +
+			"not get the bucket's TTL.",
+		Run: func(ctx context.Context, s *command.Session, args []string) error {
+			t, err := parseTransfer(args[0], args[1])
+			if err != nil {
+				return err
+			}
+			t.Move, t.Force = move, *force
+			c, err := s.Connect(ctx)
+			if err != nil {
+				return err
+			}
+			plan, err := t.Plan(ctx, c)
+			if err == nil {
+				err = reportTransfer(ctx, s, t, plan)
+			}
+			if err != nil {
+				return err
+			}
+			plan.DryRun = *dry
+			return commitTransfer(ctx, s, &plan.Plan, move, *parts)
+		},
+	}
+}
+
+// parseTransfer reads the arguments of mv and cp.
+func parseTransfer(source, target string) (changeset.Transfer, error) {
+	t := changeset.Transfer{Source: source, Target: target, Prefix: strings.HasSuffix(source, "/")}
+	switch {
+	case source == "":
+		return t, command.Usagef("KEY is empty")
+	case target == "":
+		return t, command.Usagef("TARGET is empty")
+	case t.Prefix:
+		t.Target = strings.TrimSuffix(target, "/") + "/"
+	case strings.HasSuffix(target, "/"):
+		t.Target += source[strings.LastIndex(source, "/")+1:]
+	}
+	if t.Overlaps() {
+		return t, command.Usagef("%s and %s overlap: a key cannot be both a source and a target", command.KeyText(t.Source), command.KeyText(t.Target))
+	}
+	return t, nil
+}
+
+// reportTransfer names the keys that a plan leaves alone, and returns an error if it must not be committed.
+func reportTransfer(ctx context.Context, s *command.Session, t changeset.Transfer, p *changeset.TransferPlan) error {
+	for _, key := range p.EphemeralKeys {
+		s.Logf("skipped %s, which has a lease or TTL", command.KeyText(key))
+	}
+	for _, key := range p.EphemeralTargets {
+		s.Logf("the target %s has a lease or TTL", command.KeyText(key))
+	}
+	for _, key := range p.DifferentTargets {
+		s.Logf("the target %s has another value", command.KeyText(key))
+	}
+	switch {
+	case len(p.EphemeralTargets) > 0:
+		return api.Errorf(api.KindCompareFailed, "nothing was written: keys with a lease or TTL are never overwritten")
+	case len(p.DifferentTargets) > 0:
+		return api.Errorf(api.KindCompareFailed, "nothing was written: --force overwrites targets that have another value")
+	case p.Sources == 0:
+		if len(p.EphemeralKeys) == 0 {
+			command.SelectionOf(t.Source, false).Report(ctx, s, command.LocalKeys(s.Client))
+		}
+		return command.ErrNo
+	case len(p.Changes) == 0:
+		s.Logf("no changes")
+	}
+	for _, key := range p.LoseNeverExpiry {
+		s.Logf(`warning: %q will not have "Nats-TTL: never". %s`, key, changeset.NeverExpiryAdvice)
+	}
+	return nil
+}
+
+// commitTransfer writes a plan and prints its changes. A dry run prints them first, so that they are shown even if they do not fit.
+func commitTransfer(ctx context.Context, s *command.Session, p *changeset.Plan, move, parts bool) error {
+	if p.DryRun {
+		if err := printChanges(s, changeset.Writes(p.Changes)...); err != nil {
+			return err
+		}
+	}
+	verb, done := "copied", 0
+	if move {
+		verb = "moved"
+	}
+	err := p.Commit(ctx, s.Client, parts, func(revision int64, changes []changeset.Change) error {
+		done += len(changes)
+		defer s.Logf("revision %d: %d %s", revision, len(changes), verb)
+		return printChanges(s, changeset.Writes(changes)...)
+	})
+	if err != nil && done > 0 {
+		return fmt.Errorf("at least %d of %d keys were %s, and the same command continues with the others: %w", done, len(p.Changes), verb, err)
+	}
+	return err
+}

@@ -1,0 +1,87 @@
+package keys
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"strconv"
+
+	"github.com/kvorum/kvorum/internal/programs/changeset"
+	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/suggest"
+)
+
+// UndoCommand returns kvorum undo.
+func UndoCommand() *command.Command {
+	r := &revert{}
+	fs := command.FlagSet()
+	prefix := fs.Bool("prefix", false, "select all keys that begin with PREFIX, even if it does not end with /")
+	fs.BoolVar(&r.dry, "dry-run", false, "print what would change, and check that it fits in a transaction")
+	fs.BoolVar(&r.inParts, "parts", false, "write several revisions if the changes do not fit in one transaction")
+	ephemeral := command.NewEphemeralFilter(fs)
+	return &command.Command{
+		Name: "undo", Args: "REVISION [PREFIX]", Summary: "take back the changes of one revision", Least: 1, Most: 2, Flags: fs, ReadsAll: true,
+		Example: "kvorum undo 120\n" +
+			"kvorum undo --dry-run 120 /db/",
+		Details: "Gives the keys that REVISION changed their earlier values, and deletes those that it created, in one transaction.\n" +
+			"Unlike revert, it keeps all later changes of other keys. kvorum log shows the revisions. If one of the keys was\n" +
+			"changed again later, nothing changes and the exit code is 3. To continue an interrupted run with --parts, repeat\n" +
+			"it: with that flag, keys that already have their earlier state are accepted.\n\n" +
+			"PREFIX limits the undo to the keys below it, or to one key if it does not end with /. A user who may not read all\n" +
+			"keys must give it, because the revision may have changed other keys too. A compacted revision needs the versions\n" +
+			"that kvorum retain keeps, and a PREFIX that the rule covers.\n\n" +
+			"Keys that have a lease or TTL, before or after the revision, are skipped. With --include-ephemeral they are\n" +
+			"restored with their lease or TTL. A key whose lease has ended cannot be restored.",
+		Run: func(ctx context.Context, s *command.Session, args []string) error {
+			revision, err := strconv.ParseInt(args[0], 10, 64)
+			if err != nil || revision < 1 || revision == math.MaxInt64 {
+				return command.Usagef("REVISION %s: want a number of at least 1, as kvorum log shows it", command.Text(args[0]))
+			}
+			keys := args[1:]
+			if len(keys) == 1 && keys[0] == "" {
+				return command.Usagef("PREFIX is empty")
+			}
+			if r.c, err = s.Connect(ctx); err != nil {
+				return err
+			}
+			r.Session = s
+			u := changeset.Undo{
+				Span: command.SpanOf(keys, *prefix), Revision: revision, Resume: r.inParts,
+				IncludeEphemeral: ephemeral.Include, Skipped: &ephemeral.Skipped,
+			}
+			err = command.Each(u.Changes(ctx, r.c), 0, func(d changeset.Change) error { return r.add(ctx, d) })
+			ephemeral.Report(s)
+			if err == nil {
+				err = r.finish(ctx)
+			}
+			switch {
+			case err != nil && r.done > 0:
+				return fmt.Errorf("at least %d keys were changed: %w", r.done, err)
+			case err != nil:
+				return explainUndo(ctx, r.c, keys, *prefix, err)
+			case r.done > 0:
+				s.Logf("revision %d: %d changed", r.revision, r.done)
+			case r.keys == 0:
+				s.Logf("no changes")
+			}
+			return nil
+		},
+	}
+}
+
+// explainUndo adds the next step to the error of an undo that has written nothing. keys has the argument PREFIX, if any.
+func explainUndo(ctx context.Context, c *client.Client, keys []string, prefix bool, err error) error {
+	switch {
+	case len(keys) == 0 && errors.Is(err, client.ErrCompacted):
+		return fmt.Errorf("nothing was changed: %w; if kvorum retain keeps the versions, name the rule's prefix", err)
+	case len(keys) == 1 && errors.Is(err, client.ErrNotFound):
+		if what, versions := command.SelectionOf(keys[0], prefix), suggest.Versions(c); what.IsEmpty(ctx, versions) {
+			return fmt.Errorf("%w%s", err, what.Hint(ctx, versions))
+		}
+	case errors.Is(err, client.ErrCompareFailed), errors.Is(err, client.ErrCompacted), errors.Is(err, client.ErrLeaseNotFound):
+		return fmt.Errorf("nothing was changed: %w", err)
+	}
+	return err
+}
