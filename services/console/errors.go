@@ -133,7 +133,7 @@ func troubleOf(err error) *pageError {
 	case api.KindBadRequest, api.KindBadKey, api.KindFutureRevision, api.KindRootIsNeeded:
 		t.status, t.Title = http.StatusBadRequest, "Invalid request"
 	case api.KindCompareFailed:
-		t.status, t.Title = http.StatusConflict, "A key was changed later"
+		t.status, t.Title = http.StatusConflict, "Conflict with a later write"
 	case api.KindQuotaExceeded:
 		t.status, t.Title = http.StatusInsufficientStorage, "Quota exceeded"
 	case api.KindCompacted:

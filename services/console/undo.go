@@ -21,7 +21,7 @@ var undoForm = form{
 	Button: "Revert", Danger: true, Previews: true, Back: "/keys", About: "prefix", load: loadUndo,
 	Fields: []field{
 		{Name: "to", Label: "Restore to", Hint: `A revision, "2 hours ago", "yesterday 14:00" or 2026-12-25 14:00.`, Zoned: true},
-		{Name: "below", Label: "Only keys that begin with", Hint: "Optional, unless you may not read all keys or the revision is compacted. The revision's other changes then stay."},
+		{Name: "below", Label: "Only keys that begin with", Hint: "Leave it empty to undo the whole revision. It is required if you may not read all keys, or if the revision is compacted."},
 		{Name: "only-deleted", Label: "Only restore deleted keys, and leave existing keys as they are", Type: fieldCheckbox},
 		{Name: "include-ephemeral", Label: "Include keys with a lease or TTL", Type: fieldCheckbox},
 		noteField,

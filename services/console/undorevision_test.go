@@ -34,7 +34,7 @@ func TestUndoOfARowNamesAKeyThatWasChangedLater(t *testing.T) {
 	mistake := s.put("/svc/pool", "0")
 	preview := b.open(http.StatusOK, undoLink(mistake))
 	s.put("/svc/pool", "20")
-	has(t, b.read(http.StatusConflict, b.submit(preview)), "A key was changed later", "/svc/pool")
+	has(t, b.read(http.StatusConflict, b.submit(preview)), "Conflict with a later write", "/svc/pool")
 	must.Equal(t, s.value("/svc/pool"), "20")
 	b.open(http.StatusBadRequest, "/undo?only-next=on&revision=x")
 }
