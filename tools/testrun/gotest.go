@@ -72,7 +72,8 @@ func unfinished(dirs []string, events []event) (list []string) {
 func (j *job) goTest(ctx context.Context, s step) (events []event, _ error) {
 	// The timeout ends a test that hangs, and leaves room for a busy machine that must build the releases. The lint tier runs vet.
 	args := []string{"-C", cmp.Or(s.module, "."), "-json", "-vet=off", "-timeout=45m", "-tags=" + s.tag, "-run=" + s.run}
-	args = append(args, "-toolexec=env "+largeHeap)
+	actionGraph := filepath.Join(j.evidence, "actions.json")
+	args = append(args, "-toolexec=env "+largeHeap, "-debug-actiongraph="+actionGraph)
 	if !s.cached || j.time > 0 || j.run != "" { // whoever names tests wants them to run, as when repeating a failure
 		args = append(args, "-count=1", "-artifacts", "-outputdir="+j.evidence)
 		s.ownTemp = true // a new TMPDIR would defeat the cache
@@ -98,5 +99,9 @@ func (j *job) goTest(ctx context.Context, s step) (events []event, _ error) {
 		events, err = record(r, io.MultiWriter(j.out, j.log))
 		return err
 	}, args...)
+	for _, e := range buildTimes(actionGraph) {
+		j.results.add(e)
+	}
+	_ = os.Remove(actionGraph) // what remains only takes space
 	return events, err
 }

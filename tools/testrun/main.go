@@ -6,7 +6,8 @@
 //	sh tests/run.sh -time 10m [PHASE...]              a search under load, with new seeds
 //
 // Every phase runs even if another has failed, and no process outlives its phase. The output ends with the
-// durations, what was skipped or not reached, and each failure with its evidence and the command that repeats it.
+// durations of packages and phases, what was skipped or not reached, each failure with its evidence and the command that
+// repeats it, and one command for all phases that have not passed.
 //
 // A test whose set-up has failed in tests/harness runs once more, alone. If it then passes, the summary
 // lists it as flaky. Every other failure is final.

@@ -14,16 +14,15 @@ import (
 
 // event is a line of go test -json; see go doc test2json. A result is an event with the action pass,
 // flaky, fail or skip, and with all output of a test that did not pass. A package that passes has the
-// action ok. A phase can also be unfinished or unreached.
+// action ok, and buildTimes adds the action built. A phase can also be unfinished or unreached.
 type event struct {
 	Action, Package, Test, Output string
 	Elapsed                       float64 // in seconds
 	Path                          string  // of the evidence
 	Repeat                        string  // the command that repeats a failure
 
-	// Only the result of a phase has these.
-	Phase string
-	CPU   float64 // in seconds
+	Phase string  // only in the result of a phase
+	CPU   float64 // of a phase or a build, in seconds
 }
 
 func (e event) dir() string { return strings.TrimPrefix(e.Package, module) }
@@ -99,7 +98,7 @@ func record(events io.Reader, log io.Writer) (results []event, _ error) {
 			finish("fail", e.Package, "", 0)
 		case e.Action == "pass":
 			fmt.Fprint(log, tests[""][len(tests[""])-1]) // ok, the package and its duration
-			results = append(results, event{Action: "ok", Package: e.Package})
+			results = append(results, event{Action: "ok", Package: e.Package, Elapsed: e.Elapsed})
 			delete(running, e.Package)
 		case e.Action == "skip": // the package has no tests with these build tags
 			results = append(results, event{Action: "ok", Package: e.Package})

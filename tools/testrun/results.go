@@ -60,12 +60,14 @@ func (r *results) count(phase, action string) int {
 	return len(filter(r.events, func(e event) bool { return e.Phase == phase && e.Action == action }))
 }
 
-// close prints the summary and saves it. It returns an error if anything has failed.
-func (r *results) close(out io.Writer) error {
+// close prints the summary, which ends with lastLine, and saves it. It returns an error if anything has failed.
+func (r *results) close(out io.Writer, lastLine string) error {
 	var summary strings.Builder
+	summarizePackages(r.events, &summary)
 	summarizePhases(filter(r.events, func(e event) bool { return e.Phase != "" }), &summary)
 	// The messages of failed tests come last, because a truncated log keeps its end.
 	summarize(filter(r.events, func(e event) bool { return e.Phase == "" }), &summary)
+	summary.WriteString(lastLine)
 	fmt.Fprint(out, summary.String())
 	if r.temporary && !r.has("fail") && !r.has("flaky") {
 		return os.RemoveAll(r.dir)

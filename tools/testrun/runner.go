@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -48,7 +49,7 @@ func newRunner(o options, all []phase, out io.Writer) (_ *runner, err error) {
 // finish prints the summary, and returns an error unless everything has passed.
 func (r *runner) finish(ctx context.Context) error {
 	fmt.Fprintf(r.out, "\n== summary (after %.0f s)\n", time.Since(r.started).Seconds())
-	err := errors.Join(r.results.close(r.out), context.Cause(ctx), os.RemoveAll(r.work))
+	err := errors.Join(r.results.close(r.out, r.notPassed()), context.Cause(ctx), os.RemoveAll(r.work))
 	if err == nil && r.run != "" && !r.tested.Load() {
 		return fmt.Errorf("no test that matches %s has run to its end", r.run)
 	}
@@ -56,6 +57,25 @@ func (r *runner) finish(ctx context.Context) error {
 		fmt.Fprintln(r.out, "PASSED")
 	}
 	return err
+}
+
+// notPassed returns a line with the command that runs the phases which have failed, were cut short or were not reached.
+// It is empty if there are none, and after a search, whose rounds have different seeds.
+func (r *runner) notPassed() string {
+	var names []string
+	for _, e := range r.results.events {
+		if e.Phase != "" && e.Action != "pass" && e.Action != "skip" && !slices.Contains(names, e.Phase) {
+			names = append(names, e.Phase)
+		}
+	}
+	if len(names) == 0 || r.time > 0 {
+		return ""
+	}
+	var env string
+	if fuzzTime := os.Getenv("FUZZTIME"); fuzzTime != "" && slices.Contains(names, "fuzz") {
+		env = "FUZZTIME=" + fuzzTime + " "
+	}
+	return fmt.Sprintf("To run only the phases that have not passed: %ssh tests/run.sh -seed %d %s\n", env, r.seed, strings.Join(names, " "))
 }
 
 // job is one run of a phase.

@@ -58,7 +58,7 @@ func TestFailureHidesNoLaterStep(t *testing.T) {
 	)
 	check(t, summary, []string{"FAILED a\n    first", "built yes", "sh tests/run.sh -seed 7 a\n", "SKIPPED b: needs a program", "FAILED c\n    a data race"},
 		[]string{"never", "FAILED b"})
-	later := must.Get(newRunner(options{}, nil, io.Discard))
+	later := must.Get(newRunner(options{seed: 7}, nil, io.Discard))
 	if again, errAgain := summaryOf(t, later); err == nil || errAgain == nil || again != summary {
 		t.Errorf("the run ends with %v, and a later one in its directory with %v and\n%s", err, errAgain, again)
 	}
@@ -136,6 +136,20 @@ func TestFailureBeforeTheStopCounts(t *testing.T) {
 	r.schedule(ctx, []phase{{name: "p", slots: 1, steps: []step{{dirs: []string{"logs"}, run: "Bad|Hangs"}}}})
 	summary, _ := summaryOf(t, r)
 	check(t, summary, []string{"FAILED p\n", "FAILED logs TestBad\n"}, []string{"TestHangs"})
+}
+
+func TestPhasesThatHaveNotPassedAreNamed(t *testing.T) {
+	r := testRunner(t)
+	r.schedule(t.Context(), []phase{
+		{name: "passes", steps: script("true")},
+		{name: "fails", steps: script("false")},
+		{name: "is-skipped", requires: requirement{"false", "something"}},
+	})
+	interrupted, interrupt := context.WithCancel(t.Context())
+	interrupt()
+	r.schedule(interrupted, []phase{{name: "is-not-reached", steps: script("true")}})
+	summary, _ := summaryOf(t, r)
+	check(t, summary, []string{"the phases that have not passed: sh tests/run.sh -seed 7 fails is-not-reached\n"}, nil)
 }
 
 func TestBudgetEndsAPhase(t *testing.T) {

@@ -26,7 +26,7 @@ func summarize(results []event, out io.Writer) {
 	var slow strings.Builder
 	for _, e := range results {
 		name := strings.TrimSpace(e.dir() + " " + e.Test)
-		if e.Elapsed >= slowSeconds && !strings.Contains(e.Test, "/") {
+		if e.Elapsed >= slowSeconds && e.Test != "" && !strings.Contains(e.Test, "/") {
 			fmt.Fprintf(&slow, "SLOW %s: %.0f s\n", name, e.Elapsed)
 		}
 		if precedence[e.Action] > precedence[tests[name].Action] {

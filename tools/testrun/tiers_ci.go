@@ -16,7 +16,7 @@ const (
 // Many unit tests wait more than they compute, so more of them run at once than there are cores.
 func unitPhases(g groups) []phase {
 	return []phase{
-		{name: "unit-short", about: "unit tests with -short", slots: 5, steps: []step{{dirs: g.unit, env: noMount + " " + largeHeap, flags: "-short -p 4", cached: true}}},
+		{name: "unit-short", about: "unit tests with -short", slots: 5, steps: []step{{dirs: g.unit, env: noMount + " " + largeHeap, flags: "-short -p 4 -parallel 4", cached: true}}},
 		{name: "smoke", about: "a few real processes", slots: 1, steps: []step{{dirs: g.smoke, env: noMount, flags: "-short -p 1"}}},
 	}
 }
@@ -89,6 +89,8 @@ func integrationPhases(g groups) (phases []phase) {
 		{name: "browser", about: "the console and the TypeScript package in Chromium", slots: 2, needs: clients, steps: g.module("tests/external")},
 		{name: "failpoints", about: "tests that force an order of events", slots: 1, steps: []step{g.tagged("failpoints")}},
 		{name: "sim-short", about: "40 simulations", steps: script(`go run ./tools/sim --seed "$KVORUM_TEST_SEED" --runs 40 --time 60`)},
+		{name: "semantics", about: "the state machine beside etcd's own code",
+			steps: []step{{module: "tools/bench", dirs: []string{"tools/bench"}, run: "^TestSemanticsAreEtcds$"}}},
 		{name: "release-tools", about: "the API checker and the release builder", steps: slices.Concat(g.module("tools/apicheck"), g.module("tools/dist"))},
 	}...)
 }
