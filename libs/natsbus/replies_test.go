@@ -106,6 +106,7 @@ func TestRepliesArePrimed(t *testing.T) {
 
 // A leaf node's clients may use any inbox, whatever its user may see, and get each event once.
 func TestLeafInboxes(t *testing.T) {
+	t.Parallel()
 	d, b := bystander(t, true)
 	d.set("7", Client{Principal: "7", Allow: []string{"kvwatch.db.>", "kvwatch.db.first", "kvwatch.db.secret.>"}})
 	nc := connect.NATS(t, far(t, b, "7", nil).ConnectedUrl(), nats.CustomInboxPrefix("anything"))

@@ -87,6 +87,7 @@ func TestClientsStayWhileRoutesChange(t *testing.T) {
 
 // A server calls again each one that it has a route to, and not only those it began with.
 func TestRoutesAreCalledAgain(t *testing.T) {
+	t.Parallel()
 	a, b := startClient(t, clientConfig("a", "")), startClient(t, clientConfig("b", ""))
 	cfg := clientConfig("b", "")
 	cfg.RouteListen = b.RouteAddress()

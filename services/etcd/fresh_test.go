@@ -19,6 +19,7 @@ import (
 // A serializable range waits for what the gateway has told of. Where its node does
 // not get there, a quorum is asked: nobody gets what is older.
 func TestSerializableRanges(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		late     bool
 		revision int64

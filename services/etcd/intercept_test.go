@@ -18,6 +18,7 @@ import (
 // Clients say in metadata which version they speak, and whether they want to hear
 // at once that there is no leader.
 func TestMetadata(t *testing.T) {
+	t.Parallel()
 	nodes := newFakeNodes(t)
 	g := startGateway(t, nodes.url)
 	health := grpc_health_v1.NewHealthClient(g.conn)
@@ -56,6 +57,7 @@ func TestInvalidVersion(t *testing.T) {
 // Streams that want a leader end when there has been none for a while; others do
 // not, until the gateway stops.
 func TestStreamsEnd(t *testing.T) {
+	t.Parallel()
 	nodes := newFakeNodes(t)
 	g := startGateway(t, nodes.url)
 	health := grpc_health_v1.NewHealthClient(g.conn)

@@ -20,6 +20,7 @@ import (
 
 // TestKV runs on one real node: what etcd's client gets.
 func TestKV(t *testing.T) {
+	t.Parallel()
 	s := startStack(t)
 	t.Run("values", s.testValues)
 	t.Run("large answers", s.testLargeAnswers)

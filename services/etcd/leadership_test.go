@@ -14,6 +14,7 @@ import (
 
 // A call that requires a leader waits for an election, but not during a lasting outage.
 func TestCallsWaitForElection(t *testing.T) {
+	t.Parallel()
 	nodes := newFakeNodes(t)
 	cfg := Config{NATS: nodes.url, Logger: slog.New(slog.DiscardHandler)}
 	st := connect(testContext(t), cfg)

@@ -18,6 +18,7 @@ import (
 // Who locks by the service and who locks by package concurrency stand in the same
 // queue.
 func TestLock(t *testing.T) {
+	t.Parallel()
 	s, ctx := startStack(t), testContext(t)
 	locks := v3lockpb.NewLockClient(s.conn)
 	lease := grantLease(t, s.etcd)

@@ -33,6 +33,7 @@ func (f onWrite) Write(p []byte) (int, error) {
 
 // The node fails until the gateway has warned of that. It then sends its lists, or refuses as 0.7.0 does.
 func TestGatewayWaitsForTheRevocations(t *testing.T) {
+	t.Parallel()
 	ca := must.Get(authority.Create(t.TempDir(), false))
 	files := must.Get(ca.Issue(authority.Request{Kind: certs.Gateway, Name: "etcd-1", Hosts: []string{"127.0.0.1"}}, true))
 	must.Get(ca.Issue(authority.Request{Kind: certs.User, Name: "bad"}, true))

@@ -20,6 +20,7 @@ import (
 // A certificate's stream gets a session token, also after a password change has revoked the
 // cached one.
 func TestCertificateSessions(t *testing.T) {
+	t.Parallel()
 	s, ctx := startStack(t), testContext(t)
 	addUsers(t, s.etcd)
 	enable(t, s.etcd)

@@ -121,6 +121,7 @@ func (s *snapshotStream) Send(r *pb.SnapshotResponse) error {
 
 // A job that saves snapshots needs the role for backups and all keys, and gets no other right of root.
 func TestWhoMaySaveSnapshots(t *testing.T) {
+	t.Parallel()
 	s, ctx := startStack(t), testContext(t)
 	addUsers(t, s.etcd)
 	for _, role := range []string{auth.BackupRole, "all"} {

@@ -27,6 +27,7 @@ import (
 
 // TestTLS: gRPC and HTTP share the port as without it, and a certificate is a login.
 func TestTLS(t *testing.T) {
+	t.Parallel()
 	ca, err := authority.Create(t.TempDir(), false)
 	must.OK(t, err)
 	load := func(kind certs.Kind, name string, hosts ...string) *certs.Source {

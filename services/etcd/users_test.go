@@ -54,6 +54,7 @@ func logIn(t *testing.T, address, name string) *clientv3.Client {
 }
 
 func TestUsers(t *testing.T) {
+	t.Parallel()
 	s := startStack(t)
 	addUsers(t, s.etcd)
 	ctx := testContext(t)
@@ -117,6 +118,7 @@ func TestUsers(t *testing.T) {
 // A caller without the right is told nothing else: not that a revision is compacted or in the
 // future, and not whether a key, user or role exists.
 func TestRefusalsComeFirst(t *testing.T) {
+	t.Parallel()
 	s := startStack(t)
 	addUsers(t, s.etcd)
 	ctx := testContext(t)

@@ -72,6 +72,7 @@ func TestSlowReadIsNoTimeout(t *testing.T) {
 }
 
 func TestSettingsOfConsumersAreBounded(t *testing.T) {
+	t.Parallel()
 	nc := serve(t, &fakeNode{})
 	body := `{"stream_name":"KV_b","config":{"inactive_threshold":600000000000}}`
 	body += strings.Repeat(" ", 512<<10-len(body))

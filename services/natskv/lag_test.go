@@ -55,6 +55,7 @@ func (n *isolatedNode) Submit(principal string, m *nats.Msg, done func(*nats.Msg
 }
 
 func TestConsumerInfoWithoutALeaderDoesNotAskTheStore(t *testing.T) {
+	t.Parallel()
 	node := &isolatedNode{fakeNode: fakeNode{feeds: make(chan func(*nats.Msg), 1000)}}
 	node.put("a", 1)
 	nc := serveNode(t, node, NewMetrics())

@@ -219,6 +219,7 @@ func answerPolls(ctx context.Context, node *fakeNode, e *api.Error) {
 }
 
 func TestServiceStartsAgainAfterAFault(t *testing.T) {
+	t.Parallel()
 	node := &fakeNode{}
 	node.put("a", 1)
 	nc := serve(t, node)

@@ -196,6 +196,7 @@ func TestRemovedNodeIsTold(t *testing.T) {
 // A node is told of its removal before the others close their connections to it: it need
 // not call them.
 func TestRemovedNodeIsToldAtOnce(t *testing.T) {
+	t.Parallel()
 	configs := peerConfigs(t, 7, 3)
 	buses, heard := map[uint64]*Bus{}, &sink{}
 	for id, cfg := range configs {

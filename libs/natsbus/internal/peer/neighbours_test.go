@@ -8,6 +8,7 @@ import (
 // Two servers on one machine, each with an address of its own and the same port, find
 // each other by name as well.
 func TestNeighboursByName(t *testing.T) {
+	t.Parallel()
 	l, err := net.Listen("tcp", "127.0.0.2:0")
 	if err != nil {
 		t.Skip("this machine has one loopback address only: ", err)

@@ -53,6 +53,7 @@ func TestConformance(t *testing.T) {
 }
 
 func TestKilledProcessIsLostOthersAreNot(t *testing.T) {
+	t.Parallel()
 	configs := peerConfigs(t, 7, 3)
 	sinks := map[uint64]*sink{1: {}, 2: {}}
 	one, two := startPeer(t, configs[1], sinks[1]), startPeer(t, configs[2], sinks[2])
@@ -87,6 +88,7 @@ func TestKilledProcessIsLostOthersAreNot(t *testing.T) {
 // A connection that closes while its process lives is not a lost peer: the
 // others are still there.
 func TestOneCutRouteIsNoLoss(t *testing.T) {
+	t.Parallel()
 	configs := peerConfigs(t, 7, 2)
 	var raftRoutes sync.Map // the keys are of type *relay.Conn
 	findRaft := relay.Filter{Pass: func(c *relay.Conn, _ relay.Direction, data []byte) bool {
