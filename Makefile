@@ -154,7 +154,7 @@ lint: ## golangci-lint on everything that has changed since the first release
 	cd tests/external && GOWORK=off $(LINT)
 	cd tests/kubernetes && GOWORK=off $(LINT)
 
-RELEASE := 1d4e7cf6
+RELEASE := 18b9e8cb
 
 # It compiles like "make build", so that both use the same entries of the build cache.
 api: ## exported Go names of the last release must still compile, and the implementation exports no new ones

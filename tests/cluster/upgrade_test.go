@@ -18,11 +18,14 @@ import (
 	"github.com/kvorum/kvorum/tests/testseed"
 )
 
-// A cluster of the previous release is updated node by node, in any order, while it is written to and watched. One node goes
+// A cluster of 0.7.0 or later is updated node by node, in any order, while it is written to and watched. One node goes
 // back once. Programs of both versions work with every mixture.
 func TestUpdatedNodeByNode(t *testing.T) {
 	t.Parallel()
-	released := harness.PreviousRelease(t)
+	harness.EachRollingRelease(t, testUpdatedNodeByNode)
+}
+
+func testUpdatedNodeByNode(t *testing.T, released string) {
 	testUpdate(t, released, func(c *harness.Cluster, cl *client.Client, l *load) (untimed int64) {
 		order := testseed.New(t).Perm(len(c.Nodes))
 		for _, step := range []struct {

@@ -12,7 +12,7 @@ exec 3>&1 >&2
 
 # The packages of the releases since 0.5.0 run with today's dependencies.
 rm -rf "$dir/released"
-for release in 340123f8 bf592eb8 1d4e7cf6; do
+for release in 340123f8 bf592eb8 1d4e7cf6 18b9e8cb; do
 	git cat-file -e "$release^{commit}" || continue
 	mkdir -p "$dir/released/$release"
 	git archive $release python typescript | tar -x -C "$dir/released/$release"

@@ -19,11 +19,13 @@ const (
 	fourthRelease = "fcea0fb"
 	fifthRelease  = "340123f8"
 	sixthRelease  = "bf592eb8"
-	// previousRelease is the only one whose servers can run beside today's.
-	previousRelease = "1d4e7cf6"
+	// seventhRelease is the oldest one whose servers can run beside today's.
+	seventhRelease = "1d4e7cf6"
+	// previousRelease has today's cluster version and data format.
+	previousRelease = "18b9e8cb"
 )
 
-var releases = []string{firstRelease, secondRelease, thirdRelease, fourthRelease, fifthRelease, sixthRelease, previousRelease}
+var releases = []string{firstRelease, secondRelease, thirdRelease, fourthRelease, fifthRelease, sixthRelease, seventhRelease, previousRelease}
 
 // EachRelease runs a subtest with the programs of each release. With KVORUM_TEST_RELEASES=first-and-last,
 // as in CI, it leaves out those in between.
@@ -33,6 +35,13 @@ func EachRelease(t *testing.T, test func(t *testing.T, programs string)) {
 		commits = []string{commits[0], commits[len(commits)-1]}
 	}
 	for _, commit := range commits {
+		t.Run(commit, func(t *testing.T) { test(t, release(t, commit)) })
+	}
+}
+
+// EachRollingRelease runs a subtest with the programs of each release whose servers can run beside today's.
+func EachRollingRelease(t *testing.T, test func(t *testing.T, programs string)) {
+	for _, commit := range []string{seventhRelease, previousRelease} {
 		t.Run(commit, func(t *testing.T) { test(t, release(t, commit)) })
 	}
 }
@@ -65,7 +74,10 @@ func FifthRelease(t testing.TB) string { return release(t, fifthRelease) }
 // SixthRelease is Released for the first release that has standbys and workload tokens.
 func SixthRelease(t testing.TB) string { return release(t, sixthRelease) }
 
-// PreviousRelease is Released for the release from which a rolling upgrade starts.
+// SeventhRelease is Released for the oldest release from which a rolling upgrade can start.
+func SeventhRelease(t testing.TB) string { return release(t, seventhRelease) }
+
+// PreviousRelease is Released for the newest release. A cluster can roll back to it at any time.
 func PreviousRelease(t testing.TB) string { return release(t, previousRelease) }
 
 func release(t testing.TB, commit string) string {

@@ -113,7 +113,7 @@ func olderNodes(t *testing.T) {
 		await(t, healthy, via(c))
 		c.Fanouts[0].Kill()
 		level := "Warning"
-		if harness.IsRelease(programs, 6) || harness.IsRelease(programs, 7) { // its nodes report that they have had a fan-out
+		if harness.IsRelease(programs, 6) || harness.IsRelease(programs, 7) || harness.IsPrevious(programs) { // its nodes report that they have had a fan-out
 			level = "Degraded"
 		}
 		await(t, level+`: no fan-out is connected`, via(c))

@@ -14,6 +14,9 @@ import (
 // A node that ignored the field would return all keys as if they were one level.
 func TestFoldersAreRefusedByReleases(t *testing.T) {
 	harness.EachRelease(t, func(t *testing.T, released string) {
+		if harness.IsPrevious(released) {
+			released = harness.SeventhRelease(t) // the newest without folders
+		}
 		ctx, cl := waittest.Context(t), single(t, released).Client()
 		must.Get(cl.Put(ctx, "/a/b", nil))
 		if page, err := cl.Range(ctx, client.All(), client.Folders()); !errors.Is(err, client.ErrBadRequest) {

@@ -32,8 +32,9 @@ const (
 var signals = []syscall.Signal{syscall.SIGTERM, syscall.SIGKILL}
 
 // A node that is stopped or killed under load keeps its whole history, through a rolling upgrade and a rollback.
-func TestRollingUnderLoad(t *testing.T) {
-	released := harness.PreviousRelease(t)
+func TestRollingUnderLoad(t *testing.T) { harness.EachRollingRelease(t, testRollingUnderLoad) }
+
+func testRollingUnderLoad(t *testing.T, released string) {
 	for _, signal := range signals {
 		t.Run(signal.String(), func(t *testing.T) {
 			l := &load{t: t, c: harness.StartFrom(t, released, harness.Options{})}
@@ -44,6 +45,12 @@ func TestRollingUnderLoad(t *testing.T) {
 				l.restart(signal, harness.Bin(), node)
 			}
 			l.check(0, 1, 2)
+			if harness.IsPrevious(released) { // it has the same cluster version, so the whole cluster can go back
+				for node := range l.c.Nodes {
+					l.restart(signal, released, node)
+				}
+				l.check(0, 1, 2)
+			}
 		})
 	}
 }

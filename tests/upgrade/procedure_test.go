@@ -36,6 +36,36 @@ func TestGoingBackWithANewBackup(t *testing.T) {
 	}
 }
 
+// Today's programs and those of the previous release restore each other's backups, and open each other's restored data.
+func TestBackupsInBothDirections(t *testing.T) {
+	previous, current := harness.PreviousRelease(t), harness.Bin()
+	for name, programs := range map[string]struct{ saves, restores string }{
+		"upgrade":  {previous, current},
+		"rollback": {current, previous},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := harness.StartFrom(t, programs.saves, harness.Options{Nodes: 1})
+			c.AwaitVersion(1, roster.Version)
+			ctx, node := waittest.Context(t), c.Nodes[0]
+			c.AwaitPut("a write", c.Client(), "/saved", []byte("kept"))
+			backup := filepath.Join(t.TempDir(), "saved.backup")
+			harness.Output(t, exec.Command(filepath.Join(programs.saves, "kvorum"), "snapshot", "save", backup, "--server", c.URLs[0], "--timeout", "30s"))
+
+			harness.Wipe(node)
+			harness.Output(t, exec.Command(filepath.Join(programs.restores, "kvorum-node"), "restore", backup,
+				"--name", node.Name, "--data-dir", node.Flag("--data-dir"), "--peers", node.Flag("--peers")))
+			for _, runs := range []string{programs.restores, programs.saves} {
+				node.From(runs)
+				node.Start()
+				cl := c.ClientOf(0)
+				c.AwaitPut("a write after the restore", cl, "/later", []byte(runs))
+				must.Equal(t, string(must.Get(cl.Get(ctx, "/saved")).Value), "kept")
+				node.Kill()
+			}
+		})
+	}
+}
+
 // An upgraded node accepts a gateway's report while the cluster version is one without reports.
 func TestGatewayReportsDuringAnUpgrade(t *testing.T) {
 	c := harness.StartFrom(t, harness.ThirdRelease(t), harness.Options{})

@@ -38,7 +38,7 @@ func awaitAdvice(c *harness.Cluster, node int) {
 // A rolling upgrade that skips a release stops at its first node. The cluster keeps serving, and the node can go back.
 func TestSkippedReleaseIsRefused(t *testing.T) {
 	harness.EachRelease(t, func(t *testing.T, released string) {
-		if harness.IsPrevious(released) {
+		if harness.IsRelease(released, 7) || harness.IsPrevious(released) {
 			released = harness.SixthRelease(t) // the newest that is refused
 		}
 		c := harness.StartFrom(t, released, harness.Options{})

@@ -6,8 +6,8 @@ import (
 )
 
 const (
-	// The commits of the releases with chart 0.1.0, 0.5.0 and 0.7.0. run.sh builds the node of the last one.
-	firstChart, fifthRelease, lastRelease = "2669586", "340123f8", "1d4e7cf6"
+	// The commits of the releases with chart 0.1.0, 0.5.0 and 0.8.0. run.sh builds the node of the last one.
+	firstChart, fifthRelease, lastRelease = "2669586", "340123f8", "18b9e8cb"
 
 	replicas = "kubectl get statefulset/kvorum -o jsonpath={.spec.replicas}"
 )
