@@ -23,6 +23,7 @@ import (
 	"github.com/kvorum/kvorum/services/node/internal/requestlog"
 	"github.com/kvorum/kvorum/services/node/internal/routing"
 	"github.com/kvorum/kvorum/services/node/internal/server"
+	"github.com/kvorum/kvorum/services/node/internal/stamper"
 	"github.com/kvorum/kvorum/services/node/internal/status"
 	"github.com/kvorum/kvorum/services/node/internal/subscribers"
 )
@@ -123,7 +124,7 @@ func (n *Node) connect(starting context.Context, admitted <-chan struct{}, m *me
 	})
 	n.replyGuard = leaflinks.NewReplyGuard(cfg.LeafRequireReply, cfg.Logger)
 	n.server, err = server.New(n.ctx, server.Options{
-		Log: cfg.Logger, Fail: n.fail, Timing: cfg.timing(), ReplyGuard: n.replyGuard,
+		Log: cfg.Logger, Fail: n.fail, Timing: cfg.timing(), ReplyGuard: n.replyGuard, Floor: &stamper.Floor{Raft: n.raft, AuthEpoch: n.users.Epoch},
 		Limits: mvcc.Limits{TxnOps: max(cfg.MaxTxnOps, api.MaxTxnOps), RequestBytes: max(cfg.MaxRequestBytes, api.MaxRequestBytes)},
 
 		Raft: n.raft, Data: data, Clients: n.clients, Subscribers: n.subscribers, Status: n.reporter, Policies: n.policies,

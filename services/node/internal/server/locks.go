@@ -14,7 +14,6 @@ import (
 	"github.com/kvorum/kvorum/libs/core/member"
 	"github.com/kvorum/kvorum/libs/core/replica"
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
-	"github.com/kvorum/kvorum/services/node/internal/raftnode"
 )
 
 // locks serves the requests that wait on the leader for a lock, or for a change of its holder. Its goroutine
@@ -22,7 +21,7 @@ import (
 type locks struct {
 	log   *slog.Logger
 	fail  func(error) // stops the node
-	raft  *raftnode.Node
+	raft  Raft
 	queue *wait.Queue[func()]
 	waits *lock.Waits
 	// count is the number of current and queued waits, events the bytes of queued events.
@@ -30,7 +29,7 @@ type locks struct {
 	missed        int64 // see unlisted; the applier's
 }
 
-func newLocks(raft *raftnode.Node, log *slog.Logger, fail func(error)) *locks {
+func newLocks(raft Raft, log *slog.Logger, fail func(error)) *locks {
 	return &locks{log: log, fail: fail, raft: raft, queue: wait.NewQueue[func()](), waits: lock.NewWaits()}
 }
 

@@ -9,13 +9,12 @@ import (
 	"github.com/kvorum/kvorum/libs/core/replica"
 	"github.com/kvorum/kvorum/libs/core/roster"
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
-	"github.com/kvorum/kvorum/services/node/internal/raftnode"
 )
 
 // moves are the requests to hand the leadership over that wait for the other
 // member to lead. They belong to the consensus goroutine.
 type moves struct {
-	raft    *raftnode.Node
+	raft    Raft
 	view    *cluster.View
 	waiting []move
 }

@@ -56,7 +56,7 @@ func (s *Server) tellFloor(r *request, a wire.Answer, err error) wire.Answer {
 	e, _ := errors.AsType[*api.Error](err)
 	expired := e != nil && e.Message == mvcc.ErrFloorExpired.Message
 	p := s.Raft.State()
-	floor := s.floor.Of(p)
+	floor := s.Floor.Of(p)
 	if (floor == r.stamp.Floor && !expired) || !s.Raft.Role().Serving {
 		return a
 	}
