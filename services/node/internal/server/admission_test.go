@@ -67,12 +67,12 @@ func TestOnlyRefusalsByQuotasAreDelayed(t *testing.T) {
 		"a batch with a success": {[]*api.Error{past, nil, past}, false},
 	} {
 		synctest.Test(t, func(t *testing.T) { // with virtual time
-			began, out, control, replies := time.Now(), newTestReads().out, admission.New(), make(toGateway, 1)
+			began, s, control, replies := time.Now(), newTestReads().server, admission.New(), make(toGateway, 1)
 			admitted := func() *request {
 				m := &nats.Msg{Subject: api.SubjectPut + "a", Reply: "_INBOX.a"}
 				r := &request{
 					Request: requestlog.Request{Msg: m, Began: began, Parsed: must.Get(wire.Find(m.Subject).Parse(m, ""))},
-					out:     out, to: replies, timeout: time.Hour, ticket: control.Ticket(),
+					server:  s, to: replies, timeout: time.Hour, ticket: control.Ticket(),
 				}
 				must.OK(t, r.admit(r.Parsed.Operation, "7", nil))
 				return r

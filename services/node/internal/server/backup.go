@@ -56,7 +56,7 @@ func (s *Server) backup(r *request) {
 				return a, cmp.Or(err, r.Parsed.ErrTooLarge(a))
 			}
 			// The page is dropped, and so is its share of the memory for reads.
-			r.out.gathered.Add(r.Sender(), -rd.gathered)
+			r.server.gathered.Add(r.Sender(), -rd.gathered)
 			rd.gathered = 0
 		}
 	}

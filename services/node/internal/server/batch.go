@@ -28,7 +28,7 @@ type batch struct {
 type part struct {
 	in *batch
 	at int
-	// The answer takes bytes of its sender's share of responder.gathered until the batch is answered.
+	// The answer takes bytes of its sender's share of Server.gathered until the batch is answered.
 	sender fair.Sender
 	bytes  int64
 }
@@ -87,9 +87,9 @@ func (s *Server) servePart(p *kvpb.BatchPart, at *part) {
 
 // deliver takes the answer to one request, and sends all with the last one.
 func (p *part) deliver(r *request, a wire.Answer) {
-	b, part := p.in, kvpb.NewBatchPart("", r.out.withNode(a.Header), a.Body)
+	b, part := p.in, kvpb.NewBatchPart("", r.server.withNode(a.Header), a.Body)
 	p.sender, p.bytes = r.Sender(), int64(proto.Size(part))
-	b.out.gathered.Add(p.sender, p.bytes)
+	b.server.gathered.Add(p.sender, p.bytes)
 	if b.bytes.Add(p.bytes) > b.room {
 		e := api.Errorf(api.KindTimeout, "the reply does not fit into the batch's reply: repeat the request by itself")
 		part = kvpb.NewBatchPart("", e.Header(), e.Body())
@@ -100,7 +100,7 @@ func (p *part) deliver(r *request, a wire.Answer) {
 	}
 	defer func() {
 		for _, held := range b.parts {
-			b.out.gathered.Add(held.sender, -held.bytes)
+			b.server.gathered.Add(held.sender, -held.bytes)
 		}
 	}()
 	all, err := proto.Marshal(&kvpb.Batch{Parts: b.answers})

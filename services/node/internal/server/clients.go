@@ -19,7 +19,7 @@ const clientsTimeoutMax = 4 * time.Second
 // count adds an answered request to the figures of its user and connection. It leaves out a batch,
 // whose parts count, what the forwarding node counts, and the routine of Kvorum's own services.
 func (r *request) count(a wire.Answer, err error) {
-	if r.out.usage == nil || r.forwarded {
+	if r.forwarded {
 		return
 	}
 	c := clients.Answered{Principal: r.From, Received: len(r.Msg.Subject) + len(r.Msg.Data), Sent: len(a.Body), Err: err}
@@ -36,7 +36,7 @@ func (r *request) count(a wire.Answer, err error) {
 			return
 		}
 	}
-	r.out.usage.Count(c, r.connection)
+	r.server.Usage.Count(c, r.connection)
 }
 
 // connection names the connection of a request, also that of a user, whose sender is the user.

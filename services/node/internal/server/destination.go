@@ -25,16 +25,16 @@ type toBus struct{}
 func (toBus) deliver(r *request, a wire.Answer) {
 	if r.Msg.Reply != "" {
 		if len(a.Body) > largeReplyBytes {
-			r.out.largeReply()
+			r.server.Clients.NotifyLargeReply()
 		}
-		_ = r.Msg.RespondMsg(r.out.message(a)) // fails only if the connection is closing
+		_ = r.Msg.RespondMsg(r.server.message(a)) // fails only if the connection is closing
 	}
 }
 
 // toGateway is the gateway in this process. The channel has room for the reply.
 type toGateway chan *nats.Msg
 
-func (c toGateway) deliver(r *request, a wire.Answer) { c <- r.out.message(a) }
+func (c toGateway) deliver(r *request, a wire.Answer) { c <- r.server.message(a) }
 
 // toService is a service in this process, which needs neither the node nor the term.
 type toService func(*nats.Msg)
@@ -44,20 +44,20 @@ func (done toService) deliver(_ *request, a wire.Answer) {
 }
 
 // message returns an answer as a message that names the node and the cluster.
-func (o *responder) message(a wire.Answer) *nats.Msg {
-	header := o.withNode(a.Header)
-	header[api.HeaderClusterUID] = []string{cmp.Or(o.uid(), api.NoClusterUID)}
+func (s *Server) message(a wire.Answer) *nats.Msg {
+	header := s.withNode(a.Header)
+	header[api.HeaderClusterUID] = []string{cmp.Or(s.Raft.State().Roster.GetUid(), api.NoClusterUID)}
 	return &nats.Msg{Header: header, Data: a.Body}
 }
 
 // withNode adds this node and its term to the header of an answer, unless that comes from another node.
-func (o *responder) withNode(header nats.Header) nats.Header {
+func (s *Server) withNode(header nats.Header) nats.Header {
 	if header == nil {
 		header = nats.Header{}
 	}
 	if header[api.HeaderNode] == nil {
-		header[api.HeaderNode] = []string{api.HeaderText(o.node)}
-		header[api.HeaderTerm] = []string{strconv.FormatUint(o.term(), 10)}
+		header[api.HeaderNode] = []string{api.HeaderText(s.Data.Name)}
+		header[api.HeaderTerm] = []string{strconv.FormatUint(s.Raft.Role().Term, 10)}
 	}
 	return header
 }

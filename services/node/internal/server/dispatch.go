@@ -18,14 +18,14 @@ import (
 )
 
 func (s *Server) newRequest(m *nats.Msg, endpoint string) *request {
-	s.out.taken.Add(1)
+	s.taken.Add(1)
 	timeout := cmp.Or(timeoutOf(m.Header), s.Timing.SlowReply(s.Raft.QuorumLatency()))
 	return &request{
 		Request: requestlog.Request{Msg: m, ReplyTo: m.Reply, Endpoint: endpoint, Began: time.Now()},
 		stamp:   requestStamp{Stamp: s.Stamper.Stamp()},
 		ticket:  s.admission.Ticket(),
 		to:      toBus{},
-		out:     &s.out, largeLimit: api.PayloadBytesCeiling, timeout: timeout, deadline: s.Raft.Now() + int64(min(timeout, s.Timing.Request())),
+		server:  s, largeLimit: api.PayloadBytesCeiling, timeout: timeout, deadline: s.Raft.Now() + int64(min(timeout, s.Timing.Request())),
 	}
 }
 

@@ -171,10 +171,9 @@ func newTestServer(t testing.TB, st emptyStore) *testServer {
 		Maintenance: maintenance.New(maintenance.Options{Log: log, Fail: fail}, raft, data, nil),
 		Usage:       clients.Members{Ledger: clients.New("a", raft.State, nil)},
 	}
-	s.Server = &Server{Options: o, ctx: t.Context(), handlers: operations(), admission: admission.New()}
-	s.out = responder{
-		stats: natsbus.NewStats(routing.Endpoints()), gathered: fair.NewPool(gatheredShare), release: o.Maintenance.Space.Release,
-		term: func() uint64 { return raft.term }, uid: func() string { return "" }, tellFloor: s.tellFloor,
+	s.Server = &Server{
+		Options: o, ctx: t.Context(), handlers: operations(), admission: admission.New(),
+		gathered: fair.NewPool(gatheredShare), stats: natsbus.NewStats(routing.Endpoints()),
 	}
 	return s
 }

@@ -15,6 +15,8 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 	"github.com/kvorum/kvorum/libs/natsbus"
 	"github.com/kvorum/kvorum/services/node/internal/admission"
+	"github.com/kvorum/kvorum/services/node/internal/clients"
+	"github.com/kvorum/kvorum/services/node/internal/cluster"
 	"github.com/kvorum/kvorum/services/node/internal/requestlog"
 	"github.com/kvorum/kvorum/services/node/internal/routing"
 	"github.com/kvorum/kvorum/services/node/wire"
@@ -22,18 +24,23 @@ import (
 
 // testReads makes reads whose errors can be seen.
 type testReads struct {
-	stats *natsbus.Stats
-	out   *responder
+	stats  *natsbus.Stats
+	server *Server
 }
 
 func newTestReads() *testReads {
 	stats := natsbus.NewStats(routing.Endpoints())
-	return &testReads{stats, &responder{stats: stats, uid: func() string { return "" }, gathered: fair.NewPool(gatheredShare), term: func() uint64 { return 1 }, damaged: func(error) {}}}
+	raft := &fakeRaft{term: 1, state: &mvcc.Published{}}
+	o := Options{
+		Raft: raft, Data: &cluster.Metadata{View: &cluster.View{}}, Fail: func(error) {},
+		Usage: clients.Members{Ledger: clients.New("a", raft.State, nil)},
+	}
+	return &testReads{stats, &Server{Options: o, stats: stats, gathered: fair.NewPool(gatheredShare)}}
 }
 
 // read is a read that looks at so many times what it asks to go on for.
 func (t *testReads) read(timeout time.Duration, steps int, serve func() error) *readRequest {
-	r := &readRequest{request: &request{Request: requestlog.Request{Msg: &nats.Msg{}, Endpoint: "get", Began: time.Now()}, timeout: timeout, out: t.out, to: toBus{}, ticket: admission.New().Ticket()}}
+	r := &readRequest{request: &request{Request: requestlog.Request{Msg: &nats.Msg{}, Endpoint: "get", Began: time.Now()}, timeout: timeout, server: t.server, to: toBus{}, ticket: admission.New().Ticket()}}
 	r.serve = func(*request, *mvcc.Published) (wire.Answer, error) {
 		for range steps {
 			if err := r.Spend(0); err != nil {
@@ -83,7 +90,7 @@ func TestReadsShareTheirMemory(t *testing.T) {
 	if api.KindOf(second) != api.KindOverloaded || all.errors() != 1 {
 		t.Errorf("past the bound: %v, %d errors", second, all.errors())
 	}
-	if n := all.out.gathered.Used(); n != 0 {
+	if n := all.server.gathered.Used(); n != 0 {
 		t.Errorf("%d bytes were not given back", n)
 	}
 }
@@ -127,8 +134,9 @@ func TestDamagedDataStopsTheNode(t *testing.T) {
 		{nil, false},
 	} {
 		stopped := false
-		out := &responder{gathered: fair.NewPool(gatheredShare), stats: natsbus.NewStats(routing.Endpoints()), term: func() uint64 { return 1 }, damaged: func(error) { stopped = true }}
-		r := &readRequest{request: &request{Request: requestlog.Request{Msg: &nats.Msg{}, Endpoint: "get", Began: time.Now()}, timeout: time.Hour, out: out, to: toBus{}, ticket: admission.New().Ticket()},
+		s := newTestReads().server
+		s.Fail = func(error) { stopped = true }
+		r := &readRequest{request: &request{Request: requestlog.Request{Msg: &nats.Msg{}, Endpoint: "get", Began: time.Now()}, timeout: time.Hour, server: s, to: toBus{}, ticket: admission.New().Ticket()},
 			serve: func(*request, *mvcc.Published) (wire.Answer, error) { return wire.Answer{}, c.err }}
 		r.Run(nil)
 		if stopped != c.stops {

@@ -26,7 +26,7 @@ type readRequest struct {
 	serve     func(*request, *mvcc.Published) (wire.Answer, error)
 	expensive bool  // it scans many keys
 	steps     int   // budget checks so far
-	gathered  int64 // its share of responder.gathered
+	gathered  int64 // its share of Server.gathered
 }
 
 // errExpensive ends a read that must restart on a worker for expensive reads.
@@ -35,7 +35,7 @@ var errExpensive = errors.New("the read looks at many keys")
 // Run answers, unless the read turns out to be expensive.
 func (r *readRequest) Run(p *mvcc.Published) {
 	defer func() {
-		r.out.gathered.Add(r.Sender(), -r.gathered)
+		r.server.gathered.Add(r.Sender(), -r.gathered)
 		r.gathered = 0
 	}()
 	err := r.Spend(0)
@@ -92,7 +92,7 @@ func (r *readRequest) Spend(bytes int) error {
 
 // gather reserves memory for a reply. The caller releases it, even after an error.
 func (r *request) gather(bytes int64) error {
-	if !r.out.gathered.Add(r.Sender(), bytes) {
+	if !r.server.gathered.Add(r.Sender(), bytes) {
 		return api.Errorf(api.KindOverloaded, "the reads of this user or connection use more than their share of this node's memory: try again later, or request less data")
 	}
 	return nil

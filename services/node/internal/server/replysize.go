@@ -14,7 +14,7 @@ const nodeHeaderBytes = 224
 // Handlers shorten what they can, so this is for errors.
 func (r *request) fit(a wire.Answer, err error) (wire.Answer, error) {
 	limit := max(cmp.Or(r.replyLimit, api.MaxPayloadBytes), r.largeLimit)
-	room := limit - nodeHeaderBytes - 3*len(r.out.node) // any byte of the name may be escaped
+	room := limit - nodeHeaderBytes - 3*len(r.server.Data.Name) // any byte of the name may be escaped
 	if err != nil {
 		room = min(room, api.MaxErrorBytes)
 	}

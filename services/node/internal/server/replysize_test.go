@@ -24,7 +24,7 @@ func TestReplyFitsItsPath(t *testing.T) {
 		"a write":           {api.SubjectTxn, body(room + 1), api.KindTimeout}, // it has taken effect
 		"an error":          {api.SubjectTxn, wire.Answer{Header: refusal.Header(), Body: refusal.Body()}, api.KindBadKey},
 	} {
-		r := &request{replyLimit: limit, out: &responder{}}
+		r := &request{replyLimit: limit, server: newTestReads().server}
 		r.Parsed = &wire.Request{Operation: wire.Find(c.subject)}
 		a, err := r.fit(c.answer, nil)
 		var sent api.Kind

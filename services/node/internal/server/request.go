@@ -9,15 +9,13 @@ import (
 	"github.com/nats-io/nats.go"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/kvorum/kvorum/internal/flow/fair"
 	"github.com/kvorum/kvorum/internal/protocol/stamp"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/core/mvcc"
 	"github.com/kvorum/kvorum/libs/core/store"
-	"github.com/kvorum/kvorum/libs/monitor"
 	"github.com/kvorum/kvorum/libs/natsbus"
 	"github.com/kvorum/kvorum/services/node/internal/admission"
-	"github.com/kvorum/kvorum/services/node/internal/clients"
+	"github.com/kvorum/kvorum/services/node/internal/cluster"
 	"github.com/kvorum/kvorum/services/node/internal/maintenance"
 	"github.com/kvorum/kvorum/services/node/internal/requestlog"
 	"github.com/kvorum/kvorum/services/node/wire"
@@ -38,32 +36,9 @@ type request struct {
 	replyLimit  int // bytes that the reply's path carries, headers included; 0: those of the bus
 	largeLimit  int // replaces it for a reply with values above api.MaxRequestBytes
 	answered    atomic.Bool
-	out         *responder
+	server      *Server
 	// later, if not nil, gets the result of a command that succeeded. It answers, or calls Done again.
 	later func(mvcc.Result)
-}
-
-// responder sends answers.
-type responder struct {
-	node  string
-	stats *natsbus.Stats
-	term  func() uint64
-	uid   func() string // of the cluster; empty if the state has none
-	// taken and answered count requests.
-	taken, answered atomic.Int64
-	release         func(r maintenance.Reservation, succeeded bool)
-	audit           *requestlog.Audit // nil: nobody wants one
-	requests        *monitor.Requests
-	usage           *clients.Ledger  // nil: nobody counts
-	slow            *requestlog.Slow // nil: nobody wants to know
-	// gathered is what is kept in memory for answers: gather.
-	gathered *fair.Pool
-	// largeReply is ClientBus.NotifyLargeReply.
-	largeReply func()
-	// tellFloor is Server.tellFloor.
-	tellFloor func(*request, wire.Answer, error) wire.Answer
-	// damaged is called for every reply that found the node's data damaged.
-	damaged func(error)
 }
 
 // reply answers a request; every call but the first does nothing.
@@ -74,7 +49,7 @@ func (r *request) Fail(err error) {
 	a, e := wire.ErrorAnswer(err)
 	r.finish(a, e)
 	if errors.Is(err, store.ErrCorrupt) {
-		r.out.damaged(err)
+		r.server.Fail(cluster.Damaged(err))
 	}
 }
 
@@ -84,22 +59,22 @@ func (r *request) finish(a wire.Answer, err error) {
 	}
 	r.ticket.Release()
 	if r.reservation != (maintenance.Reservation{}) {
-		r.out.release(r.reservation, err == nil)
+		r.server.Maintenance.Space.Release(r.reservation, err == nil)
 	}
 	a, err = r.fit(a, err)
 	if r.stamp.ownFloor {
-		a = r.out.tellFloor(r, a, err)
+		a = r.tellFloor(a, err)
 	}
 	if r.uncounted {
 		r.send(a)
 		return
 	}
 	took := time.Since(r.Began)
-	r.out.stats.Observe(r.Endpoint, took, err)
-	r.out.requests.Observe(r.Endpoint, took, err)
+	r.server.stats.Observe(r.Endpoint, took, err)
+	r.server.Requests.Observe(r.Endpoint, took, err)
 	r.count(a, err)
-	r.out.slow.Answered(&r.Request, took, err)
-	r.out.audit.Answered(&r.Request, a, err)
+	r.server.Slow.Answered(&r.Request, took, err)
+	r.server.Audit.Answered(&r.Request, a, err)
 	if r.ticket.Penalized() {
 		r.sendAfterPenalty(a)
 		return
@@ -109,7 +84,7 @@ func (r *request) finish(a wire.Answer, err error) {
 
 // send passes the answer of a finished request to its destination.
 func (r *request) send(a wire.Answer) {
-	defer r.out.answered.Add(1)
+	defer r.server.answered.Add(1)
 	r.to.deliver(r, a)
 }
 
@@ -127,7 +102,7 @@ func (r *request) penalize() {
 
 // sendAfterPenalty sends the reply from a copy of the request, which does not keep the value in memory.
 func (r *request) sendAfterPenalty(a wire.Answer) {
-	reply := &request{out: r.out, to: r.to}
+	reply := &request{server: r.server, to: r.to}
 	reply.Msg = &nats.Msg{Reply: r.Msg.Reply, Sub: r.Msg.Sub}
 	r.ticket.AfterPenalty(r.Left(), func() { reply.send(a) })
 }

@@ -58,7 +58,7 @@ func (s *testServer) fillDisk() { s.raft.state.Roster.Alarms = []uint64{1} }
 // checkFinished checks that all requests have been answered, and hold no memory.
 func (s *testServer) checkFinished(t *testing.T) {
 	t.Helper()
-	must.Equal(t, s.out.answered.Load(), s.out.taken.Load())
+	must.Equal(t, s.answered.Load(), s.taken.Load())
 	must.Equal(t, s.admission.WriteBytes(), 0)
 }
 

@@ -52,12 +52,12 @@ func (s *Server) asksForFloor(r *request) bool {
 }
 
 // tellFloor adds the leader's floor to the answer for a client that has sent another.
-func (s *Server) tellFloor(r *request, a wire.Answer, err error) wire.Answer {
+func (r *request) tellFloor(a wire.Answer, err error) wire.Answer {
 	e, _ := errors.AsType[*api.Error](err)
 	expired := e != nil && e.Message == mvcc.ErrFloorExpired.Message
-	p := s.Raft.State()
-	floor := s.Floor.Of(p)
-	if (floor == r.stamp.Floor && !expired) || !s.Raft.Role().Serving {
+	p := r.server.Raft.State()
+	floor := r.server.Floor.Of(p)
+	if (floor == r.stamp.Floor && !expired) || !r.server.Raft.Role().Serving {
 		return a
 	}
 	if a.Header == nil {
