@@ -109,7 +109,7 @@ func (s *Server) admitPermitted(r *request, users *auth.View) bool {
 	permitted := func() bool { return users == nil || users.PermitKeys(q.Principal, auth.OfCommand(q.Command)) == nil }
 	var err error
 	if r.reservation, err = s.Maintenance.Space.Admit(q.Command, len(q.Entry), permitted); err != nil {
-		s.authorize(r, func() { r.Fail(err) }) // the error reveals keys and rules, and precheck lets some writes pass
+		whenPermitted(r, func() { r.Fail(err) }) // the error reveals keys and rules, and precheck lets some writes pass
 		return false
 	}
 	if q.Operation.Leader && q.Wait() > 0 {

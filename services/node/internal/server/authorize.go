@@ -22,24 +22,24 @@ func (s *Server) screen(r *request) {
 	users := s.Raft.State().Judge
 	err := r.precheck(users)
 	if err != nil {
-		s.refuse(r, err, func() { s.screen(r) })
+		refuse(r, err, func() { s.screen(r) })
 		return
 	}
 	if s.admitPermitted(r, users) {
-		s.handlers[r.Parsed.Operation.Name](s, r)
+		s.handlers[r.Parsed.Operation.Name](r)
 	}
 }
 
 // refuse fails a request that this node's state does not permit. If that state may lack a right
 // that the request is entitled to, refuse instead calls again once the state is current.
-func (s *Server) refuse(r *request, err error, again func()) {
-	if r.current || (r.Parsed.Serializable && r.Parsed.MinRevision <= s.Raft.State().Revision) {
+func refuse(r *request, err error, again func()) {
+	if r.current || (r.Parsed.Serializable && r.Parsed.MinRevision <= r.server.Raft.State().Revision) {
 		r.Fail(err)
 		return
 	}
 	r.current = true
 	r.keepPlace()
-	s.Raft.Read(caughtUp{r, again}, r.deadline)
+	r.server.Raft.Read(caughtUp{r, again}, r.deadline)
 }
 
 // precheck is Permitted without reading the store: it leaves out the keys of leases.
@@ -82,12 +82,12 @@ func (r *request) denied(users *auth.View) error {
 // deny answers a write that is denied, without a log entry. If it repeats one that was applied, it
 // gets the original reply. An attempt that took effect precedes the loss of the right in the log, so
 // a state that denies the write has its id.
-func (s *Server) deny(r *request, denial error) {
+func deny(r *request, denial error) {
 	if !r.current {
-		s.refuse(r, denial, func() { s.write(r) })
+		refuse(r, denial, func() { write(r) })
 		return
 	}
-	s.Raft.Recall(r.Parsed.Command, func(res mvcc.Result, found bool, err error) {
+	r.server.Raft.Recall(r.Parsed.Command, func(res mvcc.Result, found bool, err error) {
 		if found {
 			r.Done(res)
 			return
@@ -124,26 +124,25 @@ func (r *request) permit(users *auth.View, check func(principal string, needs []
 	return check(r.Parsed.Principal, r.Parsed.Needs())
 }
 
-// authorize runs next if the node's state permits the request. It uses a read worker, because the
+// whenPermitted runs next if the node's state permits the request. It uses a read worker, because the
 // check may read the keys of a lease.
-func (s *Server) authorize(r *request, next func()) {
-	if s.Raft.State().Judge == nil {
+func whenPermitted(r *request, next func()) {
+	if r.server.Raft.State().Judge == nil {
 		next()
 		return
 	}
-	s.Raft.Await(member.Awaited{Reads: []replica.Read{{Deadline: r.deadline, Tag: authorized{r, s, next}}}})
+	r.server.Raft.Await(member.Awaited{Reads: []replica.Read{{Deadline: r.deadline, Tag: authorized{r, next}}}})
 }
 
 type authorized struct {
 	*request
-	s    *Server
 	next func()
 }
 
 // Run implements raftnode.Reader.
 func (a authorized) Run(p *mvcc.Published) {
 	if err := a.Permitted(p); err != nil {
-		a.s.refuse(a.request, err, func() { a.s.authorize(a.request, a.next) })
+		refuse(a.request, err, func() { whenPermitted(a.request, a.next) })
 		return
 	}
 	a.next()

@@ -24,10 +24,10 @@ const (
 )
 
 // backup answers with a page of a backup, as an expensive read.
-func (s *Server) backup(r *request) {
+func backup(r *request) {
 	ask := r.Parsed.Ask.(*kvpb.BackupRequest)
 	if ask.Saved {
-		s.authorize(r, func() { s.backupSaved(r) })
+		whenPermitted(r, func() { backupSaved(r) })
 		return
 	}
 	q, err := mvcc.NewBackupQuery(ask)
@@ -46,7 +46,7 @@ func (s *Server) backup(r *request) {
 		}
 		// A page ends after the value that fills it, so one that does not fit is made again, smaller.
 		for size = min(size, r.Parsed.BodyBytesMax(nil)/4*3); ; size /= 2 {
-			a, err := s.backupPage(r, p, size)
+			a, err := backupPage(r, p, size)
 			switch {
 			case err == nil && r.Parsed.Fits(a), err != nil && api.KindOf(err) != api.KindTooLarge:
 				return a, err
@@ -61,30 +61,30 @@ func (s *Server) backup(r *request) {
 		}
 	}
 	if q.Newest() {
-		s.Raft.Read(rd, r.deadline)
+		r.server.Raft.Read(rd, r.deadline)
 		return
 	}
 	index, revision := q.Awaits()
 	// The client chose the position, so waiting for it does not mean that this node is behind.
 	awaited := member.Awaited{Since: r.deadline, Index: index, Revision: revision, Reads: []replica.Read{{Deadline: r.deadline, Tag: rd}}}
 	go func() {
-		s.backups.pause(&s.Data.Budget, s.Raft.State().Revision, r.Left())
-		s.Raft.Await(awaited)
+		r.server.backups.pause(&r.server.Data.Budget, r.server.Raft.State().Revision, r.Left())
+		r.server.Raft.Await(awaited)
 	}()
 }
 
 // backupPage encodes the page that a request asks for, with about size bytes.
-func (s *Server) backupPage(r *request, p *mvcc.Published, size int) (wire.Answer, error) {
+func backupPage(r *request, p *mvcc.Published, size int) (wire.Answer, error) {
 	q, err := mvcc.NewBackupQuery(r.Parsed.Ask.(*kvpb.BackupRequest)) // a page advances its query
 	if err != nil {
 		return wire.Answer{}, err
 	}
 	began := time.Now()
-	defer func() { s.backups.last.Store(&pageWork{began, time.Now(), p.Revision}) }()
-	q.Held = s.backups.take(q.Moment())
-	page, err := p.Backup(q, time.Now().UnixMilli(), s.Data.ClusterID, size)
+	defer func() { r.server.backups.last.Store(&pageWork{began, time.Now(), p.Revision}) }()
+	q.Held = r.server.backups.take(q.Moment())
+	page, err := p.Backup(q, time.Now().UnixMilli(), r.server.Data.ClusterID, size)
 	if q.Held != nil {
-		s.backups.hold(q.Moment(), q.Held)
+		r.server.backups.hold(q.Moment(), q.Held)
 	}
 	if err != nil {
 		return wire.Answer{}, err
@@ -93,10 +93,10 @@ func (s *Server) backupPage(r *request, p *mvcc.Published, size int) (wire.Answe
 }
 
 // backupSaved records a client's report of a completed backup.
-func (s *Server) backupSaved(r *request) {
-	s.backups.saved.Store(time.Now().Unix())
-	p := s.Raft.State()
-	r.answer(&kvpb.BackupPage{Revision: p.Revision, ClusterId: s.Data.ClusterID, ClusterUid: p.Roster.GetUid()}, p.Revision, nil)
+func backupSaved(r *request) {
+	r.server.backups.saved.Store(time.Now().Unix())
+	p := r.server.Raft.State()
+	r.answer(&kvpb.BackupPage{Revision: p.Revision, ClusterId: r.server.Data.ClusterID, ClusterUid: p.Roster.GetUid()}, p.Revision, nil)
 }
 
 // LastBackup is the Unix time of the last report of a backup to this server, 0 for none.

@@ -44,8 +44,8 @@ func (r *request) batch() *batch {
 // noRoomBytes bounds the error that replaces an answer for which a batch has no room.
 const noRoomBytes = 384
 
-// batch serves the requests of a batch. Consensus sees all of them at once.
-func (s *Server) batch(r *request) {
+// serveBatch serves the requests of a batch. Consensus sees all of them at once.
+func serveBatch(r *request) {
 	if err := r.checkReplyMin(); err != nil {
 		r.Fail(err)
 		return
@@ -54,16 +54,16 @@ func (s *Server) batch(r *request) {
 	b := &batch{request: r, answers: make([]*kvpb.BatchPart, len(ask.Parts)), parts: make([]part, len(ask.Parts))}
 	b.room = int64(r.Parsed.BodyBytesMax(nil) - noRoomBytes*len(ask.Parts))
 	b.left.Store(int64(len(ask.Parts)))
-	s.Raft.Together(func() {
+	r.server.Raft.Together(func() {
 		for i, p := range ask.Parts {
 			b.parts[i] = part{in: b, at: i}
-			s.servePart(p, &b.parts[i])
+			servePart(p, &b.parts[i])
 		}
 	})
 }
 
 // servePart serves one request of a batch.
-func (s *Server) servePart(p *kvpb.BatchPart, at *part) {
+func servePart(p *kvpb.BatchPart, at *part) {
 	m := &nats.Msg{Subject: p.Subject, Header: p.Header(), Data: p.Body}
 	if wait := at.in.Msg.Header[api.HeaderTimeout]; wait != nil && m.Header[api.HeaderTimeout] == nil {
 		if m.Header == nil {
@@ -73,16 +73,16 @@ func (s *Server) servePart(p *kvpb.BatchPart, at *part) {
 	}
 	op := wire.Find(p.Subject)
 	if op == nil {
-		r := s.newRequest(m, "")
+		r := at.in.server.newRequest(m, "")
 		r.to, r.ReplyTo = at, at.in.ReplyTo
 		r.Fail(wire.ErrUnknownOperation(p.Subject))
 		return
 	}
-	r := s.newRequest(m, op.Name)
+	r := at.in.server.newRequest(m, op.Name)
 	r.to, r.From, r.ReplyTo = at, at.in.From, at.in.ReplyTo
 	r.replyLimit, r.largeLimit = at.in.replyLimit, at.in.largeLimit
 	r.stamp.Stamp = at.in.stamp.Stamp
-	s.dispatch(op, r)
+	r.server.dispatch(op, r)
 }
 
 // deliver takes the answer to one request, and sends all with the last one.

@@ -10,23 +10,23 @@ import (
 )
 
 // changeBucket proposes a command about a bucket. Older nodes would stop at such a command.
-func (s *Server) changeBucket(r *request) {
-	if err := roster.Require(s.Raft.State().Roster, roster.Version3, "a bucket"); err != nil {
+func changeBucket(r *request) {
+	if err := roster.Require(r.server.Raft.State().Roster, roster.Version3, "a bucket"); err != nil {
 		r.Fail(err)
 		return
 	}
 	if r.Parsed.Command.GetBucketSet().GetSettings().GetMaxBytes() != 0 {
-		writeIf((*mvcc.Published).RequireQuotas)(s, r)
+		writeIf((*mvcc.Published).RequireQuotas)(r)
 		return
 	}
 	if ask, ok := r.Parsed.Ask.(*kvpb.BucketWriteRequest); ok && ask.Operation != kvpb.BucketWriteRequest_PUT {
-		if _, full := s.Maintenance.Space.Admit(anyPut, 0, func() bool { return false }); full != nil {
+		if _, full := r.server.Maintenance.Space.Admit(anyPut, 0, func() bool { return false }); full != nil {
 			r.keepPlace()
-			s.Raft.Read(deleteWhileFull{r, s, ask.Key, full}, r.deadline)
+			r.server.Raft.Read(deleteWhileFull{r, ask.Key, full}, r.deadline)
 			return
 		}
 	}
-	s.write(r)
+	write(r)
 }
 
 var anyPut = &command.Command{Op: &command.Command_Put{}}
@@ -35,7 +35,6 @@ var anyPut = &command.Command{Op: &command.Command_Put{}}
 // has no entry, because its marker would only add to the store.
 type deleteWhileFull struct {
 	*request
-	s    *Server
 	key  []byte
 	full error
 }
@@ -53,6 +52,6 @@ func (d deleteWhileFull) Run(p *mvcc.Published) {
 	case last.Entry == nil:
 		d.Fail(d.full)
 	default:
-		d.s.write(d.request)
+		write(d.request)
 	}
 }

@@ -54,53 +54,53 @@ func (r *request) connection() string {
 }
 
 // aboutClients is inBackground for a request that all members must understand.
-func aboutClients(serve func(context.Context, *Server, *request)) handler {
+func aboutClients(serve func(context.Context, *request)) handler {
 	start := inBackground(serve)
-	return func(s *Server, r *request) {
-		if err := roster.Require(s.Raft.State().Roster, roster.Version6, "a request about clients"); err != nil {
+	return func(r *request) {
+		if err := roster.Require(r.server.Raft.State().Roster, roster.Version6, "a request about clients"); err != nil {
 			r.Fail(err)
 			return
 		}
-		start(s, r)
+		start(r)
 	}
 }
 
 // inBackground makes a handler that runs serve in a goroutine, with a context that ends when the
 // client stops waiting.
-func inBackground(serve func(context.Context, *Server, *request)) handler {
-	return func(s *Server, r *request) {
+func inBackground(serve func(context.Context, *request)) handler {
+	return func(r *request) {
 		go func() {
-			ctx, cancel := context.WithTimeout(s.ctx, min(r.Left(), clientsTimeoutMax))
+			ctx, cancel := context.WithTimeout(r.server.ctx, min(r.Left(), clientsTimeoutMax))
 			defer cancel()
-			serve(ctx, s, r)
+			serve(ctx, r)
 		}()
 	}
 }
 
-func listClients(ctx context.Context, s *Server, r *request) {
-	resp := s.Usage.List(ctx, r.Parsed.Ask.(*kvpb.ClientsRequest))
-	p := s.Raft.State()
+func listClients(ctx context.Context, r *request) {
+	resp := r.server.Usage.List(ctx, r.Parsed.Ask.(*kvpb.ClientsRequest))
+	p := r.server.Raft.State()
 	r.answer(resp, p.Revision, r.Permitted(p))
 }
 
-func disconnect(ctx context.Context, s *Server, r *request) {
-	err := s.Usage.Close(ctx, r.Parsed.Ask.(*kvpb.DisconnectRequest).Id)
-	r.answer(&kvpb.DisconnectResponse{}, s.Raft.State().Revision, err)
+func disconnect(ctx context.Context, r *request) {
+	err := r.server.Usage.Close(ctx, r.Parsed.Ask.(*kvpb.DisconnectRequest).Id)
+	r.answer(&kvpb.DisconnectResponse{}, r.server.Raft.State().Revision, err)
 }
 
 // takeReport needs no cluster version, because a report stays on this node. Gateways report every
 // second, so refusing them during an upgrade would fill the log and fire the alert on failed requests.
-func takeReport(_ context.Context, s *Server, r *request) {
-	ask, p := r.Parsed.Ask.(*kvpb.GatewayRequest), s.Raft.State()
+func takeReport(_ context.Context, r *request) {
+	ask, p := r.Parsed.Ask.(*kvpb.GatewayRequest), r.server.Raft.State()
 	switch {
 	case ask.Policy == nil && ask.Revocations == nil:
-		resp, err := s.Usage.Report(r.From, ask)
+		resp, err := r.server.Usage.Report(r.From, ask)
 		r.answer(resp, p.Revision, err)
 	case p.Judge != nil && r.From != auth.Gateway:
 		r.Fail(api.Errorf(api.KindPermissionDenied, "only a gateway with the gateway key can report a policy or read the revocation lists"))
 	case ask.Revocations != nil:
-		r.answer(&kvpb.GatewayResponse{Revocations: s.Policies.Revocations(ask.Revocations, r.replyLimit)}, p.Revision, nil)
+		r.answer(&kvpb.GatewayResponse{Revocations: r.server.Policies.Revocations(ask.Revocations, r.replyLimit)}, p.Revision, nil)
 	default:
-		r.answer(&kvpb.GatewayResponse{}, p.Revision, s.Policies.Relay(ask.Policy))
+		r.answer(&kvpb.GatewayResponse{}, p.Revision, r.server.Policies.Relay(ask.Policy))
 	}
 }

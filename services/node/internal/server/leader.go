@@ -20,27 +20,27 @@ type leading struct {
 
 // onLeader makes a handler for what only the leader knows: when leases expire, who waits for what,
 // and which members answer.
-func onLeader(serve func(*Server, leading)) handler {
-	return func(s *Server, r *request) {
-		s.Audit.Submitted(&r.Request)
-		s.lead(r, serve, false)
+func onLeader(serve func(leading)) handler {
+	return func(r *request) {
+		r.server.Audit.Submitted(&r.Request)
+		lead(r, serve, false)
 	}
 }
 
 // lead queues a request for the leader, which has it authorized and then queues it again.
-func (s *Server) lead(r *request, serve func(*Server, leading), allowed bool) {
-	r.deadline = s.Raft.Now() + int64(s.Timing.Request()+r.Parsed.Wait())
-	s.Raft.OnLeader(r.proposal(nil, r.deadline, r), len(r.Msg.Data), func(m *member.Member, q member.Request) {
-		if allowed || s.Raft.State().Judge == nil {
-			serve(s, leading{r, m, q})
+func lead(r *request, serve func(leading), allowed bool) {
+	r.deadline = r.server.Raft.Now() + int64(r.server.Timing.Request()+r.Parsed.Wait())
+	r.server.Raft.OnLeader(r.proposal(nil, r.deadline, r), len(r.Msg.Data), func(m *member.Member, q member.Request) {
+		if allowed || r.server.Raft.State().Judge == nil {
+			serve(leading{r, m, q})
 			return
 		}
-		s.authorize(r, func() { s.lead(r, serve, true) })
+		whenPermitted(r, func() { lead(r, serve, true) })
 	})
 }
 
 // confirmed is a read that answers r after a quorum round.
-func (s *Server) confirmed(r leading, query func(*mvcc.Published) (proto.Message, error)) replica.Read {
+func confirmed(r leading, query func(*mvcc.Published) (proto.Message, error)) replica.Read {
 	serve := func(r *request, p *mvcc.Published) (wire.Answer, error) {
 		resp, err := query(p)
 		if err != nil {
@@ -48,21 +48,21 @@ func (s *Server) confirmed(r leading, query func(*mvcc.Published) (proto.Message
 		}
 		return r.Parsed.Answer(resp, p.Revision)
 	}
-	return replica.Read{Deadline: s.Raft.Deadline(), Tag: &readRequest{request: r.request, serve: serve}}
+	return replica.Read{Deadline: r.server.Raft.Deadline(), Tag: &readRequest{request: r.request, serve: serve}}
 }
 
 // renewLeases answers after a quorum round that started after the renewal: see member.Renew.
-func (s *Server) renewLeases(r leading) {
+func renewLeases(r leading) {
 	var resp *kvpb.LeaseKeepAliveResponse
-	rd := s.confirmed(r, func(p *mvcc.Published) (proto.Message, error) { return resp, member.Confirm(resp, p) })
-	resp = r.member.Renew(r.Parsed.Ask.(*kvpb.LeaseKeepAliveRequest).Ids, s.Raft.Now(), rd)
+	rd := confirmed(r, func(p *mvcc.Published) (proto.Message, error) { return resp, member.Confirm(resp, p) })
+	resp = r.member.Renew(r.Parsed.Ask.(*kvpb.LeaseKeepAliveRequest).Ids, r.server.Raft.Now(), rd)
 }
 
 // leaseInfo adds the remaining time to what the state has about a lease.
-func (s *Server) leaseInfo(r leading) {
+func leaseInfo(r leading) {
 	ask := r.Parsed.Ask.(*kvpb.LeaseInfoRequest)
 	_, left, _ := r.member.Leases.Left(ask.Id)
-	r.member.ReadInTerm(s.confirmed(r, func(p *mvcc.Published) (proto.Message, error) {
+	r.member.ReadInTerm(confirmed(r, func(p *mvcc.Published) (proto.Message, error) {
 		resp, err := p.LeaseInfo(r.Parsed.Principal, ask)
 		if err == nil {
 			resp.LeftMillis = left
@@ -71,24 +71,24 @@ func (s *Server) leaseInfo(r leading) {
 	}))
 }
 
-func (s *Server) listMembers(r leading) {
-	r.member.ReadInTerm(s.confirmed(r, func(p *mvcc.Published) (proto.Message, error) { return s.Members.Describe(p.Roster), nil }))
+func listMembers(r leading) {
+	r.member.ReadInTerm(confirmed(r, func(p *mvcc.Published) (proto.Message, error) { return r.server.Members.Describe(p.Roster), nil }))
 }
 
-func (s *Server) changeMembers(r leading) {
+func changeMembers(r leading) {
 	now := r.member.Roster()
-	change, id, err := s.Members.Plan(now, r.Parsed.Ask)
+	change, id, err := r.server.Members.Plan(now, r.Parsed.Ask)
 	if err != nil {
 		r.Fail(err)
 		return
 	}
 	r.later = func(res mvcc.Result) {
-		resp := s.Members.Describe(res.Response.(*command.Roster))
+		resp := r.server.Members.Describe(res.Response.(*command.Roster))
 		resp.Id = id
 		r.answer(resp, res.Revision, nil)
 	}
 	if change == nil { // already made
-		r.Done(mvcc.Result{Response: now, Revision: s.Raft.State().Revision})
+		r.Done(mvcc.Result{Response: now, Revision: r.server.Raft.State().Revision})
 		return
 	}
 	r.member.Change(r.held, change)

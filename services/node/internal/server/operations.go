@@ -3,7 +3,7 @@ package server
 import "github.com/kvorum/kvorum/libs/core/mvcc"
 
 // handler answers a parsed request, now or later. It must not block.
-type handler func(*Server, *request)
+type handler func(*request)
 
 // operations maps the name of every wire.Operation that is dispatched to its handler:
 //
@@ -14,15 +14,15 @@ type handler func(*Server, *request)
 // A handler gets only requests that have passed screen. One of another kind must authorize the
 // request again after every wait, and for the keys of a lease.
 func operations() map[string]handler {
-	write, keys, members := (*Server).write, read((*mvcc.Published).Range), onLeader((*Server).changeMembers)
+	keys, members := read((*mvcc.Published).Range), onLeader(changeMembers)
 	retention := writeIf((*mvcc.Published).RequireRetention)
 	return map[string]handler{
 		"get": keys, "list": keys, "range": keys,
 		"put": write, "delete": write, "delete-range": write,
-		"txn":     (*Server).txn,
-		"compact": (*Server).compact,
-		"batch":   (*Server).batch, "batch-leader": (*Server).batch,
-		"feed": (*Server).poll, "feed-leader": (*Server).poll,
+		"txn":     txn,
+		"compact": compact,
+		"batch":   serveBatch, "batch-leader": serveBatch,
+		"feed": servePoll, "feed-leader": servePoll,
 
 		"versions":       read((*mvcc.Published).Versions),
 		"range-at":       read(rangeAt),
@@ -33,33 +33,33 @@ func operations() map[string]handler {
 		"sizes": read((*mvcc.Published).Sizes),
 
 		"lease-grant": write, "lease-revoke": write,
-		"lease-keepalive": onLeader((*Server).renewLeases),
-		"lease-info":      (*Server).timeLeft,
+		"lease-keepalive": onLeader(renewLeases),
+		"lease-info":      timeLeft,
 		"lease-list":      read(listLeases),
 
-		"lock": onLeader((*Server).contend), "campaign": onLeader((*Server).contend),
+		"lock": onLeader(contend), "campaign": onLeader(contend),
 		"unlock": write, "resign": write, "proclaim": write,
 		"leader":  read(electionLeader),
-		"observe": onLeader((*Server).observe),
+		"observe": onLeader(observe),
 
-		"bucket-write": (*Server).changeBucket, "bucket-set": (*Server).changeBucket,
-		"bucket-purge": (*Server).changeBucket, "bucket-delete": (*Server).changeBucket,
+		"bucket-write": changeBucket, "bucket-set": changeBucket,
+		"bucket-purge": changeBucket, "bucket-delete": changeBucket,
 		"bucket-get":     readAs((*mvcc.Published).BucketGet),
 		"bucket-info":    readAs((*mvcc.Published).BucketInfo),
 		"bucket-list":    readAs((*mvcc.Published).BucketList),
 		"bucket-entries": read((*mvcc.Published).BucketEntries),
 
-		"login":       (*Server).login,
-		"auth-status": (*Server).authStatus,
-		"auth-change": (*Server).changeAuth,
+		"login":       login,
+		"auth-status": authStatus,
+		"auth-change": changeAuth,
 		"auth-list":   read(listAuth),
 
 		"clients": aboutClients(listClients), "disconnect": aboutClients(disconnect), "gateway": inBackground(takeReport),
 
 		"member-add": members, "member-remove": members, "member-promote": members, "member-update": members,
-		"member-list": onLeader((*Server).listMembers),
-		"move-leader": onLeader((*Server).moveLeader),
-		"backup":      (*Server).backup,
-		"defragment":  (*Server).defragment,
+		"member-list": onLeader(listMembers),
+		"move-leader": onLeader(moveLeader),
+		"backup":      backup,
+		"defragment":  defragment,
 	}
 }

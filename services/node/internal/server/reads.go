@@ -32,13 +32,13 @@ func readAs[Ask, Response proto.Message](query func(*mvcc.Published, string, Ask
 		}
 		return r.Parsed.Answer(resp, p.Revision)
 	}
-	return func(s *Server, r *request) {
+	return func(r *request) {
 		rd := &readRequest{request: r, serve: serve}
 		if !r.Parsed.Serializable {
-			s.Raft.Read(rd, r.deadline)
+			r.server.Raft.Read(rd, r.deadline)
 			return
 		}
-		s.Raft.Await(member.Awaited{Revision: r.Parsed.MinRevision, Reads: []replica.Read{{Deadline: r.deadline, Tag: rd}}})
+		r.server.Raft.Await(member.Awaited{Revision: r.Parsed.MinRevision, Reads: []replica.Read{{Deadline: r.deadline, Tag: rd}}})
 	}
 }
 

@@ -9,19 +9,19 @@ import (
 )
 
 // timeLeft serves the three forms of kv.lease.info: about a key, several leases, or one lease.
-func (s *Server) timeLeft(r *request) {
+func timeLeft(r *request) {
 	switch ask := r.Parsed.Ask.(*kvpb.LeaseInfoRequest); {
 	case len(ask.Key) > 0:
 		// The timers belong to the consensus goroutine, which must not read the disk. So the key's lease is
 		// looked up first. The read that answers checks it again, and reports any error.
 		go func() {
-			kv, _ := keyWithoutValue(s.Raft.State(), ask.Key)
-			onLeader(func(s *Server, r leading) { s.keyLeft(r, ask.Key, kv.GetLease()) })(s, r)
+			kv, _ := keyWithoutValue(r.server.Raft.State(), ask.Key)
+			onLeader(func(r leading) { keyLeft(r, ask.Key, kv.GetLease()) })(r)
 		}()
 	case len(ask.Ids) > 0:
-		onLeader((*Server).leasesLeft)(s, r)
+		onLeader(leasesLeft)(r)
 	default:
-		onLeader((*Server).leaseInfo)(s, r)
+		onLeader(leaseInfo)(r)
 	}
 }
 
@@ -36,10 +36,10 @@ func keyWithoutValue(p *mvcc.Published, key []byte) (*kvpb.KeyValue, error) {
 	return found.Kvs[0], nil
 }
 
-func (s *Server) keyLeft(r leading, key []byte, lease int64) {
+func keyLeft(r leading, key []byte, lease int64) {
 	ownLeft, modRevision := r.member.Leases.KeyLeft(string(key))
 	leaseTTL, leaseLeft, timed := r.member.Leases.Left(lease)
-	r.member.ReadInTerm(s.confirmed(r, func(p *mvcc.Published) (proto.Message, error) {
+	r.member.ReadInTerm(confirmed(r, func(p *mvcc.Published) (proto.Message, error) {
 		if err := p.CheckRemovals(r.Parsed.Ask); err != nil {
 			return nil, err
 		}
@@ -61,13 +61,13 @@ func (s *Server) keyLeft(r leading, key []byte, lease int64) {
 	}))
 }
 
-func (s *Server) leasesLeft(r leading) {
+func leasesLeft(r leading) {
 	var leases []*kvpb.LeaseState
 	for _, id := range r.member.Leases.ByExpiry(r.Parsed.Ask.(*kvpb.LeaseInfoRequest).Ids) {
 		ttl, left, _ := r.member.Leases.Left(id)
 		leases = append(leases, &kvpb.LeaseState{Id: id, TtlMillis: ttl, LeftMillis: left})
 	}
-	r.member.ReadInTerm(s.confirmed(r, func(p *mvcc.Published) (proto.Message, error) {
+	r.member.ReadInTerm(confirmed(r, func(p *mvcc.Published) (proto.Message, error) {
 		return &kvpb.LeaseInfoResponse{Revision: p.Revision, Leases: leases}, nil
 	}))
 }

@@ -27,8 +27,8 @@ type waiter struct {
 func (r leading) waitEnd(scale timing.Scale) int64 { return r.deadline - int64(scale.Request()) }
 
 // contend queues a request for a lock or a leadership.
-func (s *Server) contend(r leading) {
-	w := &waiter{request: r.request, locks: s.locks, until: r.waitEnd(s.Timing), term: s.Raft.Role().Term, claim: r.Parsed.Claim}
+func contend(r leading) {
+	w := &waiter{request: r.request, locks: r.server.locks, until: r.waitEnd(r.server.Timing), term: r.server.Raft.Role().Term, claim: r.Parsed.Claim}
 	w.next()
 }
 
@@ -53,11 +53,11 @@ func (w *waiter) Done(res mvcc.Result) {
 }
 
 // observe waits until the holder of a name, or its value, changes.
-func (s *Server) observe(r leading) {
+func observe(r leading) {
 	ask := r.Parsed.Ask.(*kvpb.LeaderRequest)
-	w := &waiter{request: r.request, locks: s.locks, until: r.waitEnd(s.Timing)}
+	w := &waiter{request: r.request, locks: r.server.locks, until: r.waitEnd(r.server.Timing)}
 	known := lock.Waiter{Name: ask.Name, Fence: ask.After}
-	w.wait = &lock.Wait{Waiter: known, Term: s.Raft.Role().Term, Until: w.until, Tag: w}
+	w.wait = &lock.Wait{Waiter: known, Term: r.server.Raft.Role().Term, Until: w.until, Tag: w}
 	w.locks.begin(w)
 }
 
