@@ -21,25 +21,17 @@ import (
 func (s *Server) screen(r *request) {
 	users := s.Raft.State().Judge
 	err := r.precheck(users)
+	if err != nil && !r.refusalIsFinal() {
+		r.catchUp(func() { s.screen(r) })
+		return
+	}
 	if err != nil {
-		refuse(r, err, func() { s.screen(r) })
+		r.Fail(err)
 		return
 	}
 	if s.admitPermitted(r, users) {
 		s.handlers[r.Parsed.Operation.Name](r)
 	}
-}
-
-// refuse fails a request that this node's state does not permit. If that state may lack a right
-// that the request is entitled to, refuse instead calls again once the state is current.
-func refuse(r *request, err error, again func()) {
-	if r.current || (r.Parsed.Serializable && r.Parsed.MinRevision <= r.server.Raft.State().Revision) {
-		r.Fail(err)
-		return
-	}
-	r.current = true
-	r.keepPlace()
-	r.server.Raft.Read(caughtUp{r, again}, r.deadline)
 }
 
 // precheck is Permitted without reading the store: it leaves out the keys of leases.
@@ -84,7 +76,7 @@ func (r *request) denied(users *auth.View) error {
 // a state that denies the write has its id.
 func deny(r *request, denial error) {
 	if !r.current {
-		refuse(r, denial, func() { write(r) })
+		r.catchUp(func() { write(r) })
 		return
 	}
 	r.server.Raft.Recall(r.Parsed.Command, func(res mvcc.Result, found bool, err error) {
@@ -141,11 +133,14 @@ type authorized struct {
 
 // Run implements raftnode.Reader.
 func (a authorized) Run(p *mvcc.Published) {
-	if err := a.Permitted(p); err != nil {
-		refuse(a.request, err, func() { whenPermitted(a.request, a.next) })
-		return
+	switch err := a.Permitted(p); {
+	case err == nil:
+		a.next()
+	case a.refusalIsFinal():
+		a.Fail(err)
+	default:
+		a.catchUp(func() { whenPermitted(a.request, a.next) })
 	}
-	a.next()
 }
 
 // checkReplyPrivate rejects credentials on an anonymous connection once authentication is

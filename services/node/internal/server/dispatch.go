@@ -145,8 +145,7 @@ func (s *Server) dispatch(op *wire.Operation, r *request) {
 	}
 	if err != nil && !r.current {
 		// The token may be newer than this node's state.
-		r.current = true
-		s.Raft.Read(caughtUp{r, func() { s.dispatch(op, r) }}, r.deadline)
+		r.catchUp(func() { s.dispatch(op, r) })
 		return
 	}
 	if err == nil {

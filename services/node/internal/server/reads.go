@@ -57,12 +57,3 @@ func listAuth(p *mvcc.Published, ask *kvpb.AuthListRequest) (*kvpb.AuthListRespo
 func electionLeader(p *mvcc.Published, ask *kvpb.LeaderRequest) (*kvpb.LeaderResponse, error) {
 	return lock.Leader(p, ask.Name)
 }
-
-// caughtUp is a read that continues a request once the state is current.
-type caughtUp struct {
-	*request
-	next func()
-}
-
-// Run implements raftnode.Reader.
-func (c caughtUp) Run(*mvcc.Published) { c.next() }

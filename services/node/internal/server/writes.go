@@ -53,8 +53,7 @@ func recallOrPropose(r *request) {
 		case r.current:
 			r.Done(res)
 		default: // a newer state may have purged a value in the result
-			r.current = true
-			r.server.Raft.Read(caughtUp{r, func() { recallOrPropose(r) }}, r.deadline)
+			r.catchUp(func() { recallOrPropose(r) })
 		}
 	})
 }
@@ -70,7 +69,9 @@ func propose(r *request) {
 }
 
 // keepsOrder reports whether the request is a write that no later one of its sender may overtake.
-func (r *request) keepsOrder() bool { return r.Parsed.Operation.Ordered && r.Parsed.Command != nil }
+func (r *request) keepsOrder() bool {
+	return r.Parsed != nil && r.Parsed.Operation.Ordered && r.Parsed.Command != nil
+}
 
 // keepPlace must be called before a request that may be a write continues on another goroutine.
 func (r *request) keepPlace() {
@@ -128,6 +129,6 @@ func defragment(r *request) {
 			report()
 			return
 		}
-		r.server.Raft.Read(caughtUp{r, func() { go begin() }}, r.deadline)
+		r.catchUp(func() { go begin() })
 	})
 }
