@@ -30,7 +30,7 @@ func (s *Server) screen(r *request) {
 		return
 	}
 	if s.admitPermitted(r, users) {
-		s.handlers[r.Parsed.Operation.Name](r)
+		r.advance()
 	}
 }
 

@@ -172,7 +172,7 @@ func newTestServer(t testing.TB, st emptyStore) *testServer {
 		Usage:       clients.Members{Ledger: clients.New("a", raft.State, nil)},
 	}
 	s.Server = &Server{
-		Options: o, ctx: t.Context(), handlers: operations(), admission: admission.New(),
+		Options: o, ctx: t.Context(), stages: stages(), handlers: operations(), admission: admission.New(),
 		gathered: fair.NewPool(gatheredShare), stats: natsbus.NewStats(routing.Endpoints()),
 	}
 	return s

@@ -1,6 +1,51 @@
 package server
 
-import "github.com/kvorum/kvorum/libs/core/mvcc"
+import (
+	"errors"
+
+	"github.com/kvorum/kvorum/libs/core/mvcc"
+)
+
+// A stage returns nil to pass the request to the next stage, errRepeat or errHandedOver, or the error that
+// refuses the request. A stage must not block.
+type stage func(*request) error
+
+var (
+	// errRepeat makes advance run the same stage again once the node has caught up.
+	errRepeat = errors.New("the stage must be repeated with a current state")
+	// errHandedOver says that other code now owns the request, possibly on another goroutine.
+	errHandedOver = errors.New("the request continues elsewhere")
+)
+
+// stages returns the stages of every request, in their order.
+func stages() []stage {
+	return []stage{
+		handle,
+	}
+}
+
+// advance runs the stages of a request, from r.stage on, until one of them refuses the request, makes it wait or
+// hands it over.
+func (r *request) advance() {
+	err := r.server.stages[r.stage](r)
+	for err == nil {
+		r.stage++
+		err = r.server.stages[r.stage](r)
+	}
+	switch err {
+	case errHandedOver:
+	case errRepeat:
+		r.catchUp(r.advance)
+	default:
+		r.Fail(err)
+	}
+}
+
+// handle passes the request to the handler of its operation. For a put, that is write.
+func handle(r *request) error {
+	r.server.handlers[r.Parsed.Operation.Name](r)
+	return errHandedOver
+}
 
 // refusalIsFinal reports whether this node's state is new enough to refuse the request. Otherwise the
 // state may lack a user or a permission that was committed before the request arrived.
