@@ -96,31 +96,6 @@ func (s *Server) admitParsed(r *request) error {
 	return s.Usage.Admit(q.Principal, q.Ask, written, r.Began)
 }
 
-// admitPermitted reserves what a request's command adds to the state, and the memory for its wait. It
-// reports whether the request may go on, and otherwise fails it.
-func (s *Server) admitPermitted(r *request, users *auth.View) bool {
-	q := r.Parsed
-	if q.MsgID != "" && q.Command != nil {
-		if err := r.ticket.AdmitID(s.Raft.State().IDRoom()); err != nil {
-			r.Fail(err)
-			return false
-		}
-	}
-	permitted := func() bool { return users == nil || users.PermitKeys(q.Principal, auth.OfCommand(q.Command)) == nil }
-	var err error
-	if r.reservation, err = s.Maintenance.Space.Admit(q.Command, len(q.Entry), permitted); err != nil {
-		whenPermitted(r, func() { r.Fail(err) }) // the error reveals keys and rules, and precheck lets some writes pass
-		return false
-	}
-	if q.Operation.Leader && q.Wait() > 0 {
-		if err := r.ticket.AdmitWait(len(r.Msg.Data)); err != nil {
-			r.Fail(err)
-			return false
-		}
-	}
-	return true
-}
-
 // privileged reports whether root or one of Kvorum's services makes the request.
 func (r *request) privileged(principal string, users *auth.View) bool {
 	return r.service(principal) || slices.Contains(users.User(principal).GetRoles(), auth.Root)

@@ -19,8 +19,8 @@ import (
 
 // screen calls the request's handler, unless users and roles alone say that it is not permitted.
 func (s *Server) screen(r *request) {
-	users := s.Raft.State().Judge
-	err := r.precheck(users)
+	p := s.Raft.State()
+	err := r.precheck(p.Judge)
 	if err != nil && !r.refusalIsFinal() {
 		r.catchUp(func() { s.screen(r) })
 		return
@@ -29,9 +29,8 @@ func (s *Server) screen(r *request) {
 		r.Fail(err)
 		return
 	}
-	if s.admitPermitted(r, users) {
-		r.advance()
-	}
+	r.state = p
+	r.advance()
 }
 
 // precheck is Permitted without reading the store: it leaves out the keys of leases.

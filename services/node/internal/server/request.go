@@ -24,12 +24,13 @@ import (
 // request is one client's request, to be answered once.
 type request struct {
 	requestlog.Request
-	timeout     time.Duration // how long it may take, from Began on
-	deadline    int64         // of the node's clock: no later than that
-	stage       uint8         // the index in Server.stages of the stage that has the request
-	forwarded   bool          // by another node, so it is not forwarded again
-	current     bool          // the node has caught up since it arrived, so a refusal is final
-	uncounted   bool          // it appears in no metric and no log
+	timeout     time.Duration   // how long it may take, from Began on
+	deadline    int64           // of the node's clock: no later than that
+	stage       uint8           // the index in Server.stages of the stage that has the request
+	forwarded   bool            // by another node, so it is not forwarded again
+	current     bool            // the node has caught up since it arrived, so a refusal is final
+	uncounted   bool            // it appears in no metric and no log
+	state       *mvcc.Published // the state that authenticate or authorize has used last; nil for the handler
 	stamp       requestStamp
 	ticket      admission.Ticket
 	reservation maintenance.Reservation // what it may add to the store

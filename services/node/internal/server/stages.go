@@ -3,6 +3,7 @@ package server
 import (
 	"errors"
 
+	"github.com/kvorum/kvorum/libs/core/auth"
 	"github.com/kvorum/kvorum/libs/core/mvcc"
 )
 
@@ -20,6 +21,7 @@ var (
 // stages returns the stages of every request, in their order.
 func stages() []stage {
 	return []stage{
+		reserve,
 		handle,
 	}
 }
@@ -41,8 +43,31 @@ func (r *request) advance() {
 	}
 }
 
+// reserve takes what the request needs beyond its memory: room for its message id, disk space for its command,
+// and a place among the requests that wait for locks.
+func reserve(r *request) error {
+	q, users := r.Parsed, r.state.Judge
+	if q.MsgID != "" && q.Command != nil {
+		if err := r.ticket.AdmitID(r.server.Raft.State().IDRoom()); err != nil {
+			return err
+		}
+	}
+	permitted := func() bool { return users == nil || users.PermitKeys(q.Principal, auth.OfCommand(q.Command)) == nil }
+	var err error
+	if r.reservation, err = r.server.Maintenance.Space.Admit(q.Command, len(q.Entry), permitted); err != nil {
+		// The error can reveal keys and retention rules, and authorize lets a write with a message id pass.
+		whenPermitted(r, func() { r.Fail(err) })
+		return errHandedOver
+	}
+	if q.Operation.Leader && q.Wait() > 0 {
+		return r.ticket.AdmitWait(len(r.Msg.Data))
+	}
+	return nil
+}
+
 // handle passes the request to the handler of its operation. For a put, that is write.
 func handle(r *request) error {
+	r.state = nil // a request that waits for minutes must not keep an old state in memory
 	r.server.handlers[r.Parsed.Operation.Name](r)
 	return errHandedOver
 }
