@@ -13,25 +13,9 @@ import (
 	"github.com/kvorum/kvorum/services/node/wire"
 )
 
-// A request is authorized twice. screen refuses it before it waits, reads or takes a slot, so that
+// A request is authorized twice. The stage authorize refuses it before it waits, reads or takes a slot, so that
 // neither the time nor the text of the refusal depends on the data. The second check uses the state
 // that answers it, since rights may change meanwhile: Permitted for a read, the applier for a write.
-
-// screen calls the request's handler, unless users and roles alone say that it is not permitted.
-func (s *Server) screen(r *request) {
-	p := s.Raft.State()
-	err := r.precheck(p.Judge)
-	if err != nil && !r.refusalIsFinal() {
-		r.catchUp(func() { s.screen(r) })
-		return
-	}
-	if err != nil {
-		r.Fail(err)
-		return
-	}
-	r.state = p
-	r.advance()
-}
 
 // precheck is Permitted without reading the store: it leaves out the keys of leases.
 func (r *request) precheck(users *auth.View) error {

@@ -132,7 +132,7 @@ func (s *Server) ServeLocal(ctx context.Context, m *nats.Msg, timeout <-chan tim
 	}
 }
 
-// dispatch authenticates, admits and parses a request, and passes it to screen.
+// dispatch authenticates, admits and parses a request, and passes it to the stages.
 func (s *Server) dispatch(op *wire.Operation, r *request) {
 	p := s.Raft.State()
 	if s.Audit != nil {
@@ -170,5 +170,5 @@ func (s *Server) dispatch(op *wire.Operation, r *request) {
 	}
 	r.Parsed.LimitReply(r.replyLimit)
 	r.Parsed.AllowLargeReply(r.largeLimit)
-	s.screen(r)
+	r.advance()
 }

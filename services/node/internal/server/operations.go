@@ -11,7 +11,7 @@ type handler func(*request)
 //	read(f)      answers from the state, after a quorum round unless it is serializable
 //	onLeader(f)  runs f on the leader's consensus goroutine, once the request is authorized
 //
-// A handler gets only requests that have passed screen. One of another kind must authorize the
+// A handler gets only requests that have passed the stages. One of another kind must authorize the
 // request again after every wait, and for the keys of a lease.
 func operations() map[string]handler {
 	keys, members := read((*mvcc.Published).Range), onLeader(changeMembers)

@@ -21,6 +21,7 @@ var (
 // stages returns the stages of every request, in their order.
 func stages() []stage {
 	return []stage{
+		authorize,
 		reserve,
 		handle,
 	}
@@ -41,6 +42,17 @@ func (r *request) advance() {
 	default:
 		r.Fail(err)
 	}
+}
+
+// authorize refuses a request that users and roles alone show to be forbidden. This is the first of two checks:
+// see authorize.go.
+func authorize(r *request) error {
+	r.state = r.server.Raft.State()
+	err := r.precheck(r.state.Judge)
+	if err != nil && !r.refusalIsFinal() {
+		return errRepeat
+	}
+	return err
 }
 
 // reserve takes what the request needs beyond its memory: room for its message id, disk space for its command,
