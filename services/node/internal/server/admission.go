@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/flow/fair"
-	"github.com/kvorum/kvorum/internal/protocol/usage"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/core/auth"
 	"github.com/kvorum/kvorum/libs/core/replica"
@@ -81,19 +80,6 @@ func (r *request) identify(principal string) fair.Sender {
 func (r *request) admit(op *wire.Operation, principal string, users *auth.View) error {
 	r.ticket.SetSender(r.identify(principal))
 	return r.ticket.Admit(r.unparsed(op), func() bool { return r.privileged(principal, users) })
-}
-
-// admitParsed charges a request to the rate limits of its user.
-func (s *Server) admitParsed(r *request) error {
-	if r.From == auth.Gateway && r.connection() == usage.Reauthorization {
-		return nil
-	}
-	q := r.Parsed
-	written := len(q.Entry)
-	if q.Claim != nil {
-		written = len(r.Msg.Data)
-	}
-	return s.Usage.Admit(q.Principal, q.Ask, written, r.Began)
 }
 
 // privileged reports whether root or one of Kvorum's services makes the request.

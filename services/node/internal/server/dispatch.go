@@ -162,7 +162,6 @@ func (s *Server) dispatch(op *wire.Operation, r *request) {
 		if s.asksForFloor(r) {
 			return
 		}
-		err = s.admitParsed(r)
 	}
 	if err != nil {
 		r.Fail(err)

@@ -3,6 +3,7 @@ package server
 import (
 	"errors"
 
+	"github.com/kvorum/kvorum/internal/protocol/usage"
 	"github.com/kvorum/kvorum/libs/core/auth"
 	"github.com/kvorum/kvorum/libs/core/mvcc"
 )
@@ -21,6 +22,7 @@ var (
 // stages returns the stages of every request, in their order.
 func stages() []stage {
 	return []stage{
+		limitRate,
 		authorize,
 		reserve,
 		handle,
@@ -42,6 +44,20 @@ func (r *request) advance() {
 	default:
 		r.Fail(err)
 	}
+}
+
+// limitRate charges the request to the rate limits of its user. The reads with which a gateway checks again that
+// its watches are permitted are exempt.
+func limitRate(r *request) error {
+	if r.From == auth.Gateway && r.connection() == usage.Reauthorization {
+		return nil
+	}
+	q := r.Parsed
+	written := len(q.Entry)
+	if q.Claim != nil {
+		written = len(r.Msg.Data)
+	}
+	return r.server.Usage.Admit(q.Principal, q.Ask, written, r.Began)
 }
 
 // authorize refuses a request that users and roles alone show to be forbidden. This is the first of two checks:
