@@ -134,9 +134,9 @@ func (s *Server) ServeLocal(ctx context.Context, m *nats.Msg, timeout <-chan tim
 
 // dispatch authenticates, admits and parses a request, and passes it to the stages.
 func (s *Server) dispatch(op *wire.Operation, r *request) {
-	p := s.Raft.State()
+	r.state = s.Raft.State()
 	if s.Audit != nil {
-		r.Users = p.Judge
+		r.Users = r.state.Judge
 	}
 	principal, err := s.Auth.Principal(r.From, r.Msg.Header, r.Msg.Subject == api.SubjectLogin)
 	if err := r.admit(op, principal, s.Raft.State().Judge); err != nil {
@@ -156,12 +156,6 @@ func (s *Server) dispatch(op *wire.Operation, r *request) {
 	}
 	if err == nil {
 		err = r.checkReplyPrivate(s.Raft.State().Judge)
-	}
-	if err == nil {
-		r.completeStamp(p)
-		if s.asksForFloor(r) {
-			return
-		}
 	}
 	if err != nil {
 		r.Fail(err)

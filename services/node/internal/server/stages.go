@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/kvorum/kvorum/internal/protocol/usage"
+	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/core/auth"
 	"github.com/kvorum/kvorum/libs/core/mvcc"
 )
@@ -22,6 +23,7 @@ var (
 // stages returns the stages of every request, in their order.
 func stages() []stage {
 	return []stage{
+		checkStamp,
 		limitRate,
 		authorize,
 		reserve,
@@ -44,6 +46,20 @@ func (r *request) advance() {
 	default:
 		r.Fail(err)
 	}
+}
+
+// checkStamp completes the request's stamp, and refuses a write whose client has sent an id floor that has expired, as
+// after an idle time. The reply has the current floor, and the client sends the write again at once. So the
+// refused attempt takes no log entry, and is neither counted nor logged.
+func checkStamp(r *request) error {
+	r.completeStamp(r.state)
+	raft := r.server.Raft
+	writes := r.Parsed.Command != nil || r.Msg.Subject == api.SubjectAuthChange
+	if r.stamp.ownFloor && writes && !raft.State().CoversFloor(r.stamp.Floor) && raft.Role().Serving {
+		r.uncounted = true
+		return mvcc.ErrFloorExpired
+	}
+	return nil
 }
 
 // limitRate charges the request to the rate limits of its user. The reads with which a gateway checks again that

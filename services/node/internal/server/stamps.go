@@ -39,18 +39,6 @@ func (r *request) completeStamp(p *mvcc.Published) {
 	}
 }
 
-// asksForFloor answers a write whose client has no usable floor, as after an idle time, and reports whether it has. The
-// client sends the write again at once, so this attempt takes no log entry, and is neither counted nor logged.
-func (s *Server) asksForFloor(r *request) bool {
-	writes := r.Parsed.Command != nil || r.Msg.Subject == api.SubjectAuthChange
-	if !r.stamp.ownFloor || !writes || s.Raft.State().CoversFloor(r.stamp.Floor) || !s.Raft.Role().Serving {
-		return false
-	}
-	r.uncounted = true
-	r.Fail(mvcc.ErrFloorExpired)
-	return true
-}
-
 // tellFloor adds the leader's floor to the answer for a client that has sent another.
 func (r *request) tellFloor(a wire.Answer, err error) wire.Answer {
 	e, _ := errors.AsType[*api.Error](err)
