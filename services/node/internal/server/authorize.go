@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/auth"
 	"github.com/kvorum/kvorum/libs/core/member"
@@ -124,14 +123,4 @@ func (a authorized) Run(p *mvcc.Published) {
 	default:
 		a.catchUp(func() { whenPermitted(a.request, a.next) })
 	}
-}
-
-// checkReplyPrivate rejects credentials on an anonymous connection once authentication is
-// enabled. Anonymous clients share an account, so any of them could read the reply.
-func (r *request) checkReplyPrivate(users *auth.View) error {
-	_, login := r.Parsed.Ask.(*kvpb.LoginRequest)
-	if r.From == auth.Anonymous && (login || r.Parsed.Principal != auth.Anonymous) && users != nil {
-		return api.Errorf(api.KindUnavailable, "authentication has just been enabled and this connection is about to close: retry after reconnecting")
-	}
-	return nil
 }

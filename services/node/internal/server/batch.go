@@ -73,12 +73,12 @@ func servePart(p *kvpb.BatchPart, at *part) {
 	}
 	op := wire.Find(p.Subject)
 	if op == nil {
-		r := at.in.server.newRequest(m, "")
+		r := at.in.server.newRequest(&wire.Operation{}, m)
 		r.to, r.ReplyTo = at, at.in.ReplyTo
 		r.Fail(wire.ErrUnknownOperation(p.Subject))
 		return
 	}
-	r := at.in.server.newRequest(m, op.Name)
+	r := at.in.server.newRequest(op, m)
 	r.to, r.From, r.ReplyTo = at, at.in.From, at.in.ReplyTo
 	r.replyLimit, r.largeLimit = at.in.replyLimit, at.in.largeLimit
 	r.stamp.Stamp = at.in.stamp.Stamp

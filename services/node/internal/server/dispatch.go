@@ -17,11 +17,12 @@ import (
 	"github.com/kvorum/kvorum/services/node/wire"
 )
 
-func (s *Server) newRequest(m *nats.Msg, endpoint string) *request {
+func (s *Server) newRequest(op *wire.Operation, m *nats.Msg) *request {
 	s.taken.Add(1)
 	timeout := cmp.Or(timeoutOf(m.Header), s.Timing.SlowReply(s.Raft.QuorumLatency()))
 	return &request{
-		Request: requestlog.Request{Msg: m, ReplyTo: m.Reply, Endpoint: endpoint, Began: time.Now()},
+		Request: requestlog.Request{Msg: m, ReplyTo: m.Reply, Endpoint: op.Name, Began: time.Now()},
+		op:      op,
 		stamp:   requestStamp{Stamp: s.Stamper.Stamp()},
 		ticket:  s.admission.Ticket(),
 		to:      toBus{},
@@ -80,7 +81,7 @@ func (s *Server) ServeStatus(m *nats.Msg) {
 
 // fromBus makes a request of a message whose subject starts with its destination, its stamp and its sender.
 func (s *Server) fromBus(op *wire.Operation, m *nats.Msg) *request {
-	r := s.newRequest(m, op.Name)
+	r := s.newRequest(op, m)
 	stamped, subject := natsbus.CutStamp(m.Subject)
 	if stamped != "" {
 		r.stamp.Stamp = stamp.Parse(stamped)
@@ -108,7 +109,7 @@ func (s *Server) ServeLocal(ctx context.Context, m *nats.Msg, timeout <-chan tim
 	if op == nil || m.Subject == api.SubjectLogin {
 		return nil, nats.ErrNoResponders
 	}
-	r := s.newRequest(&nats.Msg{Subject: m.Subject, Reply: auth.Gateway, Header: m.Header, Data: m.Data}, op.Name)
+	r := s.newRequest(op, &nats.Msg{Subject: m.Subject, Reply: auth.Gateway, Header: m.Header, Data: m.Data})
 	replies := make(toGateway, 1)
 	r.to = replies
 	if s.Raft.State().Judge != nil {
@@ -148,20 +149,10 @@ func (s *Server) dispatch(op *wire.Operation, r *request) {
 		r.catchUp(func() { s.dispatch(op, r) })
 		return
 	}
-	if err == nil {
-		r.Parsed, err = op.ParseWithin(r.Msg, principal, s.Limits, s.Raft.State().Roster)
-	}
-	if err == nil && r.batch() != nil && r.Parsed.Alone() {
-		err = api.Errorf(api.KindBadRequest, "%s is not allowed in a batch: send it by itself", r.Msg.Subject)
-	}
-	if err == nil {
-		err = r.checkReplyPrivate(s.Raft.State().Judge)
-	}
 	if err != nil {
 		r.Fail(err)
 		return
 	}
-	r.Parsed.LimitReply(r.replyLimit)
-	r.Parsed.AllowLargeReply(r.largeLimit)
+	r.principal = principal
 	r.advance()
 }

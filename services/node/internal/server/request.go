@@ -24,6 +24,8 @@ import (
 // request is one client's request, to be answered once.
 type request struct {
 	requestlog.Request
+	op          *wire.Operation
+	principal   string          // who makes the request: From, or the user of its token
 	timeout     time.Duration   // how long it may take, from Began on
 	deadline    int64           // of the node's clock: no later than that
 	stage       uint8           // the index in Server.stages of the stage that has the request

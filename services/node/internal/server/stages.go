@@ -5,6 +5,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/protocol/usage"
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/auth"
 	"github.com/kvorum/kvorum/libs/core/mvcc"
 )
@@ -23,6 +24,7 @@ var (
 // stages returns the stages of every request, in their order.
 func stages() []stage {
 	return []stage{
+		parse,
 		checkStamp,
 		limitRate,
 		authorize,
@@ -46,6 +48,26 @@ func (r *request) advance() {
 	default:
 		r.Fail(err)
 	}
+}
+
+// parse decodes and validates the request, and encodes the command of a write. It also refuses a request that must not
+// be made in the way in which it has arrived.
+func parse(r *request) (err error) {
+	r.Parsed, err = r.op.ParseWithin(r.Msg, r.principal, r.server.Limits, r.server.Raft.State().Roster)
+	if err != nil {
+		return err
+	}
+	if r.batch() != nil && r.Parsed.Alone() {
+		return api.Errorf(api.KindBadRequest, "%s is not allowed in a batch: send it by itself", r.Msg.Subject)
+	}
+	// Anonymous clients share a NATS account, so any of them could read the reply to a request with credentials.
+	_, login := r.Parsed.Ask.(*kvpb.LoginRequest)
+	if r.From == auth.Anonymous && (login || r.principal != auth.Anonymous) && r.server.Raft.State().Judge != nil {
+		return api.Errorf(api.KindUnavailable, "authentication has just been enabled and this connection is about to close: retry after reconnecting")
+	}
+	r.Parsed.LimitReply(r.replyLimit)
+	r.Parsed.AllowLargeReply(r.largeLimit)
+	return nil
 }
 
 // checkStamp completes the request's stamp, and refuses a write whose client has sent an id floor that has expired, as

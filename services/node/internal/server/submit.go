@@ -20,7 +20,7 @@ func (s *Server) Submit(principal string, m *nats.Msg, done func(*nats.Msg)) boo
 	if op == nil || (feed && s.feed.Stopped()) {
 		return false
 	}
-	r := s.newRequest(m, op.Name)
+	r := s.newRequest(op, m)
 	r.From, r.to = principal, toService(done)
 	r.Own = feed && principal == auth.System
 	s.receive(op, r)
