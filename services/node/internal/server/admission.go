@@ -23,13 +23,13 @@ var (
 
 // receive dispatches a request that has arrived, at once or in its turn.
 func (s *Server) receive(op *wire.Operation, r *request) {
-	if !s.admission.MayWait(r.unparsed(op)) {
+	if !s.admission.MayWait(r.unparsed()) {
 		s.dispatch(op, r)
 		return
 	}
 	term := s.Raft.Role().Term
 	queued, err := r.ticket.Queue(admission.Write{
-		Request:  r.unparsed(op),
+		Request:  r.unparsed(),
 		Source:   admission.Source{Principal: r.From, Connection: r.connection()},
 		Identify: func() fair.Sender { return r.identify(r.From) },
 		Dispatch: func() { s.dispatchWaiting(op, r, term) },
@@ -59,8 +59,8 @@ func (s *Server) dispatchWaiting(op *wire.Operation, r *request, term uint64) {
 	}
 }
 
-func (r *request) unparsed(op *wire.Operation) admission.Request {
-	return admission.Request{Op: op, Body: r.Msg.Data, InBatch: r.batch() != nil}
+func (r *request) unparsed() admission.Request {
+	return admission.Request{Op: r.op, Body: r.Msg.Data, InBatch: r.batch() != nil}
 }
 
 // identify returns the sender of a request from a principal. A part of a batch that names no sender
@@ -73,13 +73,6 @@ func (r *request) identify(principal string) fair.Sender {
 		return b.Sender()
 	}
 	return fair.Identify(principal, r.Msg.Header, r.ReplyTo)
-}
-
-// admit identifies the sender of a request that has not been parsed yet, and fails if it has more
-// than its share in progress.
-func (r *request) admit(op *wire.Operation, principal string, users *auth.View) error {
-	r.ticket.SetSender(r.identify(principal))
-	return r.ticket.Admit(r.unparsed(op), func() bool { return r.privileged(principal, users) })
 }
 
 // privileged reports whether root or one of Kvorum's services makes the request.

@@ -74,7 +74,8 @@ func TestOnlyRefusalsByQuotasAreDelayed(t *testing.T) {
 					Request: requestlog.Request{Msg: m, Began: began, Parsed: must.Get(wire.Find(m.Subject).Parse(m, ""))},
 					server:  s, to: replies, timeout: time.Hour, ticket: control.Ticket(),
 				}
-				must.OK(t, r.admit(r.Parsed.Operation, "7", nil))
+				r.op, r.principal = r.Parsed.Operation, "7"
+				must.OK(t, admit(r))
 				return r
 			}
 			n := len(c.errs)

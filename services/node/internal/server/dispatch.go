@@ -68,7 +68,8 @@ func (s *Server) ServeForwarded(m *nats.Msg) {
 // ServeStatus answers at once, with or without a quorum.
 func (s *Server) ServeStatus(m *nats.Msg) {
 	r := s.fromBus(wire.Status, m)
-	err := r.admit(wire.Status, r.From, s.Raft.State().Judge)
+	r.principal = r.From
+	err := admit(r)
 	if err == nil {
 		r.Parsed, err = wire.Status.Parse(m, r.From)
 	}
@@ -139,20 +140,13 @@ func (s *Server) dispatch(op *wire.Operation, r *request) {
 	if s.Audit != nil {
 		r.Users = r.state.Judge
 	}
-	principal, err := s.Auth.Principal(r.From, r.Msg.Header, r.Msg.Subject == api.SubjectLogin)
-	if err := r.admit(op, principal, s.Raft.State().Judge); err != nil {
-		r.Fail(err)
-		return
-	}
-	if err != nil && !r.current {
-		// The token may be newer than this node's state.
+	var err error
+	r.principal, err = s.Auth.Principal(r.From, r.Msg.Header, r.Msg.Subject == api.SubjectLogin)
+	if err == nil {
+		r.advance()
+	} else if refusal := admit(r); refusal != nil || r.current {
+		r.Fail(cmp.Or(refusal, err))
+	} else {
 		r.catchUp(func() { s.dispatch(op, r) })
-		return
 	}
-	if err != nil {
-		r.Fail(err)
-		return
-	}
-	r.principal = principal
-	r.advance()
 }

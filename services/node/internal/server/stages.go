@@ -24,6 +24,7 @@ var (
 // stages returns the stages of every request, in their order.
 func stages() []stage {
 	return []stage{
+		admit,
 		parse,
 		checkStamp,
 		limitRate,
@@ -48,6 +49,14 @@ func (r *request) advance() {
 	default:
 		r.Fail(err)
 	}
+}
+
+// admit charges the request's memory to its sender, and refuses the request if the sender has used up its share. It
+// precedes parse, because parsing takes time and more memory.
+func admit(r *request) error {
+	users := r.server.Raft.State().Judge
+	r.ticket.SetSender(r.identify(r.principal))
+	return r.ticket.Admit(r.unparsed(), func() bool { return r.privileged(r.principal, users) })
 }
 
 // parse decodes and validates the request, and encodes the command of a write. It also refuses a request that must not
