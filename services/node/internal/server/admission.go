@@ -24,7 +24,7 @@ var (
 // receive dispatches a request that has arrived, at once or in its turn.
 func (s *Server) receive(op *wire.Operation, r *request) {
 	if !s.admission.MayWait(r.unparsed()) {
-		s.dispatch(op, r)
+		r.advance()
 		return
 	}
 	term := s.Raft.Role().Term
@@ -38,7 +38,7 @@ func (s *Server) receive(op *wire.Operation, r *request) {
 	case err != nil:
 		r.Fail(err)
 	case !queued:
-		s.dispatch(op, r)
+		r.advance()
 	}
 }
 
@@ -55,7 +55,7 @@ func (s *Server) dispatchWaiting(op *wire.Operation, r *request, term uint64) {
 	case term != s.Raft.Role().Term: // a later write may have reached another leader
 		r.Fail(errBurstTerm)
 	default:
-		s.dispatch(op, r)
+		r.advance()
 	}
 }
 

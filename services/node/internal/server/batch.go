@@ -82,7 +82,7 @@ func servePart(p *kvpb.BatchPart, at *part) {
 	r.to, r.From, r.ReplyTo = at, at.in.From, at.in.ReplyTo
 	r.replyLimit, r.largeLimit = at.in.replyLimit, at.in.largeLimit
 	r.stamp.Stamp = at.in.stamp.Stamp
-	r.server.dispatch(op, r)
+	r.advance()
 }
 
 // deliver takes the answer to one request, and sends all with the last one.

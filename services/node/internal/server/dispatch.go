@@ -133,20 +133,3 @@ func (s *Server) ServeLocal(ctx context.Context, m *nats.Msg, timeout <-chan tim
 		return nil, nats.ErrDisconnected // the outcome is unknown
 	}
 }
-
-// dispatch authenticates, admits and parses a request, and passes it to the stages.
-func (s *Server) dispatch(op *wire.Operation, r *request) {
-	r.state = s.Raft.State()
-	if s.Audit != nil {
-		r.Users = r.state.Judge
-	}
-	var err error
-	r.principal, err = s.Auth.Principal(r.From, r.Msg.Header, r.Msg.Subject == api.SubjectLogin)
-	if err == nil {
-		r.advance()
-	} else if refusal := admit(r); refusal != nil || r.current {
-		r.Fail(cmp.Or(refusal, err))
-	} else {
-		r.catchUp(func() { s.dispatch(op, r) })
-	}
-}

@@ -24,6 +24,7 @@ var (
 // stages returns the stages of every request, in their order.
 func stages() []stage {
 	return []stage{
+		authenticate,
 		admit,
 		parse,
 		checkStamp,
@@ -49,6 +50,26 @@ func (r *request) advance() {
 	default:
 		r.Fail(err)
 	}
+}
+
+// authenticate finds the principal of the request. A token that is not valid may be newer than this node's state.
+func authenticate(r *request) (err error) {
+	r.state = r.server.Raft.State() // read first, so that it is not newer than the state that verifies the token
+	if r.server.Audit != nil {
+		r.Users = r.state.Judge
+	}
+	r.principal, err = r.server.Auth.Principal(r.From, r.Msg.Header, r.Msg.Subject == api.SubjectLogin)
+	if err == nil {
+		return nil
+	}
+	// A request takes memory while it waits, so it is admitted first, as an anonymous one.
+	if err := admit(r); err != nil {
+		return err
+	}
+	if !r.refusalIsFinal() {
+		return errRepeat
+	}
+	return err
 }
 
 // admit charges the request's memory to its sender, and refuses the request if the sender has used up its share. It
