@@ -10,7 +10,6 @@ import (
 	"github.com/kvorum/kvorum/libs/core/replica"
 	"github.com/kvorum/kvorum/libs/natsbus"
 	"github.com/kvorum/kvorum/services/node/internal/admission"
-	"github.com/kvorum/kvorum/services/node/wire"
 )
 
 // burstWaitMax is how long a write waits behind large ones if nothing else bounds its time.
@@ -20,44 +19,6 @@ var (
 	errBurstWait = api.Errorf(api.KindOverloaded, "the write has waited too long behind other large writes: try again later")
 	errBurstTerm = api.Errorf(api.KindNoLeader, "the leader changed while the write waited behind other large writes: try again")
 )
-
-// receive dispatches a request that has arrived, at once or in its turn.
-func (s *Server) receive(op *wire.Operation, r *request) {
-	if !s.admission.MayWait(r.unparsed()) {
-		r.advance()
-		return
-	}
-	term := s.Raft.Role().Term
-	queued, err := r.ticket.Queue(admission.Write{
-		Request:  r.unparsed(),
-		Source:   admission.Source{Principal: r.From, Connection: r.connection()},
-		Identify: func() fair.Sender { return r.identify(r.From) },
-		Dispatch: func() { s.dispatchWaiting(op, r, term) },
-	})
-	switch {
-	case err != nil:
-		r.Fail(err)
-	case !queued:
-		r.advance()
-	}
-}
-
-// dispatchWaiting dispatches a write whose turn has come, and which arrived in a term.
-func (s *Server) dispatchWaiting(op *wire.Operation, r *request, term uint64) {
-	// A write with a message id, as the parts of a batch may have, must not outlast the memory of an earlier attempt.
-	if op.Name != "batch-leader" && r.Msg.Header[api.HeaderMsgID] == nil && r.Msg.Header[api.HeaderTimeout] == nil {
-		waited := min(time.Since(r.Began), burstWaitMax)
-		r.timeout, r.deadline = r.timeout+waited, r.deadline+int64(waited)
-	}
-	switch {
-	case r.deadline <= s.Raft.Now():
-		r.Fail(errBurstWait)
-	case term != s.Raft.Role().Term: // a later write may have reached another leader
-		r.Fail(errBurstTerm)
-	default:
-		r.advance()
-	}
-}
 
 func (r *request) unparsed() admission.Request {
 	return admission.Request{Op: r.op, Body: r.Msg.Data, InBatch: r.batch() != nil}
@@ -96,4 +57,23 @@ func (r *request) Priority() replica.Priority { return r.ticket.Priority() }
 // proposal returns a proposal that is scheduled as the request was admitted.
 func (r *request) proposal(entry []byte, deadline int64, tag any) replica.Proposal {
 	return replica.Proposal{Command: r.stamped(entry), Deadline: deadline, Sender: r.Sender().Name, Priority: r.Priority(), Passed: r.forwarded, Tag: tag}
+}
+
+// leaveQueue continues a write whose turn has come in the stage queue. term is the Raft term in which it arrived.
+func leaveQueue(r *request, term uint64) {
+	// The wait does not count against the deadline of a write whose client has set no timeout. But a write with a
+	// message id, as the parts of a batch may have, must not run later than the id of an earlier attempt is remembered.
+	if r.op.Name != "batch-leader" && r.Msg.Header[api.HeaderMsgID] == nil && r.Msg.Header[api.HeaderTimeout] == nil {
+		waited := min(time.Since(r.Began), burstWaitMax)
+		r.timeout, r.deadline = r.timeout+waited, r.deadline+int64(waited)
+	}
+	switch {
+	case r.deadline <= r.server.Raft.Now():
+		r.Fail(errBurstWait)
+	case term != r.server.Raft.Role().Term: // a later write may have reached another leader
+		r.Fail(errBurstTerm)
+	default:
+		r.stage++
+		r.advance()
+	}
 }

@@ -49,7 +49,7 @@ func (s *Server) ServeRequest(op *wire.Operation, m *nats.Msg) {
 	if s.ReplyGuard.Refuses(m) {
 		return
 	}
-	s.receive(op, s.fromBus(op, m))
+	s.fromBus(op, m).advance()
 }
 
 // ServeForwarded takes a request that another node has forwarded to this one as its leader.
@@ -62,7 +62,7 @@ func (s *Server) ServeForwarded(m *nats.Msg) {
 	}
 	r := s.fromBus(op, m)
 	r.forwarded, r.stamp = true, requestStamp{} // its stamp is in a header
-	s.receive(op, r)
+	r.advance()
 }
 
 // ServeStatus answers at once, with or without a quorum.
@@ -116,7 +116,7 @@ func (s *Server) ServeLocal(ctx context.Context, m *nats.Msg, timeout <-chan tim
 	if s.Raft.State().Judge != nil {
 		r.From = auth.Gateway
 	}
-	s.receive(op, r)
+	r.advance()
 	select {
 	case reply := <-replies:
 		if late != nil && reply.Header.Get(api.HeaderError) != "" { // the leader may have more history

@@ -231,7 +231,7 @@ func (s *testServer) send(principal string, m *nats.Msg) *replies {
 	op := wire.Find(m.Subject)
 	r := s.fromBus(op, &nats.Msg{Subject: natsbus.As(principal) + m.Subject, Reply: "_INBOX.a.1", Header: m.Header, Data: m.Data})
 	r.to = toService(func(reply *nats.Msg) { *got = append(*got, reply) })
-	s.receive(op, r)
+	r.advance()
 	return got
 }
 

@@ -3,11 +3,13 @@ package server
 import (
 	"errors"
 
+	"github.com/kvorum/kvorum/internal/flow/fair"
 	"github.com/kvorum/kvorum/internal/protocol/usage"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/auth"
 	"github.com/kvorum/kvorum/libs/core/mvcc"
+	"github.com/kvorum/kvorum/services/node/internal/admission"
 )
 
 // A stage returns nil to pass the request to the next stage, errRepeat or errHandedOver, or the error that
@@ -24,6 +26,7 @@ var (
 // stages returns the stages of every request, in their order.
 func stages() []stage {
 	return []stage{
+		queue,
 		authenticate,
 		admit,
 		parse,
@@ -50,6 +53,25 @@ func (r *request) advance() {
 	default:
 		r.Fail(err)
 	}
+}
+
+// queue makes a large write wait while too many others are in progress, and makes the later writes of its connection wait
+// behind it. The parts of a batch do not wait, because the batch as a whole has passed this stage.
+func queue(r *request) error {
+	if r.batch() != nil || !r.server.admission.MayWait(r.unparsed()) {
+		return nil
+	}
+	term := r.server.Raft.Role().Term
+	queued, err := r.ticket.Queue(admission.Write{
+		Request:  r.unparsed(),
+		Source:   admission.Source{Principal: r.From, Connection: r.connection()},
+		Identify: func() fair.Sender { return r.identify(r.From) },
+		Dispatch: func() { leaveQueue(r, term) },
+	})
+	if queued {
+		return errHandedOver
+	}
+	return err
 }
 
 // authenticate finds the principal of the request. A token that is not valid may be newer than this node's state.

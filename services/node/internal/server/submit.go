@@ -23,6 +23,6 @@ func (s *Server) Submit(principal string, m *nats.Msg, done func(*nats.Msg)) boo
 	r := s.newRequest(op, m)
 	r.From, r.to = principal, toService(done)
 	r.Own = feed && principal == auth.System
-	s.receive(op, r)
+	r.advance()
 	return true
 }
