@@ -62,29 +62,6 @@ func serveBatch(r *request) {
 	})
 }
 
-// servePart serves one request of a batch.
-func servePart(p *kvpb.BatchPart, at *part) {
-	m := &nats.Msg{Subject: p.Subject, Header: p.Header(), Data: p.Body}
-	if wait := at.in.Msg.Header[api.HeaderTimeout]; wait != nil && m.Header[api.HeaderTimeout] == nil {
-		if m.Header == nil {
-			m.Header = nats.Header{}
-		}
-		m.Header[api.HeaderTimeout] = wait
-	}
-	op := wire.Find(p.Subject)
-	if op == nil {
-		r := at.in.server.newRequest(&wire.Operation{}, m)
-		r.to, r.ReplyTo = at, at.in.ReplyTo
-		r.Fail(wire.ErrUnknownOperation(p.Subject))
-		return
-	}
-	r := at.in.server.newRequest(op, m)
-	r.to, r.From, r.ReplyTo = at, at.in.From, at.in.ReplyTo
-	r.replyLimit, r.largeLimit = at.in.replyLimit, at.in.largeLimit
-	r.stamp.Stamp = at.in.stamp.Stamp
-	r.advance()
-}
-
 // deliver takes the answer to one request, and sends all with the last one.
 func (p *part) deliver(r *request, a wire.Answer) {
 	b, part := p.in, kvpb.NewBatchPart("", r.server.withNode(a.Header), a.Body)

@@ -17,6 +17,10 @@ import (
 	"github.com/kvorum/kvorum/services/node/wire"
 )
 
+// The sources of requests are the bus, other nodes, the gateway and the KeyValue API in this process, and batches. Each
+// fills in a request, with its connection's principal, its stamp and the destination of its reply, and calls advance.
+
+// newRequest returns a request that is answered on the bus, and has this node's stamp.
 func (s *Server) newRequest(op *wire.Operation, m *nats.Msg) *request {
 	s.taken.Add(1)
 	timeout := cmp.Or(timeoutOf(m.Header), s.Timing.SlowReply(s.Raft.QuorumLatency()))
@@ -133,3 +137,44 @@ func (s *Server) ServeLocal(ctx context.Context, m *nats.Msg, timeout <-chan tim
 		return nil, nats.ErrDisconnected // the outcome is unknown
 	}
 }
+
+// Submit serves a request that a service in this process makes for a principal, if the bus would
+// deliver it to this node; the feed is this node's own, until it stops. It is authorized, limited, counted and
+// logged like one from the bus. m.Reply or api.HeaderSender names the connection. done gets the answer, and must not block.
+func (s *Server) Submit(principal string, m *nats.Msg, done func(*nats.Msg)) bool {
+	op := s.router.Local(m.Subject)
+	feed := m.Subject == api.SubjectFeed
+	if feed {
+		op = wire.Find(m.Subject)
+	}
+	if op == nil || (feed && s.feed.Stopped()) {
+		return false
+	}
+	r := s.newRequest(op, m)
+	r.From, r.to = principal, toService(done)
+	r.Own = feed && principal == auth.System
+	r.advance()
+	return true
+}
+
+// servePart serves one request of a batch. It has the connection, the stamp and the limits of the batch.
+func servePart(p *kvpb.BatchPart, at *part) {
+	b := at.in
+	m := &nats.Msg{Subject: p.Subject, Header: p.Header(), Data: p.Body}
+	if wait := b.Msg.Header[api.HeaderTimeout]; wait != nil && m.Header[api.HeaderTimeout] == nil {
+		m.Header[api.HeaderTimeout] = wait
+	}
+	op := wire.Find(p.Subject)
+	r := b.server.newRequest(cmp.Or(op, unknownOperation), m)
+	r.to, r.ReplyTo = at, b.ReplyTo
+	if op == nil {
+		r.Fail(wire.ErrUnknownOperation(p.Subject))
+		return
+	}
+	r.From, r.stamp.Stamp = b.From, b.stamp.Stamp
+	r.replyLimit, r.largeLimit = b.replyLimit, b.largeLimit
+	r.advance()
+}
+
+// unknownOperation is the operation of a batch's part whose subject names none.
+var unknownOperation = &wire.Operation{}
