@@ -105,22 +105,15 @@ func whenPermitted(r *request, next func()) {
 		next()
 		return
 	}
-	r.server.Raft.Await(member.Awaited{Reads: []replica.Read{{Deadline: r.deadline, Tag: authorized{r, next}}}})
-}
-
-type authorized struct {
-	*request
-	next func()
-}
-
-// Run implements raftnode.Reader.
-func (a authorized) Run(p *mvcc.Published) {
-	switch err := a.Permitted(p); {
-	case err == nil:
-		a.next()
-	case a.refusalIsFinal():
-		a.Fail(err)
-	default:
-		a.catchUp(func() { whenPermitted(a.request, a.next) })
+	r.onState = func(p *mvcc.Published) {
+		switch err := r.Permitted(p); {
+		case err == nil:
+			next()
+		case r.refusalIsFinal():
+			r.Fail(err)
+		default:
+			r.catchUp(func() { whenPermitted(r, next) })
+		}
 	}
+	r.server.Raft.Await(member.Awaited{Reads: []replica.Read{{Deadline: r.deadline, Tag: r}}})
 }

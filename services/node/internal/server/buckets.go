@@ -22,7 +22,8 @@ func changeBucket(r *request) {
 	if ask, ok := r.Parsed.Ask.(*kvpb.BucketWriteRequest); ok && ask.Operation != kvpb.BucketWriteRequest_PUT {
 		if _, full := r.server.Maintenance.Space.Admit(anyPut, 0, func() bool { return false }); full != nil {
 			r.keepPlace()
-			r.server.Raft.Read(deleteWhileFull{r, ask.Key, full}, r.deadline)
+			r.onState = func(p *mvcc.Published) { deleteWhileFull(r, p, ask.Key, full) }
+			r.server.Raft.Read(r, r.deadline)
 			return
 		}
 	}
@@ -31,27 +32,19 @@ func changeBucket(r *request) {
 
 var anyPut = &command.Command{Op: &command.Command_Put{}}
 
-// deleteWhileFull is a bucket's delete or purge while there is no space. It is refused if the key
-// has no entry, because its marker would only add to the store.
-type deleteWhileFull struct {
-	*request
-	key  []byte
-	full error
-}
-
-// Run implements raftnode.Reader.
-func (d deleteWhileFull) Run(p *mvcc.Published) {
-	var last *kvpb.BucketGetResponse
-	err := d.Permitted(p)
-	if err == nil {
-		last, err = p.BucketGet(auth.System, &kvpb.BucketGetRequest{Bucket: string(api.BucketOf(d.key)), Key: d.key})
+// deleteWhileFull continues the delete or purge of a bucket's key while there is no space. It fails with the error full if the
+// key has no entry, because the delete marker would only add to the store.
+func deleteWhileFull(r *request, p *mvcc.Published, key []byte, full error) {
+	if err := r.Permitted(p); err != nil {
+		r.Fail(elsewhere(err))
+		return
 	}
-	switch {
+	switch last, err := p.BucketGet(auth.System, &kvpb.BucketGetRequest{Bucket: string(api.BucketOf(key)), Key: key}); {
 	case err != nil:
-		d.Fail(elsewhere(err))
+		r.Fail(elsewhere(err))
 	case last.Entry == nil:
-		d.Fail(d.full)
+		r.Fail(full)
 	default:
-		write(d.request)
+		write(r)
 	}
 }

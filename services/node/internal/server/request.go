@@ -41,9 +41,14 @@ type request struct {
 	largeLimit  int // replaces it for a reply with values above api.MaxRequestBytes
 	answered    atomic.Bool
 	server      *Server
+	// onState continues the request after it has been passed to the Raft node as a read: see Run.
+	onState func(*mvcc.Published)
 	// later, if not nil, gets the result of a command that succeeded. It answers, or calls Done again.
 	later func(mvcc.Result)
 }
+
+// Run implements raftnode.Reader.
+func (r *request) Run(p *mvcc.Published) { r.onState(p) }
 
 // reply answers a request; every call but the first does nothing.
 func (r *request) reply(a wire.Answer) { r.finish(a, nil) }

@@ -202,14 +202,6 @@ func (r *request) refusalIsFinal() bool {
 func (r *request) catchUp(resume func()) {
 	r.current = true
 	r.keepPlace()
-	r.server.Raft.Read(caughtUp{r, resume}, r.deadline)
+	r.onState = func(*mvcc.Published) { resume() }
+	r.server.Raft.Read(r, r.deadline)
 }
-
-// caughtUp is the linearizable read with which catchUp waits.
-type caughtUp struct {
-	*request
-	resume func()
-}
-
-// Run implements raftnode.Reader.
-func (c caughtUp) Run(*mvcc.Published) { c.resume() }
