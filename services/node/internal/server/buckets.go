@@ -6,17 +6,12 @@ import (
 	"github.com/kvorum/kvorum/libs/core/auth"
 	"github.com/kvorum/kvorum/libs/core/command"
 	"github.com/kvorum/kvorum/libs/core/mvcc"
-	"github.com/kvorum/kvorum/libs/core/roster"
 )
 
-// changeBucket proposes a command about a bucket. Older nodes would stop at such a command.
+// changeBucket proposes a command about a bucket.
 func changeBucket(r *request) {
-	if err := roster.Require(r.server.Raft.State().Roster, roster.Version3, "a bucket"); err != nil {
-		r.Fail(err)
-		return
-	}
 	if r.Parsed.Command.GetBucketSet().GetSettings().GetMaxBytes() != 0 {
-		writeIf((*mvcc.Published).RequireQuotas)(r)
+		ifSupported((*mvcc.Published).RequireQuotas, write)(r)
 		return
 	}
 	if ask, ok := r.Parsed.Ask.(*kvpb.BucketWriteRequest); ok && ask.Operation != kvpb.BucketWriteRequest_PUT {

@@ -8,7 +8,6 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/auth"
-	"github.com/kvorum/kvorum/libs/core/roster"
 	"github.com/kvorum/kvorum/services/node/internal/clients"
 	"github.com/kvorum/kvorum/services/node/wire"
 )
@@ -51,18 +50,6 @@ func (r *request) connection() string {
 		return ""
 	}
 	return fair.Inbox(r.ReplyTo)
-}
-
-// aboutClients is inBackground for a request that all members must understand.
-func aboutClients(serve func(context.Context, *request)) handler {
-	start := inBackground(serve)
-	return func(r *request) {
-		if err := roster.Require(r.server.Raft.State().Roster, roster.Version6, "a request about clients"); err != nil {
-			r.Fail(err)
-			return
-		}
-		start(r)
-	}
 }
 
 // inBackground makes a handler that runs serve in a goroutine, with a context that ends when the

@@ -1,6 +1,9 @@
 package server
 
-import "github.com/kvorum/kvorum/libs/core/mvcc"
+import (
+	"github.com/kvorum/kvorum/libs/core/mvcc"
+	"github.com/kvorum/kvorum/libs/core/roster"
+)
 
 // handler answers a parsed request, now or later. It must not block.
 type handler func(*request)
@@ -15,7 +18,9 @@ type handler func(*request)
 // request again after every wait, and for the keys of a lease.
 func operations() map[string]handler {
 	keys, members := read((*mvcc.Published).Range), onLeader(changeMembers)
-	retention := writeIf((*mvcc.Published).RequireRetention)
+	retention := ifSupported((*mvcc.Published).RequireRetention, write)
+	bucket := ifSupported(clusterVersion(roster.Version3, "a bucket"), changeBucket)
+	aboutClients := clusterVersion(roster.Version6, "a request about clients")
 	return map[string]handler{
 		"get": keys, "list": keys, "range": keys,
 		"put": write, "delete": write, "delete-range": write,
@@ -29,7 +34,7 @@ func operations() map[string]handler {
 		"retention-list": read((*mvcc.Published).Retention),
 		"retention-set":  retention, "retention-purge": retention,
 
-		"quota-list": readAs((*mvcc.Published).QuotasOf), "quota-set": writeIf((*mvcc.Published).RequireQuotas),
+		"quota-list": readAs((*mvcc.Published).QuotasOf), "quota-set": ifSupported((*mvcc.Published).RequireQuotas, write),
 		"sizes": read((*mvcc.Published).Sizes),
 
 		"lease-grant": write, "lease-revoke": write,
@@ -42,8 +47,7 @@ func operations() map[string]handler {
 		"leader":  read(electionLeader),
 		"observe": onLeader(observe),
 
-		"bucket-write": changeBucket, "bucket-set": changeBucket,
-		"bucket-purge": changeBucket, "bucket-delete": changeBucket,
+		"bucket-write": bucket, "bucket-set": bucket, "bucket-purge": bucket, "bucket-delete": bucket,
 		"bucket-get":     readAs((*mvcc.Published).BucketGet),
 		"bucket-info":    readAs((*mvcc.Published).BucketInfo),
 		"bucket-list":    readAs((*mvcc.Published).BucketList),
@@ -54,7 +58,9 @@ func operations() map[string]handler {
 		"auth-change": changeAuth,
 		"auth-list":   read(listAuth),
 
-		"clients": aboutClients(listClients), "disconnect": aboutClients(disconnect), "gateway": inBackground(takeReport),
+		"clients":    ifSupported(aboutClients, inBackground(listClients)),
+		"disconnect": ifSupported(aboutClients, inBackground(disconnect)),
+		"gateway":    inBackground(takeReport),
 
 		"member-add": members, "member-remove": members, "member-promote": members, "member-update": members,
 		"member-list": onLeader(listMembers),
@@ -62,4 +68,21 @@ func operations() map[string]handler {
 		"backup":      backup,
 		"defragment":  defragment,
 	}
+}
+
+// ifSupported returns a handler for a request that older nodes do not understand. It calls next unless check, which looks at
+// the cluster version, returns an error.
+func ifSupported(check func(*mvcc.Published) error, next handler) handler {
+	return func(r *request) {
+		if err := check(r.server.Raft.State()); err != nil {
+			r.Fail(err)
+			return
+		}
+		next(r)
+	}
+}
+
+// clusterVersion returns a check for ifSupported. feature names, in its error, what needs the version.
+func clusterVersion(version uint32, feature string) func(*mvcc.Published) error {
+	return func(p *mvcc.Published) error { return roster.Require(p.Roster, version, feature) }
 }

@@ -28,17 +28,6 @@ func write(r *request) {
 	propose(r)
 }
 
-// writeIf makes a handler for a command at which older nodes would stop. supported checks the cluster version.
-func writeIf(supported func(*mvcc.Published) error) handler {
-	return func(r *request) {
-		if err := supported(r.server.Raft.State()); err != nil {
-			r.Fail(err)
-			return
-		}
-		write(r)
-	}
-}
-
 // recallBytesMin is the size from which a write is worth a lookup of its message id before it is replicated.
 const recallBytesMin = 128 << 10
 
