@@ -43,10 +43,7 @@ func lead(r *request, serve func(leading), allowed bool) {
 func confirmed(r leading, query func(*mvcc.Published) (proto.Message, error)) replica.Read {
 	serve := func(r *request, p *mvcc.Published) (wire.Answer, error) {
 		resp, err := query(p)
-		if err != nil {
-			return wire.Answer{}, err
-		}
-		return r.Parsed.Answer(resp, p.Revision)
+		return r.encode(resp, p.Revision, err)
 	}
 	return replica.Read{Deadline: r.server.Raft.Deadline(), Tag: &readRequest{request: r.request, serve: serve}}
 }

@@ -20,30 +20,25 @@ type move struct {
 // moveLeader transfers the leadership to the member that the request names.
 func moveLeader(r leading) {
 	name := r.Parsed.Ask.(*kvpb.MoveLeaderRequest).To
-	to := roster.Named(r.server.Data.Roster(), name)
-	if to == nil {
-		r.Fail(api.Errorf(api.KindNotFound, "%q is not a member: see `kvorum status`", name))
-		return
-	}
+	members := r.server.Data.Roster()
+	to := roster.Named(members, name)
 	m := move{r.request, to}
-	if to.Id == r.server.Data.NodeID {
+	switch {
+	case to == nil:
+		r.Fail(api.Errorf(api.KindNotFound, "%q is not a member: see `kvorum status`", name))
+	case to.Id == r.server.Data.NodeID:
 		r.member.Replica.Pin()
 		m.succeed()
-		return
-	}
-	switch members := r.server.Data.Roster(); {
 	case roster.IsStandby(members, to.Id):
 		r.Fail(api.Errorf(api.KindBadRequest, "%s is a standby, and only a voter can lead", name))
-		return
 	case !cluster.IsVoter(members, to.Id): // it may be promoted soon
 		r.Fail(api.Errorf(api.KindUnavailable, "%s is a learner, and only a voter can lead", name))
-		return
 	case !r.member.Replica.HandOverTo(to.Id):
 		r.Fail(api.Errorf(api.KindUnavailable, "%s does not respond to %s, which remains the leader: try again when it is running", name, r.server.Data.Name))
-		return
+	default:
+		r.server.moves = append(r.server.moves, m)
+		time.AfterFunc(time.Duration(r.deadline-r.server.Raft.Now()), func() { r.Fail(m.late("no leader is known")) }) // no effect once it is answered
 	}
-	r.server.moves = append(r.server.moves, m)
-	time.AfterFunc(time.Duration(r.deadline-r.server.Raft.Now()), func() { r.Fail(m.late("no leader is known")) }) // nothing if it is answered
 }
 
 // finishMoves answers those that wait once somebody leads. Until then this node does

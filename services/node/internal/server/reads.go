@@ -27,10 +27,7 @@ func readAs[Ask, Response proto.Message](query func(*mvcc.Published, string, Ask
 			}
 		}
 		resp, err := query(p, r.Parsed.Principal, r.Parsed.Ask.(Ask))
-		if err != nil {
-			return wire.Answer{}, err
-		}
-		return r.Parsed.Answer(resp, p.Revision)
+		return r.encode(resp, p.Revision, err)
 	}
 	return func(r *request) {
 		rd := &readRequest{request: r, serve: serve}

@@ -127,19 +127,24 @@ func (r *request) Done(res mvcc.Result) {
 	if res.Err != nil && res.Err.Kind == api.KindQuotaExceeded {
 		r.penalize()
 	}
-	r.settle(r.Parsed.Result(res))
+	r.Settle(r.Parsed.Result(res))
 }
 
-// answer encodes and sends a response, unless there is an error.
+// answer replies with a response, or with err unless that is nil.
 func (r *request) answer(resp proto.Message, revision int64, err error) {
-	if err != nil {
-		r.Fail(err)
-		return
-	}
-	r.settle(r.Parsed.Answer(resp, revision))
+	r.Settle(r.encode(resp, revision, err))
 }
 
-func (r *request) settle(a wire.Answer, err error) {
+// encode returns a response in the encoding of the request, or err unless that is nil.
+func (r *request) encode(resp proto.Message, revision int64, err error) (wire.Answer, error) {
+	if err != nil {
+		return wire.Answer{}, err
+	}
+	return r.Parsed.Answer(resp, revision)
+}
+
+// Settle replies with an encoded answer, or with err unless that is nil.
+func (r *request) Settle(a wire.Answer, err error) {
 	if err != nil {
 		r.Fail(err)
 		return
