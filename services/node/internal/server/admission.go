@@ -54,8 +54,8 @@ func (r *request) Sender() fair.Sender { return r.ticket.Sender() }
 // Priority implements raftnode.Scheduled.
 func (r *request) Priority() replica.Priority { return r.ticket.Priority() }
 
-// proposal returns a proposal that is scheduled as the request was admitted.
-func (r *request) proposal(entry []byte, deadline int64, tag any) replica.Proposal {
+// Proposal returns a proposal that is scheduled as the request was admitted.
+func (r *request) Proposal(entry []byte, deadline int64, tag any) replica.Proposal {
 	return replica.Proposal{Command: r.stamped(entry), Deadline: deadline, Sender: r.Sender().Name, Priority: r.Priority(), Passed: r.forwarded, Tag: tag}
 }
 

@@ -16,8 +16,8 @@ import (
 // neither the time nor the text of the refusal depends on the data. The second check uses the state
 // that answers it, since rights may change meanwhile: Permitted for a read, the applier for a write.
 
-// precheck is Permitted without reading the store: it leaves out the keys of leases.
-func (r *request) precheck(users *auth.View) error {
+// Precheck is Permitted without reading the store: it leaves out the keys of leases.
+func (r *request) Precheck(users *auth.View) error {
 	if users == nil {
 		return nil
 	}
@@ -44,7 +44,7 @@ func (r *request) precheck(users *auth.View) error {
 	return users.PermitKeys(q.Principal, auth.OfCommand(q.Command))
 }
 
-// denied completes precheck for a write with a message id.
+// denied completes Precheck for a write with a message id.
 func (r *request) denied(users *auth.View) error {
 	q := r.Parsed
 	if users == nil || q.MsgID == "" || users.OwnLogin(q.Principal, q.Command.GetAuth()) != nil {

@@ -21,7 +21,7 @@ func TestPrecheckPassesRetryOfEnable(t *testing.T) {
 		r := &request{}
 		r.Parsed = &wire.Request{Ask: ask, MsgID: "id", Principal: auth.Anonymous,
 			Command: &command.Command{Op: &command.Command_Auth{Auth: ask}}}
-		if err := r.precheck(auth.NewView(state)); (err == nil) != passes {
+		if err := r.Precheck(auth.NewView(state)); (err == nil) != passes {
 			t.Errorf("%d changes: %v", len(changes), err)
 		}
 	}

@@ -30,7 +30,7 @@ func onLeader(serve func(leading)) handler {
 // lead queues a request for the leader, which has it authorized and then queues it again.
 func lead(r *request, serve func(leading), allowed bool) {
 	r.deadline = r.server.Raft.Now() + int64(r.server.Timing.Request()+r.Parsed.Wait())
-	r.server.Raft.OnLeader(r.proposal(nil, r.deadline, r), len(r.Msg.Data), func(m *member.Member, q member.Request) {
+	r.server.Raft.OnLeader(r.Proposal(nil, r.deadline, r), len(r.Msg.Data), func(m *member.Member, q member.Request) {
 		if allowed || r.server.Raft.State().Judge == nil {
 			serve(leading{r, m, q})
 			return
@@ -46,6 +46,13 @@ func confirmed(r leading, query func(*mvcc.Published) (proto.Message, error)) re
 		return r.encode(resp, p.Revision, err)
 	}
 	return replica.Read{Deadline: r.server.Raft.Deadline(), Tag: &readRequest{request: r.request, serve: serve}}
+}
+
+// awaitLock serves a request that may wait for a lock or an election. lead has set its deadline to allow for both a
+// commit and the client's wait.
+func awaitLock(r leading) {
+	committedBy, waitEnds := r.deadline-int64(r.Parsed.Wait()), r.deadline-int64(r.server.Timing.Request())
+	r.server.locks.Serve(r.request, r.Parsed, committedBy, waitEnds)
 }
 
 // renewLeases answers after a quorum round that started after the renewal: see member.Renew.

@@ -18,6 +18,7 @@ type handler func(*request)
 // request again after every wait, and for the keys of a lease.
 func operations() map[string]handler {
 	keys, members := read((*mvcc.Published).Range), onLeader(changeMembers)
+	waits := onLeader(awaitLock)
 	retention := ifSupported((*mvcc.Published).RequireRetention, write)
 	bucket := ifSupported(clusterVersion(roster.Version3, "a bucket"), changeBucket)
 	aboutClients := clusterVersion(roster.Version6, "a request about clients")
@@ -42,10 +43,9 @@ func operations() map[string]handler {
 		"lease-info":      timeLeft,
 		"lease-list":      read(listLeases),
 
-		"lock": onLeader(contend), "campaign": onLeader(contend),
+		"lock": waits, "campaign": waits, "observe": waits,
 		"unlock": write, "resign": write, "proclaim": write,
-		"leader":  read(electionLeader),
-		"observe": onLeader(observe),
+		"leader": read(electionLeader),
 
 		"bucket-write": bucket, "bucket-set": bucket, "bucket-purge": bucket, "bucket-delete": bucket,
 		"bucket-get":     readAs((*mvcc.Published).BucketGet),

@@ -154,7 +154,7 @@ func limitRate(r *request) error {
 // see authorize.go.
 func authorize(r *request) error {
 	r.state = r.server.Raft.State()
-	err := r.precheck(r.state.Judge)
+	err := r.Precheck(r.state.Judge)
 	if err != nil && !r.refusalIsFinal() {
 		return errRepeat
 	}

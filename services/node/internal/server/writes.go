@@ -48,7 +48,7 @@ func recallOrPropose(r *request) {
 }
 
 func propose(r *request) {
-	p := r.proposal(r.Parsed.Entry, r.deadline, r)
+	p := r.Proposal(r.Parsed.Entry, r.deadline, r)
 	p.Client, p.MsgID = r.waitsForLeader(), r.Parsed.MsgID
 	if r.keepsOrder() {
 		r.ticket.InTurn(func() { r.server.Raft.Propose(p) })

@@ -1,4 +1,4 @@
-package server
+package waiters
 
 import (
 	"context"
@@ -11,7 +11,7 @@ import (
 
 // Waiters must retry if events are dropped, since one of those may have given them the lock.
 func TestLockWaitersRetryAfterMissedEvents(t *testing.T) {
-	l := newLocks(nil, nil, nil)
+	l := New(nil, nil, nil)
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
 	key := []byte("other/0000000000000007")
@@ -21,10 +21,10 @@ func TestLockWaitersRetryAfterMissedEvents(t *testing.T) {
 		apply func()
 		retry bool
 	}{
-		{"events beyond the limit", func() { l.changed(half); l.changed(half); l.changed(half) }, true},
-		{"events up to the limit", func() { l.changed(half); l.changed(half) }, false},
-		{"a revision without events", func() { l.unlisted(5) }, true},
-		{"the same revision again", func() { l.unlisted(5) }, false},
+		{"events beyond the limit", func() { l.Applied(half, 0); l.Applied(half, 0); l.Applied(half, 0) }, true},
+		{"events up to the limit", func() { l.Applied(half, 0); l.Applied(half, 0) }, false},
+		{"a revision without events", func() { l.Applied(nil, 5) }, true},
+		{"the same revision again", func() { l.Applied(nil, 5) }, false},
 	} {
 		l.waits = lock.NewWaits()
 		l.waits.Add(&lock.Wait{Waiter: lock.Waiter{Name: []byte("q"), Lease: 8, Fence: 2}, Until: 1}, 0)

@@ -1,0 +1,111 @@
+package waiters
+
+import (
+	"time"
+
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/core/auth"
+	"github.com/kvorum/kvorum/libs/core/lock"
+	"github.com/kvorum/kvorum/libs/core/mvcc"
+	"github.com/kvorum/kvorum/libs/core/replica"
+	"github.com/kvorum/kvorum/services/node/internal/raftnode"
+	"github.com/kvorum/kvorum/services/node/wire"
+)
+
+// Request is the client's request that a waiter answers.
+type Request interface {
+	raftnode.Scheduled
+	// Precheck authorizes the request by users and roles alone, and Permitted also by the keys of its lease.
+	Precheck(*auth.View) error
+	Permitted(*mvcc.Published) error
+	// Proposal returns a proposal with the request's stamp, sender and priority.
+	Proposal(entry []byte, deadline int64, tag any) replica.Proposal
+	// Settle replies with the answer, or with the error unless that is nil.
+	Settle(wire.Answer, error)
+}
+
+// waiter is a request for a lock or a leadership, or one that observes the holder. It is
+// the tag of its proposals, of its wait and of the read that answers it.
+type waiter struct {
+	Request
+	parsed   *wire.Request // its Claim is nil for an observer
+	locks    *Locks
+	term     uint64
+	deadline int64       // of its proposals
+	until    int64       // when the wait ends
+	wait     *lock.Wait  // nil until it waits
+	timer    *time.Timer // ends the wait
+}
+
+// Serve queues a contender for a lock or a leadership, or lets an observer wait until the holder or its value changes. It
+// runs on the consensus goroutine of a leader that has authorized the request. The contender's commands must be
+// committed by deadline, and the wait ends at until. Both are times of Raft.Now.
+func (l *Locks) Serve(r Request, parsed *wire.Request, deadline, until int64) {
+	w := &waiter{Request: r, parsed: parsed, locks: l, term: l.raft.Role().Term, deadline: deadline, until: until}
+	if ask, observes := parsed.Ask.(*kvpb.LeaderRequest); observes {
+		w.wait = &lock.Wait{Waiter: lock.Waiter{Name: ask.Name, Fence: ask.After}, Term: w.term, Until: until, Tag: w}
+		l.begin(w)
+		return
+	}
+	w.next()
+}
+
+// next proposes the claim's next command, or starts waiting.
+func (w *waiter) next() {
+	if entry := w.parsed.Claim.Command(); entry != nil {
+		w.locks.raft.Propose(w.Proposal(entry, w.deadline, w))
+		return
+	}
+	w.wait = w.parsed.Claim.Wait(w.term, w.until, w)
+	w.locks.begin(w)
+}
+
+// Done implements raftnode.Proposer.
+func (w *waiter) Done(res mvcc.Result) {
+	if err := w.parsed.Claim.Applied(res); err != nil {
+		w.Fail(err)
+		return
+	}
+	w.next()
+}
+
+// Run implements raftnode.Reader. It answers once the wait is over.
+func (w *waiter) Run(p *mvcc.Published) {
+	a, err := w.outcome(p)
+	if err != nil {
+		w.Fail(err)
+		return
+	}
+	w.Settle(a, nil)
+}
+
+func (w *waiter) outcome(p *mvcc.Published) (wire.Answer, error) {
+	if err := w.Permitted(p); err != nil { // rights may have changed during the wait
+		return wire.Answer{}, err
+	}
+	if w.parsed.Claim == nil {
+		resp, err := lock.Leader(p, w.wait.Name)
+		if err != nil {
+			return wire.Answer{}, err
+		}
+		return w.parsed.Answer(resp, resp.Revision)
+	}
+	resp, again, err := w.parsed.Claim.Answer(p, w.wait.First)
+	if err != nil {
+		return wire.Answer{}, err
+	}
+	a, err := w.parsed.Answer(resp, resp.Revision)
+	if again && err == nil {
+		a.Header[api.HeaderDuplicate] = []string{"true"}
+	}
+	return a, err
+}
+
+// Fail tells a request that was already waiting when the leader changed that it keeps its place.
+func (w *waiter) Fail(err error) {
+	if w.wait != nil && api.KindOf(err) == api.KindNoLeader {
+		err = lock.ErrMoved()
+	}
+	w.Settle(wire.Answer{}, err)
+}
