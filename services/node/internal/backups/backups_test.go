@@ -1,4 +1,4 @@
-package server
+package backups
 
 import (
 	"testing"
@@ -23,11 +23,11 @@ func TestBackupYieldsOnlyToWrites(t *testing.T) {
 		{"the view must stay open", 1, time.Hour, 0, time.Hour, heldFor / 4},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			var b backups
+			var b InProgress
 			b.last.Store(&pageWork{time.Now().Add(-page.took), time.Now(), 7})
 			time.Sleep(page.client)
 			asked := time.Now()
-			b.pause(new(background.Budget), 7+page.written, page.timeout)
+			b.Pause(new(background.Budget), 7+page.written, page.timeout)
 			if got := time.Since(asked); got != page.want {
 				t.Errorf("%s: a pause of %v, want %v", page.name, got, page.want)
 			}
