@@ -26,7 +26,7 @@ type Request struct {
 	Began    time.Time
 	Parsed   *wire.Request // nil until it has been parsed
 	Own      bool          // the node asks for itself, not for a client
-	Users    *auth.View    // on arrival; only set for the audit log
+	Users    *auth.View    // the users and roles at the request's authentication, for the audit log
 }
 
 var endpoints = routing.Endpoints()

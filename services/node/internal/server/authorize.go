@@ -106,13 +106,13 @@ func whenPermitted(r *request, next func()) {
 		return
 	}
 	r.onState = func(p *mvcc.Published) {
-		switch err := r.Permitted(p); {
-		case err == nil:
+		switch err := r.refusalOrRepeat(r.Permitted(p)); err {
+		case nil:
 			next()
-		case r.refusalIsFinal():
-			r.Fail(err)
-		default:
+		case errRepeat:
 			r.catchUp(func() { whenPermitted(r, next) })
+		default:
+			r.Fail(err)
 		}
 	}
 	r.server.Raft.Await(member.Awaited{Reads: []replica.Read{{Deadline: r.deadline, Tag: r}}})

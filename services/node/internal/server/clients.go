@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/flow/fair"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/auth"
@@ -36,20 +35,6 @@ func (r *request) count(a wire.Answer, err error) {
 		}
 	}
 	r.server.Usage.Count(c, r.connection)
-}
-
-// connection names the connection of a request, also that of a user, whose sender is the user.
-func (r *request) connection() string {
-	if name := r.Msg.Header[api.HeaderSender]; len(name) > 0 {
-		return name[0]
-	}
-	if b := r.batch(); b != nil {
-		return b.connection()
-	}
-	if _, inProcess := r.to.(toService); !inProcess && r.From != auth.Anonymous { // the NATS server has replaced the reply subject
-		return ""
-	}
-	return fair.Inbox(r.ReplyTo)
 }
 
 // inBackground makes a handler that runs serve in a goroutine, with a context that ends when the

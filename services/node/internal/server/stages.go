@@ -2,6 +2,7 @@ package server
 
 import (
 	"errors"
+	"time"
 
 	"github.com/kvorum/kvorum/internal/flow/fair"
 	"github.com/kvorum/kvorum/internal/protocol/usage"
@@ -74,12 +75,34 @@ func queue(r *request) error {
 	return err
 }
 
+var (
+	errBurstWait = api.Errorf(api.KindOverloaded, "the write has waited too long behind other large writes: try again later")
+	errBurstTerm = api.Errorf(api.KindNoLeader, "the leader changed while the write waited behind other large writes: try again")
+)
+
+// leaveQueue continues a write whose turn has come in the stage queue. term is the Raft term in which it arrived.
+func leaveQueue(r *request, term uint64) {
+	// The wait does not count against the deadline of a write whose client has set no timeout. But a write with a
+	// message id, as the parts of a batch may have, must not run later than the id of an earlier attempt is remembered.
+	if r.op.Name != "batch-leader" && r.Msg.Header[api.HeaderMsgID] == nil && r.Msg.Header[api.HeaderTimeout] == nil {
+		waited := min(time.Since(r.Began), burstWaitMax)
+		r.timeout, r.deadline = r.timeout+waited, r.deadline+int64(waited)
+	}
+	switch {
+	case r.deadline <= r.server.Raft.Now():
+		r.Fail(errBurstWait)
+	case term != r.server.Raft.Role().Term: // a later write may have reached another leader
+		r.Fail(errBurstTerm)
+	default:
+		r.stage++
+		r.advance()
+	}
+}
+
 // authenticate finds the principal of the request. A token that is not valid may be newer than this node's state.
 func authenticate(r *request) (err error) {
 	r.state = r.server.Raft.State() // read first, so that it is not newer than the state that verifies the token
-	if r.server.Audit != nil {
-		r.Users = r.state.Judge
-	}
+	r.Users = r.state.Judge
 	r.principal, err = r.server.Auth.Principal(r.From, r.Msg.Header, r.Msg.Subject == api.SubjectLogin)
 	if err == nil {
 		return nil
@@ -88,10 +111,7 @@ func authenticate(r *request) (err error) {
 	if err := admit(r); err != nil {
 		return err
 	}
-	if !r.refusalIsFinal() {
-		return errRepeat
-	}
-	return err
+	return r.refusalOrRepeat(err)
 }
 
 // admit charges the request's memory to its sender, and refuses the request if the sender has used up its share. It
@@ -154,11 +174,7 @@ func limitRate(r *request) error {
 // see authorize.go.
 func authorize(r *request) error {
 	r.state = r.server.Raft.State()
-	err := r.Precheck(r.state.Judge)
-	if err != nil && !r.refusalIsFinal() {
-		return errRepeat
-	}
-	return err
+	return r.refusalOrRepeat(r.Precheck(r.state.Judge))
 }
 
 // reserve takes what the request needs beyond its memory: room for its message id, disk space for its command,
@@ -190,11 +206,14 @@ func handle(r *request) error {
 	return errHandedOver
 }
 
-// refusalIsFinal reports whether this node's state is new enough to refuse the request. Otherwise the
-// state may lack a user or a permission that was committed before the request arrived.
-func (r *request) refusalIsFinal() bool {
+// refusalOrRepeat takes the result of a check against users and roles. It turns a refusal into errRepeat if this node's state
+// may lack a user or a permission that was committed before the request arrived. A serializable read accepts that risk.
+func (r *request) refusalOrRepeat(err error) error {
 	q := r.Parsed
-	return r.current || (q != nil && q.Serializable && q.MinRevision <= r.server.Raft.State().Revision)
+	if err == nil || r.current || (q != nil && q.Serializable && q.MinRevision <= r.server.Raft.State().Revision) {
+		return err
+	}
+	return errRepeat
 }
 
 // catchUp calls resume, on a read worker, once the node has applied everything that is committed now. If that fails,
@@ -204,4 +223,9 @@ func (r *request) catchUp(resume func()) {
 	r.keepPlace()
 	r.onState = func(*mvcc.Published) { resume() }
 	r.server.Raft.Read(r, r.deadline)
+}
+
+// unparsed returns what admission needs to know about a request before it is parsed.
+func (r *request) unparsed() admission.Request {
+	return admission.Request{Op: r.op, Body: r.Msg.Data, InBatch: r.batch() != nil}
 }
