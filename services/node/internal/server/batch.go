@@ -81,9 +81,5 @@ func (p *part) deliver(r *request, a wire.Answer) {
 		}
 	}()
 	all, err := proto.Marshal(&kvpb.Batch{Parts: b.answers})
-	if err != nil {
-		b.Fail(err)
-		return
-	}
-	b.reply(wire.Answer{Header: nats.Header{api.HeaderContentType: {api.ContentProtobuf}}, Body: all})
+	b.Reply(wire.Answer{Header: nats.Header{api.HeaderContentType: {api.ContentProtobuf}}, Body: all}, err)
 }

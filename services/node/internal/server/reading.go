@@ -49,14 +49,11 @@ func (r *readRequest) Run(p *mvcc.Published) {
 	if err == nil {
 		a, err = r.serve(r.request, p)
 	}
-	switch {
-	case errors.Is(err, errExpensive):
+	if errors.Is(err, errExpensive) {
 		r.expensive = true
-	case err != nil:
-		r.Fail(elsewhere(err))
-	default:
-		r.reply(a)
+		return
 	}
+	r.Reply(a, elsewhere(err))
 }
 
 // elsewhere makes a failure of the local store retryable at another node. Corruption has an error

@@ -50,9 +50,6 @@ type request struct {
 // Run implements raftnode.Reader.
 func (r *request) Run(p *mvcc.Published) { r.onState(p) }
 
-// reply answers a request; every call but the first does nothing.
-func (r *request) reply(a wire.Answer) { r.finish(a, nil) }
-
 // Fail answers with an error.
 func (r *request) Fail(err error) {
 	a, e := wire.ErrorAnswer(err)
@@ -127,12 +124,12 @@ func (r *request) Done(res mvcc.Result) {
 	if res.Err != nil && res.Err.Kind == api.KindQuotaExceeded {
 		r.penalize()
 	}
-	r.Settle(r.Parsed.Result(res))
+	r.Reply(r.Parsed.Result(res))
 }
 
 // answer replies with a response, or with err unless that is nil.
 func (r *request) answer(resp proto.Message, revision int64, err error) {
-	r.Settle(r.encode(resp, revision, err))
+	r.Reply(r.encode(resp, revision, err))
 }
 
 // encode returns a response in the encoding of the request, or err unless that is nil.
@@ -143,13 +140,13 @@ func (r *request) encode(resp proto.Message, revision int64, err error) (wire.An
 	return r.Parsed.Answer(resp, revision)
 }
 
-// Settle replies with an encoded answer, or with err unless that is nil.
-func (r *request) Settle(a wire.Answer, err error) {
+// Reply answers with an encoded answer, or with err unless that is nil.
+func (r *request) Reply(a wire.Answer, err error) {
 	if err != nil {
 		r.Fail(err)
 		return
 	}
-	r.reply(a)
+	r.finish(a, nil)
 }
 
 // Message implements raftnode.Forwardable.

@@ -49,7 +49,10 @@ func recallOrPropose(r *request) {
 
 func propose(r *request) {
 	p := r.Proposal(r.Parsed.Entry, r.deadline, r)
-	p.Client, p.MsgID = r.waitsForLeader(), r.Parsed.MsgID
+	// A node that is not the leader may hold a client's write, or forward it. A later write can then overtake it, so a
+	// client that needs the order asks for the error no_leader instead.
+	p.Client = !slices.Contains(r.Msg.Header[api.HeaderOrdered], "true")
+	p.MsgID = r.Parsed.MsgID
 	if r.keepsOrder() {
 		r.ticket.InTurn(func() { r.server.Raft.Propose(p) })
 	} else {
@@ -67,12 +70,6 @@ func (r *request) keepPlace() {
 	if r.keepsOrder() {
 		r.ticket.Delay()
 	}
-}
-
-// waitsForLeader reports whether a node that does not lead may hold the write, or pass it on. A later
-// write can overtake it then, so a client can ask for no_leader instead.
-func (r *request) waitsForLeader() bool {
-	return !slices.Contains(r.Msg.Header[api.HeaderOrdered], "true")
 }
 
 // txn serves a transaction that writes nothing as a read.

@@ -168,11 +168,8 @@ func (l *Locks) RoleChanged(role replica.Role) { l.queue.Put(func() { l.waits.Le
 
 // Stop answers all waiters, because the node stops.
 func (l *Locks) Stop(ctx context.Context) {
-	done := make(chan struct{})
-	l.queue.Put(func() { l.waits.Lead(replica.Role{}) })
-	l.queue.Put(func() { close(done) })
-	select {
-	case <-done:
-	case <-ctx.Done():
-	}
+	ctx, done := context.WithCancel(ctx)
+	l.RoleChanged(replica.Role{})
+	l.queue.Put(done)
+	<-ctx.Done()
 }

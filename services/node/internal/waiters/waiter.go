@@ -21,8 +21,8 @@ type Request interface {
 	Permitted(*mvcc.Published) error
 	// Proposal returns a proposal with the request's stamp, sender and priority.
 	Proposal(entry []byte, deadline int64, tag any) replica.Proposal
-	// Settle replies with the answer, or with the error unless that is nil.
-	Settle(wire.Answer, error)
+	// Reply answers with the answer, or with the error unless that is nil.
+	Reply(wire.Answer, error)
 }
 
 // waiter is a request for a lock or a leadership, or one that observes the holder. It is
@@ -71,14 +71,7 @@ func (w *waiter) Done(res mvcc.Result) {
 }
 
 // Run implements raftnode.Reader. It answers once the wait is over.
-func (w *waiter) Run(p *mvcc.Published) {
-	a, err := w.outcome(p)
-	if err != nil {
-		w.Fail(err)
-		return
-	}
-	w.Settle(a, nil)
-}
+func (w *waiter) Run(p *mvcc.Published) { w.Reply(w.outcome(p)) }
 
 func (w *waiter) outcome(p *mvcc.Published) (wire.Answer, error) {
 	if err := w.Permitted(p); err != nil { // rights may have changed during the wait
@@ -102,10 +95,13 @@ func (w *waiter) outcome(p *mvcc.Published) (wire.Answer, error) {
 	return a, err
 }
 
-// Fail tells a request that was already waiting when the leader changed that it keeps its place.
-func (w *waiter) Fail(err error) {
-	if w.wait != nil && api.KindOf(err) == api.KindNoLeader {
+// Fail implements raftnode.Proposer and raftnode.Reader.
+func (w *waiter) Fail(err error) { w.Reply(wire.Answer{}, err) }
+
+// Reply answers to the request. A request that was already waiting when the leader changed is told that it keeps its place.
+func (w *waiter) Reply(a wire.Answer, err error) {
+	if err != nil && w.wait != nil && api.KindOf(err) == api.KindNoLeader {
 		err = lock.ErrMoved()
 	}
-	w.Settle(wire.Answer{}, err)
+	w.Request.Reply(a, err)
 }
