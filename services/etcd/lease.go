@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"math"
+	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -25,6 +27,10 @@ const (
 	maxLeaseSeconds = 9_000_000_000
 )
 
+// minChosenLease is the lowest id that the gateway chooses for a lease. etcd's recipes for locks and elections
+// put the id into a key without leading zeros, and a native queue counts only keys with 16 hex digits.
+const minChosenLease = 1 << 60
+
 // leaseServer is the Lease service.
 type leaseServer struct {
 	store    *store.Store
@@ -42,7 +48,8 @@ func (s *leaseServer) LeaseGrant(ctx context.Context, r *pb.LeaseGrantRequest) (
 	if r.TTL > maxLeaseSeconds {
 		return nil, rpctypes.ErrGRPCLeaseTTLTooLarge
 	}
-	req := &kvpb.LeaseGrantRequest{Id: r.ID, TtlMillis: 1000 * max(r.TTL, minLeaseSeconds)}
+	id := cmp.Or(r.ID, minChosenLease+rand.Int64N(math.MaxInt64-minChosenLease+1))
+	req := &kvpb.LeaseGrantRequest{Id: id, TtlMillis: 1000 * max(r.TTL, minLeaseSeconds)}
 	resp := new(kvpb.LeaseGrantResponse)
 	header, err := s.store.Call(ctx, api.SubjectLeaseGrant, req, resp)
 	if err != nil {
