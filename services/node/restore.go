@@ -51,7 +51,10 @@ func restoreMain(ctx context.Context, args []string) error {
 		return nil
 	}
 	fmt.Printf("restored %d keys as of revision %d in %.1f s; the cluster goes on with revision %d\n",
-		done.Keys, done.Revision, time.Since(begun).Seconds(), done.Revision+r.Bump)
+		done.Keys, done.Revision, time.Since(begun).Seconds(), done.Next)
+	if !done.Clock.IsZero() {
+		fmt.Printf("That revision was taken from this machine's clock, which read %s.\n", done.Clock.UTC().Format(time.RFC3339))
+	}
 	fmt.Printf("Start %s with the same --name, --peers and --cluster-token. All other nodes join it, with empty data directories.\n", r.Peers[0].Name)
 	return nil
 }
@@ -63,7 +66,7 @@ func readRestoreFlags(args []string) (r bootstrap.Restore, err error) {
 	fs.StringVar(&r.DataDir, "data-dir", "", "its data directory, which must be empty")
 	peers := fs.String("peers", "", "the node's --peers, in which it must be listed first")
 	fs.StringVar(&r.Token, "cluster-token", "", "the node's --cluster-token")
-	fs.Int64Var(&r.Bump, "bump-revision", 1_000_000_000, "amount to add to the revision, so that it exceeds any that clients have seen; use 0 only if all writers had stopped before the backup")
+	fs.Int64Var(&r.Bump, "bump-revision", bootstrap.BumpByClock, "amount to add to the backup's revision; -1 takes the revision from the clock, so that it exceeds any that clients have seen; use 0 only if all writers had stopped before the backup")
 	until := fs.String("until", "", "restore the state of an earlier moment: a revision, or a time such as "+moment.Forms+" (default: the end of the backup)")
 	approximate := fs.Bool("approximate", false, "with --until: accept a nearby state if the backup, written by an older release, cannot reproduce the exact one")
 	fs.StringArrayVar(&r.Identities, "identity", nil, "decrypt the backup with the private keys in this file, from age-keygen; repeatable")
@@ -132,8 +135,8 @@ func checkRestore(r *bootstrap.Restore, name string) error {
 	if err := (&Config{Name: name, Peers: r.Peers}).checkPeers(); err != nil {
 		return err
 	}
-	if r.Bump < 0 || r.Bump > bumpMax {
-		return fmt.Errorf("--bump-revision %d: it must be from 0 to %d", r.Bump, int64(bumpMax))
+	if r.Bump < bootstrap.BumpByClock || r.Bump > bumpMax {
+		return fmt.Errorf("--bump-revision %d: it must be from 0 to %d, or -1 for the clock", r.Bump, int64(bumpMax))
 	}
 	// Restoring on two nodes would create two clusters behind the same addresses.
 	if !slices.ContainsFunc(r.Peers, func(p Peer) bool { return p.Name == name }) {

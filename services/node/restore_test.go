@@ -70,6 +70,7 @@ func TestRestoreOnce(t *testing.T) {
 	if err != nil || done.Keys != 5000 || done.Revision != 5001 {
 		t.Fatalf("%+v, %v", done, err)
 	}
+	must.Equal(t, done.Clock.IsZero(), false)
 	if _, err := restorationOf(t, file, "--name=a", "--data-dir="+data, peers).Run(t.Context()); err == nil || !strings.Contains(err.Error(), "contains data") {
 		t.Fatalf("restored over data: %v", err)
 	}
@@ -81,7 +82,7 @@ func TestRestoreOnce(t *testing.T) {
 	m, err := mvcc.Open(st.State(), st.Log().Checkpoint())
 	must.OK(t, err)
 	p, member := m.Published(), st.Membership()
-	if p.Revision != 1_000_005_001 || p.Compacted != p.Revision || !s.Admitted || member.State != rules.StateMember || len(p.Roster.Removed) != 2 {
+	if p.Revision != done.Next || p.Compacted != p.Revision || !s.Admitted || member.State != rules.StateMember || len(p.Roster.Removed) != 2 {
 		t.Errorf("revision %d, compacted %d, membership %+v", p.Revision, p.Compacted, member)
 	}
 	if id, _ := badgerstore.Inspect(data); id.ClusterID != cfg.ClusterID() {
@@ -121,7 +122,7 @@ func TestRestoreFlags(t *testing.T) {
 		"b --name b --data-dir d --peers a=h:1,b=h:2,c=h:3": "the first in --peers, which is a",
 		"b --name x --data-dir d --peers a=h:1":             "does not list this node",
 		"b --name a --data-dir d --until someday":           "neither a revision nor a time",
-		"b --name a --data-dir d --bump-revision -1":        "must be from 0",
+		"b --name a --data-dir d --bump-revision -2":        "must be from 0",
 	} {
 		if _, err := readRestoreFlags(strings.Fields(args)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want ... %s ...", args, err, want)

@@ -22,7 +22,7 @@ func (l *layout) restore(ctx context.Context, program, backup string, identities
 		return fmt.Errorf("%s was not restored: %w", backup, err)
 	}
 	// What follows tells how to start the nodes.
-	done, _, _ := strings.Cut(string(out), "\n")
+	done, _, _ := strings.Cut(string(out), "\nStart ")
 	_, err = fmt.Fprintln(stdout, done)
 	return err
 }

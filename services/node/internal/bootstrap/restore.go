@@ -43,7 +43,7 @@ type Restore struct {
 	Backup         string         // a path or an S3 URL
 	Identities     []string       // files with private keys
 	Until          backup.Until
-	Bump           int64 // added to the revision
+	Bump           int64 // added to the revision, or BumpByClock
 
 	// DryRun makes Run check the restored data and remove it. DataDir only holds a temporary directory.
 	DryRun bool
@@ -55,6 +55,8 @@ type Restore struct {
 type Restored struct {
 	Keys, Revision int64
 	Time           time.Time // of the last page
+	Next           int64     // the revision at which the cluster continues
+	Clock          time.Time // from which Next was taken, or zero
 }
 
 // Run fills the data directory. Until everything is on disk, the directory is marked so that no
@@ -155,7 +157,8 @@ func (r *Restore) removed(members []uint64) []uint64 {
 
 // fill loads the pages. Its last step marks the directory as a member's.
 func (r *Restore) fill(ctx context.Context, id badgerstore.Identity, m rules.Membership, first *kvpb.BackupPage, pages *backup.Pages) (done Restored, err error) {
-	raise := max(termRaise, uint64(r.Bump/1000))
+	// The clock's revision does not count here: it would take the term above that of delivery.Epoch.
+	raise := uint64(max(termRaise, r.Bump/1000))
 	index, term := uint64(cluster.RestoredIndex), first.Term+raise
 	st, err := badgerstore.Open(badgerstore.Config{
 		Dir: r.DataDir, Identity: id, Logger: slog.Default(), Head: mvcc.Head,
@@ -181,9 +184,12 @@ func (r *Restore) fill(ctx context.Context, id badgerstore.Identity, m rules.Mem
 		slog.Warn("the backup was recorded by an older release or during an upgrade: retention rules and buckets are restored as of its base snapshot", "baseRevision", first.Revision)
 	}
 	done.Revision, done.Time = loader.Revision(), time.UnixMilli(last.TimeMillis)
+	now := time.Now()
+	done.Next, done.Clock = nextRevision(done.Revision, r.Bump, now)
+	authRaise := uint64(max(termRaise, (done.Next-done.Revision)/1000)) // so the tokens of an earlier restore end too
 	err = loader.Finish(mvcc.Begin{
-		Index: index, Term: term, Revision: done.Revision + r.Bump, Members: m.Roster.Members, Removed: r.removed(last.Members),
-		AuthRaise: raise, TokenKey: []byte(rand.Text()), RestoredMillis: time.Now().UnixMilli(),
+		Index: index, Term: term, Revision: done.Next, Members: m.Roster.Members, Removed: r.removed(last.Members),
+		AuthRaise: authRaise, TokenKey: []byte(rand.Text()), RestoredMillis: now.UnixMilli(),
 	})
 	if err != nil {
 		return done, err
