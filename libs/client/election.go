@@ -34,7 +34,11 @@ func (c *Client) Observe(ctx context.Context, name string) iter.Seq2[Leader, err
 			if !yield(last, err) || err != nil {
 				return
 			}
-			last, err = c.next(ctx, name, last.Revision)
+			seen := last.Revision
+			err = c.acrossLogin(ctx, func() (err error) {
+				last, err = c.next(ctx, name, seen)
+				return err
+			})
 		}
 	}
 }

@@ -6,7 +6,6 @@ import (
 
 	"github.com/kvorum/kvorum/internal/flow/failpoint"
 	"github.com/kvorum/kvorum/internal/protocol/retry"
-	"github.com/kvorum/kvorum/internal/protocol/slots"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client/internal/transport"
 )
@@ -66,7 +65,7 @@ func (h *hold) watch(c *Client, key string) (taken bool, err error) {
 	}
 	now, err := c.Range(ctx, Key(key))
 	if h.place.slot != nil && api.KindOf(err) == api.KindCompacted {
-		return true, slots.ErrRestored(h.place.name)
+		return true, h.place.errRestored()
 	}
 	if err != nil {
 		return false, err

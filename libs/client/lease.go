@@ -37,16 +37,22 @@ func LeaseID(id int64) LeaseOption { return func(r *kvpb.LeaseGrantRequest) { r.
 // its last renewal. Who holds one for as long as the process lives is better
 // served by a Session.
 func (c *Client) GrantLease(ctx context.Context, ttl time.Duration, opts ...LeaseOption) (Lease, error) {
+	lease, _, err := c.grantLease(ctx, ttl, opts...)
+	return lease, err
+}
+
+// grantLease also returns the UID header of the reply.
+func (c *Client) grantLease(ctx context.Context, ttl time.Duration, opts ...LeaseOption) (lease Lease, uid string, err error) {
 	if err := checkMillis("ttl", ttl); err != nil {
-		return Lease{}, err
+		return Lease{}, "", err
 	}
 	req := &kvpb.LeaseGrantRequest{TtlMillis: ttl.Milliseconds()}
 	for _, o := range opts {
 		o(req)
 	}
 	var resp kvpb.LeaseGrantResponse
-	err := c.Call(ctx, api.SubjectLeaseGrant, req, &resp)
-	return Lease{ID: resp.GetId(), TTL: millis(resp.GetTtlMillis())}, err
+	header, err := c.call(ctx, api.SubjectLeaseGrant, "", req, &resp)
+	return Lease{ID: resp.GetId(), TTL: millis(resp.GetTtlMillis())}, uidOf(header), err
 }
 
 // RevokeLease ends a lease: its keys are deleted in one revision, and counted.

@@ -44,6 +44,13 @@ func (p *pin) known() string {
 	return ""
 }
 
+// learn keeps the first UID that a reply tells.
+func (p *pin) learn(uid string) {
+	if p.uid.Load() == nil && uid != "" && uid != api.NoClusterUID {
+		p.uid.CompareAndSwap(nil, new(uid))
+	}
+}
+
 // errNoUID is temporary: a server that lags catches up, and a new store soon gets a UID.
 var errNoUID = api.Errorf(api.KindUnavailable, "the server does not know the cluster's UID yet: try again")
 
@@ -52,12 +59,10 @@ func (p *pin) check(uid string) *api.Error {
 	if p == nil || uid == "" {
 		return nil
 	}
-	if p.uid.Load() == nil {
-		if uid == api.NoClusterUID {
-			return nil
-		}
-		p.uid.CompareAndSwap(nil, new(uid))
+	if uid == api.NoClusterUID && p.uid.Load() == nil {
+		return nil
 	}
+	p.learn(uid)
 	switch pinned := p.known(); uid {
 	case pinned:
 		return nil

@@ -96,9 +96,9 @@ func (s *Session) enter(ctx context.Context, name string, value []byte, try bool
 	case try:
 		err = p.try(both)
 	case slot != nil:
-		err = p.awaitSlot(both)
+		err = s.client.acrossLogin(both, func() error { return p.awaitSlot(both) })
 	default:
-		err = p.await(both)
+		err = s.client.acrossLogin(both, func() error { return p.await(both) })
 	}
 	if lost := s.Err(); lost != nil {
 		p.gone(lost)
@@ -143,6 +143,10 @@ func (p *place) await(ctx context.Context) error {
 	for {
 		resp, err := p.campaign(ctx, min(max(p.s.ttl, shortestWait), longestWait))
 		switch kind := api.KindOf(err); {
+		case err == nil && p.fence != 0 && resp.GetFence() != p.fence:
+			// The store had neither the id nor the place, as after a restore, and may not know the holder either.
+			p.fence = resp.GetFence()
+			return p.errDeleted()
 		case err == nil && resp.GetHeld():
 			p.fence = resp.GetFence()
 			return nil
@@ -182,7 +186,7 @@ func (p *place) observe(ctx context.Context) error {
 		case err != nil:
 			return err
 		case len(now.KVs) == 0 || now.KVs[0].CreateRevision != p.fence:
-			return api.Errorf(api.KindNotHeld, "the place in the queue for %q was deleted", p.name)
+			return p.errDeleted()
 		}
 		if last, err = c.next(ctx, p.name, last.Revision); err != nil {
 			return err
@@ -191,6 +195,14 @@ func (p *place) observe(ctx context.Context) error {
 			return nil
 		}
 	}
+}
+
+func (p *place) errDeleted() error {
+	return api.Errorf(api.KindNotHeld, "the place in the queue for %q was deleted", p.name)
+}
+
+func (p *place) errRestored() error {
+	return api.Errorf(api.KindNotHeld, "the store was set up anew or restored: the place in the queue for %q is no longer valid", p.name)
 }
 
 // leave sees to it that the place is in the queue no more, beside the session.

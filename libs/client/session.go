@@ -52,6 +52,7 @@ type Session struct {
 	renew  func(ctx context.Context) error
 	closed <-chan struct{} // with the client
 	clock  func() time.Duration
+	store  pin // that granted the lease
 
 	ctx    context.Context // ends with the session; its cause says why
 	cancel context.CancelCauseFunc
@@ -83,13 +84,19 @@ func (c *Client) NewSession(ctx context.Context, opts ...SessionOption) (*Sessio
 	defer cancel()
 	for {
 		sent := uptime()
-		lease, err := c.GrantLease(ctx, cfg.ttl)
+		var lease Lease
+		var uid string
+		err := c.acrossLogin(ctx, func() (err error) {
+			lease, uid, err = c.grantLease(ctx, cfg.ttl)
+			return err
+		})
 		if err != nil {
 			return nil, err
 		}
 		s := newSession(c, lease, uptime, sent)
 		s.closed = c.conn.Closed()
-		s.renew = func(ctx context.Context) error { return c.renew(ctx, lease.ID) }
+		s.renew = s.keepAlive
+		s.store.learn(uid)
 		// The grant counts from its first attempt, which may be long ago.
 		if s.Err() == nil {
 			s.tasks.Go(s.run)
@@ -108,17 +115,30 @@ func newSession(c *Client, l Lease, clock func() time.Duration, sent time.Durati
 	return s
 }
 
-// renew renews a lease; ErrLeaseNotFound if it is over.
-func (c *Client) renew(ctx context.Context, id int64) error {
+// keepAlive renews the lease; ErrLeaseNotFound if it is over.
+func (s *Session) keepAlive(ctx context.Context) error {
 	var resp kvpb.LeaseKeepAliveResponse
-	if err := c.Call(ctx, api.SubjectLeaseKeepAlive, &kvpb.LeaseKeepAliveRequest{Ids: []int64{id}}, &resp); err != nil {
+	header, err := s.client.call(ctx, api.SubjectLeaseKeepAlive, "", &kvpb.LeaseKeepAliveRequest{Ids: []int64{s.lease}}, &resp)
+	if err != nil {
 		return err
 	}
 	if len(resp.GetLeases()) != 1 {
 		return api.Errorf(api.KindInternal, "the keep-alive reply does not contain exactly one lease")
 	}
-	return leaseError(resp.GetLeases()[0])
+	if err := leaseError(resp.GetLeases()[0]); err != nil {
+		return err
+	}
+	s.store.learn(uidOf(header)) // a new cluster may have had no UID at the grant
+	return nil
 }
+
+// ClusterUID identifies the store that granted the session's lease. It is empty until a server has told it,
+// which a new cluster does shortly after its start.
+//
+// If a new session has another UID than the previous one, the store was restored or set up anew. It may not
+// know the holder of a lock, which can keep working until its lease would have expired. So let one time to
+// live pass before you queue again, as RunWhileLeader does.
+func (s *Session) ClusterUID() string { return s.store.known() }
 
 // Lease is the id of the session's lease, for WithLease.
 func (s *Session) Lease() int64 { return s.lease }

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/protocol/retry"
-	"github.com/kvorum/kvorum/internal/protocol/slots"
 	"github.com/kvorum/kvorum/libs/api"
 )
 
@@ -121,9 +120,9 @@ func (p *place) confirm(ctx context.Context) error {
 	now, err := p.s.client.Range(p.slot.store.in(ctx), Key(contender(p.name, p.s.lease)), KeysOnly())
 	switch {
 	case api.KindOf(err) == api.KindCompacted:
-		return slots.ErrRestored(p.name)
+		return p.errRestored()
 	case err == nil && (len(now.KVs) == 0 || now.KVs[0].CreateRevision != p.fence):
-		return api.Errorf(api.KindNotHeld, "the place in the queue for %q was deleted", p.name)
+		return p.errDeleted()
 	}
 	return err
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
@@ -245,6 +246,21 @@ func TestMutexForgotten(t *testing.T) {
 	if err := <-in; err != nil || waiter.Err() != nil {
 		t.Fatalf("%v, %v", err, waiter.Err())
 	}
+}
+
+// A restored store may have a waiter's lease, but neither its place nor the holder's. The repeated request then
+// takes a new place at the head of the queue, while the holder is still working.
+func TestMutexRefusesAnotherPlace(t *testing.T) {
+	t.Parallel()
+	q := newQueues(t)
+	q.ask = func(*nats.Msg) *nats.Msg {
+		waiting := answers(&kvpb.LockResponse{Fence: q.places[0].GetCreateRevision(), Ahead: 1})
+		q.ask, q.places = nil, nil
+		clear(q.byID)
+		return waiting
+	}
+	_, err := client.NewMutex(q.session(), name).Lock(deadline(t))
+	must.Equal(t, api.KindOf(err), api.KindNotHeld)
 }
 
 // TestSessionClose: it leaves nothing behind, here and there.

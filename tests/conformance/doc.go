@@ -4,6 +4,8 @@
 // library has a driver: a process that calls only the public API, and has no retries or assertions
 // of its own. The drivers of the packages are in the directory drivers, and Go's is in this package.
 //
+// TestStandbys needs no drivers. It runs the commands lock and elect, and the loops that the guides print, through faults.
+//
 // The packages are tested as they are installed. install.sh builds and installs them, and prints the
 // variables that tell the tests where they are. Without those, only Go is tested:
 //

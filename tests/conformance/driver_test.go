@@ -3,6 +3,7 @@ package conformance
 import (
 	"bufio"
 	"encoding/json"
+	"log"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -26,6 +27,9 @@ func TestMain(m *testing.M) {
 	if os.Getenv(goDriverVariable) != "" {
 		runGoDriver()
 		return
+	}
+	if os.Getenv(goContenderVariable) != "" {
+		log.Fatal(runGoContender(os.Args[1], os.Args[2], must.Get(time.ParseDuration(os.Args[3]))))
 	}
 	harness.Main(m)
 }

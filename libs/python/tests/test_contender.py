@@ -18,6 +18,7 @@ GUIDE = Path(__file__).parents[3] / "docs/use/leader-election.md"
 @contextlib.contextmanager
 def contender(name: str, url: str) -> Iterator[subprocess.Popen[str]]:
     (source,) = re.findall(r"```python\n(.*?)```", GUIDE.read_text(), re.DOTALL)
+    source = source.replace("time.sleep(ttl)", "pass")  # It matters only after a restore.
     # If the tests run as a background job, they ignore Ctrl-C. The program must not inherit that.
     previous = signal.signal(signal.SIGINT, signal.default_int_handler)
     process = subprocess.Popen([sys.executable, "-B", "-c", source, name, url], stdout=subprocess.PIPE, text=True)

@@ -64,6 +64,11 @@ export class Hold {
     return this.#ended.signal;
   }
 
+  /** The UID of the store that granted the lease, once a reply has told it. */
+  get clusterUid(): string | undefined {
+    return this.#pin.uid;
+  }
+
   get #deadline(): number {
     return this.#renewed + TRUSTED_FRACTION * this.ttl;
   }
@@ -261,7 +266,12 @@ export async function grant(session: Session, options: LeaseOptions): Promise<Ho
   return hold;
 }
 
-/** Waits for a lock, through outages. A waiter that loses its place starts again at the end of the queue. */
+/**
+ * Waits for a lock, through outages. A waiter that loses its place starts again at the end of the queue.
+ *
+ * A restored store may not know the holder, which can keep working until its lease would have expired. So when the
+ * cluster's UID has changed, the waiter lets one TTL pass before it queues again.
+ */
 export async function acquire(session: Session, data: Data, value: Data, options: CampaignOptions): Promise<Hold> {
   const { ttl = 10_000, timeout, note, signal } = only(options, "ttl", "timeout", "note", "signal");
   const name = binaryKey(data);
@@ -271,10 +281,20 @@ export async function acquire(session: Session, data: Data, value: Data, options
   if (timeout === 0 && (await readLeader(session, name, signal))) { // This read saves three writes.
     throw new KvorumError("lock_timeout", `the lock ${keyText(name)} is held`);
   }
+  let clusterUid: string | undefined;
+  const contend = async (hold: Hold): Promise<boolean> => {
+    if (clusterUid !== undefined && clusterUid !== hold.clusterUid) {
+      session.settings.warn(`the store was restored or set up anew: queueing for ${keyText(name)} in ${ttl} ms`);
+      await sleep(Math.min(ttl, deadline - now()), hold.signal);
+      if (now() >= deadline) return false;
+      clusterUid = hold.clusterUid;
+    }
+    return timeout === 0 ? hold.take(name, message) : hold.join(name, message, deadline);
+  };
   for (let failures = 1; ; failures++) {
     const hold = new Hold(session, ttl, name, note);
     try {
-      if (await start(hold, signal, () => (timeout === 0 ? hold.take(name, message) : hold.join(name, message, deadline)))) return hold;
+      if (await start(hold, signal, () => contend(hold))) return hold;
     } catch (error) {
       signal?.throwIfAborted();
       const placeLost = hasKind(error, "lock_lost", "lease_not_found", "not_held", "already_held");
@@ -282,6 +302,7 @@ export async function acquire(session: Session, data: Data, value: Data, options
       if (!session.closing) session.settings.warn(`still waiting for the lock ${keyText(name)}: ${messageOf(error)}`);
     }
     if (now() >= deadline) throw new KvorumError("lock_timeout", `the lock ${keyText(name)} was not acquired within the timeout`);
+    clusterUid ??= hold.clusterUid;
     await sleep(session.closing ? 0 : backoff(failures, 1000), signal);
   }
 }

@@ -8,32 +8,40 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/internal/testkit/relay"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/tools/kvorum/cli"
 )
 
-func TestWaiterQueuesAgainUnlessItsKeyWasDeleted(t *testing.T) {
+func TestWhenAWaiterQueuesAgain(t *testing.T) {
 	for _, c := range []struct {
 		kind            api.Kind
 		code, campaigns int
-		stdout          string
+		stdout, stderr  string
 	}{
-		{api.KindLeaseNotFound, cli.ExitOK, 2, "12\n"},
-		{api.KindNotHeld, cli.ExitError, 1, ""},
+		{api.KindLeaseNotFound, cli.ExitError, 1, "", "the wait was cancelled"}, // the lease cannot have expired
+		{api.KindNotHeld, cli.ExitError, 1, "", "the wait was cancelled"},
+		{api.KindNoSpace, cli.ExitOK, 2, "12\n", "still waiting"},
+		{api.KindUnauthenticated, cli.ExitOK, 2, "12\n", ""}, // authentication was just enabled
 	} {
-		for _, line := range []string{"lock /l -- printenv KVORUM_FENCE", "elect /l v"} {
-			l := newLocked(t)
-			l.refusals <- api.Errorf(c.kind, "the cause")
-			on := map[string]func(){}
-			if strings.HasPrefix(line, "elect") {
-				on["12"] = func() { on["interrupt"]() }
-			}
-			code, stdout, stderr := l.run(t, on, strings.Fields(line)...)
-			if code != c.code || stdout != c.stdout || len(l.campaigns) != c.campaigns || !strings.Contains(stderr, "the cause") {
-				t.Errorf("%s after %s: exit code %d, %d campaigns, stdout %q, stderr %q", line, c.kind, code, len(l.campaigns), stdout, stderr)
-			}
+		for _, line := range []string{"lock --ttl 10m /l -- printenv KVORUM_FENCE", "elect --ttl 10m /l v"} {
+			t.Run(string(c.kind)+" "+line, func(t *testing.T) {
+				l := newLocked(t)
+				l.refusals <- api.Errorf(c.kind, "the cause")
+				on := map[string]func(){}
+				if strings.HasPrefix(line, "elect") {
+					on["12"] = func() { on["interrupt"]() }
+				}
+				code, stdout, stderr := l.run(t, on, strings.Fields(line)...)
+				must.Equal(t, code, c.code)
+				must.Equal(t, stdout, c.stdout)
+				must.Equal(t, len(l.campaigns), c.campaigns)
+				if !strings.Contains(stderr, c.stderr) {
+					t.Errorf("stderr is %q, want %q in it", stderr, c.stderr)
+				}
+			})
 		}
 	}
 }

@@ -66,6 +66,11 @@ class Hold:
     def _deadline(self) -> float:
         return self._renewed + TRUSTED_FRACTION * self.ttl
 
+    @property
+    def cluster_uid(self) -> str | None:
+        """The UID of the store that granted the lease, once a reply has told it."""
+        return self._pin.uid
+
     def lost(self, reason: str) -> Error:
         if self.name is None:
             return LeaseLost(f"the lease {self.id} is no longer held: {reason}")
@@ -190,6 +195,13 @@ class Hold:
             if self._renewed < started:
                 self.end("renewing it failed", error)
 
+    async def pause(self, deadline: float) -> None:
+        """Keeps the lease until the deadline without joining a queue, and raises if the hold ends before."""
+        await wait_until(self.ended, deadline)
+        problem = self.problem()
+        if problem is not None:
+            raise problem
+
     async def join(self, name: bytes, value: bytes, deadline: float) -> bool:
         """Joins the queue, and returns whether the lock was acquired before the deadline."""
         body = field("name", name) | value_field(value) | {"lease": self.id}
@@ -272,18 +284,29 @@ def lock_value(value: Data | None) -> Data:
 async def acquire(
     session: Session, name: Data, value: Data, ttl: Duration, timeout: Duration | None, note: str | None
 ) -> Hold:
-    """Waits for a lock, through outages. A waiter that loses its place starts again at the end of the queue."""
+    """Waits for a lock, through outages. A waiter that loses its place starts again at the end of the queue.
+
+    A restored store may not know the holder, which can keep working until its lease would have expired. So when the
+    cluster's UID has changed, the waiter lets one TTL pass before it queues again.
+    """
     raw_name, raw_value = key_bytes(name), value_bytes(value)
     ttl, timeout = seconds("ttl", ttl), optional_seconds("timeout", timeout)
     deadline = deadline_after(timeout)
     if timeout == 0 and await leader(session, name) is not None:  # This read saves three writes.
         raise LockTimeout(f"the lock {key_text(raw_name)!r} is held")
     failures = 0
+    cluster_uid: str | None = None
     while True:
         hold = Hold(session, ttl, raw_name, note)
         acquired = False
         try:
             await hold.grant()
+            if cluster_uid not in (None, hold.cluster_uid):
+                log.warning("the store was restored or set up anew: queueing for %r in %g s", key_text(raw_name), ttl)
+                await hold.pause(min(now() + ttl, deadline))
+                if now() >= deadline:
+                    break
+                cluster_uid = hold.cluster_uid
             acquired = await (
                 hold.take(raw_name, raw_value) if timeout == 0 else hold.join(raw_name, raw_value, deadline)
             )
@@ -299,9 +322,11 @@ async def acquire(
             if not acquired:
                 await asyncio.wait([hold.release()], timeout=LEAVE_WAIT)
         if now() >= deadline:
-            raise LockTimeout(f"the lock {key_text(raw_name)!r} was not acquired within the timeout")
+            break
+        cluster_uid = cluster_uid or hold.cluster_uid
         failures += 1
         await asyncio.sleep(0 if session.closing else backoff(failures, 1.0))
+    raise LockTimeout(f"the lock {key_text(raw_name)!r} was not acquired within the timeout")
 
 
 def _leader_in(reply: Reply) -> Entry | None:

@@ -3,10 +3,10 @@ package process
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/kvorum/kvorum/internal/flow/wait"
-	"github.com/kvorum/kvorum/internal/protocol/slots"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
@@ -16,18 +16,22 @@ import (
 const releasePatience = 3 * time.Second
 
 // acquire calls take with a new session until it succeeds, and returns that session, which the caller closes. After
-// an outage or the loss of the session it starts over, until limited ends. Only ctx bounds the first attempt.
+// an outage, an expired lease or a restore it starts over, until limited ends. Only ctx bounds the first attempt.
 func acquire(ctx, limited context.Context, s *command.Session, ttl time.Duration, take func(context.Context, *client.Session) error) (*client.Session, error) {
+	w := waiter{s: s, ttl: ttl, take: take}
 	for attempt, logged := ctx, ""; ; attempt = limited {
 		held, err := newSession(attempt, s, ttl)
 		if err == nil {
-			if err = take(attempt, held); err == nil {
+			if err = w.contend(attempt, held); err == nil {
 				return held, nil
 			}
 			closeSession(ctx, held)
 		}
 		if limited.Err() != nil || !temporary(s, err) {
 			return nil, err
+		}
+		if w.removed != nil && held != nil {
+			continue // the next session tells whether the wait is over
 		}
 		if line := command.OneLine(err); line != logged {
 			logged = line
@@ -39,17 +43,55 @@ func acquire(ctx, limited context.Context, s *command.Session, ttl time.Duration
 	}
 }
 
+// errCancelled ends a wait whose key somebody has deleted, or whose lease somebody has revoked.
+var errCancelled = errors.New("the wait was cancelled")
+
+// waiter is what acquire remembers from one session to the next. The client may be replaced in between.
+type waiter struct {
+	s    *command.Session
+	ttl  time.Duration
+	take func(context.Context, *client.Session) error
+
+	// clusterUID identifies the store in which the waiter has queued. It is empty until a server has told it.
+	clusterUID string
+	// removed is the error with which the waiter lost its place although its lease cannot have expired. Either
+	// somebody has cancelled the wait, or the store was restored. The next session's UID tells which.
+	removed error
+}
+
+// contend calls take with a new session, unless the wait was cancelled.
+func (w *waiter) contend(ctx context.Context, held *client.Session) error {
+	switch {
+	case w.clusterUID != "" && w.clusterUID != held.ClusterUID():
+		// The new store may not know the holder, which can keep working until its lease would have expired.
+		w.s.Logf("the store was restored or set up anew: queueing again in %s, when the former holder has stopped", w.ttl)
+		if !wait.Sleep(ctx, w.ttl) {
+			return ctx.Err()
+		}
+	case w.removed != nil:
+		return fmt.Errorf("%w: %s", errCancelled, command.OneLine(w.removed))
+	}
+	err := w.take(ctx, held)
+	w.clusterUID, w.removed = held.ClusterUID(), nil
+	// The margin allows for a server whose clock runs faster than this machine's.
+	cannotHaveExpired := held.Left() > w.ttl/killAt
+	if kind := api.KindOf(err); cannotHaveExpired && (kind == api.KindLeaseNotFound || kind == api.KindNotHeld) {
+		w.removed = err
+	}
+	return err
+}
+
 // temporary reports whether a new session may succeed after err.
 func temporary(s *command.Session, err error) bool {
 	switch kind := api.KindOf(err); {
 	case kind == api.KindUnauthenticated, kind == api.KindLoginFailed: // the client has already tried until its deadline
 		return false
-	case errors.Is(err, context.DeadlineExceeded), kind == api.KindOverloaded, kind == api.KindNoSpace, slots.IsRestored(err):
+	case errors.Is(err, context.DeadlineExceeded), kind == api.KindOverloaded, kind == api.KindNoSpace:
 		return true
 	case s.Client == nil: // Connect fails early only for a lasting cause, such as an unknown CA
 		return false
 	default:
-		return kind.Retryable() || kind == api.KindLeaseNotFound
+		return kind.Retryable() || kind == api.KindLeaseNotFound || kind == api.KindNotHeld
 	}
 }
 

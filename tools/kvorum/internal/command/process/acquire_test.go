@@ -5,7 +5,6 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/kvorum/kvorum/internal/protocol/slots"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
@@ -20,8 +19,8 @@ func TestWhichFailuresAWaiterOutlasts(t *testing.T) {
 		"an outage":        {untilDeadline(api.KindNoLeader), true},
 		"an expired lease": {api.Errorf(api.KindLeaseNotFound, "gone"), true},
 		"a full disk":      {api.Errorf(api.KindNoSpace, "full"), true},
-		"a restore":        {slots.ErrRestored("/jobs"), true},
-		"a deleted key":    {api.Errorf(api.KindNotHeld, "deleted"), false},
+		"a lost place":     {api.Errorf(api.KindNotHeld, "deleted"), true},
+		"a missing right":  {api.Errorf(api.KindPermissionDenied, "denied"), false},
 		"a deleted user":   {untilDeadline(api.KindUnauthenticated), false},
 		"a new password":   {untilDeadline(api.KindLoginFailed), false},
 	} {

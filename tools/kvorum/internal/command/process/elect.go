@@ -21,7 +21,7 @@ func ElectCommand() *command.Command {
 		Example: "kvorum elect /leader server-3\n" +
 			"kvorum elect --follow /leader",
 		Details: "With VALUE, waits through outages until it wins the election NAME, prints its fencing token, and leads until it is\n" +
-			"interrupted (exit code 0) or loses the leadership (exit code 1).\n" +
+			"interrupted (exit code 0) or loses the leadership (exit code 1). Revoking its lease also ends the wait, with 1.\n" +
 			"Without VALUE, prints the leader's fencing token and value. Exit code 3 if there is no leader.",
 		Run: func(ctx context.Context, s *command.Session, args []string) error {
 			switch {

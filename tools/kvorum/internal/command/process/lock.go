@@ -51,8 +51,9 @@ func LockCommand() *command.Command {
 			"command, which keeps the lock while it is suspended.\n\n" +
 			"The exit code is the command's, or 128 plus the signal that terminated it. After a lost lock, that is usually\n" +
 			"143, or 1 if the command exits with 0. The code is 3 if --wait timed out, with --no-wait if the lock is held, or\n" +
-			"with --list if nobody holds the lock. It is 1 if --wait ends during an outage, or the waiter's key is deleted.\n" +
-			"The first attempt can take --timeout, even with a shorter --wait.",
+			"with --list if nobody holds the lock. It is 1 if --wait ends during an outage, the login is refused, or\n" +
+			"the waiter's key is deleted or its lease revoked. The first attempt can take --timeout, even with a shorter --wait.\n\n" +
+			"After a restore of the store, a waiter lets --ttl pass before it queues again, so that the holder has stopped.",
 		Run: func(ctx context.Context, s *command.Session, args []string) error {
 			switch {
 			case *list && len(args) > 1:
@@ -143,7 +144,8 @@ func notAcquired(s *command.Session, ctx context.Context, lock claim, name strin
 	}
 	refused, timedOut := errors.Is(cause, errHeld), wait > 0 && temporary(s, cause)
 	if lock == nil || (!refused && !timedOut) {
-		if errors.Is(cause, client.ErrLeaseNotFound) { // other commands answer "no" with it
+		// Other commands answer "no" with ErrLeaseNotFound.
+		if errors.Is(cause, client.ErrLeaseNotFound) || errors.Is(cause, errCancelled) {
 			return errors.New("the command was not run: " + command.OneLine(cause))
 		}
 		return cause
