@@ -61,7 +61,8 @@ func TestEtcd(t *testing.T) {
 	const start = "5. Start Kvorum"
 	migration.followNext(start)
 	l.open(backupGuide).replacing("kvorum-node restore ", "kvorum-node restore --bump-revision 0 ",
-		"1 keys as of revision 2", "4 keys as of revision 5", "revision 1000000002", "revision 5").follow(moveDataAside, restoreFirstNode)
+		"1 keys as of revision 2", "4 keys as of revision 5", "revision 3186830676500", "revision 5",
+		"That revision was taken from this machine's clock, which read 2027-01-04T20:18:26Z.\n", "").follow(moveDataAside, restoreFirstNode)
 	migration.follow(start, "6. Compare the stores")
 	const replace = "7. Replace etcd with the gateways"
 	migration.followNext(replace)

@@ -81,7 +81,7 @@ func TestRestore(t *testing.T) {
 	l.open(backupGuide).follow("1. Verify the backup", moveDataAside, restoreFirstNode, "4. Start the nodes, and check")
 	l.do("ls /var/lib/kvorum-old.*/LINEAGE", nodes...)
 	// The fan-outs kept running.
-	l.do("kvorum put /after yes; kvorum watch /after --from 1000000003 --limit 1", "admin")
+	l.do("kvorum watch /after --from $(kvorum put /after yes) --limit 1", "admin")
 }
 
 func TestRestoreDrill(t *testing.T) {

@@ -30,6 +30,7 @@ var commonMasks = []mask{
 	newMask(`\b[0-9a-f]{16,}\b`, "ID"),
 	newMask(`\b\d+(\.\d+)? ?(B|[kKMGT]i?B)\b`, "SIZE"),
 	newMask(`\b(\d+[hm])*\d+(\.\d+)? ?(µs|ms|s)\b`, "DURATION"),
+	newMask(`\b\d{13,14}\b`, "1000000000000"), // a restore takes its revision from the clock
 	newMask(`\bpid \d+`, "PID"),
 	// In kvorum status, the election decides the roles, terms and log indexes.
 	newMask(`^(node-\d) (?:leader|follower) (true|false) \d+ (\d+ \d+) \d+ \d+ \d+ `, "$1 VOTER $2 $3 "),

@@ -17,7 +17,7 @@ func TestCurl(t *testing.T) {
 
 func TestLockPermissionsAndEncryptedDisk(t *testing.T) {
 	l := installSecure(t)
-	l.open("docs/use/lock-permissions.md").followRest()
+	l.open("docs/concepts/locks.md").follow("Permissions")
 
 	// A directory stands for the new ext4 volume: the page's commands for LUKS need a disk and a TPM.
 	l.do(`install -d -m 755 /var/lib/volume; mkdir -m 700 /var/lib/volume/lost+found

@@ -58,13 +58,16 @@ func TestQuickStart(t *testing.T) {
 func TestGuides(t *testing.T) {
 	t.Parallel()
 	for _, page := range []string{
-		"concepts/revisions", "concepts/reads", "concepts/watches", "concepts/leases", "concepts/locks", "concepts/retries",
+		"concepts/revisions", "concepts/reads", "concepts/watches", "concepts/leases", "concepts/retries",
 		"use/live-configuration", "use/keys", "use/semaphores",
 	} {
 		t.Run(path.Base(page), func(t *testing.T) {
 			develop(t, 1).open("docs/" + page + ".md").followRest()
 		})
 	}
+	t.Run("locks", func(t *testing.T) { // its permissions need a secure cluster
+		develop(t, 1).open("docs/concepts/locks.md").follow("A lock is a queue", "Fencing")
+	})
 }
 
 // TestPromote also checks that a promotion can be undone after a compaction.

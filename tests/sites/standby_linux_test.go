@@ -104,14 +104,13 @@ func TestLosingTheFirstSite(t *testing.T) {
 	far.Kill()
 	must.OK(t, os.RemoveAll(far.DataDir))
 	alone := []process.Node{far.Node}
-	harness.Run(t, "kvorum-node", append([]string{"restore", backup}, far.Identity(alone)...)...)
+	harness.Run(t, "kvorum-node", append([]string{"restore", backup, "--bump-revision=0"}, far.Identity(alone)...)...)
 	far.Process.Args = far.Node.Args(alone, alone)
 	must.OK(t, far.Start())
 	s.awaitReady(far)
 
-	const bump = 1_000_000_000
 	restored := s.connect(far)
-	revision := must.Get(restored.Status(waittest.Context(t))).Revision - bump
+	revision := must.Get(restored.Status(waittest.Context(t))).Revision
 	if got, want := contents(t, restored, 0), contents(t, old, revision); len(got) == 0 || !slices.Equal(got, want) {
 		t.Errorf("its %d keys differ from the %d of the old store at revision %d", len(got), len(want), revision)
 	}
