@@ -1,4 +1,15 @@
-// Package backups keeps the state of the backups that clients are reading from this node.
+// Package backups builds the pages of the backups that clients read from this node.
+//
+// A backup is the state at one moment, which the client fetches page by page, each with a request of its own. The requests carry
+// the position, so the node needs no session. But two things must outlast a request, and [InProgress] has both:
+//
+//   - A compaction between two pages could discard the state that is being read. So [InProgress.Page] holds the store's view open
+//     until the next page. The number of views and their lifetime are bounded. A backup without a held view continues, unless its
+//     state has been discarded; then it fails.
+//   - Building pages takes processor time and disk bandwidth from writes. So while the store is being written, [InProgress.Pause]
+//     delays each further page in proportion to the time that the previous page took.
+//
+// A view has one owner at a time: InProgress between two pages, and the read worker that builds a page meanwhile.
 package backups
 
 import (
@@ -14,27 +25,28 @@ import (
 )
 
 const (
-	// heldFor is how long a client may take between two pages before a compaction can end
-	// its backup, and heldMax how many backups have that protection.
+	// heldFor is how long a backup's view stays open between two pages, and heldMax is the most views that are held at a time.
 	heldFor = 30 * time.Second
 	heldMax = 8
 )
 
-// InProgress keeps the state of each backup in progress readable, whatever is compacted meanwhile.
+// InProgress has the state of a node's backups in progress. Its zero value is ready to use, from any goroutine.
 type InProgress struct {
+	// last describes the most recent page of any backup.
 	last atomic.Pointer[pageWork]
 
 	mu   sync.Mutex
 	held map[store.TS]*heldView
 }
 
-// pageWork is when a page was made, and the store's revision before that.
+// pageWork records when the work on a page began and ended, and the store's revision when it began.
 type pageWork struct {
 	began, ended time.Time
 	revision     int64
 }
 
-// Page encodes the page that a client asks for, with about size bytes. It then holds the backup's view for the next page.
+// Page encodes the page that a client asks for, with about size bytes. Unless that is the last page, it holds the backup's view
+// open for the next one.
 func (b *InProgress) Page(p *mvcc.Published, ask *kvpb.BackupRequest, clusterID uint64, size int) ([]byte, error) {
 	q, err := mvcc.NewBackupQuery(ask) // a page advances its query, so each attempt needs a new one
 	if err != nil {
@@ -50,8 +62,9 @@ func (b *InProgress) Page(p *mvcc.Published, ask *kvpb.BackupRequest, clusterID 
 	return page, err
 }
 
-// Pause pays for the last page, unless nothing was written since it began. The client's own time for a page is part of
-// the pause, which ends long before the request times out or the backup's view is closed.
+// Pause waits before the next page, to keep backups within the node's budget for background work. It does not wait if revision,
+// the store's current one, shows that nothing was written since the last page began. The time that the client has taken since
+// that page counts as part of the pause. The pause ends long before the request's timeout, and before the held view is closed.
 func (b *InProgress) Pause(budget *background.Budget, revision int64, timeout time.Duration) {
 	if last := b.last.Load(); last != nil && last.revision != revision {
 		ctx, cancel := context.WithTimeout(context.Background(), min(timeout, heldFor)/4)
@@ -60,9 +73,10 @@ func (b *InProgress) Pause(budget *background.Budget, revision int64, timeout ti
 	}
 }
 
+// heldView gives each holding of a view its own identity, so that the timer of an earlier holding does not close the view.
 type heldView struct{ store.View }
 
-// take hands the view at a timestamp, if one is held, to one caller.
+// take removes the view that is held for a timestamp, and returns it. It returns nil if there is none.
 func (b *InProgress) take(ts store.TS) store.View {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -74,6 +88,8 @@ func (b *InProgress) take(ts store.TS) store.View {
 	return v.View
 }
 
+// hold keeps a view open for heldFor. It closes the view at once if one is already held for the timestamp, or if heldMax are
+// held.
 func (b *InProgress) hold(ts store.TS, view store.View) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -1,4 +1,19 @@
-// Package waiters serves the requests that wait on the leader for a lock or an election.
+// Package waiters serves the requests that wait on the leader: contenders, which wait for a lock or an election, and observers,
+// which wait for a change of its holder.
+//
+// A contender's place in the queue of a lock is a key in the replicated state. Only the waiting itself is kept here, in memory.
+// So whenever a wait can no longer be trusted, the request fails with a retryable error, and a retry with the same message id
+// keeps its place. That happens when the leadership ends, when users may have lost permissions, and when events have been missed.
+//
+// [Locks.Serve] takes a request through three steps:
+//
+//  1. A contender proposes the commands of its lock.Claim, which add it to the queue. An observer skips this step.
+//  2. The request waits in lock.Waits, which has the rules, until an applied event decides the wait or its time is over.
+//  3. A quorum round confirms that this node is still the leader in the same term. The request is then authorized again, and
+//     answered from the confirmed state.
+//
+// The goroutine of [Locks.Run] owns lock.Waits. The consensus goroutine, the applier and the timers only append functions to its
+// queue, so they never block, and a wait sees every event that is applied after it was queued.
 package waiters
 
 import (
@@ -19,8 +34,8 @@ import (
 )
 
 const (
-	// lockEventsBytesMax bounds the changes of contenders that wait to be looked at. Each counts
-	// lockEventBytes besides its key and value.
+	// lockEventsBytesMax bounds the memory of the contenders' events that are queued for Run. Each event counts as lockEventBytes
+	// plus the size of its data.
 	lockEventsBytesMax = 32 << 20
 	lockEventBytes     = 256
 )
@@ -40,25 +55,24 @@ type Raft interface {
 	Do(func(*member.Member))
 }
 
-// Locks serves the requests that wait on the leader for a lock, or for a change of its holder. Its goroutine
-// owns the waits. A new wait is queued before the events that follow it.
+// Locks has the waiting requests of one node. Its methods do not block, except for Run and Stop.
 type Locks struct {
 	log   *slog.Logger
 	fail  func(error) // stops the node
 	raft  Raft
 	queue *wait.Queue[func()]
 	waits *lock.Waits
-	// count is the number of current and queued waits, events the bytes of queued events.
+	// count is the number of waits, including those that are still in queue. events is the size of the queued events, in bytes.
 	count, events atomic.Int64
-	missed        int64 // the last value of unlisted in Applied; owned by the applier
+	missed        int64 // the highest value of unlisted that Applied has seen; owned by the applier
 }
 
-// New returns Locks that serve nobody before Run.
+// New returns an empty Locks. Waits advance only while Run is running. fail stops the node after a storage error.
 func New(raft Raft, log *slog.Logger, fail func(error)) *Locks {
 	return &Locks{log: log, fail: fail, raft: raft, queue: wait.NewQueue[func()](), waits: lock.NewWaits()}
 }
 
-// Run works until ctx ends.
+// Run calls the queued functions in order, and then ends the waits that they have decided. It returns when ctx ends.
 func (l *Locks) Run(ctx context.Context) {
 	for {
 		todo := l.queue.Take(ctx)
@@ -75,8 +89,8 @@ func (l *Locks) Run(ctx context.Context) {
 	}
 }
 
-// begin lets a request wait, unless it has lost its right since it was authorized: Revoked may
-// already have run.
+// begin starts the wait of a request. It checks the permissions again, because a call of Revoked since the request was authorized
+// has not seen this wait.
 func (l *Locks) begin(w *waiter) {
 	failpoint.Reach(failpoint.BeforeLockWait)
 	l.count.Add(1)
@@ -91,6 +105,8 @@ func (l *Locks) begin(w *waiter) {
 	})
 }
 
+// perform carries out the effects of lock.Waits: it starts timers, passes the waits that have ended to the consensus goroutine
+// for their quorum round, and answers the waits that have failed.
 func (l *Locks) perform(e lock.Effects) {
 	for _, w := range e.Begun {
 		w.Tag.(*waiter).timer = time.AfterFunc(time.Duration(w.Until-l.raft.Now()), func() {
@@ -125,7 +141,8 @@ func (l *Locks) ended(w *lock.Wait) {
 func (l *Locks) Waiting() int64 { return l.count.Load() }
 
 // Applied passes the events of applied entries to the waiters, if there are any. It runs on the applier. unlisted is the last
-// revision that has deleted contenders without events.
+// revision that deleted contenders, but too many keys to list their events. All waiters must retry after such a revision, and
+// also if too many events are queued.
 func (l *Locks) Applied(events []*kvpb.Event, unlisted int64) {
 	if unlisted > l.missed {
 		l.missed = unlisted
@@ -163,10 +180,11 @@ func (l *Locks) Revoked() { l.failAll(errUsersChanged) }
 // failAll ends all waits with an error that makes their clients retry.
 func (l *Locks) failAll(err error) { l.queue.Put(func() { l.waits.Clear(err) }) }
 
-// RoleChanged runs on the consensus goroutine.
+// RoleChanged takes the node's new role. The waits of a leadership that has ended fail. It runs on the consensus goroutine.
 func (l *Locks) RoleChanged(role replica.Role) { l.queue.Put(func() { l.waits.Lead(role) }) }
 
-// Stop answers all waiters, because the node stops.
+// Stop makes all waiters retry at the next leader, because this node is stopping. It returns when Run has taken that change, or
+// when ctx ends.
 func (l *Locks) Stop(ctx context.Context) {
 	ctx, done := context.WithCancel(ctx)
 	l.RoleChanged(replica.Role{})

@@ -16,25 +16,25 @@ import (
 // Request is the client's request that a waiter answers.
 type Request interface {
 	raftnode.Scheduled
-	// Precheck authorizes the request by users and roles alone, and Permitted also by the keys of its lease.
+	// Precheck authorizes the request by users and roles alone. Permitted also checks the keys of its lease.
 	Precheck(*auth.View) error
 	Permitted(*mvcc.Published) error
 	// Proposal returns a proposal with the request's stamp, sender and priority.
 	Proposal(entry []byte, deadline int64, tag any) replica.Proposal
-	// Reply answers with the answer, or with the error unless that is nil.
+	// Reply sends the answer, or the error unless that is nil.
 	Reply(wire.Answer, error)
 }
 
-// waiter is a request for a lock or a leadership, or one that observes the holder. It is
-// the tag of its proposals, of its wait and of the read that answers it.
+// waiter is one contender or observer. It is the tag of its proposals, of its wait and of the read that answers it, so the Raft
+// node calls its methods Done, Run and Fail.
 type waiter struct {
 	Request
-	parsed   *wire.Request // its Claim is nil for an observer
+	parsed   *wire.Request // parsed.Claim is nil for an observer
 	locks    *Locks
 	term     uint64
-	deadline int64       // of its proposals
+	deadline int64       // by when its proposals must be committed
 	until    int64       // when the wait ends
-	wait     *lock.Wait  // nil until it waits
+	wait     *lock.Wait  // nil until the wait begins
 	timer    *time.Timer // ends the wait
 }
 
@@ -51,7 +51,7 @@ func (l *Locks) Serve(r Request, parsed *wire.Request, deadline, until int64) {
 	w.next()
 }
 
-// next proposes the claim's next command, or starts waiting.
+// next proposes the claim's next command. Once the contender is in the lock's queue, next begins its wait.
 func (w *waiter) next() {
 	if entry := w.parsed.Claim.Command(); entry != nil {
 		w.locks.raft.Propose(w.Proposal(entry, w.deadline, w))
@@ -74,7 +74,7 @@ func (w *waiter) Done(res mvcc.Result) {
 func (w *waiter) Run(p *mvcc.Published) { w.Reply(w.outcome(p)) }
 
 func (w *waiter) outcome(p *mvcc.Published) (wire.Answer, error) {
-	if err := w.Permitted(p); err != nil { // rights may have changed during the wait
+	if err := w.Permitted(p); err != nil { // permissions may have changed during the wait
 		return wire.Answer{}, err
 	}
 	if w.parsed.Claim == nil {
@@ -98,7 +98,7 @@ func (w *waiter) outcome(p *mvcc.Published) (wire.Answer, error) {
 // Fail implements raftnode.Proposer and raftnode.Reader.
 func (w *waiter) Fail(err error) { w.Reply(wire.Answer{}, err) }
 
-// Reply answers to the request. A request that was already waiting when the leader changed is told that it keeps its place.
+// Reply answers the request. If the leader changed after the wait had begun, the error tells the client that it keeps its place.
 func (w *waiter) Reply(a wire.Answer, err error) {
 	if err != nil && w.wait != nil && api.KindOf(err) == api.KindNoLeader {
 		err = lock.ErrMoved()
