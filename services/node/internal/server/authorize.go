@@ -12,11 +12,13 @@ import (
 	"github.com/kvorum/kvorum/services/node/wire"
 )
 
-// A request is authorized twice. The stage authorize refuses it before it waits, reads or takes a slot, so that
-// neither the time nor the text of the refusal depends on the data. The second check uses the state
-// that answers it, since rights may change meanwhile: Permitted for a read, the applier for a write.
+// A request is authorized twice. The stage authorize checks it against users and roles before it waits for data or reads keys, so
+// that neither the time nor the text of a refusal depends on the data. (For a write with a message id, the handler makes this
+// check.) Permissions can change after that, so the second check uses the state that answers the request: a read calls Permitted,
+// and the state machine checks a write when it applies the command.
 
-// Precheck is Permitted without reading the store: it leaves out the keys of leases.
+// Precheck is the first authorization. Unlike Permitted, it does not read the store, so it does not check the keys that are
+// attached to a lease. It also passes the writes that only a later check can decide.
 func (r *request) Precheck(users *auth.View) error {
 	if users == nil {
 		return nil
@@ -27,7 +29,9 @@ func (r *request) Precheck(users *auth.View) error {
 		return nil
 	case *kvpb.AuthChangeRequest:
 		hashes := slices.ContainsFunc(wire.Logins(ask), func(l *kvpb.Login) bool { return l.Password != "" })
-		// Enabling authentication closes the sender's connection, so its retry must get the original reply.
+		// A change with passwords is checked here, before the expensive hashing, even if it has a message id. But enabling
+		// authentication closes the client's connection, so its retry must get the original reply. A user's change of their own
+		// login needs no role, and is verified by the handler.
 		enables := slices.ContainsFunc(ask.Changes, func(c *kvpb.AuthChange) bool { return c.GetEnable() != nil })
 		if users.OwnLogin(q.Principal, ask) != nil || (q.MsgID != "" && (enables || !hashes)) {
 			return nil
@@ -37,14 +41,14 @@ func (r *request) Precheck(users *auth.View) error {
 	case q.Entry == nil:
 		return r.permit(users, users.PermitKeys)
 	case q.MsgID != "":
-		// It may repeat a write that took effect before the right was lost, and must then get the
-		// original reply: see deny.
+		// The write may be the retry of an attempt that took effect before the permission was revoked, and must then get the
+		// original reply. The handler write checks it, with denied and deny.
 		return nil
 	}
 	return users.PermitKeys(q.Principal, auth.OfCommand(q.Command))
 }
 
-// denied completes Precheck for a write with a message id.
+// denied makes the check that Precheck skips for a write with a message id. It returns the refusal, or nil.
 func (r *request) denied(users *auth.View) error {
 	q := r.Parsed
 	if users == nil || q.MsgID == "" || users.OwnLogin(q.Principal, q.Command.GetAuth()) != nil {
@@ -53,9 +57,9 @@ func (r *request) denied(users *auth.View) error {
 	return users.PermitKeys(q.Principal, auth.OfCommand(q.Command))
 }
 
-// deny answers a write that is denied, without a log entry. If it repeats one that was applied, it
-// gets the original reply. An attempt that took effect precedes the loss of the right in the log, so
-// a state that denies the write has its id.
+// deny answers a write that has a message id and is not permitted, without adding a log entry. It first catches up and lets write
+// check again. If the write is the retry of an attempt that was applied, it gets the original reply. Such an attempt precedes the
+// revocation in the log, so a state that has the revocation also has the attempt's message id.
 func deny(r *request, denial error) {
 	if !r.current {
 		r.catchUp(func() { write(r) })
@@ -70,7 +74,7 @@ func deny(r *request, denial error) {
 	})
 }
 
-// Permitted returns an *api.Error if the principal may not make the request as of p.
+// Permitted returns an *api.Error if the principal may not make the request in the state p.
 func (r *request) Permitted(p *mvcc.Published) error {
 	if r.Parsed == nil || p.Judge == nil {
 		return nil
@@ -78,6 +82,8 @@ func (r *request) Permitted(p *mvcc.Published) error {
 	return r.permit(p.Judge, p.Permit)
 }
 
+// permit refuses a request whose login is older than its user's credentials, handles the requests with rules of their own, and
+// passes the needs of any other request to check.
 func (r *request) permit(users *auth.View, check func(principal string, needs []auth.Need) error) error {
 	if users.LoginOutdated(r.Parsed.Principal, r.stamp.AuthRevision) {
 		return auth.ErrLoginOutdated
@@ -91,15 +97,15 @@ func (r *request) permit(users *auth.View, check func(principal string, needs []
 			return nil
 		}
 	case *kvpb.RangeAtRequest:
-		if gatewayItself && len(r.Parsed.Needs()) == 0 { // it only asks whether a revision exists
+		if gatewayItself && len(r.Parsed.Needs()) == 0 { // the gateway only asks whether a revision exists
 			return nil
 		}
 	}
 	return check(r.Parsed.Principal, r.Parsed.Needs())
 }
 
-// whenPermitted runs next if the node's state permits the request. It uses a read worker, because the
-// check may read the keys of a lease.
+// whenPermitted runs next if the node's state permits the request, and otherwise fails the request, after catching up if
+// necessary. The check runs on a read worker, because it may read the keys of a lease.
 func whenPermitted(r *request, next func()) {
 	if r.server.Raft.State().Judge == nil {
 		next()

@@ -12,13 +12,14 @@ import (
 	"github.com/kvorum/kvorum/services/node/wire"
 )
 
-// The approximate size of a page. JSON can be several times as large as protobuf.
+// These are the approximate sizes of a backup's page. A page in JSON can be several times as large as in protobuf.
 const (
 	backupPageBytes     = api.MaxAnswerBytes
 	backupPageBytesJSON = 1 << 20
 )
 
-// backup answers with a page of a backup, as an expensive read.
+// backup answers with one page of a backup, or records the client's report that a backup is saved. Pages are always built by the
+// workers for expensive reads.
 func backup(r *request) {
 	ask := r.Parsed.Ask.(*kvpb.BackupRequest)
 	if ask.Saved {
@@ -39,7 +40,8 @@ func backup(r *request) {
 		if r.Parsed.JSON() {
 			size = backupPageBytesJSON
 		}
-		// A page ends after the value that fills it, so one that does not fit is made again, smaller.
+		// A page ends only after the value that reaches its size, so it may not fit into a reply. It is then built again at half
+		// the size.
 		for size = min(size, r.Parsed.BodyBytesMax(nil)/4*3); ; size /= 2 {
 			var a wire.Answer
 			page, err := r.server.backups.Page(p, ask, r.server.Data.ClusterID, size)
@@ -49,12 +51,12 @@ func backup(r *request) {
 			switch {
 			case err == nil && r.Parsed.Fits(a), err != nil && api.KindOf(err) != api.KindTooLarge:
 				return a, err
-			case err == nil && !r.Parsed.JSON() && r.Parsed.FitsLarge(a): // it ends with a large value
+			case err == nil && !r.Parsed.JSON() && r.Parsed.FitsLarge(a): // the page ends with a large value
 				return a, nil
 			case size <= 1:
 				return a, cmp.Or(err, r.Parsed.ErrTooLarge(a))
 			}
-			// The page is dropped, and so is its share of the memory for reads.
+			// The page is discarded, so release the memory that was charged for it.
 			r.server.gathered.Add(r.Sender(), -rd.gathered)
 			rd.gathered = 0
 		}
@@ -64,7 +66,7 @@ func backup(r *request) {
 		return
 	}
 	index, revision := q.Awaits()
-	// The client chose the position, so waiting for it does not mean that this node is behind.
+	// Since is in the future, because the client chose the position: a long wait for it must not make this node count as lagging.
 	awaited := member.Awaited{Since: r.deadline, Index: index, Revision: revision, Reads: []replica.Read{{Deadline: r.deadline, Tag: rd}}}
 	go func() {
 		r.server.backups.Pause(&r.server.Data.Budget, r.server.Raft.State().Revision, r.Left())
@@ -79,5 +81,5 @@ func backupSaved(r *request) {
 	r.answer(&kvpb.BackupPage{Revision: p.Revision, ClusterId: r.server.Data.ClusterID, ClusterUid: p.Roster.GetUid()}, p.Revision, nil)
 }
 
-// LastBackup is the Unix time of the last report of a backup to this server, 0 for none.
+// LastBackup returns the Unix time at which a client last reported a saved backup to this node, or 0 if none has.
 func (s *Server) LastBackup() int64 { return s.lastBackup.Load() }

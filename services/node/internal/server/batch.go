@@ -12,23 +12,25 @@ import (
 	"github.com/kvorum/kvorum/services/node/wire"
 )
 
-// batch is a message with several requests. Each is served as if it had come by
-// itself, and their answers go out together with the last one.
+// batch is a message with several requests, its parts. Each part is served as if it had come by itself. Their answers are sent in
+// one reply, when the last part has been answered.
 type batch struct {
 	*request
 	answers []*kvpb.BatchPart
 	parts   []part
-	room    int64 // for the answers
+	room    int64 // the bytes that the reply has for the answers
+	// left counts the parts that have not been answered.
 	left    atomic.Int64
-	bytes   atomic.Int64 // of the answers
-	refused atomic.Int64 // parts past a quota
+	bytes   atomic.Int64 // the size of the answers so far
+	refused atomic.Int64 // the number of parts that a quota has refused
 }
 
 // part is a request's place in a batch, and the destination of its answer.
 type part struct {
 	in *batch
 	at int
-	// The answer takes bytes of its sender's share of Server.gathered until the batch is answered.
+	// The part's answer is charged to its sender in Server.gathered until the batch is answered. sender and bytes record that
+	// charge.
 	sender fair.Sender
 	bytes  int64
 }
@@ -41,10 +43,11 @@ func (r *request) batch() *batch {
 	return nil
 }
 
-// noRoomBytes bounds the error that replaces an answer for which a batch has no room.
+// noRoomBytes is the maximum size of the error that replaces an answer for which the batch's reply has no room.
 const noRoomBytes = 384
 
-// serveBatch serves the requests of a batch. Consensus sees all of them at once.
+// serveBatch serves the requests of a batch. The proposals and reads of all parts that do not have to wait reach the consensus
+// goroutine in one step.
 func serveBatch(r *request) {
 	if err := r.checkReplyMin(); err != nil {
 		r.Fail(err)
@@ -62,7 +65,7 @@ func serveBatch(r *request) {
 	})
 }
 
-// deliver takes the answer to one request, and sends all with the last one.
+// deliver records the answer to one part. After the last part, it sends the reply of the batch.
 func (p *part) deliver(r *request, a wire.Answer) {
 	b, part := p.in, kvpb.NewBatchPart("", r.server.withNode(a.Header), a.Body)
 	p.sender, p.bytes = r.Sender(), int64(proto.Size(part))

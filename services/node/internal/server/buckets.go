@@ -8,7 +8,7 @@ import (
 	"github.com/kvorum/kvorum/libs/core/mvcc"
 )
 
-// changeBucket proposes a command about a bucket.
+// changeBucket proposes a command that changes a bucket or one of its keys.
 func changeBucket(r *request) {
 	if r.Parsed.Command.GetBucketSet().GetSettings().GetMaxBytes() != 0 {
 		ifSupported((*mvcc.Published).RequireQuotas, write)(r)
@@ -25,6 +25,7 @@ func changeBucket(r *request) {
 	write(r)
 }
 
+// anyPut stands for an arbitrary put, to ask whether the store has space for new data.
 var anyPut = &command.Command{Op: &command.Command_Put{}}
 
 // deleteWhileFull continues the delete or purge of a bucket's key while there is no space. It fails with the error full if the

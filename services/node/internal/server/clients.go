@@ -11,11 +11,12 @@ import (
 	"github.com/kvorum/kvorum/services/node/wire"
 )
 
-// clientsTimeoutMax bounds the wait for other members and gateways.
+// clientsTimeoutMax bounds how long a request about clients waits for other members and for gateways.
 const clientsTimeoutMax = 4 * time.Second
 
-// count adds an answered request to the figures of its user and connection. It leaves out a batch,
-// whose parts count, what the forwarding node counts, and the routine of Kvorum's own services.
+// count adds an answered request to the usage statistics of its user and connection. It does not count a batch, because its parts
+// are counted, nor a forwarded request, which the forwarding node counts, nor the routine reports, polls and status requests of
+// Kvorum's own services.
 func (r *request) count(a wire.Answer, err error) {
 	if r.forwarded {
 		return
@@ -37,8 +38,8 @@ func (r *request) count(a wire.Answer, err error) {
 	r.server.Usage.Count(c, r.connection)
 }
 
-// inBackground makes a handler that runs serve in a goroutine, with a context that ends when the
-// client stops waiting.
+// inBackground returns a handler that runs serve in a goroutine. The context ends when the client stops waiting, or after
+// clientsTimeoutMax.
 func inBackground(serve func(context.Context, *request)) handler {
 	return func(r *request) {
 		go func() {
@@ -60,8 +61,9 @@ func disconnect(ctx context.Context, r *request) {
 	r.answer(&kvpb.DisconnectResponse{}, r.server.Raft.State().Revision, err)
 }
 
-// takeReport needs no cluster version, because a report stays on this node. Gateways report every
-// second, so refusing them during an upgrade would fill the log and fire the alert on failed requests.
+// takeReport serves a gateway's report of its clients or its policy, or its request for the revocation lists. It requires no
+// cluster version, because a report stays on this node. Gateways report every second, so refusing them during an upgrade would
+// fill the log and fire the alert on failed requests.
 func takeReport(_ context.Context, r *request) {
 	ask, p := r.Parsed.Ask.(*kvpb.GatewayRequest), r.server.Raft.State()
 	switch {

@@ -19,7 +19,7 @@ type destination interface {
 // largeReplyBytes is the size above which unread replies can quickly exhaust the node's memory.
 const largeReplyBytes = 16 << 10
 
-// toBus is the request's reply subject.
+// toBus publishes the reply on the request's reply subject.
 type toBus struct{}
 
 func (toBus) deliver(r *request, a wire.Answer) {
@@ -31,12 +31,13 @@ func (toBus) deliver(r *request, a wire.Answer) {
 	}
 }
 
-// toGateway is the gateway in this process. The channel has room for the reply.
+// toGateway passes the reply to the etcd gateway in this process. The channel must have room for it.
 type toGateway chan *nats.Msg
 
 func (c toGateway) deliver(r *request, a wire.Answer) { c <- r.server.message(a) }
 
-// toService is a service in this process, which needs neither the node nor the term.
+// toService passes the reply to a callback of a service in this process, such as the KeyValue API. Such a reply lacks the headers
+// that name the node and the term.
 type toService func(*nats.Msg)
 
 func (done toService) deliver(_ *request, a wire.Answer) {
@@ -50,7 +51,7 @@ func (s *Server) message(a wire.Answer) *nats.Msg {
 	return &nats.Msg{Header: header, Data: a.Body}
 }
 
-// withNode adds this node and its term to the header of an answer, unless that comes from another node.
+// withNode adds this node's name and term to the header of an answer, unless the answer was relayed from another node.
 func (s *Server) withNode(header nats.Header) nats.Header {
 	if header == nil {
 		header = nats.Header{}

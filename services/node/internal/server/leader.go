@@ -11,15 +11,16 @@ import (
 	"github.com/kvorum/kvorum/services/node/wire"
 )
 
-// leading is a request on the consensus goroutine of a leader that serves.
+// leading is a request that has reached the consensus goroutine of a serving leader. member may be used only on that goroutine.
 type leading struct {
 	*request
 	member *member.Member
 	held   member.Request
 }
 
-// onLeader makes a handler for what only the leader knows: when leases expire, who waits for what,
-// and which members answer.
+// onLeader returns a handler for a request that needs what only the leader knows: when leases expire, who waits for a lock, or
+// which members respond. serve runs on the consensus goroutine. A node that is not the leader holds or forwards the request, as
+// it does a write.
 func onLeader(serve func(leading)) handler {
 	return func(r *request) {
 		r.server.Audit.Submitted(&r.Request)
@@ -27,7 +28,8 @@ func onLeader(serve func(leading)) handler {
 	}
 }
 
-// lead queues a request for the leader, which has it authorized and then queues it again.
+// lead passes a request to the consensus goroutine. With authentication, that happens twice: once the node is known to be the
+// leader, a read worker authorizes the request, and calls lead again with allowed set.
 func lead(r *request, serve func(leading), allowed bool) {
 	r.deadline = r.server.Raft.Now() + int64(r.server.Timing.Request()+r.Parsed.Wait())
 	r.server.Raft.OnLeader(r.Proposal(nil, r.deadline, r), len(r.Msg.Data), func(m *member.Member, q member.Request) {
@@ -39,7 +41,7 @@ func lead(r *request, serve func(leading), allowed bool) {
 	})
 }
 
-// confirmed is a read that answers r after a quorum round.
+// confirmed returns a read that answers r with the result of query, once a quorum round has confirmed the leadership.
 func confirmed(r leading, query func(*mvcc.Published) (proto.Message, error)) replica.Read {
 	serve := func(r *request, p *mvcc.Published) (wire.Answer, error) {
 		resp, err := query(p)
@@ -48,21 +50,21 @@ func confirmed(r leading, query func(*mvcc.Published) (proto.Message, error)) re
 	return replica.Read{Deadline: r.server.Raft.Deadline(), Tag: &readRequest{request: r.request, serve: serve}}
 }
 
-// awaitLock serves a request that may wait for a lock or an election. lead has set its deadline to allow for both a
-// commit and the client's wait.
+// awaitLock serves a request that may wait for a lock or an election. lead has set the request's deadline so that it allows for
+// both a commit and the client's wait.
 func awaitLock(r leading) {
 	committedBy, waitEnds := r.deadline-int64(r.Parsed.Wait()), r.deadline-int64(r.server.Timing.Request())
 	r.server.locks.Serve(r.request, r.Parsed, committedBy, waitEnds)
 }
 
-// renewLeases answers after a quorum round that started after the renewal: see member.Renew.
+// renewLeases renews leases, and answers after a quorum round that started after the renewal. member.Renew explains why.
 func renewLeases(r leading) {
 	var resp *kvpb.LeaseKeepAliveResponse
 	rd := confirmed(r, func(p *mvcc.Published) (proto.Message, error) { return resp, member.Confirm(resp, p) })
 	resp = r.member.Renew(r.Parsed.Ask.(*kvpb.LeaseKeepAliveRequest).Ids, r.server.Raft.Now(), rd)
 }
 
-// leaseInfo adds the remaining time to what the state has about a lease.
+// leaseInfo answers with what the state has about a lease, and with the remaining time from the leader's timer.
 func leaseInfo(r leading) {
 	ask := r.Parsed.Ask.(*kvpb.LeaseInfoRequest)
 	_, left, _ := r.member.Leases.Left(ask.Id)
@@ -91,7 +93,7 @@ func changeMembers(r leading) {
 		resp.Id = id
 		r.answer(resp, res.Revision, nil)
 	}
-	if change == nil { // already made
+	if change == nil { // the membership already is as requested
 		r.Done(mvcc.Result{Response: now, Revision: r.server.Raft.State().Revision})
 		return
 	}

@@ -31,18 +31,18 @@ func moveLeader(r leading) {
 		m.succeed()
 	case roster.IsStandby(members, to.Id):
 		r.Fail(api.Errorf(api.KindBadRequest, "%s is a standby, and only a voter can lead", name))
-	case !cluster.IsVoter(members, to.Id): // it may be promoted soon
+	case !cluster.IsVoter(members, to.Id): // a learner may be promoted soon, so the error is retryable
 		r.Fail(api.Errorf(api.KindUnavailable, "%s is a learner, and only a voter can lead", name))
 	case !r.member.Replica.HandOverTo(to.Id):
 		r.Fail(api.Errorf(api.KindUnavailable, "%s does not respond to %s, which remains the leader: try again when it is running", name, r.server.Data.Name))
 	default:
 		r.server.moves = append(r.server.moves, m)
-		time.AfterFunc(time.Duration(r.deadline-r.server.Raft.Now()), func() { r.Fail(m.late("no leader is known")) }) // no effect once it is answered
+		time.AfterFunc(time.Duration(r.deadline-r.server.Raft.Now()), func() { r.Fail(m.late("no leader is known")) }) // no effect if the request is answered
 	}
 }
 
-// finishMoves answers those that wait once somebody leads. Until then this node does
-// not serve, as a leader that hands over takes no writes.
+// finishMoves answers the waiting transfers once a leader is known: the requested member, or another. A leader does not serve
+// while it transfers its leadership, so this node counts as that leader only when it serves again.
 func (s *Server) finishMoves(role replica.Role) {
 	if role.Leader == 0 || (role.Leading && !role.Serving) {
 		return

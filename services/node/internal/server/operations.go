@@ -5,17 +5,17 @@ import (
 	"github.com/kvorum/kvorum/libs/core/roster"
 )
 
-// handler answers a parsed request, now or later. It must not block.
+// handler serves a request that has passed the stages, and answers it now or later. It must not block.
 type handler func(*request)
 
-// operations maps the name of every wire.Operation that is dispatched to its handler:
+// operations maps the name of every operation that passes the stages to its handler. Most handlers are one of these:
 //
 //	write        proposes the request's command, and answers with the result
 //	read(f)      answers from the state, after a quorum round unless it is serializable
 //	onLeader(f)  runs f on the leader's consensus goroutine, once the request is authorized
 //
-// A handler gets only requests that have passed the stages. One of another kind must authorize the
-// request again after every wait, and for the keys of a lease.
+// These three make the second authorization that authorize.go describes. Any other handler must itself authorize the request
+// again after every wait, and for the keys of a lease.
 func operations() map[string]handler {
 	keys, members := read((*mvcc.Published).Range), onLeader(changeMembers)
 	waits := onLeader(awaitLock)

@@ -12,11 +12,11 @@ import (
 )
 
 const (
-	// cheapSteps is how often a read may check its budget before it restarts as an expensive read:
-	// after about a thousand keys.
+	// cheapSteps is how many times a read may check its budget before it is restarted as an expensive read. That corresponds to
+	// about a thousand keys.
 	cheapSteps = 16
-	// gatheredShare bounds the memory of a single sender's reads in progress, and of the replies that wait
-	// for the rest of their batch. The largest single read, keys sorted by value, fits into it.
+	// gatheredShare bounds the memory of a single sender's reads in progress, together with its answers that wait for the rest of
+	// their batch. It has room for the largest single read, a range that is sorted by value.
 	gatheredShare = 96 << 20
 )
 
@@ -24,15 +24,16 @@ const (
 type readRequest struct {
 	*request
 	serve     func(*request, *mvcc.Published) (wire.Answer, error)
-	expensive bool  // it scans many keys
-	steps     int   // budget checks so far
-	gathered  int64 // its share of Server.gathered
+	expensive bool  // the read has been found to scan many keys
+	steps     int   // the number of budget checks so far
+	gathered  int64 // the bytes that the read has charged to Server.gathered
 }
 
 // errExpensive ends a read that must restart on a worker for expensive reads.
 var errExpensive = errors.New("the read looks at many keys")
 
-// Run answers, unless the read turns out to be expensive.
+// Run authorizes the read in the state p, and answers it from that state. If the read turns out to be expensive, Run leaves it
+// unanswered, and the Raft node runs it again on a worker for expensive reads.
 func (r *readRequest) Run(p *mvcc.Published) {
 	defer func() {
 		r.server.gathered.Add(r.Sender(), -r.gathered)
@@ -40,7 +41,8 @@ func (r *readRequest) Run(p *mvcc.Published) {
 	}()
 	err := r.Spend(0)
 	if err == nil && r.batch() != nil {
-		err = r.gather(0) // its reply waits for the rest of the batch
+		// The answer will stay in memory until the batch is complete, so refuse if the sender's share is already used up.
+		err = r.gather(0)
 	}
 	if err == nil {
 		err = r.Permitted(p)
@@ -56,8 +58,8 @@ func (r *readRequest) Run(p *mvcc.Published) {
 	r.Reply(a, elsewhere(err))
 }
 
-// elsewhere makes a failure of the local store retryable at another node. Corruption has an error
-// kind of its own.
+// elsewhere turns a failure of the local store into an error that makes the client try another node. It leaves any other error
+// unchanged, including corruption, which has an error kind of its own.
 func elsewhere(err error) error {
 	if errors.Is(err, badgerstore.ErrFailed) && !errors.Is(err, store.ErrCorrupt) {
 		return api.Errorf(api.KindUnavailable, "this node cannot read its state and is stopping: try another node (%v)", err)
@@ -71,7 +73,8 @@ func (r *readRequest) Expensive() bool { return r.expensive }
 // Left returns the time until the client stops waiting.
 func (r *request) Left() time.Duration { return r.timeout - time.Since(r.Began) }
 
-// Spend fails when the client has stopped waiting, or its reads use more than their share of memory.
+// Spend is the read's mvcc.Budget: it charges bytes of memory or, if bytes is 0, counts a step of a scan. It fails when the
+// client has stopped waiting, when the sender's reads exceed their share of memory, or when the read has become expensive.
 func (r *readRequest) Spend(bytes int) error {
 	if r.Left() <= 0 {
 		return api.Errorf(api.KindTimeout, "the read did not finish within %v: request less data, or set a longer timeout with %s", r.timeout, api.HeaderTimeout)
@@ -87,7 +90,7 @@ func (r *readRequest) Spend(bytes int) error {
 	return r.gather(int64(bytes))
 }
 
-// gather reserves memory for a reply. The caller releases it, even after an error.
+// gather charges memory for a reply to the request's sender. The caller must release it, even after an error.
 func (r *request) gather(bytes int64) error {
 	if !r.server.gathered.Add(r.Sender(), bytes) {
 		return api.Errorf(api.KindOverloaded, "the reads of this user or connection use more than their share of this node's memory: try again later, or request less data")

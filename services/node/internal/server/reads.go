@@ -13,12 +13,13 @@ import (
 	"github.com/kvorum/kvorum/services/node/wire"
 )
 
-// read makes a handler of a query of the state.
+// read returns a handler that answers with the result of a query of the state. The read is linearizable, unless the client has
+// asked for a serializable one.
 func read[Ask, Response proto.Message](query func(*mvcc.Published, Ask) (Response, error)) handler {
 	return readAs(func(p *mvcc.Published, _ string, ask Ask) (Response, error) { return query(p, ask) })
 }
 
-// readAs is read for a query whose answer depends on the principal.
+// readAs is like read, for a query whose result depends on the principal.
 func readAs[Ask, Response proto.Message](query func(*mvcc.Published, string, Ask) (Response, error)) handler {
 	serve := func(r *request, p *mvcc.Published) (wire.Answer, error) {
 		if !r.Parsed.Serializable {

@@ -7,11 +7,12 @@ import (
 	"github.com/kvorum/kvorum/services/node/wire"
 )
 
-// nodeHeaderBytes bounds the headers Kv-Node, Kv-Term, Kv-Cluster-Uid and those of the id floor, apart from the node's name.
+// nodeHeaderBytes is the room for the headers that are added to an answer after fit: Kv-Node, Kv-Term, Kv-Cluster-Uid and those
+// of the id floor. The node's name is counted separately.
 const nodeHeaderBytes = 224
 
-// fit returns an answer that the reply's path carries: a larger one would close a leaf link.
-// Handlers shorten what they can, so this is for errors.
+// fit replaces an answer that is too large for the path to the client by an error, because an oversized message would close a
+// leaf link. Handlers already shorten the results that they can, so fit mostly shortens long errors.
 func (r *request) fit(a wire.Answer, err error) (wire.Answer, error) {
 	limit := max(cmp.Or(r.replyLimit, api.MaxPayloadBytes), r.largeLimit)
 	room := limit - nodeHeaderBytes - 3*len(r.server.Data.Name) // any byte of the name may be escaped
@@ -25,7 +26,7 @@ func (r *request) fit(a wire.Answer, err error) (wire.Answer, error) {
 	e := api.ParseError(a.Header, a.Body)
 	switch {
 	case e != nil:
-	case r.Parsed != nil && r.Parsed.Operation.Leader: // too_large would mean that it was not applied
+	case r.Parsed != nil && r.Parsed.Operation.Leader: // too_large would tell the client that its write was not applied
 		e = api.Errorf(api.KindTimeout, "the reply takes %d bytes, but its path carries at most %d: repeat the request by itself, with the same %s", size, limit, api.HeaderMsgID)
 	default:
 		e = api.ErrReplyTooLarge(size, limit)
@@ -33,7 +34,7 @@ func (r *request) fit(a wire.Answer, err error) (wire.Answer, error) {
 	return wire.ErrorAnswer(e.Shortened(room))
 }
 
-// checkReplyMin refuses a batch whose client needs more room for the reply than its path has.
+// checkReplyMin refuses a batch whose client needs a larger reply than the path to that client can carry.
 func (r *request) checkReplyMin() error {
 	if need := api.ReplyMinBytes(r.Msg.Header); r.replyLimit != 0 && need > r.replyLimit {
 		return api.Errorf(api.KindTooLarge, "%s is %d, but the reply's path carries at most %d bytes: send the requests one by one", api.HeaderReplyMinBytes, need, r.replyLimit)

@@ -21,36 +21,38 @@ import (
 	"github.com/kvorum/kvorum/services/node/wire"
 )
 
-// request is one client's request, to be answered once.
+// request is one client's request. One goroutine at a time owns it and moves it on. Only answering it is safe from several
+// goroutines, such as a timer's: the first answer counts.
 type request struct {
 	requestlog.Request
 	op          *wire.Operation
 	principal   string          // who makes the request: From, or the user of its token
-	timeout     time.Duration   // how long it may take, from Began on
-	deadline    int64           // of the node's clock: no later than that
+	timeout     time.Duration   // how long the request may take, counted from Began
+	deadline    int64           // when its waits in the Raft node end, as a time of Raft.Now
 	stage       uint8           // the index in Server.stages of the stage that has the request
-	forwarded   bool            // by another node, so it is not forwarded again
-	current     bool            // the node has caught up since it arrived, so a refusal is final
-	uncounted   bool            // it appears in no metric and no log
+	forwarded   bool            // another node has forwarded it, so it is not forwarded again
+	current     bool            // the node has caught up since the request arrived, so a refusal is final
+	uncounted   bool            // the request appears in no metric and no log
 	state       *mvcc.Published // the state that authenticate or authorize has used last; nil for the handler
 	stamp       requestStamp
 	ticket      admission.Ticket
-	reservation maintenance.Reservation // what it may add to the store
+	reservation maintenance.Reservation // the disk space that its command may take
 	to          destination
-	replyLimit  int // bytes that the reply's path carries, headers included; 0: those of the bus
-	largeLimit  int // replaces it for a reply with values above api.MaxRequestBytes
+	replyLimit  int // the largest reply, with headers, that can reach the client; 0 for the limit of the bus
+	largeLimit  int // replaces replyLimit for a reply with values above api.MaxRequestBytes
 	answered    atomic.Bool
 	server      *Server
-	// onState continues the request after it has been passed to the Raft node as a read: see Run.
+	// onState is what Run calls. It is set before the request itself is passed to the Raft node as a read.
 	onState func(*mvcc.Published)
-	// later, if not nil, gets the result of a command that succeeded. It answers, or calls Done again.
+	// later, if not nil, receives the result of a successful command instead of Done's reply. It must answer the request, or call
+	// Done again.
 	later func(mvcc.Result)
 }
 
 // Run implements raftnode.Reader.
 func (r *request) Run(p *mvcc.Published) { r.onState(p) }
 
-// Fail answers with an error.
+// Fail answers with an error. If the error reports corrupt data, Fail also stops the node.
 func (r *request) Fail(err error) {
 	a, e := wire.ErrorAnswer(err)
 	r.finish(a, e)
@@ -59,6 +61,8 @@ func (r *request) Fail(err error) {
 	}
 }
 
+// finish releases what the request holds, records it in the metrics and logs, and sends the answer. Every answer passes through
+// finish, and every call but the first does nothing. err is the error that the answer carries, if any.
 func (r *request) finish(a wire.Answer, err error) {
 	if !r.answered.CompareAndSwap(false, true) {
 		return
@@ -94,7 +98,7 @@ func (r *request) send(a wire.Answer) {
 	r.to.deliver(r, a)
 }
 
-// penalize marks a write that a quota has refused. A batch has one reply, which is delayed only if
+// penalize marks a write that a quota has refused, so that its reply is delayed. A batch has one reply, which is delayed only if
 // all of its parts are refused.
 func (r *request) penalize() {
 	b := r.batch()
@@ -106,14 +110,15 @@ func (r *request) penalize() {
 	}
 }
 
-// sendAfterPenalty sends the reply from a copy of the request, which does not keep the value in memory.
+// sendAfterPenalty sends the reply after a delay. It uses a minimal copy of the request, so that the refused value does not stay
+// in memory meanwhile.
 func (r *request) sendAfterPenalty(a wire.Answer) {
 	reply := &request{server: r.server, to: r.to}
 	reply.Msg = &nats.Msg{Reply: r.Msg.Reply, Sub: r.Msg.Sub}
 	r.ticket.AfterPenalty(r.Left(), func() { reply.send(a) })
 }
 
-// Done answers with the outcome of the request's command.
+// Done implements raftnode.Proposer. It answers with the result of the request's command.
 func (r *request) Done(res mvcc.Result) {
 	if later := r.later; later != nil && res.Err == nil {
 		r.later = nil
@@ -140,7 +145,7 @@ func (r *request) encode(resp proto.Message, revision int64, err error) (wire.An
 	return r.Parsed.Answer(resp, revision)
 }
 
-// Reply answers with an encoded answer, or with err unless that is nil.
+// Reply sends an encoded answer, or err unless that is nil.
 func (r *request) Reply(a wire.Answer, err error) {
 	if err != nil {
 		r.Fail(err)
@@ -149,7 +154,7 @@ func (r *request) Reply(a wire.Answer, err error) {
 	r.finish(a, nil)
 }
 
-// Message implements raftnode.Forwardable.
+// Message implements raftnode.Forwardable. The message keeps the request's principal, sender and stamp.
 func (r *request) Message() *nats.Msg {
 	header := nats.Header{api.HeaderSender: {api.HeaderText(r.Sender().Name)}}
 	maps.Copy(header, r.Msg.Header)
@@ -157,7 +162,7 @@ func (r *request) Message() *nats.Msg {
 	return &nats.Msg{Subject: natsbus.As(r.From) + r.Msg.Subject, Header: header, Data: r.Msg.Data}
 }
 
-// Relay answers with another node's answer, errors included.
+// Relay implements raftnode.Forwardable. It answers with the leader's reply, which may be an error.
 func (r *request) Relay(m *nats.Msg) {
 	var err error
 	if e := api.ParseError(m.Header, m.Data); e != nil {

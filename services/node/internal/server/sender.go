@@ -10,8 +10,8 @@ import (
 	"github.com/kvorum/kvorum/libs/natsbus"
 )
 
-// identify returns the sender of a request from a principal. A part of a batch that names no sender
-// has that of the batch.
+// identify returns the sender whose share of the node's resources the request uses: the principal if that is a user, and
+// otherwise the client's connection. An anonymous part of a batch that names no sender has the sender of the batch.
 func (r *request) identify(principal string) fair.Sender {
 	if natsbus.Anonymous(principal) || principal == auth.Gateway {
 		principal = ""
@@ -22,7 +22,8 @@ func (r *request) identify(principal string) fair.Sender {
 	return fair.Identify(principal, r.Msg.Header, r.ReplyTo)
 }
 
-// connection names the connection of a request, also that of a user, whose sender is the user.
+// connection returns a name for the client's connection, or "" if that is unknown. Unlike the sender, it can tell apart the
+// connections of one user.
 func (r *request) connection() string {
 	if name := r.Msg.Header[api.HeaderSender]; len(name) > 0 {
 		return name[0]
@@ -30,7 +31,7 @@ func (r *request) connection() string {
 	if b := r.batch(); b != nil {
 		return b.connection()
 	}
-	if _, inProcess := r.to.(toService); !inProcess && r.From != auth.Anonymous { // the NATS server has replaced the reply subject
+	if _, inProcess := r.to.(toService); !inProcess && r.From != auth.Anonymous { // the NATS server has replaced the client's reply subject
 		return ""
 	}
 	return fair.Inbox(r.ReplyTo)
@@ -41,7 +42,7 @@ func (r *request) privileged(principal string, users *auth.View) bool {
 	return r.service(principal) || slices.Contains(users.User(principal).GetRoles(), auth.Root)
 }
 
-// service reports whether one of Kvorum's services makes the request for itself.
+// service reports whether one of Kvorum's services makes the request for itself, and not for one of its clients.
 func (r *request) service(principal string) bool {
 	_, local := r.to.(toGateway)
 	forItself := principal == auth.Anonymous && r.Msg.Header[api.HeaderSender] == nil
@@ -54,7 +55,8 @@ func (r *request) Sender() fair.Sender { return r.ticket.Sender() }
 // Priority implements raftnode.Scheduled.
 func (r *request) Priority() replica.Priority { return r.ticket.Priority() }
 
-// Proposal returns a proposal that is scheduled as the request was admitted.
+// Proposal returns a proposal of an encoded command, with the request's stamp, and with the sender and priority with which the
+// request was admitted.
 func (r *request) Proposal(entry []byte, deadline int64, tag any) replica.Proposal {
 	return replica.Proposal{Command: r.stamped(entry), Deadline: deadline, Sender: r.Sender().Name, Priority: r.Priority(), Passed: r.forwarded, Tag: tag}
 }

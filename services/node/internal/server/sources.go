@@ -34,8 +34,8 @@ func (s *Server) newRequest(op *wire.Operation, m *nats.Msg) *request {
 	}
 }
 
-// timeoutOf returns how long a request may take: a little less than its client waits, so that the
-// client still gets the error. It is 0 unless the header has a duration.
+// timeoutOf returns how long a request may take: a little less than its client waits, so that a timeout error still reaches the
+// client. It returns 0 if the header has no valid timeout.
 func timeoutOf(h nats.Header) time.Duration {
 	if v := h[api.HeaderTimeout]; len(v) == 1 {
 		if d, err := time.ParseDuration(v[0]); err == nil && d > 0 {
@@ -48,7 +48,7 @@ func timeoutOf(h nats.Header) time.Duration {
 // ServeRequest implements routing.Handler.
 func (s *Server) ServeRequest(op *wire.Operation, m *nats.Msg) {
 	if op.Leader && s.Clients.MayBeForeign(m.Subject) {
-		return // its own cluster answers it
+		return // the request may belong to another cluster, which answers it
 	}
 	if s.ReplyGuard.Refuses(m) {
 		return
@@ -56,7 +56,7 @@ func (s *Server) ServeRequest(op *wire.Operation, m *nats.Msg) {
 	s.fromBus(op, m).advance()
 }
 
-// ServeForwarded takes a request that another node has forwarded to this one as its leader.
+// ServeForwarded serves a request that another node has forwarded because it takes this node for the leader.
 func (s *Server) ServeForwarded(m *nats.Msg) {
 	_, subject := natsbus.Sender(m.Subject)
 	op := wire.Find(subject)
@@ -65,11 +65,11 @@ func (s *Server) ServeForwarded(m *nats.Msg) {
 		return
 	}
 	r := s.fromBus(op, m)
-	r.forwarded, r.stamp = true, requestStamp{} // its stamp is in a header
+	r.forwarded, r.stamp = true, requestStamp{} // the first node's stamp is in a header
 	r.advance()
 }
 
-// ServeStatus answers at once, with or without a quorum.
+// ServeStatus answers a request for the node's status. That must work without a quorum, so of the stages it passes only admit.
 func (s *Server) ServeStatus(m *nats.Msg) {
 	r := s.fromBus(wire.Status, m)
 	r.principal = r.From
@@ -84,7 +84,8 @@ func (s *Server) ServeStatus(m *nats.Msg) {
 	s.Status.Ask(r.Parsed.Ask.(*kvpb.StatusRequest), func(resp *kvpb.StatusResponse, err error) { r.answer(resp, resp.GetRevision(), err) })
 }
 
-// fromBus makes a request of a message whose subject starts with its destination, its stamp and its sender.
+// fromBus returns the request for a message from the bus. The NATS server has put the destination node, the stamp and the
+// connection's principal before the client's subject, and fromBus removes them from m.Subject.
 func (s *Server) fromBus(op *wire.Operation, m *nats.Msg) *request {
 	r := s.newRequest(op, m)
 	stamped, subject := natsbus.CutStamp(m.Subject)
@@ -96,13 +97,14 @@ func (s *Server) fromBus(op *wire.Operation, m *nats.Msg) *request {
 	return r
 }
 
-// ServeLocal answers a request of the gateway in this process, if the bus would deliver it to this
-// node. It is authorized, limited, counted and logged like one from the bus. After nats.ErrNoResponders, the gateway uses the bus.
+// ServeLocal answers a request of the etcd gateway in this process without the bus. The request passes the same stages as any
+// other. ServeLocal returns nats.ErrNoResponders if the bus would deliver the request to another node, and the gateway then uses
+// the bus.
 //
 // A follower also answers polls for the leader's events, unless it lags (decision 18).
 func (s *Server) ServeLocal(ctx context.Context, m *nats.Msg, timeout <-chan time.Time) (*nats.Msg, error) {
 	op := s.router.Local(m.Subject)
-	var late <-chan struct{} // not nil if this node answers a poll in place of the leader
+	var late <-chan struct{} // closed when this follower begins to lag; nil unless it answers a poll in place of the leader
 	if m.Subject == api.SubjectFeedLeader {
 		if s.Raft.Role().Serving {
 			op = wire.FeedLeader
@@ -110,7 +112,8 @@ func (s *Server) ServeLocal(ctx context.Context, m *nats.Msg, timeout <-chan tim
 			op, late = wire.FeedLeader, ended
 		}
 	}
-	// After enabling authentication, the gateway logs in to wait until its connection is no longer anonymous.
+	// A login always uses the bus: after authentication is enabled, the gateway logs in to find out when its connection is no
+	// longer anonymous.
 	if op == nil || m.Subject == api.SubjectLogin {
 		return nil, nats.ErrNoResponders
 	}
@@ -138,9 +141,12 @@ func (s *Server) ServeLocal(ctx context.Context, m *nats.Msg, timeout <-chan tim
 	}
 }
 
-// Submit serves a request that a service in this process makes for a principal, if the bus would
-// deliver it to this node; the feed is this node's own, until it stops. It is authorized, limited, counted and
-// logged like one from the bus. m.Reply or api.HeaderSender names the connection. done gets the answer, and must not block.
+// Submit serves a request that a service in this process, such as the KeyValue API, makes for a principal. The request passes the
+// same stages as any other. m.Reply or the header api.HeaderSender names the client's connection. done receives the reply, and
+// must not block.
+//
+// Submit returns false, and does nothing, if the bus would deliver the request to another node. A poll for events is the
+// exception: this node serves it until its feed has stopped.
 func (s *Server) Submit(principal string, m *nats.Msg, done func(*nats.Msg)) bool {
 	op := s.router.Local(m.Subject)
 	feed := m.Subject == api.SubjectFeed
@@ -157,7 +163,8 @@ func (s *Server) Submit(principal string, m *nats.Msg, done func(*nats.Msg)) boo
 	return true
 }
 
-// servePart serves one request of a batch. It has the connection, the stamp and the limits of the batch.
+// servePart serves one request of a batch. The request inherits the batch's connection, stamp and reply limits, and its timeout
+// unless it has its own.
 func servePart(p *kvpb.BatchPart, at *part) {
 	b := at.in
 	m := &nats.Msg{Subject: p.Subject, Header: p.Header(), Data: p.Body}

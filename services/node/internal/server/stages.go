@@ -13,8 +13,8 @@ import (
 	"github.com/kvorum/kvorum/services/node/internal/admission"
 )
 
-// A stage returns nil to pass the request to the next stage, errRepeat or errHandedOver, or the error that
-// refuses the request. A stage must not block.
+// A stage is one step of a request. It returns nil to pass the request to the next stage, errRepeat, errHandedOver, or the error
+// that refuses the request. A stage must not block.
 type stage func(*request) error
 
 var (
@@ -24,7 +24,13 @@ var (
 	errHandedOver = errors.New("the request continues elsewhere")
 )
 
-// stages returns the stages of every request, in their order.
+// stages returns the stages of a request, in their order. The limits on a sender come early, so that a flood of requests is
+// refused cheaply. Whatever depends on the stored keys comes after authorize.
+//
+// A put passes them like this. A function in sources.go fills in a request and calls advance, which normally runs all stages on
+// the goroutine that received the message. That keeps the order of a connection's writes. The last stage calls the handler write,
+// which proposes the command to the Raft node. When the command has been applied, the Raft node calls request.Done, which
+// releases what the stages have taken and sends the reply.
 func stages() []stage {
 	return []stage{
 		queue,
@@ -82,8 +88,9 @@ var (
 
 // leaveQueue continues a write whose turn has come in the stage queue. term is the Raft term in which it arrived.
 func leaveQueue(r *request, term uint64) {
-	// The wait does not count against the deadline of a write whose client has set no timeout. But a write with a
-	// message id, as the parts of a batch may have, must not run later than the id of an earlier attempt is remembered.
+	// If the client has set no timeout, the time in the queue is added to the write's deadline. That is not done for a write with
+	// a message id, or for a batch, whose parts may have ids: a retry must run while the id of its earlier attempt is still
+	// remembered.
 	if r.op.Name != "batch-leader" && r.Msg.Header[api.HeaderMsgID] == nil && r.Msg.Header[api.HeaderTimeout] == nil {
 		waited := min(time.Since(r.Began), burstWaitMax)
 		r.timeout, r.deadline = r.timeout+waited, r.deadline+int64(waited)
@@ -91,7 +98,7 @@ func leaveQueue(r *request, term uint64) {
 	switch {
 	case r.deadline <= r.server.Raft.Now():
 		r.Fail(errBurstWait)
-	case term != r.server.Raft.Role().Term: // a later write may have reached another leader
+	case term != r.server.Raft.Role().Term: // a later write of the same client may have reached the new leader
 		r.Fail(errBurstTerm)
 	default:
 		r.stage++
@@ -99,7 +106,8 @@ func leaveQueue(r *request, term uint64) {
 	}
 }
 
-// authenticate finds the principal of the request. A token that is not valid may be newer than this node's state.
+// authenticate finds the principal of the request. A token that this node cannot verify may be newer than its state, so the stage
+// is repeated once before it refuses.
 func authenticate(r *request) (err error) {
 	r.state = r.server.Raft.State() // read first, so that it is not newer than the state that verifies the token
 	r.Users = r.state.Judge
@@ -107,7 +115,7 @@ func authenticate(r *request) (err error) {
 	if err == nil {
 		return nil
 	}
-	// A request takes memory while it waits, so it is admitted first, as an anonymous one.
+	// The request takes memory while it waits for the repeat, so it is admitted first, as if it were anonymous.
 	if err := admit(r); err != nil {
 		return err
 	}
@@ -122,8 +130,8 @@ func admit(r *request) error {
 	return r.ticket.Admit(r.unparsed(), func() bool { return r.privileged(r.principal, users) })
 }
 
-// parse decodes and validates the request, and encodes the command of a write. It also refuses a request that must not
-// be made in the way in which it has arrived.
+// parse decodes and validates the request, and encodes the command of a write. It also refuses a request that may wait if it is
+// part of a batch, and credentials on a connection that is still anonymous although authentication is enabled.
 func parse(r *request) (err error) {
 	r.Parsed, err = r.op.ParseWithin(r.Msg, r.principal, r.server.Limits, r.server.Raft.State().Roster)
 	if err != nil {
@@ -189,7 +197,8 @@ func reserve(r *request) error {
 	permitted := func() bool { return users == nil || users.PermitKeys(q.Principal, auth.OfCommand(q.Command)) == nil }
 	var err error
 	if r.reservation, err = r.server.Maintenance.Space.Admit(q.Command, len(q.Entry), permitted); err != nil {
-		// The error can reveal keys and retention rules, and authorize lets a write with a message id pass.
+		// The error can reveal keys and retention rules, so only a permitted user may see it. That is not certain yet, because
+		// authorize passes every write with a message id.
 		whenPermitted(r, func() { r.Fail(err) })
 		return errHandedOver
 	}
@@ -206,8 +215,9 @@ func handle(r *request) error {
 	return errHandedOver
 }
 
-// refusalOrRepeat takes the result of a check against users and roles. It turns a refusal into errRepeat if this node's state
-// may lack a user or a permission that was committed before the request arrived. A serializable read accepts that risk.
+// refusalOrRepeat takes the result of a check against users and roles. It turns a refusal into errRepeat if this node's state may
+// lack a user or a permission that was committed before the request arrived. A refusal is final if the request has already caught
+// up, or if it is a serializable read that accepts this state.
 func (r *request) refusalOrRepeat(err error) error {
 	q := r.Parsed
 	if err == nil || r.current || (q != nil && q.Serializable && q.MinRevision <= r.server.Raft.State().Revision) {
@@ -216,8 +226,8 @@ func (r *request) refusalOrRepeat(err error) error {
 	return errRepeat
 }
 
-// catchUp calls resume, on a read worker, once the node has applied everything that is committed now. If that fails,
-// so does the request. A parsed write keeps its place among the writes of its sender meanwhile.
+// catchUp calls resume, on a read worker, once the node has applied everything that is committed now. If the node cannot catch
+// up, the request fails. Meanwhile, a write that has been parsed keeps its place among its sender's writes.
 func (r *request) catchUp(resume func()) {
 	r.current = true
 	r.keepPlace()

@@ -15,22 +15,24 @@ import (
 	"github.com/kvorum/kvorum/services/node/wire"
 )
 
-// A request gets its stamp from the node that its client is connected to, and keeps it on every further hop. The state
-// machine checks the stamp of a write, and request.permit that of a read.
+// A stamp lets the cluster refuse a late copy of a request: see package stamp. A request gets its stamp from the node that its
+// client is connected to, and keeps it when it is forwarded. The state machine checks the stamp of a write, and request.permit
+// checks the stamp of a read.
 
 // requestStamp is the stamp of one request.
 type requestStamp struct {
 	stamp.Stamp
-	logged   bool // the cluster version allows it in commands
-	ownFloor bool // the client has sent the floor
+	logged   bool // the cluster version allows stamps in log entries
+	ownFloor bool // the id floor comes from the client, not from a node
 }
 
-// completeStamp adds what the request's headers say to its stamp. p is not newer than the state that has verified its token.
+// completeStamp merges the stamp and the id floor in the request's headers into its stamp. p must not be newer than the state
+// that verified the request's token, or a change of the user's credentials in between would go unnoticed.
 func (r *request) completeStamp(p *mvcc.Published) {
 	if v := r.Msg.Header[stamp.Header]; len(v) > 0 {
 		r.stamp.Stamp = r.stamp.Oldest(stamp.Parse(v[0]))
 	}
-	if r.Parsed.Principal != r.From { // a token, not the connection, says who it is
+	if r.Parsed.Principal != r.From { // the principal comes from a token, not from the connection
 		r.stamp.AuthRevision = p.Auth.Settings.Revision
 	}
 	r.stamp.logged = p.Roster.GetVersion() >= roster.Version8
@@ -39,7 +41,7 @@ func (r *request) completeStamp(p *mvcc.Published) {
 	}
 }
 
-// tellFloor adds the leader's floor to the answer for a client that has sent another.
+// tellFloor adds the leader's id floor to an answer, if the client has sent a different or an expired floor.
 func (r *request) tellFloor(a wire.Answer, err error) wire.Answer {
 	e, _ := errors.AsType[*api.Error](err)
 	expired := e != nil && e.Message == mvcc.ErrFloorExpired.Message
@@ -58,7 +60,8 @@ func (r *request) tellFloor(a wire.Answer, err error) wire.Answer {
 	return a
 }
 
-// stamped returns an encoded command of the request with the parts of the stamp that apply to it.
+// stamped appends the request's stamp to an encoded command. It leaves out the id floor if the command has no message id, and the
+// auth revision if the request is anonymous.
 func (r *request) stamped(entry []byte) []byte {
 	if entry == nil || !r.stamp.logged {
 		return entry

@@ -12,8 +12,8 @@ import (
 func timeLeft(r *request) {
 	switch ask := r.Parsed.Ask.(*kvpb.LeaseInfoRequest); {
 	case len(ask.Key) > 0:
-		// The timers belong to the consensus goroutine, which must not read the disk. So the key's lease is
-		// looked up first. The read that answers checks it again, and reports any error.
+		// The lease timers belong to the consensus goroutine, which must not read the disk, so the key's lease is looked up
+		// first, on another goroutine. The read that answers looks the key up again, and reports any error.
 		go func() {
 			kv, _ := keyWithoutValue(r.server.Raft.State(), ask.Key)
 			onLeader(func(r leading) { keyLeft(r, ask.Key, kv.GetLease()) })(r)
@@ -36,6 +36,8 @@ func keyWithoutValue(p *mvcc.Published, key []byte) (*kvpb.KeyValue, error) {
 	return found.Kvs[0], nil
 }
 
+// keyLeft answers with the time that a key has left, by its lease or by its own TTL. lease is the lease that the key had shortly
+// before.
 func keyLeft(r leading, key []byte, lease int64) {
 	ownLeft, modRevision := r.member.Leases.KeyLeft(string(key))
 	leaseTTL, leaseLeft, timed := r.member.Leases.Left(lease)
@@ -47,7 +49,7 @@ func keyLeft(r leading, key []byte, lease int64) {
 		if err != nil {
 			return nil, err
 		}
-		// A key that was put after its timer was read has all of its time left.
+		// A key that was put after its timer was read still has its full TTL.
 		resp := &kvpb.LeaseInfoResponse{Revision: p.Revision, Id: kv.Lease, TtlMillis: kv.TtlMillis, LeftMillis: kv.TtlMillis}
 		switch {
 		case kv.Lease != 0 && (kv.Lease != lease || !timed):

@@ -11,8 +11,8 @@ import (
 	"github.com/kvorum/kvorum/libs/core/roster"
 )
 
-// hashing runs fn in a goroutine, with a context that ends when the client stops waiting. source is
-// the request's share of password hashing: its sender.
+// hashing runs fn, which may hash passwords, in a goroutine, with a context that ends when the client stops waiting. source names
+// the share of password hashing that fn must use: that of the request's sender, or the one share of all new connections.
 func hashing(r *request, fn func(ctx context.Context, source string)) {
 	source := r.Sender().Name
 	if r.Sender().New() {
@@ -32,11 +32,13 @@ func login(r *request) {
 	})
 }
 
-// changeAuth proposes a change of users and roles, after hashing its passwords. The reply waits
-// until all members enforce the change, or names those that do not.
+// changeAuth hashes the passwords in a change of users and roles, and proposes the change. The reply waits until all members
+// enforce the change, or else names the members that lag.
 func changeAuth(r *request) {
 	if r.server.Raft.State().Roster.GetVersion() < roster.VersionAuth {
-		r.Fail(mvcc.ErrNoUsersYet) // from the log, this would be remembered for the request's id
+		// If the state machine returned this error, it would be remembered with the message id, and a retry after the upgrade
+		// would fail too.
+		r.Fail(mvcc.ErrNoUsersYet)
 		return
 	}
 	if err := mvcc.RequireLimits(r.server.Raft.State().Roster, r.Parsed.Ask.(*kvpb.AuthChangeRequest)); err != nil {

@@ -9,7 +9,7 @@ import (
 	"github.com/kvorum/kvorum/libs/core/mvcc"
 )
 
-// write proposes the request's command. request.Done answers with the result.
+// write proposes the request's command. When the command has been applied, request.Done answers with the result.
 func write(r *request) {
 	entry := r.Parsed.Entry
 	if limit := r.Parsed.EntryBytesMax(); len(entry) > limit {
@@ -28,11 +28,12 @@ func write(r *request) {
 	propose(r)
 }
 
-// recallBytesMin is the size from which a write is worth a lookup of its message id before it is replicated.
+// recallBytesMin is the size from which the leader looks up a write's message id before it replicates the write.
 const recallBytesMin = 128 << 10
 
-// recallOrPropose answers the repeat of an applied write without a log entry. On a narrow link, a repeat
-// often arrives just too late to join its first copy in flight.
+// recallOrPropose proposes a large write, unless it is the retry of a write that has been applied. Such a retry gets the
+// remembered result, without another log entry. On a slow link, a retry often arrives just too late to be merged with its first
+// attempt while that is being replicated.
 func recallOrPropose(r *request) {
 	r.keepPlace()
 	r.server.Raft.Recall(r.Parsed.Command, func(res mvcc.Result, found bool, err error) {
@@ -41,7 +42,7 @@ func recallOrPropose(r *request) {
 			propose(r)
 		case r.current:
 			r.Done(res)
-		default: // a newer state may have purged a value in the result
+		default: // a newer state may have purged a value that the remembered result contains
 			r.catchUp(func() { recallOrPropose(r) })
 		}
 	})
@@ -60,19 +61,21 @@ func propose(r *request) {
 	}
 }
 
-// keepsOrder reports whether the request is a write that no later one of its sender may overtake.
+// keepsOrder reports whether the request is a write that its sender's later writes must not overtake. That is known only after
+// parsing.
 func (r *request) keepsOrder() bool {
 	return r.Parsed != nil && r.Parsed.Operation.Ordered && r.Parsed.Command != nil
 }
 
-// keepPlace must be called before a request that may be a write continues on another goroutine.
+// keepPlace makes the sender's later writes wait until this write has been proposed or answered. It must be called before a
+// request that may be a write continues on another goroutine.
 func (r *request) keepPlace() {
 	if r.keepsOrder() {
 		r.ticket.Delay()
 	}
 }
 
-// txn serves a transaction that writes nothing as a read.
+// txn serves a transaction: as a read if it writes nothing, and otherwise as a write.
 func txn(r *request) {
 	if r.Parsed.Command == nil {
 		read((*mvcc.Published).Txn)(r)
@@ -81,12 +84,12 @@ func txn(r *request) {
 	write(r)
 }
 
-// compact answers a physical compaction only when the space can be reused.
+// compact proposes a compaction. A physical compaction is answered only when its space can be reused.
 func compact(r *request) {
 	if ask := r.Parsed.Ask.(*kvpb.CompactRequest); ask.Physical {
 		r.later = func(res mvcc.Result) {
 			r.server.Maintenance.AfterRelease(ask.Revision, func() { r.Done(res) })
-			time.AfterFunc(time.Duration(r.deadline-r.server.Raft.Now()), func() { // no effect once it is answered
+			time.AfterFunc(time.Duration(r.deadline-r.server.Raft.Now()), func() { // no effect if the request is answered
 				r.Fail(api.Errorf(api.KindTimeout, "the compaction has taken effect, but the space has not been reclaimed yet: repeat the request with the same %s to keep waiting", api.HeaderMsgID))
 			})
 		}
@@ -94,8 +97,8 @@ func compact(r *request) {
 	write(r)
 }
 
-// defragment frees the space of everything that was compacted before the request. Clients repeat it
-// with the returned position until it is done.
+// defragment frees the space of everything that was compacted before the request. That can take longer than a request may, so the
+// reply has a position, with which the client repeats the request until the work is done.
 func defragment(r *request) {
 	upTo := r.Parsed.Ask.(*kvpb.DefragmentRequest).UpTo
 	report := func() {
@@ -106,7 +109,7 @@ func defragment(r *request) {
 	}
 	begin := func() {
 		running := r.server.Maintenance.PrepareDefragment(report)
-		time.AfterFunc(time.Duration(r.deadline-r.server.Raft.Now())/2, func() { // no effect once it is answered
+		time.AfterFunc(time.Duration(r.deadline-r.server.Raft.Now())/2, func() { // no effect if the request is answered
 			r.answer(running, r.server.Raft.State().Revision, nil)
 		})
 	}
