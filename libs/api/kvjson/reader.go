@@ -3,6 +3,7 @@ package kvjson
 import (
 	"bytes"
 	"encoding/json"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -214,6 +215,9 @@ func (r *reader) skip() {
 // nothing is a message without fields.
 type nothing struct{ proto.Message }
 
+// simpleName matches the names that a path can have without quotes.
+var simpleName = regexp.MustCompile(`^\w+$`)
+
 // step is the part of a path that leads to a field. A client's own names are quoted
 // and cut.
 func step(o object) string {
@@ -221,13 +225,9 @@ func step(o object) string {
 	if o.base64 {
 		name += inBase64
 	}
-	simple := name != ""
-	for _, c := range []byte(name) {
-		simple = simple && ('a' <= c|0x20 && c|0x20 <= 'z' || '0' <= c && c <= '9' || c == '_')
-	}
 	const longest = 40
 	switch {
-	case simple && len(name) <= longest:
+	case simpleName.MatchString(name) && len(name) <= longest:
 		return "." + name
 	case len(name) > longest:
 		name = name[:longest] + "..."

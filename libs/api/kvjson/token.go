@@ -42,6 +42,7 @@ func (r *reader) word() []byte {
 	return r.data[start:r.pos]
 }
 
+// describe names the kind of value that begins with c. Quoting c would suggest that it is the whole value.
 func describe(c rune) string {
 	switch c {
 	case end:
@@ -52,6 +53,11 @@ func describe(c rune) string {
 		return "an object"
 	case '[':
 		return "an array"
+	case '-', '0', '1', '2', '3', '4', '5', '6', '7', '8', '9':
+		return "a number"
+	}
+	if lower := c | 0x20; 'a' <= lower && lower <= 'z' {
+		return "an unquoted word"
 	}
 	return strconv.QuoteRune(c)
 }
