@@ -2,9 +2,9 @@ package api
 
 const (
 	// OpenGatewayPrefix, followed by IP:PORT, begins the connection name of an etcd gateway that
-	// listens there beyond loopback and requires no client certificate. While users are disabled,
-	// the node that it is connected to lists it in the open_listeners of its status.
+	// listens there beyond loopback and requires no client certificate. The node that it is connected to
+	// lists it in the open_listeners of its status, unless authentication is enabled and it has the gateway key.
 	OpenGatewayPrefix = "kvorum-etcd open at "
-	// OpenListenerAdvice ends every warning about open listeners.
+	// OpenListenerAdvice ends the warnings about open listeners while authentication is disabled.
 	OpenListenerAdvice = "require client certificates (--client-cert-auth) or enable authentication (kvorum auth enable)"
 )

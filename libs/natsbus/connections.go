@@ -33,7 +33,7 @@ func (b *ClientBus) CheckSilence(principal string) SilenceCheck {
 }
 
 // OpenGateways returns the sorted addresses of up to 16 connected etcd gateways that listen beyond
-// loopback and require no client certificate.
+// loopback and require neither a client certificate nor a login.
 func (b *ClientBus) OpenGateways() []string { return b.logins.Connections.OpenGateways() }
 
 // HasGateway reports whether an etcd gateway is connected to this server.

@@ -21,7 +21,6 @@ type memberView struct {
 	Free     uint64 // bytes left there
 	Address  string
 	Version  string
-	Open     string // its listeners beyond loopback that accept anonymous writes
 }
 
 func membersOf(all []client.NodeStatus) []memberView {
@@ -36,7 +35,7 @@ func membersOf(all []client.NodeStatus) []memberView {
 			m.Answers, m.Ready, m.Revision, m.Version = true, st.GetReady(), st.GetRevision(), st.GetVersion()
 			m.Lag = int64(commit - min(commit, st.GetAppliedIndex()))
 			m.Data, m.Free = st.GetLogBytes()+st.GetStateBytes(), st.GetFreeBytes()
-			m.Role, m.Open = diagnosis.Role(st), strings.Join(st.GetOpenListeners(), ", ")
+			m.Role = diagnosis.Role(st)
 		}
 		views[i] = m
 	}

@@ -15,6 +15,7 @@ type overview struct {
 	Mood, Verdict string
 	Note          string
 	Findings      []diagnosis.Finding
+	Exposures     []diagnosis.Exposure
 	Members       []memberView
 	Fanouts       []fanout
 	Examined      bool // Fanouts is known
@@ -23,18 +24,13 @@ type overview struct {
 	Trouble       *pageError // why the status is unavailable
 }
 
-// Open returns the members that report listeners open to anonymous writes.
-func (o overview) Open() []memberView {
-	return slices.DeleteFunc(slices.Clone(o.Members), func(m memberView) bool { return m.Open == "" })
-}
-
 func overviewPage(v *visit) error {
 	samples, err := v.sampler.all(v.ctx)
 	if err != nil {
 		return err
 	}
 	now := samples[len(samples)-1]
-	o := overview{Members: now.Members, Revision: now.Revision, Curves: curves(samples)}
+	o := overview{Members: now.Members, Revision: now.Revision, Curves: curves(samples), Exposures: diagnosis.Exposures(now.statuses)}
 	if now.Err != nil {
 		if gone(now.Err) {
 			return now.Err

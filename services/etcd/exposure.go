@@ -24,7 +24,7 @@ func (c *Config) exposedAt(address net.Addr) string {
 // to a node, because disabling users closes the connection.
 func warnIfOpen(ctx context.Context, st *store.Store, address string, log *slog.Logger) {
 	var asked uint64
-	for {
+	for more := true; more; more = wait.Idle(ctx, time.Second) {
 		if connection := st.Client.Conn().Stats().Reconnects + 1; connection != asked {
 			if auth, err := st.Client.AuthStatus(ctx); err == nil {
 				if !auth.Enabled {
@@ -35,9 +35,6 @@ func warnIfOpen(ctx context.Context, st *store.Store, address string, log *slog.
 				}
 				asked = connection
 			}
-		}
-		if !wait.Idle(ctx, time.Second) {
-			return
 		}
 	}
 }

@@ -30,7 +30,8 @@ type Table struct {
 
 	srv          *server.Server
 	plainBacklog func() int64
-	gateways     openGateways
+	gateways     gatewaySet // all of them, without their addresses
+	openGateways gatewaySet
 	silence      sync.Map     // the running checks, by principal
 	unmeasured   atomic.Int64 // the bytes of events for all subscribers since their backlog was measured
 	// late is how late events were at waitEnded, because they had waited for the backlog. Only SendEvent uses both fields.
@@ -43,7 +44,9 @@ func New(srv *server.Server, plainBacklog func() int64) *Table {
 	return &Table{
 		Publishers: flowcontrol.NewPublishers(localroute.QueueBytes(), plainBacklog),
 		BacklogMax: debug.SetMemoryLimit(-1) / 3, LargeReply: wait.NewSignal(),
-		srv: srv, plainBacklog: plainBacklog, gateways: openGateways{addresses: map[uint64]string{}},
+		srv: srv, plainBacklog: plainBacklog,
+		gateways:     gatewaySet{addresses: map[uint64]string{}},
+		openGateways: gatewaySet{addresses: map[uint64]string{}},
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/core/auth"
 )
 
 // openGatewaysMax bounds the gateways that a server reports.
@@ -18,26 +19,43 @@ const openGatewaysMax = 16
 // gatewayName begins the name of every etcd gateway's connection.
 const gatewayName = "kvorum-etcd "
 
-// openGateways are the connections named with api.OpenGatewayPrefix.
-type openGateways struct {
+// gatewaySet has up to openGatewaysMax connections of gateways.
+type gatewaySet struct {
 	mu        sync.Mutex
 	addresses map[uint64]string // by connection id
-	all       []uint64          // the ids of the connections of any gateway, open or not
 }
 
-// NoteGateway records a client that has logged in, if it is such a gateway.
-func (t *Table) NoteGateway(c server.ClientAuthentication) {
-	g, srv := &t.gateways, t.srv
+func (g *gatewaySet) add(srv *server.Server, id uint64, address string) {
+	g.lock(srv)
+	defer g.mu.Unlock()
+	if len(g.addresses) < openGatewaysMax {
+		g.addresses[id] = address
+	}
+}
+
+// connected returns the sorted addresses of the gateways that are still connected.
+func (g *gatewaySet) connected(srv *server.Server) []string {
+	g.lock(srv)
+	defer g.mu.Unlock()
+	return slices.Compact(slices.Sorted(maps.Values(g.addresses)))
+}
+
+// lock locks mu, and forgets the connections that have ended.
+func (g *gatewaySet) lock(srv *server.Server) {
+	g.mu.Lock()
+	maps.DeleteFunc(g.addresses, func(id uint64, _ string) bool { return srv.GetClient(id) == nil })
+}
+
+// NoteGateway records a client that has logged in as a principal, if its name is that of a gateway.
+//
+// Only the principal auth.Gateway makes etcd clients log in. Enabling or disabling authentication closes
+// the connection, so the principal cannot change afterwards.
+func (t *Table) NoteGateway(c server.ClientAuthentication, principal string) {
 	if strings.HasPrefix(c.GetOpts().Name, gatewayName) {
-		g.mu.Lock()
-		g.all = slices.DeleteFunc(g.all, func(id uint64) bool { return srv.GetClient(id) == nil })
-		if len(g.all) < openGatewaysMax {
-			g.all = append(g.all, c.GetID())
-		}
-		g.mu.Unlock()
+		t.gateways.add(t.srv, c.GetID(), "")
 	}
 	text, ok := strings.CutPrefix(c.GetOpts().Name, api.OpenGatewayPrefix)
-	if !ok {
+	if !ok || principal == auth.Gateway {
 		return
 	}
 	text, _, _ = strings.Cut(text, " ")
@@ -51,32 +69,12 @@ func (t *Table) NoteGateway(c server.ClientAuthentication) {
 			ip = host.Addr()
 		}
 	}
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.prune(srv)
-	if len(g.addresses) < openGatewaysMax {
-		g.addresses[c.GetID()] = netip.AddrPortFrom(ip, listen.Port()).String()
-	}
-}
-
-func (g *openGateways) prune(srv *server.Server) {
-	maps.DeleteFunc(g.addresses, func(id uint64, _ string) bool { return srv.GetClient(id) == nil })
+	t.openGateways.add(t.srv, c.GetID(), netip.AddrPortFrom(ip, listen.Port()).String())
 }
 
 // OpenGateways returns the sorted addresses of up to 16 connected etcd gateways that listen beyond
-// loopback and require no client certificate.
-func (t *Table) OpenGateways() []string {
-	g := &t.gateways
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.prune(t.srv)
-	return slices.Compact(slices.Sorted(maps.Values(g.addresses)))
-}
+// loopback and require neither a client certificate nor a login.
+func (t *Table) OpenGateways() []string { return t.openGateways.connected(t.srv) }
 
 // HasGateway reports whether an etcd gateway is connected to this server.
-func (t *Table) HasGateway() bool {
-	g := &t.gateways
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return slices.ContainsFunc(g.all, func(id uint64) bool { return t.srv.GetClient(id) != nil })
-}
+func (t *Table) HasGateway() bool { return len(t.gateways.connected(t.srv)) > 0 }

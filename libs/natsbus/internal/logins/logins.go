@@ -138,7 +138,7 @@ func (l *Logins) Check(c server.ClientAuthentication) bool {
 			break
 		}
 		if in {
-			l.Connections.NoteGateway(c)
+			l.Connections.NoteGateway(c, client.Principal)
 			l.expiries.set(l.srv, c, client.Expiry)
 		}
 		if in || err != nil {

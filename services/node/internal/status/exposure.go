@@ -13,14 +13,17 @@ import (
 func (s *Reporter) allowsAnonymous() bool { return s.Raft.State().Judge == nil && !s.Raft.Behind() }
 
 // openListeners returns the listeners beyond loopback that accept anonymous writes: this node's,
-// and those of the gateways connected to it.
-func (s *Reporter) openListeners() []string {
-	if !s.allowsAnonymous() {
-		return nil
+// and those of the gateways connected to it. Once authentication is enabled, only the gateways
+// remain that serve all their clients with their own login.
+func (s *Reporter) openListeners() (open []string) {
+	kind := "gateway "
+	if s.allowsAnonymous() {
+		open = slices.Clone(s.Exposed)
+	} else if s.Raft.State().Judge != nil {
+		kind = "gateway-with-login "
 	}
-	open := slices.Clone(s.Exposed)
 	for _, address := range s.Clients.OpenGateways() {
-		open = append(open, "gateway "+address)
+		open = append(open, kind+address)
 	}
 	return open
 }

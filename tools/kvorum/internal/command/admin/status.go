@@ -201,14 +201,8 @@ func taskLine(node string, t *kvpb.Task) string {
 
 // warnOpen names the listeners beyond loopback that accept anonymous writes.
 func warnOpen(s *command.Session, all []client.NodeStatus) {
-	var lines strings.Builder
-	for _, n := range all {
-		if open := n.Status.GetOpenListeners(); len(open) > 0 {
-			fmt.Fprintf(&lines, "  %s: %s\n", n.Status.GetNode(), strings.Join(open, ", "))
-		}
-	}
-	if lines.Len() > 0 {
-		fmt.Fprintf(s.Err, "kvorum: warning: anonymous clients can read and write every key at\n%sTo prevent that, %s.\n", &lines, api.OpenListenerAdvice)
+	for _, e := range diagnosis.Exposures(all) {
+		fmt.Fprintf(s.Err, "kvorum: warning: %s at\n  %s\nTo prevent that, %s.\n", e.Risk, strings.Join(e.Listeners, "\n  "), e.Advice)
 	}
 }
 

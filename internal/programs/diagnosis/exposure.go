@@ -1,0 +1,49 @@
+package diagnosis
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/client"
+)
+
+// gatewayWithLogin begins an entry of a status's open listeners: that of a gateway which has
+// connected with a login, and not with the gateway key.
+const gatewayWithLogin = "gateway-with-login "
+
+// Exposure is a warning about listeners that serve clients without a login.
+type Exposure struct {
+	Risk      string   // a clause that can be followed by "at" and the listeners
+	Advice    string   // a clause that can follow "To prevent that,"
+	Listeners []string // one line for each node
+}
+
+// Exposures returns the warnings about the nodes' open listeners. They do not change the verdict,
+// because a listener may be open on purpose.
+func Exposures(all []client.NodeStatus) []Exposure {
+	anonymous := Exposure{Risk: "anonymous clients can read and write every key", Advice: api.OpenListenerAdvice}
+	shared := Exposure{
+		Risk:   "anonymous etcd clients have all permissions of the gateway's own login",
+		Advice: "connect the gateway with --secret-file instead of a login in --nats, or require client certificates (--client-cert-auth)",
+	}
+	for _, n := range all {
+		var open, gateways []string
+		for _, listener := range n.Status.GetOpenListeners() {
+			if address, ok := strings.CutPrefix(listener, gatewayWithLogin); ok {
+				gateways = append(gateways, "gateway "+address)
+			} else {
+				open = append(open, listener)
+			}
+		}
+		anonymous.add(n.Status.GetNode(), open)
+		shared.add(n.Status.GetNode(), gateways)
+	}
+	return slices.DeleteFunc([]Exposure{anonymous, shared}, func(e Exposure) bool { return len(e.Listeners) == 0 })
+}
+
+func (e *Exposure) add(node string, listeners []string) {
+	if len(listeners) > 0 {
+		e.Listeners = append(e.Listeners, node+": "+strings.Join(listeners, ", "))
+	}
+}
