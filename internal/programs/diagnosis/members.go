@@ -136,7 +136,7 @@ func noSpace(e *Evidence) []Finding {
 		case st.GetQuotaBytes() > 0 && st.GetStateBytes() >= st.GetQuotaBytes():
 			f.Detail = "Its data has reached --quota-bytes. "
 		}
-		f.Detail += "Add space, or delete keys and run `kvorum defrag`."
+		f.Detail += "Add space, or delete keys and run `kvorum defrag --compact`, which also discards the history."
 		all = append(all, f)
 	}
 	if byHand {

@@ -1,0 +1,70 @@
+package status
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"net"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/kvorum/kvorum/internal/testkit/must"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/tests/harness"
+)
+
+var quotedCommand = regexp.MustCompile("`kvorum ([^`]+)`")
+
+// follow runs the first kvorum command that the output of status names.
+func follow(t *testing.T, status string, flags ...string) {
+	t.Helper()
+	command := quotedCommand.FindStringSubmatch(status)
+	if command == nil {
+		t.Fatalf("status names no command:\n%s", status)
+	}
+	harness.Run(t, "kvorum", append(strings.Fields(command[1]), flags...)...)
+}
+
+func TestAdviceForAFullStore(t *testing.T) {
+	t.Parallel()
+	c := harness.Start(t, harness.Options{Nodes: 1, Fanouts: 1, OwnUsers: true, NodeFlags: []string{"--quota-bytes", "4MiB"}})
+	value, keys, cl := make([]byte, 500_000), 0, c.Client()
+	c.Until("the store to be full", func(ctx context.Context) bool {
+		must.Get(rand.Read(value))
+		keys++
+		_, err := cl.Put(ctx, fmt.Sprint("/old/", keys), value)
+		return api.KindOf(err) == api.KindNoSpace
+	})
+	status, _ := await(t, `Degraded: node-1 reports no_space\.\n.*delete keys`, via(c))
+
+	must.Get(cl.DeleteRange(t.Context(), client.Prefix("/old/")))
+	follow(t, status, via(c))
+	await(t, healthy, via(c))
+	c.AwaitPut("a write after the advice", cl, "/new", value)
+}
+
+func TestAdviceForAGatewayWithALogin(t *testing.T) {
+	t.Parallel()
+	c := harness.Start(t, harness.Options{Nodes: 1, Fanouts: 1, Gateways: 1, OwnUsers: true})
+	root, gateway := c.EnableUsers(harness.User("app", "app")...), c.Gateways[0]
+	_, port, err := net.SplitHostPort(c.Etcd[0])
+	must.OK(t, err)
+	status := func() string {
+		return string(must.Get(harness.Command(t, "kvorum", "status", via(c), "--user=root:root").CombinedOutput()))
+	}
+
+	gateway.Restart("--listen", "0.0.0.0:"+port, "--secret-file=", "--nats", strings.Replace(c.URLs[0], "//", "//app:app@", 1))
+	warning := regexp.MustCompile(`permissions of the gateway's own login at\n  node-1: gateway \S+:` + port + `\n.*--secret-file`)
+	c.Until("the warning", func(context.Context) bool { return warning.MatchString(status()) })
+
+	gateway.Terminate()
+	c.Until("the warning to end", func(context.Context) bool { return !warning.MatchString(status()) })
+	const serving = "serving the etcd API"
+	starts := strings.Count(gateway.Log(), serving)
+	gateway.With("--secret-file", c.Nodes[0].Flag("--secret-file"), "--nats", c.URLs[0])
+	gateway.Start()
+	c.Until("the gateway to connect", func(context.Context) bool { return strings.Count(gateway.Log(), serving) > starts })
+	must.Equal(t, len(must.Get(root.Status(t.Context())).GetOpenListeners()), 0)
+}
