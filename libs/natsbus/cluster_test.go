@@ -1,6 +1,7 @@
 package natsbus_test
 
 import (
+	"sync/atomic"
 	"testing"
 
 	"github.com/kvorum/kvorum/internal/protocol/identity"
@@ -34,4 +35,32 @@ func TestWriteOfAnEarlierRelease(t *testing.T) {
 	if !own.MayBeForeign(write) || own.MayBeForeign(natsbus.Stamped("one", "1-1")+"kv.put.a") {
 		t.Error("not exactly the write without a stamp counts as foreign")
 	}
+}
+
+// movingFanOut belongs to the cluster whose UID it holds.
+type movingFanOut struct{ uid atomic.Value }
+
+func (f *movingFanOut) Announced() identity.Identity {
+	uid, _ := f.uid.Load().(string)
+	return identity.Identity{Kind: identity.FanOut, UID: uid, Version: 8}
+}
+func (*movingFanOut) Met(identity.Identity) {}
+
+func TestFanOutThatHasMovedIsNoContact(t *testing.T) {
+	t.Parallel()
+	cfg := natsbus.ClientConfig{Name: "one", RouteListen: "127.0.0.1:0", ClusterName: "test", Secret: "secret", Cluster: upgradedNode{}}
+	node := must.Get(natsbus.StartClient(cfg))
+	defer node.Close()
+	source := &movingFanOut{}
+	source.uid.Store("0bad")
+	cfg.Name, cfg.Cluster, cfg.Routes = "fan-out", source, []string{node.RouteAddress()}
+	fanOut := must.Get(natsbus.StartClient(cfg))
+	defer fanOut.Close()
+	waittest.Until(t, "the refusal", func() bool { return len(node.Contacts()) > 0 })
+
+	source.uid.Store(upgradedNode{}.Announced().UID)
+	must.OK(t, fanOut.SetRoutes(nil))
+	must.OK(t, fanOut.SetRoutes(cfg.Routes))
+	waittest.Until(t, "the route", func() bool { return len(node.Routed()) > 0 })
+	must.Equal(t, len(node.Contacts()), 0)
 }

@@ -11,10 +11,7 @@ import (
 // ctx ends.
 func (b *ClientBus) ExplainRoutes(ctx context.Context) {
 	logged := map[string]string{}
-	for pause := embedded.ExamineAfter; ; pause = embedded.ExamineEvery {
-		if !wait.Sleep(ctx, pause) {
-			return
-		}
+	for pause := embedded.ExamineAfter; wait.Sleep(ctx, pause); pause = embedded.ExamineEvery {
 		if b.Routes() > 0 {
 			clear(logged)
 			continue

@@ -49,7 +49,8 @@ func foreignServers(e *Evidence) []Finding {
 		Level:   Warning,
 		Summary: "another cluster is in contact with this one",
 		Detail: "The nodes refuse the routes of " + servers + ". Both clusters have the same secret and token. " +
-			"Stop the other cluster, or remove each cluster's addresses from the other's `peers` and `routes`.",
+			"Stop the other cluster, or remove each cluster's addresses from the other's `peers` and `routes`. " +
+			"After a restore, a fan-out that kept running needs neither: it moves to this cluster within seconds.",
 		Runbook: "status.md#another-cluster-is-in-contact",
 	}}
 }

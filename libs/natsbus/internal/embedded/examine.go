@@ -161,8 +161,7 @@ func forRoute(c *tls.Config, address string) *tls.Config {
 // causeOf strips the connection's addresses from an error: they change with each attempt, which would be
 // logged again.
 func causeOf(err error) error {
-	var op *net.OpError
-	if errors.As(err, &op) {
+	if op, ok := errors.AsType[*net.OpError](err); ok {
 		return op.Err
 	}
 	return err

@@ -21,9 +21,7 @@ func (r Route) Survey(ctx context.Context, addresses []string) iter.Seq2[string,
 		answers := make(chan answer, len(addresses))
 		for _, address := range addresses {
 			go func() {
-				one := r
-				one.Address = address
-				announced, ok := one.identify(ctx)
+				announced, ok := r.identify(ctx, address)
 				answers <- answer{address, announced, ok}
 			}()
 		}
@@ -40,7 +38,8 @@ func (r Route) Survey(ctx context.Context, addresses []string) iter.Seq2[string,
 	}
 }
 
-func (r Route) identify(ctx context.Context) (announced identity.Identity, ok bool) {
+func (r Route) identify(ctx context.Context, address string) (announced identity.Identity, ok bool) {
+	r.Address = address
 	r.greet(ctx, func(other greeting, conn net.Conn, in *bufio.Reader) string {
 		if r.Cluster == "" || r.Cluster == other.Cluster {
 			r.Cluster, announced = other.Cluster, identity.Parse(other.Export.Deny)
