@@ -39,7 +39,12 @@ func (j *Manager) upgradeVersion(ctx context.Context) {
 				j.raft.ChangeMembers(&command.Change{Change: &command.Change_Found{Found: ready}}) // one version at a time
 			} else if time.Now().After(noticeAt) && ctx.Err() == nil {
 				noticeAt = time.Now().Add(upgradeNoticeEvery)
-				j.Log.Info("the cluster version rises when these members are reachable, upgraded and caught up, or removed", "members", strings.Join(missing, ","))
+				if j.raft.State().Roster.GetVersion() == 0 {
+					j.Log.Warn("these initial members run an earlier release, or do not answer: start them with this release; "+
+						"until then the nodes do not learn each other's route addresses, and stay without routes unless they have --routes", "members", strings.Join(missing, ","))
+				} else {
+					j.Log.Info("the cluster version rises when these members are reachable, upgraded and caught up, or removed", "members", strings.Join(missing, ","))
+				}
 			}
 		}
 	}
