@@ -70,7 +70,7 @@ func readRestoreFlags(args []string) (r bootstrap.Restore, err error) {
 	until := fs.String("until", "", "restore the state of an earlier moment: a revision, or a time such as "+moment.Forms+" (default: the end of the backup)")
 	approximate := fs.Bool("approximate", false, "with --until: accept a nearby state if the backup, written by an older release, cannot reproduce the exact one")
 	fs.StringArrayVar(&r.Identities, "identity", nil, "decrypt the backup with the private keys in this file, from age-keygen; repeatable")
-	fs.BoolVar(&r.DryRun, "dry-run", false, "restore into a temporary directory below --data-dir, compare every key with the backup, and remove it")
+	fs.BoolVar(&r.DryRun, "dry-run", false, "restore into a temporary directory below --data-dir or its nearest existing parent, compare every key with the backup, and remove it")
 	nodeFlags := svc.FlagsOf(Main)
 	if r.Backup, err = svc.ParseCommand(nodeFlags, fs, args, "BACKUP"); err != nil {
 		return r, err

@@ -139,3 +139,12 @@ func BenchmarkRestore(b *testing.B) {
 		must.OK(b, must.Err(restorationOf(b, file, "--name=a", fmt.Sprintf("--data-dir=%s/%d", dir, n)).Run(b.Context())))
 	}
 }
+
+func TestDryRunNeedsNoDataDirectory(t *testing.T) {
+	file, parent := filepath.Join(t.TempDir(), "backup"), t.TempDir()
+	writeBackup(t, file, 3, 10)
+	done, err := restorationOf(t, file, "--dry-run", "--name=n", "--data-dir", filepath.Join(parent, "new", "data")).Run(t.Context())
+	must.OK(t, err)
+	must.Equal(t, done.Keys, 3)
+	must.Equal(t, len(must.Get(os.ReadDir(parent))), 0)
+}

@@ -8,6 +8,7 @@ import (
 	"hash/maphash"
 	"log/slog"
 	"os"
+	"path/filepath"
 
 	"github.com/kvorum/kvorum/internal/protocol/deleterun"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -16,11 +17,17 @@ import (
 )
 
 // dryRun restores into a temporary directory below DataDir, opens that as a node would, compares
-// every key with the backup, and removes the directory.
+// every key with the backup, and removes the directory. A dry run must leave nothing behind, so it
+// does not create a missing DataDir, and uses the nearest parent that exists.
 func (r Restore) dryRun(ctx context.Context) (done Restored, err error) {
-	if r.DataDir, err = os.MkdirTemp(r.DataDir, "dry-run-"); err != nil {
+	temp, err := os.MkdirTemp(r.DataDir, "dry-run-")
+	if parent := filepath.Dir(r.DataDir); errors.Is(err, os.ErrNotExist) && parent != r.DataDir {
+		r.DataDir = parent
+		return r.dryRun(ctx)
+	} else if err != nil {
 		return done, err
 	}
+	r.DataDir = temp
 	defer func() { err = errors.Join(err, os.RemoveAll(r.DataDir)) }()
 	want := newKeySet()
 	r.DryRun, r.observe = false, want.apply
