@@ -1,6 +1,7 @@
 package keyfile
 
 import (
+	"fmt"
 	"regexp"
 	"strings"
 
@@ -13,17 +14,52 @@ var (
 	iniColon = regexp.MustCompile(`^[^=\s]+:\s|^[^=]*$`)
 	// iniBareComment matches a name without a value, and a comment, which may contain a delimiter.
 	iniBareComment = regexp.MustCompile(`^([^\s=:]+)\s+[;#].*`)
-	// iniTabComment matches up to a comment after a tab. The library finds only those after a space.
-	iniTabComment = regexp.MustCompile(`^((?:[^"']|"[^"]*"|'[^']*')*?)\t([;#])`)
+	// iniMarker matches what some dialect takes for the beginning of a comment.
+	iniMarker = regexp.MustCompile(`(^|\s)[;#]`)
 )
 
+// The notices name every line to which they apply, because each may be the one that lost something.
 const (
-	iniValueNotice    = "INI dialects read quotes, comments and backslashes differently, so check"
-	iniIndentNotice   = "indented lines continue the value, as in Python"
-	iniPythonNotice   = "Python would end a name at its colon, and continue an indented entry on deeper lines, so check"
-	iniBareNotice     = "a name without a value is stored as true"
-	iniRepeatedNotice = "defined more than once, so the values are stored as a list"
+	iniCommentNotice   = "text from a ; or # on is removed as a comment"
+	iniKeptNotice      = "a ; or # is kept in the value, although some dialects begin a comment there"
+	iniQuotesNotice    = "the quotes around the name or value are removed"
+	iniUnclosedNotice  = "a quote is not closed on its line, so it is kept, and does not continue the value"
+	iniBackslashNotice = "a final backslash continues the value only after a space or before an indented line, so check"
+	iniInsideNotice    = "dialects differ on a comment inside a continued value, so check"
+	iniIndentNotice    = "indented lines continue the value, as in Python"
+	iniPythonNotice    = "Python would end a name at its colon, and continue an indented entry on deeper lines, so check"
+	iniBareNotice      = "a name without a value is stored as true"
+	iniRepeatedNotice  = "defined more than once, so the values are stored as a list"
+	iniSectionNotice   = "a repeated section is merged with the earlier one"
+	iniIncludeNotice   = "other files are not included"
 )
+
+// iniParser reads an INI file.
+type iniParser struct {
+	*parser
+	unclosed int // the last line with a quote that is not closed, or 0
+}
+
+// noteLine adds a line, and the name that it defines, to a notice.
+func (p *iniParser) noteLine(notice, name string, line int) {
+	e := p.noted[notice]
+	e.first = append(e.first, fmt.Sprintf("%.80q on line %d", name, line))
+	p.noted[notice] = e
+}
+
+// invalidLine also names an unclosed quote, because the line may be meant as the rest of that value.
+func (p *iniParser) invalidLine(line int) error {
+	if p.unclosed > 0 {
+		return p.errorf(line, "want [SECTION] or NAME = VALUE; the quote on line %d is not closed, and quotes cannot span lines", p.unclosed)
+	}
+	return p.errorf(line, "want [SECTION] or NAME = VALUE")
+}
+
+// iniHeader is the first header of a section.
+type iniHeader struct {
+	name, dir string
+	line      int
+}
 
 // iniValues are those of one key, and the line of the first.
 type iniValues struct {
@@ -31,32 +67,40 @@ type iniValues struct {
 	values []string
 }
 
-// parseINI reads sections as folders.
+// parse reads sections as folders.
 //
 // The library gets one entry at a time. It reports no lines, merges the section DEFAULT with the entries before the
 // first section, and cannot read both indented entries, as in smb.conf, and indented values, as in setup.cfg.
-func (p *parser) parseINI() error {
+func (p *iniParser) parse() error {
 	found := map[string]iniValues{}
-	var keys, sections []string
-	filled := map[string]bool{} // by section
+	var keys []string
+	var sections []iniHeader
+	filled := map[string]bool{} // has each section so far, by its folder
 	dir, lines := "", strings.Split(p.unixLines(), "\n")
 	for i := 0; i < len(lines); i++ {
 		text := strings.TrimSpace(lines[i])
 		switch section := iniSection.FindStringSubmatch(text); {
 		case text == "" || isINIComment(text):
 		case strings.HasPrefix(text, "!include"):
-			p.note("other files are not included", text)
+			p.noteLine(iniIncludeNotice, text, i+1)
 		case section != nil:
 			dir = p.key("", section[1]) + "/"
-			sections = append(sections, dir)
+			if _, repeated := filled[dir]; repeated {
+				p.noteLine(iniSectionNotice, section[1], i+1)
+			} else {
+				filled[dir] = false
+				sections = append(sections, iniHeader{section[1], dir, i + 1})
+			}
 		default:
-			name, value, n := p.iniEntry(lines[i:])
+			name, value, n := p.entry(lines[i:], i+1)
 			if name == "" {
-				return p.errorf(i+1, "want [SECTION] or NAME = VALUE")
+				return p.invalidLine(i + 1)
 			}
 			key := p.key(dir, name)
 			v, repeated := found[key]
-			if !repeated {
+			if repeated {
+				p.noteLine(iniRepeatedNotice, name, i+1)
+			} else {
 				v.line, keys = i+1, append(keys, key)
 				if err := p.checkMap(v.line, key, 1); err != nil { // each key has a copy of its section's name
 					return err
@@ -66,16 +110,15 @@ func (p *parser) parseINI() error {
 			i += n - 1
 		}
 	}
-	for _, dir := range sections {
-		if !filled[dir] {
-			p.note(absentNotice, strings.TrimSuffix(dir, "/"))
+	for _, section := range sections {
+		if !filled[section.dir] {
+			p.noteLine(absentNotice, section.name, section.line)
 		}
 	}
 	for _, key := range keys {
 		v := found[key]
 		value := v.values[0]
 		if len(v.values) > 1 {
-			p.note(iniRepeatedNotice, key)
 			value = marshalJSON(v.values)
 		}
 		if err := p.add(v.line, key, []byte(value)); err != nil {
@@ -93,51 +136,84 @@ func isIndented(line string) bool {
 	return strings.HasPrefix(line, " ") || strings.HasPrefix(line, "\t")
 }
 
-// indentation returns the width of the white space before an entry, and 0 for a line without one.
-func indentation(line string) int {
-	text := strings.TrimLeft(line, " \t")
-	if text == "" || isINIComment(text) {
-		return 0
+// indentation returns the width of the white space before the first entry or header among some lines, or 0.
+func indentation(lines []string) int {
+	for _, line := range lines {
+		if text := strings.TrimLeft(line, " \t"); text != "" && !isINIComment(text) {
+			return len(line) - len(text)
+		}
 	}
-	return len(line) - len(text)
+	return 0
 }
 
-// iniEntry reads the entry that begins at the first line, and returns the number of its lines. name is empty if it is invalid.
-func (p *parser) iniEntry(lines []string) (name, value string, n int) {
+// entry reads the entry that begins at the first of the lines, whose number is line. It returns
+// how many lines the entry has. name is empty if it is invalid.
+func (p *iniParser) entry(lines []string, line int) (name, value string, n int) {
 	text, n := continuedLine(lines)
+	name, value, assigned := p.assignment(text, line)
+	if !assigned {
+		return name, value, n
+	}
+	if n > 1 || strings.HasSuffix(text, `\`) {
+		p.noteLine(iniBackslashNotice, name, line)
+	}
+	deeper := isIndented(lines[0]) && indentation(lines[n:]) > indentation(lines)
+	if deeper || strings.Contains(name, ":") {
+		p.noteLine(iniPythonNotice, name, line)
+	}
+	if more, count := indentedLines(lines[0], lines[n:]); count > 0 {
+		p.noteLine(iniIndentNotice, name, line)
+		value, n = value+more, n+count
+	}
+	for i := 1; i < n; i++ {
+		if iniMarker.MatchString(lines[i]) {
+			p.noteLine(iniInsideNotice, name, line+i)
+		}
+	}
+	return name, value, n
+}
+
+// assignment reads NAME = VALUE, or a name alone. name is empty if the text is neither.
+func (p *iniParser) assignment(text string, line int) (name, value string, assigned bool) {
 	text = iniBareComment.ReplaceAllString(text, "$1")
-	options := ini.LoadOptions{KeyValueDelimiters: "=", AllowBooleanKeys: true, SpaceBeforeInlineComment: true, IgnoreContinuation: true}
+	options := ini.LoadOptions{KeyValueDelimiters: "=", AllowBooleanKeys: true, IgnoreInlineComment: true, IgnoreContinuation: true}
 	if iniColon.MatchString(text) {
 		options.KeyValueDelimiters = ":"
 	}
-	file, err := ini.LoadSources(options, []byte(iniTabComment.ReplaceAllString(text, "$1 $2")))
+	before, written, assigned := strings.Cut(text, options.KeyValueDelimiters)
+	comment, unclosed := findINIComment(written)
+	if unclosed {
+		p.unclosed = line
+	}
+	file, err := ini.LoadSources(options, []byte(strings.TrimSuffix(text, comment)))
 	if err != nil || len(file.Section("").Keys()) != 1 {
-		return "", "", n
+		return "", "", false
 	}
 	entry := file.Section("").Keys()[0]
 	name, value = entry.Name(), entry.Value()
-	before, written, assigned := strings.Cut(text, options.KeyValueDelimiters)
 	if strings.TrimSpace(before) == "-" { // the library numbers these
 		name = "-"
 	}
-	switch {
-	case !assigned && strings.ContainsAny(name, " \t"):
-		return "", "", n
-	case !assigned:
-		p.note(iniBareNotice, name)
-		return name, value, n
-	case n > 1, value != strings.TrimSpace(written), isINIComment(value), strings.HasSuffix(value, `\`):
-		p.note(iniValueNotice, name)
+	if !assigned {
+		if strings.ContainsAny(name, " \t") {
+			return "", "", false
+		}
+		p.noteLine(iniBareNotice, name, line)
+		return name, value, false
 	}
-	deeper := isIndented(lines[0]) && n < len(lines) && indentation(lines[n]) > indentation(lines[0])
-	if deeper || strings.Contains(name, ":") {
-		p.note(iniPythonNotice, name)
+	if comment != "" {
+		p.noteLine(iniCommentNotice, name, line)
 	}
-	if more, count := indentedLines(lines[0], lines[n:]); count > 0 {
-		p.note(iniIndentNotice, name)
-		value, n = value+more, n+count
+	if iniMarker.MatchString(value) {
+		p.noteLine(iniKeptNotice, name, line)
 	}
-	return name, value, n
+	if name != strings.TrimSpace(before) || value != strings.TrimSpace(strings.TrimSuffix(written, comment)) {
+		p.noteLine(iniQuotesNotice, name, line)
+	}
+	if unclosed {
+		p.noteLine(iniUnclosedNotice, name, line)
+	}
+	return name, value, true
 }
 
 // continuedLine joins lines that end with a backslash. That of a Windows path does not count: white space must

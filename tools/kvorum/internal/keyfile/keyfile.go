@@ -108,7 +108,7 @@ func parse(f File) (entries []Entry, notices []string, err error) {
 	case Properties:
 		err = p.parseProperties(f.Document)
 	case INI:
-		err = p.parseINI()
+		err = (&iniParser{parser: p}).parse()
 	default:
 		err = p.parseEnv()
 	}

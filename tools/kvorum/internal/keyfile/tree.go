@@ -15,6 +15,7 @@ type Node struct {
 	Place    string // where it was read, for messages
 	Kind     yaml.Kind
 	Text     string // of a scalar
+	Quoted   bool   // the scalar is in single or double quotes
 	Children []Node
 }
 
@@ -49,6 +50,7 @@ func (y *yamlParser) node(p pair, depth int) (Node, error) {
 		return Node{Name: p.name, Place: y.place(p.line)}, err
 	}
 	n := Node{Name: p.name, Place: y.place(p.line), Kind: value.Kind, Text: value.Value}
+	n.Quoted = value.Style&(yaml.SingleQuotedStyle|yaml.DoubleQuotedStyle) != 0
 	var children []pair
 	if value.Kind == yaml.MappingNode {
 		children, err = y.pairs(value, "", depth)
