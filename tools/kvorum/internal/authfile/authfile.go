@@ -110,10 +110,14 @@ func (f *File) addRole(n keyfile.Node) error {
 
 // addPermission takes a key, a prefix that ends with a slash, or {prefix: PREFIX}.
 func (f *File) addPermission(r *Role, access client.Access, n keyfile.Node) error {
-	key, prefix := n.Text, strings.HasSuffix(n.Text, "/")
+	scalar, prefix := n, strings.HasSuffix(n.Text, "/")
 	if len(n.Children) == 1 && n.Children[0].Name == "prefix" && n.Children[0].Kind == yaml.ScalarNode {
-		key, prefix = n.Children[0].Text, true
+		scalar, prefix = n.Children[0], true
 	}
+	if err := checkUnquotedKey(scalar); err != nil {
+		return err
+	}
+	key := scalar.Text
 	if (key == "" && !prefix) || len(key) > api.MaxKeyBytes {
 		return Errorf(n, "want a key of 1 to %d bytes, or {prefix: PREFIX}", api.MaxKeyBytes)
 	}

@@ -34,29 +34,77 @@ func applyVerb(flags *pflag.FlagSet) command.Verb {
 			if *prune && len(file.Users)+len(file.Roles) == 0 {
 				return api.Errorf(api.KindBadRequest, "%s has no users or roles, so --prune would delete all of them", command.Text(args[0]))
 			}
-			steps, err := planSteps(ctx, s, file, &authPlan{prune: *prune, resetPasswords: *reset, logf: s.Logf})
-			switch {
-			case err != nil:
-				return err
-			case len(steps) == 0:
-				s.Logf("no changes")
-			case len(steps) > api.MaxAuthChanges && !*parts:
-				return api.Errorf(api.KindTooLarge, "%d changes do not fit in one request of %d, and nothing was changed: --parts makes them in several", len(steps), api.MaxAuthChanges)
-			case *dry:
-				return printSteps(s, steps)
+			for _, warning := range file.Warnings {
+				s.Warn(warning)
 			}
-			done := 0
-			for part := range slices.Chunk(steps, api.MaxAuthChanges) {
-				err := applySteps(ctx, s, part)
-				if err != nil && done > 0 {
-					return fmt.Errorf("after %d of %d changes: %w", done, len(steps), err)
-				} else if err != nil {
-					return err
-				}
-				done += len(part)
-			}
-			return nil
+			run := authRun{s: s, file: file, plan: authPlan{prune: *prune, resetPasswords: *reset, logf: logOnce(s)}, dry: *dry, parts: *parts}
+			return run.apply(ctx)
 		}}
+}
+
+// authRun is one run of auth apply.
+type authRun struct {
+	s          *command.Session
+	file       *authfile.File
+	plan       authPlan // without steps: each attempt fills a copy
+	dry, parts bool
+	done       int // the changes that were made so far
+}
+
+// outdatedPlan has the errors with which the cluster refuses a plan because another client has
+// changed users or roles since. The refused request has changed nothing.
+var outdatedPlan = []api.Kind{
+	api.KindUserExists, api.KindRoleExists, api.KindUserNotFound, api.KindRoleNotFound, api.KindRoleNotGranted, api.KindRangeNotGranted,
+}
+
+// apply plans the changes and makes them. It plans again if another client was first.
+func (r *authRun) apply(ctx context.Context) error {
+	var replans command.Replans
+	for {
+		plan := r.plan
+		steps, err := planSteps(ctx, r.s, r.file, &plan)
+		total := r.done + len(steps)
+		if err == nil {
+			err = r.commit(ctx, steps)
+		}
+		switch {
+		case slices.Contains(outdatedPlan, api.KindOf(err)) && replans.Allow(len(steps)):
+		case err != nil && r.done > 0:
+			return fmt.Errorf("after %d of %d changes: %w", r.done, total, err)
+		default:
+			return err
+		}
+	}
+}
+
+// commit makes the changes of one plan, or prints them in a dry run.
+func (r *authRun) commit(ctx context.Context, steps []step) error {
+	switch {
+	case len(steps) == 0 && r.done == 0:
+		r.s.Logf("no changes")
+	case len(steps) > api.MaxAuthChanges && !r.parts:
+		return api.Errorf(api.KindTooLarge, "%d changes do not fit in one request of %d, and nothing was changed: --parts makes them in several", len(steps), api.MaxAuthChanges)
+	case r.dry:
+		return printSteps(r.s, steps)
+	}
+	for part := range slices.Chunk(steps, api.MaxAuthChanges) {
+		if err := applySteps(ctx, r.s, part); err != nil {
+			return err
+		}
+		r.done += len(part)
+	}
+	return nil
+}
+
+// logOnce returns a function that logs each line only once, so that a new plan does not repeat the notices of the last.
+func logOnce(s *command.Session) func(format string, args ...any) {
+	logged := map[string]bool{}
+	return func(format string, args ...any) {
+		if line := fmt.Sprintf(format, args...); !logged[line] {
+			logged[line] = true
+			s.Logf("%s", line)
+		}
+	}
 }
 
 func readAuthFile(ctx context.Context, s *command.Session, path string) (_ *authfile.File, err error) {
@@ -75,9 +123,6 @@ func readAuthFile(ctx context.Context, s *command.Session, path string) (_ *auth
 
 // planSteps connects, and compares a file with the cluster's users and roles.
 func planSteps(ctx context.Context, s *command.Session, file *authfile.File, p *authPlan) ([]step, error) {
-	for _, warning := range file.Warnings {
-		s.Warn(warning)
-	}
 	c, err := s.Connect(ctx)
 	if err != nil {
 		return nil, err
@@ -87,7 +132,7 @@ func planSteps(ctx context.Context, s *command.Session, file *authfile.File, p *
 		return nil, err
 	}
 	if !status.GetEnabled() {
-		s.Logf("users and roles have no effect until authentication is enabled: see kvorum auth enable")
+		p.logf("users and roles have no effect until authentication is enabled: see kvorum auth enable")
 	}
 	current, err := c.Users(ctx)
 	if err != nil {

@@ -99,6 +99,10 @@ func (p *authPlan) compareRole(want authfile.Role, have *kvpb.Role) {
 		others = slices.Delete(others, i, i+1)
 	}
 	for _, old := range others {
+		if !authfile.CanExpress(old) {
+			p.logf("warning: %s: the role %s loses its permission for %s, which the file cannot express: keep it in a role that is not in the file",
+				want.Place, command.KeyText(name), keysOf(old))
+		}
 		change := &client.AuthChange{Change: &kvpb.AuthChange_Revoke{Revoke: &kvpb.RolePermission{Role: name, Permission: old}}}
 		p.revocations = append(p.revocations, newStep(change, "role revoke", name, keysOf(old)))
 	}

@@ -37,7 +37,8 @@ func ApplyCommand() *command.Command {
 			"kvorum apply --diff --prune --exit-code config.yaml /app/",
 		Details: "Prints the differences and writes only those, in one transaction. If another client changes one of those keys meanwhile, or with\n" +
 			"--prune adds or changes any key below PREFIX, nothing is written: exit code 3. Keys with a lease or TTL are neither\n" +
-			"overwritten nor pruned; with --include-ephemeral, an overwritten key loses its lease or TTL.\n\n" +
+			"overwritten nor pruned; with --include-ephemeral, an overwritten key loses its lease or TTL. With --missing, keys that\n" +
+			"another client creates meanwhile are left out, so several runs can start at once.\n\n" +
 			"The files of a directory or a mounted ConfigMap are stored byte for byte, without .git. In JSON, YAML and TOML, nested maps\n" +
 			"become path segments, as sections do in INI; a list is stored as JSON, and null means that there is no such key. JSON may have comments and trailing\n" +
 			"commas. The output of consul kv export is recognised. SOURCE - is stdin.",
@@ -94,11 +95,15 @@ func ApplyCommand() *command.Command {
 				}
 			}
 			done := 0
-			err = plan.Commit(ctx, s.Client, *parts, func(revision int64, changes []changeset.Change) error {
+			committed := func(revision int64, changes []changeset.Change) error {
 				done += len(changes)
 				defer s.Logf("revision %d: %d changed", revision, len(changes))
 				return printChanges(s, changes...)
-			})
+			}
+			err = plan.Commit(ctx, s.Client, *parts, committed)
+			if *missing && errors.Is(err, client.ErrCompareFailed) {
+				err = createRemaining(ctx, s, plan, *parts, committed)
+			}
 			if err != nil && done > 0 {
 				return fmt.Errorf("after %d of %d changes: %w", done, len(plan.Changes), err)
 			} else if *dry && errors.Is(err, client.ErrPermissionDenied) {

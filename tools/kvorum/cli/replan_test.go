@@ -1,0 +1,85 @@
+package cli_test
+
+import (
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/kvorum/kvorum/internal/testkit/must"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/libs/kvorumtest"
+	"github.com/kvorum/kvorum/tools/kvorum/cli"
+)
+
+// mustContain ends the test unless the output of a command contains a text.
+func mustContain(t *testing.T, output, text string) {
+	t.Helper()
+	if !strings.Contains(output, text) {
+		t.Fatalf("got %q, want it to contain %q", output, text)
+	}
+}
+
+// The command warns of the empty name after it has made its plan, and the other client writes at that moment.
+func TestApplyMissingLeavesOutAKeyThatWasCreatedMeanwhile(t *testing.T) {
+	t.Parallel()
+	c := kvorumtest.Start(t)
+	other := writerFunc(func(line string) {
+		if strings.Contains(line, "cannot be a file") {
+			must.Get(c.Client().Put(t.Context(), "/app/a", []byte("theirs")))
+		}
+	})
+	var stdout strings.Builder
+	code := cli.Main(t.Context(), []string{"apply", "--missing", "--format=json", "--server", c.URL(), "-", "/app/"},
+		cli.Streams{In: strings.NewReader(`{"a": "ours", "b": "ours", "c": {"": "ours"}}`), Out: &stdout, Err: other})
+	must.Equal(t, code, cli.ExitOK)
+	must.Equal(t, string(must.Get(c.Client().Get(t.Context(), "/app/a")).Value), "theirs")
+	must.Equal(t, string(must.Get(c.Client().Get(t.Context(), "/app/b")).Value), "ours")
+	must.Equal(t, must.Get(c.Client().Get(t.Context(), "/app/a")).Version, 1)
+}
+
+// refusingCluster refuses every change because the role exists. If listed is set, it lists the role after the first refusal.
+func refusingCluster(t *testing.T, listed bool) (url string, refusals *atomic.Int64) {
+	t.Helper()
+	refusals = new(atomic.Int64)
+	return cluster(t, map[string]func(*nats.Msg) *nats.Msg{
+		api.SubjectAuthStatus: func(*nats.Msg) *nats.Msg { return answer(&kvpb.AuthStatusResponse{}) },
+		api.SubjectAuthList: func(*nats.Msg) *nats.Msg {
+			if listed && refusals.Load() > 0 {
+				return answer(&kvpb.AuthListResponse{Roles: []*kvpb.Role{{Name: "app"}}})
+			}
+			return answer(&kvpb.AuthListResponse{})
+		},
+		api.SubjectAuthChange: func(*nats.Msg) *nats.Msg {
+			refusals.Add(1)
+			return refuse(api.Errorf(api.KindRoleExists, "there is a role already"))
+		},
+	}), refusals
+}
+
+func TestAuthApplyPlansAgainAfterAnEqualRun(t *testing.T) {
+	url, _ := refusingCluster(t, true)
+	code, _, stderr := run(t, "roles: {app: }", "--server", url, "auth", "apply", "-")
+	must.Equal(t, code, cli.ExitOK)
+	must.Equal(t, stderr, "kvorum: users and roles have no effect until authentication is enabled: see kvorum auth enable\nkvorum: no changes\n")
+}
+
+func TestAuthApplyGivesUpWithoutProgress(t *testing.T) {
+	url, refusals := refusingCluster(t, false)
+	code, _, _ := run(t, "roles: {app: }", "--server", url, "auth", "apply", "-")
+	must.Equal(t, code, cli.ExitError)
+	must.Equal(t, refusals.Load(), 12)
+}
+
+func TestAuthApplyWarnsBeforeItRevokesARange(t *testing.T) {
+	t.Parallel()
+	c := kvorumtest.Start(t)
+	must.Get(c.Client().ChangeUsers(t.Context(), client.AddRole("app"),
+		client.GrantSpan("app", client.MayRead, client.Interval("/a", "/m")), client.GrantSpan("app", client.MayRead, client.Prefix("/z/"))))
+	_, _, stderr := run(t, "roles: {app: }", "--server", c.URL(), "auth", "apply", "--dry-run", "-")
+	mustContain(t, stderr, "warning: stdin:1: the role app loses its permission for /a --to /m,")
+	must.Equal(t, strings.Count(stderr, "warning"), 1)
+}

@@ -1,0 +1,48 @@
+package authfile
+
+import (
+	"bytes"
+	"regexp"
+	"unicode/utf8"
+
+	"github.com/kvorum/kvorum/internal/keys/keyspace"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/keyfile"
+)
+
+var (
+	yamlBoolean = regexp.MustCompile(`(?i)^(true|false|yes|no|on|off)$`)
+	// joinedItem matches where YAML has joined an item that is indented too far to the one before it.
+	joinedItem = regexp.MustCompile(`\s-(\s|/|$)`)
+	// keySeparator matches what stands between two keys that were meant as two items.
+	keySeparator = regexp.MustCompile(`,(\s|/|$)|\s/`)
+)
+
+// checkUnquotedKey refuses the mistakes that are valid YAML, and would replace the intended
+// permissions with one for a key that nobody has. In quotes, any key is allowed.
+func checkUnquotedKey(n keyfile.Node) error {
+	switch {
+	case n.Quoted:
+	case n.Name == "prefix" && yamlBoolean.MatchString(n.Text):
+		return Errorf(n, "prefix takes the prefix itself, as in {prefix: /app}, and not a boolean; quote the word if it is the prefix")
+	case joinedItem.MatchString(n.Text):
+		return Errorf(n, "the next item is indented too far, so it is part of this key: align the dashes, or quote a key that contains a dash after a space")
+	case keySeparator.MatchString(n.Text):
+		return Errorf(n, "several keys are in one item: write [/a/, /b/], or each key after its own dash, or quote a key that contains a comma or a space")
+	}
+	return nil
+}
+
+// CanExpress reports whether a file can name the keys of a permission. It has no form for other
+// ranges than prefixes, for a single key that ends with a slash, and for bytes that are not UTF-8.
+func CanExpress(p *kvpb.Permission) bool {
+	key, end := p.GetKey(), p.GetRangeEnd()
+	switch {
+	case !utf8.Valid(key):
+		return false
+	case len(end) == 0:
+		return !bytes.HasSuffix(key, []byte("/"))
+	}
+	allKeys := string(key) == "\x00" && string(end) == "\x00"
+	return allKeys || bytes.Equal(end, keyspace.PrefixEnd(key))
+}

@@ -1,0 +1,35 @@
+package keys
+
+import (
+	"context"
+	"errors"
+
+	"github.com/kvorum/kvorum/internal/programs/changeset"
+	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
+)
+
+// createRemaining completes a plan of apply --missing that has failed because another client created
+// some of its keys. It creates those that are still missing.
+func createRemaining(ctx context.Context, s *command.Session, failed *changeset.Plan, parts bool, committed func(int64, []changeset.Change) error) error {
+	var replans command.Replans
+	for {
+		current, err := s.ReadPrefix(ctx, failed.Prefix)
+		if err != nil {
+			return err
+		}
+		plan := &changeset.Plan{Prefix: failed.Prefix, Options: failed.Options, Revision: current.Revision()}
+		for _, change := range failed.Changes {
+			if _, exists := current.Get(change.Key()); !exists {
+				plan.Changes = append(plan.Changes, change)
+			}
+		}
+		if len(plan.Changes) == 0 {
+			s.Logf("another client has created the missing keys")
+		}
+		err = plan.Commit(ctx, s.Client, parts, committed)
+		if !errors.Is(err, client.ErrCompareFailed) || !replans.Allow(len(plan.Changes)) {
+			return err
+		}
+	}
+}
