@@ -118,3 +118,20 @@ func TestDelInPartsOutlastsCompactions(t *testing.T) {
 		t.Errorf("exit code %d, after %q keys", code, out.String())
 	}
 }
+
+func TestDelInAScriptWarnsOfKeysOutsideTheFolder(t *testing.T) {
+	t.Parallel()
+	c := kvorumtest.Start(t)
+	for prefix, want := range map[string]string{
+		"/app":  "kvorum: warning: /app also matches keys outside /app/, such as /apple/x (1 in all); --prefix /app/ deletes only that folder\n",
+		"/app/": "",
+		"/db":   "",
+	} {
+		for _, key := range []string{"/app/a", "/apple/x", "/db", "/db/a"} {
+			must.Get(c.Client().Put(t.Context(), key, nil))
+		}
+		code, _, stderr := run(t, "", "del", "--server", c.URL(), "--prefix", prefix)
+		must.Equal(t, stderr, want)
+		must.Equal(t, code, cli.ExitOK)
+	}
+}

@@ -32,7 +32,7 @@ func DelCommand() *command.Command {
 		Details: "Prints the number of deleted keys. Several KEYs are deleted one at a time. A missing key is reported, and is not an\n" +
 			"error unless a similar argument would match, such as --prefix /app/ for /app. Then the exit code is 3, as it is if\n" +
 			"--if-revision fails. On a terminal, del asks before it deletes the prefix / or every key, and before\n" +
-			"--prefix /app deletes a key outside /app/, such as /application/x.",
+			"--prefix /app deletes a key outside /app/, such as /application/x. In a script, it warns of such a key on stderr.",
 		Run: func(ctx context.Context, s *command.Session, args []string) error {
 			opts, err := command.WriteOptions(fs.Changed("if-revision"), *ifRevision, *prev, *id)
 			switch {
@@ -142,7 +142,7 @@ func (d *deletion) deleteKey(ctx context.Context, key string) error {
 	return d.add(ctx, client.Key(key), res)
 }
 
-// deletePrefix asks on a terminal before it deletes more than may be meant.
+// deletePrefix asks on a terminal, and warns elsewhere, before it deletes more than may be meant.
 func (d *deletion) deletePrefix(ctx context.Context, prefix string, parts bool) error {
 	s, span := d.s, client.Prefix(prefix)
 	if s.Interactive() {
@@ -151,6 +151,8 @@ func (d *deletion) deletePrefix(ctx context.Context, prefix string, parts bool) 
 		} else if question != "" && !s.Confirm(ctx, "%s", question) {
 			return errors.New("nothing was deleted")
 		}
+	} else {
+		warnOfSiblings(ctx, s, d.c, prefix)
 	}
 	if !parts {
 		switch res, err := d.c.DeleteRange(ctx, span, d.opts...); {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/kvorum/kvorum/internal/keys/keyspace"
 	"github.com/kvorum/kvorum/libs/client"
@@ -15,14 +16,34 @@ import (
 // /tmp- means /tmp-1, but whoever types /app may not have thought of /application.
 const nameSeparators = "/-_.:"
 
+// siblingsTimeout bounds how long the warning about other keys can delay a deletion.
+const siblingsTimeout = 2 * time.Second
+
+func endsInWord(prefix string) bool {
+	return prefix != "" && strings.TrimRight(prefix, nameSeparators) == prefix
+}
+
+// warnOfSiblings warns if a prefix also matches keys outside its folder. A failed check must not
+// prevent the deletion, which needs no permission to read.
+func warnOfSiblings(ctx context.Context, s *command.Session, c *client.Client, prefix string) {
+	if !endsInWord(prefix) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, min(siblingsTimeout, s.Timeout))
+	defer cancel()
+	if outside, example, err := outsideFolder(ctx, c, prefix, 0); err == nil && outside > 0 {
+		s.Logf("warning: %s also matches keys outside %s, such as %s (%d in all); --prefix %[2]s deletes only that folder",
+			command.KeyText(prefix), command.KeyText(prefix+"/"), command.KeyText(example), outside)
+	}
+}
+
 // deleteQuestion returns what to ask before a prefix is deleted; "" for nothing. A user need not
 // be allowed to read the prefix, or any other key.
 func deleteQuestion(ctx context.Context, c *client.Client, prefix string) (string, error) {
 	root := prefix == "" || prefix == "/"
-	endsInWord := strings.TrimRight(prefix, nameSeparators) == prefix
 	in, err := c.Range(ctx, client.Prefix(prefix), client.CountOnly())
 	switch denied := errors.Is(err, client.ErrPermissionDenied); {
-	case denied && (root || endsInWord):
+	case denied && (root || endsInWord(prefix)):
 		return fmt.Sprintf("Delete all keys that begin with %q?", prefix), nil
 	case denied:
 		return "", nil
@@ -36,7 +57,7 @@ func deleteQuestion(ctx context.Context, c *client.Client, prefix string) (strin
 		return fmt.Sprintf("Delete everything in the store, %d keys?", in.Count), nil
 	case root:
 		return fmt.Sprintf("Delete everything below /, %d keys?", in.Count), nil
-	case !endsInWord:
+	case !endsInWord(prefix):
 		return "", nil
 	}
 	outside, example, err := outsideFolder(ctx, c, prefix, in.Revision)
