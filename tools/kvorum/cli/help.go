@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/spf13/pflag"
+
 	"github.com/kvorum/kvorum/internal/input/flaghelp"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/term"
@@ -48,7 +50,18 @@ func commandHelp(s *command.Session, c *command.Command) {
 	if c.Flags != nil {
 		text += "\nFlags:\n" + flaghelp.Format(c.Flags)
 	}
-	fmt.Fprint(s.Out, flaghelp.Wrap(text+"\nGlobal flags:\n"+flaghelp.Format(s.GlobalFlags("")), helpWidth(s)))
+	fmt.Fprint(s.Out, flaghelp.Wrap(text+"\n"+globalFlagNames(s), helpWidth(s)))
+}
+
+// globalFlagNames ends the help of each command. The descriptions would push the command's own flags off the screen.
+func globalFlagNames(s *command.Session) string {
+	var names []string
+	s.GlobalFlags("").VisitAll(func(f *pflag.Flag) {
+		if !f.Hidden {
+			names = append(names, "--"+f.Name)
+		}
+	})
+	return "Global flags: " + strings.Join(names, " ") + "; see kvorum --help.\n"
 }
 
 // description returns the details of a command, followed by its examples.

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/kvorum/kvorum/internal/input/flagvalue"
+	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/term"
 )
@@ -55,4 +56,12 @@ func TestTransferCommandsExist(t *testing.T) {
 			t.Errorf("there is no command %s", name)
 		}
 	}
+}
+
+func TestCommandHelpNamesTheGlobalFlagsInThreeLines(t *testing.T) {
+	var out strings.Builder
+	Main(t.Context(), []string{"put", "--help"}, Streams{Out: &out, Err: &out})
+	_, global, _ := strings.Cut(out.String(), "Global flags: --server ")
+	must.Equal(t, strings.Count(global, "\n"), 3)
+	must.Equal(t, strings.HasSuffix(global, "; see kvorum --help.\n"), true)
 }
