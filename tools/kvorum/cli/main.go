@@ -164,7 +164,7 @@ func runCommand(ctx context.Context, s *command.Session, root *pflag.FlagSet, c 
 	}
 	warnOfSlips(s, c, fs, line)
 	s.Transfers = slices.Contains(command.TransferCommands, c.Name)
-	err := c.Run(ctx, s, fs.Args())
+	err := command.ExplainInterruption(ctx, c.Run(ctx, s, fs.Args()))
 	if c.ReadsAll {
 		return command.ExplainDenied(ctx, s, c.Name, fs.Args(), err)
 	}

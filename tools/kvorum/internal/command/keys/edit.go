@@ -68,7 +68,7 @@ func readForEdit(ctx context.Context, s *command.Session, key string, binary boo
 	defer stop()
 	c, err := s.Connect(ctx)
 	if err != nil {
-		return client.KeyValue{}, err
+		return client.KeyValue{}, command.ExplainInterruption(ctx, err)
 	}
 	kv, err := c.Get(ctx, key)
 	switch {
@@ -84,7 +84,7 @@ func readForEdit(ctx context.Context, s *command.Session, key string, binary boo
 	case err == nil && !binary && (!utf8.Valid(kv.Value) || bytes.Contains(kv.Value, []byte{0})):
 		err = fmt.Errorf("the value of %s is not text, and an editor may damage it: use --force", command.KeyText(key))
 	}
-	return kv, err
+	return kv, command.ExplainInterruption(ctx, err)
 }
 
 // editUntilValid runs the editor. After a syntax error, it offers on a terminal to run it again or

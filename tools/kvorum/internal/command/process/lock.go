@@ -63,7 +63,7 @@ func LockCommand() *command.Command {
 				ctx, stop := command.Interruptible(ctx)
 				defer stop()
 				s.DetectTerminals()
-				return printQueue(s, ctx, args[0])
+				return command.ExplainInterruption(ctx, printQueue(s, ctx, args[0]))
 			case len(args) < 2:
 				return command.Usagef("COMMAND is missing: usage: kvorum lock NAME -- COMMAND [ARGUMENT...]")
 			case fs.Changed("limit") && *limit < 1:

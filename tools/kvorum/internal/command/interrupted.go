@@ -1,0 +1,29 @@
+package command
+
+import (
+	"context"
+	"errors"
+	"strings"
+
+	"github.com/kvorum/kvorum/libs/api"
+)
+
+// ExplainInterruption rewords the error of a command whose context a signal has ended. The client
+// reports an abandoned request as a timeout, which would blame the cluster. What the command has
+// added to the error stays, such as the number of keys that it had deleted.
+func ExplainInterruption(ctx context.Context, err error) error {
+	if err == nil || ctx.Err() == nil {
+		return err
+	}
+	text, reason := OneLine(err), ErrInterrupted.Error()
+	if timeout, ok := errors.AsType[*api.Error](err); ok && timeout.Kind == api.KindTimeout {
+		if strings.Contains(timeout.Message, "may have taken effect") {
+			reason += ": the last write may have taken effect"
+		}
+		return errors.New(strings.Replace(text, OneLine(timeout), reason, 1))
+	}
+	if errors.Is(err, context.Canceled) && api.KindOf(err) == "" {
+		return errors.New(strings.Replace(text, context.Canceled.Error(), reason, 1))
+	}
+	return err
+}
