@@ -29,7 +29,8 @@ func AuthCommand() *command.Command {
 			"kvorum role. The cluster secret (--secret-file) always grants access, for example to reset a lost password.\n\n"+
 			"apply gives the users and roles in FILE exactly these roles and permissions. It sets passwords only for new users, and\n"+
 			"never changes root or the caller. A key that ends with / is a prefix, and {prefix: KEY} is any other one, or with \"\"\n"+
-			"all keys. Password files are relative to FILE, and must exist at every run. FILE has at most 1 MiB; - is stdin.\n\n"+
+			"all keys. Quote a key that could be mistaken for several, such as \"/a, /b\". Password files are relative to FILE,\n"+
+			"and must exist at every run. FILE has at most 1 MiB; - is stdin.\n\n"+
 			"  roles:\n"+
 			"    app: {read: [/config/], readwrite: [/app/]}\n"+
 			"  users:\n"+
