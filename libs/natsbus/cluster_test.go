@@ -48,19 +48,19 @@ func (*movingFanOut) Met(identity.Identity) {}
 
 func TestFanOutThatHasMovedIsNoContact(t *testing.T) {
 	t.Parallel()
-	cfg := natsbus.ClientConfig{Name: "one", RouteListen: "127.0.0.1:0", ClusterName: "test", Secret: "secret", Cluster: upgradedNode{}}
-	node := must.Get(natsbus.StartClient(cfg))
-	defer node.Close()
 	source := &movingFanOut{}
 	source.uid.Store("0bad")
-	cfg.Name, cfg.Cluster, cfg.Routes = "fan-out", source, []string{node.RouteAddress()}
+	cfg := natsbus.ClientConfig{Name: "fan-out", RouteListen: "127.0.0.1:0", ClusterName: "test", Secret: "secret", Cluster: source}
 	fanOut := must.Get(natsbus.StartClient(cfg))
 	defer fanOut.Close()
+	// The node dials, because only that end is sure to see the other's identity before the route is closed.
+	cfg.Name, cfg.Cluster, cfg.Routes = "one", upgradedNode{}, []string{fanOut.RouteAddress()}
+	node := must.Get(natsbus.StartClient(cfg))
+	defer node.Close()
 	waittest.Until(t, "the refusal", func() bool { return len(node.Contacts()) > 0 })
 
 	source.uid.Store(upgradedNode{}.Announced().UID)
-	must.OK(t, fanOut.SetRoutes(nil))
-	must.OK(t, fanOut.SetRoutes(cfg.Routes))
+	must.OK(t, fanOut.SetRoutes([]string{node.RouteAddress()}))
 	waittest.Until(t, "the route", func() bool { return len(node.Routed()) > 0 })
 	must.Equal(t, len(node.Contacts()), 0)
 }
