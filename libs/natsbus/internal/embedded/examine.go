@@ -169,10 +169,7 @@ func causeOf(err error) error {
 
 // authenticate logs in at the other server, and returns why that fails.
 func (r Route) authenticate(conn net.Conn, in *bufio.Reader) (trouble string, accepted bool) {
-	hello, err := json.Marshal(map[string]any{"user": RouteUser, "pass": r.Secret, "name": "examination", "cluster": r.Cluster})
-	if err != nil {
-		panic("natsbus: encode a greeting: " + err.Error()) // only strings
-	}
+	hello, _ := json.Marshal(map[string]string{"user": RouteUser, "pass": r.Secret, "name": "examination", "cluster": r.Cluster}) // strings cannot fail
 	if _, err := fmt.Fprintf(conn, "CONNECT %s\r\nPING\r\n", hello); err != nil {
 		return "", false
 	}
