@@ -5,11 +5,13 @@ import (
 	"slices"
 	"testing"
 
+	"go.etcd.io/bbolt"
 	"google.golang.org/protobuf/encoding/prototext"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/core/command"
 )
 
 func parsePage(t *testing.T, text string) *kvpb.BackupPage {
@@ -85,5 +87,51 @@ func TestExportFinishesRemovals(t *testing.T) {
 		if got != want {
 			t.Errorf("with %s, the export has %s", removal, got)
 		}
+	}
+}
+
+func TestExportFinishesRemovalsOfTheJournal(t *testing.T) {
+	const (
+		base = `revision: 5
+			kvs {key: "/b/k/adopted" create_revision: 2 mod_revision: 2 version: 1}
+			kvs {key: "/b/k/old" create_revision: 3 mod_revision: 3 version: 1 bucket_owned: true}
+			kvs {key: "/b/other" create_revision: 4 mod_revision: 4 version: 1 bucket_owned: true}`
+		laterPut   = `revision: 7 events {kv {key: "/b/k/new" create_revision: 7 mod_revision: 7 version: 1 bucket_owned: true}}`
+		deletion   = `bucket_delete {bucket: "b" from: "/b/(deletion in progress)"}`
+		storedStep = `bucket_purge {bucket: "b" filter: "/b/k/*" before: 6 to: "/b/k/a" bulk: true background: true}`
+	)
+	everything := []string{"/b/k/adopted", "/b/k/new", "/b/k/old", "/b/other"}
+	for name, c := range map[string]struct {
+		journal   []string // at revision 6
+		keys      []string
+		compacted int64
+	}{
+		"deletion":       {[]string{deletion}, []string{"/b/k/adopted", "/b/k/new"}, 7},
+		"purge of all":   {[]string{`bucket_purge {bucket: "b" bulk: true background: true}`}, []string{"/b/k/adopted", "/b/k/new"}, 7},
+		"filtered purge": {[]string{storedStep, `bucket_purge {bucket: "b" to: "/b/k/b"}`}, []string{"/b/k/adopted", "/b/k/new", "/b/other"}, 7},
+		// In these cases, only events delete keys.
+		"finished deletion":  {[]string{deletion, `bucket_delete {bucket: "b"}`}, everything, 5},
+		"finished purge":     {[]string{storedStep, `bucket_purge {bucket: "b" background: true}`}, everything, 5},
+		"without background": {[]string{`bucket_purge {bucket: "b" bulk: true}`}, everything, 5},
+	} {
+		t.Run(name, func(t *testing.T) {
+			pages := []*kvpb.BackupPage{parsePage(t, base)}
+			for _, text := range c.journal {
+				var step command.Command
+				must.OK(t, prototext.Unmarshal([]byte(text), &step))
+				pages = append(pages, &kvpb.BackupPage{Revision: 6, Entry: &kvpb.JournalEntry{Revision: 6, Command: must.Get(proto.Marshal(&step))}})
+			}
+			path := filepath.Join(t.TempDir(), "x.db")
+			must.Get(write(path, append(pages, parsePage(t, laterPut))...))
+			var keys []string
+			for _, kv := range must.Get(read(t, path)).Kvs {
+				keys = append(keys, string(kv.Key))
+			}
+			must.DeepEqual(t, keys, c.keys)
+			must.OK(t, view(path, func(tx *bbolt.Tx) error {
+				must.DeepEqual(t, tx.Bucket(bucketMeta).Get(metaCompactEnded), revisionKey(c.compacted, 0))
+				return nil
+			}))
+		})
 	}
 }

@@ -1,15 +1,23 @@
 package etcddb
 
 import (
+	"bytes"
+	"cmp"
+	"fmt"
+
+	"google.golang.org/protobuf/proto"
+
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/bucket"
+	"github.com/kvorum/kvorum/libs/core/command"
 )
 
-// removals has the deletions and purges that were in progress at a backup's first revision, by the name of their
+// removals has the deletions and purges that are in progress as of the pages so far, by the name of their
 // KeyValue bucket. etcd would never finish them, so their keys are left out.
 type removals map[string]*kvpb.BucketPurgeRequest
 
+// add takes the removal, if any, that a bucket had at the backup's first revision.
 func (all removals) add(rule *kvpb.BackupRule, revision int64) {
 	switch b := rule.Owner; {
 	case len(b.GetDeletingFrom()) > 0:
@@ -19,6 +27,27 @@ func (all removals) add(rule *kvpb.BackupRule, revision int64) {
 	case b.GetPurge() != nil:
 		all[b.Name] = b.Purge
 	}
+}
+
+// follow takes an entry of the journal, which may be the first or the last step of a removal. A first step includes the
+// removal that its bucket already has. libs/core/mvcc/internal/buckets/background.go explains the flags of a purge.
+func (all removals) follow(e *kvpb.JournalEntry) error {
+	var c command.Command
+	if err := proto.Unmarshal(e.GetCommand(), &c); err != nil {
+		return fmt.Errorf("entry %d of the backup's journal is damaged: %w", e.GetNumber(), err)
+	}
+	switch deletion, purge := c.GetBucketDelete(), c.GetBucketPurge(); {
+	case deletion != nil && bytes.Equal(deletion.From, bucket.Continue(deletion.Bucket)):
+		all[deletion.Bucket] = &kvpb.BucketPurgeRequest{Bucket: deletion.Bucket, Before: e.Revision + 1}
+	case deletion != nil:
+		delete(all, deletion.Bucket)
+	case purge.GetBackground() && purge.Bulk:
+		purge.Before = cmp.Or(purge.Before, e.Revision+1)
+		all[purge.Bucket] = purge
+	case purge.GetBackground():
+		delete(all, purge.Bucket)
+	}
+	return nil
 }
 
 func (all removals) selects(kv *kvpb.KeyValue) bool {

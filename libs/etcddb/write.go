@@ -13,7 +13,8 @@ import (
 )
 
 // File is a new snapshot of etcd. Add takes the pages of a backup. Etcd is compacted at the
-// revision of the first page; later events stay its history.
+// revision of the first page; later events stay its history. If the deletion or purge of a bucket is
+// unfinished at the end, its keys are left out, and etcd is compacted at the last revision.
 type File struct {
 	writer
 	f         *atomicfile.File

@@ -80,6 +80,9 @@ func (w *writer) Add(p *kvpb.BackupPage) error {
 		return err
 	}
 	for _, e := range append(slices.Clip(p.Entries), p.Entry) {
+		if err := w.removals.follow(e); err != nil {
+			return err
+		}
 		if l := e.GetLease(); l != nil {
 			if err := w.lease(l.Id, l.TtlMillis); err != nil {
 				return err
@@ -232,6 +235,9 @@ func (w *writer) meta() error {
 	b := w.tx.Bucket(bucketMeta)
 	one := binary.BigEndian.AppendUint64(nil, 1)
 	compacted := revisionKey(w.base, 0)
+	if len(w.removals) > 0 { // the earlier revisions lack the keys that were left out
+		compacted = revisionKey(w.revision, 0)
+	}
 	return errors.Join(
 		b.Put(metaCompactBegun, compacted), b.Put(metaCompactEnded, compacted),
 		b.Put(metaIndex, one), b.Put(metaTerm, one), b.Put(metaVersion, []byte(Version)),
