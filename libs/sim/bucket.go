@@ -6,8 +6,12 @@ import (
 	"fmt"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/kvorum/kvorum/internal/core/capability"
+	"github.com/kvorum/kvorum/internal/core/removals"
 	"github.com/kvorum/kvorum/internal/keys/keyspace"
+	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/auth"
 	"github.com/kvorum/kvorum/libs/core/command"
@@ -15,8 +19,6 @@ import (
 )
 
 const (
-	bucketName      = "b"
-	bucketDir       = "/b/"
 	bucketStepKeys  = 1
 	duplicateWindow = 500 * ms
 )
@@ -25,9 +27,12 @@ const (
 // keys as the native API and etcd's do. The fields describe the bucket as of the last committed entry.
 type bucketClients struct {
 	w       *world
+	name    string
+	dir     string // the prefix of the bucket's keys
 	id      uint64
 	keys    map[string]int64       // the mod revisions of the live keys that were created through the bucket
 	used    map[string]bool        // the keys that were written or found since the last deletion or purge began
+	doomed  map[string]bool        // the keys that a deletion or purge which has begun has yet to remove
 	written map[string]bucketWrite // the last that was stored, by duplicate id
 	nextID  uint64
 }
@@ -39,16 +44,27 @@ type bucketWrite struct {
 
 func (o *Options) bucketLoad() int64 { return min(o.lateLoad(), 1) * o.Buckets }
 
-func (w *world) startBucket(load int64) {
-	w.bucket = &bucketClients{w: w, keys: map[string]int64{}, used: map[string]bool{}, written: map[string]bucketWrite{}}
-	for range load {
-		w.bucket.act()
+// startBuckets starts the clients of two buckets, and the janitor of a third one.
+func (w *world) startBuckets(load int64) {
+	for _, name := range []string{"a", "b", "c"} {
+		w.buckets = append(w.buckets, &bucketClients{
+			w: w, name: name, dir: api.BucketPrefix(name),
+			keys: map[string]int64{}, used: map[string]bool{}, doomed: map[string]bool{}, written: map[string]bucketWrite{},
+		})
 	}
+	(&janitor{bucketClients: w.buckets[0]}).act()
+	for _, b := range w.buckets[1:] {
+		for range load {
+			b.act()
+		}
+	}
+	w.finishRemovals()
 }
 
 func (b *bucketClients) act() {
 	w := b.w
 	if w.ending {
+		b.abandonPurge()
 		return
 	}
 	w.after(w.between(10, 80), b.act)
@@ -56,25 +72,27 @@ func (b *bucketClients) act() {
 		return
 	}
 	c, p := &command.Command{}, w.judge.ref.machine.Published()
-	key := fmt.Appendf(nil, "%s%d/%d", bucketDir, w.rng.IntN(2), w.rng.IntN(20))
+	key := fmt.Appendf(nil, "%s%d/%d", b.dir, w.rng.IntN(2), w.rng.IntN(20))
 	b.read(p, key)
-	switch step := p.DeletionStep(); {
+	switch {
 	case w.chance(20):
 		c = b.otherWrite(key)
-	case p.PurgeStep() != nil && w.chance(30):
-		c.Op = &command.Command_BucketPurge{BucketPurge: p.PurgeStep()}
-	case step != nil && w.chance(70):
+	case p.DeletionStep().GetBucket() == b.name && w.chance(30):
+		step := p.DeletionStep()
 		step.Bulk = w.chance(50)
 		c.Op = &command.Command_BucketDelete{BucketDelete: step}
-	case p.Bucket(bucketName) == nil:
-		config := fmt.Appendf(nil, `{"name":"KV_%s","duplicate_window":%d}`, bucketName, duplicateWindow)
-		c.Op = &command.Command_BucketSet{BucketSet: &kvpb.BucketSetRequest{Name: bucketName, Settings: &kvpb.BucketSettings{History: 1 + w.rng.Int64N(3), Config: config}}}
+	case p.Bucket(b.name) == nil:
+		config := fmt.Appendf(nil, `{"name":"KV_%s","duplicate_window":%d}`, b.name, duplicateWindow)
+		c.Op = &command.Command_BucketSet{BucketSet: &kvpb.BucketSetRequest{Name: b.name, Settings: &kvpb.BucketSettings{History: 1 + w.rng.Int64N(3), Config: config}}}
 	case p.SweepDue(0) && w.chance(20):
 		c.Op = &command.Command_Sweep{Sweep: &command.Sweep{}}
 	case w.chance(2):
-		c.Op = &command.Command_BucketDelete{BucketDelete: &kvpb.BucketDeleteRequest{Bucket: bucketName, Bulk: w.chance(80)}}
+		c.Op = &command.Command_BucketDelete{BucketDelete: &kvpb.BucketDeleteRequest{Bucket: b.name, Bulk: w.chance(80)}}
 	case w.chance(2):
-		b.purge(&kvpb.BucketPurgeRequest{Bucket: bucketName, Filter: [][]byte{nil, []byte(bucketDir + "1/>")}[w.rng.IntN(2)], Background: true})
+		for range 1 + w.rng.IntN(2) {
+			filter := []string{"", b.dir + "0/>", b.dir + "1/>"}[w.rng.IntN(3)]
+			b.purge(&kvpb.BucketPurgeRequest{Bucket: b.name, Filter: []byte(filter), Background: true}, p.Revision)
+		}
 		return
 	default:
 		id := fmt.Append(nil, w.rng.IntN(20))
@@ -88,7 +106,7 @@ func (b *bucketClients) read(p *mvcc.Published, key []byte) {
 	ask := &kvpb.RangeRequest{Key: key}
 	switch b.w.rng.IntN(3) {
 	case 0:
-		got, err := p.BucketGet(auth.System, &kvpb.BucketGetRequest{Bucket: bucketName, Key: key})
+		got, err := p.BucketGet(auth.System, &kvpb.BucketGetRequest{Bucket: b.name, Key: key})
 		if err == nil && got.Entry != nil {
 			b.used[string(key)] = true
 		}
@@ -129,13 +147,23 @@ func (b *bucketClients) send(c *command.Command, r *request) {
 	}
 }
 
-// purge makes the steps of a purge as the KeyValue API does, until one fails or its node stops.
-func (b *bucketClients) purge(ask *kvpb.BucketPurgeRequest) {
+// purge makes the steps of a purge as the KeyValue API does, until one fails or its client stops. If the purge must
+// wait for another one, it spares what is written after the revision arrival.
+func (b *bucketClients) purge(ask *kvpb.BucketPurgeRequest, arrival int64) {
 	ask.Bulk = b.w.chance(80)
 	b.send(&command.Command{Op: &command.Command_BucketPurge{BucketPurge: ask}}, &request{refuse: func() {}, applied: func(res mvcc.Result) {
-		if step, _ := res.Response.(*kvpb.BucketPurgeResponse); len(step.GetNext()) > 0 && b.w.chance(90) {
-			next := &kvpb.BucketPurgeRequest{Bucket: bucketName, Filter: ask.Filter, From: step.Next, Before: cmp.Or(ask.Before, step.Revision+1)}
-			b.w.after(b.w.between(1, 50), func() { b.purge(next) })
+		next := proto.CloneOf(ask)
+		switch step, _ := res.Response.(*kvpb.BucketPurgeResponse); {
+		case res.Err != nil && removals.Refused(res.Err):
+			b.w.report.WaitingPurges++
+			next.Before = arrival + 1
+		case len(step.GetNext()) > 0:
+			next.Background, next.From, next.Before = false, step.Next, cmp.Or(ask.Before, step.Revision+1)
+		default:
+			return
+		}
+		if b.w.chance(90) {
+			b.w.after(b.w.between(1, 50), func() { b.purge(next, arrival) })
 		}
 	}})
 }
@@ -145,22 +173,26 @@ func (b *bucketClients) committed(e mvcc.Entry, a *mvcc.Applied) {
 	p, events := b.w.judge.ref.machine.Published(), a.Events
 	for i, c := range e.Commands {
 		res, changes := a.Results[0][i], 0
-		if res.Err == nil && beginsRemoval(c) {
-			clear(b.used)
+		ours := bucketOf(c) == b.name
+		if ours && res.Err == nil && beginsRemoval(c) {
+			b.began(c.GetBucketPurge())
 		}
 		for ; len(events) > 0 && events[0].Kv.ModRevision <= res.Revision; events = events[1:] {
-			if bytes.HasPrefix(events[0].Kv.Key, []byte(bucketDir)) {
+			if bytes.HasPrefix(events[0].Kv.Key, []byte(b.dir)) {
 				b.follow(c, events[0])
 				changes++
 			}
 		}
 		b.w.report.BulkSteps += one(changes > bucketStepKeys)
+		if !ours {
+			continue
+		}
 		switch resp := res.Response.(type) {
 		case *kvpb.BucketWriteResponse:
 			b.wrote(string(c.GetBucketWrite().DuplicateId), resp.Revision, changes > 0, p)
 		case *kvpb.TxnResponse:
-			if compares := c.GetTxn().Compare; !resp.Succeeded && bytes.HasPrefix(compares[0].Key, []byte(bucketDir)) {
-				b.used[string(compares[0].Key)] = true
+			if !resp.Succeeded {
+				b.used[string(c.GetTxn().Compare[0].Key)] = true
 			}
 		case *kvpb.BucketResponse:
 			b.created(resp.Bucket.Id)
@@ -169,6 +201,32 @@ func (b *bucketClients) committed(e mvcc.Entry, a *mvcc.Applied) {
 		}
 	}
 	b.nextID = p.NextID()
+}
+
+// bucketOf returns the bucket that a bucket's command names, or that has the first key which a transaction compares.
+func bucketOf(c *command.Command) string {
+	key := c.GetBucketWrite().GetKey()
+	if compares := c.GetTxn().GetCompare(); len(compares) > 0 {
+		key = compares[0].Key
+	}
+	return cmp.Or(c.GetBucketSet().GetName(), c.GetBucketPurge().GetBucket(), c.GetBucketDelete().GetBucket(), string(api.BucketOf(key)))
+}
+
+// began takes the first step of a purge, or with nil of a deletion.
+func (b *bucketClients) began(r *kvpb.BucketPurgeRequest) {
+	clear(b.used)
+	for key, revision := range b.keys {
+		if purges(r, key, revision) {
+			b.doomed[key] = true
+		}
+	}
+}
+
+// purges reports whether the filter and the revision of a purge select a key. A filter is empty, a prefix followed
+// by >, or the janitor's, which matches no key. With nil, it selects every key.
+func purges(r *kvpb.BucketPurgeRequest, key string, revision int64) bool {
+	inTime := r.GetBefore() == 0 || revision < r.GetBefore()
+	return inTime && strings.HasPrefix(key, strings.TrimSuffix(string(r.GetFilter()), ">"))
 }
 
 func beginsRemoval(c *command.Command) bool {
@@ -184,6 +242,7 @@ func (b *bucketClients) follow(c *command.Command, e *kvpb.Event) {
 		b.w.fail("%s was written or found after a deletion or purge had begun, which then removed it", key)
 	}
 	delete(b.keys, key)
+	delete(b.doomed, key)
 	b.used[key] = e.Type == kvpb.Event_PUT
 	if e.Kv.BucketOwned {
 		b.keys[key] = e.Kv.ModRevision
@@ -217,10 +276,13 @@ func (b *bucketClients) created(id uint64) {
 
 // purged checks that a step has left no older key in its range. r is nil for the step of a deletion.
 func (b *bucketClients) purged(r *kvpb.BucketPurgeRequest, next string) {
+	if r == nil {
+		return
+	}
 	left := 0
 	for key, revision := range b.keys {
-		matches := r != nil && strings.HasPrefix(key, strings.TrimSuffix(string(r.Filter), ">"))
-		left += one(matches && key >= string(r.From) && (next == "" || key < next) && (r.Before == 0 || revision < r.Before))
+		inStep := key >= string(r.From) && (next == "" || key < next) && (len(r.To) == 0 || key < string(r.To))
+		left += one(inStep && purges(r, key, revision))
 	}
 	if left > 0 {
 		b.w.fail("the purge %v left %d keys before %q", r, left, next)

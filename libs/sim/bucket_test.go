@@ -7,7 +7,7 @@ import (
 	"github.com/kvorum/kvorum/libs/sim"
 )
 
-// A bucket is written, purged and replaced while nodes crash and get snapshots, and clocks jump.
+// Buckets are written, purged and replaced while nodes crash and get snapshots, and clocks jump.
 func TestBucket(t *testing.T) {
 	var all sim.Report
 	for seed := range uint64(4) {
@@ -25,5 +25,11 @@ func TestBucket(t *testing.T) {
 	}
 	if all.Duplicates < 50 || all.BulkSteps < 10 || all.Snapshots == 0 {
 		t.Errorf("the runs had %d duplicates, %d bulk steps and %d snapshots", all.Duplicates, all.BulkSteps, all.Snapshots)
+	}
+	if all.WaitingPurges == 0 {
+		t.Error("no purge has waited for another")
+	}
+	if all.LeaderSteps == 0 {
+		t.Error("no leader has continued a removal")
 	}
 }

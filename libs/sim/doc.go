@@ -30,7 +30,8 @@
 //   - A write applies once, however late its copies arrive, and only while the
 //     password with which it was sent is valid.
 //   - A bucket skips a write only for a duplicate id of its own window and lifetime.
-//     A purge removes exactly the older keys, and a new bucket has none.
+//     A purge removes exactly the older keys, and a new bucket has none. Every deletion
+//     and purge finishes, even if its client stops and another bucket is purged all the time.
 //   - Damaged data is not served: the node stops, and begins anew. So does one that
 //     has lost its disk, if it is still a member.
 //   - Within a bounded time after healing there is a leader, writes are

@@ -104,8 +104,8 @@ func (j *judge) applied(n *node, e mvcc.Entry, a *mvcc.Applied, after state) {
 	if j.w.delayed != nil {
 		j.w.delayed.committed(e, a)
 	}
-	if j.w.bucket != nil {
-		j.w.bucket.committed(e, a)
+	for _, b := range j.w.buckets {
+		b.committed(e, a)
 	}
 	if j.w.kv != nil {
 		j.w.kv.committed(e, a)

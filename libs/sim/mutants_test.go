@@ -60,6 +60,7 @@ var catches = []catch{
 	{mutant.ExpireAnyGeneration, leases, `expired \d+ ms before`, 20},
 	{mutant.FenceIgnored, leases, `a write with fence`, 10},
 	{mutant.RemovalUnguarded, buckets, `after a deletion or purge had begun`, 5},
+	{mutant.FirstRemovalOnly, buckets, `does not finish while another bucket`, 10},
 	{mutant.HotKeepsDeleted, compactions, `another state|not deterministic|live key .* is missing`, 20},
 
 	{mutant.LeaseClockRuns, leases, `expired`, 10},

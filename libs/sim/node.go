@@ -6,6 +6,7 @@ import (
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/kvorum/kvorum/internal/core/removals"
 	"github.com/kvorum/kvorum/internal/protocol/stamp"
 	"github.com/kvorum/kvorum/libs/core/bus/membus"
 	"github.com/kvorum/kvorum/libs/core/joining"
@@ -38,6 +39,8 @@ type node struct {
 	passed   []*forwardedRequest // that may wait for long at the leader
 	time     clockwork
 	schedule stamp.Schedule
+	removals removals.Schedule
+	removing bool // it waits for the outcome of a removal's step
 	disk     disk
 	receiver *receiver // nil in a run without watchers
 
@@ -82,6 +85,7 @@ func (n *node) start() {
 	n.must(err)
 	n.replica, n.clock, n.machine = n.member.Replica, n.member.Leases, n.w.scaled(machine)
 	n.schedule = stamp.Schedule{Retention: idRetention}
+	n.removals, n.removing = removals.Schedule{}, false
 	n.replica.SetFitness(roster.VotersMax)                                                                   // whatever it reaches, so that transfers also fail
 	n.clock.SetTiming(lease.Timing{TickMillis: 60, SlackMillis: 90, GraceMillis: 100, LongLeaseMillis: 700}) // the TTLs are about a second
 	n.up, n.paused, n.role = true, false, replica.Role{}

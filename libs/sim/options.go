@@ -51,7 +51,7 @@ type Options struct {
 	// Late is the load of clients whose requests outlast the window of message ids, and whose password changes.
 	// They run only without the other clients, and need Upgrade.
 	Late int64
-	// Buckets is the load of clients that write, purge and delete a bucket. They run only together with Late.
+	// Buckets is the load of clients that write, purge and delete buckets. They run only together with Late.
 	Buckets int64
 	// Members says how nodes are added and removed, by one of the constants; 0: not.
 	Members int64

@@ -41,6 +41,7 @@ type Report struct {
 	Retained                    int // compacted versions that the judge has checked
 	OverQuota                   int // writes that a quota has refused
 	Duplicates, BulkSteps       int // of a bucket: writes with a remembered duplicate id, and steps that deleted a range
+	WaitingPurges, LeaderSteps  int // first steps that were refused for another purge, and steps of removals that a leader proposed
 	SlowRounds                  int // of a write, a read, renewals and an event on a slow cluster
 	Steps, Messages, Entries    int
 	Checks                      int

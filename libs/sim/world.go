@@ -29,11 +29,11 @@ type world struct {
 	nodes    []*node
 	judge    *judge
 	nemesis  *nemesis
-	watching *watching      // nil: nobody watches
-	kv       *kv            // nil: nobody puts and reads
-	operator *operator      // nil: the members stay
-	delayed  *lateRequests  // nil: no request outlasts the window of message ids
-	bucket   *bucketClients // nil: there is no bucket
+	watching *watching     // nil: nobody watches
+	kv       *kv           // nil: nobody puts and reads
+	operator *operator     // nil: the members stay
+	delayed  *lateRequests // nil: no request outlasts the window of message ids
+	buckets  []*bucketClients
 	pending  []*pendingChange
 	report   Report
 	ids      int64 // the last id given to anything
@@ -63,7 +63,7 @@ var groups = []group{
 	{"members", func(o *Options) int64 { return o.Members }, (*world).startMembers, (*world).endMembers, nil},
 	{"watches", func(o *Options) int64 { return o.Watchers }, (*world).startWatchers, (*world).endWatches, (*world).checkWatches},
 	{"late requests", (*Options).lateLoad, (*world).startLate, nil, nil},
-	{"buckets", (*Options).bucketLoad, (*world).startBucket, nil, nil},
+	{"buckets", (*Options).bucketLoad, (*world).startBuckets, (*world).endBuckets, nil},
 }
 
 // Run simulates a cluster as o says: first under faults, then healed, until

@@ -60,6 +60,7 @@ var checks = []func(*Evidence) []Finding{
 	withoutStandby(slowDisks),
 	withoutStandby(slowLinks),
 	withoutStandby(laggingMembers),
+	stalledRemoval,
 	delivery,
 	oldServers,
 	foreignServers,

@@ -62,6 +62,10 @@ func TestHeadlines(t *testing.T) {
 		"clocks": {func(x cluster) { x.a.Members = []*kvpb.Member{{Name: "c", Trouble: "ahead", Reachable: true}} },
 			"Warning: the clock of c differs from that of a."},
 
+		"defragmentation": {func(x cluster) { x.b.Tasks = []*kvpb.Task{{Kind: "defragment"}} }, healthy},
+		"stalled removal": {func(x cluster) { x.b.Tasks = []*kvpb.Task{{Kind: "stalled_removal"}} },
+			"Degraded: the deletion or purge of a bucket has made no progress for a minute."},
+
 		"node without data": {func(x cluster) { x.b.ClusterUid, x.c.ClusterUid = "1", "1" }, healthy},
 		"restored node":     {func(x cluster) { x.b.ClusterUid, x.c.ClusterUid = "1", "2" }, "Diverged: b and c belong to different clusters."},
 

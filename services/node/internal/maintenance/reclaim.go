@@ -99,8 +99,15 @@ func (r *reclaimer) run(ctx context.Context) {
 	}
 }
 
-// Running returns the progress of a defragmentation, if one runs.
-func (t *Tasks) Running() []*kvpb.Task { return t.reclaimer.tasks.Status() }
+// Running returns the progress of a defragmentation, if one runs. A leader also reports that a removal has stalled,
+// but not its bucket, because every user may ask for the status.
+func (t *Tasks) Running() []*kvpb.Task {
+	tasks := t.reclaimer.tasks.Status()
+	if t.Space.removalStalled.Load() && t.Space.raft.Role().Serving {
+		tasks = append(tasks, &kvpb.Task{Kind: progress.StalledRemoval})
+	}
+	return tasks
+}
 
 // PrepareDefragment calls ready after the checkpoint with which a defragmentation begins. It returns the
 // reply for a request that cannot wait that long.

@@ -44,6 +44,8 @@ type Space struct {
 	rowsInFlight, copiesInFlight atomic.Int64 // the sums of all reservations
 	postponed                    sync.Map     // the ids of leases whose expiry waits
 
+	removalStalled atomic.Bool // as of the last time that this node, as the leader, looked for a step
+
 	applied       atomic.Uint64 // the state's index at the last check
 	alarmed       atomic.Bool   // at the last check
 	alarmProposed atomic.Uint64 // the state's index when an alarm was last proposed
@@ -53,6 +55,9 @@ type Space struct {
 
 // Alarm reports whether this node lacks disk space or is over its quota.
 func (s *Space) Alarm() bool { return s.low.Load() || s.quota.over.Load() }
+
+// Lacking reports whether any voter lacks disk space or is over its quota.
+func (s *Space) Lacking() bool { return s.least().Low }
 
 // LowDisk reports whether this node lacks disk space.
 func (s *Space) LowDisk() bool { return s.low.Load() }

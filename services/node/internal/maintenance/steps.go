@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/core/removals"
 	"github.com/kvorum/kvorum/internal/flow/background"
 	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/libs/core/auth"
@@ -12,26 +13,19 @@ import (
 	"github.com/kvorum/kvorum/libs/core/roster"
 )
 
-// finishDeletions proposes the remaining steps of deleted and purged buckets.
-func (s *Space) finishDeletions(ctx context.Context) {
-	bulk := func(p *mvcc.Published) bool { return p.Roster.GetVersion() >= roster.Version8 && !s.least().Scarce() }
-	var purge takeover
+// finishRemovals proposes the remaining steps of deleted and purged buckets.
+func (s *Space) finishRemovals(ctx context.Context) {
+	var schedule removals.Schedule
+	started := time.Now()
 	s.proposeSteps(ctx, "a bucket's deletion or purge", func(p *mvcc.Published) *command.Command {
-		if step := p.DeletionStep(); step != nil {
-			step.Bulk = bulk(p)
-			return &command.Command{Op: &command.Command_BucketDelete{BucketDelete: step}}
+		now := time.Since(started)
+		bulk := p.Roster.GetVersion() >= roster.Version8 && !s.least().Scarce()
+		step := schedule.Next(p, now, bulk)
+		stalled := schedule.Stalled(now)
+		if was := s.removalStalled.Swap(len(stalled) > 0); !was && len(stalled) > 0 {
+			s.Log.Warn("a bucket's deletion or purge has made no progress for a minute", "buckets", stalled)
 		}
-		step := p.PurgeStep()
-		if p.Bucket(step.GetBucket()).GetPurge() == nil { // any other purge is counted by its first step
-			purge = takeover{}
-		} else {
-			step = purge.step(step, time.Now())
-		}
-		if step != nil {
-			step.Bulk = bulk(p)
-			return &command.Command{Op: &command.Command_BucketPurge{BucketPurge: step}}
-		}
-		return nil
+		return step
 	})
 }
 
@@ -61,17 +55,21 @@ func (s *Space) proposeSteps(ctx context.Context, work string, next func(*mvcc.P
 			}
 			continue
 		}
-		entry, err := command.Encode(c, "", auth.System)
-		if err != nil {
-			s.Fail(err)
-			return
-		}
 		began := time.Now()
-		if err := s.raft.SubmitAndWait(ctx, entry); err != nil {
-			s.Log.Debug("a step of "+work+" failed", "error", err)
-			continue
+		if s.propose(ctx, work, c) {
+			s.view.Budget.Pause(ctx, began, time.Now(), background.Half.Floor)
+			pause = 0
 		}
-		s.view.Budget.Pause(ctx, began, time.Now(), background.Half.Floor)
-		pause = 0
 	}
+}
+
+// propose submits one step of some work, and reports whether it was applied.
+func (s *Space) propose(ctx context.Context, work string, c *command.Command) bool {
+	entry, err := command.Encode(c, "", auth.System)
+	if err != nil {
+		s.Fail(err)
+	} else if err = s.raft.SubmitAndWait(ctx, entry); err != nil {
+		s.Log.Debug("a step of "+work+" failed", "error", err)
+	}
+	return err == nil
 }

@@ -6,7 +6,6 @@ import (
 
 	"github.com/kvorum/kvorum/internal/flow/background"
 	"github.com/kvorum/kvorum/internal/flow/wait"
-	"github.com/kvorum/kvorum/libs/core/auth"
 	"github.com/kvorum/kvorum/libs/core/command"
 	"github.com/kvorum/kvorum/libs/core/mvcc"
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
@@ -30,13 +29,7 @@ func (s *Space) sweep(ctx context.Context) {
 			ahead -= ahead / 64 // the clock may have been corrected
 			continue
 		}
-		entry, err := command.Encode(sweep, "", auth.System)
-		if err != nil {
-			s.Fail(err)
-			return
-		}
-		if err := s.raft.SubmitAndWait(ctx, entry); err != nil {
-			s.Log.Debug("sweep of retained versions failed", "error", err)
+		if !s.propose(ctx, "the sweep of retained versions", sweep) {
 			continue
 		}
 		p := s.raft.State()

@@ -83,7 +83,7 @@ func New(o Options, raft Raft, data *cluster.Metadata, peers *cluster.Peers) *Ta
 func (t *Tasks) Run(ctx context.Context) {
 	t.Space.raft.Do(func(m *member.Member) { m.Leases.Space = t.Space })
 	var wg sync.WaitGroup
-	for _, run := range []func(context.Context){t.Space.run, t.Space.announce, t.Space.announceFollowers, t.Space.sweep, t.Space.finishDeletions, t.Space.countQuotas, t.keeper.run, t.reclaimer.run, t.digests.run} {
+	for _, run := range []func(context.Context){t.Space.run, t.Space.announce, t.Space.announceFollowers, t.Space.sweep, t.Space.finishRemovals, t.Space.countQuotas, t.keeper.run, t.reclaimer.run, t.digests.run} {
 		wg.Go(func() { run(ctx) })
 	}
 	wg.Wait()

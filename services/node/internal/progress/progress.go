@@ -17,6 +17,7 @@ const (
 	SendSnapshot    = "send_snapshot"
 	ReceiveSnapshot = "receive_snapshot"
 	Defragment      = "defragment"
+	StalledRemoval  = "stalled_removal"
 )
 
 // logEvery is how often a running task logs its progress.

@@ -9,6 +9,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/core/removals"
 	"github.com/kvorum/kvorum/internal/protocol/stamp"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/core/mvcc"
@@ -54,7 +55,7 @@ func (r *request) Run(p *mvcc.Published) { r.onState(p) }
 
 // Fail answers with an error. If the error reports corrupt data, Fail also stops the node.
 func (r *request) Fail(err error) {
-	a, e := wire.ErrorAnswer(err)
+	a, e := wire.ErrorAnswer(removals.Explain(err, func() bool { return r.server.Maintenance.Space.Lacking() }))
 	r.finish(a, e)
 	if errors.Is(err, store.ErrCorrupt) {
 		r.server.Fail(cluster.Damaged(err))

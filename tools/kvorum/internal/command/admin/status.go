@@ -132,7 +132,9 @@ func statusTable(s *command.Session, all []client.NodeStatus, wide bool) error {
 			reasons = append(reasons, line)
 		}
 		for _, t := range n.Status.GetTasks() {
-			reasons = append(reasons, taskLine(n.Status.GetNode(), t))
+			if !diagnosis.IsStalledRemoval(t) { // the verdict reports it
+				reasons = append(reasons, taskLine(n.Status.GetNode(), t))
+			}
 		}
 	}
 	if s.Width > 0 {

@@ -1,0 +1,32 @@
+package removals
+
+import (
+	"errors"
+	"strings"
+
+	"github.com/kvorum/kvorum/libs/api"
+)
+
+// These are the last two parts of the state machine's error, whose wording can never change.
+const (
+	stillRemoving = " is still removing keys: try again. If this lasts, "
+	addDiskSpace  = "a node lacks disk space: add some, or run kvorum defrag --compact"
+)
+
+// Refused reports whether a request has failed, without any effect, because it must wait for a removal.
+func Refused(err error) bool {
+	e, ok := errors.AsType[*api.Error](err)
+	return ok && e.Kind == api.KindUnavailable && strings.Contains(e.Message, stillRemoving)
+}
+
+// Explain returns an error as a reply shows it. The state machine blames disk space whenever a request must wait
+// for a removal, and the reply does so only if that is true.
+func Explain(err error, lacksSpace func() bool) error {
+	if !Refused(err) || lacksSpace() {
+		return err
+	}
+	e, _ := errors.AsType[*api.Error](err)
+	reworded := *e
+	reworded.Message = strings.Replace(e.Message, addDiskSpace, "run kvorum status", 1)
+	return &reworded
+}

@@ -1,0 +1,26 @@
+package diagnosis
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+)
+
+// IsStalledRemoval reports whether a task of a node's status is no work in progress, but says that the deletion
+// or purge of a bucket has stalled.
+func IsStalledRemoval(t *kvpb.Task) bool { return t.GetKind() == "stalled_removal" }
+
+func stalledRemoval(e *Evidence) []Finding {
+	for _, st := range e.answering() {
+		if slices.ContainsFunc(st.GetTasks(), IsStalledRemoval) {
+			return []Finding{{
+				Level:   Degraded,
+				Summary: "the deletion or purge of a bucket has made no progress for a minute",
+				Detail: fmt.Sprintf("Requests for its remaining keys fail. The log of %s names the bucket. "+
+					"If it also says `waits for disk space`, add some, or run `kvorum defrag --compact`.", st.GetNode()),
+			}}
+		}
+	}
+	return nil
+}
