@@ -139,61 +139,6 @@ func (r *request) throttled(call func() error) error {
 	}
 }
 
-func (r *request) purgeBucket(body []byte) (any, error) {
-	var purge jsapi.PurgeRequest
-	if err := jsapi.Decode(body, &purge, jsapi.BadRequest); err != nil {
-		return nil, err
-	}
-	filter, ok := keymap.All(r.bucket), true
-	if purge.Filter != "" {
-		filter, ok = keymap.ParseFilter(r.bucket, purge.Filter)
-	}
-	switch {
-	case !ok:
-		return nil, jsapi.BadRequest.Errorf("the filter %q matches no valid key of the bucket %s", purge.Filter, r.bucket)
-	case purge.Keep > 0 && !filter.Single(): // JetStream would count across the keys
-		return nil, jsapi.BadRequest.Unsupported("keep in a purge of more than one key")
-	}
-	purged, err := r.purge(&kvpb.BucketPurgeRequest{Bucket: r.bucket, Filter: []byte(filter.Pattern), Keep: purge.Keep, Before: purge.Before}, false)
-	return jsapi.Success{Type: r.responseType(), Success: true, Purged: &purged}, err
-}
-
-// purge makes the steps of a purge, and returns how many entries they have removed. begun is as for step.
-func (r *request) purge(ask *kvpb.BucketPurgeRequest, begun bool) (purged int64, err error) {
-	counted := false // an answer has counted all entries, also those of adopted keys
-	for ask.Bulk = r.hasVersion8(); ; {
-		ask.Background = r.hasVersion8() && len(ask.From) == 0
-		var step kvpb.BucketPurgeResponse
-		err := r.step(api.SubjectBucketPurge, begun || len(ask.From) > 0, ask, &step)
-		if ask.Bulk && api.KindOf(err) == api.KindNoSpace {
-			ask.Bulk = false
-			continue
-		}
-		if e, ok := errors.AsType[*api.Error](err); ok && len(ask.From) > 0 {
-			err = api.Errorf(e.Kind, "the purge has begun, but not all entries are removed yet: %s", e.Message)
-		}
-		if err != nil {
-			return purged, err
-		}
-		if counted && len(step.Next) == 0 && step.Purged > 0 {
-			continue // such a purge ends with a step that finds nothing
-		}
-		if counted {
-			purged -= step.Adopted
-		} else {
-			purged, counted = purged+step.Purged, step.Background
-		}
-		if len(step.Next) == 0 {
-			return max(0, purged), nil
-		}
-		ask.From = step.Next
-		// What is written from now on stays, also in a new bucket with this name.
-		if ask.Keep == 0 && (ask.Before == 0 || ask.Before > step.Revision) {
-			ask.Before = step.Revision + 1
-		}
-	}
-}
-
 // list returns a page of the buckets that have a subject, or of all.
 func (r *request) list(body []byte, limit int64, namesOnly bool) (page jsapi.Page, buckets []*kvpb.Bucket, err error) {
 	var ask jsapi.ListRequest

@@ -44,7 +44,7 @@ func (r *request) markAndPurge(to backend.Request, marker *kvpb.BucketWriteReque
 		return nil, err
 	}
 	purge.Before = written.Revision
-	_, err = r.purge(purge, true)
+	_, err = r.purgeInTurn(purge, true, written.Revision)
 	if err != nil && api.KindOf(err) != api.KindPermissionDenied { // repeating a denied purge would not help
 		err = jsapi.Unavailable.Errorf("the purge is incomplete, and may have taken effect in part: %v", err)
 	}

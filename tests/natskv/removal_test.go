@@ -85,6 +85,33 @@ func TestRemovalIsTrueInAllAPIs(t *testing.T) {
 	}
 }
 
+// Each purge takes several steps, and they arrive at all nodes.
+func TestConcurrentPurgesAllSucceed(t *testing.T) {
+	t.Parallel()
+	const keys = 9000
+	c := start(t, harness.Options{})
+	ctx, native := waittest.Context(t), c.Client()
+	bucketOf(t, connect(t, c.URLs[0]), jetstream.KeyValueConfig{Bucket: "b"})
+	for i := 0; i < keys; i += 100 {
+		var puts []client.Op
+		for j := i; j < i+100; j++ {
+			puts = append(puts, client.Put(fmt.Sprintf("/b/%05d/%d", j, j%6), nil, client.WithBucketOwned()))
+		}
+		must.Get(native.Txn().Then(puts...).Commit(ctx))
+	}
+	var clients sync.WaitGroup
+	for job := range 6 {
+		stream := must.Get(must.Get(jetstream.New(connect(t, c.URLs[job%len(c.URLs)]))).Stream(ctx, "KV_b"))
+		clients.Go(func() {
+			if err := stream.Purge(ctx, jetstream.WithPurgeSubject(fmt.Sprint("$KV.b.*.", job))); err != nil {
+				t.Errorf("purge %d: %v", job, err)
+			}
+		})
+	}
+	clients.Wait()
+	must.Equal(t, must.Get(native.Range(ctx, client.Prefix("/b/"), client.CountOnly())).Count, 0)
+}
+
 // createThroughEtcd puts a key unless it exists.
 func createThroughEtcd(ctx context.Context, address, key, value string) error {
 	encode := func(s string) string { return base64.StdEncoding.EncodeToString([]byte(s)) }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/kvorum/kvorum/internal/core/removals"
 	"github.com/kvorum/kvorum/internal/flow/fair"
 	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/internal/protocol/stamp"
@@ -253,6 +254,9 @@ func (f *forwarder) settle(c *call, reply *nats.Msg, e *api.Error) {
 // mayRepeat reports whether another attempt is safe and may help. An overloaded node is left alone, unless
 // that would lose a write which no rate limit has refused.
 func (c *call) mayRepeat(e *api.Error) bool {
+	if c.Subject == api.SubjectBucketPurge && removals.Refused(e) { // the caller must limit the purge before it waits
+		return false
+	}
 	unsafe := c.Write && c.MsgID == "" && e.Kind.Unknown()
 	shed := e.Kind == api.KindOverloaded && (!c.Plain || e.RetryAfter > 0)
 	return e.Kind.Retryable() && !shed && !unsafe && time.Until(c.deadline) >= lastAttempt

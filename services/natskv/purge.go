@@ -1,0 +1,122 @@
+package natskv
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/core/removals"
+	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/internal/protocol/natskv/jsapi"
+	"github.com/kvorum/kvorum/internal/protocol/natskv/keymap"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/core/auth"
+)
+
+const (
+	// purgeWaitMax bounds how long a purge waits for the other purges of its bucket.
+	purgeWaitMax = time.Minute
+	// purgePoll is the pause between the attempts of a purge that waits for a purge of another node or API.
+	purgePoll = 50 * time.Millisecond
+)
+
+func (r *request) purgeBucket(body []byte) (any, error) {
+	var purge jsapi.PurgeRequest
+	if err := jsapi.Decode(body, &purge, jsapi.BadRequest); err != nil {
+		return nil, err
+	}
+	filter, ok := keymap.All(r.bucket), true
+	if purge.Filter != "" {
+		filter, ok = keymap.ParseFilter(r.bucket, purge.Filter)
+	}
+	switch {
+	case !ok:
+		return nil, jsapi.BadRequest.Errorf("the filter %q matches no valid key of the bucket %s", purge.Filter, r.bucket)
+	case purge.Keep > 0 && !filter.Single(): // JetStream would count across the keys
+		return nil, jsapi.BadRequest.Unsupported("keep in a purge of more than one key")
+	}
+	ask := &kvpb.BucketPurgeRequest{Bucket: r.bucket, Filter: []byte(filter.Pattern), Keep: purge.Keep, Before: purge.Before}
+	var purged int64
+	var err error
+	if filter.Single() || !r.hasVersion8() { // the store refuses no such purge for another one
+		purged, err = r.purge(ask, false)
+	} else {
+		// The revision is read before the first step, because the client may time out while that step is in the log.
+		// The node reads it in its own name, so that it does not count against the user's rate limit.
+		var arrival kvpb.BucketListResponse
+		to := r.to(api.SubjectBucketList, false)
+		to.Principal = auth.System
+		if err := r.store.Call(r.ctx, to, &kvpb.BucketListRequest{NamesOnly: true, Limit: 1}, &arrival); err != nil {
+			return nil, err
+		}
+		purged, err = r.purgeInTurn(ask, false, arrival.Revision)
+	}
+	return jsapi.Success{Type: r.responseType(), Success: true, Purged: &purged}, err
+}
+
+// purgeInTurn is purge, but waits while the store refuses it: a bucket has only one purge of several steps at a time. A purge
+// that has waited removes nothing after the revision arrival, because its client may have timed out and written again.
+func (r *request) purgeInTurn(ask *kvpb.BucketPurgeRequest, begun bool, arrival int64) (int64, error) {
+	ended := make(chan struct{})
+	previous, _ := r.lastPurges.Swap(r.bucket, ended)
+	previousEnded, _ := previous.(chan struct{})
+	defer r.lastPurges.CompareAndDelete(r.bucket, ended)
+	defer close(ended)
+	waiting, cancel := context.WithTimeout(r.ctx, purgeWaitMax)
+	defer cancel()
+	for {
+		purged, err := r.purge(ask, begun)
+		if !removals.Refused(err) || waiting.Err() != nil {
+			return purged, err
+		}
+		begun = true
+		ask.Before = min(cmp.Or(ask.Before, arrival+1), arrival+1)
+		if previousEnded == nil {
+			wait.Sleep(waiting, purgePoll)
+			continue
+		}
+		select { // each attempt is a log entry, so only the first purge in the line repeats its attempts
+		case <-previousEnded:
+			previousEnded = nil
+		case <-waiting.Done():
+		}
+	}
+}
+
+// purge makes the steps of a purge, and returns how many entries they have removed. begun is as for step.
+func (r *request) purge(ask *kvpb.BucketPurgeRequest, begun bool) (purged int64, err error) {
+	counted := false // an answer has counted all entries, also those of adopted keys
+	for ask.Bulk = r.hasVersion8(); ; {
+		ask.Background = r.hasVersion8() && len(ask.From) == 0
+		var step kvpb.BucketPurgeResponse
+		err := r.step(api.SubjectBucketPurge, begun || len(ask.From) > 0, ask, &step)
+		if ask.Bulk && api.KindOf(err) == api.KindNoSpace {
+			ask.Bulk = false
+			continue
+		}
+		if e, ok := errors.AsType[*api.Error](err); ok && len(ask.From) > 0 {
+			err = api.Errorf(e.Kind, "the purge has begun, but not all entries are removed yet: %s", e.Message)
+		}
+		if err != nil {
+			return purged, err
+		}
+		if counted && len(step.Next) == 0 && step.Purged > 0 {
+			continue // such a purge ends with a step that finds nothing
+		}
+		if counted {
+			purged -= step.Adopted
+		} else {
+			purged, counted = purged+step.Purged, step.Background
+		}
+		if len(step.Next) == 0 {
+			return max(0, purged), nil
+		}
+		ask.From = step.Next
+		// What is written from now on stays, also in a new bucket with this name.
+		if ask.Keep == 0 && (ask.Before == 0 || ask.Before > step.Revision) {
+			ask.Before = step.Revision + 1
+		}
+	}
+}
