@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/kvorum/kvorum/internal/testkit/relay"
@@ -21,6 +22,8 @@ type proxy struct {
 	mu     sync.Mutex
 	drop   func(subject string) bool // decides about messages to the client, under mu; may be nil
 	counts map[string]int            // messages that the nodes got, by subject
+	// purgeRefusals counts the replies that a bucket's deletion or purge has refused.
+	purgeRefusals atomic.Int64
 }
 
 func startProxy(t *testing.T, nodes []string) *proxy {
@@ -71,6 +74,9 @@ func (p *proxy) passes(_ *relay.Conn, d relay.Direction, frame []byte) bool {
 	if d == relay.Up {
 		p.counts[subject]++
 		return true
+	}
+	if bytes.Contains(frame, []byte("is still removing keys")) {
+		p.purgeRefusals.Add(1)
 	}
 	return p.drop == nil || !p.drop(subject)
 }

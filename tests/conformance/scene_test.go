@@ -42,6 +42,7 @@ var scenarios = map[string]scenario{
 	"unknown write":  unknownWrite,
 	"lost events":    lostEvents,
 	"large revision": largeRevision,
+	"during a purge": watchDuringPurge,
 	"compaction":     compaction,
 	"restore":        restore,
 	"new store":      newStore,

@@ -7,9 +7,13 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kvorum/kvorum/internal/core/capability"
 	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/internal/testkit/relay"
+	"github.com/kvorum/kvorum/internal/testkit/waittest"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/check"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tests/harness"
@@ -55,6 +59,34 @@ func lostEvents(s *scene) error {
 	must.OK(s.t, must.Err(s.admin.Delete(s.ctx, watched+"old")))
 	last := s.put(watched+"new", "")
 	return errors.Join(s.judgeWatch(s.history(), watch, start, last), s.awaitView(d, view))
+}
+
+// watchDuringPurge opens a watch of a key that the purge of its bucket has yet to remove.
+func watchDuringPurge(s *scene) error {
+	const lastKey = watched + "last"
+	d, p := s.connect()
+	waittest.Until(s.t, "the cluster version to have guarded purges", func() bool {
+		return must.Get(s.admin.Status(s.ctx)).GetClusterVersion() >= uint64(capability.GuardedRemovals)
+	})
+	must.OK(s.t, s.admin.Call(s.ctx, api.SubjectBucketSet, &kvpb.BucketSetRequest{Name: "w"}, new(kvpb.BucketResponse)))
+	for batch := range 50 { // more keys than one step removes
+		txn := s.admin.Txn()
+		for i := range 100 {
+			txn = txn.Then(client.Put(fmt.Sprint(watched, batch, "-", i), nil, client.WithBucketOwned()))
+		}
+		must.Get(txn.Commit(s.ctx))
+	}
+	start := must.Get(s.admin.Put(s.ctx, lastKey, nil, client.WithBucketOwned())).Revision
+	var first kvpb.BucketPurgeResponse
+	must.OK(s.t, s.admin.Call(s.ctx, api.SubjectBucketPurge, &kvpb.BucketPurgeRequest{Bucket: "w", Background: true}, &first))
+	must.Equal(s.t, len(first.Next) > 0, true)
+
+	watch, _ := s.open(d, command{Op: "watch", Key: []byte(lastKey), Revision: start})
+	s.ok(watch.next()) // the key's delete
+	if n := p.purgeRefusals.Load(); n > 0 {
+		return fmt.Errorf("the watch has waited for the purge: %d requests were refused", n)
+	}
+	return nil
 }
 
 // largeRevision deletes keys whose events do not fit in one reply.
