@@ -1,6 +1,7 @@
 package natskv
 
 import (
+	"context"
 	"errors"
 	"slices"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"github.com/kvorum/kvorum/internal/protocol/natskv/keymap"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/core/roster"
 	"github.com/kvorum/kvorum/services/natskv/internal/consumer"
 )
 
@@ -74,7 +76,14 @@ func (r *request) bucketInfo(body []byte) (any, error) {
 	return info, err
 }
 
-func (r *request) createBucket(body []byte) (any, error) { return r.setBucket(body, false) }
+// createBucket first waits briefly if the store is still empty. A new cluster raises its version in steps for a moment
+// after it is ready, and the earlier versions do not store all that a write asks for, such as "Nats-TTL: never".
+func (r *request) createBucket(body []byte) (any, error) {
+	ctx, cancel := context.WithTimeout(r.ctx, r.timing.LeaderWait())
+	defer cancel()
+	wait.Poll(ctx, versionPoll, func() bool { return r.Node.Revision() != 1 || r.hasVersion(roster.Version) })
+	return r.setBucket(body, false)
+}
 
 func (r *request) updateBucket(body []byte) (any, error) { return r.setBucket(body, true) }
 

@@ -198,10 +198,13 @@ func (s *service) purged() int64 {
 	return 0
 }
 
-// hasVersion8 reports whether the store takes duplicate ids, id floors and bulk steps. ClusterVersion is optional for a Node.
-func (s *service) hasVersion8() bool {
+// hasVersion8 reports whether the store takes duplicate ids, id floors and bulk steps.
+func (s *service) hasVersion8() bool { return s.hasVersion(roster.Version8) }
+
+// hasVersion reports whether the cluster has at least this version. ClusterVersion is optional for a Node.
+func (s *service) hasVersion(version uint32) bool {
 	node, ok := s.Node.(interface{ ClusterVersion() uint32 })
-	return ok && node.ClusterVersion() >= roster.Version8
+	return ok && node.ClusterVersion() >= version
 }
 
 // Lost is optional for a Node.
