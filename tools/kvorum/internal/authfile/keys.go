@@ -12,6 +12,8 @@ import (
 
 var (
 	yamlBoolean = regexp.MustCompile(`(?i)^(true|false|yes|no|on|off)$`)
+	// misspelledPrefix matches a prefix without the space that YAML needs, or with the flag of the command line.
+	misspelledPrefix = regexp.MustCompile(`^prefix[:=]|\s--prefix`)
 	// joinedItem matches where YAML has joined an item that is indented too far to the one before it.
 	joinedItem = regexp.MustCompile(`\s-(\s|/|$)`)
 	// keySeparator matches what stands between two keys that were meant as two items.
@@ -25,6 +27,8 @@ func checkUnquotedKey(n keyfile.Node) error {
 	case n.Quoted:
 	case n.Name == "prefix" && yamlBoolean.MatchString(n.Text):
 		return Errorf(n, "prefix takes the prefix itself, as in {prefix: /app}, and not a boolean; quote the word if it is the prefix")
+	case misspelledPrefix.MatchString(n.Text):
+		return Errorf(n, "write a prefix as {prefix: /app}, with a space after the colon; quote the text if it is the key")
 	case joinedItem.MatchString(n.Text):
 		return Errorf(n, "the next item is indented too far, so it is part of this key: align the dashes, or quote a key that contains a dash after a space")
 	case keySeparator.MatchString(n.Text):

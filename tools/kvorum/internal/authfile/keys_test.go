@@ -19,6 +19,9 @@ func TestMistakesInKeysAreRefused(t *testing.T) {
 	for item, want := range map[string]string{
 		"prefix: true":          "prefix takes the prefix itself",
 		"{prefix: No}":          "prefix takes the prefix itself",
+		"prefix:/a":             "write a prefix as",
+		"prefix:\u00a0/a":       "write a prefix as",
+		"/a --prefix":           "write a prefix as",
 		"/a/, /b/":              "several keys are in one item",
 		"/a/,/b/":               "several keys are in one item",
 		"/a/,":                  "several keys are in one item",
