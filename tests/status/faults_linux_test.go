@@ -76,6 +76,9 @@ func TestFaultsOfTheFanout(t *testing.T) {
 	if after := must.Get(root.Status(t.Context())).GetAppliedIndex(); after != before {
 		t.Errorf("status has written: the log grew from %d to %d", before, after)
 	}
+
+	c.Fanouts[0].Start() // as status advises
+	await(t, healthy, guest...)
 }
 
 func TestOnlyEtcdNeedsNoFanout(t *testing.T) {
@@ -100,7 +103,10 @@ func TestExpiringCertificates(t *testing.T) {
 	c := harness.Start(t, harness.Options{Nodes: 1, Gateways: 1, Inside: true, OwnUsers: true})
 	c.Nodes[0].Restart("--cert-file", file("node-1.crt"), "--key-file", file("node-1.key"), "--ca-file", file("ca.crt"))
 	secure := []string{strings.Replace(via(c), "nats://", "tls://", 1), "--ca-file", file("ca.crt")}
-	await(t, `Warning: the certificate of node-1 expires in (9|10) days\.\n.*node-1\.crt`, secure...)
+	status, _ := await(t, `Warning: the certificate of node-1 expires in (9|10) days\.\n.*node-1\.crt`, secure...)
 	await(t, `Warning: the certificate of this client expires in [45] days\.\n.*early\.crt`,
 		append(secure, "--cert-file", file("early.crt"), "--key-file", file("early.key"))...)
+
+	follow(t, status, "--dir", dir)
+	await(t, `Healthy: `, secure...)
 }
