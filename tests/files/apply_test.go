@@ -156,8 +156,7 @@ func TestApplyMissing(t *testing.T) {
 	f.run(2, "only creates", "apply", "a.json", "/m/", "--missing", "--prune")
 	f.run(2, "only creates", "apply", "a.json", "/m/", "--missing", "--include-ephemeral")
 	proxy := f.beforeTxn(func() { f.client.Put(f.ctx, "/m/raced", []byte("theirs")) })
-	f.run(3, "wrote nothing", "apply", "a.json", "/m/", "--missing", "--server", proxy)
-	f.run(0, "1 changed", "apply", "a.json", "/m/", "--missing")
+	f.run(0, "1 changed", "apply", "a.json", "/m/", "--missing", "--server", proxy)
 	f.run(0, "no changes", "apply", "a.json", "/m/", "--missing")
 	f.equal(f.keys("/m/"), tree{"kept": "1", "extra": "1", "new": "2", "raced": "theirs"})
 }

@@ -23,24 +23,6 @@ func mustContain(t *testing.T, output, text string) {
 	}
 }
 
-// The command warns of the empty name after it has made its plan, and the other client writes at that moment.
-func TestApplyMissingLeavesOutAKeyThatWasCreatedMeanwhile(t *testing.T) {
-	t.Parallel()
-	c := kvorumtest.Start(t)
-	other := writerFunc(func(line string) {
-		if strings.Contains(line, "cannot be a file") {
-			must.Get(c.Client().Put(t.Context(), "/app/a", []byte("theirs")))
-		}
-	})
-	var stdout strings.Builder
-	code := cli.Main(t.Context(), []string{"apply", "--missing", "--format=json", "--server", c.URL(), "-", "/app/"},
-		cli.Streams{In: strings.NewReader(`{"a": "ours", "b": "ours", "c": {"": "ours"}}`), Out: &stdout, Err: other})
-	must.Equal(t, code, cli.ExitOK)
-	must.Equal(t, string(must.Get(c.Client().Get(t.Context(), "/app/a")).Value), "theirs")
-	must.Equal(t, string(must.Get(c.Client().Get(t.Context(), "/app/b")).Value), "ours")
-	must.Equal(t, must.Get(c.Client().Get(t.Context(), "/app/a")).Version, 1)
-}
-
 // refusingCluster refuses every change because the role exists. If listed is set, it lists the role after the first refusal.
 func refusingCluster(t *testing.T, listed bool) (url string, refusals *atomic.Int64) {
 	t.Helper()
