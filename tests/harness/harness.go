@@ -280,7 +280,12 @@ func run(m *testing.M) (code int, err error) {
 		return 1, err
 	}
 	defer os.RemoveAll(bin)
-	out, err := Go("build", "-ldflags=-w", "-o", bin+"/",
+	// The tests may be in another module, such as tests/external, which lacks the programs' dependencies.
+	root, err := Go("list", "-m", "-f", "{{.Dir}}", "github.com/kvorum/kvorum").Output()
+	if err != nil {
+		return 1, fmt.Errorf("finding the repository's root: %w", err)
+	}
+	out, err := Go("-C", strings.TrimSpace(string(root)), "build", "-ldflags=-w", "-o", bin+"/",
 		"github.com/kvorum/kvorum/services/node/cmd/kvorum-node",
 		"github.com/kvorum/kvorum/services/watch/cmd/kvorum-watch",
 		"github.com/kvorum/kvorum/services/etcd/cmd/kvorum-etcd",
