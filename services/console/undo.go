@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,6 +24,7 @@ var undoForm = form{
 		{Name: "to", Label: "Restore to", Hint: `A revision, "2 hours ago", "yesterday 14:00" or 2026-12-25 14:00.`, Zoned: true},
 		{Name: "below", Label: "Only keys that begin with", Hint: "Leave it empty to undo the whole revision. It is required if you may not read all keys, or if the revision is compacted."},
 		{Name: "only-deleted", Label: "Only restore deleted keys, and leave existing keys as they are", Type: fieldCheckbox},
+		{Name: "continue", Label: "Finish an interrupted undo: accept keys that already have their earlier state", Type: fieldCheckbox},
 		{Name: "include-ephemeral", Label: "Include keys with a lease or TTL", Type: fieldCheckbox},
 		noteField,
 		zoneField,
@@ -38,8 +40,10 @@ type undo struct {
 	then        moment.Moment
 	onlyDeleted bool // keys that exist are neither overwritten nor deleted
 	onlyNext    bool // only the revision that follows then is taken back
+	resume      bool // with onlyNext, keys that already have their earlier state are no conflict
 	ephemeral   bool // keys with a lease or TTL are included
 	skipped     int
+	warning     string // about the first key whose earlier state cannot be restored
 }
 
 func loadUndo(v *visit, f *formView) error {
@@ -51,7 +55,7 @@ func loadUndo(v *visit, f *formView) error {
 	if u.onlyNext {
 		return u.loadRevision(v, f)
 	}
-	f.omit("below")
+	f.omit("below", "continue")
 	switch key, prefix := v.query("key"), v.query("prefix"); {
 	case (key == "") == (prefix == ""):
 		return badRequest("The URL is missing a key or prefix.")
@@ -83,6 +87,7 @@ func (u *undo) loadRevision(v *visit, f *formView) error {
 		return badRequest("The URL is missing a revision.")
 	}
 	u.span, u.then.Revision = client.Prefix(f.get("below")), int64(before)
+	u.resume = f.has("continue")
 	f.omit("to", "only-deleted")
 	f.Title, f.Button = "Undo a change", "Undo"
 	f.Text = "Takes back this revision, and keeps all other changes."
@@ -104,13 +109,13 @@ func (u *undo) offer(v *visit, f *formView, current, previewed int64) error {
 	}
 	state := []any{p.state}
 	if p.inParts { // the hash may not cover all changes, so what selects them must be the same too
-		state = append(state, u.then.Revision, u.then.Time.UnixNano(), u.onlyDeleted, u.ephemeral, u.span)
+		state = append(state, u.then.Revision, u.then.Time.UnixNano(), u.onlyDeleted, u.resume, u.ephemeral, u.span)
 	}
 	f.confirm(func() error {
 		ctx, cancel := v.prolonged()
 		defer cancel()
 		if p.inParts { // a later write is never overwritten, even if the preview did not list its key
-			return unfinishedUndo(changeset.CommitInParts(ctx, v.Client, u.changes(ctx, v.Client, previewed)))
+			return u.unfinished(changeset.CommitInParts(ctx, v.Client, u.changes(ctx, v.Client, previewed)))
 		}
 		return undoError(p.plan.Commit(ctx, v.Client, false, ignoreCommit))
 	}, state...)
@@ -148,26 +153,34 @@ func (v *visit) prolonged() (context.Context, context.CancelFunc) {
 
 // changes yields what the undo changes in the state of a revision.
 func (u *undo) changes(ctx context.Context, c *client.Client, revision int64) iter.Seq2[changeset.Change, error] {
-	u.skipped = 0
+	u.skipped, u.warning = 0, ""
+	warn := func(warning string) { u.warning = cmp.Or(u.warning, warning) }
 	skip := changeset.SkipEphemeral(u.ephemeral, &u.skipped)
 	if u.onlyNext {
-		one := changeset.Undo{Span: u.span, Revision: u.then.Revision + 1, IncludeEphemeral: u.ephemeral, Skipped: &u.skipped}
+		one := changeset.Undo{
+			Span: u.span, Revision: u.then.Revision + 1, Resume: u.resume,
+			IncludeEphemeral: u.ephemeral, Skipped: &u.skipped, Warn: warn,
+		}
 		return one.Changes(ctx, c)
 	}
 	if u.onlyDeleted {
 		skip = skip.OnlyDeleted()
 	}
-	return changeset.Revert(ctx, c, u.span, revision, client.Moment{Revision: u.then.Revision, Time: u.then.Time}, skip)
+	return changeset.Revert(ctx, c, u.span, revision, client.Moment{Revision: u.then.Revision, Time: u.then.Time}, skip, warn)
 }
 
-// unfinishedUndo explains an error that came after some keys were changed.
-func unfinishedUndo(done int, err error) error {
+// unfinished explains an error that came after some keys were changed.
+func (u *undo) unfinished(done int, err error) error {
 	if err == nil || done == 0 {
 		return undoError(err)
 	}
+	next := "Preview again to continue with the others."
+	if u.onlyNext {
+		next = `To continue with the others, select "Finish an interrupted undo" and preview again.`
+	}
 	return &pageError{
 		status: troubleOf(undoError(err)).status, Title: "The undo did not finish", Cause: err.Error(), Lasts: true,
-		Text: "It has changed at least " + display.Many(done, "key", "keys") + ". Preview again to continue with the others.",
+		Text: "It has changed at least " + display.Many(done, "key", "keys") + ". " + next,
 	}
 }
 

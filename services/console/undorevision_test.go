@@ -7,6 +7,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
 )
 
@@ -50,6 +51,29 @@ func TestUndoOfALargeRevision(t *testing.T) {
 	has(t, preview, "several transactions")
 	b.done(preview)
 	must.Equal(t, s.count("/a/"), keys+1)
+}
+
+func TestUndoOfALargeRevisionContinuesOnlyOnRequest(t *testing.T) {
+	s := start(t)
+	b := s.browser()
+	const keys = api.MaxTxnOps + 2
+	s.put("/a/first", "old")
+	s.fill("/a/more/", keys, "old")
+	deleted := must.Get(s.client.Txn().Then(client.DeleteRange(client.Prefix("/a/"))).Commit(t.Context())).Revision
+	s.put("/a/first", "old")
+	refused := b.open(http.StatusConflict, undoLink(deleted))
+	has(t, refused, "/a/first", "already has its earlier state")
+	b.done(b.read(http.StatusOK, b.submit(refused, "continue", "on", "do", "preview")))
+	must.Equal(t, s.count("/a/"), keys+1)
+}
+
+func TestUndoOfARowNamesAKeyThatOnlyLostNeverExpiry(t *testing.T) {
+	s := start(t)
+	bucket := &kvpb.BucketSetRequest{Name: "b", Settings: &kvpb.BucketSettings{AllowTtl: true}}
+	must.OK(t, s.client.Call(t.Context(), api.SubjectBucketSet, bucket, new(kvpb.BucketResponse)))
+	permanent := &kvpb.BucketWriteRequest{Key: []byte("/b/k"), Value: []byte("v"), TtlMillis: -1}
+	must.OK(t, s.client.Call(t.Context(), api.SubjectBucketWrite, permanent, new(kvpb.BucketWriteResponse)))
+	has(t, s.browser().open(http.StatusOK, undoLink(s.put("/b/k", "v"))), "/b/k", "Nats-TTL: never")
 }
 
 func TestUndoNeedsAPrefixFromAUserWhoCannotReadEverything(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"iter"
 	"slices"
 
@@ -31,6 +32,21 @@ func (f Filter) OnlyDeleted() Filter {
 
 // Diff yields the keys of a span that differ between two moments, in order.
 func Diff(ctx context.Context, c *client.Client, span client.Span, from, to client.Moment, skip Filter) iter.Seq2[Change, error] {
+	return restoringDiff(ctx, c, span, from, to, skip, nil)
+}
+
+// Warn receives a warning about a key, as full sentences. A nil Warn discards it.
+type Warn func(warning string)
+
+func (w Warn) printf(format string, args ...any) {
+	if w != nil {
+		w(fmt.Sprintf(format, args...))
+	}
+}
+
+// restoringDiff is Diff for a caller that will write the changes. A key that differs only in "Nats-TTL: never" is not
+// a change, because a transaction cannot set that. It gets a warning instead.
+func restoringDiff(ctx context.Context, c *client.Client, span client.Span, from, to client.Moment, skip Filter, warn Warn) iter.Seq2[Change, error] {
 	return func(yield func(Change, error) bool) {
 		old, stop := iter.Pull2(c.ListAt(ctx, span, from))
 		defer stop()
@@ -47,7 +63,9 @@ func Diff(ctx context.Context, c *client.Client, span client.Span, from, to clie
 					d.From = nil
 				}
 			}
-			if !same(d) && !skip(d.From, d.To) && !yield(d, nil) {
+			if same(d) {
+				warnOfNeverExpiry(d, warn)
+			} else if !skip(d.From, d.To) && !yield(d, nil) {
 				return
 			}
 			if d.From != nil {
@@ -66,6 +84,17 @@ func Diff(ctx context.Context, c *client.Client, span client.Span, from, to clie
 	}
 }
 
+// warnOfNeverExpiry warns if two versions with the same value differ in "Nats-TTL: never".
+func warnOfNeverExpiry(d Change, warn Warn) {
+	switch {
+	case d.From.ModRevision == d.To.ModRevision: // one version, whose retained copy does not have the setting
+	case d.To.NeverExpires && !d.From.NeverExpires:
+		warn.printf(`%q has its earlier value, but does not get "Nats-TTL: never" back. %s`, d.Key(), NeverExpiryAdvice)
+	case d.From.NeverExpires && !d.To.NeverExpires:
+		warn.printf(`%q has its earlier value, so it is not written, and keeps "Nats-TTL: never".`, d.Key())
+	}
+}
+
 // pull returns the next key, nil at the end.
 func pull(next func() (client.KeyValue, error, bool)) (*client.KeyValue, error) {
 	kv, err, ok := next()
@@ -81,10 +110,10 @@ func same(d Change) bool {
 
 // Revert yields the changes that restore a span from a revision to an earlier moment. A key
 // whose lease has ended since then is not restored, and is deleted if it exists.
-func Revert(ctx context.Context, c *client.Client, span client.Span, now int64, then client.Moment, skip Filter) iter.Seq2[Change, error] {
+func Revert(ctx context.Context, c *client.Client, span client.Span, now int64, then client.Moment, skip Filter, warn Warn) iter.Seq2[Change, error] {
 	return func(yield func(Change, error) bool) {
 		leases := leaseCache{}
-		for d, err := range Diff(ctx, c, span, client.Moment{Revision: now}, then, skip) {
+		for d, err := range restoringDiff(ctx, c, span, client.Moment{Revision: now}, then, skip, warn) {
 			if err == nil && d.To != nil {
 				var exists bool
 				if exists, err = leases.exists(ctx, c, d.To.Lease); !exists {

@@ -256,7 +256,6 @@ func (w *world) expectUndo(entry int, retained, resume bool) (keys []string, kin
 		return nil, api.KindCompacted
 	}
 	changed := slices.DeleteFunc(slices.Sorted(maps.Keys(r.written)), func(key string) bool { return agree(r.before, r.after, key) })
-	resume = resume || len(changed) > api.MaxTxnOps
 	for _, key := range changed {
 		if !slices.ContainsFunc(w.history[entry+1:], func(later revision) bool { return later.written[key] }) {
 			keys = append(keys, key)
@@ -333,6 +332,11 @@ func TestUndoChecksAllBatchesFirst(t *testing.T) {
 	must.Equal(t, done, 0)
 
 	w.write(state{"/u/1099": original["/u/1099"]})
+	done, err = changeset.CommitInParts(t.Context(), w.c, undo.Changes(t.Context(), w.c))
+	must.Equal(t, errors.Is(err, changeset.ErrAlreadyRestored), true)
+	must.Equal(t, done, 0)
+
+	undo.Resume = true
 	must.Equal(t, must.Get(changeset.CommitInParts(t.Context(), w.c, undo.Changes(t.Context(), w.c))), keys-1)
 	w.want = original
 	w.check()

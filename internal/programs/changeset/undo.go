@@ -20,14 +20,19 @@ type Undo struct {
 	Span             client.Span
 	Revision         int64
 	IncludeEphemeral bool
-	// Resume accepts a later change that gave a key its earlier state, as an interrupted undo has done.
-	// A revision that is too large for one transaction is always treated so.
+	// Resume leaves alone a key that has its earlier state again, as it has after an interrupted undo.
+	// Without Resume, that is a conflict like any other later change.
 	Resume bool
 	// Skipped counts the keys that are left alone because they have a lease or TTL. It must not be nil.
 	Skipped *int
+	// Warn is told of each key that is left alone because its earlier state cannot be restored. It may be nil.
+	Warn Warn
 
 	leases leaseCache
 }
+
+// ErrAlreadyRestored is part of the conflict of an undo that Undo.Resume would accept.
+var ErrAlreadyRestored = errors.New("that key already has its earlier state")
 
 // Changes yields the changes that undo the revision, in the order of their keys. It checks all keys before it
 // yields the first change. The error is ErrCompareFailed if a key was changed later, ErrNotFound if the revision
@@ -59,11 +64,11 @@ func (u *Undo) each(ctx context.Context, c *client.Client, yield func(Change) bo
 		slices.Values(kept)(yield)
 		return nil
 	}
-	for batch, err := range u.batches(ctx, c, spans, SkipEphemeral(u.IncludeEphemeral, new(int))) {
+	for batch, err := range u.batches(ctx, c, spans, new(int), nil) {
 		if err != nil {
 			return err
 		}
-		for _, change := range batch.pending {
+		for _, change := range batch {
 			if !yield(change) {
 				return nil
 			}
@@ -74,29 +79,21 @@ func (u *Undo) each(ctx context.Context, c *client.Client, yield func(Change) bo
 
 // check reads all changes once, to find any reason to refuse the undo. It returns the changes if they fit in a batch.
 func (u *Undo) check(ctx context.Context, c *client.Client, spans []client.Span) (kept []Change, complete bool, err error) {
-	var keys, written, held int
-	var restored error // names a key that has its earlier state again
-	for batch, err := range u.batches(ctx, c, spans, SkipEphemeral(u.IncludeEphemeral, u.Skipped)) {
+	held := 0
+	complete = true
+	for batch, err := range u.batches(ctx, c, spans, u.Skipped, u.Warn) {
 		if err != nil {
 			return nil, false, err
 		}
-		for _, change := range batch.all {
-			keys++
-			written += change.Size()
+		for _, change := range batch {
 			held += heldBytes(change)
 		}
-		complete = keys <= undoBatchKeys && held <= undoBatchBytes
+		complete = complete && len(kept)+len(batch) <= undoBatchKeys && held <= undoBatchBytes
 		if complete {
-			kept = append(kept, batch.pending...)
-		}
-		if restored == nil {
-			restored = batch.restored
+			kept = append(kept, batch...)
 		}
 	}
-	if restored != nil && !u.Resume && keys <= api.MaxTxnOps && written <= api.MaxRequestBytes {
-		return nil, false, restored
-	}
-	return kept, complete || keys == 0, nil
+	return kept, complete, nil
 }
 
 // An undo keeps at most so many changes in memory, with about so many bytes of keys and values.
@@ -108,22 +105,15 @@ const (
 // heldBytes is the size of both sides of a change.
 func heldBytes(c Change) int { return c.Size() + Change{From: c.To, To: c.From}.Size() }
 
-// undoBatch is a run of the keys that a revision changed.
-type undoBatch struct {
-	all      []Change // from the state after the revision to the state before it
-	pending  []Change // those that remain to be made
-	restored error    // names a key that a later change has returned to its earlier state; nil if there is none
-}
-
-// batches yields the keys that differ before and after the revision, and fails at a key that cannot be restored.
-func (u *Undo) batches(ctx context.Context, c *client.Client, spans []client.Span, skip Filter) iter.Seq2[undoBatch, error] {
-	return func(yield func(undoBatch, error) bool) {
+// batches yields the changes that remain to be made, and fails at a key that forbids the undo.
+func (u *Undo) batches(ctx context.Context, c *client.Client, spans []client.Span, skipped *int, warn Warn) iter.Seq2[[]Change, error] {
+	return func(yield func([]Change, error) bool) {
 		after, before := client.Moment{Revision: u.Revision}, client.Moment{Revision: u.Revision - 1}
 		for _, span := range spans {
-			for changes, err := range chunks(Diff(ctx, c, span, after, before, skip), undoBatchKeys, undoBatchBytes, heldBytes) {
-				batch := undoBatch{all: changes}
+			changes := restoringDiff(ctx, c, span, after, before, SkipEphemeral(u.IncludeEphemeral, skipped), warn)
+			for batch, err := range chunks(changes, undoBatchKeys, undoBatchBytes, heldBytes) {
 				if err == nil {
-					err = u.examine(ctx, c, &batch)
+					batch, err = u.pending(ctx, c, batch, warn)
 				}
 				if !yield(batch, err) || err != nil {
 					return
@@ -133,30 +123,34 @@ func (u *Undo) batches(ctx context.Context, c *client.Client, spans []client.Spa
 	}
 }
 
-// examine sets the other fields of a batch from batch.all.
-func (u *Undo) examine(ctx context.Context, c *client.Client, batch *undoBatch) error {
-	later, err := laterChanges(ctx, c, batch.all, u.Revision)
+// pending returns those changes of a batch that can be made, and have not been made yet.
+func (u *Undo) pending(ctx context.Context, c *client.Client, batch []Change, warn Warn) (pending []Change, err error) {
+	later, err := laterChanges(ctx, c, batch, u.Revision)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	for _, change := range batch.all {
+	for _, change := range batch {
 		if e, changed := later[change.Key()]; changed {
-			conflict := fmt.Sprintf("revision %d has changed the key %q again, after revision %d", e.Position.Revision, change.Key(), u.Revision)
+			conflict := api.Errorf(api.KindCompareFailed, "revision %d has changed the key %q again, after revision %d", e.Position.Revision, change.Key(), u.Revision)
 			if !isRestoredBy(change, e) {
-				return api.Errorf(api.KindCompareFailed, "%s", conflict)
+				return nil, conflict
 			}
-			batch.restored = api.Errorf(api.KindCompareFailed, "%s, and has already restored its earlier state", conflict)
+			if !u.Resume {
+				return nil, fmt.Errorf("%w, and %w", conflict, ErrAlreadyRestored)
+			}
 			continue
 		}
 		possible, err := u.isPossible(ctx, c, change)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		if possible {
-			batch.pending = append(batch.pending, change)
+			pending = append(pending, change)
+		} else {
+			warn.printf("%q is not restored, because its lease has ended.", change.Key())
 		}
 	}
-	return nil
+	return pending, nil
 }
 
 // isRestoredBy reports whether an event has left a key in the state that a change would give it.

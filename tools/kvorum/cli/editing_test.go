@@ -108,7 +108,7 @@ func TestMoveOfManyKeysNeedsParts(t *testing.T) {
 	e.expect("mv /a/ /b/", 0, "63 moved")
 	e.do("put /b/more 1")
 	e.expect("mv --dry-run /b/ /c/", 1, "--parts")
-	e.expect("mv /b/ /c/", 1, "nothing was written", "--parts")
+	e.expect("mv /b/ /c/", 1, "nothing was written", "holds 63 keys", "--parts")
 	e.do("quota set --keys 63 /small/")
 	e.expect("mv --dry-run --parts /b/ /small/", 1, "quota")
 	e.expect("mv --parts /b/ /c/", 0, "63 moved", "1 moved")
@@ -129,6 +129,47 @@ func TestEditsOfABucketsKeys(t *testing.T) {
 	must.Equal(t, must.Get(c.GetAt(ctx, "/b/old", client.Moment{})).BucketOwned, true)
 }
 
+func TestWarningOfAKeyThatDiffersOnlyInNeverExpiry(t *testing.T) {
+	t.Parallel()
+	e := newEditor(t)
+	ctx, c := t.Context(), e.cluster.Client()
+	must.OK(t, c.Call(ctx, api.SubjectBucketSet, &kvpb.BucketSetRequest{Name: "b", Settings: &kvpb.BucketSettings{AllowTtl: true}}, new(kvpb.BucketResponse)))
+	e.do("put /b/k v")
+	permanent := &kvpb.BucketWriteRequest{Key: []byte("/b/k"), Value: []byte("v"), TtlMillis: -1}
+	must.OK(t, c.Call(ctx, api.SubjectBucketWrite, permanent, new(kvpb.BucketWriteResponse)))
+	e.expect("undo 3", 0, `"/b/k"`, `keeps "Nats-TTL: never"`)
+	e.do("put /b/k v")
+	e.expect("undo 4", 0, `"/b/k"`, `does not get "Nats-TTL: never" back`)
+	e.expect("revert --to 3 /b/", 0, `"/b/k"`, `does not get "Nats-TTL: never" back`)
+}
+
+func TestWarningOfATargetThatIsProbablyAMistake(t *testing.T) {
+	t.Parallel()
+	e := newEditor(t)
+	e.do("put /a/x 1")
+	e.expect("cp /a/x db.primary", 0, "looks like a NATS subject")
+	e.expect("mv /a/ /b/*", 0, "not a wildcard")
+}
+
+func TestUndoOfALargeRevisionRefusesARestoredKey(t *testing.T) {
+	t.Parallel()
+	e := newEditor(t)
+	e.fill("/a/", api.MaxTxnOps)
+	e.do("put /a/more 1", "del --prefix /a/", "put /a/more 1")
+	e.expect("undo 4", 3, "nothing was changed", `"/a/more"`)
+	e.expect("undo --parts 4", 3, "nothing was changed", `"/a/more"`)
+	must.Equal(t, e.keys(), "/a/more=1")
+	e.expect("undo --parts --continue 4", 0, "128 changed")
+}
+
+func TestUndoNamesADeletedKeyWhoseLeaseHasEnded(t *testing.T) {
+	t.Parallel()
+	e := newEditor(t)
+	lease := strings.TrimSpace(e.expect("lease grant 1h", 0))
+	e.do("put /k leased --lease "+lease, "lease revoke "+lease)
+	e.expect("undo 3 --include-ephemeral", 0, `"/k" is not restored, because its lease has ended`)
+}
+
 func TestUndoCommand(t *testing.T) {
 	t.Parallel()
 	e := newEditor(t)
@@ -136,8 +177,9 @@ func TestUndoCommand(t *testing.T) {
 	const undone = "+ /a/x 1\n+ /a/y 2\n- /b/x 1\n- /b/y 2\n"
 	must.Equal(t, e.expect("undo --dry-run 4", 0), undone)
 	must.Equal(t, e.expect("undo 4", 0, "revision 6: 4 changed"), undone)
-	e.expect("undo 4", 3, "already restored")
-	e.expect("undo --parts 4", 0, "no changes")
+	e.expect("undo 4", 3, "already has its earlier state", "--continue")
+	e.expect("undo --parts 4", 3, "--continue")
+	e.expect("undo --continue 4", 0, "no changes")
 
 	e.do("del /a/z", "put /a/z again", "del /a/z")
 	e.expect("undo 7", 3, "nothing was changed", `revision 9 has changed the key "/a/z"`)

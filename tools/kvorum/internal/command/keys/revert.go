@@ -48,7 +48,7 @@ func RevertCommand() *command.Command {
 			if err != nil {
 				return err
 			}
-			err = command.Each(changeset.Revert(ctx, r.c, span, now.Revision, then, ephemeral.Skip), 0, func(d changeset.Change) error { return r.add(ctx, d) })
+			err = command.Each(changeset.Revert(ctx, r.c, span, now.Revision, then, ephemeral.Skip, s.Warn), 0, func(d changeset.Change) error { return r.add(ctx, d) })
 			ephemeral.Report(s)
 			if err == nil {
 				err = r.finish(ctx)

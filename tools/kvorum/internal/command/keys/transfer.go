@@ -2,11 +2,14 @@ package keys
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 
+	"github.com/kvorum/kvorum/internal/input/userinput"
 	"github.com/kvorum/kvorum/internal/programs/changeset"
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
 )
 
@@ -27,6 +30,8 @@ func CopyCommand() *command.Command {
 	c.Name, c.Summary = "cp", "copy a key or prefix"
 	c.Example = "kvorum cp /staging/app/ /test/app/\n" +
 		"kvorum cp --force /staging/app/pool /prod/app/"
+	c.Details += "\n\nTo copy only the keys that TARGET lacks, use kvorum dump KEY | kvorum apply - TARGET --format json --missing.\n" +
+		"With --diff --prune in place of --missing, that command compares the two prefixes."
 	return c
 }
 
@@ -53,6 +58,11 @@ func transferCommand(move bool) *command.Command {
 				return err
 			}
 			t.Move, t.Force = move, *force
+			if t.Prefix {
+				s.Warn(userinput.SelectionWarning(t.Target))
+			} else {
+				s.Warn(userinput.KeyWarning(t.Target))
+			}
 			c, err := s.Connect(ctx)
 			if err != nil {
 				return err
@@ -137,6 +147,9 @@ func commitTransfer(ctx context.Context, s *command.Session, p *changeset.Plan, 
 	})
 	if err != nil && done > 0 {
 		return fmt.Errorf("at least %d of %d keys were %s, and the same command continues with the others: %w", done, len(p.Changes), verb, err)
+	}
+	if errors.Is(err, client.ErrTooManyOps) {
+		return fmt.Errorf("each key takes two operations, so a transaction holds 63 keys by default: %w", err)
 	}
 	return err
 }

@@ -20,15 +20,17 @@ func UndoCommand() *command.Command {
 	prefix := fs.Bool("prefix", false, "select all keys that begin with PREFIX, even if it does not end with /")
 	fs.BoolVar(&r.dry, "dry-run", false, "print what would change, and check that it fits in a transaction")
 	fs.BoolVar(&r.inParts, "parts", false, "write several revisions if the changes do not fit in one transaction")
+	resume := fs.Bool("continue", false, "finish an interrupted undo: accept keys that already have their earlier state")
 	ephemeral := command.NewEphemeralFilter(fs)
 	return &command.Command{
 		Name: "undo", Args: "REVISION [PREFIX]", Summary: "take back the changes of one revision", Least: 1, Most: 2, Flags: fs, ReadsAll: true,
 		Example: "kvorum undo 120\n" +
 			"kvorum undo --dry-run 120 /db/",
 		Details: "Gives the keys that REVISION changed their earlier values, and deletes those that it created, in one transaction.\n" +
-			"Unlike revert, it keeps all later changes of other keys. kvorum log shows the revisions. If one of the keys was\n" +
-			"changed again later, nothing changes and the exit code is 3. To continue an interrupted run with --parts, repeat\n" +
-			"it: with that flag, keys that already have their earlier state are accepted.\n\n" +
+			"Unlike revert, it keeps all later changes of other keys. If one of the keys was changed again later, nothing\n" +
+			"changes and the exit code is 3. To finish an interrupted run with --parts, repeat it and add --continue.\n\n" +
+			"kvorum log shows the revisions, and kvorum log -n 1 KEY the last change of a key. A command with --parts may have\n" +
+			"written several revisions: undo each of them.\n\n" +
 			"PREFIX limits the undo to the keys below it, or to one key if it does not end with /. A user who may not read all\n" +
 			"keys must give it, because the revision may have changed other keys too. A compacted revision needs the versions\n" +
 			"that kvorum retain keeps, and a PREFIX that the rule covers.\n\n" +
@@ -48,8 +50,8 @@ func UndoCommand() *command.Command {
 			}
 			r.Session = s
 			u := changeset.Undo{
-				Span: command.SpanOf(keys, *prefix), Revision: revision, Resume: r.inParts,
-				IncludeEphemeral: ephemeral.Include, Skipped: &ephemeral.Skipped,
+				Span: command.SpanOf(keys, *prefix), Revision: revision, Resume: *resume,
+				IncludeEphemeral: ephemeral.Include, Skipped: &ephemeral.Skipped, Warn: s.Warn,
 			}
 			err = command.Each(u.Changes(ctx, r.c), 0, func(d changeset.Change) error { return r.add(ctx, d) })
 			ephemeral.Report(s)
@@ -58,7 +60,7 @@ func UndoCommand() *command.Command {
 			}
 			switch {
 			case err != nil && r.done > 0:
-				return fmt.Errorf("at least %d keys were changed: %w", r.done, err)
+				return fmt.Errorf("at least %d keys were changed; to finish, repeat the command with --continue: %w", r.done, err)
 			case err != nil:
 				return explainUndo(ctx, r.c, keys, *prefix, err)
 			case r.done > 0:
@@ -74,6 +76,8 @@ func UndoCommand() *command.Command {
 // explainUndo adds the next step to the error of an undo that has written nothing. keys has the argument PREFIX, if any.
 func explainUndo(ctx context.Context, c *client.Client, keys []string, prefix bool, err error) error {
 	switch {
+	case errors.Is(err, changeset.ErrAlreadyRestored):
+		return fmt.Errorf("nothing was changed: %w; to finish an interrupted undo, add --continue", err)
 	case len(keys) == 0 && errors.Is(err, client.ErrCompacted):
 		return fmt.Errorf("nothing was changed: %w; if kvorum retain keeps the versions, name the rule's prefix", err)
 	case len(keys) == 1 && errors.Is(err, client.ErrNotFound):
