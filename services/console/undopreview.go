@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 
 	"github.com/kvorum/kvorum/internal/programs/changeset"
@@ -13,6 +14,12 @@ import (
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/services/console/internal/display"
 )
+
+// errUndoNeedsPrefix refuses the undo of a revision in keys that the user may not all read.
+var errUndoNeedsPrefix = &pageError{
+	status: http.StatusForbidden, Title: "Enter a prefix that you may read", Lasts: true,
+	Text: "The revision may also have changed keys that you cannot see. Only its changes below the prefix are undone.",
+}
 
 // undoPreview is the beginning of an undo: at most what one transaction can hold.
 type undoPreview struct {
@@ -28,6 +35,9 @@ func (u *undo) preview(ctx context.Context, c *client.Client, revision int64) (*
 	p, state := &undoPreview{}, sha256.New()
 	var written, compared, rows int
 	for change, err := range u.changes(ctx, c, revision) {
+		if u.onlyNext && errors.Is(err, client.ErrPermissionDenied) {
+			return nil, errUndoNeedsPrefix
+		}
 		if err != nil {
 			return nil, err
 		}

@@ -220,9 +220,17 @@ func TestUndoNeedsAPrefixFromAUserWhoCannotReadEverything(t *testing.T) {
 	t.Parallel()
 	e := newEditor(t, kvorumtest.User("alice", "alice", "/own/"))
 	must.Get(e.cluster.Client().Txn().Then(client.Put("/own/a", nil), client.Put("/secret", nil)).Commit(t.Context()))
-	e.as("alice").expect("undo 2", 1, "you may read /own/", " 2 /own/\n")
+	e.as("alice").expect("undo 2", 1, "you may read /own/", " --dry-run 2 /own/\n")
 	e.as("alice").do("undo 2 /own/")
 	must.Equal(t, e.keys(), "/secret=")
+}
+
+func TestUndoSuggestsNoPrefixToAUserWhoCannotWrite(t *testing.T) {
+	t.Parallel()
+	e := newEditor(t, kvorumtest.User("alice", "alice", "/own/"))
+	e.as("root").do("role grant alice read /shared/ --prefix", "put /shared/k 1")
+	_, _, stderr := run(t, "", append([]string{"undo", "2", "/shared/"}, e.as("alice").flags...)...)
+	must.Equal(t, stderr, "kvorum: permission_denied: \"alice\" may not write \"/shared/k\"\n")
 }
 
 func TestLogOfOneAuthor(t *testing.T) {

@@ -20,6 +20,9 @@ func ExplainDenied(ctx context.Context, s *Session, name string, args []string, 
 	if !errors.Is(err, client.ErrPermissionDenied) || s.Client == nil {
 		return err
 	}
+	if strings.Contains(err.Error(), `" may not write `) { // as for undo; reading other keys would not help
+		return err
+	}
 	var readable []string
 	var hint string
 	for _, p := range suggest.Readable(ctx, s.Client) {
@@ -59,8 +62,8 @@ func readHint(s *Session, name string, args []string, what suggest.Selection) st
 		return ""
 	case name == "diff":
 		words = append([]string{"--key=" + what.Key}, args...)
-	case name == "undo":
-		words = append([]string{args[0]}, KeyArgs(what.Key, what.Prefix)...)
+	case name == "undo": // the selection is only a guess, so the suggested command must not write
+		words = append([]string{"--dry-run", args[0]}, KeyArgs(what.Key, what.Prefix)...)
 	case name != "list" && name != "du":
 		words = KeyArgs(what.Key, what.Prefix)
 	}
