@@ -32,7 +32,6 @@ func (t *pageError) sentence() string {
 
 var (
 	errChanged      = &pageError{status: http.StatusConflict, Title: "Nothing was changed", Text: "The current state differs from what the page showed. Review it before you continue.", Lasts: true}
-	errPreviewAgain = &pageError{status: http.StatusConflict, Title: "Nothing was changed", Text: "One of these keys was just modified. Preview again.", Lasts: true}
 	errNoPage       = &pageError{status: http.StatusNotFound, Title: "Page not found", Text: "Check the URL.", Lasts: true}
 	errEphemeral    = &pageError{status: http.StatusConflict, Title: "Nothing was restored", Text: "The key or this version has a lease or TTL. Go back and select \"Include ephemeral key\" to restore it.", Lasts: true}
 	errLeaseEnded   = &pageError{status: http.StatusConflict, Title: "Nothing was restored", Text: "The lease of this version has ended.", Lasts: true}

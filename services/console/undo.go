@@ -3,7 +3,6 @@ package console
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"iter"
 	"net/http"
@@ -117,7 +116,7 @@ func (u *undo) offer(v *visit, f *formView, current, previewed int64) error {
 		if p.inParts { // a later write is never overwritten, even if the preview did not list its key
 			return u.unfinished(changeset.CommitInParts(ctx, v.Client, u.changes(ctx, v.Client, previewed)))
 		}
-		return undoError(p.plan.Commit(ctx, v.Client, false, ignoreCommit))
+		return p.plan.Commit(ctx, v.Client, false, ignoreCommit)
 	}, state...)
 	return nil
 }
@@ -172,23 +171,16 @@ func (u *undo) changes(ctx context.Context, c *client.Client, revision int64) it
 // unfinished explains an error that came after some keys were changed.
 func (u *undo) unfinished(done int, err error) error {
 	if err == nil || done == 0 {
-		return undoError(err)
+		return err
 	}
 	next := "Preview again to continue with the others."
 	if u.onlyNext {
 		next = `To continue with the others, select "Finish an interrupted undo" and preview again.`
 	}
 	return &pageError{
-		status: troubleOf(undoError(err)).status, Title: "The undo did not finish", Cause: err.Error(), Lasts: true,
+		status: troubleOf(err).status, Title: "The undo did not finish", Cause: err.Error(), Lasts: true,
 		Text: "It has changed at least " + display.Many(done, "key", "keys") + ". " + next,
 	}
-}
-
-func undoError(err error) error {
-	if errors.Is(err, client.ErrCompareFailed) {
-		return errPreviewAgain
-	}
-	return err
 }
 
 func ignoreCommit(int64, []changeset.Change) error { return nil }

@@ -83,11 +83,7 @@ func (p *undoPreview) describe(f *formView, u *undo) {
 		f.Notes = append(f.Notes, "Not every key can get its earlier state. For example, "+u.warning)
 	}
 	if len(p.keys) == 0 {
-		switch {
-		case u.skipped > 0 || u.warning != "":
-		case u.onlyNext:
-			f.Notes = append(f.Notes, "There is nothing to undo: the keys of this revision have their earlier values.")
-		default:
+		if u.skipped == 0 && u.warning == "" {
 			f.Notes = append(f.Notes, fmt.Sprintf("There is nothing to undo since %s. Keys whose lease has ended cannot be restored.", u.then))
 		}
 		return
