@@ -5,6 +5,7 @@ import (
 	"crypto/hmac"
 	"crypto/rand"
 	"crypto/sha256"
+	"fmt"
 	"sync"
 	"time"
 
@@ -87,8 +88,7 @@ func inTurn(ctx context.Context, slots *fair.Semaphore, from string, fn func()) 
 func (p *passwords) code(name, password string, hashed []byte) (code [sha256.Size]byte) {
 	mac := hmac.New(sha256.New, p.key[:])
 	for _, part := range []string{name, string(hashed), password} {
-		mac.Write([]byte(part))
-		mac.Write([]byte{0})
+		fmt.Fprintf(mac, "%d:%s", len(part), part) // with their lengths, since a name or password can contain any separator
 	}
 	return [sha256.Size]byte(mac.Sum(nil))
 }

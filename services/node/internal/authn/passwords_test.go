@@ -73,3 +73,13 @@ func TestPasswordsTakeTurns(t *testing.T) {
 		}
 	})
 }
+
+// The cached result for one name must not count for another, whichever bytes the name and the password contain.
+func TestCacheKeysOfDifferentLoginsDiffer(t *testing.T) {
+	p := newPasswords(1)
+	ofUnknownUser := p.code("root\x00hash\x00a", "b", dummyHash)
+	ofRoot := p.code("root", "a\x00"+string(dummyHash)+"\x00b", []byte("hash"))
+	if ofUnknownUser == ofRoot {
+		t.Error("two different logins have the same cache key")
+	}
+}
