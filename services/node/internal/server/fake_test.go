@@ -227,8 +227,12 @@ func (r *replies) kinds() []api.Kind {
 
 // send serves a message as if it had arrived on the bus, on the connection of a principal.
 func (s *testServer) send(principal string, m *nats.Msg) *replies {
+	return s.sendTo(wire.Find(m.Subject), principal, m)
+}
+
+// sendTo is like send, for an operation that has a subscription of its own.
+func (s *testServer) sendTo(op *wire.Operation, principal string, m *nats.Msg) *replies {
 	got := new(replies)
-	op := wire.Find(m.Subject)
 	r := s.fromBus(op, &nats.Msg{Subject: natsbus.As(principal) + m.Subject, Reply: "_INBOX.a.1", Header: m.Header, Data: m.Data})
 	r.to = toService(func(reply *nats.Msg) { *got = append(*got, reply) })
 	r.advance()

@@ -118,6 +118,6 @@ func defragment(r *request) {
 			report()
 			return
 		}
-		r.catchUp(func() { go begin() })
+		r.catchUp(func() { whenPermitted(r, func() { go begin() }) })
 	})
 }
