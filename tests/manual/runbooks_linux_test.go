@@ -109,7 +109,7 @@ func TestReplacingAMachine(t *testing.T) {
 	l.do("until kvorum status --check --node node-4; do sleep 0.2; done; kvorum watch /after --from $(kvorum put /after yes) --limit 1", "admin")
 
 	// A node with those settings finds the cluster after it has lost its disk.
-	membership.follow("After several replacements")
+	l.open("docs/reference/membership.md").follow("After several replacements")
 	l.do("systemctl stop kvorum-node; find /var/lib/kvorum -mindepth 1 -delete; systemctl start kvorum-node", "node-2")
 	l.do("until kvorum status --check --node node-2; do sleep 0.2; done", "admin")
 }
