@@ -39,7 +39,7 @@ func (m *metrics) survey(read func(*sample)) {
 }
 
 // leaderCounter counts the leaderships that scrapes have seen. The term is no such count: it also
-// grows with failed elections, and by a million with a restore.
+// grows with failed elections, and jumps ahead with a restore.
 type leaderCounter struct {
 	mu         sync.Mutex
 	clusterUID string

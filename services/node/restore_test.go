@@ -85,6 +85,7 @@ func TestRestoreOnce(t *testing.T) {
 	if p.Revision != done.Next || p.Compacted != p.Revision || !s.Admitted || member.State != rules.StateMember || len(p.Roster.Removed) != 2 {
 		t.Errorf("revision %d, compacted %d, membership %+v", p.Revision, p.Compacted, member)
 	}
+	must.Equal(t, must.Get(st.Log().Term(cluster.RestoredIndex)), uint64(done.Next/100_000)) // the term follows the clock too
 	if id, _ := badgerstore.Inspect(data); id.ClusterID != cfg.ClusterID() {
 		t.Errorf("cluster %x, want %x", id.ClusterID, cfg.ClusterID())
 	}

@@ -28,13 +28,8 @@ import (
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
 )
 
-const (
-	// termRaise is the minimum increase of the Raft term and the auth revision, so that clients of
-	// the lost cluster see the restored one as newer.
-	termRaise = 1_000_000
-	// progressEvery is how often progress is logged.
-	progressEvery = 2 * time.Second
-)
+// progressEvery is how often progress is logged.
+const progressEvery = 2 * time.Second
 
 // Restore creates the data directory of a one-node cluster from a backup.
 type Restore struct {
@@ -157,8 +152,8 @@ func (r *Restore) removed(members []uint64) []uint64 {
 
 // fill loads the pages. Its last step marks the directory as a member's.
 func (r *Restore) fill(ctx context.Context, id badgerstore.Identity, m rules.Membership, first *kvpb.BackupPage, pages *backup.Pages) (done Restored, err error) {
-	// The clock's revision does not count here: it would take the term above that of delivery.Epoch.
-	raise := uint64(max(termRaise, r.Bump/1000))
+	now := time.Now()
+	raise := termRaise(first.Term, r.Bump, now)
 	index, term := uint64(cluster.RestoredIndex), first.Term+raise
 	st, err := badgerstore.Open(badgerstore.Config{
 		Dir: r.DataDir, Identity: id, Logger: slog.Default(), Head: mvcc.Head,
@@ -184,12 +179,11 @@ func (r *Restore) fill(ctx context.Context, id badgerstore.Identity, m rules.Mem
 		slog.Warn("the backup was recorded by an older release or during an upgrade: retention rules and buckets are restored as of its base snapshot", "baseRevision", first.Revision)
 	}
 	done.Revision, done.Time = loader.Revision(), time.UnixMilli(last.TimeMillis)
-	now := time.Now()
 	done.Next, done.Clock = nextRevision(done.Revision, r.Bump, now)
-	authRaise := uint64(max(termRaise, (done.Next-done.Revision)/1000)) // so the tokens of an earlier restore end too
+	authRaise := max(raise, uint64(done.Next-done.Revision)/1000) // so the tokens of an earlier restore end too
 	err = loader.Finish(mvcc.Begin{
 		Index: index, Term: term, Revision: done.Next, Members: m.Roster.Members, Removed: r.removed(last.Members),
-		AuthRaise: authRaise, TokenKey: []byte(rand.Text()), RestoredMillis: now.UnixMilli(),
+		AuthRaise: authRaise, TokenKey: []byte(rand.Text()), RestoredMillis: time.Now().UnixMilli(),
 	})
 	if err != nil {
 		return done, err
@@ -243,11 +237,9 @@ func (r *Restore) load(ctx context.Context, loader *mvcc.Loader, p *kvpb.BackupP
 			logged = time.Now()
 			slog.Info("restoring", "keys", keys, "of", total, "revision", p.Revision)
 		}
-		for _, id := range p.Members {
-			if !slices.Contains(next.Members, id) {
-				next.Members = append(next.Members, id)
-			}
-		}
+		next.Members = append(next.Members, p.Members...)
+		slices.Sort(next.Members)
+		next.Members = slices.Compact(next.Members)
 		p = next
 	}
 }

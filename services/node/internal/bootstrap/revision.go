@@ -17,11 +17,29 @@ const (
 	clockRevisionLimit = 100_000_000_000_000
 	// fallbackBump is added to the backup's revision if the clock's revision cannot be used.
 	fallbackBump = 1_000_000_000
+	// revisionsPerTerm makes the clock's term count seconds, so that it stays below the term of delivery.Epoch.
+	revisionsPerTerm = 1000 * revisionsPerMilli
+	// minTermRaise is the least that is added to the backup's term if the clock's term is not used.
+	minTermRaise = 1_000_000
 )
+
+func clockRevision(now time.Time) int64 {
+	return (now.UnixMilli() - clockStartMillis) * revisionsPerMilli
+}
+
+// termRaise returns what a restore adds to the backup's Raft term. The term follows the clock as the revision
+// does, because some of etcd's clients, such as Patroni, refuse a term below one that they have seen.
+func termRaise(backup uint64, bump int64, now time.Time) uint64 {
+	clock := clockRevision(now)
+	if raise := clock/revisionsPerTerm - int64(backup); bump == BumpByClock && raise > 0 && clock < clockRevisionLimit {
+		return uint64(raise)
+	}
+	return uint64(max(minTermRaise, bump/1000))
+}
 
 // nextRevision returns the revision at which a restored cluster continues, and now if that is the clock's revision.
 func nextRevision(backup, bump int64, now time.Time) (next int64, used time.Time) {
-	clock := (now.UnixMilli() - clockStartMillis) * revisionsPerMilli
+	clock := clockRevision(now)
 	switch {
 	case bump == BumpByClock && backup < clock && clock < clockRevisionLimit:
 		return clock, now

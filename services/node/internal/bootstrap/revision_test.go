@@ -40,3 +40,26 @@ func TestNextRevision(t *testing.T) {
 		})
 	}
 }
+
+func TestTermRaise(t *testing.T) {
+	start := time.Date(2026, time.January, 1, 0, 0, 0, 0, time.UTC)
+	const clock = 30_000_000
+	for name, c := range map[string]struct {
+		backup, want  uint64
+		bump, seconds int64
+	}{
+		"the first restore":                {backup: 2, bump: BumpByClock, seconds: clock, want: clock},
+		"the same backup, a minute later":  {backup: 2, bump: BumpByClock, seconds: clock + 60, want: clock + 60},
+		"a backup of the restored cluster": {backup: clock + 3, bump: BumpByClock, seconds: clock + 60, want: clock + 60},
+		"a backup at the clock":            {backup: clock, bump: BumpByClock, seconds: clock, want: clock + 1e6},
+		"a clock before 2026":              {backup: 2, bump: BumpByClock, seconds: -60, want: 1_000_002},
+		"a clock at the fan-outs' epoch":   {backup: 2, bump: BumpByClock, seconds: 1e9, want: 1_000_002},
+		"no bump":                          {backup: 2, bump: 0, seconds: clock, want: 1_000_002},
+		"a bump":                           {backup: 2, bump: 2e9, seconds: clock, want: 2_000_002},
+	} {
+		t.Run(name, func(t *testing.T) {
+			now := start.Add(time.Duration(c.seconds) * time.Second)
+			must.Equal(t, c.backup+termRaise(c.backup, c.bump, now), c.want)
+		})
+	}
+}
