@@ -16,9 +16,9 @@ GUIDE = Path(__file__).parents[3] / "docs/use/leader-election.md"
 
 
 @contextlib.contextmanager
-def contender(name: str, url: str) -> Iterator[subprocess.Popen[str]]:
+def contender(name: str, url: str, pause: int = 0) -> Iterator[subprocess.Popen[str]]:
     (source,) = re.findall(r"```python\n(.*?)```", GUIDE.read_text(), re.DOTALL)
-    source = source.replace("time.sleep(ttl)", "pass")  # It matters only after a restore.
+    source = source.replace("time.sleep(ttl)", f"time.sleep({pause})")  # It matters only after a restore.
     # If the tests run as a background job, they ignore Ctrl-C. The program must not inherit that.
     previous = signal.signal(signal.SIGINT, signal.default_int_handler)
     process = subprocess.Popen([sys.executable, "-B", "-c", source, name, url], stdout=subprocess.PIPE, text=True)
@@ -55,3 +55,15 @@ def test_contender(kvorum_client: kvorum.Client, kvorum_url: str) -> None:
             assert second.wait(PATIENCE) == 0
 
         assert first_token < second_token < int(expect(first, "server-1 leads with token "))
+
+
+def test_ctrl_c_ends_the_pause(kvorum_client: kvorum.Client, kvorum_url: str) -> None:
+    with contender("server-1", kvorum_url, pause=3600) as process:
+        expect(process, "server-1 leads with token ")
+        leader = kvorum_client.leader("/leader")
+        assert leader is not None
+        kvorum_client.delete(leader.key)
+        expect(process, "server-1 does not lead: ")
+
+        process.send_signal(signal.SIGINT)
+        assert process.wait(PATIENCE) == 0
