@@ -26,6 +26,7 @@ func TestConsole(t *testing.T) {
 	t.Run("hidden values", func(t *testing.T) { hiddenValues(t, b.of(t)) })
 	t.Run("undo", func(t *testing.T) { undo(t, b.of(t), c) })
 	t.Run("pages", func(t *testing.T) { pages(t, b.of(t)) })
+	t.Run("long revisions", func(t *testing.T) { longRevisions(t, b.of(t)) })
 	t.Run("dead leader", func(t *testing.T) { deadLeader(t, b.of(t), c) })
 }
 
@@ -192,6 +193,17 @@ func pages(t *testing.T, b *tab) {
 			t.Errorf("%s is %d pixels too wide", path, wide)
 		}
 	}
+}
+
+// longRevisions checks that the list of changes has room for the 13 digits that a revision has after a restore.
+func longRevisions(t *testing.T, b *tab) {
+	defer b.do(chromedp.ResetViewport())
+	b.do(chromedp.EmulateViewport(720, 800)) // just too wide for the layout of a telephone
+	b.goTo("/live?prefix=%2F")
+	b.until("the changes", shows("Revert folder"))
+	eval[string](b, `document.querySelector("#changes .size").textContent = "revision 3\u2009186\u2009830\u2009676\u2009500, 8:40:37 PM"`)
+	must.Equal(t, eval[bool](b, `document.documentElement.scrollWidth <= innerWidth`), true)
+	must.Equal(t, eval[bool](b, `document.querySelector("#changes .preview").offsetWidth > 0`), true)
 }
 
 // deadLeader: pages that are open survive their leader.
