@@ -9,8 +9,11 @@ import (
 	"strings"
 	"testing"
 
+	clientv3 "go.etcd.io/etcd/client/v3"
+
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tests/harness"
 )
@@ -59,6 +62,9 @@ func TestAdviceForAGatewayWithALogin(t *testing.T) {
 	warning := regexp.MustCompile(`permissions of the gateway's own login at\n  node-1: gateway \S+:` + port + `\n.*--secret-file`)
 	c.Until("the warning", func(context.Context) bool { return warning.MatchString(status()) })
 
+	// Earlier releases would report any entry as open access to every key.
+	must.Equal(t, len(must.Get(root.Status(t.Context())).GetOpenListeners()), 0)
+
 	gateway.Terminate()
 	c.Until("the warning to end", func(context.Context) bool { return !warning.MatchString(status()) })
 	const serving = "serving the etcd API"
@@ -66,5 +72,19 @@ func TestAdviceForAGatewayWithALogin(t *testing.T) {
 	gateway.With("--secret-file", c.Nodes[0].Flag("--secret-file"), "--nats", c.URLs[0])
 	gateway.Start()
 	c.Until("the gateway to connect", func(context.Context) bool { return strings.Count(gateway.Log(), serving) > starts })
-	must.Equal(t, len(must.Get(root.Status(t.Context())).GetOpenListeners()), 0)
+	must.Equal(t, len(must.Get(root.Status(t.Context())).GetGatewaysWithLogin()), 0)
+}
+
+func TestAdviceForAnAlarmRaisedByHand(t *testing.T) {
+	t.Parallel()
+	c := harness.Start(t, harness.Options{Nodes: 1, Fanouts: 1, Gateways: 1, OwnUsers: true})
+	cl := c.Client()
+	must.OK(t, cl.Call(t.Context(), api.SubjectMemberUpdate, &kvpb.MemberUpdateRequest{Id: 1, RaiseAlarm: true}, new(kvpb.MembersResponse)))
+	await(t, "Degraded: the alarm no_space was raised by hand\\.\n.*`etcdctl alarm disarm`", via(c))
+
+	etcd := must.Get(clientv3.New(clientv3.Config{Endpoints: c.Etcd}))
+	defer etcd.Close()
+	must.Get(etcd.AlarmDisarm(t.Context(), &clientv3.AlarmMember{})) // the call that etcdctl makes
+	await(t, healthy, via(c))
+	c.AwaitPut("a write after the advice", cl, "/new", nil)
 }

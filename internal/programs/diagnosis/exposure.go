@@ -8,10 +8,6 @@ import (
 	"github.com/kvorum/kvorum/libs/client"
 )
 
-// gatewayWithLogin begins an entry of a status's open listeners: that of a gateway which has
-// connected with a login, and not with the gateway key.
-const gatewayWithLogin = "gateway-with-login "
-
 // Exposure is a warning about listeners that serve clients without a login.
 type Exposure struct {
 	Risk      string   // a clause that can be followed by "at" and the listeners
@@ -28,15 +24,11 @@ func Exposures(all []client.NodeStatus) []Exposure {
 		Advice: "connect the gateway with --secret-file instead of a login in --nats, or require client certificates (--client-cert-auth)",
 	}
 	for _, n := range all {
-		var open, gateways []string
-		for _, listener := range n.Status.GetOpenListeners() {
-			if address, ok := strings.CutPrefix(listener, gatewayWithLogin); ok {
-				gateways = append(gateways, "gateway "+address)
-			} else {
-				open = append(open, listener)
-			}
+		var gateways []string
+		for _, address := range n.Status.GetGatewaysWithLogin() {
+			gateways = append(gateways, "gateway "+address)
 		}
-		anonymous.add(n.Status.GetNode(), open)
+		anonymous.add(n.Status.GetNode(), n.Status.GetOpenListeners())
 		shared.add(n.Status.GetNode(), gateways)
 	}
 	return slices.DeleteFunc([]Exposure{anonymous, shared}, func(e Exposure) bool { return len(e.Listeners) == 0 })

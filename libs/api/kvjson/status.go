@@ -50,6 +50,7 @@ func (f fields) status(m proto.Message) bool {
 		f.uint64("locks_waiting", &m.LocksWaiting, filled)
 		list(f, "etcd_urls", &m.EtcdUrls, filled, (*reader).string, (*writer).string)
 		list(f, "open_listeners", &m.OpenListeners, filled, (*reader).string, (*writer).string)
+		list(f, "gateways_with_login", &m.GatewaysWithLogin, filled, (*reader).string, (*writer).string)
 		f.string("issuers_digest", &m.IssuersDigest, filled)
 		messages(f, "tasks", &m.Tasks, filled)
 		message(f, "diagnostics", &m.Diagnostics)

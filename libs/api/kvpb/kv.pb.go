@@ -3672,8 +3672,11 @@ type StatusResponse struct {
 	Diagnostics         *Diagnostics  `protobuf:"bytes,61,opt,name=diagnostics,proto3" json:"diagnostics,omitempty"`                                    // only on request
 	Measurements        *Measurements `protobuf:"bytes,62,opt,name=measurements,proto3" json:"measurements,omitempty"`                                  // only on request
 	ReclaimableBytes    uint64        `protobuf:"varint,80,opt,name=reclaimable_bytes,json=reclaimableBytes,proto3" json:"reclaimable_bytes,omitempty"` // an estimate of the part of state_bytes that a defragmentation would free
-	unknownFields       protoimpl.UnknownFields
-	sizeCache           protoimpl.SizeCache
+	// With authentication: the addresses of open gateways whose anonymous clients act with the gateway's own login.
+	// They are not in open_listeners, where earlier releases would take them for a sign that authentication is disabled.
+	GatewaysWithLogin []string `protobuf:"bytes,81,rep,name=gateways_with_login,json=gatewaysWithLogin,proto3" json:"gateways_with_login,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *StatusResponse) Reset() {
@@ -3984,6 +3987,13 @@ func (x *StatusResponse) GetReclaimableBytes() uint64 {
 		return x.ReclaimableBytes
 	}
 	return 0
+}
+
+func (x *StatusResponse) GetGatewaysWithLogin() []string {
+	if x != nil {
+		return x.GatewaysWithLogin
+	}
+	return nil
 }
 
 type MemberListRequest struct {
@@ -4864,7 +4874,7 @@ const file_libs_api_kvpb_kv_proto_rawDesc = "" +
 	"\astandby\x18\x14 \x01(\bR\astandby\"U\n" +
 	"\rStatusRequest\x12 \n" +
 	"\vdiagnostics\x18\x01 \x01(\bR\vdiagnostics\x12\"\n" +
-	"\fmeasurements\x18\x02 \x01(\bR\fmeasurements\"\x84\v\n" +
+	"\fmeasurements\x18\x02 \x01(\bR\fmeasurements\"\xb4\v\n" +
 	"\x0eStatusResponse\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x17\n" +
 	"\anode_id\x18\x02 \x01(\x04R\x06nodeId\x12\x1d\n" +
@@ -4913,7 +4923,8 @@ const file_libs_api_kvpb_kv_proto_rawDesc = "" +
 	"\x05tasks\x18< \x03(\v2\x0f.kvorum.v1.TaskR\x05tasks\x128\n" +
 	"\vdiagnostics\x18= \x01(\v2\x16.kvorum.v1.DiagnosticsR\vdiagnostics\x12;\n" +
 	"\fmeasurements\x18> \x01(\v2\x17.kvorum.v1.MeasurementsR\fmeasurements\x12+\n" +
-	"\x11reclaimable_bytes\x18P \x01(\x04R\x10reclaimableBytes\"\x13\n" +
+	"\x11reclaimable_bytes\x18P \x01(\x04R\x10reclaimableBytes\x12.\n" +
+	"\x13gateways_with_login\x18Q \x03(\tR\x11gatewaysWithLogin\"\x13\n" +
 	"\x11MemberListRequest\"\xdc\x01\n" +
 	"\x10MemberAddRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12 \n" +

@@ -12,18 +12,12 @@ import (
 // allowsAnonymous reports whether authentication is disabled. A node that is catching up cannot know.
 func (s *Reporter) allowsAnonymous() bool { return s.Raft.State().Judge == nil && !s.Raft.Behind() }
 
-// openListeners returns the listeners beyond loopback that accept anonymous writes: this node's,
-// and those of the gateways connected to it. Once authentication is enabled, only the gateways
-// remain that serve all their clients with their own login.
-func (s *Reporter) openListeners() (open []string) {
-	kind := "gateway "
-	if s.allowsAnonymous() {
-		open = slices.Clone(s.Exposed)
-	} else if s.Raft.State().Judge != nil {
-		kind = "gateway-with-login "
-	}
+// openListeners returns the listeners beyond loopback that accept anonymous writes while authentication
+// is disabled: this node's, and those of the gateways connected to it.
+func (s *Reporter) openListeners() []string {
+	open := slices.Clone(s.Exposed)
 	for _, address := range s.Clients.OpenGateways() {
-		open = append(open, kind+address)
+		open = append(open, "gateway "+address)
 	}
 	return open
 }

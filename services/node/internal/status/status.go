@@ -19,7 +19,11 @@ func (s *Reporter) gatherStatus() (*kvpb.StatusResponse, error) {
 	select {
 	case resp := <-done:
 		resp.StateBytes = s.Data.Store.State().Bytes() // visits every table
-		resp.OpenListeners = s.openListeners()         // takes the NATS server's lock
+		if s.allowsAnonymous() {
+			resp.OpenListeners = s.openListeners() // takes the NATS server's lock
+		} else if s.Raft.State().Judge != nil {
+			resp.GatewaysWithLogin = s.Clients.OpenGateways()
+		}
 		resp.ReclaimableBytes = s.Maintenance.Reclaimable(resp.StateBytes)
 		resp.Tasks = append(s.Raft.Transfers(), s.Maintenance.Running()...)
 		return resp, nil
