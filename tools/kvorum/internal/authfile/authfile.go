@@ -122,6 +122,7 @@ func (f *File) addPermission(r *Role, access client.Access, n keyfile.Node) erro
 		return Errorf(n, "want a key of 1 to %d bytes, or {prefix: PREFIX}", api.MaxKeyBytes)
 	}
 	f.warn(n, userinput.SelectionWarning(key))
+	f.warn(n, commaWarning(scalar))
 	span := client.Key(key)
 	if prefix {
 		span = client.Prefix(key)

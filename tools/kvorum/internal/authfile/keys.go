@@ -3,6 +3,7 @@ package authfile
 import (
 	"bytes"
 	"regexp"
+	"strings"
 	"unicode/utf8"
 
 	"github.com/kvorum/kvorum/internal/keys/keyspace"
@@ -14,10 +15,9 @@ var (
 	yamlBoolean = regexp.MustCompile(`(?i)^(true|false|yes|no|on|off)$`)
 	// misspelledPrefix matches a prefix without the space that YAML needs, or with the flag of the command line.
 	misspelledPrefix = regexp.MustCompile(`^prefix[:=]|\s--prefix`)
-	// joinedItem matches where YAML has joined an item that is indented too far to the one before it.
-	joinedItem = regexp.MustCompile(`\s-(\s|/|$)`)
-	// keySeparator matches what stands between two keys that were meant as two items.
-	keySeparator = regexp.MustCompile(`,(\s|/|$)|\s/`)
+	// keySeparator matches what stands between two keys that were meant as two items. Without a slash
+	// beside it, a comma or a space can be part of a name, as in /Acme, Inc/.
+	keySeparator = regexp.MustCompile(`/[,\s]|[,\s]["'-]?/|,$|^[^/]*,\s`)
 )
 
 // checkUnquotedKey refuses the mistakes that are valid YAML, and would replace the intended
@@ -29,12 +29,20 @@ func checkUnquotedKey(n keyfile.Node) error {
 		return Errorf(n, "prefix takes the prefix itself, as in {prefix: /app}, and not a boolean; quote the word if it is the prefix")
 	case misspelledPrefix.MatchString(n.Text):
 		return Errorf(n, "write a prefix as {prefix: /app}, with a space after the colon; quote the text if it is the key")
-	case joinedItem.MatchString(n.Text):
-		return Errorf(n, "the next item is indented too far, so it is part of this key: align the dashes, or quote a key that contains a dash after a space")
+	case n.Wrapped:
+		return Errorf(n, "the next item is indented too far, so it is part of this key: give each item a dash and align them, or quote a key of several lines")
 	case keySeparator.MatchString(n.Text):
 		return Errorf(n, "several keys are in one item: write [/a/, /b/], or each key after its own dash, or quote a key that contains a comma or a space")
 	}
 	return nil
+}
+
+// commaWarning returns a warning for an unquoted key that checkUnquotedKey allows, but that may still be meant as several.
+func commaWarning(n keyfile.Node) string {
+	if n.Quoted || !strings.Contains(n.Text, ", ") {
+		return ""
+	}
+	return "the item is one key that contains a comma: quote it if that is intended, or give each key its own dash"
 }
 
 // CanExpress reports whether a file can name the keys of a permission. It has no form for other

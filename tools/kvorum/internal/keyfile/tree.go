@@ -3,6 +3,7 @@ package keyfile
 import (
 	"errors"
 	"regexp"
+	"strings"
 
 	"go.yaml.in/yaml/v3"
 
@@ -16,12 +17,16 @@ type Node struct {
 	Kind     yaml.Kind
 	Text     string // of a scalar
 	Quoted   bool   // the scalar is in single or double quotes
+	Wrapped  bool   // the scalar has no quotes, and YAML has joined it from several lines
 	Children []Node
 }
 
 // unwanted matches the parts of the parser's errors that quote a value which begins with ! or *,
 // or that name a flag of kvorum apply.
 var unwanted = regexp.MustCompile(` "!.*"| '.+' referenced|: choose one with --document.*`)
+
+// yamlLineBreak matches what the library counts as the end of a line.
+var yamlLineBreak = regexp.MustCompile(`\r\n|[\r\n\x{85}\x{2028}\x{2029}]`)
 
 // ParseTree returns the top of a YAML file that is not made of keys. Its errors quote no value.
 func ParseTree(name string, data []byte) (Node, error) {
@@ -41,16 +46,27 @@ func (y *yamlParser) tree(data []byte) (Node, error) {
 	if top == nil {
 		return Node{}, err
 	}
-	return y.node(pair{line: top.Line, value: top}, 1)
+	return y.node(pair{line: top.Line, value: top}, 1, yamlLineBreak.Split(string(y.text), -1))
 }
 
-func (y *yamlParser) node(p pair, depth int) (Node, error) {
+// isWrapped reports whether a plain scalar continues after its first line. YAML joins the lines with white space.
+func isWrapped(n *yaml.Node, lines []string) bool {
+	if n.Style != 0 || !strings.ContainsAny(n.Value, " \n") || n.Line > len(lines) {
+		return false
+	}
+	line := lines[n.Line-1]
+	return !strings.Contains(line[min(n.Column-1, len(line)):], n.Value)
+}
+
+// node converts a pair. lines are those of the whole file.
+func (y *yamlParser) node(p pair, depth int, lines []string) (Node, error) {
 	value, err := y.resolve(p.value)
 	if err != nil || value.ShortTag() == "!!null" {
 		return Node{Name: p.name, Place: y.place(p.line)}, err
 	}
 	n := Node{Name: p.name, Place: y.place(p.line), Kind: value.Kind, Text: value.Value}
 	n.Quoted = value.Style&(yaml.SingleQuotedStyle|yaml.DoubleQuotedStyle) != 0
+	n.Wrapped = isWrapped(value, lines)
 	var children []pair
 	if value.Kind == yaml.MappingNode {
 		children, err = y.pairs(value, "", depth)
@@ -62,7 +78,7 @@ func (y *yamlParser) node(p pair, depth int) (Node, error) {
 	}
 	n.Children = make([]Node, len(children))
 	for i := 0; err == nil && i < len(children); i++ {
-		n.Children[i], err = y.node(children[i], depth+1)
+		n.Children[i], err = y.node(children[i], depth+1, lines)
 	}
 	return n, err
 }
