@@ -75,7 +75,7 @@ func (p *parser) assignment(line int, name, s string, exported bool) (rest strin
 	case err != nil:
 		return "", p.errorf(line, "%.200s: %v", name, err)
 	case v.disputed:
-		p.note(envNotice, name)
+		p.noteLoss(envNotice, name)
 	}
 	return rest, p.add(line, name, v.text)
 }

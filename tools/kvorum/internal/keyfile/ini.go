@@ -14,8 +14,9 @@ var (
 	iniColon = regexp.MustCompile(`^[^=\s]+:\s|^[^=]*$`)
 	// iniBareComment matches a name without a value, and a comment, which may contain a delimiter.
 	iniBareComment = regexp.MustCompile(`^([^\s=:]+)\s+[;#].*`)
-	// iniMarker matches what some dialect takes for the beginning of a comment.
-	iniMarker = regexp.MustCompile(`(^|\s)[;#]`)
+	// iniMarker matches what some dialect takes for the beginning of a comment. For git and PHP, no space
+	// needs to precede it, but one inside a word, as in a URL, is too common to be doubtful.
+	iniMarker = regexp.MustCompile(`(^|\s)[;#]|[;#]\s|^("[^"]*"|'[^']*')[;#]`)
 )
 
 // The notices name every line to which they apply, because each may be the one that lost something.
@@ -23,6 +24,7 @@ const (
 	iniCommentNotice   = "text from a ; or # on is removed as a comment"
 	iniKeptNotice      = "a ; or # is kept in the value, although some dialects begin a comment there"
 	iniQuotesNotice    = "the quotes around the name or value are removed"
+	iniTailNotice      = "the text after the closing quote is removed"
 	iniUnclosedNotice  = "a quote is not closed on its line, so it is kept, and does not continue the value"
 	iniBackslashNotice = "a final backslash continues the value only after a space or before an indented line, so check"
 	iniInsideNotice    = "dialects differ on a comment inside a continued value, so check"
@@ -42,9 +44,7 @@ type iniParser struct {
 
 // noteLine adds a line, and the name that it defines, to a notice.
 func (p *iniParser) noteLine(notice, name string, line int) {
-	e := p.noted[notice]
-	e.first = append(e.first, fmt.Sprintf("%.80q on line %d", name, line))
-	p.noted[notice] = e
+	p.noteAlways(notice, fmt.Sprintf("%.80q on line %d", name, line))
 }
 
 // invalidLine also names an unclosed quote, because the line may be meant as the rest of that value.
@@ -210,10 +210,23 @@ func (p *iniParser) assignment(text string, line int) (name, value string, assig
 	if name != strings.TrimSpace(before) || value != strings.TrimSpace(strings.TrimSuffix(written, comment)) {
 		p.noteLine(iniQuotesNotice, name, line)
 	}
+	if losesTail(strings.TrimSpace(strings.TrimSuffix(written, comment)), value) {
+		p.noteLine(iniTailNotice, name, line)
+	}
 	if unclosed {
 		p.noteLine(iniUnclosedNotice, name, line)
 	}
 	return name, value, true
+}
+
+// losesTail reports whether the library has dropped text after a value in backticks or triple quotes.
+func losesTail(written, value string) bool {
+	for _, quote := range []string{"`", `"""`} {
+		if tail, quoted := strings.CutPrefix(written, quote+value+quote); quoted {
+			return tail != ""
+		}
+	}
+	return false
 }
 
 // continuedLine joins lines that end with a backslash. That of a Windows path does not count: white space must

@@ -13,7 +13,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 )
 
-// maxExamples bounds the keys or values that a notice names.
+// maxExamples bounds the keys or values that a notice names, unless it reports a loss.
 const maxExamples = 3
 
 // examples are the first keys or values that a notice applies to, and the number of the others.
@@ -114,10 +114,20 @@ const absentNotice = "no value, so no key"
 
 // absent records a name whose value is null, missing or an empty map.
 func (p *parser) absent(line int, key string) error {
-	p.note(absentNotice, key)
+	p.noteLoss(absentNotice, key)
 	return p.count(line, key, 0)
 }
 
+// noteLoss adds a key to a notice that names all of its keys, because each may have lost its value, or a part of it.
+func (p *parser) noteLoss(notice, key string) { p.noteAlways(notice, strconv.Quote(key)) }
+
+func (p *parser) noteAlways(notice, example string) {
+	e := p.noted[notice]
+	e.first = append(e.first, example)
+	p.noted[notice] = e
+}
+
+// note adds a key to a notice that names only its first keys, because the values are stored completely.
 func (p *parser) note(notice, key string) { p.noteExample(notice, strconv.Quote(key)) }
 
 func (p *parser) noteExample(notice, example string) {

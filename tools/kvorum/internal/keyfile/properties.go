@@ -75,7 +75,7 @@ func (p *parser) addProperties(all []property) error {
 				p.note("quotes are part of the value, as in Java", name)
 			}
 			if at, found := positions[name]; found {
-				p.note("defined more than once, so the last value counts", name)
+				p.noteLoss("defined more than once, so the last value counts", name)
 				p.entries[at] = Entry{name, []byte(value), p.place(line)}
 				continue
 			}
