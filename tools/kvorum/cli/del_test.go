@@ -9,6 +9,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/kvorum/kvorum/internal/testkit/must"
+	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/libs/kvorumtest"
@@ -134,4 +135,14 @@ func TestDelInAScriptWarnsOfKeysOutsideTheFolder(t *testing.T) {
 		must.Equal(t, stderr, want)
 		must.Equal(t, code, cli.ExitOK)
 	}
+}
+
+func TestDelInAScriptWarnsIfItCannotReadTheKeys(t *testing.T) {
+	url := cluster(t, map[string]func(*nats.Msg) *nats.Msg{
+		api.SubjectRange:       func(*nats.Msg) *nats.Msg { return refuse(api.Errorf(api.KindPermissionDenied, "no")) },
+		api.SubjectDeleteRange: func(*nats.Msg) *nats.Msg { return answer(&kvpb.DeleteRangeResponse{Revision: 2, Deleted: 2}) },
+	})
+	code, _, stderr := run(t, "", "del", "--server", url, "--prefix", "/app")
+	must.Equal(t, stderr, "kvorum: warning: /app may also match keys outside /app/, which could not be checked; --prefix /app/ deletes only that folder\n")
+	must.Equal(t, code, cli.ExitOK)
 }

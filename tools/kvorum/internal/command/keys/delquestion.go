@@ -23,17 +23,22 @@ func endsInWord(prefix string) bool {
 	return prefix != "" && strings.TrimRight(prefix, nameSeparators) == prefix
 }
 
-// warnOfSiblings warns if a prefix also matches keys outside its folder. A failed check must not
-// prevent the deletion, which needs no permission to read.
+// warnOfSiblings warns if a prefix also matches keys outside its folder, or if that cannot be checked.
+// A failed check must not prevent the deletion, which needs no permission to read.
 func warnOfSiblings(ctx context.Context, s *command.Session, c *client.Client, prefix string) {
 	if !endsInWord(prefix) {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, min(siblingsTimeout, s.Timeout))
+	checking, cancel := context.WithTimeout(ctx, min(siblingsTimeout, s.Timeout))
 	defer cancel()
-	if outside, example, err := outsideFolder(ctx, c, prefix, 0); err == nil && outside > 0 {
+	given, folder := command.KeyText(prefix), command.KeyText(prefix+"/")
+	switch outside, example, err := outsideFolder(checking, c, prefix, 0); {
+	case ctx.Err() != nil: // the command was interrupted
+	case err != nil:
+		s.Logf("warning: %s may also match keys outside %s, which could not be checked; --prefix %[2]s deletes only that folder", given, folder)
+	case outside > 0:
 		s.Logf("warning: %s also matches keys outside %s, such as %s (%d in all); --prefix %[2]s deletes only that folder",
-			command.KeyText(prefix), command.KeyText(prefix+"/"), command.KeyText(example), outside)
+			given, folder, command.KeyText(example), outside)
 	}
 }
 
