@@ -2,6 +2,7 @@ package cli_test
 
 import (
 	"context"
+	"net"
 	"strings"
 	"testing"
 
@@ -31,4 +32,21 @@ func TestInterruptionIsNotATimeout(t *testing.T) {
 			must.Equal(t, code, cli.ExitError)
 		})
 	}
+}
+
+func TestInterruptionWhileConnecting(t *testing.T) {
+	ctx, interrupt := context.WithCancel(t.Context())
+	defer interrupt()
+	listener := must.Get(net.Listen("tcp", "127.0.0.1:0"))
+	defer listener.Close()
+	go func() {
+		if conn, err := listener.Accept(); err == nil {
+			interrupt()
+			conn.Close()
+		}
+	}()
+	var output strings.Builder
+	code := cli.Main(ctx, []string{"get", "/a", "--server", listener.Addr().String()}, cli.Streams{In: strings.NewReader(""), Out: &output, Err: &output})
+	mustContain(t, output.String(), "kvorum: interrupted: cannot connect to ")
+	must.Equal(t, code, cli.ExitError)
 }

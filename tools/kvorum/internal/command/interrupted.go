@@ -22,6 +22,9 @@ func ExplainInterruption(ctx context.Context, err error) error {
 		}
 		return errors.New(strings.Replace(text, OneLine(timeout), reason, 1))
 	}
+	if errors.Is(err, context.Canceled) && api.KindOf(err) == api.KindUnavailable { // the last attempt may still say what is wrong
+		return errors.New(strings.Replace(text, string(api.KindUnavailable), reason, 1))
+	}
 	if errors.Is(err, context.Canceled) && api.KindOf(err) == "" {
 		return errors.New(strings.Replace(text, context.Canceled.Error(), reason, 1))
 	}
