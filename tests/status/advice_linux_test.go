@@ -5,11 +5,10 @@ import (
 	"crypto/rand"
 	"fmt"
 	"net"
+	"os/exec"
 	"regexp"
 	"strings"
 	"testing"
-
-	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/api"
@@ -77,14 +76,13 @@ func TestAdviceForAGatewayWithALogin(t *testing.T) {
 
 func TestAdviceForAnAlarmRaisedByHand(t *testing.T) {
 	t.Parallel()
+	etcdctl := must.Get(harness.EtcdProgram("etcdctl"))
 	c := harness.Start(t, harness.Options{Nodes: 1, Fanouts: 1, Gateways: 1, OwnUsers: true})
 	cl := c.Client()
 	must.OK(t, cl.Call(t.Context(), api.SubjectMemberUpdate, &kvpb.MemberUpdateRequest{Id: 1, RaiseAlarm: true}, new(kvpb.MembersResponse)))
 	await(t, "Degraded: the alarm no_space was raised by hand\\.\n.*`etcdctl alarm disarm`", via(c))
 
-	etcd := must.Get(clientv3.New(clientv3.Config{Endpoints: c.Etcd}))
-	defer etcd.Close()
-	must.Get(etcd.AlarmDisarm(t.Context(), &clientv3.AlarmMember{})) // the call that etcdctl makes
+	must.OK(t, exec.CommandContext(t.Context(), etcdctl, "--endpoints", c.Etcd[0], "alarm", "disarm").Run())
 	await(t, healthy, via(c))
 	c.AwaitPut("a write after the advice", cl, "/new", nil)
 }
