@@ -98,6 +98,7 @@ func TestLongDeleteSuggestsParts(t *testing.T) {
 }
 
 func TestDelInPartsOutlastsCompactions(t *testing.T) {
+	t.Parallel()
 	c := kvorumtest.Start(t)
 	const txns, each = 12, 100
 	for i := range txns { // long keys, so that the listing has several pages

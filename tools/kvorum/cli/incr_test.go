@@ -56,6 +56,7 @@ func TestIncr(t *testing.T) {
 
 // Only a write without an answer leaves the outcome open. After a read without one, nothing was added.
 func TestIncrWithoutAnswer(t *testing.T) {
+	t.Parallel()
 	cluster := kvorumtest.Start(t)
 	must.Get(cluster.Client().Put(t.Context(), "n", []byte("1")))
 	for _, lost := range []string{"kv.get.", "kv.txn"} {

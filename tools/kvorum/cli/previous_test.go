@@ -12,6 +12,7 @@ import (
 
 // The reply of the prefix is too large to send, and all three are too large to be kept for a repeat.
 func TestPrevIsCompleteWhenTheReplyOmitsIt(t *testing.T) {
+	t.Parallel()
 	c := kvorumtest.Start(t)
 	cl := c.Client()
 	for i := range 42 {

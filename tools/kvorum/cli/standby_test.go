@@ -70,6 +70,7 @@ func TestWaiterStartsBeforeTheCluster(t *testing.T) {
 }
 
 func TestFollowersWaitForTheirFirstConnection(t *testing.T) {
+	t.Parallel()
 	url := cluster(t, map[string]func(*nats.Msg) *nats.Msg{
 		"kv.>": func(*nats.Msg) *nats.Msg { return refuse(api.Errorf(api.KindBadRequest, "it has arrived")) },
 	})
@@ -90,6 +91,7 @@ func TestFollowersWaitForTheirFirstConnection(t *testing.T) {
 }
 
 func TestFollowersWaitForAQuorum(t *testing.T) {
+	t.Parallel()
 	for _, line := range []string{"watch /a", "watch --initial /a", "elect --follow /l"} {
 		var waited atomic.Bool
 		url := cluster(t, map[string]func(*nats.Msg) *nats.Msg{"kv.>": func(*nats.Msg) *nats.Msg {
