@@ -34,7 +34,7 @@ func (n *node) proposeRemovalStep() {
 	if !n.role.Serving {
 		return
 	}
-	c := n.removals.Next(n.machine.Published(), time.Duration(n.now()), n.w.chance(50))
+	c, _ := n.removals.Next(n.machine.Published(), time.Duration(n.now()), n.w.chance(50))
 	if c == nil {
 		return
 	}

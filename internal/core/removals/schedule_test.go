@@ -20,6 +20,7 @@ type leader struct {
 	t        *testing.T
 	machine  *mvcc.Machine
 	schedule Schedule
+	stalled  []string // as of the last call of next
 }
 
 // newLeader creates buckets with the keys 0 to 9.
@@ -67,10 +68,16 @@ func (l *leader) clientStep(bucket string) {
 	must.OK(l.t, l.apply(&command.Command{Op: &command.Command_BucketPurge{BucketPurge: l.machine.Published().Bucket(bucket).Purge}}))
 }
 
+// next returns the step that the schedule chooses at a time.
+func (l *leader) next(second time.Duration) (c *command.Command) {
+	c, l.stalled = l.schedule.Next(l.machine.Published(), second*time.Second, false)
+	return c
+}
+
 // step applies the step that the schedule chooses at a time, and describes it.
 func (l *leader) step(second time.Duration) string {
 	l.t.Helper()
-	c := l.schedule.Next(l.machine.Published(), second*time.Second, false)
+	c := l.next(second)
 	if c == nil {
 		return "nothing"
 	}
@@ -134,18 +141,18 @@ func TestRemovalWithoutProgressIsStalled(t *testing.T) {
 	l.run(`bucket_delete {bucket: "full"}`)
 	l.run(`bucket_delete {bucket: "other"}`)
 	omit := func(second time.Duration) string {
-		return l.schedule.Next(l.machine.Published(), second*time.Second, false).GetBucketDelete().GetBucket()
+		return l.next(second).GetBucketDelete().GetBucket()
 	}
 	must.Equal(t, omit(0), "full")
 	must.Equal(t, l.step(0), "delete other")
 	must.Equal(t, omit(59), "full")
-	must.Equal(t, len(l.schedule.Stalled(59*time.Second)), 0)
-	must.DeepEqual(t, l.schedule.Stalled(time.Minute), []string{"full"})
-
+	must.Equal(t, len(l.stalled), 0)
 	must.Equal(t, l.step(60), "delete other")
+	must.DeepEqual(t, l.stalled, []string{"full"})
+
 	must.Equal(t, l.step(60), "delete full")
 	must.Equal(t, l.step(60), "delete other")
-	must.Equal(t, len(l.schedule.Stalled(time.Minute)), 0)
+	must.Equal(t, len(l.stalled), 0)
 }
 
 // This test also ties the wording in refusal.go to that of the state machine.

@@ -18,10 +18,8 @@ func (s *Space) finishRemovals(ctx context.Context) {
 	var schedule removals.Schedule
 	started := time.Now()
 	s.proposeSteps(ctx, "a bucket's deletion or purge", func(p *mvcc.Published) *command.Command {
-		now := time.Since(started)
 		bulk := p.Roster.GetVersion() >= roster.Version8 && !s.least().Scarce()
-		step := schedule.Next(p, now, bulk)
-		stalled := schedule.Stalled(now)
+		step, stalled := schedule.Next(p, time.Since(started), bulk)
 		if was := s.removalStalled.Swap(len(stalled) > 0); !was && len(stalled) > 0 {
 			s.Log.Warn("a bucket's deletion or purge has made no progress for a minute", "buckets", stalled)
 		}
