@@ -95,6 +95,8 @@ func (p *undoPreview) describe(f *formView, u *undo) {
 	f.Button, f.Keys = f.Button+" changes of "+keys, p.keys
 	if i := slices.IndexFunc(p.plan.Changes, changeset.Change.LosesNeverExpiry); i >= 0 {
 		f.Notes = append(f.Notes, fmt.Sprintf(`An undo cannot restore "Nats-TTL: never", for example of %q. %s`, p.keys[i].Key, changeset.NeverExpiryAdvice))
+	} else if p.more {
+		f.Notes = append(f.Notes, `An undo cannot restore "Nats-TTL: never", and only the first keys were checked for it. `+changeset.NeverExpiryAdvice)
 	}
 	action := "Restoring " + u.then.String()
 	if u.onlyNext {
