@@ -26,7 +26,7 @@ func (n scriptedNode) Submit(principal string, m *nats.Msg, done func(*nats.Msg)
 		return n.fakeNode.Submit(principal, m, done)
 	}
 	reply := new(nats.Msg)
-	if len(n.script) > 0 {
+	if len(n.script) > 0 && m.Subject != api.SubjectBucketList { // a purge first reads the revision
 		if e := <-n.script; e != nil {
 			reply.Header, reply.Data = e.Header(), e.Body()
 		} else {

@@ -210,9 +210,6 @@ func (r *request) admitSlow() error {
 // is ready a moment before it has raised its version, and clients do not repeat a refused request.
 // Only requests about buckets need to wait, because such a cluster has no bucket yet.
 func (r *request) awaitSupported() error {
-	if r.Node.Supported() == nil {
-		return nil
-	}
 	ctx, cancel := context.WithTimeout(r.ctx, 2*r.timing.LeaderWait())
 	defer cancel()
 	return wait.Retry(ctx, versionPoll, r.Node.Supported)

@@ -18,7 +18,7 @@ import (
 const (
 	// purgeWaitMax bounds how long a purge waits for the other purges of its bucket.
 	purgeWaitMax = time.Minute
-	// purgePoll is the pause between the attempts of a purge that waits for a purge of another node or API.
+	// purgePoll is the pause between the attempts of a waiting purge.
 	purgePoll = 50 * time.Millisecond
 )
 
@@ -38,51 +38,43 @@ func (r *request) purgeBucket(body []byte) (any, error) {
 		return nil, jsapi.BadRequest.Unsupported("keep in a purge of more than one key")
 	}
 	ask := &kvpb.BucketPurgeRequest{Bucket: r.bucket, Filter: []byte(filter.Pattern), Keep: purge.Keep, Before: purge.Before}
-	var purged int64
-	var err error
-	if filter.Single() || !r.hasVersion8() { // the store refuses no such purge for another one
-		purged, err = r.purge(ask, false)
-	} else {
-		// The revision is read before the first step, because the client may time out while that step is in the log.
-		// The node reads it in its own name, so that it does not count against the user's rate limit.
-		var arrival kvpb.BucketListResponse
-		to := r.to(api.SubjectBucketList, false)
-		to.Principal = auth.System
-		if err := r.store.Call(r.ctx, to, &kvpb.BucketListRequest{NamesOnly: true, Limit: 1}, &arrival); err != nil {
-			return nil, err
-		}
-		purged, err = r.purgeInTurn(ask, false, arrival.Revision)
+	// The revision is read before the first step, because the client may time out while that step is in the log.
+	// The node reads it in its own name, so that it does not count against the user's rate limit.
+	var arrival kvpb.BucketListResponse
+	to := r.to(api.SubjectBucketList, false)
+	to.Principal = auth.System
+	if err := r.store.Call(r.ctx, to, &kvpb.BucketListRequest{NamesOnly: true, Limit: 1}, &arrival); err != nil {
+		return nil, err
 	}
+	purged, err := r.purgeInTurn(ask, false, arrival.Revision)
 	return jsapi.Success{Type: r.responseType(), Success: true, Purged: &purged}, err
 }
 
 // purgeInTurn is purge, but waits while the store refuses it: a bucket has only one purge of several steps at a time. A purge
 // that has waited removes nothing after the revision arrival, because its client may have timed out and written again.
 func (r *request) purgeInTurn(ask *kvpb.BucketPurgeRequest, begun bool, arrival int64) (int64, error) {
-	ended := make(chan struct{})
-	previous, _ := r.lastPurges.Swap(r.bucket, ended)
-	previousEnded, _ := previous.(chan struct{})
-	defer r.lastPurges.CompareAndDelete(r.bucket, ended)
-	defer close(ended)
+	purged, err := r.purge(ask, begun)
+	if !removals.Refused(err) {
+		return purged, err
+	}
+	ask.Before = min(cmp.Or(ask.Before, arrival+1), arrival+1)
 	waiting, cancel := context.WithTimeout(r.ctx, purgeWaitMax)
 	defer cancel()
-	for {
-		purged, err := r.purge(ask, begun)
-		if !removals.Refused(err) || waiting.Err() != nil {
-			return purged, err
-		}
-		begun = true
-		ask.Before = min(cmp.Or(ask.Before, arrival+1), arrival+1)
-		if previousEnded == nil {
-			wait.Sleep(waiting, purgePoll)
-			continue
-		}
-		select { // each attempt is a log entry, so only the first purge in the line repeats its attempts
-		case <-previousEnded:
-			previousEnded = nil
+	// Each attempt is a log entry that examines thousands of keys. So the waiting purges form a queue, and only the first tries.
+	ended := make(chan struct{})
+	defer close(ended)
+	defer r.lastWaiting.CompareAndDelete(r.bucket, ended)
+	if previous, ok := r.lastWaiting.Swap(r.bucket, ended); ok {
+		select {
+		case <-previous.(chan struct{}):
 		case <-waiting.Done():
 		}
 	}
+	wait.Poll(waiting, purgePoll, func() bool {
+		purged, err = r.purge(ask, true)
+		return !removals.Refused(err)
+	})
+	return purged, err
 }
 
 // purge makes the steps of a purge, and returns how many entries they have removed. begun is as for step.

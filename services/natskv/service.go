@@ -74,8 +74,8 @@ type service struct {
 	members  *members.Surveyor
 	internal *nats.Conn
 	plain    plainWrites
-	// lastPurges has, for each bucket with purges in progress, a channel that is closed when the newest of them ends.
-	lastPurges sync.Map
+	// lastWaiting has, for each bucket with waiting purges, a channel that is closed when the newest of them ends.
+	lastWaiting sync.Map
 }
 
 // Start returns when requests are served. The service runs until ctx ends; await returns when it has stopped.
