@@ -72,7 +72,8 @@ func (r *request) purgeInTurn(ask *kvpb.BucketPurgeRequest, begun bool, arrival 
 	}
 	wait.Poll(waiting, purgePoll, func() bool {
 		purged, err = r.purge(ask, true)
-		return !removals.Refused(err)
+		// With Before, it is also safe to repeat an attempt whose outcome is unknown, as after a change of the leader.
+		return !removals.Refused(err) && api.KindOf(err) != api.KindTimeout
 	})
 	return purged, err
 }

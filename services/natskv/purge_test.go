@@ -114,6 +114,18 @@ func TestPurgesOfABucketWaitForEachOther(t *testing.T) {
 	mustSucceed(t, replies)
 }
 
+// After a change of the leader, the outcome of an attempt can be unknown.
+func TestWaitingPurgeRepeatsAnAttemptThatTimedOut(t *testing.T) {
+	t.Parallel()
+	node, send, replies := servePurges(t)
+	send(purgeRequest(`{"filter":"$KV.b.*"}`))
+	(<-node.steps).refuse()
+	timeout := api.Errorf(api.KindTimeout, "the leader has changed")
+	(<-node.steps).done(&nats.Msg{Header: timeout.Header(), Data: timeout.Body()})
+	go func() { (<-node.steps).finish() }()
+	mustSucceed(t, replies)
+}
+
 func TestRollupWaitsForAnotherPurge(t *testing.T) {
 	t.Parallel()
 	node, send, replies := servePurges(t)
