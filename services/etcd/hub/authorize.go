@@ -49,11 +49,11 @@ func (w *watch) authorize(ctx context.Context, users uint64) Message {
 		w.wait(ctx)
 		return Message{}
 	}
-	w.users = users
-	if refusal == "" {
-		return Message{}
+	if refusal != "" {
+		return w.cancel(refusal)
 	}
-	return w.cancel(refusal)
+	w.users = users
+	return Message{}
 }
 
 // cancel ends a late watch, unless its client has done so.

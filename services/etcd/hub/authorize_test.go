@@ -6,6 +6,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/kvorum/kvorum/internal/testkit/must"
 )
 
 func (m *memory) revise(users uint64) {
@@ -98,5 +100,37 @@ func TestAuthorizedBeforeAnything(t *testing.T) {
 		watch1(t, s, int64(id)+1, Spec{Key: "a", From: from})
 		want(t, s, Message{Kind: Created, Watch: int64(id) + 1, Revision: 2})
 		want(t, s, Message{Kind: Canceled, Watch: int64(id) + 1, Revision: 2, Refused: "no"})
+	}
+}
+
+// A client that cancels its watch while the permission check is refusing it gets no events, and the watch is not checked again.
+func TestCancelDuringRefusedCheck(t *testing.T) {
+	for name, c := range map[string]struct{ atHub, ofWatch uint64 }{
+		"the hub has not seen that authentication is enabled": {0, 0},
+		"the hub has not seen the revocation":                 {3, 3},
+		"the hub has seen the revocation":                     {4, 3},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			m := newMemory()
+			m.users = c.atHub
+			m.write([]string{"a"}, []byte("secret"))
+			s := start(t, m).Stream(time.Hour)
+			defer s.Close()
+			checks := 0
+			s.May = func(context.Context, string, string) (string, error) {
+				checks++
+				s.Cancel(1)
+				return "no", nil
+			}
+			watch1(t, s, 1, Spec{Key: "a", From: 2, Users: c.ofWatch})
+			want(t, s, Message{Kind: Created, Watch: 1, Revision: 2})
+
+			m.revise(4) // without an event, so only pages of the history have this auth revision
+			must.Equal(t, next(t, s).Kind, Canceled)
+			s.Progress()
+			must.Equal(t, next(t, s).Kind, Progress)
+			must.Equal(t, checks, 1)
+		})
 	}
 }

@@ -94,8 +94,8 @@ func (w *watch) leave() {
 func (w *watch) forward(ctx context.Context) Message {
 	users := w.stream.hub.Users()
 	m, done := w.authorize(ctx, users), false
-	if m.Kind == None && w.authorized(users) {
-		if m, done = w.join(); !done && m.Kind == None {
+	if m.Kind == None { // join checks the authorization itself, and also ends a watch that its client has canceled
+		if m, done = w.join(); !done && m.Kind == None && w.authorized(users) {
 			m = w.read(ctx)
 		}
 		if m.Kind == Canceled && m.Refused == "" { // join and read only report a compaction
