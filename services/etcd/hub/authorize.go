@@ -17,6 +17,11 @@ func (h *Hub) Users() uint64 {
 // revised takes another revision of the users: all watches are late until it is known that
 // their clients may read on. So each stream asks for its own, and nobody waits for others.
 func (h *Hub) revised(users uint64) {
+	// A lower auth revision may come from a lagging node, whose old permissions must not apply to newer events. So the hub
+	// drops the events that it keeps. Late watches then read the history, where each page has its own auth revision.
+	if users < h.users {
+		h.window, h.handouts = newWindow(h.at), handouts{}
+	}
 	h.users = users
 	for _, t := range h.index.topics {
 		for i := len(t.watches) - 1; i >= 0; i-- { // from the last on: each takes its place out

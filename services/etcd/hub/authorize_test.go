@@ -7,7 +7,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/protocol/position"
 	"github.com/kvorum/kvorum/internal/testkit/must"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
 func (m *memory) revise(users uint64) {
@@ -131,6 +134,47 @@ func TestCancelDuringRefusedCheck(t *testing.T) {
 			s.Progress()
 			must.Equal(t, next(t, s).Kind, Progress)
 			must.Equal(t, checks, 1)
+		})
+	}
+}
+
+// A lagging node reports an old auth revision, or 0 from before authentication was enabled. The old permissions must not apply
+// to the newer events that the hub has received from other nodes.
+func TestLaggingNodeDoesNotOpenKeptEvents(t *testing.T) {
+	for name, c := range map[string]struct {
+		oldUsers   uint64
+		beginAgain bool
+	}{
+		"a page from before authentication was enabled": {oldUsers: 0},
+		"a page from before a revocation":               {oldUsers: 2},
+		"the hub begins again at the lagging node":      {oldUsers: 0, beginAgain: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			m := newMemory()
+			m.users = 3
+			h := start(t, m)
+			reader := h.Stream(time.Hour)
+			defer reader.Close()
+			watch1(t, reader, 1, Spec{Key: "a"})
+			want(t, reader, Message{Kind: Created, Watch: 1, Revision: 1})
+			m.write([]string{"a"}, []byte("secret"))
+			want(t, reader, Message{Kind: Events, Watch: 1, Revision: 2})
+			watch1(t, reader, 2, Spec{Key: "a", From: 2}) // leaves a handout
+			want(t, reader, Message{Kind: Created, Watch: 2, Revision: 2})
+			want(t, reader, Message{Kind: Events, Watch: 2, Revision: 2})
+
+			if c.beginAgain {
+				h.begin(2, c.oldUsers)
+			} else {
+				must.Equal(t, h.take(&kvpb.FeedResponse{Revision: 1, Through: position.Wire(api.End(2)), AuthRevision: c.oldUsers}), nil)
+			}
+			stranger := h.Stream(time.Hour)
+			defer stranger.Close()
+			stranger.May = func(context.Context, string, string) (string, error) { return "no", nil }
+			watch1(t, stranger, 1, Spec{Key: "a", From: 2, Users: c.oldUsers})
+			want(t, stranger, Message{Kind: Created, Watch: 1, Revision: 2})
+			must.Equal(t, next(t, stranger).Kind, Canceled)
 		})
 	}
 }

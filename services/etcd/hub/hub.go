@@ -134,6 +134,7 @@ func (h *Hub) begin(at int64, users uint64) {
 		}
 	}
 	h.at, h.users, h.window, h.partial = at, users, newWindow(at), nil
+	h.handouts = handouts{} // users may be older than their events: see revised
 	for s := range h.asking {
 		s.tell()
 	}
