@@ -3,8 +3,9 @@ package replica
 import "go.etcd.io/raft/v3/raftpb"
 
 // notices are a leader's messages that tell a follower of a new commit index and
-// of nothing else. They wait a little, since the next append carries the index as
-// well; a read's quorum round tells of it by itself.
+// of nothing else. Watchers at the follower wait for them, so they are sent at once. Only while the cluster is
+// saturated, and the pacer leaves a gap between entries, do they wait for the next append, which carries the index as
+// well. A read's quorum round tells of the index by itself.
 type notices struct {
 	held []*raftpb.Message // at most one to each peer
 	due  int64             // when they go out
@@ -21,24 +22,12 @@ func (r *Replica) post(m *raftpb.Message) {
 	}
 	if m.GetType() == raftpb.MsgApp {
 		r.notices.take(m.GetTo()) // a newer one
-		if delay := r.noticeDelay(); len(m.GetEntries()) == 0 && delay > 0 {
-			r.notices.hold(m, r.now+delay)
+		if len(m.GetEntries()) == 0 && r.proposals.pacer.Gap() > 0 {
+			r.notices.hold(m, r.now+r.cfg.Tuning.NoticeDelay)
 			return
 		}
 	}
 	r.effects.Send = append(r.effects.Send, m)
-}
-
-// noticeDelay is how long a notice waits for an append. Whoever watches at a follower waits
-// for the notice, so it waits only as far as an append is likely to follow.
-func (r *Replica) noticeDelay() int64 {
-	switch p := &r.proposals.pacer; {
-	case p.Gap() > 0:
-		return r.cfg.Tuning.NoticeDelay
-	case p.Busy():
-		return r.cfg.Tuning.NoticeDelay / 5
-	}
-	return 0
 }
 
 func (n *notices) hold(m *raftpb.Message, due int64) {

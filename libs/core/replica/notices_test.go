@@ -25,6 +25,29 @@ func TestLoneWriteIsNoticed(t *testing.T) {
 	}
 }
 
+// At a rate that does not saturate the cluster, followers apply a write as soon as the notice can reach them. The
+// exceptions are the few writes during which the pacer tests for a closed loop.
+func TestFollowersLearnOfCommitsAtOnceAtModerateRates(t *testing.T) {
+	const writes = 300
+	l := newLoad(t, ms/5, "put")
+	follower, late := l.nodes[l.to.id%3+1], 0
+	for write := range writes {
+		next := l.now + 2*ms // 500 writes per second
+		l.request()
+		for len(l.took) <= write {
+			l.advance()
+		}
+		l.run(ms / 2)
+		if follower.applied < l.to.applied {
+			late++
+		}
+		l.run(next - l.now)
+	}
+	if late > writes/10 {
+		t.Errorf("the follower applied %d of %d writes more than 0.5 ms late, want at most a tenth", late, writes)
+	}
+}
+
 // If the acknowledgements of all appends in flight are lost, the leader sends only empty appends, with
 // a commit index beyond the follower's log. The follower must answer those, or it never catches up.
 func TestEmptyAppendOfABlockedLeaderIsAcknowledged(t *testing.T) {

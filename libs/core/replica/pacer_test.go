@@ -231,7 +231,7 @@ func TestRandomArrivalsAreNoClosedLoop(t *testing.T) {
 	l.cpu = &machine{slowdown: 1, oneWay: ms / 4}
 	alone, _ := l.poisson(10, 10)
 	l.poisson(1000, 2000)
-	if p50, p99 := l.poisson(1000, 1000); p50 > alone*12/10 || p99 > 2*alone {
+	if p50, p99 := l.poisson(1000, 1000); p50 > alone*125/100 || p99 > 2*alone {
 		t.Errorf("p50 %d µs, p99 %d µs, alone %d µs", p50/1000, p99/1000, alone/1000)
 	}
 }

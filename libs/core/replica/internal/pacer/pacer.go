@@ -83,9 +83,6 @@ func (p *Pacer) Due(inFlight, queued int) int64 {
 // Missing is the number of requests that the next batch still waits for.
 func (p *Pacer) Missing(queued int, now int64) int { return p.returning.missing(queued, now) }
 
-// Busy reports whether more than about 250 requests arrive per second.
-func (p *Pacer) Busy() bool { return p.load > lowLoad }
-
 // Started is called when a batch starts with n requests.
 func (p *Pacer) Started(n int, now int64) {
 	p.last = now
@@ -105,7 +102,7 @@ func (p *Pacer) Completed(took, now int64) {
 	p.queueing += (min(took-base, p.gapMax) - p.queueing) / 16
 	if base >= p.gapMax/2 {
 		p.loop = closedLoop{} // a trial would cost too much, and the distance limits a loop anyway
-	} else if p.Busy() && p.queueing > base/8 {
+	} else if p.load > lowLoad && p.queueing > base/8 {
 		p.loop.suspect(now)
 	}
 }
