@@ -34,6 +34,10 @@ type recordSpan struct {
 // placeBytes is how far apart places are.
 const placeBytes = 64 << 10
 
+// uncommittedTailFactor is how many times its usual size the tail may have while its oldest entry is not committed.
+// Raft is about to apply such entries, and would otherwise read them back from the disk.
+const uncommittedTailFactor = 8
+
 // apply is what a record changes, when it is written as when it is read back.
 func (v *view) apply(m *meta, entries []*raftpb.Entry, at wal.Position, size int, tailBytesMax uint64) {
 	if m.state != v.state { // a received state was installed
@@ -64,6 +68,10 @@ func (v *view) add(e *raftpb.Entry, tailBytesMax uint64) {
 	v.tail = append(v.tail, e)
 	v.tailBytes += tailSize(e)
 	for v.tailBytes > tailBytesMax && len(v.tail) > 1 {
+		uncommitted := v.tail[0].GetIndex() > v.hard.GetCommit()
+		if uncommitted && v.tailBytes <= uncommittedTailFactor*tailBytesMax {
+			break
+		}
 		v.tailBytes -= tailSize(v.tail[0])
 		v.tail = v.tail[1:]
 	}
