@@ -36,7 +36,7 @@ type Shape struct {
 	BlockBytes     int
 	NewTables      int    // how many of them wait before they are merged
 	ReadyBytes     int    // writes of so many bytes are given to Badger as a table
-	LongScanBytes  int64  // of values, after which a scan reads ahead, or switches to summaries
+	LongScanBytes  int64  // of values, after which a scan reads ahead; it switches to summaries no later
 	HashMask       uint64 // of the key index; few bits cause collisions
 }
 

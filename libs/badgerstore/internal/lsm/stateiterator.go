@@ -23,6 +23,9 @@ const (
 	passBytes    = 1 << 10
 )
 
+// unreadBytesMax is how many bytes of values a forward scan passes without needing one, before it switches to summaries.
+const unreadBytesMax = 256 << 10
+
 // stateIterator implements store.Iterator. Badger's iterator gives it all versions,
 // also those that the view does not see: Badger itself would walk through them.
 //
@@ -81,8 +84,11 @@ func (it *stateIterator) nextThrough(last []byte) (ok bool) {
 			return false
 		}
 		ok, it.err = it.read()
-		if !it.reverse && it.passed >= it.view.state.longScan {
-			it.switchIfUnread()
+		if it.reverse {
+			continue
+		}
+		it.switchIfUnread()
+		if it.passed >= it.view.state.longScan {
 			it.ahead.advance(it.view.state.db, it.key, it.upper, it.entries == it.summaries)
 		}
 	}
@@ -91,7 +97,7 @@ func (it *stateIterator) nextThrough(last []byte) (ok bool) {
 
 // switchIfUnread continues after key in the summaries, if the caller has not needed the last values.
 func (it *stateIterator) switchIfUnread() {
-	if it.entries == it.summaries || it.passed-it.needed < it.view.state.longScan {
+	if it.entries == it.summaries || it.passed-it.needed < min(unreadBytesMax, it.view.state.longScan) {
 		return
 	}
 	if it.summaries == nil {
