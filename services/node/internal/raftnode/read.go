@@ -16,8 +16,8 @@ type Reader interface {
 	Fail(error)
 }
 
-// BudgetedReader is a Reader that may scan many keys. If it stops because it has become
-// expensive, it is run again by the workers for expensive reads.
+// BudgetedReader is a Reader that may scan many keys. If it stops with ErrExpensive,
+// it is run again by the workers for expensive reads.
 type BudgetedReader interface {
 	Reader
 	Scheduled

@@ -2,6 +2,7 @@ package raftnode
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -19,6 +20,7 @@ type readers struct {
 	cheap     [replica.Urgent + 1]chan readBatch // by priority
 	expensive *scans
 	lanes     chan chan readBatch // one for each worker of cheap reads
+	handovers chan duty           // unbuffered: idle workers of expensive reads receive from it
 	current   func() *mvcc.Published
 	clock     func() int64
 	pace      atomic.Int64 // nanoseconds that expensive reads take of late
@@ -29,8 +31,14 @@ type readers struct {
 
 type readBatch []Reader
 
+// ErrExpensive is returned by BudgetedReader.Spend when a read may continue only on a worker for expensive reads.
+var ErrExpensive = errors.New("the read looks at many keys")
+
 func newReaders(current func() *mvcc.Published, clock func() int64) *readers {
-	r := &readers{expensive: newScans(), lanes: make(chan chan readBatch, readersCount), current: current, clock: clock}
+	r := &readers{
+		expensive: newScans(), lanes: make(chan chan readBatch, readersCount), handovers: make(chan duty),
+		current: current, clock: clock,
+	}
 	for priority, workers := range [...]int{replica.Bulk: bulkReaders, replica.Light: lightReaders, replica.Urgent: urgentReaders} {
 		r.cheap[priority] = make(chan readBatch, readersQueueMax)
 		for range workers {
@@ -41,44 +49,79 @@ func newReaders(current func() *mvcc.Published, clock func() int64) *readers {
 	return r
 }
 
+// duty is what a worker for cheap reads has to do. A worker for expensive reads has the zero value.
+type duty struct {
+	lane  chan readBatch
+	batch readBatch // the reads that the worker has taken from its lane, and has not begun
+}
+
 // run is one worker. It serves until ctx ends.
 func (r *readers) run(ctx context.Context) {
-	lane, cheap := <-r.lanes
-	for !cheap {
-		select {
-		case <-ctx.Done():
-			return
-		case <-r.expensive.ready:
-			r.read(r.expensive.pop(), r.current())
-		}
-	}
+	d := &duty{lane: <-r.lanes}
 	for {
-		select {
-		case <-ctx.Done():
-			return
-		case batch := <-lane:
-			p := r.current()
-			for _, req := range batch {
-				if read, ok := req.(BudgetedReader); ok {
-					r.read(read, p)
-				} else {
-					req.Run(p)
-				}
+		if d.lane == nil {
+			select {
+			case <-ctx.Done():
+				return
+			case <-r.expensive.ready:
+				r.read(r.expensive.pop(), r.current(), d)
+			case *d = <-r.handovers:
+			}
+		} else {
+			select {
+			case <-ctx.Done():
+				return
+			case d.batch = <-d.lane:
 			}
 		}
+		r.serveBatch(d)
 	}
 }
 
-// read serves one read, or has it go on among the expensive ones.
-func (r *readers) read(req BudgetedReader, p *mvcc.Published) {
-	began, expensive := time.Now(), req.Expensive()
-	req.Run(p.Within(req.Spend))
+// serveBatch serves the reads of a worker's batch, until it is empty or the worker has handed it over.
+func (r *readers) serveBatch(d *duty) {
+	p := r.current()
+	for len(d.batch) > 0 {
+		req := d.batch[0]
+		d.batch = d.batch[1:]
+		if read, ok := req.(BudgetedReader); ok {
+			r.read(read, p, d)
+		} else {
+			req.Run(p)
+		}
+	}
+	d.batch = nil // so that an idle worker keeps no request in memory
+}
+
+// read serves one read. If the read turns out to be expensive, the worker swaps duties with an idle worker for expensive
+// reads, and continues. If none is idle, the read joins their queue, and starts again later.
+func (r *readers) read(req BudgetedReader, p *mvcc.Published, d *duty) {
+	began := time.Now()
+	req.Run(p.Within(func(bytes int) error {
+		err := req.Spend(bytes)
+		if errors.Is(err, ErrExpensive) && (d.lane == nil || r.handOver(d)) {
+			return nil
+		}
+		return err
+	}))
 	switch {
-	case expensive:
+	case d.lane == nil:
 		was := r.pace.Load()
 		r.pace.Store(was + (int64(time.Since(began))-was)/8)
 	case req.Expensive():
 		r.serveExpensive(req)
+	}
+}
+
+// handOver gives a worker's duty to an idle worker for expensive reads, and reports whether there was one. The number of
+// workers of each kind stays the same. No expensive read is overtaken, because a worker is idle only if none is queued.
+func (r *readers) handOver(d *duty) bool {
+	select {
+	case r.handovers <- *d:
+		*d = duty{}
+		return true
+	default:
+		return false
 	}
 }
 

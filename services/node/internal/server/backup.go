@@ -9,6 +9,7 @@ import (
 	"github.com/kvorum/kvorum/libs/core/member"
 	"github.com/kvorum/kvorum/libs/core/mvcc"
 	"github.com/kvorum/kvorum/libs/core/replica"
+	"github.com/kvorum/kvorum/services/node/internal/raftnode"
 	"github.com/kvorum/kvorum/services/node/wire"
 )
 
@@ -34,7 +35,7 @@ func backup(r *request) {
 	rd := &readRequest{request: r}
 	rd.serve = func(r *request, p *mvcc.Published) (wire.Answer, error) {
 		if !rd.expensive {
-			return wire.Answer{}, errExpensive
+			return wire.Answer{}, raftnode.ErrExpensive
 		}
 		size := backupPageBytes
 		if r.Parsed.JSON() {

@@ -8,16 +8,19 @@ import (
 	"github.com/kvorum/kvorum/libs/badgerstore"
 	"github.com/kvorum/kvorum/libs/core/mvcc"
 	"github.com/kvorum/kvorum/libs/core/store"
+	"github.com/kvorum/kvorum/services/node/internal/raftnode"
 	"github.com/kvorum/kvorum/services/node/wire"
 )
 
 const (
-	// cheapSteps is how many times a read may check its budget before it is restarted as an expensive read. That corresponds to
+	// cheapSteps is how many times a read may check its budget before it counts as an expensive read. That corresponds to
 	// about a thousand keys.
 	cheapSteps = 16
 	// gatheredShare bounds the memory of a single sender's reads in progress, together with its answers that wait for the rest of
 	// their batch. It has room for the largest single read, a range that is sorted by value.
 	gatheredShare = 96 << 20
+	// prepaidBytesMax is the most memory that a read charges before it needs it.
+	prepaidBytesMax = 32 << 10
 )
 
 // readRequest is a request that is served from a published state. It is a raftnode.BudgetedReader.
@@ -27,17 +30,15 @@ type readRequest struct {
 	expensive bool  // the read has been found to scan many keys
 	steps     int   // the number of budget checks so far
 	gathered  int64 // the bytes that the read has charged to Server.gathered
+	prepaid   int   // the part of gathered that the read has not used yet
 }
 
-// errExpensive ends a read that must restart on a worker for expensive reads.
-var errExpensive = errors.New("the read looks at many keys")
-
-// Run authorizes the read in the state p, and answers it from that state. If the read turns out to be expensive, Run leaves it
-// unanswered, and the Raft node runs it again on a worker for expensive reads.
+// Run authorizes the read in the state p, and answers it from that state. If p's budget ends the read as an expensive one, Run
+// leaves it unanswered, and the Raft node runs it again on a worker for expensive reads.
 func (r *readRequest) Run(p *mvcc.Published) {
 	defer func() {
 		r.server.gathered.Add(r.Sender(), -r.gathered)
-		r.gathered = 0
+		r.gathered, r.prepaid = 0, 0
 	}()
 	err := r.Spend(0)
 	if err == nil && r.batch() != nil {
@@ -51,7 +52,7 @@ func (r *readRequest) Run(p *mvcc.Published) {
 	if err == nil {
 		a, err = r.serve(r.request, p)
 	}
-	if errors.Is(err, errExpensive) {
+	if errors.Is(err, raftnode.ErrExpensive) {
 		r.expensive = true
 		return
 	}
@@ -76,18 +77,26 @@ func (r *request) Left() time.Duration { return r.timeout - time.Since(r.Began) 
 // Spend is the read's mvcc.Budget: it charges bytes of memory or, if bytes is 0, counts a step of a scan. It fails when the
 // client has stopped waiting, when the sender's reads exceed their share of memory, or when the read has become expensive.
 func (r *readRequest) Spend(bytes int) error {
+	if bytes > 0 && bytes <= r.prepaid {
+		r.prepaid -= bytes
+		return nil
+	}
 	if r.Left() <= 0 {
 		return api.Errorf(api.KindTimeout, "the read did not finish within %v: request less data, or set a longer timeout with %s", r.timeout, api.HeaderTimeout)
 	}
 	if bytes == 0 {
 		r.steps++
 		if r.steps > cheapSteps && !r.expensive {
-			return errExpensive
+			return raftnode.ErrExpensive
 		}
 		return nil
 	}
-	r.gathered += int64(bytes)
-	return r.gather(int64(bytes))
+	// A listing calls Spend for each key, and the account of all senders has a lock. So a large read charges in advance.
+	missing := bytes - r.prepaid
+	r.prepaid = int(min(r.gathered/8, prepaidBytesMax))
+	charge := int64(missing + r.prepaid)
+	r.gathered += charge
+	return r.gather(charge)
 }
 
 // gather charges memory for a reply to the request's sender. The caller must release it, even after an error.
