@@ -27,6 +27,7 @@ type Page struct {
 	shares   bool   // values that never change are not copied: the page is not kept
 	unread   int    // how many more keys are counted one by one
 	last     []byte // the key after which the others were left to be counted together
+	memory   arena
 }
 
 // PageOf answers a range from a source. The revision of the answer is left to
@@ -114,17 +115,28 @@ func (p *Page) add(i *stored.Item) (bool, error) {
 	if err := p.src.Spend(size); err != nil {
 		return false, err
 	}
-	shared := p.values && p.shares && !rec.Lent && rec.Chunks() == 0
-	kv, err := p.src.KeyValue(i.Key, rec, p.values && !shared)
+	value, err := p.value(i.Key, rec)
 	if err != nil {
 		return false, err
 	}
-	if shared {
-		kv.Value = rec.Value
-	}
+	kv := p.memory.newKeyValue()
+	rec.Show(kv, p.memory.clone(i.Key), value)
 	p.bytes += size
 	p.Resp.Kvs = append(p.Resp.Kvs, kv)
 	return true, nil
+}
+
+// value returns the value of a record in memory that stays valid, or nil if the request wants no values.
+func (p *Page) value(key []byte, rec *stored.Record) ([]byte, error) {
+	switch {
+	case !p.values:
+		return nil, nil
+	case !p.shares || rec.Chunks() > 0:
+		return p.src.Value(key, rec)
+	case rec.Lent:
+		return p.memory.clone(rec.Value), nil
+	}
+	return rec.Value, nil
 }
 
 // passes applies the request's revision filters.
