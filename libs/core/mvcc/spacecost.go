@@ -122,7 +122,9 @@ func (k *costEstimate) deleteRange(r *kvpb.DeleteRangeRequest) {
 	k.keys(r.Key, r.RangeEnd, plainDelete, func([]byte) int { return 1 })
 	if src := k.p.current(nil); !k.scan && k.p.Roster.GetVersion() >= roster.Version6 {
 		if about, _ := src.About(r.Key, r.RangeEnd); about > k.p.m.limits.large.entryChanges {
-			k.err = src.SegmentsFrom(r.Key, r.RangeEnd, k.segment)
+			large := *k // the callback moves its receiver to the heap, which other commands need not pay for
+			large.err = src.SegmentsFrom(r.Key, r.RangeEnd, large.segment)
+			*k = large
 		}
 	}
 }

@@ -38,6 +38,9 @@ func NewTree[T any](less func(a, b T) bool) Tree[T] {
 // Copy returns a copy of a tree in constant time. The two trees share their nodes until one of them is changed.
 func Copy[T any](t Tree[T]) Tree[T] { return t.(*btree.BTreeG[T]).Copy() }
 
+// Descend is t.Descend for hot paths. A call through the interface moves visit, and the variables that it uses, to the heap.
+func Descend[T any](t Tree[T], from T, visit func(T) bool) { t.(*btree.BTreeG[T]).Descend(from, visit) }
+
 // Iterator is a btree.IterG. Its tree must not change while it is in use.
 type Iterator[T any] interface {
 	Seek(key T) bool

@@ -61,7 +61,7 @@ func OpenSegments(view store.View) (Segments, error) {
 // of is the segment of a key.
 func (s *Segments) of(key []byte) (found *stored.Segment) {
 	s.pivot.First = string(key)
-	s.Tree.Descend(&s.pivot, func(g *stored.Segment) bool {
+	ordered.Descend(s.Tree, &s.pivot, func(g *stored.Segment) bool {
 		found = g
 		return false
 	})

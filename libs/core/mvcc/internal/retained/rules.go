@@ -125,7 +125,7 @@ func (s *Rules) Covering(rules []*Rule, key []byte) []*Rule {
 	for len(key) > 0 {
 		// common stays 0 if the walk reaches the first rule, which ends the loop.
 		common := 0
-		s.tree.Descend(slot{prefix: key, bucket: true}, func(at slot) bool {
+		ordered.Descend(s.tree, slot{prefix: key, bucket: true}, func(at slot) bool {
 			if bytes.HasPrefix(key, at.prefix) {
 				rules = append(rules, at.rule)
 				return true
