@@ -105,7 +105,7 @@ func (r *Request) write(resp proto.Message, revision int64) (a Answer, err error
 		a.Body, err = kvjson.ListAnswer(r.Ask.(*kvpb.RangeRequest), resp.(*kvpb.RangeResponse))
 	case formProtobuf:
 		a.Header[api.HeaderContentType] = []string{api.ContentProtobuf}
-		a.Body, err = proto.Marshal(resp)
+		a.Body, err = marshal(resp)
 	default:
 		a.Body, err = kvjson.Marshal(resp)
 	}

@@ -83,17 +83,20 @@ func (b *Budget) Serve(ctx context.Context, req any, handler grpc.UnaryHandler) 
 	if c.held > b.limit/8 {
 		runtime.GC() // one large allocation on top of garbage would outrun the collector
 	}
-	data, err := proto.Marshal(resp.(proto.Message))
+	encoded, size, shares, err := convert.Track(resp.(proto.Message))
 	if err != nil {
 		return nil, err
 	}
+	if shares { // the pages stay in memory
+		size += int(c.held / grpcCopies)
+	}
 	_ = grpc.SetSendCompressor(ctx, encoding.Identity) // a compressed copy would outlive the charge
-	sent := sync.OnceFunc(c.detach(int64(len(data))))
-	runtime.AddCleanup(&data[0], func(release func()) { release() }, sent)
+	encoded.Sent = sync.OnceFunc(c.detach(int64(size)))
+	runtime.AddCleanup(&encoded.Data[:1][0], func(release func()) { release() }, encoded.Sent)
 	if request := b.jsonRequest(ctx); request != nil {
 		context.AfterFunc(request, c.detach(c.held))
 	}
-	return &convert.Tracked{Data: data, Sent: sent}, nil
+	return encoded, nil
 }
 
 // TrackJSON lets calls find their HTTP request, which holds copies of the response until it ends.

@@ -1,13 +1,16 @@
 package convert
 
 import (
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc/encoding"
 	"google.golang.org/grpc/encoding/proto"
 	"google.golang.org/grpc/mem"
+
+	"github.com/kvorum/kvorum/internal/protocol/protoparts"
 )
 
 // codec is protobuf, but for messages whose parts are encoded already: the
-// events that many watches share.
+// events that many watches share. It also encodes long ranges itself.
 type codec struct{ encoding.CodecV2 }
 
 // NewCodec returns the codec of the gRPC servers.
@@ -42,6 +45,13 @@ func (c codec) Marshal(v any) (mem.BufferSlice, error) {
 		return append(m.Head.buffers(), mem.NewBuffer(&m.Data, sentHook{sent: m.Sent})), nil
 	case *Encoded:
 		return m.buffers(), nil
+	}
+	if isLongRange(v) {
+		encoded, err := encodeRange(new(protoparts.Builder), v.(*pb.RangeResponse))
+		if err != nil {
+			return nil, err
+		}
+		return append(encoded.Head, encoded.Data).buffers(), nil
 	}
 	return c.CodecV2.Marshal(v)
 }
