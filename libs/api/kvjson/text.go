@@ -2,6 +2,8 @@ package kvjson
 
 import (
 	"bytes"
+	"encoding/binary"
+	"math/bits"
 	"strconv"
 	"unicode/utf16"
 	"unicode/utf8"
@@ -124,11 +126,8 @@ func textBytes(s []byte) (n int) {
 func appendText[T string | []byte](b []byte, s T) []byte {
 	b = append(b, '"')
 	done := 0
-	for i := range len(s) {
+	for i := nextEscape(s, 0); i < len(s); i = nextEscape(s, i+1) {
 		c := s[i]
-		if c >= ' ' && c != '"' && c != '\\' {
-			continue
-		}
 		b = append(b, s[done:i]...)
 		done = i + 1
 		switch c {
@@ -145,4 +144,23 @@ func appendText[T string | []byte](b []byte, s T) []byte {
 		}
 	}
 	return append(append(b, s[done:]...), '"')
+}
+
+// nextEscape returns the index of the first byte from i on that JSON escapes, or len(s). It tests eight bytes at a time.
+func nextEscape[T string | []byte](s T, i int) int {
+	const ones, highBits = 0x0101010101010101, 0x8080808080808080
+	for ; i+8 <= len(s); i += 8 {
+		word := binary.LittleEndian.Uint64([]byte(s[i : i+8]))
+		// Subtracting n from each byte sets the high bit of the first byte that is less than n, and of no ASCII byte before it.
+		control := word - ones*' '
+		quote := (word ^ ones*'"') - ones
+		backslash := (word ^ ones*'\\') - ones
+		if found := (control | quote | backslash) &^ word & highBits; found != 0 {
+			return i + bits.TrailingZeros64(found)/8
+		}
+	}
+	for i < len(s) && s[i] >= ' ' && s[i] != '"' && s[i] != '\\' {
+		i++
+	}
+	return i
 }
