@@ -12,7 +12,7 @@ RESULTS := ../../bin/bench
 PAGES   := results
 SUMMARY := ../../docs/benchmarks/README.md
 
-.PHONY: list build performance gateway nats-kv backup large curves latency tail connections memory light zones failover degraded neighbours kubernetes clients quick
+.PHONY: list build performance gateway listing watch-rate nats-kv backup large curves latency tail connections memory light zones failover degraded neighbours kubernetes clients quick
 
 list:
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  %-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -32,6 +32,17 @@ gateway: ## the etcd gateway beside etcd, with etcd's clients
 	mkdir -p bin/bench
 	cd tools/bench && GOWORK=off go run . --rows '$(GATEWAY_ROWS)' --systems gateway-inside,gateway,etcd --watchers 1,100,1000 --keys 10000 \
 		--profiles $(RESULTS)/profiles --profile-rows put/64,compare-and-put/64,get/64,watch-latency/1 --repeat $(REPEAT) --markdown $(RESULTS)/gateway.md $(FLAGS)
+
+listing: SYSTEMS = stock,gateway-inside,etcd
+listing: ## CPU time and memory to list 3,000 keys with and without values of 4 kB, beside etcd, in 3 minutes
+	mkdir -p bin/bench
+	cd tools/bench && GOWORK=off go run . --rows 'listing/*' --systems $(SYSTEMS) --repeat $(REPEAT) --markdown $(RESULTS)/listing.md $(FLAGS)
+
+watch-rate: SYSTEMS = gateway-inside,etcd
+watch-rate: ## put to watcher through etcd's API at 300 and 1,000 puts per second, beside etcd, in 2 minutes (SYSTEMS=nats-kv,etcd)
+	mkdir -p bin/bench
+	cd tools/bench && GOWORK=off go run . --rows 'watch-rate/*' --rates 300,1000 --systems $(SYSTEMS) --keys 1000 --aging 0 \
+		--repeat $(REPEAT) --markdown $(RESULTS)/watch-rate.md $(FLAGS)
 
 NATS_KV_ROWS := put/64,compare-and-put/64,get/64,get-serializable/64,watch-max/1000
 

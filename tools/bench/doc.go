@@ -101,6 +101,9 @@
 //     after a check that a wrong revision is refused. JetStream's get may be
 //     stale, so it is compared with the serializable ones.
 //   - list-3000/CLIENTS: a closed loop that lists the last 3,000 keys without their values.
+//   - listing/values: a new cluster gets 3,000 keys with values of 4 kB, and one client at the leader lists them
+//     in a loop. etcd's client asks as Kubernetes does when it fills its cache, and the system stock reads
+//     the pages of kv.list in JSON. listing/keys is the same without the values.
 //   - connections-put, connections-get, each /CALLERS/CONNECTIONS: the same loops
 //     with the numbers of connections that --connections gives. limit-connections
 //     is request/reply on bare NATS with the same connections, spread over three
@@ -132,6 +135,7 @@
 //     the put to the delivery. Every delivery is counted: a late one came after
 //     the last put was acknowledged, a lost one not at all, a repeated one
 //     twice.
+//   - watch-rate/RATE: the same as latency-watch with clients at all servers, but without the relay.
 //   - watch-create/N: the time until N watchers are in place, created one after
 //     the other on each connection, and on 100 connections at a time. Then one
 //     put must reach all of them.

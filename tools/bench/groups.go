@@ -173,6 +173,7 @@ func groups() []tableOf {
 		{"Writes", []string{"put/", "compare-and-put/", "txn-4/"}, slices.Concat(throughput, operations, ratios)},
 		{"Many large writes", []string{"uploads-"}, uploadColumns()},
 		{"Reads", []string{"get/", "get-serializable/", "range-100/", "list-3000/"}, slices.Concat(throughput, operations, ratios, []column{ofLimit})},
+		{"Listings of 3,000 keys with values of 4 kB", []string{"listing/"}, listingColumns()},
 		{"Reads and locks in an aged store", []string{"aged-"}, slices.Concat(throughput, operations, ratios)},
 		{"Several stores behind one hub", []string{"stores/"}, throughput},
 		{"Leases", []string{"lease-"}, slices.Concat(throughput, operations, ratios)},
@@ -187,6 +188,10 @@ func groups() []tableOf {
 		{"Watches: put to delivery", []string{"watch-latency/"}, slices.Concat([]column{
 			spread("p50 ms", result.p50), median("p99 ms", p99), median("p99.9 ms", p999), times("p50 : etcd", result.p50),
 		}, watchCounts)},
+		{"Watches: put to watcher, with random arrivals", []string{"watch-rate/"}, []column{
+			spread("p50 ms", result.p50), times("p50 : etcd", result.p50), median("p99 ms", p99),
+			spread("CPU % of a core", result.cpuPercent), times("CPU : etcd", result.cpuPercent), median("errors", errorsOf),
+		}},
 		{"Watches: creation", []string{"watch-create/"}, []column{
 			spread("seconds", seconds), median("p50 ms", result.p50), median("p99 ms", p99), median("CPU/10k s", result.cpuPer10k),
 			median("lost of one put", lost), times("seconds : etcd", seconds),

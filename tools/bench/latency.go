@@ -92,6 +92,17 @@ func latencyRows(roundTrips []time.Duration, rates []int) (rows []row) {
 	return rows
 }
 
+// watchRateRows returns the rows that measure the time from a put to its watcher without a relay between the servers.
+func watchRateRows(rates []int) (rows []row) {
+	for _, rate := range rates {
+		name := fmt.Sprintf("watch-rate/%d", rate)
+		rows = append(rows, row{name: name, needs: drivers.Watching, run: func(ctx context.Context, b *bench, s drivers.System) (result, error) {
+			return b.latency(ctx, s, latencyCase{op: "watch", to: drivers.Everywhere, rate: rate}, name, b.time)
+		}})
+	}
+	return rows
+}
+
 // request sends request number n, and returns the time at which it was complete.
 type request func(ctx context.Context, n int) (time.Time, error)
 

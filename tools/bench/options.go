@@ -73,7 +73,7 @@ func flags(args []string) (o options, err error) {
 	f.IntSliceVar(&o.clients, "clients", []int{1, 16, 64, 256}, "clients of the closed loops")
 	sharings := f.StringSlice("connections", []string{"64/8", "64/64", "1000/1000"}, "CALLERS/CONNECTIONS of the connections rows")
 	f.IntSliceVar(&o.watchers, "watchers", []int{1, 100, 1000, 10_000, 100_000}, "watchers of the watch rows")
-	f.IntSliceVar(&o.rates, "rates", []int{100, 300, 1000, 3000, 10_000}, "requests per second of the latency rows")
+	f.IntSliceVar(&o.rates, "rates", []int{100, 300, 1000, 3000, 10_000}, "requests per second of the latency and watch-rate rows")
 	f.DurationSliceVar(&o.roundTrips, "round-trips", []time.Duration{500 * time.Microsecond, 2 * time.Millisecond, 30 * time.Millisecond}, "round trips between servers in the latency rows")
 	f.StringVar(&o.traces, "traces", "", "folder for execution traces of our nodes in the latency rows, for go tool trace; tracing slows them down")
 	f.DurationVar(&o.time, "time", 3*time.Second, "time of each measurement")

@@ -26,6 +26,9 @@ func (p profiler) begin(ctx context.Context, k *drivers.Kvorum, row string, d ti
 	}
 	var wg sync.WaitGroup
 	for i, process := range k.Servers().Procs {
+		if k.Profiled[process.Name] == "" { // the idle gateway and console of the system stock
+			continue
+		}
 		wg.Go(func() {
 			if err := saveProfile(ctx, k.Profiled[process.Name], max(d, time.Second), p.path(row, names[i])); err != nil {
 				fmt.Fprintln(os.Stderr, "no profile of", names[i]+":", err)

@@ -185,6 +185,10 @@ func (s *EtcdSession) Do(ctx context.Context, k Kind, n int, key string, value [
 		return Found(100)(c.Get(ctx, key, clientv3.WithRange(prefixEnd), clientv3.WithLimit(100)))
 	case KeysOf3000:
 		return Found(3000)(c.Get(ctx, key, clientv3.WithRange(prefixEnd), clientv3.WithLimit(3000), clientv3.WithKeysOnly()))
+	case ListValues:
+		return Found(ListedKeys)(c.Get(ctx, Prefix, clientv3.WithPrefix(), clientv3.WithLimit(kubernetesPageKeys)))
+	case ListKeys:
+		return Found(ListedKeys)(c.Get(ctx, Prefix, clientv3.WithPrefix(), clientv3.WithKeysOnly()))
 	case TxnOf4:
 		_, err := c.Txn(ctx).Then(clientv3.OpPut(key, string(value)), clientv3.OpPut(key+"/a", string(value)), clientv3.OpGet(key), clientv3.OpGet(key+"/a")).Commit()
 		return err

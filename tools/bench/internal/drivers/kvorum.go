@@ -201,6 +201,10 @@ func (s *KvorumSession) Do(ctx context.Context, k Kind, n int, key string, value
 		return readRange(ctx, c, key, 100)
 	case KeysOf3000:
 		return readRange(ctx, c, key, 3000, client.KeysOnly())
+	case ListValues:
+		return readRange(ctx, c, Prefix, ListedKeys)
+	case ListKeys:
+		return readRange(ctx, c, Prefix, ListedKeys, client.KeysOnly())
 	case TxnOf4:
 		_, err := c.Txn().Then(client.Put(key, value), client.Put(key+"/a", value), client.Get(key), client.Get(key+"/a")).Commit(ctx)
 		return err

@@ -3,6 +3,7 @@ package drivers
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
 	"path/filepath"
 	"strings"
@@ -42,7 +43,7 @@ func (s *stock) Start(ctx context.Context, dir string) error {
 }
 
 func (s *stock) Has(k Kind) bool {
-	return k == Put || k == Get || k == GetSerializable || k == CompareAndPut
+	return k == Put || k == Get || k == GetSerializable || k == CompareAndPut || k == ListValues || k == ListKeys
 }
 
 func (s *stock) Open(ctx context.Context, connections int, to Place) (Session, error) {
@@ -82,6 +83,8 @@ func (s *stockSession) Do(ctx context.Context, k Kind, n int, key string, value 
 		m = &nats.Msg{Subject: api.SubjectGet + tokens}
 	case GetSerializable:
 		m = &nats.Msg{Subject: api.SubjectGet + tokens, Header: nats.Header{api.HeaderConsistency: {api.ConsistencySerializable}}}
+	case ListValues, ListKeys:
+		return list(ctx, s.conns[n%len(s.conns)], k == ListKeys)
 	default:
 		return ErrUnsupported
 	}
@@ -94,6 +97,44 @@ func (s *stockSession) Do(ctx context.Context, k Kind, n int, key string, value 
 	}
 	if k == CompareAndPut {
 		s.written[n] = reply.Header.Get(api.HeaderRevision)
+	}
+	return nil
+}
+
+// list reads all pages of kv.list in JSON, and fails unless they have ListedKeys keys.
+func list(ctx context.Context, nc *nats.Conn, keysOnly bool) error {
+	request := struct {
+		KeysOnly bool   `json:"keys_only,omitempty"`
+		Continue string `json:"continue,omitempty"`
+	}{KeysOnly: keysOnly}
+	subject, keys := api.SubjectList+"."+strings.Trim(Prefix, "/"), 0
+	for {
+		body, err := json.Marshal(request)
+		if err != nil {
+			return err
+		}
+		reply, err := nc.RequestWithContext(ctx, subject, body)
+		if err != nil {
+			return err
+		}
+		if err := api.ParseError(reply.Header, reply.Data); err != nil {
+			return fmt.Errorf("%s: %w", subject, err)
+		}
+		var page struct {
+			KVs      []struct{} `json:"kvs"`
+			Continue string     `json:"continue"`
+		}
+		if err := json.Unmarshal(reply.Data, &page); err != nil {
+			return err
+		}
+		keys += len(page.KVs)
+		if page.Continue == "" {
+			break
+		}
+		request.Continue = page.Continue
+	}
+	if keys != ListedKeys {
+		return fmt.Errorf("%d keys, not %d", keys, ListedKeys)
 	}
 	return nil
 }

@@ -78,6 +78,8 @@ const (
 	CompareAndPut
 	RangeOf100
 	KeysOf3000 // a listing without values
+	ListValues // lists all keys below Prefix with their values, and expects ListedKeys
+	ListKeys   // is like ListValues, without the values
 	TxnOf4
 	LeaseGrant
 	Watching
@@ -117,6 +119,10 @@ const (
 	prefixEnd = "/bench0"
 	// compactionKey is written for a revision to compact to.
 	compactionKey = "/compacted"
+	// ListedKeys is the number of keys that ListValues and ListKeys expect.
+	ListedKeys = 3000
+	// kubernetesPageKeys is the limit with which Kubernetes' API server lists a resource to fill its cache.
+	kubernetesPageKeys = 10_000
 	// ClientsMax bounds the clients of one loop.
 	ClientsMax      = 20_000
 	LeasesPerClient = 100
