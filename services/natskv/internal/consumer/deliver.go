@@ -169,7 +169,7 @@ func (c *consumer) sendOne(o outgoing) (bool, error) {
 		c.unacked.redelivered(o.again, time.Now())
 	}
 	if c.config.Push() {
-		c.chargePush(size)
+		c.chargePush(e.Position.Revision, size)
 	} else {
 		c.chargePull(size)
 	}

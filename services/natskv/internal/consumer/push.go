@@ -12,6 +12,11 @@ import (
 // waits for its answer.
 const flowBytes = 1 << 20
 
+// repeatedEntryBytes is the least that an entry counts for flow control while a resumed watch repeats a revision.
+// Some clients drop what exceeds a buffer of 1,000 entries, and then resume at the same revision again: see
+// startPosition. They get past a large revision only if they are never that far behind, so this allows 512 entries.
+const repeatedEntryBytes = flowBytes / 256
+
 // push is the state of a push consumer. The consumer's mutex guards it.
 //
 // Flow control keeps a slow client at most about twice flowBytes behind. After the first megabyte, the
@@ -45,7 +50,10 @@ func (c *consumer) bind(present bool) {
 }
 
 // chargePush counts a delivered entry. c.mu is locked.
-func (c *consumer) chargePush(bytes int) {
+func (c *consumer) chargePush(revision int64, bytes int) {
+	if revision < c.config.StartSequence {
+		bytes = max(bytes, repeatedEntryBytes)
+	}
 	c.lastSent = time.Time{}
 	c.bytesSinceRequest += bytes
 	c.controlFlow()

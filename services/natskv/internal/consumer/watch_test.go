@@ -1,8 +1,10 @@
 package consumer
 
 import (
+	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/kvorum/kvorum/internal/protocol/natskv/jsapi"
@@ -90,6 +92,51 @@ func TestResumedWatchRepeatsOnlyWhatItsClientMayLack(t *testing.T) {
 			n.expect(want...)
 		})
 	}
+}
+
+// A client that drops entries resumes at the same revision, so it gets past a large one only if it drops none.
+func TestRepeatedRevisionIsSentInSmallSteps(t *testing.T) {
+	const keys = 1200
+	for name, c := range map[string]struct {
+		start int64
+		want  []int // the numbers of entries that arrive before each answer to flow control
+	}{
+		"sent for the first time": {start: 2, want: []int{keys}},
+		"repeated":                {start: 3, want: []int{512, 256, 256, keys - 1 - 1024}}, // the client has seen the first entry
+	} {
+		t.Run(name, func(t *testing.T) {
+			withNode(t, func(t *testing.T, n *fakeNode) {
+				var pairs []string
+				for i := range keys {
+					pairs = append(pairs, fmt.Sprintf("k%d=1", i))
+				}
+				n.put(pairs...)
+				must.Get(n.watch(c.start))
+				var steps []int
+				for entries, request := n.takeEntries(); entries > 0; entries, request = n.takeEntries() {
+					steps = append(steps, entries)
+					n.set.FlowControl("", request)
+				}
+				must.DeepEqual(t, steps, c.want)
+			})
+		})
+	}
+}
+
+// takeEntries returns the number of entries since its last call, and the reply subject of the last flow control request among them.
+func (n *fakeNode) takeEntries() (entries int, request string) {
+	synctest.Wait()
+	n.change(func() {
+		for _, m := range n.sent {
+			if m.Subject == "" {
+				request = string(m.Reply)
+			} else {
+				entries++
+			}
+		}
+		n.sent = nil
+	})
+	return entries, request
 }
 
 func TestWatchOfAnotherStoreStaysRefused(t *testing.T) {
