@@ -7,6 +7,7 @@ import (
 
 	"github.com/nats-io/nats-server/v2/server"
 
+	"github.com/kvorum/kvorum/libs/natsbus/internal/accounts"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
 )
 
@@ -22,7 +23,7 @@ const handshakeMax = time.Minute
 type Guard struct {
 	server.Logger
 	srv     *server.Server
-	onLogin atomic.Pointer[func(server.ClientAuthentication) (connected func())] // see OnLink
+	onLogin atomic.Pointer[func(server.ClientAuthentication, accounts.Client) (connected func())] // see OnLink
 
 	mu      sync.Mutex
 	pending map[uint64]login // logged in, but not checked yet
@@ -42,13 +43,13 @@ func NewGuard(srv *server.Server) *Guard {
 
 // Enter is called at a leaf node's login, and reports whether it may go on. The server lists a link only after its
 // handshake, so a revision of users misses it until then. It is closed at that point if outdated reports one.
-func (g *Guard) Enter(c server.ClientAuthentication, outdated func() bool) bool {
+func (g *Guard) Enter(c server.ClientAuthentication, client accounts.Client, outdated func() bool) bool {
 	natsx.FreezeLeafInfo(c)
 	id := c.GetID()
 	connected := g.srv.GetLeafNode(id) != nil // a second CONNECT could rename it
 	entered := login{conn: c, outdated: outdated}
 	if onLogin := g.onLogin.Load(); onLogin != nil {
-		entered.connected = (*onLogin)(c)
+		entered.connected = (*onLogin)(c, client)
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()

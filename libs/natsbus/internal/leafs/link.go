@@ -26,6 +26,8 @@ type Link struct {
 	Server, Identity string
 	// Account is the link's account on this server, which it shares with the links that may see the same events.
 	Account string
+	// Allow and Deny are the subjects of the events that the link may see, and the exceptions among them.
+	Allow, Deny []string
 
 	srv      *server.Server
 	interest natsx.Interest // in the clients' account
@@ -35,13 +37,14 @@ type Link struct {
 // OnLink calls login whenever a leaf node has logged in, which waits for it. The result of login, which must not block, gets
 // the link if the handshake succeeds. Both calls precede the link's first subscription.
 func (g *Guard) OnLink(interest natsx.Interest, login func() (connected func(Link))) {
-	g.onLogin.Store(new(func(conn server.ClientAuthentication) func() {
+	g.onLogin.Store(new(func(conn server.ClientAuthentication, client accounts.Client) func() {
 		connected := login()
 		return func() {
 			name, account := natsx.LeafNames(conn)
 			principal, _ := accounts.Principal(account)
 			sum := sha256.Sum256(fmt.Appendf(nil, "%q %q", name, natsx.LeafAccount(conn)))
-			connected(Link{conn.GetID(), name, hex.EncodeToString(sum[:16]) + "." + principal, account, g.srv, interest, conn})
+			identity := hex.EncodeToString(sum[:16]) + "." + principal
+			connected(Link{conn.GetID(), name, identity, account, client.Allow, client.Deny, g.srv, interest, conn})
 		}
 	}))
 }

@@ -134,7 +134,7 @@ func (l *Logins) Check(c server.ClientAuthentication) bool {
 			tellRefusal(c, err)
 			break
 		}
-		if in && c.Kind() == server.LEAF && !l.Leafs.Enter(c, func() bool { return l.revised() != revision }) {
+		if in && c.Kind() == server.LEAF && !l.Leafs.Enter(c, accounts.AtLeaf(client), func() bool { return l.revised() != revision }) {
 			break
 		}
 		if in {

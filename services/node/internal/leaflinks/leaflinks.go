@@ -1,7 +1,8 @@
 // Package leaflinks brings the subscribers behind a leaf link up to date after the link was down, which they cannot see.
 //
 // The nodes share the position up to which each leaf node has confirmed its events. When it connects again, at any node, it gets the
-// newest event of each key that has changed since then. Nodes without a leaf port keep the positions too, for a node that loses its disk.
+// newest event of each key that has changed since then. After a grant, it also gets those of the keys that it could not read before.
+// Nodes without a leaf port keep the positions too, for a node that loses its disk.
 package leaflinks
 
 import (
@@ -82,7 +83,7 @@ func Run(ctx context.Context, o Options, admit func()) {
 	})
 	open, seen := map[uint64]connection{}, map[string]time.Time{}
 	begin := func(c connection) {
-		r, known := t.table.connected(c.Identity, c.start, t.restored())
+		r, known := t.table.connected(c.Identity, scopeOf(c.LeafLink), c.start, t.restored())
 		connected, end := context.WithCancel(ctx)
 		c.end = end
 		open[c.ID], seen[c.Identity] = c, time.Now()
@@ -179,6 +180,7 @@ func (t tracker) follow(ctx context.Context, link natsbus.LeafLink, r record, re
 			return
 		}
 	}
+	r.Scope = scopeOf(link)
 	for more := true; more; more = wait.Sleep(ctx, confirmEvery) {
 		// A link that a grant is about to close lacks the events of its new keys, so it must not confirm them.
 		if sent := t.Delivery.Position(); sent.After(r.Position) && t.Barrier(ctx, t.State()) && t.flush(ctx, link) == nil {

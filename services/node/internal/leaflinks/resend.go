@@ -32,6 +32,7 @@ type resender struct {
 	tracker
 	link      natsbus.LeafLink
 	record    record
+	skipped   scope // the keys that are left out
 	pageBytes int
 	stuck     *time.Timer
 }
@@ -48,18 +49,32 @@ func (t *resender) run(ctx context.Context, through api.Position) bool {
 	if !wait.Poll(ctx, wait.Tick, func() bool { return t.State().Revision >= through.Revision }) || !t.Barrier(ctx, t.State()) {
 		return false
 	}
-	for logged := false; through.After(t.record.Position) && ctx.Err() == nil; {
-		next, err := t.resendPage(ctx, t.record.Position, through)
+	// The newly readable keys come first, because the record cannot have them in its scope until they are up to date.
+	if t.record.Scope.widenedBy(t.link) {
+		t.skipped = t.record.Scope
+		t.resend(ctx, t.record.Since, through, func(api.Position) {})
+	}
+	t.skipped, t.record.Scope = scope{}, scopeOf(t.link)
+	t.resend(ctx, t.record.Position, through, func(reached api.Position) {
+		t.record.Position = reached
+		t.table.confirmed(t.link.Identity, t.record)
+	})
+	return ctx.Err() == nil
+}
+
+// resend sends the events between two positions page by page, until ctx ends. It calls confirmed when the link has a page.
+func (t *resender) resend(ctx context.Context, after, through api.Position, confirmed func(api.Position)) {
+	for logged := false; through.After(after) && ctx.Err() == nil; {
+		next, err := t.resendPage(ctx, after, through)
 		if err == nil {
-			t.record.Position = slices.MinFunc([]api.Position{next, through}, api.Position.Compare)
-			t.table.confirmed(t.link.Identity, t.record)
+			after = earlier(next, through)
+			confirmed(after)
 			t.advanced()
 		} else if wait.Sleep(ctx, confirmEvery) && !logged {
 			logged = true
 			t.Log.Warn("cannot send a leaf node the changes that it has missed; retrying", "leaf", t.link.Server, "error", err)
 		}
 	}
-	return ctx.Err() == nil
 }
 
 func (t *resender) advanced() {
@@ -69,7 +84,7 @@ func (t *resender) advanced() {
 
 func (t *resender) subscribed(key []byte) bool {
 	tokens, _ := subject.Event(key)
-	return t.link.Subscribed(api.SubjectWatch + tokens)
+	return t.link.Subscribed(api.SubjectWatch+tokens) && !t.skipped.includes("."+tokens)
 }
 
 // resendPage does a part of run, and returns how far it has come.
@@ -93,7 +108,9 @@ func (t *resender) resendPage(ctx context.Context, after, through api.Position) 
 func (t *resender) resendKeys(ctx context.Context, after api.Position, revision int64) error {
 	var deletes []*kvpb.Event
 	for _, key := range t.link.Keys() {
-		deletes = append(deletes, &kvpb.Event{Type: kvpb.Event_DELETE, Kv: &kvpb.KeyValue{Key: key, ModRevision: revision}})
+		if t.subscribed(key) {
+			deletes = append(deletes, &kvpb.Event{Type: kvpb.Event_DELETE, Kv: &kvpb.KeyValue{Key: key, ModRevision: revision}})
+		}
 	}
 	if err := t.sendNewest(ctx, deletes); err != nil {
 		return err

@@ -29,17 +29,20 @@ const (
 	fileName = "leaf-links.json"
 	// saveEvery is the interval at which confirmations are saved, and at which the other nodes get the whole table.
 	saveEvery = 10 * time.Second
-	// recordsMax bounds the table, at about 150 bytes for each record. Those with the oldest positions are forgotten.
+	// recordsMax bounds the table, at about 300 bytes for a typical record. Those with the oldest positions are forgotten.
 	recordsMax = 16384
 	// subjectRecords carries contents to the other nodes, in the internal account. An empty message asks for theirs.
 	subjectRecords = "delivery.leaf-links"
 )
 
-// record says that a leaf node has the newest event of every key that has not changed after a position.
+// record says that a leaf node has the newest event of every key in Scope that has not changed after Position.
 type record struct {
 	// Connected orders the connections of a leaf node. It is about their Unix time in milliseconds.
 	Connected int64        `json:"connected"`
 	Position  api.Position `json:"position"`
+	Scope     scope        `json:"scope,omitzero"`
+	// Since takes the place of Position for the keys outside Scope. It is where the link began, or zero if that is unknown.
+	Since api.Position `json:"since,omitzero"`
 }
 
 // provisional is the Connected of a link that this node has seen before it had the records of the others. Any of theirs replaces it.
@@ -97,15 +100,22 @@ func (t *table) recordIfUnknown(link string, start api.Position, restored bool) 
 
 // connected records a new connection, which gets the events after start. That may be before those that the leaf node had.
 // An unknown leaf node lacks nothing, unless the store is restored.
-func (t *table) connected(link string, start api.Position, restored bool) (r record, known bool) {
+func (t *table) connected(link string, readable scope, start api.Position, restored bool) (r record, known bool) {
 	r, known = t.find(link)
 	known = known && r != record{Connected: provisional, Position: start}
 	r.Connected = max(r.Connected+1, time.Now().UnixMilli())
-	if (!known && !restored) || r.Position.After(start) {
-		r.Position = start
+	if !known && !restored {
+		r.Position, r.Since = start, start
 	}
+	r.Position = earlier(r.Position, start)
+	r.Since = earlier(r.Since, r.Position)
+	r.Scope = cmp.Or(r.Scope, readable)
 	t.confirmed(link, r)
 	return r, known
+}
+
+func earlier(a, b api.Position) api.Position {
+	return slices.MinFunc([]api.Position{a, b}, api.Position.Compare)
 }
 
 // find returns a link's record, or else the lowest of the same leaf node with another principal, as before users were enabled.
@@ -116,9 +126,9 @@ func (t *table) find(link string) (r record, known bool) {
 		return r, true
 	}
 	leafNode, _, _ := strings.Cut(link, ".")
-	for other, earlier := range t.all {
-		if name, _, _ := strings.Cut(other, "."); name == leafNode && (!known || r.Position.After(earlier.Position)) {
-			r, known = earlier, true
+	for other, candidate := range t.all {
+		if name, _, _ := strings.Cut(other, "."); name == leafNode && (!known || r.Position.After(candidate.Position)) {
+			r, known = candidate, true
 		}
 	}
 	return r, known
@@ -130,8 +140,8 @@ func (t *table) lowest(links iter.Seq[string]) api.Position {
 	defer t.mu.Unlock()
 	lowest := position.Future
 	for link := range links {
-		if r, known := t.all[link]; known && lowest.After(r.Position) {
-			lowest = r.Position
+		if r, known := t.all[link]; known {
+			lowest = earlier(lowest, r.Position)
 		}
 	}
 	return lowest
@@ -154,6 +164,9 @@ func (t *table) put(link string, r record) {
 	}
 	if len(t.all) == 0 {
 		close(t.filled)
+	}
+	if r.Scope == (scope{}) { // the link has visited a node of release 0.8.0
+		r.Scope, r.Since = old.Scope, old.Since
 	}
 	t.all[link], t.unsaved = r, true
 	if r.Connected != old.Connected {

@@ -11,24 +11,24 @@ import (
 func TestTable(t *testing.T) {
 	dir, log := t.TempDir(), slog.New(slog.DiscardHandler)
 	first := loadTable(dir, "uid", log)
-	r, _ := first.connected("hub", api.End(5), false)
+	r, _ := first.connected("hub", scope{}, api.End(5), false)
 	r.Position = api.End(9)
 	first.confirmed("hub", r)
 	first.save()
-	if r, known := loadTable(dir, "restored", log).connected("hub", api.End(20), true); known || r.Position.Revision != 0 {
+	if r, known := loadTable(dir, "restored", log).connected("hub", scope{}, api.End(20), true); known || r.Position.Revision != 0 {
 		t.Error("a position of another cluster counts")
 	}
 	second := loadTable(dir, "uid", log)
-	if r, known := second.connected("hub", api.End(20), false); !known || r.Position != api.End(9) {
+	if r, known := second.connected("hub", scope{}, api.End(20), false); !known || r.Position != api.End(9) {
 		t.Errorf("after a restart: %v, %t", r, known)
 	}
-	if r, known := second.connected("hub.alice", api.End(20), false); !known || r.Position != api.End(9) {
+	if r, known := second.connected("hub.alice", scope{}, api.End(20), false); !known || r.Position != api.End(9) {
 		t.Errorf("with another principal: %v, %t", r, known)
 	}
 	// A node that is behind sends older events again, so a late confirmation of the last connection must not count.
-	second.connected("hub", api.End(7), false)
+	second.connected("hub", scope{}, api.End(7), false)
 	must.OK(t, second.merge(first.encode(first.all, "")))
-	if r, _ := second.connected("hub", api.End(20), false); r.Position != api.End(7) {
+	if r, _ := second.connected("hub", scope{}, api.End(20), false); r.Position != api.End(7) {
 		t.Errorf("after a connection to a node that is behind: %v", r)
 	}
 }
@@ -37,15 +37,15 @@ func TestTable(t *testing.T) {
 func TestProvisionalRecord(t *testing.T) {
 	empty := func() *table { return loadTable(t.TempDir(), "uid", slog.New(slog.DiscardHandler)) }
 	starting, other := empty(), empty()
-	other.connected("old", api.End(3), false)
-	other.connected("renamed.alice", api.End(4), false)
+	other.connected("old", scope{}, api.End(3), false)
+	other.connected("renamed.alice", scope{}, api.End(4), false)
 	for _, link := range []string{"new", "moved", "old", "renamed.bob", "new"} {
 		if !starting.recordIfUnknown(link, api.End(9), false) {
 			t.Fatalf("%s does not wait for the other nodes", link)
 		}
 	}
 	must.OK(t, other.merge(starting.encode(starting.all, "")))
-	if r, known := other.connected("moved", api.End(20), false); !known || r.Position != api.End(9) {
+	if r, known := other.connected("moved", scope{}, api.End(20), false); !known || r.Position != api.End(9) {
 		t.Errorf("at the next node: %v, %t", r, known)
 	}
 	must.OK(t, starting.merge(other.encode(other.all, "other")))
@@ -53,7 +53,7 @@ func TestProvisionalRecord(t *testing.T) {
 		t.Error("a known link waits")
 	}
 	for link, want := range map[string]int64{"new": 9, "old": 3, "renamed.bob": 4} {
-		if r, known := starting.connected(link, api.End(9), false); known != (link != "new") || r.Position != api.End(want) {
+		if r, known := starting.connected(link, scope{}, api.End(9), false); known != (link != "new") || r.Position != api.End(want) {
 			t.Errorf("%s: %v, %t", link, r, known)
 		}
 	}
