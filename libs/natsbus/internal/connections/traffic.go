@@ -2,6 +2,7 @@ package connections
 
 import (
 	"bytes"
+	"cmp"
 	"math"
 	"net"
 	"slices"
@@ -59,37 +60,23 @@ func (t *Table) Traffic(account string, subscriptions bool) (all []Traffic) {
 	return all
 }
 
-// subscriptionCount classifies the subscriptions of a connection.
-type subscriptionCount struct {
-	watches int64
-	inboxes []string
-}
-
 // subscriptionsOf returns Traffic.Watches and Traffic.Inboxes of a connection.
 func (t *Table) subscriptionsOf(id uint64) (watches int64, inboxes []string) {
-	c := t.srv.GetClient(id)
-	if c == nil {
-		c = t.srv.GetLeafNode(id)
-	}
+	c := cmp.Or(t.srv.GetClient(id), t.srv.GetLeafNode(id))
 	if c == nil {
 		return 0, nil
 	}
-	var count subscriptionCount
 	for subject := range natsx.Subjects(c) {
-		count.add(subject)
+		first, _, _ := bytes.Cut(subject, []byte("."))
+		switch {
+		case bytes.HasPrefix(subject, []byte(api.SubjectWatch)), string(first) == "*", string(first) == ">":
+			watches++
+		case slices.Contains(accounts.ReservedTokens, string(first)):
+		case bytes.HasSuffix(subject, []byte(".*")):
+			inboxes = slices.Insert(inboxes[:min(len(inboxes), inboxesMax-1)], 0, string(subject))
+		case len(inboxes) < inboxesMax:
+			inboxes = append(inboxes, string(subject))
+		}
 	}
-	return count.watches, count.inboxes
-}
-
-func (c *subscriptionCount) add(subject []byte) {
-	first, _, _ := bytes.Cut(subject, []byte("."))
-	switch {
-	case bytes.HasPrefix(subject, []byte(api.SubjectWatch)), string(first) == "*", string(first) == ">":
-		c.watches++
-	case slices.Contains(accounts.ReservedTokens, string(first)):
-	case bytes.HasSuffix(subject, []byte(".*")):
-		c.inboxes = slices.Insert(c.inboxes[:min(len(c.inboxes), inboxesMax-1)], 0, string(subject))
-	case len(c.inboxes) < inboxesMax:
-		c.inboxes = append(c.inboxes, string(subject))
-	}
+	return watches, inboxes
 }

@@ -61,7 +61,7 @@ const SubjectsPerLock = 256
 func Subjects(c server.ClientAuthentication) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		var subs *reflect.MapIter
-		chunk := make([][]byte, 0, SubjectsPerLock)
+		var chunk [][]byte
 		for more := true; more; chunk = chunk[:0] {
 			locked(c, func(client reflect.Value) {
 				if subs == nil {
