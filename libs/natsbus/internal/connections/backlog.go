@@ -63,15 +63,15 @@ func (t *Table) awaitRoom(b *backlog, idle time.Duration) {
 	t.waitEnded = time.Now()
 }
 
-// WatchBacklog closes subscribers whose unread messages take twice BacklogMax, until done is closed. Replies do not wait for the
-// backlog, and they also come from fan-outs and other nodes. So it measures whenever the server has sent a quarter of the limit.
+// WatchBacklog closes subscribers when their backlog exceeds BacklogMax by three quarters, until done is closed. Replies do not wait for
+// the backlog, and they also come from fan-outs and other nodes. So it measures whenever the server has sent a quarter of the limit.
 func (t *Table) WatchBacklog(done <-chan struct{}) {
 	count := natsx.SentBytes(t.srv)
 	var measured int64
 	var alertUntil time.Time
 	for {
 		if sent := count(); sent-measured >= t.BacklogMax/4 {
-			t.newBacklog().reduce(2 * t.BacklogMax)
+			t.newBacklog().reduce(t.BacklogMax / 4 * 7)
 			measured, alertUntil = sent, time.Now().Add(alertFor)
 		}
 		pause := alertPoll
