@@ -69,13 +69,13 @@ func (l *leader) clientStep(bucket string) {
 }
 
 // next returns the step that the schedule chooses at a time.
-func (l *leader) next(second time.Duration) (c *command.Command) {
-	c, l.stalled = l.schedule.Next(l.machine.Published(), second*time.Second, false)
+func (l *leader) next(second int) (c *command.Command) {
+	c, l.stalled = l.schedule.Next(l.machine.Published(), time.Duration(second)*time.Second, false)
 	return c
 }
 
 // step applies the step that the schedule chooses at a time, and describes it.
-func (l *leader) step(second time.Duration) string {
+func (l *leader) step(second int) string {
 	l.t.Helper()
 	c := l.next(second)
 	if c == nil {
@@ -120,7 +120,7 @@ func TestEachBucketHasItsOwnTimer(t *testing.T) {
 	l.run(`bucket_purge {bucket: "active" background: true}`)
 	l.run(`bucket_purge {bucket: "paused" background: true}`)
 	for second, want := range []string{"nothing", "nothing", "probe paused", "purge paused", "purge paused"} {
-		must.Equal(t, l.step(time.Duration(second)), want)
+		must.Equal(t, l.step(second), want)
 		l.clientStep("active")
 	}
 }
@@ -140,7 +140,7 @@ func TestRemovalWithoutProgressIsStalled(t *testing.T) {
 	l := newLeader(t, "full", "other")
 	l.run(`bucket_delete {bucket: "full"}`)
 	l.run(`bucket_delete {bucket: "other"}`)
-	omit := func(second time.Duration) string {
+	omit := func(second int) string {
 		return l.next(second).GetBucketDelete().GetBucket()
 	}
 	must.Equal(t, omit(0), "full")
