@@ -3,6 +3,7 @@ package fanout
 import (
 	"bytes"
 
+	"github.com/kvorum/kvorum/internal/keys/keyspace"
 	"github.com/kvorum/kvorum/internal/protocol/position"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -53,10 +54,7 @@ func (r Range) tag() uint64 {
 
 // enclosingPrefix is a prefix of every key in the range. It is empty or ends with '/'.
 func (r Range) enclosingPrefix() []byte {
-	n := 0
-	for n < len(r.Key) && n < len(r.End) && r.Key[n] == r.End[n] {
-		n++
-	}
+	n := len(keyspace.CommonPrefix(r.Key, r.End))
 	if n < len(r.Key) && r.Key[n] == '/' && string(r.End[n:]) == "0" { // '0' follows '/'
 		n++
 	}

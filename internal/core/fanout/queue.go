@@ -26,9 +26,7 @@ func (q *queue) add(events []*kvpb.Event, through api.Position) {
 		q.events = append(q.events, e)
 		q.bytes += eventBytes(e)
 	}
-	if through.After(q.fed) {
-		q.fed = through
-	}
+	q.fed = later(through, q.fed)
 }
 
 func (q *queue) pop() *kvpb.Event {

@@ -67,8 +67,7 @@ func checkTOML(value []byte) *Error {
 		reason = strconv.Quote(reason)
 	}
 	e := &Error{Format: TOML, Reason: reason}
-	var syntax *toml.DecodeError
-	if errors.As(err, &syntax) {
+	if syntax, ok := errors.AsType[*toml.DecodeError](err); ok {
 		e.Line, e.Column = syntax.Position()
 	}
 	return e

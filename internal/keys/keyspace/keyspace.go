@@ -38,3 +38,12 @@ func PrefixEnd(prefix []byte) []byte {
 	}
 	return []byte{0}
 }
+
+// CommonPrefix returns the longest prefix of a that b begins with. It shares the memory of a.
+func CommonPrefix(a, b []byte) []byte {
+	n := 0
+	for n < len(a) && n < len(b) && a[n] == b[n] {
+		n++
+	}
+	return a[:n]
+}

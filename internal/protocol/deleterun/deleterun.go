@@ -12,6 +12,7 @@ import (
 	"encoding/binary"
 	"fmt"
 
+	"github.com/kvorum/kvorum/internal/keys/keyspace"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
@@ -51,10 +52,8 @@ func (p *Packer) Append(events []*kvpb.Event, e *kvpb.Event) []*kvpb.Event {
 		p.run, p.last = deletion(e, nil, e.Sub), nil
 		events = append(events, p.run)
 	}
-	key, shared, kv := e.Kv.Key, 0, p.run.Kv
-	for shared < min(len(key), len(p.last)) && key[shared] == p.last[shared] {
-		shared++
-	}
+	key, kv := e.Kv.Key, p.run.Kv
+	shared := len(keyspace.CommonPrefix(key, p.last))
 	kv.Value = binary.AppendUvarint(binary.AppendUvarint(kv.Value, uint64(shared)), uint64(len(key)-shared))
 	kv.Value, kv.Version = append(kv.Value, key[shared:]...), kv.Version+1
 	p.run.Last, p.last = e.Last, key

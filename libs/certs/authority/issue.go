@@ -1,6 +1,7 @@
 package authority
 
 import (
+	"cmp"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
@@ -50,10 +51,7 @@ func (a *Authority) Issue(r Request, force bool) (certs.Files, error) {
 	if err != nil {
 		return certs.Files{}, err
 	}
-	if r.Life == 0 {
-		r.Life = Life
-	}
-	cert, err := a.sign(template, key.Public(), r.Life)
+	cert, err := a.sign(template, key.Public(), cmp.Or(r.Life, Life))
 	if err != nil {
 		return certs.Files{}, err
 	}

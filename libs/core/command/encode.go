@@ -5,8 +5,9 @@ import (
 	"errors"
 	"unicode/utf8"
 
-	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/kvorum/kvorum/internal/protocol/protoparts"
 )
 
 // requestHashBytes is how much of a request's hash is kept.
@@ -29,7 +30,9 @@ func Encode(c *Command, msgID, principal string) ([]byte, error) {
 	if !utf8.ValidString(msgID) || !utf8.ValidString(principal) {
 		return nil, errors.New("command: the message id or the principal is not valid UTF-8")
 	}
-	return appendField(appendField(appendField(data, 11, msgID), 12, principal), 13, c.RequestHash), nil
+	data = protoparts.AppendBytes(data, 11, msgID)
+	data = protoparts.AppendBytes(data, 12, principal)
+	return protoparts.AppendBytes(data, 13, c.RequestHash), nil
 }
 
 // stampBytes is what AppendStamp usually adds at most.
@@ -38,24 +41,8 @@ const stampBytes = 16
 // AppendStamp adds IdFloor and LoginRevision to the result of Encode. They differ between the copies of a request,
 // so they are no part of its hash. Values other than 0 need cluster version 8.
 func AppendStamp(encoded []byte, idFloor, loginRevision uint64) []byte {
-	return appendNumber(appendNumber(encoded, 16, idFloor), 17, loginRevision)
-}
-
-// appendNumber appends a field that is a varint, unless it is 0.
-func appendNumber(b []byte, number protowire.Number, value uint64) []byte {
-	if value == 0 {
-		return b
-	}
-	return protowire.AppendVarint(protowire.AppendTag(b, number, protowire.VarintType), value)
-}
-
-// appendField appends a field of bytes or text, unless it is empty.
-func appendField[T string | []byte](b []byte, number protowire.Number, value T) []byte {
-	if len(value) == 0 {
-		return b
-	}
-	b = protowire.AppendVarint(protowire.AppendTag(b, number, protowire.BytesType), uint64(len(value)))
-	return append(b, value...)
+	encoded = protoparts.AppendInt(encoded, 16, int64(idFloor))
+	return protoparts.AppendInt(encoded, 17, int64(loginRevision))
 }
 
 // Hash distinguishes requests.

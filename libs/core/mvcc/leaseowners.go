@@ -65,11 +65,8 @@ var errLeaseLimit = &api.Error{
 
 // IsLeaseLimit reports whether a grant was refused for its user's limit.
 func IsLeaseLimit(err error) bool {
-	if err == nil {
-		return false // before e is allocated
-	}
-	var e *api.Error
-	return errors.As(err, &e) && e.Message == errLeaseLimit.Message
+	e, ok := errors.AsType[*api.Error](err)
+	return ok && e.Message == errLeaseLimit.Message
 }
 
 // own makes a new lease the principal's. The grant must not fail afterwards.

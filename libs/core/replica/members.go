@@ -2,6 +2,7 @@ package replica
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 
 	"go.etcd.io/raft/v3"
@@ -35,9 +36,7 @@ func (r *Replica) configure(conf *raftpb.ConfState) {
 	r.voters = slices.Clone(conf.GetVoters())
 	r.reports.SetVoters(r.cfg.ID, r.voters)
 	r.quorum = newQuorum(r.cfg.ID, r.voters)
-	for id, at := range last {
-		r.quorum.last[id] = at
-	}
+	maps.Copy(r.quorum.last, last)
 }
 
 // change gives raft the changes of members that were applied.

@@ -78,10 +78,7 @@ func raise(r, found *command.Roster) (*command.Roster, error) {
 
 // add takes a node in, or keeps a place for one that has no name yet.
 func add(r *command.Roster, m *command.Member) error {
-	name := m.Name
-	if name == "" {
-		name = "the node at " + m.PeerAddress
-	}
+	name := cmp.Or(m.Name, "the node at "+m.PeerAddress)
 	// From version 8 on, a standby counts neither as a joining node nor as a future voter.
 	var standby *command.Member
 	others := len(r.Members)

@@ -75,8 +75,7 @@ func (e *Error) Has(c Code) bool { return e.Status == c.Status && e.Number == c.
 
 // ErrorOf translates an error of the store. Clients match some of these texts.
 func ErrorOf(err error) *Error {
-	var ours *Error
-	if errors.As(err, &ours) {
+	if ours, ok := errors.AsType[*Error](err); ok {
 		return ours
 	}
 	var e *api.Error

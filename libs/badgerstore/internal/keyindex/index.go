@@ -14,6 +14,7 @@ import (
 	"github.com/dgraph-io/badger/v4/table"
 	"github.com/dgraph-io/badger/v4/y"
 
+	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/libs/badgerstore/internal/sstable"
 	"github.com/kvorum/kvorum/libs/core/store"
 )
@@ -38,7 +39,7 @@ type Index struct {
 	tables map[uint64]*sstable.Reader // by ID: the tables that slots may point to
 
 	misses        atomic.Int64 // since ResetMisses
-	RebuildWanted chan struct{}
+	RebuildWanted wait.Signal
 }
 
 // New returns an index that must be Reset before use. It leaves out the keys that skip selects, unless
@@ -49,7 +50,7 @@ func New(prefix byte, hashMask uint64, skip func(key []byte) bool) *Index {
 	}
 	return &Index{
 		seed: maphash.MakeSeed(), prefix: prefix, hashMask: hashMask, skip: skip,
-		tables: map[uint64]*sstable.Reader{}, RebuildWanted: make(chan struct{}, 1),
+		tables: map[uint64]*sstable.Reader{}, RebuildWanted: wait.NewSignal(),
 	}
 }
 
@@ -142,10 +143,7 @@ func (x *Index) Find(key []byte, buf *[]byte) (found y.ValueStruct, bound store.
 		return found, 0
 	}
 	if x.misses.Add(1) > b.missesMax() {
-		select {
-		case x.RebuildWanted <- struct{}{}:
-		default:
-		}
+		x.RebuildWanted.Notify()
 	}
 	return found, math.MaxUint64
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/dgraph-io/badger/v4/table"
 
 	"github.com/kvorum/kvorum/internal/flow/background"
+	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/libs/badgerstore/internal/datadir"
 	"github.com/kvorum/kvorum/libs/badgerstore/internal/keyindex"
 	"github.com/kvorum/kvorum/libs/badgerstore/internal/sstable"
@@ -42,7 +43,7 @@ type compactor struct {
 	floor  atomic.Uint64 // no view reads below this version
 	// fail is called when a table is corrupt or the disk has failed. Merging then stops.
 	fail func(error)
-	wake chan struct{}
+	wake wait.Signal
 	stop chan struct{}
 	mu   sync.Mutex // one merge at a time
 
@@ -55,19 +56,14 @@ type compactor struct {
 func newCompactor(committer *committer, opts Options, index *keyindex.Index) *compactor {
 	c := &compactor{
 		db: committer.db, dir: committer.db.Opts().Dir, space: opts.Space, logger: opts.Logger, index: index, head: opts.storedHead, committer: committer,
-		wake: make(chan struct{}, 1), stop: make(chan struct{}), progress: sync.NewCond(new(sync.Mutex)), sleep: time.Sleep,
+		wake: wait.NewSignal(), stop: make(chan struct{}), progress: sync.NewCond(new(sync.Mutex)), sleep: time.Sleep,
 	}
 	c.notify()
 	return c
 }
 
 // notify makes the compactor check for work.
-func (c *compactor) notify() {
-	select {
-	case c.wake <- struct{}{}:
-	default:
-	}
-}
+func (c *compactor) notify() { c.wake.Notify() }
 
 func (c *compactor) run() {
 	defer c.wakeWriters(true)

@@ -148,8 +148,6 @@ func closeBadger(dir string, shut func() error, failed bool) error {
 	if failed {
 		patience = closePatienceFailed
 	}
-	timeout := time.NewTimer(patience)
-	defer timeout.Stop()
 	closed := make(chan error, 1)
 	go func() {
 		var err error
@@ -163,7 +161,7 @@ func closeBadger(dir string, shut func() error, failed bool) error {
 			return fmt.Errorf("%w: %s: %w", datadir.ErrNotClosed, dir, err)
 		}
 		return nil
-	case <-timeout.C:
+	case <-time.After(patience):
 		return fmt.Errorf("%w: %s: timed out after %s", datadir.ErrNotClosed, dir, patience)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/y"
 
+	"github.com/kvorum/kvorum/internal/keys/keyspace"
 	"github.com/kvorum/kvorum/libs/badgerstore/internal/datadir"
 	"github.com/kvorum/kvorum/libs/core/store"
 )
@@ -124,13 +125,7 @@ func (v *stateView) openIterator(lower, upper []byte, reverse bool) (it *stateIt
 	return it, waiting
 }
 
-func commonPrefix(a, b []byte) []byte {
-	n := 0
-	for n < len(a) && n < len(b) && a[n] == b[n] {
-		n++
-	}
-	return bytes.Clone(a[:n])
-}
+func commonPrefix(a, b []byte) []byte { return bytes.Clone(keyspace.CommonPrefix(a, b)) }
 
 // Versions implements store.View. Backwards, Badger's oldest version of a key comes first.
 func (v *stateView) Versions(fn func(store.Mutation) error) error {

@@ -15,6 +15,8 @@ import (
 	"github.com/dgraph-io/badger/v4/y"
 	flatbuffers "github.com/google/flatbuffers/go"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/kvorum/kvorum/internal/keys/keyspace"
 )
 
 // Builder produces the same bytes as Badger's table.Builder, apart from a summary, faster and in a third of the memory.
@@ -71,10 +73,7 @@ func (b *Builder) Add(key []byte, value y.ValueStruct) {
 		b.blocks = append(b.blocks, builtBlock{begin: b.size()})
 	}
 	block := b.last()
-	shared := 0
-	for shared < min(len(key), len(block.key)) && key[shared] == block.key[shared] {
-		shared++
-	}
+	shared := len(keyspace.CommonPrefix(key, block.key))
 	b.offsets = append(b.offsets, uint32(b.size()-block.begin))
 	b.data = slices.Grow(b.data, header+len(key)+size)
 	b.data = binary.NativeEndian.AppendUint16(b.data, uint16(shared))

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -43,10 +44,7 @@ func ListedTables(dir string, opts badger.Options) (tables []uint64, err error) 
 	if err != nil {
 		return nil, datadir.Unreadable(dir, err)
 	}
-	for number := range manifest.Tables {
-		tables = append(tables, number)
-	}
-	return tables, nil
+	return slices.Collect(maps.Keys(manifest.Tables)), nil
 }
 
 // RemoveUnlisted removes the others, as Badger does once it is open.

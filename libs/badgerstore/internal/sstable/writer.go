@@ -1,6 +1,7 @@
 package sstable
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -45,9 +46,7 @@ func (w *Writer) run() {
 		if made != nil {
 			w.made = append(w.made, made)
 		}
-		if w.failed == nil {
-			w.failed = err
-		}
+		w.failed = cmp.Or(w.failed, err)
 		w.mu.Unlock()
 	}
 }

@@ -73,9 +73,8 @@ func (r Route) greet(parent context.Context, next func(greeting, net.Conn, *bufi
 		return fmt.Sprint(notThere, causeOf(err))
 	}
 	defer conn.Close()
-	if end, ok := ctx.Deadline(); ok {
-		_ = conn.SetDeadline(end) // fails only if it is closed, which the next read reports
-	}
+	end, _ := ctx.Deadline()
+	_ = conn.SetDeadline(end) // fails only if it is closed, which the next read reports
 	if r.TLS != nil {
 		secure := tls.Client(conn, forRoute(r.TLS, r.Address))
 		if err := secure.HandshakeContext(ctx); err != nil {
@@ -119,18 +118,16 @@ const allOrNone = "TLS must be enabled on all servers or none"
 // handshakeTrouble describes a failure before the other server's INFO. It names TLS only if a
 // certificate was rejected or the server answered without TLS: a frozen or unreachable one times out.
 func (r Route) handshakeTrouble(err error) string {
-	var (
-		plain   tls.RecordHeaderError
-		network *net.OpError
-	)
+	_, isPlain := errors.AsType[tls.RecordHeaderError](err)
+	network, isNetwork := errors.AsType[*net.OpError](err)
 	switch {
-	case errors.As(err, &plain):
+	case isPlain:
 		return fmt.Sprintf("the server at %s does not use TLS: %s", r.Address, allOrNone)
-	case errors.As(err, &network) && network.Op == "remote error":
+	case isNetwork && network.Op == "remote error":
 		return fmt.Sprintf("the server at %s refused the TLS handshake: %v: its log has the cause", r.Address, causeOf(err))
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded):
 		return fmt.Sprintf("the server at %s does not respond within %s", r.Address, examineTimeout)
-	case network != nil, r.TLS == nil, errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
+	case isNetwork, r.TLS == nil, errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
 		return fmt.Sprintf("the server at %s does not respond: %v", r.Address, causeOf(err))
 	}
 	return fmt.Sprintf("TLS handshake with %s failed: %v: all servers need valid node certificates from the same CA", r.Address, err)

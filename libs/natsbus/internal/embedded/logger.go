@@ -1,6 +1,7 @@
 package embedded
 
 import (
+	"cmp"
 	"fmt"
 	"log/slog"
 	"sync"
@@ -48,9 +49,7 @@ const (
 
 // NewLog returns a Log that writes to log, or discards if that is nil. routeClosed may be nil.
 func NewLog(log *slog.Logger, routeClosed func(string)) *Log {
-	if log == nil {
-		log = slog.New(slog.DiscardHandler)
-	}
+	log = cmp.Or(log, slog.New(slog.DiscardHandler))
 	return &Log{log: log, routeClosed: routeClosed, handshakes: newHandshakeLogs(log), fatal: make(chan error, 1), told: map[string]*repeated{}}
 }
 

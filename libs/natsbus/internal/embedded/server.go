@@ -1,6 +1,7 @@
 package embedded
 
 import (
+	"cmp"
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/hex"
@@ -41,10 +42,7 @@ func SplitListen(listen string) (host string, port int, err error) {
 	if err != nil {
 		return "", 0, fmt.Errorf("listen address %q: want HOST:PORT: %w", listen, err)
 	}
-	if port == 0 {
-		port = server.RANDOM_PORT
-	}
-	return host, port, nil
+	return host, cmp.Or(port, server.RANDOM_PORT), nil
 }
 
 // CheckFree fails when nothing can listen on an address: the server itself
@@ -137,17 +135,15 @@ func Start(opts *server.Options, addresses []string, log *Log, password string, 
 }
 
 func waitListening(srv *server.Server, log *Log, started <-chan struct{}) error {
-	deadline := time.NewTimer(StartWithin)
-	defer deadline.Stop()
-	poll := time.NewTicker(2 * time.Millisecond)
-	defer poll.Stop()
+	deadline := time.After(StartWithin)
+	poll := time.Tick(2 * time.Millisecond)
 	for {
 		select {
 		case err := <-log.fatal:
 			return err
-		case <-deadline.C:
+		case <-deadline:
 			return fmt.Errorf("not listening after %v", StartWithin)
-		case <-poll.C:
+		case <-poll:
 		}
 		select {
 		case <-started:
@@ -177,12 +173,10 @@ func Within(d time.Duration, f func()) bool {
 		defer close(done)
 		f()
 	}()
-	timer := time.NewTimer(d)
-	defer timer.Stop()
 	select {
 	case <-done:
 		return true
-	case <-timer.C:
+	case <-time.After(d):
 		return false
 	}
 }

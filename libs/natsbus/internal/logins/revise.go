@@ -72,10 +72,8 @@ func lacks(c, before accounts.Client) bool {
 	if c.Since != before.Since {
 		return true
 	}
-	for _, subject := range before.Allow {
-		if !accounts.Covered(subject, c.Allow) {
-			return true
-		}
+	if slices.ContainsFunc(before.Allow, func(subject string) bool { return !accounts.Covered(subject, c.Allow) }) {
+		return true
 	}
 	return slices.ContainsFunc(c.Deny, func(denied string) bool {
 		return !accounts.Covered(denied, before.Deny) &&

@@ -5,12 +5,14 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/kvorum/kvorum/internal/flow/wait"
 )
 
 // outbox holds the frames that wait for one peer: any number of senders add,
 // one goroutine takes all there is.
 type outbox struct {
-	wake chan struct{} // holds one token while there is something to take
+	wake wait.Signal // holds one token while there is something to take
 
 	mu     sync.Mutex
 	frames [][]byte // not empty; messages are added to the last one
@@ -18,7 +20,7 @@ type outbox struct {
 	spare  []byte   // memory for the next frame
 }
 
-func newOutbox() *outbox { return &outbox{wake: make(chan struct{}, 1)} }
+func newOutbox() *outbox { return &outbox{wake: wait.NewSignal()} }
 
 // add encodes the messages. It returns false where one did not fit; those
 // before it stay.
@@ -43,10 +45,7 @@ func (o *outbox) add(msgs []*raftpb.Message) bool {
 		}
 		o.bytes += size
 	}
-	select {
-	case o.wake <- struct{}{}:
-	default:
-	}
+	o.wake.Notify()
 	return true
 }
 

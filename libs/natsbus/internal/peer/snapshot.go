@@ -79,13 +79,11 @@ func (s *stream) publish(step string, data []byte) error {
 
 // next waits for the other side's next message.
 func (s *stream) next(ctx context.Context) (step string, m *nats.Msg, err error) {
-	idle := time.NewTimer(s.idle)
-	defer idle.Stop()
 	select {
 	case m = <-s.in:
 	case <-ctx.Done():
 		return "", nil, ctx.Err()
-	case <-idle.C:
+	case <-time.After(s.idle):
 		return "", nil, errStreamIdle
 	}
 	if m.Header.Get(statusHeader) != "" {

@@ -2,6 +2,7 @@ package retained
 
 import (
 	"bytes"
+	"cmp"
 	"math"
 
 	"github.com/kvorum/kvorum/internal/keys/keyspace"
@@ -152,9 +153,7 @@ type listScan struct {
 
 // newScan returns a scan that only counts. A query without spans gets one for all keys of the rule.
 func (r *Reader) newScan(rule *Rule, q Query) *listScan {
-	if q.Through == 0 {
-		q.Through = math.MaxInt64
-	}
+	q.Through = cmp.Or(q.Through, math.MaxInt64)
 	q.Limit = max(q.Limit, 1)
 	q.After.Sub = min(q.After.Sub, math.MaxInt32) // the index has 4 bytes for the next sub
 	s := &listScan{r: r, rule: rule, q: q, spans: q.Spans}

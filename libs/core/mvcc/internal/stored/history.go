@@ -31,17 +31,23 @@ func ErrCompacted(revision, compacted int64) *api.Error {
 // RevisionTS is the TS of the command that made a revision, from its changes.
 // Revision 1 is the state before every entry.
 func RevisionTS(view store.View, revision int64) (store.TS, error) {
+	r, err := firstChange(view, revision)
+	return r.TS, err
+}
+
+// firstChange returns the first change of a readable revision. Revision 1 has none, so its record is empty.
+func firstChange(view store.View, revision int64) (ChangeRecord, error) {
 	if revision <= 1 {
-		return 0, nil
+		return ChangeRecord{}, nil
 	}
 	r, err := FindChange(view, api.Position{Revision: revision})
 	if err != nil {
-		return 0, err
+		return ChangeRecord{}, err
 	}
 	if r == nil {
-		return 0, fmt.Errorf("%w: revision %d has no change record", store.ErrCorrupt, revision)
+		return ChangeRecord{}, fmt.Errorf("%w: revision %d has no change record", store.ErrCorrupt, revision)
 	}
-	return r.TS, nil
+	return *r, nil
 }
 
 // FindChange finds the change at a position, nil if there is none. Its key is
@@ -85,15 +91,6 @@ func ErrMissingChanges(revision int64, block int) error {
 
 // RevisionTime returns the time of a readable revision, 0 if it has none.
 func RevisionTime(view store.View, revision int64) (int64, error) {
-	if revision <= 1 {
-		return 0, nil
-	}
-	r, err := FindChange(view, api.Position{Revision: revision})
-	if err != nil {
-		return 0, err
-	}
-	if r == nil {
-		return 0, fmt.Errorf("%w: revision %d has no change record", store.ErrCorrupt, revision)
-	}
-	return r.RevMeta.Time, nil
+	r, err := firstChange(view, revision)
+	return r.RevMeta.Time, err
 }

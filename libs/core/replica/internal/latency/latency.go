@@ -8,6 +8,7 @@
 package latency
 
 import (
+	"cmp"
 	"slices"
 	"time"
 )
@@ -54,9 +55,7 @@ type peer struct {
 func (m *Monitor) SetVoters(self uint64, voters []uint64) {
 	peers := map[uint64]*peer{}
 	for _, id := range voters {
-		if peers[id] = m.peers[id]; peers[id] == nil {
-			peers[id] = &peer{}
-		}
+		peers[id] = cmp.Or(m.peers[id], &peer{})
 	}
 	delete(peers, self)
 	m.peers = peers
