@@ -1,9 +1,9 @@
 package console
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"slices"
 	"strings"
 	"sync"
 
@@ -101,10 +101,7 @@ func (l *listing) countAll(ctx context.Context, c *client.Client) error {
 	}
 	ask(l.Prefix, &l.Count, &errs[len(l.Entries)])
 	wait.Wait()
-	if i := slices.IndexFunc(errs, func(err error) bool { return err != nil }); i >= 0 {
-		return errs[i]
-	}
-	return nil
+	return cmp.Or(errs...)
 }
 
 // endOf is the first key behind all that begin with a prefix, "" if there can be none.

@@ -113,6 +113,5 @@ func (c *Config) restricted() bool { return c.local() || c.clientCertAuth }
 
 // loopback reports whether a host is this machine, regardless of DNS.
 func loopback(host string) bool {
-	ip := net.ParseIP(host)
-	return host == "localhost" || (ip != nil && ip.IsLoopback())
+	return host == "localhost" || net.ParseIP(host).IsLoopback()
 }

@@ -166,8 +166,7 @@ func (e *edit) theirs(v *visit, now []byte) (*display.Comparison, error) {
 		}
 		began = display.Content(kv)
 	}
-	c := display.Compare(e.Key, began, now)
-	return &c, nil
+	return new(display.Compare(e.Key, began, now)), nil
 }
 
 // save writes what was reviewed, and shows it.

@@ -86,9 +86,7 @@ func (v *visit) sendToLogin() {
 	if v.visitor != nil && v.user == "" {
 		v.s.visitors.refused(v.visitor)
 	}
-	if cookie, err := v.r.Cookie(cookieName); err == nil {
-		v.s.visitors.sessions.end(cookie.Value)
-	}
+	v.s.endSession(v.r)
 	if v.r.Header.Get(headerRenews) != "" {
 		v.w.WriteHeader(http.StatusUnauthorized) // the script opens the page again
 		return
@@ -101,12 +99,10 @@ func (v *visit) sendToLogin() {
 }
 
 func troubleOf(err error) *pageError {
-	var known *pageError
-	if errors.As(err, &known) {
+	if known, ok := errors.AsType[*pageError](err); ok {
 		return known
 	}
-	var tooLong *http.MaxBytesError
-	if errors.As(err, &tooLong) {
+	if _, tooLong := errors.AsType[*http.MaxBytesError](err); tooLong {
 		return &pageError{status: http.StatusRequestEntityTooLarge, Title: "Request too large", Text: "The value exceeds the size limit.", Lasts: true}
 	}
 	t := &pageError{status: http.StatusBadGateway, Title: "The cluster rejected the request", Text: "Nothing was changed.", Cause: err.Error(), Lasts: true}
@@ -115,7 +111,6 @@ func troubleOf(err error) *pageError {
 		t.status, t.Title, t.Text, t.Lasts = http.StatusServiceUnavailable, noQuorum.Title, noQuorum.Text, false
 	case api.KindUnavailable, api.KindOverloaded:
 		t.status, t.Title, t.Lasts = http.StatusServiceUnavailable, "The cluster is unavailable", false
-		t.Text = "Nothing was changed."
 	case api.KindTimeout:
 		t.status, t.Title, t.Lasts = http.StatusGatewayTimeout, "The request timed out", false
 		t.Text = "The cluster may be busy, or its leader has just changed."

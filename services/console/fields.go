@@ -45,8 +45,7 @@ func (f *formView) duration(name string) time.Duration {
 func (f *formView) size(name string) int64 {
 	return parsed(f, name, func(text string) (int64, error) {
 		n, err := userinput.ParseSize(text)
-		var ambiguous *userinput.AmbiguousError
-		if errors.As(err, &ambiguous) {
+		if ambiguous, ok := errors.AsType[*userinput.AmbiguousError](err); ok {
 			n, err = ambiguous.Bytes, nil
 			f.warn(fmt.Sprintf("%q is read as %s: for decimals, use a point", text, strings.Replace(text, ",", "", 1)))
 		}

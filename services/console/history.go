@@ -86,8 +86,7 @@ func (view *historyView) choose(v *visit, of int64, current version) (err error)
 		return err
 	}
 	if before != nil {
-		c := display.Compare(view.Key, before.content(), view.Of.content())
-		view.Before = &c
+		view.Before = new(display.Compare(view.Key, before.content(), view.Of.content()))
 	}
 	if !view.Of.Deleted && view.Of.Revision != current.Revision {
 		c := display.Compare(view.Key, current.content(), view.Of.content())

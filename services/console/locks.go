@@ -68,10 +68,9 @@ func locksPage(v *visit) error {
 			}
 		}
 	}
-	for name := range names {
+	for _, name := range slices.Sorted(maps.Keys(names)) {
 		view.Locks = append(view.Locks, lockView{Name: name})
 	}
-	slices.SortFunc(view.Locks, func(a, b lockView) int { return strings.Compare(a.Name, b.Name) })
 	view.Locks, view.MoreLocks = view.Locks[:min(len(view.Locks), locksMax)], len(view.Locks) > locksMax
 	if err := each(len(view.Locks), func(i int) error { return unlessDenied(view.Locks[i].read(v.ctx, v.Client, leases)) }); err != nil {
 		return err

@@ -41,9 +41,7 @@ func (s *server) login(w http.ResponseWriter, r *http.Request) {
 }
 
 func (s *server) logout(w http.ResponseWriter, r *http.Request) {
-	if cookie, err := r.Cookie(cookieName); err == nil {
-		s.visitors.sessions.end(cookie.Value)
-	}
+	s.endSession(r)
 	http.SetCookie(w, s.cookie(r, "", -1))
 	http.Redirect(w, r, "/login", http.StatusSeeOther)
 }
@@ -66,4 +64,11 @@ func nextOf(r *http.Request) string {
 		return "/"
 	}
 	return next
+}
+
+// endSession ends the session that the request's cookie names, if there is one.
+func (s *server) endSession(r *http.Request) {
+	if cookie, err := r.Cookie(cookieName); err == nil {
+		s.visitors.sessions.end(cookie.Value)
+	}
 }

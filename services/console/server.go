@@ -69,13 +69,10 @@ func (s *server) handler() http.Handler {
 		mux.Handle("GET "+path, s.changing(f.serve))
 		mux.Handle("POST "+path, s.changing(f.serve))
 	}
-	for path, p := range map[string]page{
-		"/edit":   editPage,
-		"/delete": deletePage,
-	} {
-		mux.Handle("GET "+path, s.changing(p))
-		mux.Handle("POST "+path, s.changing(p))
-	}
+	mux.Handle("GET /edit", s.changing(editPage))
+	mux.Handle("POST /edit", s.changing(editPage))
+	mux.Handle("GET /delete", s.changing(deletePage))
+	mux.Handle("POST /delete", s.changing(deletePage))
 	mux.Handle("POST /history", s.changing(historyPage))
 	mux.HandleFunc("GET /login", s.loginForm)
 	mux.HandleFunc("POST /login", s.login)

@@ -237,9 +237,7 @@ func (f *formView) setOwnLogin(v *visit, l *client.Login) error {
 	if err != nil {
 		return outcome // if that is nil, the next page asks for a login
 	}
-	if cookie, err := v.r.Cookie(cookieName); err == nil {
-		v.s.visitors.sessions.end(cookie.Value)
-	}
+	v.s.endSession(v.r)
 	http.SetCookie(v.w, v.s.cookie(v.r, key, 0))
 	return nil
 }

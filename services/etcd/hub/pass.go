@@ -59,8 +59,7 @@ func (h *Hub) pass(ctx context.Context) (int64, error) {
 // passRange passes the events of a range, from a position to the end of its revision.
 func (h *Hub) passRange(ctx context.Context, after api.Position, keys scope) error {
 	read := h.source.Page
-	source, ok := h.source.(Passer)
-	if ok {
+	if source, ok := h.source.(Passer); ok {
 		read = source.FollowPage
 	}
 	retry := wait.Backoff{First: pauseMin, Max: pauseMax}

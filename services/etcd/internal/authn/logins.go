@@ -103,10 +103,7 @@ func loginAsGateway(ctx context.Context, st *store.Store, req *kvpb.LoginRequest
 	for tries := 1; ; tries++ {
 		resp := new(kvpb.LoginResponse)
 		_, err := st.Exchange(ctx, api.SubjectLogin, req, resp)
-		if api.KindOf(err) != api.KindPermissionDenied || tries == settleMax {
-			return resp, err
-		}
-		if !wait.Sleep(ctx, settlePause) {
+		if api.KindOf(err) != api.KindPermissionDenied || tries == settleMax || !wait.Sleep(ctx, settlePause) {
 			return resp, err
 		}
 	}

@@ -122,8 +122,7 @@ func (s *Server) change(ctx context.Context, c change) ([]*kvpb.Member, *pb.Resp
 
 // refused is etcd's error for one of the leader, where the usual one does not fit.
 func (c change) refused(err error) error {
-	var e *api.Error
-	errors.As(err, &e)
+	e, _ := errors.AsType[*api.Error](err)
 	switch api.KindOf(err) {
 	case api.KindBadRequest: // the request is right, the members are not such
 		return status.Error(codes.FailedPrecondition, "kvorum: "+e.Message)

@@ -41,9 +41,7 @@ func DeleteRequest(r *pb.DeleteRangeRequest) *kvpb.DeleteRangeRequest {
 // TxnRequest converts a transaction.
 func TxnRequest(r *pb.TxnRequest) *kvpb.TxnRequest {
 	t := &kvpb.TxnRequest{Success: requestOps(r.Success), Failure: requestOps(r.Failure)}
-	if len(r.Compare) > 0 {
-		t.Compare = make([]*kvpb.Compare, len(r.Compare))
-	}
+	t.Compare = make([]*kvpb.Compare, len(r.Compare))
 	for i, c := range r.Compare {
 		t.Compare[i] = compare(c)
 	}
@@ -72,9 +70,6 @@ func compare(c *pb.Compare) *kvpb.Compare {
 }
 
 func requestOps(ops []*pb.RequestOp) []*kvpb.RequestOp {
-	if len(ops) == 0 {
-		return nil
-	}
 	list := make([]*kvpb.RequestOp, len(ops))
 	for i, op := range ops {
 		list[i] = requestOp(op)

@@ -113,9 +113,7 @@ func (p *Pages) Read(ctx context.Context) ([]*mvccpb.KeyValue, error) {
 func (p *Pages) turn(last []byte) {
 	r := proto.CloneOf(p.next) // the first one may be needed again
 	p.next = r
-	if r.Revision == 0 {
-		r.Revision = p.Header.Revision
-	}
+	r.Revision = cmp.Or(r.Revision, p.Header.Revision)
 	r.Serializable, r.MinRevision = true, r.Revision
 	r.Limit = p.left
 	if p.left == math.MaxInt64 {

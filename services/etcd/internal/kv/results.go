@@ -2,6 +2,7 @@ package kv
 
 import (
 	"context"
+	"slices"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
@@ -33,13 +34,11 @@ func (s *Server) readTxn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse
 }
 
 func countOnly(r *pb.TxnRequest) {
-	for _, ops := range [...][]*pb.RequestOp{r.Success, r.Failure} {
-		for _, op := range ops {
-			if read := op.GetRequestRange(); read != nil {
-				read.CountOnly = true
-			} else if t := op.GetRequestTxn(); t != nil {
-				countOnly(t)
-			}
+	for _, op := range slices.Concat(r.Success, r.Failure) {
+		if read := op.GetRequestRange(); read != nil {
+			read.CountOnly = true
+		} else if t := op.GetRequestTxn(); t != nil {
+			countOnly(t)
 		}
 	}
 }

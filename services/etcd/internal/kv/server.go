@@ -5,7 +5,7 @@ package kv
 import (
 	"cmp"
 	"context"
-	"strconv"
+	"fmt"
 
 	"github.com/nats-io/nats.go"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -52,19 +52,13 @@ func (s *Server) Put(ctx context.Context, r *pb.PutRequest) (*pb.PutResponse, er
 	}
 	m := &nats.Msg{Subject: api.SubjectPut + tokens, Data: r.Value}
 	if r.Lease != 0 {
-		m.Header = nats.Header{api.HeaderLease: {leaseText(r.Lease)}}
+		m.Header = nats.Header{api.HeaderLease: {fmt.Sprintf("%016x", uint64(r.Lease))}}
 	}
 	header, err := s.Store.Send(ctx, m)
 	if err != nil {
 		return nil, err
 	}
 	return &pb.PutResponse{Header: header}, nil
-}
-
-// leaseText is a lease's id as headers have it, 16 hex digits.
-func leaseText(id int64) string {
-	text := strconv.FormatUint(uint64(id), 16)
-	return "0000000000000000"[len(text):] + text
 }
 
 func (s *Server) putByTxn(ctx context.Context, r *pb.PutRequest) (*pb.PutResponse, error) {

@@ -3,6 +3,7 @@ package store
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -120,13 +121,11 @@ func (s *Store) ExchangeTxn(ctx context.Context, r *pb.TxnRequest, resp *kvpb.Tx
 
 // eachRange calls f for all ranges of a transaction, of either branch.
 func eachRange(t *kvpb.TxnRequest, f func(*kvpb.RangeRequest)) {
-	for _, ops := range [...][]*kvpb.RequestOp{t.Success, t.Failure} {
-		for _, op := range ops {
-			if r := op.GetRange(); r != nil {
-				f(r)
-			} else if nested := op.GetTxn(); nested != nil {
-				eachRange(nested, f)
-			}
+	for _, op := range slices.Concat(t.Success, t.Failure) {
+		if r := op.GetRange(); r != nil {
+			f(r)
+		} else if nested := op.GetTxn(); nested != nil {
+			eachRange(nested, f)
 		}
 	}
 }

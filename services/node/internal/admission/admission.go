@@ -53,7 +53,7 @@ func New() *Control {
 	return &Control{
 		writes: fair.NewPool(writeBytesShare), reads: fair.NewPool(readBytesShare), batches: fair.NewPool(readBytesShare),
 		waits: fair.NewPoolOfSize(lock.WaitersMax * requestBytes), reserved: fair.NewPool(reservedBytesShare), admin: fair.NewPool(reservedBytesShare),
-		bursts: newBurstQueue(fair.BurstBytes()),
+		bursts: newBurstQueue(fair.BurstBytes()), order: writeOrder{queues: map[string]*orderQueue{}},
 	}
 }
 

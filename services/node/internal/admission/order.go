@@ -45,9 +45,6 @@ func (t *Ticket) Delay() {
 	defer o.mu.Unlock()
 	q := o.queues[t.sender.Name]
 	if q == nil {
-		if o.queues == nil {
-			o.queues = map[string]*orderQueue{}
-		}
 		q = &orderQueue{sender: t.sender.Name}
 		o.queues[q.sender] = q
 		o.senders.Add(1)

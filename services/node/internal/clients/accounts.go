@@ -1,6 +1,7 @@
 package clients
 
 import (
+	"cmp"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -115,9 +116,5 @@ func newTable(users *auth.View, old *table) *table {
 // of returns the account of a principal. An unknown principal, such as that of a user who has just
 // been deleted, gets the anonymous account.
 func (t *table) of(principal string) *account {
-	a := t.accounts[principal]
-	if a == nil {
-		return t.accounts[auth.Anonymous]
-	}
-	return a
+	return cmp.Or(t.accounts[principal], t.accounts[auth.Anonymous])
 }

@@ -110,8 +110,7 @@ func reachedAt(listen, host string) string {
 }
 
 func isLoopback(host string) bool {
-	ip := net.ParseIP(host)
-	return host == "localhost" || (ip != nil && ip.IsLoopback())
+	return host == "localhost" || net.ParseIP(host).IsLoopback()
 }
 
 // move says that a member is no longer at the peer address that the roster has.

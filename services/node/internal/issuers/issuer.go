@@ -1,6 +1,7 @@
 package issuers
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -101,10 +102,7 @@ func (i *issuer) run(ctx context.Context) {
 // refresh fetches the keys. After a failure, the known ones stay.
 func (i *issuer) refresh(ctx context.Context) error {
 	i.mu.Lock()
-	r := i.next
-	if r == nil {
-		r = &refresh{done: make(chan struct{})}
-	}
+	r := cmp.Or(i.next, &refresh{done: make(chan struct{})})
 	i.running, i.next = r, nil
 	before := i.keys
 	i.mu.Unlock()

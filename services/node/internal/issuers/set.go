@@ -15,6 +15,7 @@ import (
 	"path/filepath"
 	"reflect"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -145,14 +146,11 @@ func (s *Set) apply(ctx context.Context, f *file, running map[*issuer]func()) {
 
 func start(ctx context.Context, i *issuer) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		i.run(ctx)
-	}()
+	var wg sync.WaitGroup
+	wg.Go(func() { i.run(ctx) })
 	return func() {
 		cancel()
-		<-done
+		wg.Wait()
 	}
 }
 

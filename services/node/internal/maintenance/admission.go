@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/libs/api"
-	"github.com/kvorum/kvorum/libs/core/auth"
 	"github.com/kvorum/kvorum/libs/core/command"
 	"github.com/kvorum/kvorum/libs/core/mvcc"
 )
@@ -111,11 +110,7 @@ func (s *Space) proposeAlarm(p *mvcc.Published, space mvcc.Space) {
 	if sweep == nil || !s.raft.Role().Serving || s.alarmProposed.Swap(p.Index) == p.Index {
 		return
 	}
-	if entry, err := command.Encode(sweep, "", auth.System); err != nil {
-		s.Fail(err)
-	} else {
-		s.raft.Submit(entry)
-	}
+	s.submit(sweep)
 }
 
 // nearlyFull reports whether deletes could use up this node's space before the next check.

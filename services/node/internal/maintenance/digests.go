@@ -52,10 +52,7 @@ func (d *digests) run(ctx context.Context) {
 		}
 		digests, voters := map[uint64]string{}, d.view.Roster().Voters
 		for id, m := range d.space.exchange(ctx, index) {
-			if m.Index != index || !slices.Contains(voters, id) {
-				continue
-			}
-			if m.Digest != "" {
+			if m.Index == index && m.Digest != "" && slices.Contains(voters, id) {
 				digests[id] = m.Digest
 			}
 		}

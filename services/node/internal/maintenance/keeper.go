@@ -178,10 +178,10 @@ func needsRevision(p *mvcc.Published) bool {
 	return p.Revision == max(p.Compacted, 1) && p.Index+p.Renewals > since+idleEntriesMax
 }
 
-func (k *housekeeping) submit(c *command.Command) {
+func (e *env) submit(c *command.Command) {
 	if entry, err := command.Encode(c, "", auth.System); err != nil {
-		k.Fail(err)
+		e.Fail(err)
 	} else {
-		k.raft.Submit(entry)
+		e.raft.Submit(entry)
 	}
 }

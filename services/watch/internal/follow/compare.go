@@ -105,13 +105,12 @@ func (f *Reader) checkExists(ctx context.Context, revision int64) error {
 	if err != nil {
 		return err
 	}
-	switch e := api.ParseError(reply.Header, reply.Data); {
-	case e == nil || e.Kind == api.KindCompacted:
+	e := api.ParseError(reply.Header, reply.Data)
+	if e == nil || e.Kind == api.KindCompacted {
 		return nil
-	case e.Kind == api.KindFutureRevision:
-		f.Nodes.Fail(&ReplacedError{revision})
-		return e
-	default:
-		return e
 	}
+	if e.Kind == api.KindFutureRevision {
+		f.Nodes.Fail(&ReplacedError{revision})
+	}
+	return e
 }

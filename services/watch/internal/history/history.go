@@ -50,8 +50,7 @@ func (q *Server) history(s *fanout.Snapshot, req *request) (proto.Message, error
 	ctx, cancel := q.storeLimit.Apply(q.ctx, follow.Timeout)
 	defer cancel()
 	page, err := feed.Ask(ctx, q.Nodes, feed.SubjectAny, question.Request)
-	var e *api.Error
-	if errors.As(err, &e) && e.Kind == api.KindCompacted {
+	if e, ok := errors.AsType[*api.Error](err); ok && e.Kind == api.KindCompacted {
 		return nil, question.Compacted(e.Compacted)
 	}
 	if err != nil || question.Behind(page) {
