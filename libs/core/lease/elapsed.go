@@ -1,25 +1,25 @@
 package lease
 
-// Elapsed time lets a new leader continue timers. It is a counter in the replicated state, in milliseconds,
-// which grows at most as fast as real time, and only while there is a leader. A leader counts it in memory,
-// and records it with a tick at intervals. Every timer has the recorded value as of its start.
+// Elapsed time lets a new leader continue long timers instead of restarting them. It is a counter in the replicated state, in
+// milliseconds, which grows at most as fast as real time, and only while there is a leader. The leader counts it in memory, and
+// records it at intervals with a Tick command. Timer.Since is the value that was recorded when the timer started.
 //
-// No leader counts further than SlackMillis beyond the recorded value that it has applied. So when a timer
-// starts, no tick that is under way is ahead of Timer.Since by more than that, and at least
+// No leader counts further than SlackMillis beyond the recorded value that it has applied. So when a timer starts, no tick that
+// is still being replicated is more than SlackMillis ahead of Timer.Since. Therefore at least
 //
 //	recorded - Timer.Since - SlackMillis
 //
-// has really passed since the start, whichever ticks were committed later. An acknowledged renewal is a start
-// too, so it must be recorded first: see Unrecorded.
+// has really passed since the timer started, whichever ticks were committed later. A renewal restarts a timer, so it must be
+// recorded before it is acknowledged: see Unrecorded.
 
 // Timing says how timers continue under a new leader. All nodes of a cluster must have the same. A later
 // release must not change SlackMillis or LongLeaseMillis: timers could end early.
 type Timing struct {
-	TickMillis  int64 // between ticks
+	TickMillis  int64 // the interval between ticks
 	SlackMillis int64 // more than TickMillis; elapsed time is lost while a tick takes longer than the difference
-	// GraceMillis is the least that a new leader gives a timer, so that its holder can reconnect.
+	// GraceMillis is the least time that a new leader leaves on a continued timer, so that its holder can reconnect.
 	GraceMillis int64
-	// LongLeaseMillis is the longest lease that starts again instead, and whose renewals are not recorded.
+	// A lease with a TTL of up to LongLeaseMillis restarts under a new leader, so its renewals need not be recorded.
 	LongLeaseMillis int64
 }
 
@@ -28,7 +28,7 @@ var defaultTiming = Timing{TickMillis: 2000, SlackMillis: 3000, GraceMillis: 500
 // Timing returns the clock's timing.
 func (c *Clock) Timing() Timing { return c.timing }
 
-// SetTiming lets a simulation shorten the intervals, while the node follows.
+// SetTiming lets a simulation shorten the intervals. Call it only while the node is not the leader.
 func (c *Clock) SetTiming(t Timing) {
 	c.timing, c.continuing = t, 0
 	for _, s := range c.queue {
@@ -38,12 +38,13 @@ func (c *Clock) SetTiming(t Timing) {
 	}
 }
 
-// continues reports whether a timer continues under a new leader.
+// continues reports whether a new leader continues the timer, instead of restarting it with its full TTL.
 func (c *Clock) continues(t *timer) bool {
 	return t.ttl > c.timing.GraceMillis && (t.id.Lease == 0 || t.ttl > c.timing.LongLeaseMillis)
 }
 
-// resumed is a timer's deadline by the recorded time.
+// resumed returns a timer's deadline, after deducting from its TTL the time that has certainly passed according to the recorded
+// elapsed time.
 func (c *Clock) resumed(t *timer) int64 {
 	if !c.continues(t) {
 		return c.full(t)
@@ -52,7 +53,7 @@ func (c *Clock) resumed(t *timer) int64 {
 	return c.full(&timer{ttl: max(t.ttl-passed, c.timing.GraceMillis)})
 }
 
-// resume shortens the timers of a node that begins to lead.
+// resume runs when this node becomes the leader. It deducts the time that has already passed from the timers that continue.
 func (c *Clock) resume() {
 	c.elapsed = max(c.elapsed, c.recorded*millisecond)
 	if c.continuing == 0 {
@@ -74,7 +75,7 @@ func (c *Clock) KeyTTL(key string) int64 {
 	return 0
 }
 
-// Recorded reports the elapsed time that the state has.
+// Recorded tells the clock the elapsed time that the state machine has recorded.
 func (c *Clock) Recorded(millis int64) { c.recorded = max(c.recorded, millis) }
 
 // Tick returns the elapsed time, and whether it is time to record it.
@@ -83,14 +84,15 @@ func (c *Clock) Tick() (millis int64, due bool) {
 	return millis, c.leading && c.continuing > 0 && millis >= c.recorded+c.timing.TickMillis
 }
 
-// Unrecorded reports whether the state lacks a lease's last renewal. If so, that may be acknowledged only
-// after a tick that names the lease has been applied. Between two ticks, only one renewal needs that.
+// Unrecorded reports whether the replicated state lacks a lease's last renewal. If so, the renewal may be acknowledged only after
+// a Tick command that names the lease has been applied. Between two periodic ticks, only a lease's first renewal needs to be
+// recorded.
 func (c *Clock) Unrecorded(id int64) bool {
 	t := c.leases[id]
 	return t != nil && t.unrecorded
 }
 
-// RenewalRecorded reports that the state has a new start for a lease.
+// RenewalRecorded tells the clock that the state machine has recorded a lease's renewal at the elapsed time since.
 func (c *Clock) RenewalRecorded(id, since int64) {
 	if t := c.leases[id]; t != nil && since >= t.since {
 		t.since, t.unrecorded = since, false

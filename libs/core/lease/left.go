@@ -15,7 +15,7 @@ func (c *Clock) KeyLeft(key string) (leftMillis, modRevision int64) {
 	return c.leftNanos(t) / millisecond, int64(t.generation)
 }
 
-// ByExpiry returns those of the leases that exist, the first to expire first.
+// ByExpiry returns the given lease ids in the order in which the leases will expire. It leaves out unknown ids.
 func (c *Clock) ByExpiry(ids []int64) []int64 {
 	ids = slices.DeleteFunc(slices.Clone(ids), func(id int64) bool { return c.leases[id] == nil })
 	slices.SortFunc(ids, func(a, b int64) int {

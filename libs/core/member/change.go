@@ -10,7 +10,7 @@ import (
 	"github.com/kvorum/kvorum/libs/core/roster"
 )
 
-// Roster is as of the last applied entry that was passed to a step.
+// Roster returns the cluster's membership as of the last applied entry that was passed to Step.
 func (m *Member) Roster() *command.Roster { return m.roster }
 
 // pendingChange is a membership change that waits to hear from the future voters.
@@ -20,16 +20,15 @@ type pendingChange struct {
 	at     int64
 }
 
-// answerFor is how long they may take: they are heard with every heartbeat.
+// answerFor is how long a pendingChange waits to hear from the future voters. A running voter responds to every heartbeat.
 func (m *Member) answerFor() int64 { return int64(m.timing.Election()) }
 
-// Change proposes a change of the cluster's members for a client who may do that: it is
-// what the leader does in Request.Lead. Before, a quorum of those who vote after the change must have
-// answered since it was asked for: otherwise it could end the service. A leader that is to
-// be removed hands over first, and the request waits for the next one.
+// Change proposes a membership change. The leader calls it from Request.Lead, for a client that is already authorized. The change
+// is proposed only once a quorum of the future voters has responded since this call, because it could otherwise leave the cluster
+// without a quorum. A leader that is to be removed hands over first, and the request waits for the next leader.
 //
-// A Found of a version above 1 lists the members that support it, and raises the cluster
-// version by one step towards it.
+// A Found change with a version above 1 is a request to raise the cluster version. It lists the members that support that
+// version, and raises the cluster version by one step towards it.
 func (m *Member) Change(r Request, c *command.Change) {
 	if ready := c.GetFound(); ready.GetVersion() > 1 {
 		var err error
@@ -49,7 +48,7 @@ func (m *Member) Change(r Request, c *command.Change) {
 	m.asked = append(m.asked, pendingChange{r, c, m.now})
 }
 
-// change ends a step: it proposes what was asked for, or says why not.
+// change runs at the end of a step. It proposes or refuses each pending membership change, or lets it wait longer.
 func (m *Member) change() {
 	waiting := m.asked
 	m.asked = nil
@@ -74,7 +73,8 @@ func (m *Member) change() {
 	}
 }
 
-// silent are the voters of a roster from whom nothing was heard since a time.
+// silent returns the number of voters in r, and the names of those from which the leader has received nothing since the given
+// time.
 func (m *Member) silent(r *command.Roster, since int64) (voters int, silent []string) {
 	heard := map[uint64]int64{m.holder.self: since}
 	for _, f := range m.Replica.Followers() {
@@ -103,7 +103,7 @@ func (m *Member) propose(a pendingChange) {
 func (m *Member) proposeChange(p replica.Proposal, c *command.Change) (ok bool) {
 	data, err := command.Encode(&command.Command{Op: &command.Command_Change{Change: c}}, "", auth.System)
 	if err != nil {
-		panic("member: encode a membership change: " + err.Error()) // its text came in a message
+		panic("member: encode a membership change: " + err.Error()) // only invalid UTF-8 could fail, and the strings come from a decoded message
 	}
 	p.Command = data
 	if change := roster.Raft(c); change != nil {
@@ -116,7 +116,7 @@ func (m *Member) proposeChange(p replica.Proposal, c *command.Change) (ok bool) 
 // promotion is the tag of a change that the member proposes itself.
 type promotion struct{}
 
-// internal: nobody but the member waits for the proposal.
+// internal reports whether a tag belongs to one of the member's own proposals, for which no client waits.
 func internal(tag any) bool {
 	switch tag.(type) {
 	case *expiry, promotion, tick, *renewal:
@@ -125,7 +125,7 @@ func internal(tag any) bool {
 	return false
 }
 
-// promote ends a step: it makes a learner a voter that has caught up.
+// promote runs at the end of a step. It promotes a learner that has caught up to a voter.
 func (m *Member) promote() {
 	if !m.role.Serving {
 		return
@@ -134,7 +134,7 @@ func (m *Member) promote() {
 		if slices.Contains(m.roster.Voters, n.Id) {
 			continue
 		}
-		if m.caughtUp(n.Id) && !n.StaysLearner && len(m.asked) == 0 { // the rounds go on in any case
+		if m.caughtUp(n.Id) && !n.StaysLearner && len(m.asked) == 0 { // caughtUp comes first, so that the lag is always measured
 			c := &command.Change{Change: &command.Change_Promote{Promote: n.Id}}
 			m.Change(Request{Proposal: replica.Proposal{Deadline: m.now + int64(m.timing.Request()), Tag: promotion{}}}, c)
 		}

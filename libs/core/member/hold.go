@@ -10,38 +10,37 @@ import (
 )
 
 const (
-	// heldMax and heldBytesMax bound the requests that wait for one.
+	// heldMax and heldBytesMax bound the requests that wait for a leader to be elected.
 	heldMax      = 4096
 	heldBytesMax = 16 << 20
-	// passedMax bounds the requests that were passed on and are not answered yet,
-	// waitsPassedMax those among them that have more than a request's timeout left: they may
-	// wait for a lock at the leader.
+	// passedMax bounds the requests that were forwarded to the leader and are not answered yet. Requests whose deadline is more
+	// than a request timeout away may wait for a lock at the leader; they count against waitsPassedMax instead.
 	passedMax      = 1024
 	waitsPassedMax = 4096
 )
 
-// Request is a client's request that only a leader can carry out: a proposal, or
-// with Lead something that the leader does, and is given the request for.
+// Request is a client's request that only a leader can carry out. If Lead is nil, it is a proposal for the log. Otherwise the
+// leader carries it out by calling Lead with the request.
 type Request struct {
 	replica.Proposal
 	Lead  func(Request)
-	Bytes int // what it takes in memory
+	Bytes int // the memory that the request takes
 
-	until int64 // it is held so long
+	until int64 // when it stops waiting for a leader
 }
 
-// limit returns a bound as it applies to the request: half as much again for each priority above bulk.
+// limit scales a bound to the request's priority. bulk is the bound for bulk requests, and each higher priority adds half of it.
 func (r *Request) limit(bulk int) int { return bulk + bulk/2*int(r.Priority) }
 
-// Pass is a request on its way to the leader.
+// Pass is a request that the owner must forward to the leader.
 type Pass struct {
 	Request
 	To uint64
-	// Waits: it may wait for long at the leader, and ends when another one is elected.
+	// Waits is set if the request may wait at the leader for a long time. The wait ends when another leader is elected.
 	Waits bool
 }
 
-// PassOutcome is what became of a request that was passed on.
+// PassOutcome is the outcome of a request that was forwarded to the leader.
 type PassOutcome int
 
 const (
@@ -61,16 +60,15 @@ type Refused struct {
 	Err error
 }
 
-// holder keeps the requests of clients while this node does not serve: an election
-// is a short wait for a client, not an error. It passes a request on once at most,
-// and never repeats one that may have been carried out.
+// holder keeps clients' requests while this node is not a serving leader, so that a client sees an election as a short wait and
+// not as an error. It forwards a request to the leader at most once, and never repeats a request that may have been carried out.
 type holder struct {
 	self  uint64
 	held  []Request
 	bytes int
-	// passed and waits count what was passed on and has no outcome.
+	// passed and waits count the forwarded requests that have no outcome yet: see passedMax and waitsPassedMax.
 	passed, waits int
-	// passFrom is the time before which nothing is passed on: see notePause.
+	// passFrom is the time before which no request is forwarded: see notePause.
 	passFrom int64
 }
 
@@ -81,7 +79,7 @@ func ErrNoLeader(what string) error {
 	return api.Errorf(api.KindNoLeader, "no quorum of nodes is in contact with a leader, so no new %s is accepted: check `kvorum status` if the error persists", what)
 }
 
-// lead carries out a request of the leader's, or keeps it for one.
+// lead calls r.Lead if this node is a serving leader. Otherwise it forwards the request, or holds it until there is a leader.
 func (m *Member) lead(r Request) {
 	if m.role.Serving {
 		r.Lead(r)
@@ -90,7 +88,8 @@ func (m *Member) lead(r Request) {
 	m.hold(r)
 }
 
-// refuse ends a proposal that was not proposed, or keeps it for a leader.
+// refuse handles a proposal that the replica has refused. If a client's proposal only lacks a leader, it is held or forwarded.
+// Any other proposal fails.
 func (m *Member) refuse(rf replica.Refusal) {
 	switch p := rf.Proposal; {
 	case rf.Cause == replica.CauseOverloaded:
@@ -122,15 +121,16 @@ func (m *Member) hold(r Request) {
 	}
 }
 
-// elsewhere: another node leads.
+// elsewhere reports whether another node is the leader.
 func (h *holder) elsewhere(role replica.Role) bool { return role.Leader != 0 && role.Leader != h.self }
 
-// due: there is a leader for what is held.
+// due reports whether requests are being held although there is now a leader to take them.
 func (h *holder) due(role replica.Role) bool {
 	return len(h.held) > 0 && (role.Serving || h.elsewhere(role))
 }
 
-// release hands what was held to the leader, after the owner has heard of it.
+// release carries out or forwards the held requests once there is a leader. It goes by the role of the previous Effects, so the
+// owner has already seen that role.
 func (m *Member) release() {
 	if !m.holder.due(m.role) {
 		return
@@ -149,15 +149,17 @@ func (m *Member) release() {
 	}
 }
 
-// notePause keeps a node that was paused from passing on the requests that waited in its sockets: their clients have
-// long repeated them elsewhere. It also covers writes without a message id, and clusters below version 8.
+// notePause detects that this process was paused, and then stops forwarding for a while. The requests that waited in the node's
+// sockets are stale: their clients have long since retried them elsewhere. Unlike the id floor, this also protects writes without
+// a message id, and clusters below version 8.
 func (m *Member) notePause(now int64) {
 	if now-m.now > int64(m.timing.Pause()) {
 		m.holder.passFrom = now + int64(m.timing.Pause())
 	}
 }
 
-// pass has a request sent to the leader.
+// pass adds a request to the next Effects.Pass, for the owner to forward to the leader. It refuses a request that was already
+// forwarded once, that may be stale (see notePause), or that exceeds the limits.
 func (m *Member) pass(r Request) {
 	if r.Passed || m.now < m.holder.passFrom {
 		m.refused(r.Tag, ErrNoLeader("request"))
@@ -180,7 +182,7 @@ func (h *holder) slots(p Pass) (count *int, most int) {
 	return &h.passed, passedMax
 }
 
-// Passed takes, in a step, what became of a Pass.
+// Passed reports the outcome of a Pass. The owner calls it during a step.
 func (m *Member) Passed(p Pass, outcome PassOutcome) {
 	count, _ := m.holder.slots(p)
 	*count--
@@ -212,7 +214,7 @@ func (m *Member) expire() {
 	})
 }
 
-// wake is when expire is due at the latest.
+// wake returns the earlier of at and the time when the next held request expires.
 func (h *holder) wake(at int64) int64 {
 	for _, r := range h.held {
 		at = min(at, r.until)

@@ -5,32 +5,32 @@ import (
 	"github.com/kvorum/kvorum/libs/core/roster"
 )
 
-// A new voter holds up every write whose quorum needs it until it has the log before that write. So
-// the leader measures a learner's lag in rounds, as in section 4.2.1 of the Raft dissertation. A round
-// ends when the learner has what was committed at its start. What it lacks then was written during
-// the round.
+// A write whose quorum needs a new voter waits until that voter has all earlier entries. So before the leader promotes a learner,
+// it measures the learner's lag in rounds, as in section 4.2.1 of the Raft dissertation. A round ends when the learner has the
+// entries that were committed at the start of the round. The shorter the round, the fewer entries the learner still lacks.
 const (
 	// quickRound is the longest round after which a learner has caught up.
 	quickRound = 250 * millisecond
-	// A slow network or disk makes every round longer. slowRounds in a row, each within learner.slowRound,
-	// show that the learner keeps up all the same.
+	// A slow network or disk makes every round longer than quickRound. A learner also counts as caught up after slowRounds
+	// consecutive rounds that each took at most learner.slowRound.
 	slowRounds = 8
-	// unappliedMax entries count although the learner has not reported them applied. With more, it
-	// could serve no reads, nor take over from a voter that is removed.
+	// unappliedMax is how many entries of a learner's log count toward its promotion although it has not applied them. With a
+	// larger backlog, it could neither serve reads nor take over from a voter that is removed.
 	unappliedMax = 1024
 )
 
-// learner is what a leader measures of the standby, or of the one node that joins.
+// learner is a leader's measurement of one learner's lag: that of the standby, or of the single node that is joining.
 type learner struct {
 	id, term  uint64
-	goal      uint64 // of the current round
+	goal      uint64 // the index at which the current round ends
 	began     int64
-	slowRound int64 // an election timeout more than the voters may need
+	slowRound int64 // an election timeout plus twice the voters' commit latency
 	steady    int   // rounds in a row within slowRound
 	until     int64 // it counts as caught up before this time
 }
 
-// observe takes the learner's last index and the commit index.
+// observe ends the current round if the learner has reached its goal. has is the learner's last usable index, and commit is the
+// leader's commit index.
 func (l *learner) observe(now int64, has, commit uint64) {
 	if has == 0 || has < l.goal {
 		return

@@ -10,8 +10,8 @@ import (
 	"github.com/kvorum/kvorum/libs/core/roster"
 )
 
-// The rows of ticks and recorded renewals stay until the next compaction, which may never come. Ticks pause
-// after uncompactedBytesMax of them; timers are then late after a change of leader.
+// Ticks and recorded renewals write rows that stay until the next compaction, which may never come. So ticks pause once an
+// estimated uncompactedBytesMax of such rows have accumulated. Timers then expire late after a change of leader.
 const (
 	uncompactedBytesMax = 64 << 20
 	tickBytes           = 200
@@ -36,7 +36,7 @@ func (u *uncompacted) applied(a *Applied) {
 // tick is the tag of a proposal that only records the elapsed time.
 type tick struct{}
 
-// renewal is the tag of a proposal that records renewals. Their quorum round follows it.
+// renewal is the tag of a proposal that records lease renewals. Once it is applied, read starts the renewals' quorum round.
 type renewal struct{ read replica.Read }
 
 func tickCommand(t *command.Tick) *command.Command {
@@ -51,8 +51,8 @@ func (m *Member) proposeTick(t *command.Tick, deadline int64, tag any) {
 	m.Replica.Propose(replica.Proposal{Command: data, Deadline: deadline, Priority: replica.Urgent, Tag: tag})
 }
 
-// tick ends a step: it records the elapsed time if that is due. While ticks pause, as they also do when
-// space is low, each lease needs at most one more recorded renewal.
+// tick runs at the end of a step. It proposes a Tick command, which records the elapsed time, if one is due. Ticks also pause
+// while disk space is low. During a pause, each lease needs at most one more recorded renewal.
 func (m *Member) tick() {
 	l := m.Leases
 	millis, due := l.clock.Tick()
@@ -65,8 +65,9 @@ func (m *Member) tick() {
 	}
 }
 
-// readRenewed asks for the quorum round of leases that were just renewed, once the state has the renewals
-// that the next leader must know. If they cannot be recorded, the read is refused.
+// readRenewed starts the quorum round that confirms the renewal of the given leases. If the next leader must know of a renewal
+// (see lease.Clock.Unrecorded), the renewal is first recorded in the log, and the round starts when that entry is applied. If it
+// cannot be recorded, the read is refused.
 func (m *Member) readRenewed(rd replica.Read, ids ...int64) {
 	var unrecorded []int64
 	for _, id := range ids {
@@ -81,7 +82,7 @@ func (m *Member) readRenewed(rd replica.Read, ids ...int64) {
 	m.proposeTick(&command.Tick{Renewed: unrecorded}, rd.Deadline, &renewal{rd})
 }
 
-// renewalsIn returns the reads of the renewals that were recorded.
+// renewalsIn returns the reads that were waiting for the committed entries to record their renewals.
 func renewalsIn(committed []replica.Committed, results [][]mvcc.Result) (reads []replica.Read) {
 	for i, c := range committed {
 		for n, p := range c.Proposals {

@@ -8,11 +8,11 @@ import (
 	"github.com/kvorum/kvorum/libs/core/replica"
 )
 
-// Waited performs, in a step, what the effects of lock.Waits ask of leases and of
-// consensus: the leases that were granted for requests live on while these wait, and
-// begin their full time before the quorum round that the answer waits for. read makes
-// the read behind the answer. Where a lease ends already, which the state need not show
-// yet, the read's tag is refused.
+// Waited carries out the effects of lock.Waits that concern leases and consensus. The owner calls it during a step.
+//
+// A lease that was granted for a lock request is kept alive while the request waits. When the wait ends, the lease is renewed,
+// and then a quorum round confirms the answer; read creates the replica.Read for that round. If the lease is already expiring,
+// which the state machine may not show yet, the read's tag is refused instead.
 func (m *Member) Waited(e lock.Effects, read func(*lock.Wait) replica.Read) {
 	for _, id := range e.Keep {
 		m.Leases.clock.Keep(id)
@@ -24,7 +24,7 @@ func (m *Member) Waited(e lock.Effects, read func(*lock.Wait) replica.Read) {
 		rd := read(w)
 		if w.Kept != 0 {
 			_, err := m.Leases.clock.Renew(w.Kept, m.now)
-			if err != nil && !errors.Is(err, lease.ErrNotLeading) { // the read reports that
+			if err != nil && !errors.Is(err, lease.ErrNotLeading) { // without the leadership, the read itself fails
 				m.refused(rd.Tag, lock.ErrGone(w.Waiter, true))
 				continue
 			}

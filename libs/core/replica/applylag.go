@@ -2,8 +2,8 @@ package replica
 
 import "slices"
 
-// appliedAsLearner returns a learner's applied index, and 0 on a voter. A learner copies the log much
-// faster than it applies it, so its heartbeat responses carry that index: see piggyback.
+// appliedAsLearner returns this node's applied index, at least 1, if the node is a learner, and 0 if it is a voter. A learner
+// copies the log much faster than it applies it, so it reports its applied index in its heartbeat responses: see piggyback.
 func (r *Replica) appliedAsLearner() uint64 {
 	if slices.Contains(r.voters, r.cfg.ID) {
 		return 0
@@ -11,7 +11,7 @@ func (r *Replica) appliedAsLearner() uint64 {
 	return max(r.applied.index, 1)
 }
 
-// appliedOf returns Follower.Applied.
+// appliedOf returns the applied index that a follower has reported, as described at Follower.Applied.
 func (r *Replica) appliedOf(id uint64) uint64 {
 	if index, reported := r.appliedBy[id]; reported {
 		return index

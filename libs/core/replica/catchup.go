@@ -8,9 +8,10 @@ import (
 
 // catchUp interleaves a leader's work for a lagging follower with new requests.
 //
-// For each acknowledgement of such a follower, raft reads the next message from the disk. A whole window
-// of them arrives together, so every step would take as long as reading InflightBytes. Instead, they wait
-// once a step has spent its budget, and the next step is due at once. To raft, that is network delay.
+// For each acknowledgement from a lagging follower, raft reads the entries of the next message from the disk. A whole window of
+// acknowledgements arrives together, so every step would take as long as reading Tuning.InflightBytes. Instead, each step has a
+// budget of bytes to read. Once the budget is spent, further acknowledgements are deferred to the next step, which is due at
+// once. To raft, that looks like network delay.
 type catchUp struct {
 	budget   int // bytes that this step may still read; negative once it is spent
 	appended int // bytes that this step has added to the log
@@ -18,10 +19,11 @@ type catchUp struct {
 	probed   []uint64 // followers whose heartbeat response has caused a read in this step
 }
 
-// catchUpFactor times what a step appends may be read in the next, so that followers gain on any load.
+// catchUpFactor sets a step's read budget, as a multiple of the bytes that the previous step appended to the log. A lagging
+// follower therefore catches up under any write load.
 const catchUpFactor = 4
 
-// Entries implements raft.Storage. It charges the reads that reach their size limit.
+// Entries implements raft.Storage. A read that is cut off by maxSize is charged to the step's catch-up budget.
 func (s snapshotOffer) Entries(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
 	entries, err := s.Log.Entries(lo, hi, maxSize)
 	if err == nil && uint64(len(entries)) < hi-lo {
@@ -30,7 +32,8 @@ func (s snapshotOffer) Entries(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) 
 	return entries, err
 }
 
-// deferAck reports whether it has kept a message for a later step. That never delays a commit directly.
+// deferAck keeps an append response for a later step if this step's read budget is spent, and reports whether it did. Responses
+// that could advance the commit index are never deferred.
 func (r *Replica) deferAck(m *raftpb.Message) bool {
 	c := &r.catchUp
 	if c.budget >= 0 || m.GetType() != raftpb.MsgAppResp || m.GetIndex() > r.Commit() || len(c.acks) >= r.cfg.Tuning.InflightMessages {
@@ -40,9 +43,9 @@ func (r *Replica) deferAck(m *raftpb.Message) bool {
 	return true
 }
 
-// stepHeartbeatResponse lets a follower's heartbeat responses cause one read per step. While raft probes its
-// log, each would read the same entries again, and hundreds arrive together when a congested link recovers.
-// To raft, the others are lost.
+// stepHeartbeatResponse passes a heartbeat response to raft, unless an earlier one from the same follower has already caused a
+// log read in this step. While raft probes a follower's log, each response makes it read the same entries again, and hundreds of
+// responses arrive together when a congested link recovers. To raft, the dropped responses look like lost messages.
 func (r *Replica) stepHeartbeatResponse(m *raftpb.Message) {
 	c := &r.catchUp
 	if slices.Contains(c.probed, m.GetFrom()) {
@@ -55,7 +58,8 @@ func (r *Replica) stepHeartbeatResponse(m *raftpb.Message) {
 	}
 }
 
-// stepDeferredAcks begins a step.
+// stepDeferredAcks runs at the start of a step. It renews the read budget, and passes deferred acknowledgements to raft until the
+// budget is spent.
 func (r *Replica) stepDeferredAcks() {
 	c := &r.catchUp
 	c.budget, c.appended, c.probed = catchUpFactor*c.appended, 0, nil

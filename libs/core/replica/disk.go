@@ -8,10 +8,10 @@ import (
 
 // disk tracks the durable appends that are in progress.
 type disk struct {
-	hard        *raftpb.HardState // as last handed out to be written
+	hard        *raftpb.HardState // the hard state that was last given to the owner to write
 	outstanding int
-	since       int64 // when the oldest outstanding one began, about
-	previous    int64 // how long the last completed one took, including its time in the queue
+	since       int64 // approximately when the oldest outstanding append began
+	previous    int64 // how long the last completed append took, including its time in the queue
 	probe       stallProbe
 }
 
@@ -20,7 +20,7 @@ type disk struct {
 // have begun just after them.
 type stallProbe struct {
 	index, term uint64
-	// sent and acknowledged are times. The latter is that of the first follower, and 0 before it.
+	// sent is when the entry was proposed. acknowledged is when the first follower had acknowledged it, or 0 until then.
 	sent, acknowledged int64
 }
 
@@ -51,14 +51,15 @@ func (r *Replica) diskAge() int64 {
 	return r.now - since
 }
 
-// checkDisk transfers the leadership if this node's disk has stalled and a follower's has not. No write
-// is answered meanwhile, so this waits for neither medians nor a hold-down. A failed transfer is repeated.
+// checkDisk transfers the leadership if this node's disk has stalled and a follower's has not. No write is answered during the
+// stall, so unlike compareWithFollowers, checkDisk does not wait for several measurements. A failed transfer is repeated.
 func (r *Replica) checkDisk() {
 	d, limit := &r.disk, r.cfg.Tuning.DiskSilence
 	if d.outstanding == 0 || !r.role.Leading || len(r.voters) < 3 {
 		return
 	}
-	// On a disk that is always slow, every probe would cause the next one.
+	// The threshold grows with the duration of the previous sync. Otherwise, on a disk that is always slow, the sync of each
+	// probe would cause the next probe.
 	age := r.diskAge()
 	if age < max(limit/2, 2*min(d.previous, latencyTimeoutsMax*limit)) || r.rn.BasicStatus().LeadTransferee != 0 {
 		return

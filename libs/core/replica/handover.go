@@ -7,10 +7,11 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// HandOver asks raft to make the most up-to-date follower the leader, though not
-// the node `except`. It does nothing, and returns false, on a node that does not lead,
-// and where no follower answers. A leader that votes alone follows itself, if it is to
-// forget what it knows of `except`.
+// HandOver asks raft to transfer the leadership to the most up-to-date follower other than except. It does nothing, and returns
+// false, if this node is not the leader or no such follower is responding.
+//
+// except is a node that has lost its log, or 0. If it is not 0 and this leader is the only voter, the leader steps down and is
+// elected again. That makes raft forget how much of the log the node had acknowledged.
 func (r *Replica) HandOver(except uint64) bool {
 	if except != 0 && r.role.Leading && len(r.voters) == 1 {
 		r.resign()
@@ -23,16 +24,16 @@ func (r *Replica) HandOver(except uint64) bool {
 	return to != 0
 }
 
-// resign ends the leadership by word of a later term, and stands for election again.
+// resign steps down by giving raft a message with a higher term, and then campaigns again.
 func (r *Replica) resign() {
 	term := r.role.Term + 1
 	r.step(&raftpb.Message{Type: raftpb.MsgHeartbeatResp.Enum(), From: &r.cfg.ID, To: &r.cfg.ID, Term: &term})
 	r.campaign = campaign{next: r.now + 1, until: r.now + campaignFor}
 }
 
-// HandOverTo asks raft to make one follower the leader. It does nothing, and
-// returns false, on a node that does not lead, and where the other is no voter or
-// has not been heard lately: writes would wait for it in vain. The new leader is pinned: see Pin.
+// HandOverTo asks raft to transfer the leadership to the follower that an operator has chosen. The new leader is pinned: see Pin.
+// HandOverTo does nothing, and returns false, if this node is not the leader, or if the follower is not a voter or has not
+// responded recently. Writes wait during a transfer, so a transfer that cannot succeed is not started.
 func (r *Replica) HandOverTo(id uint64) bool {
 	ok := r.role.Leading && id != r.cfg.ID && slices.Contains(r.voters, id) && r.heardWithin(id, r.quorumSilence())
 	if ok {
@@ -53,8 +54,9 @@ func (r *Replica) transfer(to uint64, byOperator bool) {
 	r.rn.TransferLeader(to)
 }
 
-// tickRaft advances raft's clock. Raft abandons a transfer after one election timeout, and the next write
-// then costs the follower its election. So a transfer that is known to need longer is started again at once.
+// tickRaft advances raft's clock. Raft abandons a leadership transfer after one election timeout and accepts writes again. The
+// next write would leave the chosen follower behind, so that it loses its election. So if a transfer is expected to take longer
+// (succession.transferUntil), tickRaft starts it again at once.
 func (r *Replica) tickRaft() {
 	to := r.rn.BasicStatus().LeadTransferee
 	r.rn.Tick()

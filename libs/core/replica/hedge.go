@@ -13,18 +13,19 @@ import (
 //
 // That only delays or drops a message, which Raft tolerates. Periodic heartbeats go to everybody.
 type hedge struct {
-	// slower is the follower that did not respond first, or 0 if the next round is to find out.
+	// slower is the follower that did not respond first to a probe round, or 0 if that is not known. A probe round is a read
+	// round whose heartbeats go to both followers at once.
 	slower uint64
-	probe  []byte          // the context of that round's heartbeats
-	armed  bool            // the next heartbeat belongs to a round
-	held   *raftpb.Message // the newest round's heartbeat, which confirms the earlier ones too
-	due    int64           // by the oldest open round
+	probe  []byte          // the context of the probe round's heartbeats
+	armed  bool            // the next heartbeat belongs to a read round
+	held   *raftpb.Message // the delayed heartbeat of the newest round; a response to it also confirms earlier rounds
+	due    int64           // when to send held; set by the oldest open round
 }
 
-// forget has the next round find out which follower is slower.
+// forget discards which follower is slower, so that the next read round is a probe round.
 func (h *hedge) forget() { h.slower, h.probe = 0, nil }
 
-// hold reports whether it has kept a message until the time due.
+// hold keeps a read round's heartbeat to the slower follower until the time due, and reports whether it has kept m.
 func (h *hedge) hold(m *raftpb.Message, due int64) bool {
 	if !h.armed || m.GetType() != raftpb.MsgHeartbeat {
 		return false

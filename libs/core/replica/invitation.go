@@ -5,22 +5,23 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// pendingTransfer is a leader's request to take its place, which raft has ignored because a
-// change of the members is not applied yet: the promotion of this very node, for example.
-// The leader would wait for an election timeout. So raft gets the request again after each
-// apply, as if the network had been slower, for as long as the leader waits.
+// pendingTransfer is a leader's request that this node take over (MsgTimeoutNow). Raft ignores that request while a membership
+// change is not applied yet, for example this node's own promotion, and the leader would then wait for an election timeout. So
+// the request is kept, and is given to raft again after each apply until that timeout has passed. To raft, that looks like
+// network delay.
 type pendingTransfer struct {
-	message *raftpb.Message // nil: none
+	message *raftpb.Message // nil if no transfer is pending
 	until   int64
 }
 
-// invited takes an invitation that arrives.
+// invited records a MsgTimeoutNow from the leader, and passes it to raft.
 func (r *Replica) invited(m *raftpb.Message) {
 	r.invitation = pendingTransfer{m, r.now + int64(r.cfg.Tuning.ElectionTicks)*TickNanos}
 	r.follow()
 }
 
-// follow follows the invitation, if there is one that counts.
+// follow passes the pending MsgTimeoutNow, if any, to raft. It forgets the message once the message has expired, the term has
+// changed, or this node is no longer a follower.
 func (r *Replica) follow() {
 	m := r.invitation.message
 	if m == nil {

@@ -5,14 +5,15 @@ import (
 	"sort"
 )
 
-// line queues the proposals that wait for an entry, fairly among senders by bytes. The write of an idle sender
-// precedes all but the first of a busy one, and a full queue refuses the busy sender's. Each sender's writes
-// stay in order, except that urgent ones precede all others. This is weighted fair queueing: turn is the virtual time.
+// line is the queue of proposals that are not in a log entry yet. It implements weighted fair queueing among senders, weighted by
+// bytes; a "turn" is a virtual time. So a write of an idle sender goes ahead of all but the first write of a busy sender, and a
+// full queue drops the busy sender's writes. Each sender's writes stay in order, except that urgent writes go ahead of all
+// others.
 type line struct {
-	waiting []queued // by turn
+	waiting []queued // sorted by turn
 	bytes   int
-	turn    int64            // what a sender that always waits has been served
-	newest  map[string]int64 // the turns of the senders' newest that wait
+	turn    int64            // the current virtual time: the bytes served so far to a sender that always has a proposal waiting
+	newest  map[string]int64 // for each sender, the turn of its newest waiting proposal
 }
 
 type queued struct {
@@ -25,7 +26,7 @@ const lineKeptMax = 512
 
 func newLine() line { return line{newest: map[string]int64{}} }
 
-// cost is how far a proposal puts off its sender's next one.
+// cost is the virtual time by which a proposal delays its sender's next proposal.
 func (p *Proposal) cost() int64 { return int64(len(p.Command) + proposalBytes) }
 
 func (l *line) add(p Proposal) {
@@ -42,7 +43,7 @@ func (l *line) add(p Proposal) {
 	l.bytes += len(p.Command)
 }
 
-// drop takes the last one.
+// drop removes and returns the proposal that would be served last.
 func (l *line) drop() Proposal {
 	last := l.waiting[len(l.waiting)-1]
 	l.waiting = l.waiting[:len(l.waiting)-1]
@@ -53,7 +54,7 @@ func (l *line) drop() Proposal {
 	return last.Proposal
 }
 
-// take takes the first n.
+// take removes and returns the first n proposals, and advances the virtual time.
 func (l *line) take(n int) []Proposal {
 	first := make([]Proposal, n)
 	for i, w := range l.waiting[:n] {
@@ -81,7 +82,7 @@ func (l *line) take(n int) []Proposal {
 	return first
 }
 
-// expire takes those whose deadline is over.
+// expire removes and returns the proposals whose deadline has passed.
 func (l *line) expire(now int64) (over []Proposal) {
 	l.waiting = slices.DeleteFunc(l.waiting, func(w queued) bool {
 		if w.Deadline >= now {

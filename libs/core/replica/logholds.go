@@ -7,16 +7,16 @@ import (
 	"go.etcd.io/raft/v3/tracker"
 )
 
-// logHolds keep the log that a lagging follower needs on every node, so that it can catch up from
-// whoever leads next, also after a snapshot that an earlier leader began to send.
+// logHolds keeps every node from truncating the log entries that a lagging follower still needs. The follower can then catch up
+// from whichever node leads next, even after a snapshot that an earlier leader began to send.
 //
 // A heartbeat response carries the index of the snapshot that its sender is receiving. A heartbeat
 // carries the lowest index after which a follower needs the log: see piggyback.
 type logHolds struct {
 	receiving uint64 // the index of the snapshot that this node is receiving, or 0
-	announced uint64 // in this leader's heartbeats, or 0
+	announced uint64 // the index that this leader's heartbeats carry, or 0
 	leader    logHold
-	follower  logHold // one snapshot is under way at a time
+	follower  logHold // a single hold is enough, because only one snapshot is sent at a time
 }
 
 // logHold is an index, and when a peer last reported it.
@@ -25,7 +25,7 @@ type logHold struct {
 	at    int64
 }
 
-// heard records a peer's report; 0 is none.
+// heard records the index that a peer has reported. An index of 0 is ignored.
 func (h *logHold) heard(index uint64, now int64) {
 	if index != 0 {
 		*h = logHold{index, now}
@@ -40,8 +40,8 @@ func (h logHold) since(time int64) uint64 {
 	return h.index
 }
 
-// ReceivingSnapshot tells that the owner is receiving the snapshot at an index. It calls it with 0
-// once that has failed, or has been installed or dropped.
+// ReceivingSnapshot reports that this node is receiving the snapshot with the given index. The owner calls it again with 0 once
+// the transfer has failed, or the snapshot has been installed or dropped.
 func (r *Replica) ReceivingSnapshot(index uint64) { r.holds.receiving = index }
 
 // followerReceives reports whether a follower is still receiving a snapshot, and would refuse another.
@@ -49,7 +49,8 @@ func (r *Replica) followerReceives() bool {
 	return r.holds.follower.since(r.now-r.electionTimeout()) != 0
 }
 
-// announceHold works out what a leader's next heartbeats carry.
+// announceHold computes the index that a leader's next heartbeats carry: the lowest index after which a follower that is still
+// responding needs the log.
 func (r *Replica) announceHold() {
 	r.holds.announced = 0
 	first, err := r.cfg.Log.FirstIndex()
@@ -77,7 +78,7 @@ func (r *Replica) announceHold() {
 // logEnd is the index after which a follower needs the log.
 func logEnd(pr tracker.Progress) uint64 {
 	if pr.State == tracker.StateProbe {
-		return max(pr.Match, pr.Next-1) // a snapshot has just brought it here
+		return max(pr.Match, pr.Next-1) // after a snapshot, Next has advanced but Match may not have
 	}
 	return pr.Match
 }

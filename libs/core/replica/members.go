@@ -13,8 +13,8 @@ import (
 	"github.com/kvorum/kvorum/libs/core/command"
 )
 
-// Payload gives the commands of an entry, and the change of members that it makes if
-// they are accepted; nil for none.
+// Payload returns the encoded commands of a log entry. For a membership entry, it also returns the configuration change that
+// takes effect if the state machine accepts the commands. Otherwise change is nil.
 func Payload(e *raftpb.Entry) (commands []byte, change *raftpb.ConfChangeV2, err error) {
 	switch e.GetType() {
 	case raftpb.EntryNormal:
@@ -29,7 +29,7 @@ func Payload(e *raftpb.Entry) (commands []byte, change *raftpb.ConfChangeV2, err
 	return nil, nil, fmt.Errorf("entry %d has type %s, which this version does not support: upgrade it", e.GetIndex(), e.GetType())
 }
 
-// configure takes the members as of the last applied entry.
+// configure adopts conf, the membership as of the last applied entry.
 func (r *Replica) configure(conf *raftpb.ConfState) {
 	r.conf = conf
 	last := r.quorum.last
@@ -39,7 +39,7 @@ func (r *Replica) configure(conf *raftpb.ConfState) {
 	maps.Copy(r.quorum.last, last)
 }
 
-// change gives raft the changes of members that were applied.
+// change passes to raft the membership changes that the state machine has accepted while it applied t.
 func (r *Replica) change(t *ApplyTask) {
 	for _, cc := range t.Changes {
 		r.configure(r.rn.ApplyConfChange(cc))
@@ -51,9 +51,8 @@ func (r *Replica) change(t *ApplyTask) {
 	}
 }
 
-// ProposeChange proposes a command that changes the members, and what it means to raft,
-// in an entry of its own. ok is false where that is not possible now: another change is
-// under way, or this node does not serve.
+// ProposeChange proposes a membership command, together with the corresponding raft configuration change, in an entry of its own.
+// It returns false if another change is in progress, or if this node is not a serving leader.
 func (r *Replica) ProposeChange(p Proposal, change *raftpb.ConfChangeV2) (ok bool) {
 	if !r.role.Serving || r.changing {
 		return false
@@ -75,7 +74,8 @@ func (r *Replica) ProposeChange(p Proposal, change *raftpb.ConfChangeV2) (ok boo
 type Follower struct {
 	ID      uint64
 	Learner bool
-	// Heard is when it was heard last. Has: it has the log up to there.
+	// Heard is when the leader last received a message from the follower. Has is the last index at which the follower's log is
+	// known to match the leader's.
 	Heard int64
 	Has   uint64
 	// Applied is the index that a learner has reported last, and 1 before its first heartbeat response.
@@ -83,8 +83,7 @@ type Follower struct {
 	Applied uint64
 }
 
-// Followers are the other members as this leader sees them, none on a node that does
-// not lead.
+// Followers returns the other members as this leader sees them. It returns nil on a node that is not the leader.
 func (r *Replica) Followers() (all []Follower) {
 	if r.rn.BasicStatus().RaftState != raft.StateLeader {
 		return nil

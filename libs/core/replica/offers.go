@@ -1,8 +1,9 @@
 package replica
 
-// A follower offers to lead in its heartbeat responses: see piggyback.
+// A follower that is able to take over the leadership says so with an offer in its heartbeat responses (see piggyback). The
+// leader chooses its successor among the followers with an offer (see succession.go).
 
-// candidacy decides what a follower offers.
+// candidacy is the state from which a follower computes its offer.
 type candidacy struct {
 	// reaches is the number of voters that this node reaches, itself included. It is 0 while the node is not fit to lead.
 	reaches int
@@ -11,7 +12,7 @@ type candidacy struct {
 	// Since steadySince, the node has been fit to lead and has responded to heartbeats without a break.
 	// respondedAt is the time of the newest response.
 	steadySince, respondedAt int64
-	// resigned suppresses the offers of a node that has handed over to a healthier one.
+	// resigned suppresses this node's offers for a while after it has handed over to a healthier node.
 	resigned holdDown
 }
 
@@ -20,8 +21,8 @@ type offer struct {
 	fanOut            bool
 }
 
-// commitMark is the commit index as of the last two heartbeat periods. Under load, no follower is ever
-// at the commit index, so a node counts as caught up if it has reached the older one.
+// commitMark is the commit index at the end of each of the last two heartbeat periods. Under load, no follower is ever at the
+// current commit index, so a node counts as caught up if it has reached the older mark.
 type commitMark struct{ older, newer uint64 }
 
 // SetFitness reports how many voters this node reaches, itself included, or 0 if it should not lead: for
@@ -34,8 +35,8 @@ func (r *Replica) SetFitness(reaches int) {
 	r.candidacy.reaches = reaches
 }
 
-// SetFanOutRoute reports whether this node has a route to a fan-out. A leader that has one does not hand
-// over to a node that has none, because nobody would publish that node's events.
+// SetFanOutRoute reports whether this node has a NATS route to a watch fan-out. A leader with such a route does not hand over to
+// a node without one, because nobody would publish that node's events.
 func (r *Replica) SetFanOutRoute(routed bool) { r.candidacy.fanOut = routed }
 
 // Pin keeps this leader from handing over by priority for a while, because an operator has chosen it.
@@ -50,7 +51,7 @@ func (r *Replica) pin(term uint64) {
 func (r *Replica) nextOffer() offer {
 	c := &r.candidacy
 	if r.now-c.respondedAt > r.electionTimeout() {
-		c.steadySince = r.now // it was paused, cut off, or the leader
+		c.steadySince = r.now // this node was paused, was partitioned, or was the leader
 	}
 	c.respondedAt = r.now
 	if c.reaches == 0 || r.cfg.Replaced || r.applied.index < r.commitMark.older || r.now < c.resigned.until {

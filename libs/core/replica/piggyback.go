@@ -21,9 +21,9 @@ import "go.etcd.io/raft/v3/raftpb"
 // begun to use one of them itself, or to send msgReport to peers.
 type piggyback struct {
 	clock   int64  // the sender's wall clock, so a leader knows those of a majority from its election on
-	hold    uint64 // see logHolds
+	hold    uint64 // the index after which the log must be kept: see logHolds
 	applied uint64 // a learner's applied index
-	offer   offer  // to lead; none if it reaches no voters
+	offer   offer  // the sender's offer to take over the leadership; absent if offer.reaches is 0
 	chosen  bool   // an operator has chosen the receiver as the new leader
 }
 
@@ -98,7 +98,7 @@ func (r *Replica) addPiggyback(m *raftpb.Message) {
 	p.putInto(m)
 }
 
-// readPiggyback records a peer's data, and removes it from the message before raft gets that.
+// readPiggyback records a peer's data, and removes the data from the message before raft sees it.
 func (r *Replica) readPiggyback(m *raftpb.Message) {
 	p, from := takePiggyback(m), m.GetFrom()
 	if p.clock > 0 {

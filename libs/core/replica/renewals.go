@@ -6,17 +6,19 @@ import (
 	"github.com/kvorum/kvorum/libs/core/command"
 )
 
-// A large delete can occupy the applier for longer than a lease lives. Meanwhile, a renewal that has had its
-// quorum round is answered from the applied state, unless a committed entry after it concerns its leases, users
-// or roles. The entries that it passes are not acknowledged yet, so it counts as before them.
+// Applying a large delete can take longer than a lease's TTL. So that leases survive, a renewal whose quorum round is complete
+// need not wait for a stalled apply. It is answered from the state that is already applied, unless one of the committed entries
+// that it would skip concerns its leases, or users or roles. The skipped entries have not been acknowledged to their clients yet,
+// so the renewal can be linearized before them.
 
 // Renewal names the leases that a Read renews.
 type Renewal struct{ Leases []int64 }
 
-// leaseChanges is what an entry can mean for renewals.
+// leaseChanges describes which renewals a log entry can affect.
 type leaseChanges struct {
+	// all is set if the entry changes users or roles, or cannot be decoded.
 	all    bool
-	leases map[int64]bool // that it may grant or end
+	leases map[int64]bool // the leases that the entry may grant or end
 }
 
 func leaseChangesOf(entry []byte) *leaseChanges {
@@ -45,7 +47,8 @@ func (a *applying) affects(r *Renewal) bool {
 	return a.changes.all || (len(a.changes.leases) > 0 && slices.ContainsFunc(r.Leases, func(id int64) bool { return a.changes.leases[id] }))
 }
 
-// expediteRenewals lowers the index that released renewals wait for, if the applier is stalled.
+// expediteRenewals lets renewals skip a stalled apply. Among the reads that this step releases, it finds the renewals that no
+// unapplied entry affects, and releases them at the applied index instead.
 func (r *Replica) expediteRenewals() {
 	if q := r.proposals.applying; len(q) == 0 || r.now-q[0].committed < r.cfg.Tuning.ApplyStall {
 		return
@@ -66,7 +69,7 @@ func (r *Replica) expediteRenewals() {
 	}
 }
 
-// unaffectedThrough is the last index that a renewal may pass.
+// unaffectedThrough returns the highest index up to which no unapplied entry affects the renewal.
 func (r *Replica) unaffectedThrough(renewal *Renewal) uint64 {
 	index := r.applied.index
 	for i := range r.proposals.applying {

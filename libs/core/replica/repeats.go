@@ -9,7 +9,7 @@ import (
 // cluster is slow. So it waits for the copy that is already in the log, and shares that copy's result.
 // The state machine still recognises every repeat that is not caught here.
 
-// Repeat is a proposal that equals a command of an entry, and was not added to the log again.
+// Repeat is a retried proposal whose command is already in a log entry. It is not added to the log again.
 type Repeat struct {
 	Proposal
 	// Of is the command's position in the entry.
@@ -22,7 +22,8 @@ type inFlight struct {
 	position int
 }
 
-// attach reports whether p repeats a command that was proposed in a term, and now waits for it.
+// attach checks whether p repeats an uncommitted command that was proposed in the given term. If so, it makes p wait for that
+// command's result, and returns true.
 func (q *proposals) attach(p Proposal, term uint64) bool {
 	first, found := q.inFlight[p.MsgID]
 	if !found || first.group.term != term || !bytes.Equal(first.group.proposals[first.position].Command, p.Command) {
@@ -32,14 +33,15 @@ func (q *proposals) attach(p Proposal, term uint64) bool {
 	return true
 }
 
-// track lets later proposals attach to the last one of a group.
+// track records the message id of the group's last proposal, so that retries can attach to that proposal.
 func (q *proposals) track(g *group) {
 	if last := len(g.proposals) - 1; g.proposals[last].MsgID != "" {
 		q.inFlight[g.proposals[last].MsgID] = inFlight{g, last}
 	}
 }
 
-// untrack must be called for every group that leaves proposals.proposed, or never enters it.
+// untrack forgets the message ids of a group. It must be called for every group that leaves proposals.proposed, or never enters
+// it.
 func (q *proposals) untrack(g *group) {
 	for i := range g.proposals {
 		if id := g.proposals[i].MsgID; q.inFlight[id].group == g {
@@ -60,8 +62,8 @@ func (q *proposals) abandon(g *group) (waiting []Proposal) {
 	return waiting
 }
 
-// expire returns the proposals that stop waiting: each repeat at its own deadline, and the entry's own
-// proposals together at the last of theirs.
+// expire returns the proposals that have timed out. Each repeat times out at its own deadline. The entry's own proposals time out
+// together, at the latest of their deadlines.
 func (g *group) expire(now int64) (over []Proposal) {
 	if !g.expired && !slices.ContainsFunc(g.proposals, func(p Proposal) bool { return p.Deadline >= now }) {
 		g.expired, over = true, append(over, g.proposals...)

@@ -8,20 +8,21 @@ import (
 	"github.com/kvorum/kvorum/libs/core/replica/internal/latency"
 )
 
-// latencyTimeoutsMax election timeouts bound how far measurements extend a timer.
+// latencyTimeoutsMax is the most by which measured latencies may extend a timeout, in election timeouts.
 const latencyTimeoutsMax = 8
 
 // reports exchanges measurements with the other voters.
 type reports struct {
 	latency.Monitor
 	due int64
-	// distance is this node's Estimate.Distance as of the last interval. Every step needs it.
+	// distance caches this node's latency.Estimate.Distance as of the last interval, because every step needs it.
 	distance int64
 	// diskMeasured is the end of the last interval with a write to the log.
 	diskMeasured int64
 }
 
-// report ends an interval of measurements if that is due, and lets a leader compare itself with its followers.
+// report closes the current measurement interval if it is over, and sends this node's measurements to the other voters. A leader
+// then compares itself with its followers.
 func (r *Replica) report() {
 	m := &r.reports
 	if r.now < m.due {
@@ -45,8 +46,8 @@ func (r *Replica) report() {
 	r.compareWithFollowers(diskMeasured)
 }
 
-// QuorumLatency is how many nanoseconds a quorum currently needs to sync and acknowledge an entry, or 0
-// if that is unknown. A timer that judges one node adds it, so that it blames nobody when all are slow.
+// QuorumLatency returns how many nanoseconds a quorum currently needs to sync and acknowledge an entry, or 0 if that is unknown.
+// Timeouts that single out one node as slow are extended by this time, so that no node is blamed when all are slow.
 func (r *Replica) QuorumLatency() int64 {
 	return min(r.reports.Commit(), latencyTimeoutsMax*r.electionTimeout())
 }

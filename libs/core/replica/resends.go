@@ -5,9 +5,9 @@ import "go.etcd.io/raft/v3/raftpb"
 // unanswered has, for each follower, the term and index of the last append with entries, until that
 // follower answers any append.
 //
-// While raft probes a follower's log, it sends the same entries again after every heartbeat response.
-// A follower with a slow disk or link would get many copies before it can acknowledge the first. So the
-// repeats go without entries. If the first copy was lost, the answer to a repeat makes raft send them again.
+// While raft probes a follower's log, it sends the same entries again after every heartbeat response. A follower with a slow disk
+// or link would get many copies before it can acknowledge the first. So repeated appends are sent without their entries. If the
+// first copy was lost, the follower's answer to an empty append makes raft send the entries again.
 type unanswered map[uint64]entryID
 
 // sending removes the entries from an append that repeats an unanswered one.

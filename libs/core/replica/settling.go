@@ -6,18 +6,18 @@ import (
 	"go.etcd.io/raft/v3/tracker"
 )
 
-// confChangeBarrier keeps a change of the members from taking effect, here or elsewhere, before
-// it is on this disk that the change is committed. Otherwise a leader could start again
-// with the members of before, and wait for the vote of one that was removed and is gone.
+// confChangeBarrier keeps a membership change from taking effect, on this node or on its followers, until a commit index that
+// includes the change is durable on this node's disk. Otherwise a leader could restart with the old membership, and wait for the
+// vote of a member that has been removed and no longer exists.
 type confChangeBarrier struct {
 	known uint64 // the commit index on the disk
-	// first and last are where the log may have changes that are not known to be
-	// committed; there are none if last is known.
+	// first and last bound the log indexes that may hold membership changes beyond known. There is no such change if last is at
+	// most known.
 	first, last uint64
-	held        *ApplyTask // begins with such a change
+	held        *ApplyTask // committed entries that wait because they include such a change
 }
 
-// append takes an entry that is about to be written, in the place of all behind it.
+// append records an entry that is about to be written to the log. The entry replaces all entries from its index on.
 func (s *confChangeBarrier) append(e *raftpb.Entry) {
 	s.last = min(s.last, e.GetIndex()-1)
 	if e.GetType() != raftpb.EntryConfChangeV2 {
@@ -29,10 +29,11 @@ func (s *confChangeBarrier) append(e *raftpb.Entry) {
 	s.last = e.GetIndex()
 }
 
-// covers reports whether a commit index includes a membership change that is not committed on the disk.
+// covers reports whether commit includes a membership change that the commit index on the disk does not include yet.
 func (s *confChangeBarrier) covers(commit uint64) bool { return s.known < s.last && commit >= s.first }
 
-// discreet is a commit index as others may hear of it.
+// discreet returns the commit index that may be sent to peers. It stops short of the first membership change that the commit
+// index on the disk does not include yet.
 func (s *confChangeBarrier) discreet(commit *uint64) *uint64 {
 	if commit == nil || !s.covers(*commit) {
 		return commit
@@ -41,7 +42,8 @@ func (s *confChangeBarrier) discreet(commit *uint64) *uint64 {
 	return &before
 }
 
-// take gives a task back unless it has to wait.
+// take returns the task if it may be applied now. Otherwise it holds the task, after any entries that it already holds, and
+// returns nil.
 func (s *confChangeBarrier) take(t *ApplyTask) *ApplyTask {
 	if s.held != nil {
 		s.held.Entries = append(s.held.Entries, t.Entries...)
@@ -52,7 +54,7 @@ func (s *confChangeBarrier) take(t *ApplyTask) *ApplyTask {
 	return s.release()
 }
 
-// release gives what was held once all changes in it are known.
+// release returns the held task once the commit index on the disk includes all membership changes in it, and nil until then.
 func (s *confChangeBarrier) release() *ApplyTask {
 	if s.held != nil {
 		for _, c := range s.held.Entries {
@@ -64,7 +66,7 @@ func (s *confChangeBarrier) release() *ApplyTask {
 	return s.drop()
 }
 
-// drop gives what was held.
+// drop returns the held task, if any, without further checks, and stops holding it.
 func (s *confChangeBarrier) drop() (t *ApplyTask) {
 	t, s.held = s.held, nil
 	return t

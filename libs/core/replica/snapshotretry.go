@@ -11,8 +11,8 @@ import (
 // the delay. Until then it sends that follower nothing but heartbeats, and others can get a snapshot.
 type snapshotBackoff struct {
 	to       uint64
-	failures int64 // in a row
-	due      int64 // when raft is told of the last one; 0 if it has been
+	failures int64 // consecutive failed transfers
+	due      int64 // when to report the last failure to raft; 0 once it is reported
 }
 
 // backoffOf returns a follower's backoff, which is valid until the next call.
@@ -33,7 +33,7 @@ func (r *Replica) snapshotFailed(to uint64) {
 	r.retrySnapshots()
 }
 
-// retrySnapshots reports the failures whose delay has passed.
+// retrySnapshots reports to raft the failed transfers whose delay has passed, so that raft sends those snapshots again.
 func (r *Replica) retrySnapshots() {
 	for i := range r.backoffs {
 		if b := &r.backoffs[i]; b.due != 0 && b.due <= r.now {

@@ -17,15 +17,19 @@ import (
 const (
 	// A node is slower than another if its latency exceeds twice the other's plus latencyMargin.
 	latencyMargin = 10 * millisecond
-	// A node with a higher priority may be far from its peers because it is near the clients. So much of its
-	// distance does not count: less before it leads than afterwards, or it could move back and forth.
+	// A node with a higher priority may be far from its peers because it is near the clients. So this much of its distance is
+	// ignored when latencies are compared. The allowance is smaller for a follower than for a leader, or the leadership could
+	// move back and forth.
 	preferredFollowerDistance = 150 * millisecond
 	preferredLeaderDistance   = 200 * millisecond
-	// evidenceNeeded is by how many intervals those that show a healthier follower must outnumber the others.
+	// evidenceNeeded is the evidence that a transfer for health requires. An interval that shows a healthier follower adds 1 to
+	// the evidence, and an interval that shows none subtracts 1.
 	evidenceNeeded = 7
-	// An interval counts isolatedWeight times while the leader reaches no majority: renewals fail meanwhile.
+	// isolatedWeight is the evidence that an interval adds while the leader reaches no majority. That case is urgent, because
+	// lease renewals fail meanwhile.
 	isolatedWeight = 3
-	// holdDownFactor times Tuning.PriorityWait is the longest hold-down, and how long an operator's choice holds.
+	// holdDownFactor times Tuning.PriorityWait is the longest pause of a holdDown, and also how long a leader that an operator
+	// has chosen stays pinned.
 	holdDownFactor = 60
 )
 
@@ -37,7 +41,7 @@ type Move struct {
 	Detail string
 }
 
-// MoveReason says in what the new leader is better.
+// MoveReason says in which respect the new leader is better than the old one.
 type MoveReason string
 
 // The reasons for a Move. A long round trip has its cause in the network or in a lack of CPU.
@@ -52,20 +56,20 @@ const (
 type succession struct {
 	// offers has the newest offer of each follower that can lead.
 	offers   map[uint64]offer
-	evidence int // from 0 to evidenceNeeded
+	evidence int // that a follower is healthier: from 0 to evidenceNeeded
 	// byPriority delays this node's next transfer by priority.
 	byPriority holdDown
 	// chosen is the node to which an operator has asked this leader to hand over, or 0.
 	chosen uint64
 	// transferUntil is when the newest transfer should be complete.
 	transferUntil int64
-	// An operator has chosen this node as the leader of pinnedTerm. That holds until pinnedUntil,
-	// and excuses the distance that the node had when it was chosen.
+	// An operator has chosen this node as the leader of pinnedTerm. Until pinnedUntil, the node does not hand over by priority,
+	// and latency comparisons ignore pinnedDistance, the distance that the node had when it was chosen.
 	pinnedTerm                  uint64
 	pinnedUntil, pinnedDistance int64
 }
 
-// holdDown is a pause that doubles whenever it is needed again soon.
+// holdDown is a pause after a leadership transfer. It doubles if another transfer follows soon.
 type holdDown struct{ until, pause int64 }
 
 func (h *holdDown) begin(now, shortest int64) {
@@ -87,10 +91,10 @@ type candidate struct {
 	latency.Estimate
 }
 
-// slowerThan returns in what c is much slower than other, or "" if it is not. It compares only
-// what is known of both. Up to excused of c's distance does not count.
+// slowerThan returns the respect in which c is much slower than other, or "" if it is not much slower. It compares only the
+// measurements that both nodes have. Up to excused nanoseconds of c's distance are ignored.
 func (c candidate) slowerThan(other candidate, excused int64) MoveReason {
-	var disk, link int64 // by how much each exceeds twice the other's
+	var disk, link int64 // by how much c's sync time and round trip exceed twice those of other
 	if c.Sync > 0 && other.Sync > 0 {
 		disk = c.Sync - 2*other.Sync
 	}
@@ -135,7 +139,7 @@ func (r *Replica) compareWithFollowers(diskMeasured bool) {
 // bestMove returns the transfer that the current measurements call for. Its To is 0 if there is none.
 func (r *Replica) bestMove() Move {
 	self := candidate{r.cfg.ID, offer{r.cfg.Priority, uint64(r.candidacy.reaches), r.candidacy.fanOut}, r.reports.Own()}
-	if self.reaches == 0 { // an alarm is no reason to move
+	if self.reaches == 0 { // being unfit, for example because of an alarm, is no reason to hand over
 		self.reaches = uint64(1 + r.followersHeard())
 	}
 	unloaded := candidate{Estimate: r.reports.Unloaded()}
@@ -201,8 +205,9 @@ func (r *Replica) candidates() (all []candidate) {
 	return all
 }
 
-// moveLeadership begins a transfer and its hold-down. A preferred node that keeps failing is soon tried
-// only rarely, and a node that is slow only while it leads soon offers to lead only rarely.
+// moveLeadership begins a transfer, and starts a hold-down so that the leadership does not flap. As the hold-downs grow, a
+// preferred node that keeps failing is tried less and less often, and a node that is slow only while it leads offers to lead less
+// and less often.
 func (r *Replica) moveLeadership(move Move) {
 	hold := &r.candidacy.resigned
 	if move.Reason == MovePriority {

@@ -3,7 +3,7 @@ package replica
 // clockWarning is how far a leader's clock may be from the cluster's time without a warning.
 const clockWarning = 30_000 * millisecond
 
-// TimeRecorded reports the time in the state machine, 0 if it has none.
+// TimeRecorded reports the newest timestamp that the state machine has recorded, or 0 if it has none.
 func (r *Replica) TimeRecorded(time int64) { r.clock.Recorded(time, r.now) }
 
 // Time returns the cluster's time as Unix time in nanoseconds: see package clustertime.

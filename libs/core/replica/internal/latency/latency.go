@@ -17,9 +17,9 @@ import (
 // random, or they could always miss the pauses of a node whose CPU is throttled.
 const Interval = int64(500 * time.Millisecond)
 
-// A leader does more work than its followers, and the queueing that this causes would move with the
-// leadership. So its load excuses some delay: queueingPerRequest for each request per second, and
-// queueingPerByte for each byte per second, up to queueingMax.
+// A leader does more work than its followers, so its measurements include queueing delay that any other leader would have too.
+// Monitor.Unloaded discounts that delay: queueingPerRequest for each request per second, and queueingPerByte for each byte per
+// second, up to queueingMax.
 const (
 	queueingPerRequest = int64(50 * time.Microsecond)
 	queueingPerByte    = int64(time.Microsecond)
@@ -30,9 +30,9 @@ const (
 type Estimate struct {
 	// Sync is the duration of a durable write to its log.
 	Sync int64
-	// RoundTrip is the round trip to its nearest quorum.
+	// RoundTrip is the round-trip time within which the voter reaches a quorum.
 	RoundTrip int64
-	// Distance is not a median, but the shortest of those round trips.
+	// Distance is like RoundTrip, but uses the shortest recent round trip to each peer instead of the median.
 	Distance int64
 }
 
@@ -41,7 +41,7 @@ type Monitor struct {
 	peers    map[uint64]*peer // the other voters
 	syncs    window
 	lastSync int64
-	// load is the queueing that the requests of each recent interval excuse. The open interval is first.
+	// load is the queueing delay that is attributed to the requests of each recent interval. The current interval is first.
 	load [windowSize + 1]int64
 }
 
@@ -74,18 +74,19 @@ func (m *Monitor) Synced(took int64) {
 	m.lastSync = took
 }
 
-// Syncing records that a durable write is still in progress after a time.
+// Syncing records that a durable write has been in progress for age nanoseconds. It counts as a sample once it has lasted for a
+// whole Interval.
 func (m *Monitor) Syncing(age int64) {
 	if age >= Interval {
 		m.Synced(max(age, m.lastSync))
 	}
 }
 
-// Request counts a request of a size toward this node's load.
+// Request adds a request of the given size to this node's load.
 func (m *Monitor) Request(bytes int) { m.load[0] += queueingPerRequest + int64(bytes)*queueingPerByte }
 
-// CloseInterval turns the measurements since the last call into samples, and forgets the peers that have
-// not reported since a time. It reports whether the disk was measured.
+// CloseInterval turns the measurements since the last call into samples, and forgets the peers that have not reported since
+// heardSince. It reports whether the interval had a measurement of the disk.
 func (m *Monitor) CloseInterval(heardSince int64) bool {
 	for id, p := range m.peers {
 		if p.heard < heardSince {
@@ -98,7 +99,7 @@ func (m *Monitor) CloseInterval(heardSince int64) bool {
 	return m.syncs.closeInterval()
 }
 
-// Report returns the report for a peer.
+// Report returns the encoded report to send to a peer.
 func (m *Monitor) Report(to uint64, now int64) []byte {
 	r := report{Sent: now, LastSync: m.lastSync, Estimate: m.Own()}
 	if p := m.peers[to]; p != nil && p.heard != 0 {

@@ -7,8 +7,8 @@ import "encoding/binary"
 type report struct {
 	// Sent is the sender's clock.
 	Sent int64
-	// Echo is Sent of the receiver's newest report, plus the time since that arrived; 0 if there is none.
-	// The receiver's clock minus Echo is a round trip, so reports need no replies.
+	// Echo is the Sent field of the newest report that the sender got from the receiver, plus the time since that report arrived.
+	// It is 0 if there was no report. The receiver's clock minus Echo is a round-trip time, so reports need no replies.
 	Echo int64
 	// LastSync is how long the sender's newest sync took.
 	LastSync int64

@@ -5,9 +5,9 @@ import "slices"
 const (
 	// windowSize samples are kept, one per interval.
 	windowSize = 9
-	// samplesMin samples make a median trustworthy.
+	// samplesMin is the number of samples that a median requires.
 	samplesMin = 5
-	// spreadFactor times the range of the samples is the most that can be attributed to load.
+	// At most spreadFactor times the difference between the longest and the shortest sample is attributed to queueing.
 	spreadFactor = 4
 )
 
@@ -15,7 +15,7 @@ const (
 // a measurement are left out.
 type window struct {
 	samples []int64 // oldest first
-	current int64   // of the open interval; 0 if there is none yet
+	current int64   // the shortest duration in the current interval; 0 if there is none yet
 }
 
 func (w *window) observe(took int64) {
@@ -44,8 +44,8 @@ func (w *window) shortest() int64 {
 	return slices.Min(w.samples)
 }
 
-// median returns 0 if there are too few samples. It subtracts up to queueing, as far as the samples
-// vary: time in a queue varies, and distance does not.
+// median returns the median of the samples minus the given queueing delay, or 0 if there are too few samples. The less the
+// samples vary, the less is subtracted: time in a queue varies, whereas network distance does not.
 func (w *window) median(queueing int64) int64 {
 	if len(w.samples) < samplesMin {
 		return 0

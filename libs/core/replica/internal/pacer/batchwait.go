@@ -1,11 +1,12 @@
 package pacer
 
 const (
-	// manyRequests is the size from which a batch waits waitPerRequest for each of its requests:
-	// about the time in which a saturated machine turns a reply into the client's next request.
+	// A batch that expects at least manyRequests waits waitPerRequest longer for each of them. That is about the time that a
+	// saturated machine needs to turn a reply into the client's next request.
 	manyRequests   = 8
 	waitPerRequest = millisecond * 150 / 1000
-	// toleratedMisses waits in a row may time out without a backoff, which ends at 2^backoffMax batches.
+	// After more than toleratedMisses consecutive waits have timed out, the next batches do not wait. Their number doubles with
+	// each further timeout, up to 2^backoffMax.
 	toleratedMisses = 2
 	backoffMax      = 5
 )
@@ -14,18 +15,18 @@ const (
 // next requests. Clients in a loop would otherwise split into groups that wait for each other's
 // batches, each of which costs as much as one for all.
 type batchWait struct {
-	want  int   // so many requests start the batch at once
-	until int64 // from this time on, fewer do; 0: there is no wait
-	// In a closed loop, the wait ends one pause after the latest request, and no later than limit.
-	// Otherwise limit is 0.
+	want  int   // the number of requests that starts the batch at once
+	until int64 // from this time on, the batch starts with fewer requests; 0 if there is no wait
+	// For a closed loop (see closedLoop), the wait ends when no request has arrived for pause, and at the time limit at the
+	// latest. Otherwise limit is 0.
 	pause, limit int64
 	// misses counts the waits in a row that timed out, as they do if clients arrive at random. The
 	// next skip batches then do not wait.
 	misses, skip int
 }
 
-// begin starts the wait after a batch has completed. expected counts its requests and those that are
-// queued. The wait lasts for least, longer for many requests, and never longer than most.
+// begin starts the wait after a batch has completed. expected is the number of requests in that batch and in the queue. The wait
+// times out after least, or later if many requests are expected, but never later than after most.
 func (w *batchWait) begin(expected int, now, least, most int64) {
 	w.until, w.limit = 0, 0
 	if most <= 0 {

@@ -1,7 +1,8 @@
 package pacer
 
 const (
-	// A trial ends when this many more batches have spoken against a closed loop than for it.
+	// trialBatches is the credit with which a trial starts. A batch that looks like a closed loop adds 1, and any other batch
+	// subtracts 1. At 0, the trial has failed.
 	trialBatches = 3
 	// provenBatches is the upper limit of the credit, so a closed loop survives a short stall of its clients.
 	// Reaching it resets the backoff.
@@ -19,11 +20,11 @@ type closedLoop struct {
 	backoff, retryAt int64
 }
 
-// stragglers is how many of a closed loop's clients may miss a batch: a sixteenth, rounded. Without them, one
-// slow or distant client would set the pace of all others. With an eighth, random arrivals pass for a closed loop.
+// stragglers returns how many of a closed loop's clients may miss a batch: a sixteenth, rounded. Without that allowance, one slow
+// or distant client would set the pace of all others. With an eighth, random arrivals would be mistaken for a closed loop.
 func stragglers(clients int) int { return (clients + 8) / 16 }
 
-// assumed reports whether batches run one at a time.
+// assumed reports whether the clients are currently treated as a closed loop, so that batches run one at a time.
 func (c *closedLoop) assumed() bool { return c.credit > 0 }
 
 // suspect starts a trial, if one is due.
@@ -33,9 +34,9 @@ func (c *closedLoop) suspect(now int64) {
 	}
 }
 
-// observe judges a batch by its size, by the requests that arrived while it was in flight, and by whether
-// the wait for its clients timed out. After a burst, random arrivals can fill large batches too, but each
-// of those is larger than the one before, until the waits time out.
+// observe updates the credit after a batch. The batch looks like a closed loop if it had several requests, few requests arrived
+// while it was in flight, and the wait for its clients did not time out. The last condition is needed because random arrivals can
+// fill large batches too after a burst. Each of those batches is larger than the one before, until the waits time out.
 func (c *closedLoop) observe(completed, queued int, timedOut bool, now int64) {
 	switch {
 	case !c.assumed():

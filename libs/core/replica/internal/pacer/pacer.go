@@ -12,13 +12,13 @@ const (
 	// 0.25 ms at 1,000 requests per second.
 	rateWindow    = 32 * millisecond
 	gapPerRequest = rateWindow / 4096
-	// lowLoad and highLoad are those of 250 and 2,000 requests per second.
+	// lowLoad and highLoad are the values of Pacer.load at 250 and at 2,000 requests per second.
 	lowLoad  = 8 * gapPerRequest
 	highLoad = 64 * gapPerRequest
 	// gapMin is the shortest gap: timers are not precise enough for less.
 	gapMin = millisecond * 3 / 4
-	// The shortest duration of a batch is remembered for one to two windows. Under load they are long,
-	// or lasting saturation would pass for a greater distance.
+	// The shortest duration of a batch is remembered for one to two windows. The window is longer under load, because lasting
+	// saturation would otherwise be mistaken for a greater network distance.
 	baseWindow     = 500 * millisecond
 	busyBaseWindow = 30_000 * millisecond
 )
@@ -31,12 +31,12 @@ const (
 // any distance.
 type Pacer struct {
 	gapMax            int64
-	last, completedAt int64 // the newest start and completion of a batch
+	last, completedAt int64 // when the newest batch started, and when a batch last completed
 
-	load, loadAt int64 // the rate's part of the gap, as of a time
-	queueing     int64 // moving average
+	load, loadAt int64 // the part of the gap that is due to the request rate, and when it was computed
+	queueing     int64 // the moving average of the queueing delay
 	took         int64 // the duration of the newest batch
-	// base is the shortest duration since baseAt, and oldBase that in the window before.
+	// base is the shortest duration of a batch since baseAt, and oldBase is the shortest in the window before.
 	base, oldBase, baseAt int64
 
 	loop      closedLoop
@@ -53,8 +53,8 @@ func (p *Pacer) Arrived(now int64) {
 	p.returning.arrived(now)
 }
 
-// Gap is 0 while there is spare capacity. At a low rate, queueing counts only in part: it has
-// other causes then, and batching would not reduce it.
+// Gap returns the time between the starts of overlapping batches. It is 0 while there is spare capacity. At a low request rate,
+// the queueing delay counts only in part: it has other causes then, and batching would not reduce it.
 func (p *Pacer) Gap() int64 {
 	if p.loop.assumed() {
 		return p.gapMax
@@ -69,7 +69,7 @@ func (p *Pacer) Gap() int64 {
 // next is when a batch may start although another is in flight.
 func (p *Pacer) next() int64 { return p.last + p.Gap() }
 
-// Due is when the queued requests may start a batch: 0 for at once.
+// Due returns when the queued requests may start a batch, or 0 if they may start at once.
 func (p *Pacer) Due(inFlight, queued int) int64 {
 	switch {
 	case inFlight > 0:
@@ -107,8 +107,9 @@ func (p *Pacer) Completed(took, now int64) {
 	}
 }
 
-// Drained is called when the last batch in flight has completed. The next one may wait for its clients: see
-// batchWait. In a closed loop it waits for nearly all of them, and otherwise at most for the rest of the gap.
+// Drained is called when the last batch in flight has completed. The next batch may then wait for the clients of that batch to
+// send new requests: see batchWait. In a closed loop it waits for nearly all of them, and otherwise at most for the rest of the
+// gap.
 func (p *Pacer) Drained(completed, queued int, now, least int64) {
 	p.loop.observe(completed, queued, p.returning.timedOut(), now)
 	if p.loop.assumed() {
