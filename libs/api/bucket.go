@@ -16,15 +16,16 @@ const (
 
 // Limits of buckets.
 const (
-	// MaxBuckets bounds how many buckets there are, MaxBucketConfigBytes the config of one,
-	// and MaxBucketFilters the filters of one request: too_large.
+	// MaxBuckets bounds the number of buckets, MaxBucketConfigBytes the size of a bucket's config, and MaxBucketFilters the
+	// number of filters in a request. Exceeding one of them fails with too_large.
 	MaxBuckets           = 1000
 	MaxBucketConfigBytes = 16 << 10
 	MaxBucketFilters     = 4096
-	// MaxBucketNameBytes bounds a name, and MaxBucketHistory the entries per key: bad_request.
+	// MaxBucketNameBytes bounds the length of a bucket's name, and MaxBucketHistory the entries that a bucket keeps per key.
+	// Exceeding one of them fails with bad_request.
 	MaxBucketNameBytes = 255
 	MaxBucketHistory   = 64
-	// DefaultMarkerMillis is how long a marker stays unless the bucket's settings say otherwise.
+	// DefaultMarkerMillis is how long a bucket keeps the marker of a deleted key, unless its settings say otherwise.
 	DefaultMarkerMillis = 30 * 24 * 60 * 60 * 1000
 )
 
@@ -46,8 +47,8 @@ func CheckBucketName(name string) error {
 // BucketPrefix returns the prefix of a bucket's keys.
 func BucketPrefix(name string) string { return "/" + name + "/" }
 
-// BucketOf returns the name of the bucket that a key would belong to, as a part of key. It is
-// empty unless the key has the form /NAME/REST; REST may be empty.
+// BucketOf returns the name of the bucket that a key would belong to, as a subslice of key. The result is empty unless the key
+// has the form /NAME/REST; REST may be empty.
 func BucketOf(key []byte) []byte {
 	rest, rooted := bytes.CutPrefix(key, []byte("/"))
 	name, _, found := bytes.Cut(rest, []byte("/"))

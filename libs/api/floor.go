@@ -1,13 +1,15 @@
 package api
 
-// These headers keep a write from applying twice, however late a copy of it arrives: see RETRIES.md.
+// These headers carry the id floor. It lets the store refuse a copy of a write that arrives after the store may have forgotten
+// the write's message id, so that no write is applied twice. See RETRIES.md.
 const (
-	// HeaderRequestFloor of a write is the last HeaderFloor that its client had before the first attempt, or NoIDFloor.
+	// HeaderRequestFloor is a request header of writes. Its value is the last HeaderFloor that the client had received before the
+	// write's first attempt, or NoIDFloor.
 	HeaderRequestFloor = "Request-Id-Floor"
-	// HeaderFloor is in the reply to such a write if the leader has another floor by now. Its value is opaque.
+	// HeaderFloor is a reply header with the leader's current floor, if that differs from the request's. Its value is opaque.
 	HeaderFloor = "Kv-Id-Floor"
-	// HeaderFloorExpired marks the timeout of an attempt that had no effect, because its floor was too old. Its value
-	// is the leader's time in Unix milliseconds.
+	// HeaderFloorExpired is set on a timeout error if the attempt had no effect because its floor was too old. Its value is the
+	// leader's time in Unix milliseconds.
 	HeaderFloorExpired = "Kv-Id-Floor-Expired"
 
 	// NoIDFloor is the HeaderRequestFloor of a client that has not received a floor yet.

@@ -16,7 +16,7 @@ const (
 	HeaderNote   = "Kv-Note"
 )
 
-// MaxNoteBytes bounds the note of a write, before escaping: too_large.
+// MaxNoteBytes bounds the note of a write, before escaping. A longer note fails with too_large.
 const MaxNoteBytes = 256
 
 // CheckNote refuses a note that is too long or is not UTF-8.
@@ -71,8 +71,8 @@ func UnescapeText(value string) string {
 	return string(text)
 }
 
-// AppendTime appends a Unix time in nanoseconds as RFC 3339, in UTC. The result is that of
-// time.RFC3339Nano, in a fraction of the time: every answer to a get has one.
+// AppendTime appends a Unix time in nanoseconds as RFC 3339, in UTC. The result is the same as with time.RFC3339Nano, but
+// AppendTime is much faster, which matters because every reply to a get contains a time.
 func AppendTime(b []byte, nanos int64) []byte {
 	t := time.Unix(0, nanos).UTC()
 	year, month, day := t.Date()

@@ -5,20 +5,20 @@ import (
 	"strings"
 )
 
-// Headers for paths that carry less than MaxPayloadBytes. They do not start with Kv-, so
-// that older servers ignore them.
+// Request headers for clients whose path to the nodes, such as a leaf link, has a max_payload below MaxPayloadBytes. The names do
+// not start with Kv-, so that older servers ignore them.
 const (
 	// HeaderReplyMaxBytes bounds the reply to a request, headers included.
 	HeaderReplyMaxBytes = "Reply-Max-Bytes"
-	// HeaderReplyMinBytes has a batch refused with too_large if its reply could not have that size.
+	// HeaderReplyMinBytes makes a node refuse a batch with too_large if the path cannot carry a reply of that size.
 	HeaderReplyMinBytes = "Reply-Min-Bytes"
 )
 
 // HeaderOmitted is "true" on the reply to a write that took effect, but whose results do not fit.
 const HeaderOmitted = "Kv-Omitted"
 
-// HeaderIgnored is on the reply to a request that had a header of JetStream, such as Nats-TTL. Each of its
-// values names one that had no effect, and says what to use instead.
+// HeaderIgnored is set on the reply to a request that had JetStream headers, such as Nats-TTL. Each of its values names a header
+// that had no effect, and says what to use instead.
 const HeaderIgnored = "Kv-Ignored"
 
 const (
@@ -37,7 +37,8 @@ func ReplyMaxBytes(header map[string][]string) int {
 	return MaxPayloadBytes
 }
 
-// LargeReplyMaxBytes is ReplyMaxBytes for a reply with values above MaxRequestBytes.
+// LargeReplyMaxBytes is like ReplyMaxBytes, but allows up to PayloadBytesCeiling. It is for replies that contain values larger
+// than MaxRequestBytes.
 func LargeReplyMaxBytes(header map[string][]string) int {
 	if n := sizeHeader(header, HeaderReplyMaxBytes); n > 0 {
 		return min(max(n, MinReplyBytes), PayloadBytesCeiling)
@@ -49,7 +50,7 @@ func LargeReplyMaxBytes(header map[string][]string) int {
 // It leaves room for base64.
 func PayloadBytes(requestBytes int) int { return max(MaxPayloadBytes, 2*requestBytes) }
 
-// ReplyMinBytes returns the room that a batch needs for its reply, or 0.
+// ReplyMinBytes returns the value of HeaderReplyMinBytes, or 0 if that is absent or invalid.
 func ReplyMinBytes(header map[string][]string) int { return sizeHeader(header, HeaderReplyMinBytes) }
 
 func sizeHeader(header map[string][]string, name string) int {
@@ -81,8 +82,8 @@ func ErrReplyTooLarge(size, limit int) *Error {
 		"ask for less, or raise their max_payload and the nodes' --leaf-max-payload-bytes", size, limit)
 }
 
-// Shortened returns the error with a message that makes its reply at most limit bytes long.
-// Messages quote parts of requests, which can be of any size.
+// Shortened returns a copy of the error whose message is cut so that the error reply takes at most limit bytes. Messages quote
+// parts of requests, which can be of any size.
 func (e *Error) Shortened(limit int) *Error {
 	short := *e
 	for keep := min(len(e.Message), limit); keep > 0 && MessageBytes(short.Header(), short.Body()) > limit; {

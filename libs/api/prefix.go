@@ -6,13 +6,13 @@ import (
 	"strings"
 )
 
-// MaxSubjectPrefixBytes bounds the prefix under which a hub offers a store.
+// MaxSubjectPrefixBytes bounds the subject prefix under which a NATS hub exposes a store to its clients.
 const MaxSubjectPrefixBytes = 64
 
 var subjectPrefix = regexp.MustCompile(`^[A-Za-z0-9_-]+(\.[A-Za-z0-9_-]+)*\.?$`)
 
-// reservedTokens begin the protocol's own subjects. Under such a prefix, a request for one
-// store would be a valid request for a store without a prefix.
+// reservedTokens are the first tokens of the protocol's own subjects. If a prefix began with one of them, a request for the
+// prefixed store could also be a valid request for a store without a prefix.
 var reservedTokens = []string{"kv", "kvat", "kvwatch", "kvtail", "kvprogress", "_INBOX", "_R_"}
 
 // CheckSubjectPrefix rejects a prefix under which no store can be offered. A prefix is one or

@@ -1,6 +1,6 @@
 package api
 
-// MaxQuotas bounds the quotas of a cluster, apart from those of buckets: too_large.
+// MaxQuotas bounds the number of quotas in a cluster, not counting those of buckets. A further quota fails with too_large.
 const MaxQuotas = 1000
 
 // The subjects of quotas.

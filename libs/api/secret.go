@@ -5,8 +5,8 @@ import (
 	"encoding/hex"
 )
 
-// SecretToken is what a client that knows the cluster's secret logs in with, as a NATS
-// token, to be "system" or "gateway", who are no users. It does not tell the secret.
+// SecretToken derives a NATS login token from the cluster secret. principal is "system" or "gateway", which are built-in
+// identities and not users. The token does not reveal the secret.
 func SecretToken(principal, secret string) string {
 	sum := sha256.Sum256([]byte("kvorum " + principal + " login\x00" + secret))
 	return "kv-" + principal + "-" + hex.EncodeToString(sum[:])

@@ -2,11 +2,11 @@ package api
 
 import "regexp"
 
-// HeaderTrace is the W3C trace context of a request, by which one can follow it: nodes write
-// it to their logs. It has no other effect.
+// HeaderTrace carries the W3C trace context of a request. Nodes write it to their logs, so that the request can be found there.
+// It has no other effect.
 const HeaderTrace = "traceparent"
 
 var trace = regexp.MustCompile(`^00-[0-9a-f]{32}-[0-9a-f]{16}-[0-9a-f]{2}$`)
 
-// IsTrace reports whether a text is a trace context, of the version that there is.
+// IsTrace reports whether text is a valid W3C traceparent value of version 00.
 func IsTrace(text string) bool { return trace.MatchString(text) }

@@ -8,7 +8,7 @@ import (
 
 var accesses = []string{kvpb.Permission_READ: "read", kvpb.Permission_WRITE: "write", kvpb.Permission_READWRITE: "readwrite"}
 
-// auth goes over the fields of users and roles.
+// auth reads or writes the fields of the messages about users and roles. It returns false if m is of another type.
 func (f fields) auth(m proto.Message) bool {
 	switch m := m.(type) {
 	case *kvpb.AuthStatusRequest:
@@ -53,7 +53,7 @@ func (f fields) auth(m proto.Message) bool {
 	return true
 }
 
-// authChange goes over the fields of changes to users and roles.
+// authChange reads or writes the fields of changes to users and roles. It returns false if m is of another type.
 func (f fields) authChange(m proto.Message) bool {
 	switch m := m.(type) {
 	case *kvpb.AuthChangeRequest:
@@ -90,7 +90,7 @@ func (f fields) authChange(m proto.Message) bool {
 	case *kvpb.RolePermission:
 		f.string("role", &m.Role, always)
 		message(f, "permission", &m.Permission)
-	case *kvpb.Switch: // what it has is the server's
+	case *kvpb.Switch: // its only field, the token key, is set by the server
 	default:
 		return false
 	}

@@ -6,7 +6,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// backup goes over the fields of backups.
+// backup reads or writes the fields of the messages about backups. It returns false if m is of another type.
 func (f fields) backup(m proto.Message) bool {
 	switch m := m.(type) {
 	case *kvpb.BackupRequest:

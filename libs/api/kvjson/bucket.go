@@ -8,7 +8,7 @@ import (
 
 var bucketOperations = []string{"put", "delete", "purge"}
 
-// bucket goes over the fields of buckets and of the requests that manage them.
+// bucket reads or writes the fields of buckets and of the requests that manage them. It returns false if m is of another type.
 func (f fields) bucket(m proto.Message) bool {
 	switch m := m.(type) {
 	case *kvpb.BucketSettings:
@@ -81,7 +81,7 @@ func (f fields) bucket(m proto.Message) bool {
 	return true
 }
 
-// bucketEntries goes over the fields of the requests that write and read entries.
+// bucketEntries reads or writes the fields of the messages about a bucket's entries. It returns false if m is of another type.
 func (f fields) bucketEntries(m proto.Message) bool {
 	switch m := m.(type) {
 	case *kvpb.BucketWriteRequest:

@@ -7,10 +7,10 @@ import (
 	"unicode/utf8"
 )
 
-// inBase64 is the suffix of a field's name where its value is in base64.
+// inBase64 is appended to a field's name if its value is in base64.
 const inBase64 = "_base64"
 
-// base64Strict refuses set bits after the last byte.
+// base64Strict refuses input whose trailing padding bits are not zero.
 var base64Strict = base64.StdEncoding.Strict()
 
 // bytes reads the value of the current field: text, or base64 if the name says so.
@@ -30,7 +30,7 @@ func (r *reader) bytes() []byte {
 	return b[:n]
 }
 
-// bytes writes a field: text under its name, or base64 under its other name.
+// bytes writes a field as text if possible. Otherwise it writes base64, and appends inBase64 to the name.
 func (w *writer) bytes(name string, v []byte) {
 	if isText(v) {
 		w.name(name)
@@ -41,9 +41,8 @@ func (w *writer) bytes(name string, v []byte) {
 	w.b = append(base64Strict.AppendEncode(append(w.b, '"'), v), '"')
 }
 
-// longText is the length above which a value that is mostly control characters is
-// written in base64: as text each of them takes six bytes, and one value more than a
-// message.
+// longText is the length above which a value with many control characters is written in base64. In a JSON string, each control
+// character takes up to six bytes, so a single value could exceed the size limit of a message.
 const longText = 64 << 10
 
 // isText tells whether a key or value is written as text.

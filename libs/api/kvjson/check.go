@@ -49,7 +49,7 @@ func (r *reader) check(m proto.Message) {
 	}
 }
 
-// prefixExample selects few keys, because people also send what an error shows to kv.delete-range.
+// prefixExample is quoted in error messages. It selects few keys, because people may paste it into a kv.delete-range request.
 const prefixExample = `the keys below /db/ are {"key":"/db/","prefix":true}`
 
 func (r *reader) keys(key, rangeEnd *[]byte) {
@@ -66,7 +66,7 @@ func (r *reader) keys(key, rangeEnd *[]byte) {
 	}
 }
 
-// compare wants exactly one thing said about keys, or about the fence of a lock.
+// compare checks that a comparison has exactly one target: either one property of keys, or the fence of a lock.
 func (r *reader) compare(last kvpb.Compare_Target) {
 	lock, fence, n := r.given("lock"), last == kvpb.Compare_LOCK, 0
 	for _, name := range targets {

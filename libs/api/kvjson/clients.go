@@ -6,7 +6,8 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// clients goes over the fields of limits and of connected clients.
+// clients reads or writes the fields of the messages about limits and connected clients. It returns false if m is of another
+// type.
 func (f fields) clients(m proto.Message) bool {
 	switch m := m.(type) {
 	case *kvpb.Limits:
@@ -54,7 +55,7 @@ func (f fields) clients(m proto.Message) bool {
 	return true
 }
 
-// gateway goes over the fields of a gateway's report.
+// gateway reads or writes the fields of a gateway's report and of its reply. It returns false if m is of another type.
 func (f fields) gateway(m proto.Message) bool {
 	switch m := m.(type) {
 	case *kvpb.GatewayRequest:

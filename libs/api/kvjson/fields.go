@@ -6,10 +6,12 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// fields reads or writes the fields of an object, whichever of r and w is set. Each
-// kind of value has a method, which takes the field's name, where its value is, and
-// whether a zero value is written. It returns true if it has read the field. Writing
-// changes nothing in the message, which others may be reading.
+// fields lets a single list of a message's fields serve for both decoding and encoding JSON. It decodes if r is set, and encodes
+// if w is set.
+//
+// There is a method for each type of value. It takes the field's JSON name, a pointer to the value, and whether a zero value is
+// written (always or filled). It returns true if it has decoded the field. Encoding never modifies the message, which other
+// goroutines may be reading.
 type fields struct {
 	r *reader
 	w *writer
@@ -36,7 +38,7 @@ func (f fields) string(name string, v *string, zero bool) bool {
 	return value(f, name, v, zero, (*reader).string, (*writer).string)
 }
 
-// node is the id of a node or a cluster.
+// node reads or writes the id of a node or a cluster, as 16 hexadecimal digits.
 func (f fields) node(name string, v *uint64, zero bool) bool {
 	return value(f, name, v, zero, (*reader).hex, (*writer).hex)
 }
@@ -57,7 +59,7 @@ func (f fields) epoch(name string, v **kvpb.Epoch) bool {
 	return value(f, name, v, filled, (*reader).epoch, (*writer).epoch)
 }
 
-// bytes is a key or value: text, or base64 under a name that says so.
+// bytes reads or writes a key or value: as text, or as base64 if the field's name ends with inBase64.
 func (f fields) bytes(name string, v *[]byte, zero bool) bool {
 	if f.r != nil && f.r.at(name) {
 		*v = f.r.bytes()
@@ -69,7 +71,7 @@ func (f fields) bytes(name string, v *[]byte, zero bool) bool {
 	return false
 }
 
-// enum is one of names, by its index.
+// enum reads or writes an enum value as a string. The value is an index into names.
 func enum[T ~int32](f fields, name string, v *T, zero bool, names []string) {
 	if f.reads(name) {
 		*v = T(f.r.oneOf(names))
@@ -79,7 +81,7 @@ func enum[T ~int32](f fields, name string, v *T, zero bool, names []string) {
 	}
 }
 
-// message is an object of its own, left out if nil.
+// message reads or writes a nested object. A nil message is left out.
 func message[M any, P pointer[M]](f fields, name string, v *P) bool {
 	return value(f, name, v, filled, readMessage[M, P], writeMessage[P])
 }
@@ -102,7 +104,7 @@ func readMessage[M any, P pointer[M]](r *reader) P {
 
 func writeMessage[P proto.Message](w *writer, m P) { w.object(m) }
 
-// list is an array. read and write each treat one of its values.
+// list reads or writes an array. The functions read and write handle one element.
 func list[T any](f fields, name string, v *[]T, zero bool, read func(*reader) T, write func(*writer, T)) {
 	if f.reads(name) {
 		f.r.array(func() { *v = append(*v, read(f.r)) })
@@ -112,7 +114,7 @@ func list[T any](f fields, name string, v *[]T, zero bool, read func(*reader) T,
 	}
 }
 
-// value is a field of any kind, of which read and write treat the value.
+// value reads or writes a field of any type. The functions read and write handle the field's value.
 func value[T comparable](f fields, name string, v *T, zero bool, read func(*reader) T, write func(*writer, T)) bool {
 	if f.reads(name) {
 		*v = read(f.r)
@@ -125,10 +127,10 @@ func value[T comparable](f fields, name string, v *T, zero bool, read func(*read
 	return false
 }
 
-// reads tells whether the value of the field called name is to be read.
+// reads reports whether f is decoding and has arrived at the field with this name.
 func (f fields) reads(name string) bool { return f.r != nil && f.r.at(name) && !f.r.in.base64 }
 
-// writes tells whether a value is to be written, after its name.
+// writes reports whether f is encoding and the field is given. If so, it writes the name, and the caller must write the value.
 func (f fields) writes(name string, given bool) bool {
 	if f.w == nil || !given {
 		return false

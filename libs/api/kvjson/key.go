@@ -7,7 +7,8 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// key goes over the fields of keys and of requests for them.
+// key reads or writes the fields of key-value pairs, of the requests for keys, and of errors. It returns false if m is of another
+// type.
 func (f fields) key(m proto.Message) bool {
 	switch m := m.(type) {
 	case *kvpb.KeyValue:
@@ -75,8 +76,8 @@ var (
 	sortTargets = []string{"key", "version", "create", "mod", "value"}
 )
 
-// rangeOptions are the fields that kv.range and kv.list share. A list is in the order
-// of its keys.
+// rangeOptions reads or writes the fields that kv.range and kv.list share. sorted adds the sort options, which kv.list lacks: a
+// list is always in key order.
 func (f fields) rangeOptions(m *kvpb.RangeRequest, sorted bool) {
 	f.int64("limit", &m.Limit, filled)
 	f.int64("revision", &m.Revision, filled)
@@ -96,8 +97,8 @@ func (f fields) rangeOptions(m *kvpb.RangeRequest, sorted bool) {
 	f.int64("max_bytes", &m.MaxBytes, filled)
 }
 
-// keys are the fields that say which keys: key with range_end or, in what people write,
-// with prefix.
+// keys reads or writes the fields that select keys: key and range_end. When decoding, it also accepts "prefix": true in place of
+// range_end.
 func (f fields) keys(key, rangeEnd *[]byte, zero bool) {
 	f.bytes("key", key, zero)
 	f.bytes("range_end", rangeEnd, filled)

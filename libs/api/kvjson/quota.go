@@ -6,7 +6,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// quota goes over the fields of quotas.
+// quota reads or writes the fields of the messages about quotas. It returns false if m is of another type.
 func (f fields) quota(m proto.Message) bool {
 	switch m := m.(type) {
 	case *kvpb.Quota:

@@ -6,7 +6,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// sizes goes over the fields of the sizes of folders.
+// sizes reads or writes the fields of the kv.sizes messages. It returns false if m is of another type.
 func (f fields) sizes(m proto.Message) bool {
 	switch m := m.(type) {
 	case *kvpb.SizesRequest:

@@ -2,7 +2,7 @@ package kvjson
 
 import "github.com/kvorum/kvorum/libs/api"
 
-// time is a Unix time in nanoseconds, written as RFC 3339 and left out if zero.
+// time reads or writes a Unix time in nanoseconds as RFC 3339. A zero time is left out.
 func (f fields) time(name string, v *int64) bool {
 	return value(f, name, v, filled, (*reader).time, (*writer).time)
 }

@@ -17,7 +17,7 @@ func (r *reader) peek() rune {
 	return end
 }
 
-// take consumes the one byte token c.
+// take consumes the single-byte token c, or fails if the next token is another.
 func (r *reader) take(c rune) {
 	if r.err != nil {
 		return
@@ -29,7 +29,7 @@ func (r *reader) take(c rune) {
 	r.pos++
 }
 
-// word consumes a literal or number, whatever it consists of.
+// word consumes the characters that can make up a literal or a number. The caller validates them.
 func (r *reader) word() []byte {
 	r.peek()
 	start := r.pos

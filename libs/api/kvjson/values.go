@@ -70,7 +70,7 @@ func (r *reader) uint64() uint64 {
 
 func (w *writer) uint64(n uint64) { w.b = append(strconv.AppendUint(append(w.b, '"'), n, 10), '"') }
 
-// hex reads 16 hex digits: a node or a lease.
+// hex reads the id of a node or a lease, as a string of 16 hexadecimal digits.
 func (r *reader) hex() uint64 {
 	s := r.textAs("the 16 hex digits of the id in quotes")
 	n, err := strconv.ParseUint(string(s), 16, 64)
@@ -94,7 +94,8 @@ func (w *writer) leaseID(id int64) { w.hex(uint64(id)) }
 
 func (r *reader) string() string { return string(r.text()) }
 
-// textAs is text for a value that people may write without quotes. form says what to write.
+// textAs reads a string, for a value that people tend to write without quotes. form describes the expected value in the error
+// message.
 func (r *reader) textAs(form string) []byte {
 	if c := r.peek(); c != '"' {
 		r.fail("want a string, got %s: write %s", describe(c), form)
@@ -102,10 +103,10 @@ func (r *reader) textAs(form string) []byte {
 	return r.text()
 }
 
-// string writes a string that is no key or value: invalid UTF-8 is replaced.
+// string writes a string other than a key or value. Invalid UTF-8 is replaced by U+FFFD.
 func (w *writer) string(s string) { w.b = appendText(w.b, strings.ToValidUTF8(s, "\uFFFD")) }
 
-// oneOf reads a string that is one of names, as its index.
+// oneOf reads a string that must be one of names, and returns its index.
 func (r *reader) oneOf(names []string) int {
 	s := r.string()
 	i := slices.Index(names, s)
@@ -128,9 +129,8 @@ func (w *writer) oneOf(names []string, i int) {
 	w.string(names[i])
 }
 
-// A duration is a string as Go writes it, "1.5s" or "2m30s", of whole
-// milliseconds. Those that Go's own durations cannot hold, past 292 years, have
-// no form.
+// maxMillis is the longest duration that JSON can express, about 292 years. A duration is a whole number of milliseconds, written
+// as time.Duration formats it: "1.5s" or "2m30s".
 const maxMillis = math.MaxInt64 / int64(time.Millisecond)
 
 func (r *reader) millis() int64 {

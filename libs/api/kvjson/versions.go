@@ -6,7 +6,8 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// versions goes over the fields of retention rules and of reads of earlier versions.
+// versions reads or writes the fields of the messages about retention rules and earlier versions. It returns false if m is of
+// another type.
 func (f fields) versions(m proto.Message) bool {
 	switch m := m.(type) {
 	case *kvpb.VersionsRequest:

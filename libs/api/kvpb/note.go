@@ -1,7 +1,7 @@
 package kvpb
 
-// TakesNote reports whether a request accepts the header Kv-Note: whether requests of its
-// type can make a revision.
+// TakesNote reports whether a request accepts the header Kv-Note. That is so for the types of requests that can create a
+// revision.
 func TakesNote(request any) bool {
 	switch request.(type) {
 	case *PutRequest, *DeleteRangeRequest, *TxnRequest, *LeaseRevokeRequest, *LockRequest, *UnlockRequest, *ProclaimRequest,

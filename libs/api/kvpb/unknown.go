@@ -7,10 +7,10 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
-// HasUnknown reports whether a message or one inside it has unknown fields. No
-// message of the contract has a map.
+// HasUnknown reports whether a message, or any message nested in it, has unknown fields. It does not support map fields, which
+// the protocol does not use.
 func HasUnknown(m proto.Message) bool {
-	switch m := m.(type) { // what most requests are, at a fraction of the time
+	switch m := m.(type) { // a fast path without reflection for the most frequent requests
 	case *Batch:
 		return len(m.unknownFields) > 0 || slices.ContainsFunc(m.Parts, func(p *BatchPart) bool { return len(p.unknownFields) > 0 })
 	case *RangeRequest:

@@ -7,9 +7,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// Unmarshal is proto.Unmarshal for a message that is empty. Batches and transactions as
-// programs usually write them take a fraction of the time; they may have parts of b, which
-// must not change any more.
+// Unmarshal is like proto.Unmarshal, but much faster for typical batches and transactions. m must be empty. The decoded message
+// may share memory with b, so the caller must not modify b afterwards.
 func Unmarshal(b []byte, m proto.Message) error {
 	quick := false
 	switch m := m.(type) {
@@ -24,12 +23,12 @@ func Unmarshal(b []byte, m proto.Message) error {
 	return proto.Unmarshal(b, m)
 }
 
-// fields are those of an encoded message, one after the other. Of several with the same
-// number the last one counts, or a list has all: as in protobuf. The read methods give up,
-// and return false, at all that they do not know.
+// fields iterates over the fields of an encoded protobuf message, for the hand-written read methods. As in protobuf, the last
+// occurrence of a field counts, and a repeated field collects all occurrences. A read method returns false for any field that it
+// does not know, and Unmarshal then falls back to proto.Unmarshal.
 type fields struct {
 	rest []byte
-	// The current field: its number and wire type as it is encoded, and what it has.
+	// The current field: its tag (field number and wire type), and its value in number or bytes, depending on the wire type.
 	tag    uint64
 	number uint64
 	bytes  []byte
@@ -76,7 +75,7 @@ func (m *Batch) read(b []byte) bool {
 	return !f.wrong
 }
 
-// read takes subject and headers in one piece of memory: they come before the body.
+// read decodes a batch part whose body is its last field. The subject and all headers share one allocation.
 func (m *BatchPart) read(b []byte) bool {
 	texts, end := 0, 0
 	f := fields{rest: b}

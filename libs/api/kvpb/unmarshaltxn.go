@@ -50,9 +50,8 @@ func (m *Compare) read(b []byte) bool {
 	return !f.wrong
 }
 
-// readOp reads a put or a range, each in one piece of memory; nil for everything else. Key
-// and value of a put have another one to themselves: events are kept for long, and would keep
-// the whole request.
+// readOp decodes a put or a range, with one allocation for its structs. It returns nil for any other operation. The key and value
+// of a put are copied: events are kept for a long time, and would otherwise keep the whole request in memory.
 func readOp(b []byte) *RequestOp {
 	f := fields{rest: b}
 	if !f.next() || len(f.rest) > 0 {
