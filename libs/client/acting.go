@@ -12,21 +12,21 @@ import (
 // actingTokenKey is the key of the token in a context.
 type actingTokenKey struct{}
 
-// Acting gives a context whose requests are made for the user with a token, as Token gives
-// it; with an empty one, they are the client's own again. That is for gateways alone: the
-// cluster looks at the token only if the client has logged in as one. Everybody else logs
-// in as the user.
+// Acting returns a context whose requests are made on behalf of the user to whom the token belongs (see Client.Token). With an
+// empty token, the requests are the client's own again. Acting is only for gateways: the cluster ignores the token unless the
+// client has logged in as a gateway. Other programs log in as the user.
 func Acting(ctx context.Context, token string) context.Context {
 	return context.WithValue(ctx, actingTokenKey{}, token)
 }
 
-// TokenOf is the token of a context that Acting gave, or that was made of it.
+// TokenOf returns the token that Acting has stored in ctx or in one of its parents, or "".
 func TokenOf(ctx context.Context) string {
 	token, _ := ctx.Value(actingTokenKey{}).(string)
 	return token
 }
 
-// act adds the token of a context to the headers of a request, and a gateway's client connection.
+// act adds two headers to a request, if ctx has their values: the token from Acting, and the gateway's client connection for
+// which the request is made.
 func act(ctx context.Context, header nats.Header) {
 	if token := TokenOf(ctx); token != "" {
 		header[api.HeaderToken] = []string{api.HeaderText(token)}

@@ -9,12 +9,12 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// Backup gives everything that the store holds as of one revision to take, page by page:
-// each is a kvpb.BackupPage in protobuf. While take works, the next page comes. With a
-// revision in ask it is an older one, and with an entry it is that entry of the journal, or a batch.
+// Backup reads everything that the store holds as of one revision, and calls take with each page. A page is a kvpb.BackupPage
+// encoded as protobuf. The next page is fetched while take runs. ask.Revision selects an older revision. ask.Entry selects an
+// entry of the journal instead, or with ask.Batch a batch of entries.
 //
-// The pages may come from several nodes. The error is ErrCompacted if the revision was
-// compacted meanwhile: then begin over.
+// The pages may come from several nodes. The error is ErrCompacted if the revision is compacted meanwhile; start the backup again
+// in that case.
 func (c *Client) Backup(ctx context.Context, ask *kvpb.BackupRequest, take func(page []byte) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -65,7 +65,8 @@ const (
 	backupNextField     = 10
 )
 
-// backupNext finds where the next page begins, without decoding thousands of keys.
+// backupNext extracts from an encoded page the fields that the request for the next page needs, without decoding thousands of
+// keys.
 func backupNext(page []byte) (revision int64, next []byte, err error) {
 	for b := page; len(b) > 0; {
 		field, kind, n := protowire.ConsumeTag(b)

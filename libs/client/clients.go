@@ -7,17 +7,17 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// Limits bound what one user may take. 0 is no limit.
+// Limits bound the resources that one user may use. A field of 0 means no limit.
 type Limits = kvpb.Limits
 
-// SetLimits replaces all limits of a user; nil removes them. They apply while authentication is
-// enabled, and a request above one fails with ErrOverloaded.
+// SetLimits replaces all limits of a user; nil removes them. They apply while authentication is enabled. A request that exceeds a
+// limit fails with ErrOverloaded.
 func SetLimits(user string, l *Limits) *AuthChange {
 	return &AuthChange{Change: &kvpb.AuthChange_SetLimits{SetLimits: &kvpb.UserLimits{User: user, Limits: l}}}
 }
 
-// Clients measures for a second what users and connections cost on all nodes, and returns the
-// most expensive ones first. A nil request asks for the first 100 of each. It needs the role root.
+// Clients measures for one second the load that users and connections cause on all nodes, and returns them with the highest load
+// first. A nil request asks for the top 100 users and the top 100 connections. It needs the role root.
 func (c *Client) Clients(ctx context.Context, req *kvpb.ClientsRequest) (*kvpb.ClientsResponse, error) {
 	var resp kvpb.ClientsResponse
 	if err := c.Call(ctx, api.SubjectClients, req, &resp); err != nil {

@@ -5,16 +5,19 @@ import "github.com/nats-io/nats.go"
 // eventHeadersMax is above the number of headers that any event has.
 const eventHeadersMax = 32
 
-// fromJetStream reports whether a hub's JetStream has sent a message. Its mappings do not keep that from the subjects
-// of events. A stream adds a header, and a consumer a reply subject.
+// fromJetStream reports whether a message was sent by the JetStream of a NATS hub, and so is not a genuine event. The hub's
+// subject mappings do not keep JetStream from publishing on the subjects of events. Such a message has a Nats-Stream header if a
+// stream sent it, and a reply subject if a consumer did.
 func fromJetStream(m *nats.Msg) bool {
 	return m.Reply != "" || m.Header[nats.JSStream] != nil || hidesHeaders(m)
 }
 
-// hidesHeaders reports whether a message was larger than what nats.go has parsed. nats.go stops at a blank line, and
-// JetStream appends its headers after one that the stored message has.
+// hidesHeaders reports whether a message may have headers that nats.go has not parsed. nats.go stops parsing at a blank line. If
+// a stored message contains a blank line in its headers, JetStream appends its own headers after it, where they are invisible.
+// The message is then larger than its parsed parts.
 func hidesHeaders(m *nats.Msg) bool {
-	// Each header without a space after its colon would make room for hidden bytes.
+	// A header without a space after its colon is one byte shorter than the sum below assumes, so many such headers could offset
+	// the hidden bytes.
 	if len(m.Header) > eventHeadersMax {
 		return true
 	}

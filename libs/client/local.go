@@ -7,20 +7,19 @@ import (
 	"github.com/nats-io/nats.go"
 )
 
-// Node is a storage node in the process of its client.
+// Node is a storage node that runs in the same process as its client.
 type Node interface {
 	// InProcessConnProvider connects to the node's NATS server.
 	nats.InProcessConnProvider
-	// Answer answers a request as if it had come over NATS. Where that is not the node's to do,
-	// such as a write while another node leads, it does nothing and fails at once with
-	// nats.ErrNoResponders. It waits until ctx ends or, unless that is nil, until timeout has a
-	// value. It may read m until long after that.
+	// Answer answers a request as if it had arrived over NATS. If the request is not for this node, such as a write while another
+	// node leads, Answer does nothing and fails at once with nats.ErrNoResponders. Otherwise it waits for the reply until ctx
+	// ends or it receives from timeout, which may be nil. The node may still read m long after Answer has returned.
 	Answer(ctx context.Context, m *nats.Msg, timeout <-chan time.Time) (*nats.Msg, error)
 }
 
-// Inside has Connect, with no URLs, connect to a node in this process, and to no other.
-// What the node answers itself is handed to it without a message on the bus; all else takes
-// the bus. It is for gateways, which log in with a token: see Client.Token.
+// Inside makes Connect, called without URLs, connect only to a node in this process. Requests that this node can answer itself
+// are passed to it by a function call, and all others go through its NATS server. Inside is for gateways, which log in with a
+// token: see Client.Token.
 func Inside(n Node, token string) Option {
 	return func(c *config) {
 		c.Node, c.GivenOnly = n, true

@@ -12,11 +12,11 @@ import (
 	"github.com/kvorum/kvorum/libs/client/internal/transport"
 )
 
-// Member is a member of the cluster. To say which one is meant, its Name is enough:
+// Member is a member of the cluster. To identify a member in a call, its Name is enough:
 //
 //	c.RemoveMember(ctx, &client.Member{Name: "node-3"})
 //
-// Id counts only where Name is empty, as it is for a place that is kept for a node.
+// Id is used only if Name is empty, as it is for a member that was added without a name and whose node has not joined yet.
 type Member = kvpb.Member
 
 // Members lists the members of the cluster.
@@ -28,13 +28,11 @@ func (c *Client) Members(ctx context.Context) (*kvpb.MembersResponse, error) {
 	return &resp, nil
 }
 
-// AddMember keeps a place for a node: the next one that joins with m's PeerAddress takes
-// it. A node that is started with --join needs none. With Learner, the node gets no vote
-// before PromoteMember.
+// AddMember reserves a place in the cluster for a node: the next node that joins with m's PeerAddress takes that place. A node
+// that is started with --join needs no reservation. If m.Learner is set, the node stays a learner until PromoteMember.
 //
-// Like the other changes, it returns the members as they are then, and what the change
-// costs as a Warning. One changes at a time; until ctx ends, the client tries again what is
-// ErrUnavailable for now.
+// Like the other membership changes, AddMember returns the members after the change, and a Warning if the change has a drawback.
+// Only one membership change runs at a time. The client retries a change that fails with ErrUnavailable until ctx ends.
 func (c *Client) AddMember(ctx context.Context, m *Member) (*kvpb.MembersResponse, error) {
 	req := &kvpb.MemberAddRequest{Name: m.GetName(), StaysLearner: m.GetLearner(),
 		PeerAddress: m.GetPeerAddress(), RouteAddress: m.GetRouteAddress(), ClientAddress: m.GetClientAddress()}
@@ -51,14 +49,14 @@ func (c *Client) RemoveMember(ctx context.Context, m *Member) (*kvpb.MembersResp
 		func(now []*Member) bool { return memberIn(now, m) == nil })
 }
 
-// PromoteMember gives a learner its vote.
+// PromoteMember promotes a learner to a voter.
 func (c *Client) PromoteMember(ctx context.Context, m *Member) (*kvpb.MembersResponse, error) {
 	name, id := which(m)
 	return c.changeMembers(ctx, api.SubjectMemberPromote, &kvpb.MemberPromoteRequest{Name: name, Id: id},
 		func(now []*Member) bool { a := memberIn(now, m); return a != nil && !a.GetLearner() })
 }
 
-// UpdateMember replaces the addresses of a member by those that m has; the others stay.
+// UpdateMember replaces a member's addresses by those that are set in m. Addresses that are empty in m stay unchanged.
 func (c *Client) UpdateMember(ctx context.Context, m *Member) (*kvpb.MembersResponse, error) {
 	name, id := which(m)
 	req := &kvpb.MemberUpdateRequest{Name: name, Id: id,
@@ -67,8 +65,9 @@ func (c *Client) UpdateMember(ctx context.Context, m *Member) (*kvpb.MembersResp
 		func(now []*Member) bool { a := memberIn(now, m); return a != nil && hasAddresses(a, m) })
 }
 
-// changeMembers requests a change. Without a reply, made checks in the member list whether it took effect: a
-// repeated request would fail because of the first.
+// changeMembers requests a membership change. If the request times out, it cannot simply be repeated, because the repeat would
+// fail if the first request took effect. So changeMembers first reads the member list, and made reports whether the list shows
+// the change.
 func (c *Client) changeMembers(ctx context.Context, subject string, req proto.Message, made func([]*Member) bool) (*kvpb.MembersResponse, error) {
 	if _, bounded := ctx.Deadline(); !bounded {
 		var cancel context.CancelFunc
@@ -87,8 +86,8 @@ func (c *Client) changeMembers(ctx context.Context, subject string, req proto.Me
 		if !unanswered {
 			return nil, err
 		}
-		// The first request may also take effect after the members were looked at: then
-		// the second is refused for it.
+		// This check also follows a refused repeat: the first request may have taken effect after the previous check, and so have
+		// caused the refusal.
 		now, failed := c.Members(ctx)
 		switch {
 		case failed == nil && made(now.GetMembers()):

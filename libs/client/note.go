@@ -15,9 +15,8 @@ type noteKey struct{}
 // transactions, revocations of leases, and changes of locks and elections. Other requests
 // ignore it, and an empty note removes it.
 //
-// A note is UTF-8 text of up to api.MaxNoteBytes; with a longer one, writes fail with
-// ErrTooLarge. Until all nodes are upgraded to a version with notes, they fail with
-// ErrUnavailable or ErrBadRequest.
+// A note is UTF-8 text of up to api.MaxNoteBytes; with a longer note, writes fail with ErrTooLarge. Until all nodes are upgraded
+// to a version that supports notes, writes with a note fail with ErrUnavailable or ErrBadRequest.
 func WithNote(ctx context.Context, note string) context.Context {
 	return context.WithValue(ctx, noteKey{}, note)
 }

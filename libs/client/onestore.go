@@ -9,10 +9,9 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 )
 
-// OneStore returns a context whose reads and watches all belong to one store: that of the first
-// reply. A connection outlives a store that is set up again or restored, and the revisions of one
-// store mean nothing in another. Once another store answers, they fail with ErrCompacted: start
-// again with a new context. Writes are not refused.
+// OneStore returns a context that ties reads and watches to one store: the store that sends the first reply. A connection can
+// outlive a store that is set up again or restored, and the revisions of one store mean nothing in another. Once another store
+// answers, reads and watches with this context fail with ErrCompacted; start again with a new context. Writes are not refused.
 //
 // Use it where one call continues from the revision of another, as in a Range and then a Watch.
 // List, ListAt, Snapshot, History, Watch and View do so by themselves. It has no effect with servers
@@ -24,7 +23,7 @@ func OneStore(ctx context.Context) context.Context {
 	return new(pin).in(ctx)
 }
 
-// pin is the UID of the store that some calls belong to, once a reply has told it.
+// pin holds the UID of the store to which a group of calls is tied. The first reply with a UID sets it.
 type pin struct{ uid atomic.Pointer[string] }
 
 type pinKey struct{}
@@ -36,7 +35,7 @@ func pinOf(ctx context.Context) *pin {
 	return p
 }
 
-// known is the UID, or empty.
+// known returns the pinned UID, or "" if there is none yet.
 func (p *pin) known() string {
 	if uid := p.uid.Load(); uid != nil {
 		return *uid
@@ -54,7 +53,8 @@ func (p *pin) learn(uid string) {
 // errNoUID is temporary: a server that lags catches up, and a new store soon gets a UID.
 var errNoUID = api.Errorf(api.KindUnavailable, "the server does not know the cluster's UID yet: try again")
 
-// check returns an error unless a message with this UID belongs to the store. p may be nil.
+// check returns an error unless a message with this UID belongs to the pinned store. If no store is pinned yet, it pins this one.
+// p may be nil.
 func (p *pin) check(uid string) *api.Error {
 	if p == nil || uid == "" {
 		return nil

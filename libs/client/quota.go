@@ -7,19 +7,19 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// QuotaAmounts are the limits of a quota, of which 0 means none, or its usage.
+// QuotaAmounts are either the limits of a quota, where 0 means no limit, or its usage.
 type QuotaAmounts struct {
-	Bytes int64 // of keys and values, live and retained
-	Keys  int64 // live
-	// HistoryBytes are those of the keys and values that were replaced or deleted, until they are compacted.
+	Bytes int64 // the size of live and retained keys and values
+	Keys  int64 // the number of live keys
+	// HistoryBytes is the size of the keys and values that were replaced or deleted and are not compacted yet.
 	HistoryBytes int64
 }
 
-// Quota limits what the keys under a prefix may take. Where quotas overlap, all apply.
+// Quota limits the size and number of the keys under a prefix. Where quotas overlap, all apply.
 type Quota struct {
 	Prefix      string
 	Limit, Used QuotaAmounts
-	Bucket      bool // the max_bytes of a KeyValue bucket, which changes with the bucket only
+	Bucket      bool // the quota is the max_bytes of a KeyValue bucket, and can be changed only through the bucket
 	Counting    bool // existing keys are still being counted: Used is a lower bound
 	Hidden      bool // the user may not read all keys under the prefix, so Used is zero
 }
@@ -30,7 +30,7 @@ func (q Quota) Exceeded() bool {
 	return above(q.Used.Bytes, q.Limit.Bytes) || above(q.Used.Keys, q.Limit.Keys) || above(q.Used.HistoryBytes, q.Limit.HistoryBytes)
 }
 
-// Proto is q as a message.
+// Proto converts q to its protobuf message.
 func (q Quota) Proto() *kvpb.Quota {
 	return &kvpb.Quota{
 		Prefix: []byte(q.Prefix), Bucket: q.Bucket, Counting: q.Counting, Hidden: q.Hidden,
@@ -54,7 +54,7 @@ func (c *Client) SetQuota(ctx context.Context, prefix string, limit QuotaAmounts
 	if err := c.Call(ctx, api.SubjectQuotaSet, req, &resp); err != nil {
 		return Quota{}, c.orTooOld(ctx, err, "a quota")
 	}
-	if len(resp.Quotas) == 0 { // a remembered reply can lose its results
+	if len(resp.Quotas) == 0 { // the stored reply to a retried write may lack the results
 		return Quota{Prefix: prefix, Limit: limit, Counting: true}, nil
 	}
 	return quotaOf(resp.Quotas[0]), nil

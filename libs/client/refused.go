@@ -9,17 +9,16 @@ import (
 	"github.com/kvorum/kvorum/libs/client/watchstate"
 )
 
-// A user who may read a range may not always subscribe to the smallest subject that covers
-// it: that of all keys below a prefix of which he may read some. NATS refuses that beside
-// the subscription, by an error for the whole connection. The topic then has no events: instead of
-// events and tails, each progress message that tells of anything in the store since has its
-// watches ask for the history, every 250 ms at most. A range that may not be read is refused
-// there, and because a right can be lost while nothing happens, each refusedPollEvery-th progress
-// message has them ask in any case.
+// A user who may read a range is not always allowed to subscribe to the smallest subject that covers it, because that subject can
+// include keys that the user may not read. NATS reports the refusal asynchronously, as an error of the connection, and the topic
+// receives neither events nor tails. Its watches then poll: they ask for the history whenever a progress message shows that
+// anything in the store has changed, which is at most every 250 ms. The history request fails if the user may not read the range.
+//
+// A permission can be revoked while nothing is written. So the watches also ask after every refusedPollEvery progress messages.
 const refusedPollEvery = 20
 
-// hearRefusals passes refused subscriptions to the current listener. It is called once: a connection has one
-// error handler, which calls the previous one.
+// hearRefusals installs an error handler that passes refused subscriptions to the current listener. It must be called only once
+// per client: a connection has a single error handler, and each call wraps the previous handler.
 func (c *Client) hearRefusals() {
 	before := c.nc.ErrorHandler()
 	c.nc.SetErrorHandler(func(nc *nats.Conn, sub *nats.Subscription, err error) {
@@ -37,7 +36,7 @@ func (c *Client) hearRefusals() {
 	})
 }
 
-// refused takes an error that names the subject in quotes.
+// refused switches to polling the topics whose subject is quoted in the text of a NATS permissions error.
 func (l *listener) refused(text string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -59,7 +58,8 @@ func (t *topic) refusedProgress(p watchstate.Progress) func(*watchstate.State) {
 	return func(s *watchstate.State) { s.Tail(watchstate.Tail{Epoch: p.Epoch, Through: p.Through}) }
 }
 
-// hears: after a new connection, a subscription may be allowed that was refused before.
+// hears is called when a topic receives an event, and ends its polling. After a reconnect, a subscription that was refused before
+// may be allowed.
 func (t *topic) hears() {
 	if t.refusedPolls > 0 {
 		t.refusedPolls = 0

@@ -12,15 +12,15 @@ import (
 // overlap, a version is kept while any of them keeps it.
 type RetentionRule struct {
 	Prefix   string
-	Versions int64         // per key, including the current one and deletes
+	Versions int64         // the versions to keep per key, including the current version and deletes
 	For      time.Duration // how long a version is kept after it was replaced; 0: no limit
-	Revision int64         // the store's when the prefix got a rule
-	Bucket   bool          // the history depth of a KeyValue bucket, which changes with the bucket only
+	Revision int64         // the store's revision when the prefix got a rule
+	Bucket   bool          // the rule is the history depth of a KeyValue bucket, and can be changed only through the bucket
 	// The replaced versions and deletes that the rule holds, and the size of their keys and values.
 	Retained, RetainedBytes int64
 }
 
-// Proto is r as a message.
+// Proto converts r to its protobuf message.
 func (r RetentionRule) Proto() *kvpb.RetentionRule {
 	return &kvpb.RetentionRule{
 		Prefix: []byte(r.Prefix), Versions: r.Versions, ForMillis: r.For.Milliseconds(), Revision: r.Revision,
@@ -28,8 +28,8 @@ func (r RetentionRule) Proto() *kvpb.RetentionRule {
 	}
 }
 
-// Retain sets the rule of a prefix: keep so many versions of each key, each for at most
-// maxAge after it was replaced, or without a time limit if maxAge is 0. It needs the role root.
+// Retain sets the retention rule of a prefix. The rule keeps the given number of versions of each key, each for at most maxAge
+// after it was replaced, or without a time limit if maxAge is 0. It needs the role root.
 func (c *Client) Retain(ctx context.Context, prefix string, versions int64, maxAge time.Duration) error {
 	switch {
 	case versions < 1:
@@ -64,8 +64,8 @@ func (c *Client) RetentionRules(ctx context.Context) ([]RetentionRule, error) {
 
 // PurgeResult says what a purge has removed.
 type PurgeResult struct {
-	Revision int64 // the store's
-	Purged   int64 // versions
+	Revision int64 // the store's revision
+	Purged   int64 // the number of removed versions
 	// CompactTo, unless 0, means that earlier values may stay readable in the uncompacted
 	// history until a compaction to this revision.
 	CompactTo int64

@@ -28,7 +28,7 @@ type Semaphore struct {
 // SemaphoreOption configures a Semaphore.
 type SemaphoreOption func(*Semaphore)
 
-// SemaphoreHolder describes the contender to people who list the queue.
+// SemaphoreHolder sets a description of this contender, for people who list the queue.
 func SemaphoreHolder(text string) SemaphoreOption { return func(m *Semaphore) { m.holder = text } }
 
 // NewSemaphore returns the semaphore of that name, for a session. limit must be at least 1.
@@ -48,8 +48,8 @@ func (m *Semaphore) Lock(ctx context.Context) (fence int64, err error) {
 	return m.takeSlot(ctx, slots.Value(m.limit, m.holder), false, &slot{limit: m.limit})
 }
 
-// TryLock takes a slot if one is free. Otherwise ok is false: it never waits in the queue.
-// After an error, no slot is held, and one is given up in the background if need be.
+// TryLock takes a slot if one is free. Otherwise ok is false; TryLock never waits in the queue. After an error, the caller holds
+// no slot: if a slot may have been taken, it is released in the background.
 func (m *Semaphore) TryLock(ctx context.Context) (fence int64, ok bool, err error) {
 	if err := m.check(); err != nil {
 		return 0, false, err
@@ -62,7 +62,7 @@ func (m *Semaphore) TryLock(ctx context.Context) (fence int64, ok bool, err erro
 		}
 		s.unchanged = CreateRevision(m.name + "/").Every().Less(queue.Revision() + 1)
 		fence, err = m.takeSlot(ctx, slots.Value(m.limit, m.holder), true, s)
-		if api.KindOf(err) != errTaken.Kind { // otherwise somebody has joined meanwhile
+		if api.KindOf(err) != errTaken.Kind { // errTaken means that another contender has joined since the snapshot
 			return fence, err == nil, err
 		}
 	}
@@ -71,8 +71,8 @@ func (m *Semaphore) TryLock(ctx context.Context) (fence int64, ok bool, err erro
 // Unlock releases the slot, as Mutex.Unlock does the lock.
 func (m *Semaphore) Unlock(ctx context.Context) error { return m.giveUp(ctx) }
 
-// Held is the comparison for transactions that the slot which was taken last is still held. It
-// never holds if no slot was taken.
+// Held returns a comparison for transactions that is true while the slot that was taken last is still held. If no slot was taken,
+// the comparison is always false.
 func (m *Semaphore) Held() Compare {
 	fence := m.Fence()
 	if fence == 0 {

@@ -6,29 +6,27 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 )
 
-// OnWatchSilence has report called with an error when the client's watches have
-// heard nothing of the watch fan-out for so long, and with nil when they hear of it
-// again. Watches go on by themselves and miss nothing; this is for telling somebody
-// that changes may be late. Progress comes every 250 ms, and a failover takes a
-// second or two: a silence of 5 s means trouble.
+// OnWatchSilence calls report with an error when the client's watches have received nothing from the watch fan-out for the given
+// time, and with nil when messages arrive again. Watches recover by themselves and miss nothing; use this option to warn that
+// changes may be late. Progress messages arrive every 250 ms, and a failover takes a second or two, so a silence of 5 s indicates
+// a problem.
 //
-// report may block: nothing waits for it. It is not called any more once no watch
-// is open.
+// report may block without delaying the watches. It is not called while no watch is open.
 func OnWatchSilence(after time.Duration, report func(error)) Option {
 	return func(c *config) { c.silence = &silence{after: after, report: report} }
 }
 
-// silence is what OnWatchSilence asks for.
+// silence holds the arguments of OnWatchSilence.
 type silence struct {
 	after  time.Duration
 	report func(error)
 }
 
-// silenceChecks is how often a listener is looked at in the time that is silence.
+// silenceChecks is how many times the listener is checked within silence.after.
 const silenceChecks = 10
 
-// watch reports until nobody listens. It counts looks, not time: a process that was
-// suspended has not listened meanwhile.
+// watch reports silences until the listener stops. It counts checks instead of measuring time, so that the time for which the
+// process was suspended does not count as silence.
 func (s *silence) watch(l *listener) {
 	check := time.NewTicker(max(s.after/silenceChecks, time.Millisecond))
 	defer check.Stop()
@@ -59,8 +57,8 @@ func (s *silence) watch(l *listener) {
 
 // silenceDetector tracks whether progress messages arrive.
 type silenceDetector struct {
-	heard    uint64 // at the last look
-	checks   int    // since that changed
+	heard    uint64 // the listener's message count at the last check
+	checks   int    // the number of checks since that count changed
 	reported bool   // the silence has been reported
 }
 

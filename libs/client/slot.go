@@ -8,11 +8,11 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 )
 
-// slotRecheck is how long a waiter or holder of a slot relies on its watch before it reads the store
-// again. A watch is silent while there is no fan-out.
+// slotRecheck is how long a waiter for a semaphore's slot, or its holder, relies on its watch before it reads the store again. A
+// watch delivers nothing while no fan-out is running.
 const slotRecheck = 20 * time.Second
 
-// shortestSlotRecheck is the least of that time for a waiter whose deadline is near.
+// shortestSlotRecheck is the lower bound of recheckAfter, for a waiter whose deadline is near.
 const shortestSlotRecheck = 250 * time.Millisecond
 
 // recheckAfter returns how long a waiter relies on its watch. That is at most half of the time that it has
@@ -24,13 +24,13 @@ func recheckAfter(ctx context.Context) time.Duration {
 	return slotRecheck
 }
 
-// slot is what a place in the queue of a semaphore has in addition. The place holds a slot once fewer
-// contenders than limit have a lower create revision. In one store that number can only fall, so a late
-// count delays a waiter, and never admits one too many.
+// slot is the additional state of a place that is in a semaphore's queue and not in a lock's. The place holds a slot once fewer
+// than limit contenders have a lower create revision. Within one store that number can only fall, so a stale count may delay a
+// waiter, but never admits too many holders.
 type slot struct {
 	limit     int
-	store     pin     // in which the place was taken
-	unchanged Compare // of a try: nobody has joined since a slot was seen to be free
+	store     pin     // the store in which the place was taken
+	unchanged Compare // for TryLock: true if nobody has joined the queue since a slot was seen to be free
 }
 
 // full reports whether a queue has limit contenders that were created before a revision.
@@ -56,7 +56,7 @@ func (p *place) awaitSlot(ctx context.Context) error {
 			if free, err = p.join(ctx); free {
 				return nil
 			}
-		case free: // the view may have counted in another store
+		case free: // the view may have followed another store, for example after a restore
 			if err = p.confirm(ctx); err == nil {
 				return nil
 			}
@@ -79,10 +79,10 @@ func (p *place) awaitSlot(ctx context.Context) error {
 	}
 }
 
-// join takes the place without waiting, and reports whether it holds a slot already.
+// join puts the place into the queue without waiting, and reports whether it already holds a slot.
 func (p *place) join(ctx context.Context) (free bool, err error) {
 	resp, err := p.campaign(ctx, 0)
-	if api.KindOf(err) == api.KindAlreadyHeld { // the store has forgotten the id, but not the place
+	if api.KindOf(err) == api.KindAlreadyHeld { // an earlier attempt took the place, and the store has forgotten its message id
 		p.fence = modRevision(err)
 		return false, nil
 	}
@@ -93,7 +93,7 @@ func (p *place) join(ctx context.Context) (free bool, err error) {
 // follow waits up to slotRecheck for a free slot. It also returns if the place's key is gone.
 func (p *place) follow(ctx context.Context) (free bool, err error) {
 	view, err := p.s.client.View(ctx, Prefix(p.name+"/"))
-	if api.KindOf(err) == api.KindCompacted { // between two pages
+	if api.KindOf(err) == api.KindCompacted { // the revision was compacted between two pages of the snapshot
 		return false, nil
 	} else if err != nil {
 		return false, err

@@ -69,9 +69,9 @@ func (s *Snapshot) List(prefix string) iter.Seq[KeyValue] {
 	}
 }
 
-// Changes iterates in key order over the events that turn an earlier snapshot into s: one
-// for each key that differs, with Prev and without Position. Between snapshots of one View,
-// the cost depends on the number of changes, unless the view had to read its span again.
+// Changes iterates in key order over the events that turn an earlier snapshot into s. There is one event for each key that
+// differs; its Prev is set if the key existed, and its Position is not set. Between snapshots of one View, the cost depends on
+// the number of changes, unless the view had to read its span again.
 func (s *Snapshot) Changes(since *Snapshot) iter.Seq[Event] {
 	return func(yield func(Event) bool) {
 		for from, to := range treap.Diff(since.keys, s.keys) {
@@ -94,7 +94,7 @@ func (s *Snapshot) Changes(since *Snapshot) iter.Seq[Event] {
 	}
 }
 
-// apply returns the snapshot after a revision.
+// apply returns a new snapshot with the events of r applied.
 func (s *Snapshot) apply(r Revision) *Snapshot {
 	next := &Snapshot{revision: r.Revision, keys: s.keys}
 	for _, e := range r.Events {

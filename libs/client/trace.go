@@ -11,13 +11,13 @@ import (
 // traced is the key of the trace in a context.
 type traced struct{}
 
-// Traced gives a context whose requests have a W3C trace context, the value of a traceparent
-// header. Nodes log it with requests that are slow or fail.
+// Traced returns a context whose requests carry a W3C trace context, given as the value of a traceparent header. Nodes log it
+// with requests that are slow or fail.
 func Traced(ctx context.Context, traceparent string) context.Context {
 	return context.WithValue(ctx, traced{}, traceparent)
 }
 
-// TraceOf is the trace of a context that Traced gave, or that was made of it.
+// TraceOf returns the trace context that Traced has stored in ctx or in one of its parents, or "".
 func TraceOf(ctx context.Context) string {
 	trace, _ := ctx.Value(traced{}).(string)
 	return trace

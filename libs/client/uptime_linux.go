@@ -6,14 +6,13 @@ import (
 	"unsafe"
 )
 
-// uptime is the time since the machine started, suspended time included:
-// CLOCK_BOOTTIME, which every Linux that Go runs on has. Go's own monotonic clock
-// stands still while the machine is suspended.
+// uptime returns the time since the machine booted, including time in suspension. It reads CLOCK_BOOTTIME, which all Linux
+// versions that Go supports provide. Go's own monotonic clock stands still while the machine is suspended.
 func uptime() time.Duration {
 	const bootTime = 7
 	var t syscall.Timespec
 	if _, _, e := syscall.RawSyscall(syscall.SYS_CLOCK_GETTIME, bootTime, uintptr(unsafe.Pointer(&t)), 0); e != 0 {
-		return awake() // a sandbox may refuse it, and then does so always
+		return awake() // a sandbox that refuses the system call always does, so the two clocks are not mixed
 	}
 	return time.Duration(t.Nano())
 }

@@ -9,11 +9,11 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// Login is a user and how it can log in: by a Password, which only the nodes see, by one of
-// its Nkeys, or by both. A user without them can have a certificate with its name.
+// Login is a user's name and credentials: a Password, which only the nodes see, Nkeys, or both. A user with neither can log in
+// with a client certificate whose common name is the user's name.
 type Login = kvpb.Login
 
-// AuthChange is a change of users and roles: what AddUser and the functions below make.
+// AuthChange is a change of users or roles. Create one with AddUser or a similar function, and pass it to Client.ChangeUsers.
 type AuthChange = kvpb.AuthChange
 
 // AddUser adds a user without roles.
@@ -23,8 +23,8 @@ func AddUser(l *Login) *AuthChange {
 
 // SetLogin replaces all ways in which a user can log in, and ends its connections.
 //
-// Users without the role root can change their own password: as the only change of a request,
-// with Password, CurrentPassword, and the Nkeys that Client.User lists.
+// Users without the role root can change their own password. That must be the only change in the request, and l must have
+// Password, CurrentPassword, and the Nkeys that Client.User lists.
 func SetLogin(l *Login) *AuthChange {
 	return &AuthChange{Change: &kvpb.AuthChange_SetLogin{SetLogin: l}}
 }
@@ -64,8 +64,7 @@ const (
 	MayReadWrite = kvpb.Permission_READWRITE
 )
 
-// GrantSpan lets a role read or write the keys of a span, instead of what it may do with
-// exactly that span so far.
+// GrantSpan lets a role read or write the keys of a span. It replaces the role's earlier permission for exactly that span.
 func GrantSpan(role string, a Access, s Span) *AuthChange {
 	return &AuthChange{Change: &kvpb.AuthChange_Grant{Grant: onSpan(role, a, s)}}
 }
@@ -79,24 +78,23 @@ func onSpan(role string, a Access, s Span) *kvpb.RolePermission {
 	return &kvpb.RolePermission{Role: role, Permission: &kvpb.Permission{Access: a, Key: s.key, RangeEnd: s.end}}
 }
 
-// EnableUsers has everybody log in from now on. There must be a user root with the role
-// root.
+// EnableUsers enables authentication, so that every client must log in. There must be a user root with the role root.
 func EnableUsers() *AuthChange {
 	return &AuthChange{Change: &kvpb.AuthChange_Enable{Enable: &kvpb.Switch{}}}
 }
 
-// DisableUsers lets everybody do everything.
+// DisableUsers disables authentication, so that every client may do everything.
 func DisableUsers() *AuthChange {
 	return &AuthChange{Change: &kvpb.AuthChange_Disable{Disable: &kvpb.Switch{}}}
 }
 
-// ChangeUsers changes users and roles, one change after the other, and all or none. Nodes
-// that the answer names as Behind let users read what they could read before.
+// ChangeUsers applies changes of users and roles, in order and atomically. The nodes that the response lists in Behind have not
+// applied the changes yet, and still let users read what they could read before.
 //
-// A change that ends the connections of this client's user ends this one as well, often
-// before the answer: the client connects again, and asks again. If the change gives the user
-// another password, that needs nats.UserInfoHandler. If the client cannot log in any more, the
-// error is ErrUnauthenticated, or ErrTimeout where the change may have taken effect.
+// A change that closes the connections of this client's own user also closes this client's connection, often before the reply
+// arrives. The client then reconnects and repeats the request. If the change sets a new password for that user, reconnecting
+// requires a nats.UserInfoHandler that returns the new password. If the client can no longer log in, the error is
+// ErrUnauthenticated, or ErrTimeout if the change may have taken effect.
 func (c *Client) ChangeUsers(ctx context.Context, changes ...*AuthChange) (*kvpb.AuthChangeResponse, error) {
 	var resp kvpb.AuthChangeResponse
 	if err := c.Call(ctx, api.SubjectAuthChange, &kvpb.AuthChangeRequest{Changes: changes}, &resp); err != nil {
@@ -154,8 +152,8 @@ func (c *Client) AuthStatus(ctx context.Context) (*kvpb.AuthStatusResponse, erro
 	return &resp, nil
 }
 
-// Token gives a token with which a user can log in for a while, as nats.Token, without its
-// password.
+// Token exchanges a user's password for a token, and returns how long the token is valid. Pass it to nats.Token to log in without
+// the password.
 func (c *Client) Token(ctx context.Context, user, password string) (token string, valid time.Duration, err error) {
 	var resp kvpb.LoginResponse
 	if err := c.Call(ctx, api.SubjectLogin, &kvpb.LoginRequest{Name: user, Password: password}, &resp); err != nil {

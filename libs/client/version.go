@@ -15,13 +15,13 @@ const (
 	versionTimeout = time.Second
 )
 
-// orTooOld returns err, or unavailable if the cause is a node from before sharingVersion. Such a node
-// refuses the request's subject or fields, and as the leader does not subscribe to it.
+// orTooOld returns err, or an unavailable error that says to upgrade if the cluster version is below sharingVersion. An old node
+// refuses the request's subject or fields, and an old leader does not subscribe to the subject, which looks like no_leader.
 func (c *Client) orTooOld(ctx context.Context, err error, what string) error {
 	if err == nil {
 		return nil
 	}
-	// The deadline can end an attempt, and no_leader is then only the cause of a timeout.
+	// If the deadline ended an attempt, the error is a timeout that only quotes no_leader as its cause.
 	noLeader := strings.Contains(err.Error(), string(api.KindNoLeader))
 	if k := api.KindOf(err); !noLeader && k != api.KindBadRequest && k != api.KindUnknownOperation {
 		return err

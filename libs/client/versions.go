@@ -24,11 +24,11 @@ type VersionsQuery struct {
 // VersionsPage is a page of changes, newest first.
 type VersionsPage struct {
 	Events []Event
-	// More means that older changes follow: ask again, before the last event's position.
+	// More means that there are older changes. To get them, set Before to the position of the last event.
 	More bool
 	// Truncated, on the last page, means that older versions may have been removed.
 	Truncated bool
-	Revision  int64 // the store's
+	Revision  int64 // the store's current revision
 	Compacted int64
 }
 

@@ -24,8 +24,8 @@ type View struct {
 	done   chan struct{}
 
 	// Owned by the goroutine of run.
-	connection uint64 // the client's reconnects before the last read of the span
-	store      *pin   // of that read
+	connection uint64 // the connection's count of reconnects before the last read of the span
+	store      *pin   // the store that answered that read
 	failing    bool
 
 	mu      sync.Mutex
@@ -37,8 +37,8 @@ type View struct {
 // ViewOption configures a View.
 type ViewOption func(*View)
 
-// OnViewError has report called with each temporary error that keeps the view from following
-// the store, and with nil when it follows again. The view waits for report.
+// OnViewError calls report with each temporary error that keeps the view from following the store, and with nil when the view has
+// recovered. The view does not advance while report runs.
 func OnViewError(report func(error)) ViewOption { return func(v *View) { v.report = report } }
 
 // View reads a span and keeps following it until ctx ends. The first snapshot contains every
@@ -67,9 +67,9 @@ func (v *View) Snapshot() *Snapshot {
 	return v.current
 }
 
-// Next waits until the newest snapshot is another one than seen, and returns it. A slow caller
-// skips revisions; use Watch to get each of them. After the span was read again, the new
-// snapshot may have the same keys. Once the view has ended, Next returns the reason.
+// Next waits until there is a newer snapshot than seen, and returns the newest. A slow caller skips revisions; use Watch to get
+// each of them. After the span was read again, the new snapshot may have the same keys. Once the view has ended, Next returns the
+// reason.
 func (v *View) Next(ctx context.Context, seen *Snapshot) (*Snapshot, error) {
 	for {
 		v.mu.Lock()

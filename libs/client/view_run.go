@@ -78,7 +78,7 @@ func (v *View) follow(ctx context.Context) error {
 	}
 	prober.Go(func() { cancel(v.probe(ctx)) })
 	for {
-		r, err := w.Next(context.Background()) // it ends with the cause of ctx
+		r, err := w.Next(context.Background()) // the watch itself ends with ctx, and returns its cause
 		if err != nil {
 			return err
 		}
@@ -90,11 +90,12 @@ func (v *View) follow(ctx context.Context) error {
 	}
 }
 
-// probe returns when the store is unreachable or contradicts the view. A watch does not
-// notice the former, nor that a store whose servers send no UID was replaced.
+// probe regularly compares the view's revision and number of keys with the store's. It returns when the store is unreachable or
+// contradicts the view, or the client has reconnected. A watch alone does not notice an unreachable store, nor a replaced store
+// whose servers send no UID.
 func (v *View) probe(ctx context.Context) error {
 	var newest int64
-	var differed *Snapshot // from the store's count, at the last probe
+	var differed *Snapshot // the snapshot whose number of keys differed from the store's at the last probe
 	for tick := 1; ; tick++ {
 		if !wait.Sleep(ctx, transport.Jittered(viewTick)) {
 			return ctx.Err()

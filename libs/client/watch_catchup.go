@@ -21,30 +21,31 @@ const (
 	historyRequestsMax = 16
 	// syncBytes bounds the keys in one kv.sync request, well below NATS's default max_payload.
 	syncBytes = 256 << 10
-	// syncRetry is how long kv.sync is not used after it has turned out not to work. That is
-	// suspected after a timeout, or after syncSuspect failures in a row.
+	// syncRetry is how long kv.sync is avoided once it has turned out not to work. After a timeout of kv.sync, or syncSuspect
+	// consecutive failures, the client tests whether kv.history works instead.
 	syncRetry   = 30 * time.Second
 	syncSuspect = 3
-	// syncStrikes is how often kv.history must be answered between two failures of kv.sync,
-	// if that has worked before. Less would mistake a fan-out that comes and goes for a denial.
+	// syncStrikes applies if kv.sync has worked before. It is how often kv.history must succeed between two failures of kv.sync
+	// before kv.sync is avoided. With a lower number, a fan-out that comes and goes would be mistaken for a server that denies
+	// kv.sync.
 	syncStrikes = 4
 )
 
-// catchUp sends the questions of a client's watches: up to api.MaxSyncRanges in one
-// kv.sync, and with kv.history what that does not answer.
+// catchUp fetches the events that a client's watches may have missed. It asks about up to api.MaxSyncRanges ranges in one kv.sync
+// request, and sends a kv.history request for each range that kv.sync does not answer.
 type catchUp struct {
 	c *Client
 	l *listener
 
 	mu           sync.Mutex
-	queue        []*catchUpQuery // for kv.history
+	queue        []*catchUpQuery // the queries that wait for a kv.history request
 	workers      int
-	syncFailures int  // in a row
-	historyWorks bool // it has been answered since the last of them
-	strikes      int  // how often that was so
+	syncFailures int  // consecutive failures of kv.sync
+	historyWorks bool // kv.history has been answered since the last of those failures
+	strikes      int  // how often kv.history was answered between two of those failures
 	syncWorked   bool
 	noSyncUntil  time.Time // see syncRetry
-	refusedSince time.Time // of the login; zero after a reply
+	refusedSince time.Time // since when the servers have refused the login; zero after a reply
 }
 
 // catchUpQuery is a range and a position, with the watches that ask about them.
@@ -54,13 +55,13 @@ type catchUpQuery struct {
 	asked []asked
 }
 
-// watchPosition identifies what watches can ask together.
+// watchPosition is a range and a position. Watches that have the same watchPosition share one query.
 type watchPosition struct {
 	key, end string
 	since    api.Position
 }
 
-// ask takes the watches that are due. It returns once each has its answer, or waits for
+// ask sends the questions of the watches that are due. It returns once each question is answered, has failed, or is queued for
 // kv.history.
 func (u *catchUp) ask(due []entry) {
 	var list []*catchUpQuery
@@ -71,7 +72,7 @@ func (u *catchUp) ask(due []entry) {
 			continue
 		}
 		span, since := e.w.span, *a.question.Since
-		if e.w.acting { // the request must carry its token
+		if e.w.acting { // a watch on behalf of another user needs its own request, with that user's token
 			u.separately(&catchUpQuery{span, since, []asked{a}})
 			continue
 		}
@@ -82,8 +83,8 @@ func (u *catchUp) ask(due []entry) {
 		}
 		index[id].asked = append(index[id].asked, a)
 	}
-	// For a single range that is new or known to be behind, kv.sync may be a detour. It is still
-	// better than a queue: the ranges that become due meanwhile share the next request.
+	// A single range that is new or known to be behind probably needs kv.history anyway, so it skips kv.sync. But if kv.history
+	// requests are queueing, kv.sync is better: the ranges that become due meanwhile share the next request.
 	if len(list) == 1 && !list[0].asked[0].herd && !u.saturated() {
 		u.separately(list...)
 		return
@@ -94,7 +95,7 @@ func (u *catchUp) ask(due []entry) {
 	u.separately(list...)
 }
 
-// together asks the first questions with one request, and returns those that are left.
+// together sends as many queries as fit in one kv.sync request, and returns the queries that are left.
 func (u *catchUp) together(list []*catchUpQuery) (rest []*catchUpQuery) {
 	req := &kvpb.SyncRequest{Events: true}
 	req.Ranges = u.c.syncRanges(len(list), func(i int) (Span, api.Position) { return list[i].span, list[i].since })
@@ -155,8 +156,8 @@ func (u *catchUp) syncs() bool {
 	return time.Now().After(u.noSyncUntil)
 }
 
-// synced takes the outcome of kv.sync. Older fan-outs refuse it. A NATS server on the way
-// may deny the subject, which looks like an outage, except that kv.history is answered.
+// synced records the outcome of a kv.sync request, and reports whether to test kv.history. Older fan-outs refuse kv.sync. A NATS
+// server on the way may also deny the subject, which looks like an outage, except that kv.history is still answered.
 func (u *catchUp) synced(err error) (suspect bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -188,8 +189,8 @@ func (u *catchUp) separately(list ...*catchUpQuery) {
 	}
 }
 
-// work sends queued questions until there are none. After a failure that the others would
-// meet too, they back off without having been sent.
+// work sends queued queries until the queue is empty. After a retryable failure, which the other queries would meet too, it fails
+// them without sending them, so that their watches back off.
 func (u *catchUp) work() {
 	for q := u.next(); q != nil; q = u.next() {
 		err := u.history(q)
@@ -217,7 +218,7 @@ func (u *catchUp) next() (q *catchUpQuery) {
 	return q
 }
 
-// history asks one question and passes on the outcome.
+// history sends one query as a kv.history request, and passes the outcome to its watches.
 func (u *catchUp) history(q *catchUpQuery) error {
 	ctx := u.l.running
 	if w := q.asked[0].w; len(q.asked) == 1 {
@@ -233,8 +234,8 @@ func (u *catchUp) history(q *catchUpQuery) error {
 	return err
 }
 
-// passCompaction moves watches past a compaction if the fan-out remembers that their span
-// has not changed. Otherwise they stay, and end with ErrCompacted.
+// passCompaction moves watches past a compaction if the fan-out remembers that their span has not changed since their position.
+// Otherwise the watches keep their position, and end with ErrCompacted.
 func (u *catchUp) passCompaction(ctx context.Context, q *catchUpQuery) {
 	if len(q.asked) == 1 && q.unchecked() {
 		return
@@ -250,7 +251,8 @@ func (u *catchUp) passCompaction(ctx context.Context, q *catchUpQuery) {
 	}
 }
 
-// request asks a question. After a failure, the watches back off and repeat it.
+// request sends a kv.sync or kv.history request, and returns the UID of the store that answered. After a failure, the watches
+// back off and ask again.
 func (u *catchUp) request(ctx context.Context, subject string, req, resp proto.Message, q *catchUpQuery) (uid string, err error) {
 	attempts := 1
 	if q.asked[0].failed { // the fan-out may be slow, and the first attempt stays open during the second
@@ -264,7 +266,7 @@ func (u *catchUp) request(ctx context.Context, subject string, req, resp proto.M
 	case err == nil:
 		u.refusedSince = time.Time{}
 		u.l.markAlive()
-	case err == error(transport.ErrLoginEnded): // a server that lags may refuse what the next accepts
+	case err == error(transport.ErrLoginEnded): // a lagging server may refuse a login that the next server accepts
 		if u.refusedSince.IsZero() {
 			u.refusedSince = time.Now()
 		}
@@ -275,8 +277,8 @@ func (u *catchUp) request(ctx context.Context, subject string, req, resp proto.M
 	return uid, err
 }
 
-// unchecked reports whether a watch begins at a position that its user gave, and is still to
-// learn whether that is compacted.
+// unchecked reports whether any of the query's watches starts at a position that its caller gave, and has not yet learned whether
+// that position is compacted.
 func (q *catchUpQuery) unchecked() bool {
 	return slices.ContainsFunc(q.asked, func(a asked) bool { return a.unchecked })
 }

@@ -17,12 +17,12 @@ import (
 )
 
 const (
-	// The interval between two rounds doubles from confirmSoon to confirmEvery, and starts
-	// again when a round finds a missed event.
+	// The interval between two rounds of confirmation doubles from confirmSoon to confirmEvery. It returns to confirmSoon when a
+	// round finds a missed event.
 	confirmSoon  = 500 * time.Millisecond
 	confirmEvery = 5 * time.Second
-	// When kv.sync does not work, fallbackRanges ranges are confirmed with kv.history,
-	// fallbackPause apart, before it is tried again.
+	// When kv.sync fails, fallbackRanges ranges are confirmed with kv.history requests, fallbackPause apart, before kv.sync is
+	// tried again.
 	fallbackRanges = 16
 	fallbackPause  = 100 * time.Millisecond
 )
@@ -33,7 +33,7 @@ const (
 type confirmer struct {
 	c      *Client
 	l      *listener
-	missed bool // in this round
+	missed bool // the current round has found a missed event
 }
 
 // quietRange is a range and a position, with the watches that have both in common.
@@ -43,7 +43,7 @@ type quietRange struct {
 	watches []*Watcher
 }
 
-// run confirms until nobody listens.
+// run performs rounds of confirmation until the listener stops.
 func (f *confirmer) run() {
 	var heard uint64
 	intervals := wait.Backoff{First: confirmSoon, Max: confirmEvery}
@@ -57,11 +57,11 @@ func (f *confirmer) run() {
 	}
 }
 
-// round confirms each watch that needs it. silent: no progress has arrived since the last
-// round. A failure ends the round, and the next one starts in another order.
+// round confirms each watch that needs it. silent means that no progress message has arrived since the last round. A failure ends
+// the round, and the next round takes the watches in another order.
 func (f *confirmer) round(silent bool) {
 	f.missed = false
-	if silent { // nothing else lets go of the watches that have ended
+	if silent { // without progress messages, nothing else removes ended watches from the list
 		relist(f.l.progressWaiters.take())
 	}
 	list := f.l.unconfirmed(silent)

@@ -19,10 +19,10 @@ import (
 // the user has, before it subscribes and after a reconnect.
 type watchLimit struct {
 	mu        sync.Mutex
-	link      context.Context // the connection that the rest is about; nil for none
+	link      context.Context // the connection to which the following fields apply; nil for none
 	unlimited bool
-	room      int64     // for further subscriptions
-	until     time.Time // when room is asked for again
+	room      int64     // how many more subscriptions the user may have
+	until     time.Time // when room must be requested again
 }
 
 // watchStatus asks once for the user's limits and watches. It returns nil without an answer, and the
@@ -41,7 +41,7 @@ func errWatchLimit(status *kvpb.AuthStatusResponse) error {
 	return usage.Exceeded(status.User, status.Limits.Watches, "watches on each node", usage.Interval)
 }
 
-// listenWithinLimit is listen, unless the watch needs a subscription for which the user has no room.
+// listenWithinLimit calls listen, unless the watch needs a new subscription that would exceed the user's limit.
 func (c *Client) listenWithinLimit(w *Watcher) error {
 	if !c.nc.AuthRequired() || w.acting || c.subscribed(w.scope.Events) {
 		return c.listen(w)
@@ -73,8 +73,7 @@ func (c *Client) subscribed(subject string) bool {
 	return l.topics[subject] != nil && !l.topics[subject].tailOnly
 }
 
-// shedWatches ends the newest watches if the user has too many, as soon as a connection that is
-// being reestablished works.
+// shedWatches waits until the client has reconnected, and then ends the newest watches if the user has more than its limit.
 func (c *Client) shedWatches(l *listener, link context.Context) {
 	if !c.nc.AuthRequired() {
 		return

@@ -10,12 +10,12 @@ import (
 	"github.com/kvorum/kvorum/libs/client/watchstate"
 )
 
-// aliveFor is how long the fan-out counts as running after progress or a reply.
+// aliveFor is how long the fan-out counts as running after a progress message or a reply.
 const aliveFor = time.Second
 
 // progressWaiters lists the watches that need the next progress message: see watchstate.State.Steady.
 type progressWaiters struct {
-	mu      sync.Mutex // after that of a Watcher
+	mu      sync.Mutex // locked after Watcher.mu
 	watches []*Watcher
 }
 
@@ -36,8 +36,8 @@ func (u *progressWaiters) take() (watches []*Watcher) {
 	return watches
 }
 
-// receiveProgress passes on a progress message. While nothing is amiss, its cost does not
-// depend on the number of watches. l.mu is locked.
+// receiveProgress passes a progress message to the watches. As long as no message was lost or refused, only the watches in
+// progressWaiters get it, so the cost does not depend on the total number of watches. l.mu must be held.
 func (l *listener) receiveProgress(m *nats.Msg) {
 	l.heard.Add(1)
 	l.markAlive()
@@ -87,8 +87,7 @@ func (l *listener) receiveProgress(m *nats.Msg) {
 	relist(waiting)
 }
 
-// relist has watches that were taken from progressWaiters enter that list again, unless they are
-// steady by now or have ended.
+// relist puts watches that were taken from progressWaiters back into that list, unless they are steady by now or have ended.
 func relist(watches []*Watcher) {
 	for _, w := range watches {
 		w.step(func(*watchstate.State) { w.awaitsProgress = false })

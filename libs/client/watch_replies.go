@@ -6,8 +6,8 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 )
 
-// Replies count as lost after unansweredRounds of confirmation with failures and no reply,
-// which take two to five minutes. The count restarts after successRounds without a failure.
+// Replies count as lost after unansweredRounds rounds of confirmation in which requests failed and none was answered. That takes
+// two to five minutes. The count restarts after successRounds rounds without a failure.
 const (
 	unansweredRounds = 30
 	successRounds    = 4
@@ -21,12 +21,12 @@ var errNoReplies = api.Errorf(api.KindUnavailable, "the watch fan-out has not an
 // the fan-out, that does not end by itself.
 type replyMonitor struct {
 	mu        sync.Mutex
-	failed    bool // a request, in this round
-	rounds    int  // with a failure, since the last reply
+	failed    bool // the last request in this round failed
+	rounds    int  // rounds with a failure since the last reply
 	successes int  // rounds since the last failure
 }
 
-// record takes the outcome of a request for history.
+// record notes the outcome of a watch's request to the fan-out.
 func (m *replyMonitor) record(err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -37,7 +37,8 @@ func (m *replyMonitor) record(err error) {
 	}
 }
 
-// lost ends a round. silent: no progress has arrived in it.
+// lost ends a round of confirmation, and reports whether replies count as lost. silent means that no progress message has arrived
+// in the round, which indicates an ordinary outage.
 func (m *replyMonitor) lost(silent bool) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -14,51 +14,50 @@ const (
 	// herdSpread is the time over which clients spread their requests after an event that
 	// makes all of them ask, such as a new epoch.
 	herdSpread = 200 * time.Millisecond
-	// After an answer that did not help, a watch waits retry.FirstPause, and after a failure
-	// failedPause. The pause doubles up to longestPause, or up to longestOverloadedPause
-	// while the fan-out is overloaded. It is jittered.
+	// Before it asks again, a watch waits retry.FirstPause after an answer that did not advance it, and failedPause after a
+	// failure. The pause doubles up to longestPause, or up to longestOverloadedPause while the fan-out is overloaded. It is
+	// jittered.
 	failedPause            = 32 * retry.FirstPause
 	longestPause           = 256 * retry.FirstPause
 	longestOverloadedPause = 1024 * retry.FirstPause
 )
 
-// scheduleSlot is a watch's place in the scheduler. The watch's lock guards it.
+// scheduleSlot is a watch's state in the scheduler. Watcher.mu guards it.
 type scheduleSlot struct {
-	ticket  int           // of its valid entry in the scheduler
-	waiting bool          // there is one
-	herd    bool          // it waits only because others ask too
-	busy    bool          // its question has been sent
-	pause   time.Duration // before the next question; 0 after an answer that helped
+	ticket  int           // identifies the watch's current entry in the scheduler; older entries are ignored
+	waiting bool          // the watch has an entry in the scheduler
+	herd    bool          // the entry is delayed only by herdSpread
+	busy    bool          // the watch's question has been sent and is not answered yet
+	pause   time.Duration // the delay before the next question; 0 after an answer that advanced the watch
 	failed  bool
 }
 
-// backOff lengthens the pause. err is nil after an answer that did not help.
+// backOff lengthens the pause. err is nil after an answer that did not advance the watch.
 func (a *scheduleSlot) backOff(err error) {
 	least, most := retry.FirstPause, longestPause
 	if err != nil {
 		least = failedPause
 	}
-	// A rate limit, which sets RetryAfter, saves up only one second: a longer pause wastes the rest.
+	// A rate limit, whose errors set RetryAfter, allows bursts of only one second's worth, so a longer pause gains nothing.
 	if e, ok := asError(err); ok && e.Kind == api.KindOverloaded && e.RetryAfter == 0 {
 		most = longestOverloadedPause
 	}
 	a.pause = min(max(2*a.pause, least), most)
 }
 
-// scheduler decides when the watches of a client ask for what they have missed. Watches
-// that have to wait equally long share a timer, and one request is in flight at a time, so
-// that the number of requests follows the connections and not the watches
-// (docs/internals/decisions/0038-catch-up-per-connection.md).
+// scheduler decides when the watches of a client ask for the events that they have missed. Watches with the same pause share a
+// timer, and only one call of ask runs at a time. So the number of requests grows with the number of connections, not with the
+// number of watches (docs/internals/decisions/0038-catch-up-per-connection.md).
 type scheduler struct {
-	ask func([]entry) // on one goroutine at a time
+	ask func([]entry) // called by one goroutine at a time
 
-	mu      sync.Mutex // after that of a Watcher
+	mu      sync.Mutex // locked after Watcher.mu
 	delayed map[time.Duration]*delayed
 	due     []entry
 	running bool
 }
 
-// entry is a watch that has a question, unless its ticket has changed since.
+// entry is a watch that has a question. The entry is obsolete if the watch's ticket has changed since.
 type entry struct {
 	w      *Watcher
 	ticket int
@@ -69,7 +68,7 @@ type delayed struct {
 	entries []entry
 }
 
-// add has a watch ask after at most a pause.
+// add schedules a watch's question, after a random delay of at most pause.
 func (s *scheduler) add(e entry, pause time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -98,7 +97,7 @@ func (s *scheduler) release(pause time.Duration) {
 	}
 }
 
-// expedite shortens the long pauses: the fan-out is back.
+// expedite shortens the long pauses. It is called when the fan-out seems to be back after an outage.
 func (s *scheduler) expedite() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -118,7 +117,7 @@ func (s *scheduler) start(entries ...entry) {
 	}
 }
 
-// run asks until nothing is due. What becomes due during a request shares the next.
+// run calls ask until no entry is due. Entries that become due during one call share the next.
 func (s *scheduler) run() {
 	for {
 		s.mu.Lock()

@@ -7,15 +7,16 @@ import (
 	"github.com/nats-io/nats.go"
 )
 
-// Subjects end at a "/", so the subscription for a prefix such as "flags:" also brings the events of
-// unrelated keys. Once those exceed the matching ones by unrelatedBytes within unrelatedWindow, the
-// topic keeps only its tail. Each tail then makes its watches fetch their own ranges, as after a loss.
+// A subject can only select a prefix that ends with "/", so the subscription for a prefix such as "flags:" also receives the
+// events of unrelated keys. Once those exceed the wanted events by unrelatedBytes within unrelatedWindow, the topic unsubscribes
+// from events and keeps only its tail subscription. Each tail message then makes the watches fetch the history of their own
+// ranges, as after a lost event.
 const (
 	unrelatedBytes  = 256 << 10
 	unrelatedWindow = 10 * time.Second
 )
 
-// unrelated is the balance of a topic's events in the present window.
+// unrelated counts the bytes of a topic's unwanted events, minus those of its wanted events, in the current window.
 type unrelated struct {
 	since time.Time
 	bytes int

@@ -9,8 +9,8 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// Split turns the reply to kv.sync with ranges and events into the Answer that kv.history
-// would have given for each range. It is nil for a range that must ask kv.history itself.
+// Split turns the reply to a kv.sync request with ranges and events into the Answer that kv.history would have given for each
+// range. The Answer is nil for a range that needs a kv.history request of its own.
 func Split(ranges []*kvpb.SyncRange, reply *kvpb.SyncResponse) []*Answer {
 	byKey := map[string][]*kvpb.Event{}
 	for _, e := range reply.GetEvents() {
@@ -49,21 +49,21 @@ func Split(ranges []*kvpb.SyncRange, reply *kvpb.SyncResponse) []*Answer {
 
 func insideRevision(p api.Position) bool { return p != api.Position{} && p != api.End(p.Revision) }
 
-// Begin sets the start of a watch from now: the store's revision, read after it had subscribed. It delivers
-// live events at once, and still asks for what it may have missed. The caller must not have sent the request
-// without Since.
+// Begin sets the start of a watch that has no Config.Since. revision is the store's revision, read after the watch had
+// subscribed. The watch then delivers live events at once, and still asks for events that it may have missed. The caller must not
+// have sent the watch's first Question, which has no Since.
 func (s *State) Begin(revision int64) {
 	s.begun, s.have = true, api.End(revision)
 	s.resume()
 	s.want, s.herd = true, true
 }
 
-// Steady reports that a progress message changes nothing but the watch's count of them, as
-// long as it directly follows the one before. A caller with many watches may leave those
-// out, if it calls Skipped before the next Progress or Unconfirmed.
+// Steady reports whether the next progress message, if none was lost, would only advance the watch's count of progress messages.
+// A caller with many watches need not pass such messages to steady watches, provided that it calls Skipped before the next
+// Progress or Unconfirmed.
 func (s *State) Steady() bool { return s.counting && s.anchored && len(s.partial) == 0 }
 
-// Skipped takes the last progress message, which may have been left out: see Steady.
+// Skipped tells the watch of the last progress message, which it may not have been given: see Steady.
 func (s *State) Skipped(last Progress) {
 	if last.Through.After(s.published) {
 		s.published = last.Through

@@ -2,23 +2,22 @@ package watchstate
 
 import "github.com/kvorum/kvorum/libs/api"
 
-// Confirmation is what a reply of the fan-out says about the watched range after Since,
-// up to Through. It is a fact of the history, so it holds in every epoch.
+// Confirmation is the fan-out's statement whether the watched range has changed after Since and up to Through. It is a fact about
+// the store's history, so it is valid in every epoch.
 type Confirmation struct {
 	Since, Through api.Position
-	// Changed: the range may have an event there. Otherwise it has none.
+	// Changed means that the range may have an event between the two positions. Otherwise it has none.
 	Changed bool
 }
 
-// Unconfirmed reports whether the watch needs a Confirmation, and since which position.
-// It does when progress has passed that position, and when no progress arrives, which the
-// caller says with silent. Call it every few seconds.
+// Unconfirmed reports whether the watch needs a Confirmation, and from which position. It needs one if progress messages have
+// passed the watch's position, or if silent is set, which means that no progress messages arrive. Call it every few seconds.
 func (s *State) Unconfirmed(silent bool) (since api.Position, ok bool) {
 	return s.have, !s.want && (silent || s.published.After(s.have))
 }
 
-// Confirm moves the position over a stretch without events. If there may be one that has
-// not arrived, it reports missed, and the watch asks for the history.
+// Confirm advances the watch's position if c shows that the range has not changed. If the watch may have missed an event, Confirm
+// returns true, and the watch asks for the history.
 func (s *State) Confirm(c Confirmation) (missed bool) {
 	switch {
 	case !s.begun || c.Since.After(s.have) || !c.Through.After(s.have):
@@ -27,7 +26,7 @@ func (s *State) Confirm(c Confirmation) (missed bool) {
 			s.complete()
 		}
 		s.have = c.Through
-	case c.Since == s.have && !s.want: // else the change may have arrived meanwhile
+	case c.Since == s.have && !s.want: // if the position has moved since, the change may have arrived already
 		s.want, s.herd = true, true
 		return true
 	}

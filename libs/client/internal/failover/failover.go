@@ -1,8 +1,8 @@
 // Package failover moves a NATS connection from a node without a leader to a node that has one.
 //
-// The connection moves only after a second connection has shown that the other node serves. So
-// it stays during an election, and while no majority exists. Nothing is sent until there is a
-// reason for suspicion.
+// The connection moves only after a second connection has shown that the other node has a working leader. So it does not move
+// during an election, or while no majority exists. The package sends nothing until Monitor.Suspect is called, or the server
+// announces lame duck mode.
 package failover
 
 import (
@@ -17,30 +17,30 @@ import (
 )
 
 const (
-	// checkInterval is between checks of a suspected node. It doubles after each search, up to
+	// checkInterval is the time between checks of a suspected node. It doubles after each search for another node, up to
 	// maxInterval.
 	checkInterval = 250 * time.Millisecond
 	maxInterval   = 8 * time.Second
-	// electionTime is how long a node in contact with a majority may lack a leader before other
-	// nodes are probed, and how long a probe waits for its node to have one.
+	// electionTime is how long a node in contact with a majority may lack a leader before other nodes are probed. It is also how
+	// long a probe waits for the probed node to have a leader.
 	electionTime = 1750 * time.Millisecond
-	// cooldown follows a suspicion, so that an overloaded cluster gets few status requests.
+	// cooldown is the pause after each suspicion is resolved, so that an overloaded cluster gets few status requests.
 	cooldown = time.Second
 )
 
 // Dial opens a short-lived connection to one server.
 type Dial func(url string) (*nats.Conn, error)
 
-// Monitor looks after one connection.
+// Monitor moves one connection to another node when necessary.
 type Monitor struct {
 	suspected wait.Signal
-	target    atomic.Pointer[nats.Server] // of the next attempt to reconnect
+	target    atomic.Pointer[nats.Server] // the server for the next attempt to reconnect
 }
 
 // New returns a Monitor. Connect with its Option, then call Run.
 func New() *Monitor { return &Monitor{suspected: wait.NewSignal()} }
 
-// Option is a nats.Option that must follow the user's. Their handlers keep working.
+// Option is a nats.Option that must come after the user's options. It wraps the user's handlers, which keep working.
 func (m *Monitor) Option(o *nats.Options) error {
 	notify, choose := o.LameDuckModeHandler, o.ReconnectToServerCB
 	o.LameDuckModeHandler = func(nc *nats.Conn) {
@@ -58,7 +58,7 @@ func (m *Monitor) Option(o *nats.Options) error {
 	return nil
 }
 
-// Suspect has the connected node checked. It returns at once, and does nothing if m is nil.
+// Suspect asks Run to check the connected node. It returns at once, and does nothing if m is nil.
 func (m *Monitor) Suspect() {
 	if m != nil {
 		m.suspected.Notify()
@@ -78,7 +78,8 @@ func (m *Monitor) Run(ctx context.Context, nc *nats.Conn, dial Dial) {
 	}
 }
 
-// resolve returns when the connected node serves, or its health is unknown.
+// resolve checks the connected node repeatedly, and moves the connection if another node is better. It returns once the connected
+// node is serving, or its health is unknown.
 func (m *Monitor) resolve(ctx context.Context, nc *nats.Conn, dial Dial) {
 	began, previous := time.Now(), unknown
 	intervals := wait.Backoff{First: checkInterval, Max: maxInterval}
@@ -109,7 +110,8 @@ func search(ctx context.Context, nc *nats.Conn, dial Dial) *nats.Server {
 	results := make(chan *nats.Server, len(pool))
 	for _, s := range pool {
 		go func() {
-			// The random delay spreads clients over the nodes, and spares most a second login.
+			// The random delay spreads clients over the nodes. It also cancels most probes before they log in, because an earlier
+			// probe has succeeded.
 			if sleep(ctx, checkInterval/2) && probe(ctx, dial, s.URL.String(), current) {
 				results <- &s
 			} else {

@@ -15,7 +15,7 @@ import (
 const (
 	// nodeTimeout bounds a status request to the connected node.
 	nodeTimeout = 2 * time.Second
-	// leaderTimeout is how much longer than that node the leader may take to answer.
+	// leaderTimeout is how much longer the leader may take to answer a status request than the connected node took.
 	leaderTimeout = 400 * time.Millisecond
 )
 
@@ -50,7 +50,7 @@ func check(ctx context.Context, nc *nats.Conn) health {
 	return serving
 }
 
-// status is that of the named node, or nil if it gives none.
+// status requests the status of the named node. It returns nil if the request fails.
 func status(ctx context.Context, nc *nats.Conn, node string, timeout time.Duration) *kvpb.StatusResponse {
 	if api.CheckNodeName(node) != nil {
 		return nil

@@ -15,20 +15,20 @@ const (
 	largeRequestsMax  = 8
 )
 
-// largeFits is the rule for large requests. A gateway's client that has none in flight may exceed
-// largeRequestsMax, because the others may be waiting for refusals that the leader delays.
+// largeFits reports whether another large request may start. all counts the large requests in flight, and own those from the same
+// client of a gateway. A client that has none in flight may exceed largeRequestsMax, because the other clients' requests may be
+// waiting for refusals that the leader delays.
 func largeFits(own, all, _ int64) bool {
 	return all < largeRequestsMax || (own == 0 && all < 2*largeRequestsMax)
 }
 
-// valueWritesMax bounds the writes in progress that return values. A leader answers many writes at
-// once, and NATS drops what exceeds 64 MiB on the way to a connection. The values would be lost
-// then, although the writes took effect. With this limit, replies with one value of api.MaxRequestBytes
-// each fit. Replies near api.MaxAnswerBytes, and those to writes that were repeated several times
-// while the leader stalled, fit only if the connection is read meanwhile.
+// valueWritesMax bounds the writes in flight that return values. A leader answers many writes at once, and NATS drops messages
+// once more than 64 MiB are pending for a connection. The returned values would then be lost, although the writes took effect.
+// With this limit, the replies fit if each has one value of api.MaxRequestBytes. Replies near api.MaxAnswerBytes, and replies to
+// writes that were repeated several times while the leader stalled, fit only if the connection is read meanwhile.
 const valueWritesMax = 32
 
-// valuesFit is to writes that return values what largeFits is to large requests.
+// valuesFit is like largeFits, for writes that return values.
 func valuesFit(own, all, _ int64) bool {
 	return all < valueWritesMax || (own == 0 && all < valueWritesMax+largeRequestsMax)
 }
@@ -37,11 +37,12 @@ func valuesFit(own, all, _ int64) bool {
 // Without it, the retries of the calls that pile up during a stall keep the cluster overloaded.
 const inFlightMax = 2048
 
-// admission is what a call holds of the client's limits.
+// admission records which of the client's limits a call counts against, so that release can undo that.
 type admission struct{ slot, values, large, upload, waited bool }
 
-// admit waits until a call may start, so that no repeat is delayed beyond the life of its message id.
-// A gateway's clients are served round-robin. The caller must release the result, also after an error.
+// admit waits until the client's limits allow a call to start. A call waits only here, before its first attempt, so that no retry
+// is delayed until the store has forgotten the message id. A gateway's clients are served round-robin. The caller must pass the
+// result to release, even after an error.
 func (c *Conn) admit(ctx context.Context, r *Request, end deadline) (held admission, err error) {
 	slots, full := c.laneOf(r).slots, false
 	if r.Wait == 0 && r.Attempts == 0 && fair.CallOf(ctx) == nil { // a gateway limits each of its clients itself

@@ -21,30 +21,30 @@ import (
 )
 
 const (
-	// batchPartBytes bounds a request in a batch: a large one gains nothing.
+	// batchPartBytes is the largest request body that is batched. A larger request gains nothing from batching.
 	batchPartBytes = 16 << 10
-	// batchParts is how many requests share a message at most, batchAnswerBytes
-	// about how long their answer should be. Answers of more than largeAnswerBytes share
-	// none: to put them together and take them apart costs more than their messages.
+	// batchParts is the most requests in one batch, and batchAnswerBytes is the target size of a batch's reply. While replies are
+	// larger than largeAnswerBytes each, requests are not batched: joining and splitting such replies costs more than separate
+	// messages do.
 	batchParts       = 64
 	batchAnswerBytes = 1 << 20
 	largeAnswerBytes = 64 << 10
-	// batchHeaderBytes bounds the headers of a batch, and batchFramingBytes what it adds to a part.
+	// batchHeaderBytes is the room reserved for a batch's headers, and batchFramingBytes the encoding overhead per part.
 	batchHeaderBytes  = 256
 	batchFramingBytes = 4
 )
 
-// lane is the way of the requests that any node answers, or of those that the leader
-// does. It puts requests that are made at the same time into one message, which
-// costs the servers about what one request would. Nobody waits for others to come.
+// lane batches one class of requests. A Conn has two lanes: for reads, which any node answers, and for writes, which the leader
+// answers. Concurrent requests are put into one message, which costs the servers about as much as one request. A request never
+// waits for others to arrive.
 type lane struct {
-	pace    // of what is answered in milliseconds, where nothing holds it up
+	pace    // the recent duration of calls that are normally answered in milliseconds
 	c       *Conn
-	subject string // of batches
+	subject string // the subject of the lane's batches
 
 	slots chan struct{} // one element per call in flight
 
-	parts   atomic.Int64 // how many answers of late fit in batchAnswerBytes
+	parts   atomic.Int64 // how many replies of the recent size fit in batchAnswerBytes
 	refused atomic.Bool  // a node has said that the path carries only small replies
 
 	mu      sync.Mutex
@@ -53,8 +53,8 @@ type lane struct {
 
 // batchClass is what the requests of one batch have in common, because its answer waits for its slowest part.
 type batchClass struct {
-	busy    bool // they are from a gateway's busy clients
-	results bool // they are writes that return results
+	busy    bool // the requests are from a gateway's busy clients
+	results bool // the requests are writes that return results
 }
 
 func newLane(c *Conn, subject string) *lane {
@@ -63,7 +63,7 @@ func newLane(c *Conn, subject string) *lane {
 	return l
 }
 
-// answered is told how long an answer to some requests was.
+// answered adapts the size of future batches to the size of the reply that a number of requests got.
 func (l *lane) answered(requests, bytes int) {
 	parts := 1
 	if each := bytes/requests + 1; each <= largeAnswerBytes {
@@ -75,10 +75,10 @@ func (l *lane) answered(requests, bytes int) {
 // parcel is a request in a batch.
 type parcel struct {
 	part    *kvpb.BatchPart
-	done    chan outcome // has room for it
+	done    chan outcome // buffered, so that sending the outcome never blocks
 	results bool         // see Request.returnsResults
 	timeout time.Duration
-	ended   <-chan time.Time // of its call
+	ended   <-chan time.Time // closed when the request's call has ended
 }
 
 // errAlone means that a request is to be sent by itself.
@@ -104,7 +104,7 @@ func (l *lane) share(k *call, timeout time.Duration) (*nats.Msg, error) {
 	if l.parts.Load() == 1 {
 		return nil, errAlone
 	}
-	// The caller may have the body back before it is sent, when its context ends.
+	// The body is copied: if the context ends, the call returns and its caller may reuse the body before the batch is sent.
 	r := &k.request
 	p := &parcel{kvpb.NewBatchPart(r.Subject, r.Header, bytes.Clone(r.Body)), make(chan outcome, 1), r.returnsResults(), timeout, k.ended}
 	from := fair.CallOf(k.ctx)
@@ -114,7 +114,7 @@ func (l *lane) share(k *call, timeout time.Duration) (*nats.Msg, error) {
 	first := len(l.waiting[class]) == 1
 	l.mu.Unlock()
 	if first {
-		runtime.Gosched() // those who can run now may have one as well
+		runtime.Gosched() // let other runnable goroutines add their requests
 		l.mu.Lock()
 		all := l.waiting[class]
 		l.waiting[class] = nil
@@ -150,7 +150,7 @@ func (l *lane) fitting(parcels []*parcel) int {
 	return len(parcels)
 }
 
-// send sends a batch and gives everybody their answer.
+// send sends a batch, and gives each parcel its outcome.
 func (l *lane) send(parcels []*parcel) {
 	replies, err := l.together(parcels)
 	for i, p := range parcels {
@@ -173,12 +173,12 @@ func (l *lane) together(parcels []*parcel) ([]*nats.Msg, error) {
 	}
 	body, err := proto.Marshal(batch)
 	if err != nil {
-		return nil, errAlone // a header that is no text
+		return nil, errAlone // a header is not valid UTF-8
 	}
 	m := &nats.Msg{Subject: l.subject, Header: header, Data: body}
 	reply, err := l.exchange(m, parcels)
 	if errors.Is(err, nats.ErrMaxPayload) {
-		return nil, errAlone // a single part, or a new server with a lower limit
+		return nil, errAlone // a single part is too large, or a new server has a lower limit
 	}
 	if err != nil {
 		return nil, err
@@ -202,8 +202,8 @@ func (l *lane) together(parcels []*parcel) ([]*nats.Msg, error) {
 	return replies, nil
 }
 
-// exchange waits for the reply to a batch while any of its calls does. The server gets the shortest
-// of their timeouts, so that every call learns of a refusal; the others then repeat their requests.
+// exchange sends a batch, and waits for the reply as long as any of its calls is waiting. The server is told the shortest of the
+// calls' timeouts, so that even that call learns of a refusal in time. The other calls then repeat their requests.
 func (l *lane) exchange(m *nats.Msg, parcels []*parcel) (*nats.Msg, error) {
 	timeout := retry.Never
 	for _, p := range parcels {

@@ -15,14 +15,14 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 )
 
-// staleDecision is the age from which a decision to repeat a write is made again.
+// staleDecision is how long a decision to repeat a write stays valid. An older decision is made again.
 const staleDecision = 500 * time.Millisecond
 
 // call is a request in progress.
 //
-// The caller's goroutine makes the first attempt, which nearly always is all. Only if that is late does
-// a timer start a supervisor, which makes further attempts on goroutines of their own. The caller
-// then hands it the first outcome, and waits for its result.
+// The caller's goroutine makes the first attempt, which is nearly always the only one. If that attempt is late or fails
+// temporarily, a timer starts a supervisor, which makes each further attempt on a new goroutine. The caller then passes the
+// outcome of the first attempt to the supervisor, and waits for the supervisor's result.
 type call struct {
 	conn     *Conn
 	ctx      context.Context
@@ -32,14 +32,15 @@ type call struct {
 	deadline deadline
 
 	late     *time.Timer    // starts the supervisor
-	outcomes chan outcome   // to the supervisor
+	outcomes chan outcome   // carries the attempts' outcomes to the supervisor
 	ended    chan time.Time // closed by the supervisor; it has the type that Node.Answer takes
-	result   outcome        // set before that
+	result   outcome        // set before ended is closed
 
 	mu      sync.Mutex           // also guards changes of request.Header
-	cancels []context.CancelFunc // of the attempts on the connection
-	floor   []string             // of a write's next attempt
-	// uncertainSince is when the oldest attempt was sent that may have taken effect. It is zero if only the newest may.
+	cancels []context.CancelFunc // cancel the attempts that were sent on a connection
+	floor   []string             // the id floor for a write's next attempt
+	// uncertainSince is when the oldest attempt that may have taken effect was sent. It is zero if no attempt before the newest
+	// may have taken effect.
 	uncertainSince time.Time
 }
 
@@ -47,7 +48,7 @@ type call struct {
 type outcome struct {
 	reply   *nats.Msg
 	err     error
-	attempt int // 0 for one on the second connection
+	attempt int // counts from 1; 0 for an attempt on the second connection
 }
 
 func newCall() any { return &call{outcomes: make(chan outcome, 1), ended: make(chan time.Time)} }
@@ -159,11 +160,11 @@ type supervisor struct {
 	rules   *retry.Call
 	pong    <-chan struct{} // nil unless a ping is awaited
 	body    []byte          // a copy for repeats, which may read it after the call has ended
-	cause   *api.Error      // the last one known
-	partial *nats.Msg       // a success without the write's results
-	refusal *api.Error      // one that says nothing of the other attempts
-	refused *nats.Msg       // its reply
-	busy    time.Duration   // of the link at the start
+	cause   *api.Error      // the last known cause of failure
+	partial *nats.Msg       // a successful reply that lacks the write's results
+	refusal *api.Error      // a final refusal that does not tell whether other attempts took effect
+	refused *nats.Msg       // the reply that carried refusal
+	busy    time.Duration   // the link's BusyTime when the supervisor started
 	aside   bool            // the request was sent on the second connection
 }
 
@@ -172,7 +173,7 @@ func (s *supervisor) decide() outcome {
 	defer timer.Stop()
 	for {
 		now, end := time.Since(s.began), s.deadline.left(s.began)
-		if len(s.outcomes) > 0 { // an answer counts, whatever else is due
+		if len(s.outcomes) > 0 { // take waiting outcomes first, even if the deadline has passed
 			if result, done := s.take(<-s.outcomes); done {
 				return result
 			}
@@ -211,7 +212,7 @@ func (s *supervisor) decide() outcome {
 
 func (s *supervisor) repeat(step retry.Step, decided time.Duration) {
 	refusal := s.offline()
-	// If the check has waited for a handshake, the write may have outlived its message id.
+	// If offline has waited for a handshake, the store may have forgotten the write's message id by now.
 	if refusal == nil && s.request.Write && s.conn.config.Node == nil && time.Since(s.began)-decided > staleDecision {
 		refusal = errNotConnected
 	}
@@ -244,7 +245,7 @@ func (s *supervisor) copyRequest() *Request {
 	return &r
 }
 
-// take returns the result of the call, if an outcome decides it.
+// take processes the outcome of an attempt. If that decides the call, it returns the call's result and true.
 func (s *supervisor) take(o outcome) (result outcome, done bool) {
 	s.mu.Lock() // the first attempt may be setting headers
 	defer s.mu.Unlock()
@@ -271,7 +272,7 @@ func (s *supervisor) take(o outcome) (result outcome, done bool) {
 	if f.suspect {
 		s.conn.failover.Suspect()
 	}
-	// That one server refuses the login says more than that another is not there.
+	// Keep a refused login as the cause: it is more useful than that another server is unreachable.
 	if !f.silent && (s.cause != ErrLoginEnded || f.err.Kind != api.KindUnavailable) {
 		s.cause = f.err
 	}
@@ -286,7 +287,7 @@ func (s *supervisor) giveUp(timedOut bool) outcome {
 	if s.refusal != nil {
 		return outcome{reply: s.refused, err: settle(&s.request, s.refusal, s.rules.MayHaveTakenEffect())}
 	}
-	// Calls that end before their first ping or repeat must also lead away from a hung or partitioned node.
+	// A call can end before its first ping or retry. The client must still detect a hung or partitioned node, and leave it.
 	if s.conn.dialer != nil && s.rules.MayHaveTakenEffect() {
 		s.conn.ping()
 		if timedOut {
@@ -294,7 +295,7 @@ func (s *supervisor) giveUp(timedOut bool) outcome {
 		}
 	}
 	if _, bounded := s.ctx.Deadline(); bounded && timedOut {
-		<-s.ctx.Done() // callers look at its error
+		<-s.ctx.Done() // callers expect ctx.Err() to be set after a timeout
 	}
 	err := expired(&s.request, s.cause, s.rules.MayHaveTakenEffect())
 	if timedOut && s.ctx.Err() == nil {

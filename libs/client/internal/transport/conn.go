@@ -1,9 +1,21 @@
 // Package transport is the request path of the Go client. It owns the NATS connection, the attempts
 // of each request, batching and failover, and knows nothing of keys, sessions or watches.
 //
-// libs/api/RETRIES.md has the design, and package retry makes its decisions. A request passes through
-// admission.go, call.go, batch.go and send.go. link.go pings the server and leaves a silent one, by
-// what socket.go measures.
+// libs/api/RETRIES.md has the design, and package retry decides when to repeat a request. A call is one request together with all
+// attempts to send it. Conn.Do takes a call through these stages:
+//
+//  1. admission.go waits until the client's limits on requests in flight allow the call.
+//  2. call.go makes the first attempt on the caller's goroutine. Only if that attempt is late or fails does a supervisor
+//     goroutine ping the server and make further attempts. Earlier attempts stay open, and the reply to any of them counts.
+//  3. send.go passes an attempt to a node in this process, to batch.go, which joins concurrent requests into one message, or
+//     directly to NATS.
+//  4. failure.go classifies a failed attempt: whether to retry, and whether a write may have taken effect.
+//
+// All attempts of a write have the same message id, and carry an id floor (floor.go), so the write takes effect at most once. If
+// an attempt may have taken effect and no later one settles that, the error is a timeout.
+//
+// Each Conn also looks after its connection in the background. link.go pings the server, and reconnects if socket.go sees no
+// bytes move. pool.go learns the addresses of the cluster's members, and package failover leaves a node without a leader.
 package transport
 
 import (
@@ -29,14 +41,14 @@ type Node interface {
 
 // Config configures a Conn.
 type Config struct {
-	// Timeout bounds a call whose context has no deadline. Unless it is Exact, the time in which the
-	// connection is busy does not count.
+	// Timeout bounds a call whose context has no deadline. Unless Exact is set, time during which the connection is busy
+	// transferring data does not count: see BusyTime.
 	Timeout   time.Duration
 	Exact     bool
 	NATS      []nats.Option
 	Prefix    Prefix
-	GivenOnly bool // the members' addresses are not used
-	Node      Node // nil if it is in another process
+	GivenOnly bool // connect only to the given addresses, not to those of other members
+	Node      Node // nil unless the node is in this process
 }
 
 // Conn sends requests to one cluster. It is safe for concurrent use.
@@ -49,14 +61,14 @@ type Conn struct {
 	floor         atomic.Pointer[[]string] // the last api.HeaderFloor
 	second        secondConn
 	sender        func() []string // the value of api.HeaderSender
-	// calls are those that needed no supervisor. A timer and channels for each request would cost a
-	// gateway more than its node takes to parse it.
+	// calls pools the call structs that needed no supervisor. Allocating a timer and channels for each request would cost a
+	// gateway more than parsing the request costs its node.
 	calls sync.Pool
 
 	loginRefused atomic.Bool
 }
 
-// New uses a connection that the caller has made, and never breaks it.
+// New wraps a NATS connection that the caller has made. The Conn never closes it or forces it to reconnect.
 func New(nc *nats.Conn, config Config) *Conn { return newConn(newLink(nc, nil, nil), config) }
 
 func newConn(l *link, config Config) *Conn {
@@ -75,7 +87,7 @@ func (c *Conn) NATS() *nats.Conn { return c.nc }
 type deadline struct {
 	at   time.Time
 	link *link         // nil if the deadline is exact
-	busy time.Duration // of the link when the call began
+	busy time.Duration // the link's BusyTime when the call began
 }
 
 func (c *Conn) deadlineOf(ctx context.Context, now time.Time) deadline {
@@ -103,7 +115,7 @@ func (d deadline) left(now time.Time) time.Duration {
 	return left
 }
 
-// Bound returns a context that ends when a call would that begins now.
+// Bound returns a context with the deadline that a call starting now would have.
 func (c *Conn) Bound(ctx context.Context) (context.Context, context.CancelFunc) {
 	return c.deadlineOf(ctx, time.Now()).bound(ctx)
 }
@@ -122,7 +134,7 @@ func (d deadline) bound(ctx context.Context) (context.Context, context.CancelFun
 	return ctx, func() { timer.Stop(); cancel(nil) }
 }
 
-// WithCause makes err also match the error of a context that has ended.
+// WithCause wraps err so that errors.Is also matches the error of ctx, if ctx has ended.
 func WithCause(err *api.Error, ctx context.Context) error {
 	cause := ctx.Err()
 	if cause == nil {

@@ -16,7 +16,7 @@ import (
 	"github.com/kvorum/kvorum/libs/client/internal/failover"
 )
 
-// If no server answers in time, the next round assumes a longer round trip, within these bounds.
+// If no server answers in time, the next round of connection attempts assumes a longer round-trip time, within these bounds.
 const (
 	assumedRoundTrip    = 250 * time.Millisecond
 	assumedRoundTripMax = 4 * time.Second
@@ -28,16 +28,16 @@ func (cfg Config) options() []nats.Option {
 		nats.MaxReconnects(-1),
 		nats.ReconnectWait(100 * time.Millisecond),
 		nats.ReconnectJitter(100*time.Millisecond, 100*time.Millisecond),
-		// A request is repeated anyway: nothing should wait for a connection
-		// and then be sent twice.
+		// No reconnect buffer: the client retries requests itself, so a buffered request would be sent twice.
 		nats.ReconnectBufSize(-1),
-		// This is for a node in this process, and for a bypassed socket. Other sockets do not block.
+		// The write timeout matters only for a node in this process and for a bypassed socket. Writes to other sockets do not
+		// block.
 		nats.FlusherTimeout(time.Second),
 		nats.ReconnectOnFlusherError(),
-		// Servers end connections when users change, and one that lags may refuse what
-		// the others accept.
+		// Keep reconnecting after a refused login. Servers close connections when users change, and a lagging server may refuse a
+		// login that the others accept.
 		nats.IgnoreAuthErrorAbort(),
-		// Messages that a watch lost come back as history.
+		// Ignore asynchronous errors such as slow consumer: a watch fetches lost messages from the history.
 		nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {}),
 	}, cfg.NATS...)
 }
@@ -60,7 +60,7 @@ func Connect(ctx context.Context, urls string, cfg Config) (*Conn, error) {
 		trying, cancel = context.WithTimeout(ctx, cfg.Timeout)
 		defer cancel()
 	}
-	cause := errSilent // the last one known
+	cause := errSilent // the last known cause of failure
 	pauses := wait.Backoff{First: retry.FirstPause, Max: retry.NoLeaderPause}
 	roundTrips := wait.Backoff{First: assumedRoundTrip, Max: assumedRoundTripMax}
 	for roundTrip := time.Duration(0); ; {
@@ -84,10 +84,11 @@ func Connect(ctx context.Context, urls string, cfg Config) (*Conn, error) {
 		if os.IsTimeout(err) {
 			roundTrip = roundTrips.Next()
 		}
-		if errors.Is(err, nats.ErrNoServers) { // what nats.go makes of it
+		if errors.Is(err, nats.ErrNoServers) { // how nats.go reports refused connections
 			err = errRefused
 		}
-		// nats.go returns the error of the last server that it has tried. A node's own reason says more.
+		// nats.go returns only the error of the last server that it has tried. So if there are several, keep a node's own reason
+		// for deferring the login.
 		if err != errSilent && (deferredLogin(cause) == "" || !strings.Contains(at.urls, ",")) {
 			cause = err
 		}
@@ -105,8 +106,7 @@ var (
 	errNotClientPort = errors.New("that is a port for connections between servers: use the address in the node's --listen, whose default port is 4222")
 )
 
-// connectNATS is nats.Connect, but ends with ctx: servers that hang hold the former up for
-// seconds each.
+// connectNATS is like nats.Connect, but returns when ctx ends. nats.Connect alone blocks for seconds on each server that hangs.
 func connectNATS(ctx context.Context, urls string, opts []nats.Option) (*nats.Conn, error) {
 	type result struct {
 		nc  *nats.Conn
@@ -134,7 +134,7 @@ func connectNATS(ctx context.Context, urls string, opts []nats.Option) (*nats.Co
 // connectOnce tries each server once.
 func connectOnce(ctx context.Context, urls string, cfg Config, roundTrip time.Duration) (*Conn, error) {
 	options := cfg.options()
-	direct := cfg.Prefix.Text == "" // with a prefix, the servers are a hub's
+	direct := cfg.Prefix.Text == "" // with a prefix, the servers belong to a hub and are not nodes
 	var d *dialer
 	var monitor *failover.Monitor
 	if cfg.Node == nil {

@@ -20,7 +20,7 @@ import (
 const (
 	// maxInfoBytes bounds the INFO line with which a server greets a client.
 	maxInfoBytes = 16 << 10
-	// greetingTimeout bounds a probe of a server without delay.
+	// greetingTimeout bounds the wait for a server's INFO line in a probe. dialer.allow extends it by the network's delay.
 	greetingTimeout = 600 * time.Millisecond
 )
 
@@ -28,18 +28,18 @@ var errOtherCluster = errors.New("the server is not in the same NATS cluster")
 
 // dialer opens the sockets of one NATS connection.
 type dialer struct {
-	// cluster, unless it is empty, is the NATS cluster that a server must announce before anything is
-	// sent to it. A hub never has the cluster name of the nodes: NATS refuses such leaf connections.
-	// The check prevents mistakes; only TLS authenticates a server.
+	// cluster, unless it is empty, is the NATS cluster name that a server must announce before anything is sent to it. A hub
+	// never has the same cluster name as the nodes, because NATS refuses such leaf connections. The check prevents mistakes; only
+	// TLS authenticates a server.
 	cluster string
 
-	custom    nats.CustomDialer // the caller's, or nil
+	custom    nats.CustomDialer // the caller's dialer, or nil
 	timeout   time.Duration     // nats.Timeout
-	roundTrip atomic.Int64      // the shortest step of the last handshake
+	roundTrip atomic.Int64      // the round-trip time, estimated by the shortest step of the last handshake
 	socket    atomic.Pointer[socket]
 	connected atomic.Bool // the last Dial is known to have led to a connection
-	// refused: a server has refused the login since the last connection. nats.go forgets that
-	// when it fails to reach the next server.
+	// refused is set if a server has refused the login since the last successful connection. nats.go forgets that error when it
+	// fails to reach the next server.
 	refused atomic.Bool
 }
 
@@ -49,7 +49,7 @@ func newDialer(roundTrip time.Duration, cluster string) *dialer {
 	return d
 }
 
-// install is a nats.Option that must follow the caller's.
+// install is a nats.Option that must come after the caller's options, because it wraps their dialer and handlers.
 func (d *dialer) install(o *nats.Options) error {
 	d.custom, d.timeout = o.CustomDialer, cmp.Or(o.Timeout, nats.DefaultTimeout)
 	if d.custom == nil && o.Dialer != nil {
@@ -122,7 +122,7 @@ func (d *dialer) Dial(_, address string) (net.Conn, error) {
 	// nats.Conn.TLSConnectionState needs the *tls.Conn of a custom dialer itself.
 	if _, ok := conn.(*tls.Conn); ok && d.cluster == "" {
 		s.bypassed = true
-		d.roundTrip.Store(int64(time.Since(began) / 2)) // one for TCP and one for TLS
+		d.roundTrip.Store(int64(time.Since(began) / 2)) // two round trips: one for TCP and one for TLS
 		return conn, nil
 	}
 	return s, nil
@@ -134,7 +134,8 @@ func (d *dialer) SkipTLSHandshake() bool {
 	return ok && s.SkipTLSHandshake()
 }
 
-// probe finds out whether the server with an id greets new connections at an address. It sends nothing.
+// probe opens a new connection to an address, and reports whether the server with the given id, another server or nobody sends an
+// INFO line. It sends nothing itself.
 func (d *dialer) probe(address, id string) retry.Greeting {
 	conn, err := d.dial(address, d.allow(greetingTimeout))
 	if err != nil {
@@ -150,7 +151,7 @@ func (d *dialer) probe(address, id string) retry.Greeting {
 	return retry.OtherServer
 }
 
-// readInfo reads a server's greeting, and copies all that it has read.
+// readInfo reads and parses a server's INFO line. It copies all bytes that it has read to the writer read.
 func readInfo(conn net.Conn, read io.Writer, timeout time.Duration) (info nats.ServerInfo, err error) {
 	_ = conn.SetReadDeadline(time.Now().Add(timeout)) // if it fails, so does reading
 	line, err := bufio.NewReaderSize(io.TeeReader(conn, read), maxInfoBytes).ReadSlice('\n')

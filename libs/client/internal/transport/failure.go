@@ -39,7 +39,7 @@ func (c *Conn) failureOf(r *Request, o outcome) *failure {
 	return &failure{err: e, again: e.Kind.Retryable(), sent: e.Kind.Unknown(), suspect: e.Kind == api.KindNoLeader || e.Kind == api.KindTimeout}
 }
 
-// transportFailure tells what an error of the NATS client means.
+// transportFailure classifies an error of the NATS client.
 func (c *Conn) transportFailure(r *Request, err error) *failure {
 	var invalid *api.Error
 	var offline offlineError
@@ -76,8 +76,8 @@ func (c *Conn) transportFailure(r *Request, err error) *failure {
 	return &failure{err: api.Errorf(api.KindTimeout, "%s: %v", r.Subject, err), again: true, sent: true, suspect: true}
 }
 
-// settle is the error of a request that cannot be repeated any more. unknown tells that an
-// earlier attempt may have taken effect.
+// settle returns the final error of a request that was refused with err. unknown means that an earlier attempt may have taken
+// effect. If the refusal does not rule that out, a write's error becomes a timeout.
 func settle(r *Request, err *api.Error, unknown bool) *api.Error {
 	if unknown && r.Write && beforeDeduplication(r, err) {
 		return expired(r, err, unknown)
@@ -93,7 +93,8 @@ func beforeDeduplication(r *Request, err *api.Error) bool {
 	case api.KindUnavailable, api.KindNoSpace, api.KindLoginFailed, api.KindUnknownOperation:
 		return true
 	case api.KindUnauthenticated:
-		// A token can expire between attempts. Without one, the state machine refuses.
+		// A token can expire between attempts, and is checked before the lookup. A request without a token is refused by the
+		// state machine, after the lookup.
 		return len(r.Header[api.HeaderToken]) > 0 || r.Subject == api.SubjectAuthChange
 	case api.KindPermissionDenied:
 		return r.Subject == api.SubjectAuthChange
@@ -101,8 +102,8 @@ func beforeDeduplication(r *Request, err *api.Error) bool {
 	return false
 }
 
-// expired is the error of a request whose time is over. cause is the last one that
-// is known, nil where there was nothing but silence, after which nothing is certain.
+// expired returns the error of a request whose time has run out. unknown means that an attempt may have taken effect. cause is
+// the last known cause of failure. It is nil if no attempt got any response, and unknown is then true.
 func expired(r *Request, cause *api.Error, unknown bool) *api.Error {
 	if !unknown || (cause == ErrLoginEnded && !r.Write) {
 		return cause

@@ -23,8 +23,9 @@ func (c *Conn) currentFloor() []string {
 	return noFloor
 }
 
-// attempt is send. If the leader refuses a write for its floor, it sends it again with a newer one where that is safe.
-// A write that outlasts that floor too, such as an upload on a slow line, relies on the floor of its node.
+// attempt calls send, and handles the id floor of a write. If the leader refuses the write because its floor is too old, attempt
+// sends it again with the leader's floor, where that is safe. If that floor expires too, as for an upload on a slow line, the
+// write is sent without a floor, and the receiving node supplies its own.
 func (k *call) attempt(r *Request, timeout time.Duration, first bool) (*nats.Msg, error) {
 	for refusals := 0; ; refusals++ {
 		reply, err := k.send(r, timeout, first && refusals == 0)
@@ -43,13 +44,14 @@ func (k *call) attempt(r *Request, timeout time.Duration, first bool) (*nats.Msg
 	}
 }
 
-// withFloor gives the call a newer floor, and returns a copy of the request that has it, or none if omit is set. It
-// returns nil if another attempt may have taken effect below that floor.
+// withFloor gives the call a newer floor, and returns a copy of the request with that floor, or without any floor if omit is set.
+// It returns nil if that is unsafe, because an earlier attempt may have taken effect and the store may have forgotten its message
+// id.
 func (k *call) withFloor(r *Request, floor []string, leaderMillis string, omit bool) *Request {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if !k.uncertainSince.IsZero() {
-		// The leader's clock also shows the time for which this machine was frozen.
+		// Also measure by the leader's clock, which includes any time for which this machine was frozen.
 		millis, err := strconv.ParseInt(leaderMillis, 10, 64)
 		if omit || err != nil || max(time.Since(k.uncertainSince), time.UnixMilli(millis).Sub(k.uncertainSince)) > retry.Window {
 			return nil

@@ -14,36 +14,37 @@ import (
 )
 
 const (
-	// checkEvery is how often the socket is checked while a ping is unanswered. Silence is counted
-	// in checks, because a process that was suspended has not listened meanwhile.
+	// checkEvery is how often the socket is checked while a ping is unanswered. Silence is measured by counting checks, so that
+	// the time for which the process was suspended does not count.
 	checkEvery = 100 * time.Millisecond
-	// busyBytes must move ahead of a pong for the connection to count as busy.
+	// busyBytes is how many bytes must be transferred while a ping is unanswered for the connection to count as busy.
 	busyBytes = 4 << 10
-	// A connection with subscriptions that has received nothing for quietEvery is pinged: every watch
-	// gets progress messages more often.
+	// A connection with subscriptions is pinged if it has received nothing for quietEvery. A healthy watch receives progress
+	// messages more often than that.
 	quietEvery = time.Second
-	// streamMessages within quietEvery are a stream, such as a watch's progress, whose end casts
-	// suspicion on the node. The answers to a check of the node are fewer.
+	// streamMessages or more messages within quietEvery count as a stream, such as a watch's progress messages. If a stream
+	// stops, the node may be partitioned and is checked. That check gets fewer replies, so it does not count as a stream itself.
 	streamMessages = 3
 )
 
-// link tells when the connection breaks, shares pings among calls, and leaves a silent server.
+// link monitors the NATS connection. It reports when the connection breaks, lets concurrent calls share a ping, and reconnects if
+// the server stops responding.
 type link struct {
 	nc       *nats.Conn
 	dialer   *dialer           // nil if the connection is the caller's, or within this process
 	failover *failover.Monitor // nil if the connection is not moved off a partitioned node
 	events   chan nats.Status
-	closed   context.Context // ends with the client
+	closed   context.Context // ends when the client is closed
 	finish   context.CancelFunc
 
 	busy        atomic.Int64 // see BusyTime
-	uploading   atomic.Int64 // see retry.Silence
-	interrupted atomic.Int64 // likewise
+	uploading   atomic.Int64 // see retry.Silence.Uploading
+	interrupted atomic.Int64 // see retry.Silence.Interrupted
 
 	mu       sync.Mutex
 	ctx      context.Context // ends when the connection breaks
 	cancel   context.CancelFunc
-	nextPong chan struct{} // of the ping that is still to be sent, or nil
+	nextPong chan struct{} // closed after the next ping to be sent; nil if nobody waits for one
 	pinging  bool
 }
 
@@ -71,7 +72,7 @@ func (l *link) run() {
 				continue
 			}
 			messages, bytes := l.nc.Stats().InMsgs, s.received.Load()
-			if messages == lastMessages && l.nc.NumSubscriptions() > 1 { // one is for replies
+			if messages == lastMessages && l.nc.NumSubscriptions() > 1 { // one subscription is the inbox for replies
 				l.ping()
 				if streaming && bytes-lastBytes < busyBytes {
 					l.failover.Suspect()
@@ -92,8 +93,8 @@ func (l *link) run() {
 	}
 }
 
-// ping returns a channel that is closed when a ping that is sent from now on has been answered, or
-// its connection has broken.
+// ping requests a ping. It returns a channel that is closed when a ping sent after this call has been answered, or the connection
+// has broken.
 func (l *link) ping() <-chan struct{} {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -128,11 +129,12 @@ func (l *link) sendPings() {
 	}
 }
 
-// observe measures a socket until ctx ends with the pong, and leaves it if it is silent.
+// observe monitors a socket while a ping is unanswered; ctx ends when the pong arrives. While bytes are being transferred, the
+// delay counts as BusyTime. If none are transferred for too long (see retry.Silence), observe forces a reconnect.
 func (l *link) observe(ctx context.Context, s *socket) {
 	checks := time.NewTicker(checkEvery)
 	defer checks.Stop()
-	// The kernel of a hung server acknowledges later requests too, so only these bytes count.
+	// Only the bytes written so far count as progress. The kernel of a hung server would acknowledge later requests too.
 	ahead := s.written.Load()
 	start := l.moved(s, ahead)
 	last, server := start, l.nc.ConnectedServerId()
@@ -178,7 +180,8 @@ func (l *link) observe(ctx context.Context, s *socket) {
 	}
 }
 
-// moved is socket.moved. For a socket that counts no bytes, it counts those of complete messages.
+// moved returns socket.moved. A bypassed socket counts no bytes, so for it moved returns the bytes of the messages that nats.go
+// has received.
 func (l *link) moved(s *socket, ahead int64) int64 {
 	if s.bypassed {
 		return int64(l.nc.Stats().InBytes)
@@ -186,7 +189,7 @@ func (l *link) moved(s *socket, ahead int64) int64 {
 	return s.moved(ahead)
 }
 
-// onlyAddress reports whether reconnecting would dial the same address, and a probe can tell who is there.
+// onlyAddress reports whether reconnecting would dial the same address again, and a probe can identify the server there.
 func (l *link) onlyAddress() bool {
 	pool := l.nc.ServerPool()
 	if len(pool) != 1 || !l.dialer.current().greets.Load() {
@@ -196,10 +199,10 @@ func (l *link) onlyAddress() bool {
 	return host == "localhost" || net.ParseIP(host) != nil
 }
 
-// BusyTime is how long pongs have waited behind moving data, in total.
+// BusyTime returns the total time for which pings were delayed by other data on the connection.
 func (l *link) BusyTime() time.Duration { return time.Duration(l.busy.Load()) }
 
-// RoundTrip estimates the delay to the server. It is 0 if that is unknown.
+// RoundTrip returns the estimated round-trip time to the server, or 0 if it is unknown.
 func (l *link) RoundTrip() time.Duration {
 	if l.dialer == nil {
 		return 0
@@ -214,10 +217,10 @@ func (l *link) Current() context.Context {
 	return l.ctx
 }
 
-// Closed is closed when there will be no connection any more.
+// Closed returns a channel that is closed once the client or its connection is closed for good.
 func (l *link) Closed() <-chan struct{} { return l.closed.Done() }
 
-// Over reports whether there will be no connection any more.
+// Over reports whether the client or its connection is closed for good.
 func (l *link) Over() bool { return l.closed.Err() != nil }
 
 // Close ends all calls. It leaves the NATS connection open.

@@ -31,7 +31,7 @@ func lacksCertificate(err error) bool {
 	return strings.Contains(err.Error(), "tls: certificate required")
 }
 
-// deferredLogin returns the error of a node that cannot check logins now, and "" for any other.
+// deferredLogin returns the message of a node that cannot check logins at the moment, or "" if err is any other error.
 func deferredLogin(err error) string {
 	if _, cause, found := strings.Cut(err.Error(), usage.LoginDeferred); found {
 		return usage.LoginDeferred + strings.TrimSuffix(cause, "'")
@@ -50,7 +50,7 @@ func connectAdvice(err error) string {
 	return cmp.Or(tlsAdvice(err), "check the addresses and that a node is running there")
 }
 
-// tlsAdvice is empty unless the failure is one of TLS.
+// tlsAdvice says what to check after a TLS failure. It returns "" for other errors.
 func tlsAdvice(err error) string {
 	text := err.Error()
 	switch {
@@ -73,7 +73,7 @@ func tlsAdvice(err error) string {
 func errLogin(s servers, options []nats.Option) error {
 	var o nats.Options
 	for _, set := range options {
-		_ = set(&o) // nats.Connect has done the same
+		_ = set(&o) // nats.Connect has already applied these options without an error
 	}
 	certified := o.TLSConfig != nil && (len(o.TLSConfig.Certificates) > 0 || o.TLSConfig.GetClientCertificate != nil)
 	if s.user || o.User != "" || o.Token != "" || o.Nkey != "" || o.UserJWT != nil || o.UserInfo != nil || o.TokenHandler != nil || certified || o.TLSCertCB != nil {
@@ -87,7 +87,8 @@ func errLogin(s servers, options []nats.Option) error {
 var ErrLoginEnded = api.Errorf(api.KindUnauthenticated,
 	"the cluster no longer accepts this login: authentication was enabled, the token has expired, the user was deleted, or the password has changed: log in again")
 
-// errConnectionLimit is the error of Connect for NATS's refusal of a connection, or nil for another cause.
+// errConnectionLimit returns Connect's error if NATS has refused the connection because of the user's connection limit, and nil
+// for any other cause.
 func errConnectionLimit(cause error, at string) *api.Error {
 	if !strings.Contains(cause.Error(), nats.MAX_ACCOUNT_CONNECTIONS_ERR) {
 		return nil

@@ -9,16 +9,17 @@ func (e offlineError) Error() string { return e.cause.Error() }
 
 var errNotConnected = offlineError{api.Errorf(api.KindUnavailable, "not connected to a NATS server: check that a node is running at the given addresses")}
 
-// mayBeOffline reports whether a first attempt needs the check of offline.
+// mayBeOffline reports whether call.offline must be checked before the first attempt.
 func (k *call) mayBeOffline() bool {
 	c := k.conn
 	return c.config.Node == nil && ((c.dialer != nil && !c.dialer.connected.Load()) || (k.request.Write && c.nc.Opts.ReconnectBufSize >= 0))
 }
 
-// offline returns why no attempt can be sent now, or nil. It waits for a handshake in progress, but
-// unlike every method of nats.Conn, only until the call ends.
+// offline returns the reason why no attempt can be sent now, or nil. It waits for a handshake that is in progress, but only until
+// the call ends. The methods of nats.Conn would block for the whole handshake.
 //
-// A write never enters the reconnect buffer, where it could outlive its call and its message id.
+// This keeps writes out of nats.go's reconnect buffer, from which they could be sent after their call has ended and the store has
+// forgotten their message id.
 func (k *call) offline() error {
 	c := k.conn
 	if c.config.Node != nil || c.Over() || (!k.request.Write && c.nc.Opts.ReconnectBufSize >= 0) {

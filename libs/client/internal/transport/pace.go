@@ -8,24 +8,24 @@ import (
 )
 
 const (
-	// paceFactor is how many times as long as calls take of late an attempt is
-	// waited for.
+	// paceFactor times the average duration of recent calls is how long a call waits before its first retry.
 	paceFactor = 4
-	// paceWeight: a call counts as one of so many.
+	// paceWeight sets the moving average: each new call has a weight of 1/paceWeight.
 	paceWeight = 8
 )
 
-// pace is how long calls take of late. Where all are slow, one that is unanswered
-// was most likely not lost, and repeating it makes all of them slower.
+// pace is the moving average of the duration of calls. When all calls are slow, an unanswered request was most likely not lost,
+// and repeating it would make all calls slower.
 type pace struct{ nanos atomic.Int64 }
 
-// took counts a call. Of two at the same time one may be forgotten.
+// took adds a call's duration to the average. One of two concurrent updates may be lost, which is harmless.
 func (p *pace) took(d time.Duration) {
 	was := p.nanos.Load()
 	p.nanos.Store(was + (int64(d)-was)/paceWeight)
 }
 
-// tookAtLeast counts a call that ended without a reply. Its end does not show that calls have become faster.
+// tookAtLeast records a call that ended without a reply. Its duration is only a lower bound, so it can raise the average but not
+// lower it.
 func (p *pace) tookAtLeast(d time.Duration) {
 	if int64(d) > p.nanos.Load() {
 		p.took(d)

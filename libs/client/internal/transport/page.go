@@ -12,8 +12,8 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 )
 
-// Page is Do for a read whose caller asks for the rest if the reply ends early. It limits the reply
-// to what the connection carries in a few seconds, unless a single element is larger.
+// Page is like Do, for a paginated read whose caller asks for the rest of a truncated reply. It limits the reply to what the
+// connection carries in a few seconds, unless a single element is larger.
 func (c *Conn) Page(ctx context.Context, r Request) (*nats.Msg, error) {
 	if c.config.Node != nil {
 		return c.Do(ctx, r)

@@ -14,9 +14,9 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// A client requests the member list askAfter it has connected, which spares short-lived programs, and then
-// every askEvery. Both are randomized down to half. A client is lost if all nodes that it knows are replaced
-// within less. A reply costs the nodes about 0.2 ms.
+// A client requests the member list askAfter after it has connected, so that short-lived programs never do, and then every
+// askEvery. Both delays are jittered down to half. A client loses the cluster if all nodes that it knows are replaced between two
+// requests. A reply costs the nodes about 0.2 ms.
 const (
 	askAfter       = 2 * time.Second
 	askEvery       = 10 * time.Second
@@ -29,8 +29,8 @@ const (
 	probeTimeout = 200 * time.Millisecond
 )
 
-// rarest is after how many times that it is among the members, at the latest, an address
-// that could not be reached is tried again.
+// rarest caps the backoff for a member's address that could not be reached: it is probed again after at most this many member
+// lists.
 const rarest = 64
 
 // pool is the servers that a connection may move to: the configured ones, followed by the members' advertised
@@ -38,19 +38,18 @@ const rarest = 64
 // seconds on each address that does not answer.
 type pool struct {
 	c       *Conn
-	given   []*url.URL // in the order in which this client tries them; all have credentials, or none
+	given   []*url.URL // the configured servers, in the order in which they are tried; all have credentials, or none
 	found   map[string]*discoveredServer
-	extends bool // it has, or had, more than the given ones
+	extends bool // the pool has, or once had, more than the configured servers
 }
 
 // discoveredServer is what is known of a member's server.
 type discoveredServer struct {
-	asked   int // how often it was among the members
+	asked   int // how many member lists have contained it
 	reached bool
 }
 
-// follow keeps the servers that the client may connect to those of the members, until it is
-// closed.
+// follow keeps the connection's server pool up to date with the cluster's members, until the client is closed.
 func (c *Conn) follow() {
 	p := &pool{c: c}
 	for _, s := range c.nc.ServerPool() {
@@ -88,8 +87,7 @@ func (c *Conn) askMembers() []*kvpb.Member {
 	return status.GetMembers()
 }
 
-// learn makes the pool that of the members. What could not be reached is tried more and
-// more rarely.
+// learn updates the pool from a member list. It probes new addresses, and retries unreachable ones with exponential backoff.
 func (p *pool) learn(members []*kvpb.Member) {
 	if members == nil || len(p.c.nc.DiscoveredServers()) > 0 {
 		return // nats.go follows servers that advertise each other
@@ -130,8 +128,9 @@ func (p *pool) learn(members []*kvpb.Member) {
 	}
 }
 
-// connectedNode returns the URL in use and the name of its server's NATS cluster, or nil if that
-// server is not one of the members. A hub may have a member's name: its cluster name tells them apart.
+// connectedNode returns the URL in use and the name of its server's NATS cluster, or nil if that server is not one of the
+// members. A hub may have the same name as a member. It is still harmless, because the members do not have the hub's cluster
+// name, which reaches checks.
 func (p *pool) connectedNode(members []*kvpb.Member) (node *url.URL, cluster string) {
 	nc := p.c.nc
 	id := nc.ConnectedServerId()
@@ -144,13 +143,13 @@ func (p *pool) connectedNode(members []*kvpb.Member) (node *url.URL, cluster str
 	return node, cluster
 }
 
-// set gives the pool to the connection, in the order in which it tries them.
+// set passes the pool to nats.go, in the order in which the servers are to be tried.
 func (p *pool) set() {
 	var urls []string
 	for _, g := range p.given {
 		urls = append(urls, g.String())
 	}
-	for at, f := range p.found { // in random order, so that not all clients go to the same one
+	for at, f := range p.found { // in random order, so that not all clients go to the same server
 		if f.reached {
 			urls = append(urls, at)
 		}
@@ -160,7 +159,7 @@ func (p *pool) set() {
 		return
 	}
 	if now := p.c.nc.ConnectedUrl(); now != "" && !slices.Contains(urls, now) {
-		urls = append(urls, now) // of a member that was removed; nats.go wants to find it there
+		urls = append(urls, now) // a removed member's URL; nats.go expects the current server in the pool
 	}
 	_ = p.c.nc.SetServerPool(urls) // fails only where the connection is closed
 }
@@ -179,7 +178,7 @@ func (p *pool) reaches(at, cluster string) bool {
 		return false
 	}
 	defer func() { _ = here.Unsubscribe() }() // fails only if the connection is closed
-	for range probes {                        // it may not hear it at once
+	for range probes {                        // the subscription may take a moment to reach that server
 		if there.PublishRequest(api.SubjectStatus, here.Subject, nil) != nil {
 			return false
 		}
@@ -190,11 +189,11 @@ func (p *pool) reaches(at, cluster string) bool {
 	return false
 }
 
-// visit opens a short-lived second connection. It requires TLS if the client's own has it,
-// which may be due to the scheme of another address.
+// visit opens a short-lived second connection. It requires TLS if the main connection uses TLS, even if that is only due to the
+// scheme of another address in the pool.
 func (c *Conn) visit(address string) (*nats.Conn, error) { return c.visitCluster(address, "") }
 
-// visitCluster is visit for a server that must be in a NATS cluster: see dialer.
+// visitCluster is like visit, but refuses a server that is not in the named NATS cluster: see dialer.cluster.
 func (c *Conn) visitCluster(address, cluster string) (*nats.Conn, error) {
 	options := append(c.config.options(), shortTimeout, newDialer(c.RoundTrip(), cluster).install)
 	secure := func(s nats.Server) bool { return s.URL.Scheme == "tls" || s.URL.Scheme == "wss" }
@@ -204,7 +203,7 @@ func (c *Conn) visitCluster(address, cluster string) (*nats.Conn, error) {
 	return nats.Connect(escapeCommas(address), options...)
 }
 
-// shortTimeout is a nats.Option for a connection that its user is not to hear of.
+// shortTimeout is a nats.Option for an internal connection. It disables reconnects and removes the user's callbacks.
 func shortTimeout(o *nats.Options) error {
 	o.AllowReconnect, o.RetryOnFailedConnect = false, false
 	o.ConnectedCB, o.DisconnectedCB, o.DisconnectedErrCB, o.ReconnectedCB, o.ReconnectErrCB = nil, nil, nil, nil, nil

@@ -23,9 +23,9 @@ type Request struct {
 	Subject string
 	Header  nats.Header // not nil; the call adds to it
 	Body    []byte
-	Write   bool          // it has a Nats-Msg-Id, and an unanswered attempt leaves its outcome unknown
+	Write   bool          // the request has a Nats-Msg-Id, and an unanswered attempt leaves its outcome unknown
 	Values  bool          // the write returns values that it reads, replaces or deletes
-	Slow    bool          // the answer may be large or take its time
+	Slow    bool          // the reply may be large or slow
 	Once    bool          // see retry.Policy
 	Wait    time.Duration // see retry.Policy
 	// Attempts is for callers that repeat the request themselves: see retry.Policy. Config.Timeout
@@ -38,8 +38,8 @@ type Request struct {
 
 	// replyBytes is the size that the reply may have, once a smaller page has been refused.
 	replyBytes int
-	// unnamed omits api.HeaderSender. With it, a node takes a gateway's poll for that of one of the
-	// gateway's clients, and keeps no compacted events for it.
+	// unnamed omits api.HeaderSender. With that header, a node would attribute a gateway's long poll to one of the gateway's
+	// clients, and would not keep compacted events for it.
 	unnamed bool
 }
 
@@ -65,8 +65,8 @@ func (r *Request) returnsResults() bool {
 	return (r.Write && r.Subject == api.SubjectTxn) || r.returnsValues()
 }
 
-// returnsValues reports whether a request changes the store and returns values too. It shares no
-// message, because a batch's reply may have no room for them.
+// returnsValues reports whether a request is a write that also returns values. Such a write is never batched, because the batch's
+// reply may have no room for the values.
 func (r *Request) returnsValues() bool {
 	return r.Write && (r.Values || len(r.Header[api.HeaderPrev]) > 0)
 }

@@ -22,7 +22,8 @@ type secondConn struct {
 	retryAt time.Time // after a failure to connect
 }
 
-// bypass sends a renewal on the second connection once the first is busy. It returns when to call it again.
+// bypass sends a lease renewal on the second connection once the first connection is busy. It returns how long to wait before
+// calling it again.
 func (s *supervisor) bypass() time.Duration {
 	switch {
 	case s.request.Subject != api.SubjectLeaseKeepAlive || s.aside || s.pong == nil:

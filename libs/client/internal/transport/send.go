@@ -32,8 +32,8 @@ func (r *Request) message() *nats.Msg {
 	return &nats.Msg{Subject: r.Subject, Header: r.Header, Data: r.Body}
 }
 
-// send makes one attempt: at the node in this process, in a batch or by itself. It waits for the
-// reply until the call ends or the connection breaks. The timeout is only told to the server.
+// send makes one attempt: directly to the node in this process, in a batch, or as a message of its own. It waits for the reply
+// until the call ends or the connection breaks. timeout is only passed to the server, and does not limit that wait.
 func (k *call) send(r *Request, timeout time.Duration, first bool) (*nats.Msg, error) {
 	c := k.conn
 	if c.Over() {
@@ -70,8 +70,8 @@ func (k *call) send(r *Request, timeout time.Duration, first bool) (*nats.Msg, e
 	return reply, err
 }
 
-// senderOf returns the header that tells the nodes which connection a user's request comes from, or
-// nil. The NATS server replaces the reply subject, which says that for anonymous clients.
+// senderOf returns the value of api.HeaderSender, which tells the nodes from which connection a user's request comes, or nil. For
+// anonymous clients the reply subject shows that, but for logged-in users the NATS server replaces the reply subject.
 func (c *Conn) senderOf(m *nats.Msg) []string {
 	if m.Header[api.HeaderSender] == nil && c.nc.AuthRequired() && len(m.Data) < c.maxPayload()/2 {
 		return c.sender()
@@ -95,7 +95,7 @@ func timeoutHeader(timeout time.Duration) []string {
 	return []string{max(timeout, time.Millisecond).Round(time.Millisecond).String()}
 }
 
-// exchange sends a message, and waits for the reply as long as the connection holds. It cancels ctx.
+// exchange sends a message, and waits for the reply until ctx ends or the connection breaks. It calls cancel before it returns.
 func (c *Conn) exchange(ctx context.Context, cancel context.CancelFunc, m *nats.Msg) (*nats.Msg, error) {
 	defer cancel()
 	if s := c.dialer.current(); s != nil && s.backlogged() && m.Subject != api.SubjectLeaseKeepAlive {
@@ -120,8 +120,8 @@ func (c *Conn) RequestMsg(ctx context.Context, m *nats.Msg) (*nats.Msg, error) {
 	return c.requestOn(ctx, c.nc, m)
 }
 
-// requestOn sends a request under the prefix. It tells the nodes the connection's maximum payload if
-// that is below theirs, and refuses a request that only a hub would take.
+// requestOn sends a request, with the subject prefix. If the connection's maximum payload is below that of the nodes, it asks for
+// a reply that fits. It refuses a request that is too large for the nodes, even if a hub would accept it.
 func (c *Conn) requestOn(ctx context.Context, nc *nats.Conn, m *nats.Msg) (*nats.Msg, error) {
 	prefix, limit := c.config.Prefix, c.maxPayload()
 	switch {

@@ -15,7 +15,7 @@ import (
 // servers is the servers that Connect was given.
 type servers struct {
 	urls  string // as nats.Connect takes them
-	shown string // the same without credentials, for people
+	shown string // urls without credentials, for error messages
 	user  bool   // there are credentials
 }
 
@@ -25,9 +25,8 @@ const (
 	escapeHint = "percent-encode special characters in the user name and password as %XX"
 )
 
-// parseServers gives the credentials of the first address that has some to those that have
-// none: they are of one cluster. No error may show what is in an address, which can be a
-// password.
+// parseServers parses a list of addresses. Addresses without credentials get those of the first address that has some, because
+// all belong to one cluster. Errors must not quote an address, which can contain a password.
 func parseServers(urls string) (servers, error) {
 	var all []*url.URL
 	var user *url.Userinfo

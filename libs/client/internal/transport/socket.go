@@ -13,24 +13,24 @@ import (
 )
 
 const (
-	// writeBlock is how long a write may block. nats.go holds its lock meanwhile, which stops replies
-	// and keeps callers beyond their deadlines.
+	// writeBlock is how long a write may block. nats.go holds its lock during a write, which blocks replies and keeps callers
+	// waiting beyond their deadlines.
 	writeBlock = 50 * time.Millisecond
 	// Above backlogBytes, calls send nothing. Above backlogBytesMax, the connection fails.
 	backlogBytes    = 16 << 20
 	backlogBytesMax = 256 << 20
-	// chunkBytes is the unit in which the progress of the backlog shows.
+	// chunkBytes is how much of the backlog is written at a time, so that progress is visible in socket.flushed.
 	chunkBytes = 32 << 10
 	// closeTimeout bounds the wait for the backlog when the socket is closed.
 	closeTimeout = time.Second
-	// loginFactor is how much longer a step of the handshake may take once the server has greeted.
+	// loginFactor multiplies the timeout for the steps of the handshake that follow the server's INFO line.
 	loginFactor = 5
 )
 
 var errBacklog = errors.New("the connection has too much unsent data")
 
-// socket is a connection that counts its bytes, and has no time limit for what makes progress.
-// What the kernel does not take at once waits in a backlog.
+// socket wraps a network connection and counts the bytes that cross it. A transfer never times out while it makes progress. Data
+// that the kernel does not accept at once waits in a backlog, so writes hardly block.
 type socket struct {
 	net.Conn
 	in      io.Reader
@@ -40,10 +40,10 @@ type socket struct {
 	bypassed bool
 
 	received  atomic.Int64
-	written   atomic.Int64 // by nats.go
-	flushed   atomic.Int64 // of those, to the kernel
+	written   atomic.Int64 // bytes that nats.go has written
+	flushed   atomic.Int64 // bytes that have been passed on to the kernel
 	greets    atomic.Bool  // the server began with INFO: it is not behind TLS or WebSocket
-	routePort atomic.Bool  // that INFO was not one for a client
+	routePort atomic.Bool  // that INFO line came from a route port, not a client port
 
 	mu        sync.Mutex
 	handshake atomic.Bool // changes under mu
@@ -53,7 +53,8 @@ type socket struct {
 	err       error         // why nothing more is written
 }
 
-// SetDeadline is how nats.go begins and ends the handshake. Read limits each step instead of the whole.
+// SetDeadline is called by nats.go at the start and at the end of the handshake. The deadline for the whole handshake is ignored;
+// Read limits each step instead.
 func (s *socket) SetDeadline(t time.Time) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -157,7 +158,8 @@ func (s *socket) unsent() int64 { return s.written.Load() - s.flushed.Load() }
 
 func (s *socket) backlogged() bool { return s.unsent() > backlogBytes }
 
-// moved counts the bytes received, and those of the first n written that the peer has acknowledged.
+// moved returns a measure of progress: the bytes received, plus as many of the first n written bytes as the peer's TCP has
+// acknowledged.
 func (s *socket) moved(n int64) int64 {
 	return s.received.Load() + min(n, s.flushed.Load()-unacknowledged(s.Conn))
 }

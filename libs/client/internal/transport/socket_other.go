@@ -4,5 +4,6 @@ package transport
 
 import "net"
 
-// unacknowledged is unknown here, so a probe tells a slow upload from a hung server.
+// unacknowledged returns 0, because the size of the send queue is not available on this system. Only a probe can then distinguish
+// a slow upload from a hung server.
 func unacknowledged(net.Conn) int64 { return 0 }

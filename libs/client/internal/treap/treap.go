@@ -117,7 +117,8 @@ func Diff[V any](from, to Map[V]) iter.Seq2[*V, *V] {
 	return func(yield func(from, to *V) bool) { diff(from.root, to.root, yield) }
 }
 
-// The root with the higher priority cannot be anywhere in the other tree but at its root.
+// diff implements Diff. Of the two roots, the one with the higher priority can occur in the other tree only as its root. So if
+// the roots' keys differ, that key is missing from the other tree.
 func diff[V any](a, b *node[V], yield func(from, to *V) bool) bool {
 	switch {
 	case a == b:
