@@ -26,7 +26,7 @@ var (
 // IsDiskError reports whether err is a read or write that the disk has failed.
 func IsDiskError(err error) bool { return datadir.IsDiskError(err) }
 
-// Identity says whose directory it is.
+// Identity names the cluster and the node that a data directory belongs to.
 type Identity = datadir.Identity
 
 // Inspect reads a directory's identity and membership without opening it. It returns zero values if
@@ -52,9 +52,9 @@ func AsideDir(dir string) string { return datadir.AsideDir(dir) }
 // DiskBytes returns the size of the file system of dir.
 func DiskBytes(dir string) (uint64, error) { return datadir.DiskBytes(dir) }
 
-// Membership is as last set; zero in a new directory. It is kept here because it
-// must be as durable as the votes; what it says is the owner's to decide.
-// It never waits for the disk, because consensus calls it.
+// Membership returns the value of the last SetMembership, or the zero value in a new directory. The store keeps it because it
+// must be as durable as Raft's votes, but does not interpret it. Membership never waits for the disk, because the consensus
+// goroutine calls it.
 func (s *Store) Membership() joining.Membership { return s.identity.Load().Membership }
 
 // SetMembership makes m durable.
@@ -70,9 +70,9 @@ func (s *Store) SetMembership(m joining.Membership) error {
 	return nil
 }
 
-// NoteDamage has every later Open of the directory fail with store.ErrCorrupt
-// and the reason that was noted first, until Replace. Of a closed store it is
-// store.ErrClosed: the directory may be another's by then.
+// NoteDamage marks the directory as corrupt. Until Replace is called, every later Open fails with store.ErrCorrupt and the first
+// reason that was noted. On a closed store, NoteDamage returns store.ErrClosed, because another store may be using the directory
+// by then.
 func (s *Store) NoteDamage(reason string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -91,15 +91,15 @@ func (s *Store) clearDamage() error {
 	return datadir.ClearDamage(s.dir)
 }
 
-// ForgetDamaged removes what Replace has set aside.
+// ForgetDamaged deletes the corrupt files that Replace has moved to AsideDir.
 func (s *Store) ForgetDamaged() error { return os.RemoveAll(AsideDir(s.dir)) }
 
-// KeepDamaged has what Replace has set aside stay, and returns where.
+// KeepDamaged renames AsideDir so that ForgetDamaged does not delete the corrupt files, and returns the new path.
 func (s *Store) KeepDamaged() (dir string, err error) {
 	dir = filepath.Join(s.dir, "kept-"+time.Now().UTC().Format("20060102T150405"))
 	err = os.Rename(AsideDir(s.dir), dir)
 	if errors.Is(err, fs.ErrNotExist) {
-		err = nil // an earlier try
+		err = nil // an earlier call has already renamed it
 	}
 	return dir, err
 }
@@ -111,7 +111,7 @@ func (s *Store) Lineage() joining.Lineage {
 	return s.lineage
 }
 
-// SetLineage stores the result of change durably. After an error, the caller must not publish it.
+// SetLineage durably stores the lineage that change returns. After an error, the caller must not publish the new lineage.
 func (s *Store) SetLineage(change func(joining.Lineage) (next joining.Lineage, changed bool)) error {
 	s.lineageMu.Lock()
 	defer s.lineageMu.Unlock()

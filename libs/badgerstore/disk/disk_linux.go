@@ -16,8 +16,9 @@ const Damaged = unix.EUCLEAN
 // Sync flushes a file's data to the device.
 func Sync(f *os.File) error { return unix.Fdatasync(int(f.Fd())) }
 
-// WriteBack waits for a file's running writes to the device, and starts those of its other changes. It makes
-// nothing durable, and does nothing where the call is unavailable. A later Sync does not report its error again.
+// WriteBack waits for a file's writes to the device that are in progress, and starts writing its remaining dirty pages. It makes
+// nothing durable, and does nothing where the system call is unavailable. A later Sync does not report an error that WriteBack
+// has returned.
 func WriteBack(f *os.File) error {
 	err := unix.SyncFileRange(int(f.Fd()), 0, 0, unix.SYNC_FILE_RANGE_WAIT_BEFORE|unix.SYNC_FILE_RANGE_WRITE)
 	if errors.Is(err, errors.ErrUnsupported) || errors.Is(err, unix.EPERM) {
@@ -32,8 +33,9 @@ func Forget(f *os.File) error { return unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV
 // Uncached reports whether reading buf at an offset would wait for the device. It overwrites buf, and
 // returns false if the file system cannot tell.
 //
-// It turns off read-ahead for reads of f, but not for page faults. The kernel would take a read next to cached
-// pages for a part of a scan, even one that does not wait. mincore is not among systemd's @system-service calls.
+// It turns off read-ahead for reads of f, but not for page faults. Otherwise the kernel would treat a read next to cached pages
+// as part of a sequential scan, even a non-blocking read. mincore is not used because systemd's @system-service filter forbids
+// it.
 func Uncached(f *os.File, buf []byte, offset int64) bool {
 	_ = unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_RANDOM)
 	n, err := unix.Preadv2(int(f.Fd()), [][]byte{buf}, offset, unix.RWF_NOWAIT)
@@ -45,7 +47,8 @@ func ReadAhead(f *os.File, offset, length int64) {
 	_ = unix.Fadvise(int(f.Fd()), offset, length, unix.FADV_WILLNEED)
 }
 
-// Populate loads mapped pages, from Linux 5.14 on. Unlike page faults, that leaves the processor to other goroutines.
+// Populate loads mapped pages into memory, on Linux 5.14 and later. Unlike a page fault, the system call lets Go run other
+// goroutines on the processor meanwhile.
 func Populate(mapped []byte) { _ = unix.Madvise(mapped, unix.MADV_POPULATE_READ) }
 
 // Reserve extends a file and allocates its space.
@@ -53,7 +56,7 @@ func Reserve(f *os.File, from, size int64) error {
 	return unix.Fallocate(int(f.Fd()), 0, from, size)
 }
 
-// Fragment is the unit of statfs's counts. Bsize is the preferred I/O size, and may be much larger.
+// Fragment returns the unit of statfs's block counts. That is not Bsize, which is the preferred I/O size and may be much larger.
 func Fragment(st *unix.Statfs_t) uint64 {
 	if st.Frsize > 0 {
 		return uint64(st.Frsize)

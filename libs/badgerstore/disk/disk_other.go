@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Each is described in disk_linux.go.
+// disk_linux.go documents these constants and functions.
 
 const (
 	Direct  = 0

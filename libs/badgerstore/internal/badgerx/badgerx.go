@@ -1,6 +1,6 @@
-// Package badgerx is the only code that uses Badger's unexported functions and fields. The compiler
-// checks neither, and a wrong signature corrupts memory, so TestBadgerVersion pins the version.
-// A program that was linked with another version tries them all at its start: see Verify.
+// Package badgerx is the only code that uses Badger's unexported functions and fields. The compiler does not check those uses,
+// and a wrong signature corrupts memory, so TestBadgerVersion pins Badger's version. A program that was linked with another
+// version tests all of the uses at startup: see Verify.
 //
 // To upgrade Badger, compare the bodies of the linked functions and the locking of the reflected
 // fields in both versions, adapt this package, and change TestedVersion. Then run all
@@ -43,8 +43,8 @@ func Tables(db *badger.DB, level int) []*table.Table {
 	return slices.Clone(field(h, "tables").Interface().([]*table.Table))
 }
 
-// EachTableFor calls fn for all tables of level 0, and for the one of each other level whose range may
-// include a key. They stay open during the call.
+// EachTableFor calls fn for every table that may contain a key: all tables of level 0, and in each other level the table whose
+// range may include the key. The tables stay open during the call.
 func EachTableFor(db *badger.DB, key []byte, fn func(*table.Table)) {
 	key = y.KeyWithTs(key, math.MaxUint64)
 	levels := field(field(db, "lc").Interface(), "levels")
@@ -57,8 +57,8 @@ func EachTableFor(db *badger.DB, key []byte, fn func(*table.Table)) {
 	}
 }
 
-// Replace adds the tables made to a level, and removes old from that level and upper from the level
-// from, in one manifest record. For level 0, old must be empty.
+// Replace installs the result of a merge, with one manifest record. It adds the tables in made to level, removes the tables in
+// old from level, and removes the tables in upper from the level from. If level is 0, old must be empty.
 func Replace(db *badger.DB, level int, made, old []*table.Table, from int, upper []*table.Table) error {
 	var changes []*pb.ManifestChange
 	for _, t := range made {
@@ -70,8 +70,9 @@ func Replace(db *badger.DB, level int, made, old []*table.Table, from int, upper
 	if err := addChanges(field(db, "manifest").UnsafePointer(), changes, db.Opts()); err != nil {
 		return err
 	}
-	// Readers search the upper level first, so it loses its tables last.
-	if level == 0 { // replaceTables would sort it by key
+	// Readers search the upper level first, so its tables are removed last: a concurrent read always finds the data in one of the
+	// levels.
+	if level == 0 { // replaceTables would sort level 0 by key, but it must stay in order of age
 		for _, t := range made {
 			addTable(handler(db, 0).UnsafePointer(), t)
 		}
@@ -101,7 +102,7 @@ func Memtables(db *badger.DB) (paths []string) {
 	return paths
 }
 
-// AwaitFlushes returns when at most unflushed memtables wait for their flush, or ctx ends.
+// AwaitFlushes waits until the number of memtables that wait for their flush is at most unflushed, or until ctx ends.
 func AwaitFlushes(ctx context.Context, db *badger.DB, unflushed int) error {
 	changed := field(db, "flushCond").Interface().(*sync.Cond)
 	defer context.AfterFunc(ctx, func() {
@@ -117,8 +118,8 @@ func AwaitFlushes(ctx context.Context, db *badger.DB, unflushed int) error {
 	return context.Cause(ctx)
 }
 
-// Entries returns the merge of memtables and tables that an iterator wraps, or nil if there are none.
-// Unlike the iterator, it copies no value. Without compression, values stay valid until it is closed.
+// Entries returns the internal iterator of a badger.Iterator, which merges the memtables and tables, or nil if there are none.
+// Unlike badger.Iterator, it does not copy values. Without compression, values stay valid until the iterator is closed.
 func Entries(it *badger.Iterator) y.Iterator {
 	return *(*y.Iterator)(unsafe.Add(unsafe.Pointer(it), entriesOffset))
 }
@@ -128,9 +129,9 @@ var entriesOffset = func() uintptr {
 	return f.Offset
 }()
 
-// ReplaceLevels returns a merge like the forward iterator entries, with another iterator for each level,
-// and each table of level 0. The two share the memtables, so each must seek after the other has moved, and
-// only entries may be closed.
+// ReplaceLevels returns a copy of the forward iterator entries, in which the iterator of each level, and of each table of level
+// 0, is replaced by the result of the function level. The copy shares the memtables' iterators with entries. So each of the two
+// must seek after the other has moved, and only entries may be closed.
 func ReplaceLevels(entries y.Iterator, level func([]*table.Table) y.Iterator) y.Iterator {
 	switch it := entries.(type) {
 	case *table.ConcatIterator:

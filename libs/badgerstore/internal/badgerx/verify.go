@@ -29,10 +29,10 @@ const (
 	probeTimeout = 30 * time.Second
 )
 
-// Verify returns an error if the program was linked with a release of Badger with which this package
-// does not work. Users' go.mod files select the release, so Kvorum's tests may never have seen it.
-// The check runs once, and only for such a release. It calls every function of this package on a
-// scratch database in a temporary directory, before any of them sees real data.
+// Verify returns an error if the program was linked with a release of Badger with which this package does not work. Users' go.mod
+// files select the release, so Kvorum's tests may never have seen it. The check runs once, and only if the release is not
+// TestedVersion. It calls every function of this package on a scratch database in a temporary directory, before any of them
+// touches real data.
 var Verify = sync.OnceValue(func() error {
 	linked := linkedVersion()
 	if linked == TestedVersion {
@@ -78,7 +78,7 @@ func verify(linked string, probes ...func(scratch) error) error {
 	return nil
 }
 
-// probe leaves the database open after a failure, because its locks may be held.
+// probe runs the probes on a new database in dir. After a failure it leaves the database open, because its locks may be held.
 func probe(dir string, probes []func(scratch) error) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
@@ -174,7 +174,7 @@ func probeFlushes(s scratch) error {
 	}
 	select {
 	case <-s.flushFailed:
-		_ = s.Close() // the failed flush may fail it
+		_ = s.Close() // Close may fail because of the failed flush
 		return nil
 	case <-ctx.Done():
 		return errors.New("a failed flush is not logged in the known form")

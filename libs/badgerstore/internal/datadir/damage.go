@@ -15,19 +15,18 @@ import (
 	"github.com/kvorum/kvorum/libs/core/joining"
 )
 
-// damageFile is DIR/DAMAGED, as JSON. While it is there the directory is not
-// opened: what was found by reading all of it may not show at the next start.
+// damageFile is the corruption marker: the JSON file DIR/DAMAGED. While it exists, the directory cannot be opened, because
+// corruption that a full read has found may go unnoticed at the next start.
 //
-// Replace is set once another copy of the data is sure. From then on the files
-// beside it are moved into DIR/damaged, and the directory begins anew as
-// Replace says, from its first moment: a crash between any two steps leaves a
-// directory from which the next Open goes on, and never one that looks empty.
+// Replace is set once the data is known to be available elsewhere. The data files are then moved into DIR/damaged, and Replace
+// becomes the identity of the emptied directory. The marker is written first and removed last. So after a crash between any two
+// steps, the next Open finishes the job, and never mistakes the directory for a new one.
 type damageFile struct {
 	Reason  string        `json:"reason"`
 	Since   time.Time     `json:"since"`
 	Replace *IdentityFile `json:"replace,omitempty"`
-	// Drop: the files beside it are of a rebuild that was not finished, and go;
-	// what was set aside before stays.
+	// Drop means that the data files are deleted instead of moved. They come from an unfinished rebuild, and DIR/damaged already
+	// has the original files.
 	Drop bool `json:"drop,omitempty"`
 }
 
@@ -43,7 +42,7 @@ func DamageFile(dir string) string { return filepath.Join(dir, damageName) }
 // AsideDir is where Replace puts the damaged files of a directory.
 func AsideDir(dir string) string { return filepath.Join(dir, asideName) }
 
-// NoteDamage writes the damage file, unless there is one.
+// NoteDamage writes the corruption marker, unless it exists already.
 func NoteDamage(dir, reason string) error {
 	if found, err := readDamage(dir); err != nil || found != nil {
 		return err
@@ -51,8 +50,8 @@ func NoteDamage(dir, reason string) error {
 	return writeDamage(dir, damageFile{Reason: reason, Since: time.Now().UTC()})
 }
 
-// overlapReason matches what releases up to 0.3.0 report for overlapping change records, which this
-// program can read. Its own error for missing changes must not match.
+// overlapReason matches the corruption that releases up to 0.3.0 report for overlapping change records, which this release can
+// read. This release's own error for missing changes must not match.
 var overlapReason = regexp.MustCompile(`block \d+ of the changes of revision \d+ is missing`)
 
 // HasOverlapMarker reports whether the damage file may be due to overlapping change records alone.
@@ -69,10 +68,9 @@ func ClearDamage(dir string) error {
 	return SyncDir(dir)
 }
 
-// Replace sets the files of a damaged directory aside and begins anew with m.
-// Where older ones have been set aside already, those stay and the newer ones
-// go: they are of a rebuild that was not finished. It is called only when m's
-// node has another source of its data, on a directory that nobody has open.
+// Replace moves the files of a corrupt directory to AsideDir, and reinitializes the directory with the membership m. If AsideDir
+// exists already, it is kept, and the current files are deleted: they come from an unfinished rebuild. The node must have another
+// source for its data, and nobody may have the directory open.
 func Replace(dir string, id Identity, m joining.Membership) error {
 	lock, err := LockDir(dir)
 	if err != nil {
@@ -86,7 +84,7 @@ func Replace(dir string, id Identity, m joining.Membership) error {
 	next := &IdentityFile{Identity: id, Membership: m}
 	file := damageFile{Reason: m.Reason, Since: time.Now().UTC(), Replace: next}
 	if found != nil && found.Replace != nil {
-		file.Drop = found.Drop // it was interrupted
+		file.Drop = found.Drop // an earlier Replace was interrupted
 	} else {
 		_, err := os.Stat(AsideDir(dir))
 		file.Drop = err == nil
@@ -97,7 +95,7 @@ func Replace(dir string, id Identity, m joining.Membership) error {
 	return SettleDamage(dir, id)
 }
 
-// SettleDamage refuses a damaged directory, or finishes what Replace began.
+// SettleDamage returns an error if the directory is marked as corrupt. If Replace has begun, it finishes the replacement instead.
 func SettleDamage(dir string, want Identity) error {
 	found, err := readDamage(dir)
 	if err != nil || found == nil {
@@ -119,7 +117,7 @@ func SettleDamage(dir string, want Identity) error {
 	return ClearDamage(dir)
 }
 
-// setAside moves, or with drop removes, all that Open would read.
+// setAside moves the identity, the log and the states to AsideDir. If drop is set, it deletes them instead.
 func setAside(dir string, drop bool) error {
 	aside := AsideDir(dir)
 	if err := os.MkdirAll(aside, 0o700); err != nil {
@@ -136,7 +134,7 @@ func setAside(dir string, drop bool) error {
 		}
 		from, to := filepath.Join(dir, name), filepath.Join(aside, name)
 		if _, missing := os.Stat(to); drop || missing == nil {
-			err = os.RemoveAll(from) // what is aside already came first
+			err = os.RemoveAll(from) // never overwrite what was set aside earlier
 		} else {
 			err = os.Rename(from, to)
 		}
@@ -157,7 +155,7 @@ func readDamage(dir string) (*damageFile, error) {
 	}
 	var file damageFile
 	if err := json.Unmarshal(raw, &file); err != nil {
-		// Its being there says enough.
+		// Even an unreadable marker marks the directory as corrupt.
 		return &damageFile{Reason: fmt.Sprintf("the file %s is not readable: %v", DamageFile(dir), err)}, nil
 	}
 	return &file, nil

@@ -25,13 +25,11 @@ var (
 	ErrOtherCluster = errors.New("badgerstore: directory belongs to another cluster")
 	// ErrNewerFormat: a newer version of the program wrote the directory.
 	ErrNewerFormat = errors.New("badgerstore: directory was written by a newer version")
-	// ErrFailed: after an error of its own, the state takes no more writes, and cannot be read
-	// as a whole.
+	// ErrFailed: after a storage error, the state accepts no more writes, and cannot be read as a whole.
 	ErrFailed = errors.New("badgerstore: the state accepts no more writes after an error")
 	// ErrNoSpace: the disk is too full to start.
 	ErrNoSpace = errors.New("badgerstore: not enough free disk space")
-	// ErrNotClosed, also of Close: the database may still be at work in this
-	// process, and write to its directory.
+	// ErrNotClosed, which Close returns too: Badger may still be running in this process, and may still write to the directory.
 	ErrNotClosed = errors.New("badgerstore: not closed")
 	// ErrNoMapping: the file system cannot hold a database.
 	ErrNoMapping = errors.New("badgerstore: the file system does not support shared memory maps (mmap)")
@@ -39,13 +37,13 @@ var (
 	ErrDescriptors = errors.New("badgerstore: the open file limit is too low")
 )
 
-// Corruptf is store.ErrCorrupt about something in dir.
+// Corruptf returns an error that wraps store.ErrCorrupt and names dir.
 func Corruptf(dir, format string, args ...any) error {
 	return fmt.Errorf("badgerstore: %s: %s: %w", dir, fmt.Sprintf(format, args...), store.ErrCorrupt)
 }
 
-// systemErrors are all errors of system calls. They come from the environment or the disk, and say nothing about the
-// contents of a file: a path that cannot be reached, or a disk that did not answer once, is no wrong checksum.
+// systemErrors are all errors of system calls. They come from the environment or the disk, and say nothing about the contents of
+// a file: an unreachable path or a single failed read does not mean that the data is corrupt.
 var systemErrors = func() (all []unix.Errno) {
 	for e := range unix.Errno(256) {
 		if unix.ErrnoName(e) != "" {
@@ -55,7 +53,8 @@ var systemErrors = func() (all []unix.Errno) {
 	return all
 }()
 
-// Unreadable is err about files in dir that must be readable: damage, unless a system call has failed.
+// Unreadable classifies an error from reading files in dir that should be readable. The result wraps store.ErrCorrupt, unless a
+// system call has failed or space is lacking.
 func Unreadable(dir string, err error) error {
 	if errors.Is(err, ErrNoSpace) {
 		return err
@@ -66,8 +65,8 @@ func Unreadable(dir string, err error) error {
 	return Corruptf(dir, "%v", err)
 }
 
-// Missing is err about a file or directory that must exist. That is damage only if its parent can be reached and
-// has no such entry, not even a link to a file system that is not mounted.
+// Missing classifies an error about a file or directory that must exist. The result wraps store.ErrCorrupt only if the parent
+// directory is reachable and has no such entry. A symbolic link to a file system that is not mounted counts as an entry.
 func Missing(path, what string, err error) error {
 	dir := filepath.Dir(path)
 	if _, parent := os.Stat(dir); parent == nil && Absent(path) {
@@ -82,7 +81,7 @@ func Absent(path string) bool {
 	return errors.Is(err, fs.ErrNotExist)
 }
 
-// Guard turns a panic of Badger's, which damaged files cause, into err.
+// Guard, when deferred, recovers from a panic and sets *err to a corruption error. Badger panics on corrupt files.
 func Guard(dir string, err *error) {
 	if r := recover(); r != nil {
 		*err = Corruptf(dir, "the files are corrupt: %v", FirstLine(r))
@@ -110,7 +109,8 @@ func IsFatal(err error) bool {
 	return errors.Is(err, store.ErrCorrupt) || IsDiskError(err) || isAny(err, unix.EROFS)
 }
 
-// isAny also searches the text of err, because Badger does not wrap most errors.
+// isAny reports whether err is one of the given system errors. It also searches the text of err, because Badger does not wrap
+// most errors.
 func isAny(err error, numbers ...unix.Errno) bool {
 	return err != nil && slices.ContainsFunc(numbers, func(e unix.Errno) bool {
 		return errors.Is(err, e) || strings.Contains(err.Error(), e.Error())

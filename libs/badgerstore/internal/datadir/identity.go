@@ -18,21 +18,21 @@ import (
 	"github.com/kvorum/kvorum/libs/core/roster"
 )
 
-// The formats of the files in a data directory. A higher one is refused, and one below,
-// which had the log in a database, is taken for damage: a node of which the others have
-// all rebuilds itself from them, and otherwise nothing is touched.
-// Each cluster version has the next format, because older programs cannot apply its log or read its state.
+// The format version of a data directory. A directory with a format above formatNewest is refused. A format below formatFounded,
+// which kept the log in a Badger database, is treated as corruption: the node rebuilds itself if the other nodes have all the
+// data, and otherwise changes nothing. Each cluster version has its own format, because older programs can neither apply its log
+// nor read its state.
 const (
 	formatFounded = 2 // cluster version 0: the members are those that founded the cluster
 	formatNewest  = formatFounded + roster.Version
 )
 
-// formatOf is the format that m asks for.
+// formatOf returns the format that corresponds to the cluster version in m.
 func formatOf(m joining.Membership) int { return formatFounded + int(m.Roster.GetVersion()) }
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Identity says whose directory it is.
+// Identity names the cluster and the node that a data directory belongs to.
 type Identity struct {
 	ClusterID uint64 `json:"cluster_id"`
 	NodeID    uint64 `json:"node_id"`
@@ -43,31 +43,30 @@ type Identity struct {
 type IdentityFile struct {
 	Format int `json:"format"`
 	Identity
-	// Initialized is false until the first start has created log and state.
-	// Afterwards a missing one is damage and never created again: a node
-	// that forgot its votes could vote twice.
+	// Initialized is false until the first start has created the log and the state. After that, a missing log or state is
+	// corruption, and is never created again: a node that forgot its votes could vote twice.
 	Initialized bool               `json:"initialized"`
 	Membership  joining.Membership `json:"membership"`
-	// Sum is the CRC-32C of the file's JSON without it: a bit of the membership
-	// can be the difference between a node that may vote and one that must not.
+	// Sum is the CRC-32C of the file's JSON without this field. A single flipped bit in Membership could let a node vote that
+	// must not.
 	Sum uint32 `json:"sum,omitempty"`
 }
 
-// sum is what Sum must be.
+// sum computes the correct value of Sum.
 func (f IdentityFile) sum() uint32 {
 	f.Sum = 0
 	raw, err := json.Marshal(f)
 	if err != nil {
-		panic(err) // numbers and texts only
+		panic(err) // the struct has only numbers and strings
 	}
 	return crc32.Checksum(raw, castagnoli)
 }
 
-// whole reports whether the file is as it was written.
+// whole reports whether the file's checksum is correct.
 func (f IdentityFile) whole() bool { return f.Sum == f.sum() }
 
-// OpenIdentity stores want in a new directory and compares it with what an old
-// one holds.
+// OpenIdentity returns the identity file of a directory. In a new directory, it creates the file from want. Otherwise it fails
+// unless the stored identity equals want.
 func OpenIdentity(dir string, want Identity) (file IdentityFile, err error) {
 	got, err := readIdentity(dir)
 	switch {
@@ -129,10 +128,9 @@ func Inspect(dir string) (Identity, joining.Membership) {
 	return Identity{}, joining.Membership{}
 }
 
-// Create makes the directory of a node that was admitted to a cluster, or is restored. What
-// is there of a start or of a restore that did not get so far goes, and so does that of a node
-// which was removed.
-// Open does the rest.
+// Create writes the identity of a node that was admitted to a cluster or is being restored. Open then creates the log and the
+// state. Create deletes the data of an unfinished start, of an unfinished restore, or of a removed member, and refuses a
+// directory with any other data.
 func Create(dir string, id Identity, m joining.Membership) (err error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return fmt.Errorf("badgerstore: create the data directory: %w", err)
@@ -149,7 +147,7 @@ func Create(dir string, id Identity, m joining.Membership) (err error) {
 	case old != nil && !slices.Contains([]string{"", joining.StateRemoved, joining.StateRestoring}, old.Membership.State):
 		return fmt.Errorf("%w: %s already belongs to node %q", ErrOtherNode, dir, old.Name)
 	case old != nil:
-		// The identity goes last: without it, what is left would look like damage.
+		// The identity is deleted last, because a log without an identity would look like corruption.
 		states, err := listing.Match(dir, "state-*")
 		for _, path := range append(states, filepath.Join(dir, "log"), filepath.Join(dir, "IDENTITY")) {
 			err = errors.Join(err, os.RemoveAll(path))
@@ -161,9 +159,9 @@ func Create(dir string, id Identity, m joining.Membership) (err error) {
 	return WriteIdentity(dir, IdentityFile{Identity: id, Membership: m})
 }
 
-// WriteIdentity replaces the file in one step that survives power loss.
+// WriteIdentity replaces the identity file atomically and durably.
 func WriteIdentity(dir string, file IdentityFile) error {
-	// JSON would read it back as other text.
+	// Invalid UTF-8 would not survive the round trip through JSON, and the checksum would not match.
 	file.Membership.Reason = strings.ToValidUTF8(file.Membership.Reason, "?")
 	file.Format = formatOf(file.Membership)
 	file.Sum = file.sum()

@@ -46,8 +46,8 @@ const (
 
 func (s *Space) reservePath() string { return filepath.Join(s.Dir, "RESERVE") }
 
-// Require is Take, but waits for running merges before it fails. Without them, half of WorkBytes
-// is enough: that lets a node replay its log and delete after it has stopped for lack of space.
+// Require is like Take, but waits for running merges before it fails. Once no merge is running, it accepts WorkBytes/2 less than
+// a request of at least WorkBytes. That lets a node that has stopped for lack of space replay its log and delete keys.
 func (s *Space) Require(bytes uint64) error {
 	err := s.Take(bytes, 0)
 	if !errors.Is(err, ErrNoSpace) {
@@ -61,8 +61,8 @@ func (s *Space) Require(bytes uint64) error {
 	return err
 }
 
-// Take shrinks the reserve until bytes are free, but not below keep. If that is impossible, it
-// changes nothing and returns ErrNoSpace.
+// Take shrinks the reserve file until the given bytes are free, but leaves at least keep bytes in the reserve. If that is
+// impossible, it changes nothing and returns ErrNoSpace.
 func (s *Space) Take(bytes, keep uint64) error {
 	if free, err := s.Free(s.Dir); err != nil || free >= bytes {
 		return err
@@ -95,7 +95,7 @@ func (s *Space) errNoSpace(all, bytes uint64) error {
 	return fmt.Errorf("%w: %s has %d MiB left, %d MiB are needed to continue: free some space first", ErrNoSpace, s.Dir, all>>20, bytes>>20)
 }
 
-// RequireAtStart is Require, but also removes the log's spare files if little is left for replay.
+// RequireAtStart is like Require, but first removes the log's spare files if there is little space left for replaying the log.
 func (s *Space) RequireAtStart(bytes uint64) error {
 	if err := s.Check(max(bytes, 2*WorkBytes)); errors.Is(err, ErrNoSpace) {
 		if spareErr := wal.RemoveSpares(filepath.Join(s.Dir, "log")); spareErr != nil {
@@ -128,7 +128,7 @@ func (s *Space) Available(mergeBytes uint64) (uint64, error) {
 	return less(all, needed+WorkBytes), nil
 }
 
-// Left is Available without adjusting the reserve.
+// Left is like Available, but does not adjust the reserve.
 func (s *Space) Left(mergeBytes uint64) (uint64, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -146,7 +146,8 @@ func (s *Space) reserved() uint64 {
 	return uint64(info.Size())
 }
 
-// resize changes the size of the reserve. It does not grow if the file system cannot allocate the space.
+// resize changes the size of the reserve file. If the file system cannot allocate more space, the file keeps its size, without an
+// error.
 func (s *Space) resize(held, want uint64) error {
 	if want == 0 {
 		if err := os.Remove(s.reservePath()); err != nil && !errors.Is(err, fs.ErrNotExist) {

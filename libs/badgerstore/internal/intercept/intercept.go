@@ -13,13 +13,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Verdict is what becomes of a call.
+// Verdict is what happens to an intercepted system call.
 type Verdict int
 
 const (
 	// Run executes the call.
 	Run Verdict = iota
-	// Skip reports success without executing the call. It is not for writes.
+	// Skip reports success without executing the call. Do not use it for writes, which would report 0 bytes.
 	Skip
 	// Fail returns EIO. A sequential write first writes half of its data.
 	Fail
@@ -42,8 +42,8 @@ type (
 	}
 )
 
-// Start has decide rule on every call until the process exits. The calling thread waits meanwhile.
-// decide runs concurrently, also for the calls that it makes itself.
+// Start intercepts the system calls that change files, until the process exits, and calls decide for each. The thread that made
+// the system call waits meanwhile. decide runs concurrently, and is also called for the system calls that it makes itself.
 func Start(decide func(Call) Verdict) error {
 	program, err := filter()
 	if err != nil {

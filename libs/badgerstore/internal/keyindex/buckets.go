@@ -14,8 +14,8 @@ import (
 //	1  tag(8)  table(32)  block(12)  entry(11)
 //	0  tag(8)  bound(55)
 //
-// Keys with the same bucket and tag share a slot. A position is that of one of them; a bound holds
-// for all.
+// Keys with the same bucket and tag share a slot. A position then belongs to one of those keys, whereas a bound is valid for all
+// of them.
 type slot uint64
 
 const (
@@ -54,10 +54,10 @@ func (p slot) bound() store.TS {
 // buckets is a hash table of slots with one writer and concurrent readers.
 type buckets struct {
 	slots   []atomic.Uint64 // in each bucket, the free (zero) slots come last
-	keys    int64           // the estimate that determined the size
+	keys    int64           // the estimated number of keys, which determined the size
 	evicted atomic.Int64    // keys that have lost their slot
 	omitted atomic.Int64    // keys for which a rebuild found no slot
-	// complete means that Badger does not have a key if it has no slot and its bucket is not full.
+	// complete means that all keys were indexed: if a key has no slot and its bucket is not full, Badger does not have the key.
 	complete bool
 }
 
@@ -67,8 +67,8 @@ const (
 	slotsMax    = 1 << 25
 )
 
-// newBuckets allocates at least two slots per key, so that few buckets are full, but at most
-// a 16th of the memory limit.
+// newBuckets allocates at least two slots per key, so that few buckets are full, but uses at most a sixteenth of the process's
+// memory limit.
 func newBuckets(keys int64) *buckets {
 	most := min(slotsMax, debug.SetMemoryLimit(-1)/16/8)
 	n := int64(slotsMin)

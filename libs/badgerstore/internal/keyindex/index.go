@@ -1,6 +1,10 @@
-// Package keyindex locates the newest version of a key in Badger's tables, with a tenth of the
-// memory accesses of Badger's search. Its answers are exact, but it does not know every key: the
-// caller searches for those, and rebuilds the index when that happens often.
+// Package keyindex locates the newest version of a key in Badger's tables, with a tenth of the memory accesses of Badger's
+// search. Its answers are exact, but it does not know every key. The caller searches Badger for an unknown key, and rebuilds the
+// index when that happens often.
+//
+// The index is a hash table of 8-byte slots, and stores no keys. A slot has either the position of an entry in a table, which a
+// lookup verifies by reading the entry's key, or an upper bound of the key's timestamp. Flushes and merges update the slots under
+// a lock, and readers load them atomically. See docs/internals/decisions/0029-places-of-keys.md.
 package keyindex
 
 import (
@@ -31,7 +35,7 @@ type Index struct {
 	current  atomic.Pointer[buckets]
 
 	writeMu sync.Mutex // held while slots are written
-	next    *buckets   // during a rebuild
+	next    *buckets   // the new slots during a rebuild, otherwise nil
 	newest  store.TS   // upper bound of all versions in Badger and in the index
 	buf     []byte     // scratch space for keys
 
@@ -42,8 +46,7 @@ type Index struct {
 	RebuildWanted wait.Signal
 }
 
-// New returns an index that must be Reset before use. It leaves out the keys that skip selects, unless
-// that is nil.
+// New returns an index that must be Reset before use. If skip is not nil, the keys for which it returns true are not indexed.
 func New(prefix byte, hashMask uint64, skip func(key []byte) bool) *Index {
 	if skip == nil {
 		skip = func([]byte) bool { return false }
@@ -85,7 +88,7 @@ func (r Rebuild) Add(t *table.Table) error {
 	return r.index.each(t, func(hash uint64, key []byte, at slot) { r.index.insert(r.next, hash, key, at) })
 }
 
-// insert is offer, but also takes a free slot.
+// insert is like offer, but gives a key without a slot a free slot of its bucket, if there is one.
 func (x *Index) insert(b *buckets, hash uint64, key []byte, at slot) {
 	switch _, occupied, free := b.find(hash); {
 	case free != nil:
@@ -108,14 +111,14 @@ func (r Rebuild) Finish() {
 	}
 }
 
-// Saturated reports whether a rebuild for about that many keys is useless: the last one had too few
-// slots within the memory limit, and the keys have not halved since.
+// Saturated reports whether a rebuild for about that many keys would be useless: the memory limit left the last rebuild too few
+// slots, and the number of keys has not halved since.
 func (x *Index) Saturated(keys int64) bool {
 	b := x.current.Load()
 	return int64(len(b.slots)) < 2*b.keys && b.omitted.Load() >= int64(len(b.slots)/32) && keys > b.keys/2
 }
 
-// ResetMisses withdraws a request for a rebuild, and restarts the count.
+// ResetMisses clears RebuildWanted, and restarts the count of misses.
 func (x *Index) ResetMisses() {
 	x.misses.Store(0)
 	select {
@@ -124,8 +127,9 @@ func (x *Index) ResetMisses() {
 	}
 }
 
-// Find returns a copy of the newest version of key. If the index does not know it, Badger has no
-// version above bound; a bound of 0 means that it has none.
+// Find returns a copy of the newest version of key, and its timestamp as bound. If the index does not know the version's
+// position, found is zero, and Badger has no version of the key above bound. A bound of 0 means that Badger does not have the
+// key.
 func (x *Index) Find(key []byte, buf *[]byte) (found y.ValueStruct, bound store.TS) {
 	if x.skip(key) {
 		return found, math.MaxUint64
@@ -148,7 +152,8 @@ func (x *Index) Find(key []byte, buf *[]byte) (found y.ValueStruct, bound store.
 	return found, math.MaxUint64
 }
 
-// read fails if the entry belongs to another key, or if its table has been merged.
+// read returns a copy of the entry at a slot's position. ok is false if the entry belongs to another key, or if its table has
+// been merged.
 func (x *Index) read(at slot, key []byte, buf *[]byte) (found y.ValueStruct, ok bool) {
 	id, block, entry := at.entry()
 	*buf = append(append((*buf)[:0], x.prefix), key...)
@@ -168,8 +173,8 @@ func (x *Index) read(at slot, key []byte, buf *[]byte) (found y.ValueStruct, ok 
 	return found, true
 }
 
-// acquire returns a table that stays mapped until release, or nil if it has been removed or cannot have
-// the key. Up to 3% of all keys share a slot, and reading the other key's block may mean a page fault.
+// acquire returns a table that stays mapped until release, or nil if the table has been removed or its range excludes the key.
+// The range check avoids page faults: up to 3% of all keys share a slot, which may point to the other key's block.
 func (x *Index) acquire(id uint64, key []byte) *sstable.Reader {
 	x.mu.RLock()
 	defer x.mu.RUnlock()
@@ -181,10 +186,11 @@ func (x *Index) acquire(id uint64, key []byte) *sstable.Reader {
 	return r
 }
 
-// release may delete the file. If that fails, the next start deletes it.
+// release drops the reference that acquire took, which may delete the table's file. If the deletion fails, the next start deletes
+// the file.
 func release(r *sstable.Reader) { _ = r.Table.DecrRef() }
 
-// RemoveTables must be called before Badger may delete the tables.
+// RemoveTables makes the index stop reading the tables. It must be called before Badger may delete them.
 func (x *Index) RemoveTables(tables ...*table.Table) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -218,8 +224,8 @@ func (x *Index) set(hash uint64, at slot) {
 	}
 }
 
-// Relocate indexes an output table of a merge, also in a running rebuild, while the input tables
-// still exist.
+// Relocate points the slots of a merge's keys to its output table t, also in a running rebuild. It must be called while the
+// merge's input tables still exist.
 func (x *Index) Relocate(t *table.Table) error {
 	return x.each(t, func(hash uint64, key []byte, at slot) {
 		x.offer(x.current.Load(), hash, key, at)
@@ -229,14 +235,15 @@ func (x *Index) Relocate(t *table.Table) error {
 	})
 }
 
-// offer updates a key's slot if it has one that does not describe a newer version.
+// offer sets a key's slot to the position at, if the key has a slot and that slot does not describe a newer version or another
+// key.
 func (x *Index) offer(b *buckets, hash uint64, key []byte, at slot) {
 	if old, occupied, _ := b.find(hash); occupied != nil && !x.isNewer(old, key) {
 		b.set(hash, at)
 	}
 }
 
-// isNewer reports whether a slot may describe another key or a newer version than the one in key.
+// isNewer reports whether a slot may describe another key, or a newer version than the timestamp at the end of key.
 func (x *Index) isNewer(at slot, key []byte) bool {
 	if !at.isEntry() {
 		return at.bound() > store.TS(y.ParseTs(key))

@@ -2,8 +2,8 @@ package keyindex
 
 import "github.com/dgraph-io/badger/v4/table"
 
-// Locate calls fn with the block that Find would read, if there is one. It reads no table itself, and
-// returns false if it can tell that a search must follow. The key has its prefix.
+// Locate calls fn with the block that Find would read for a key, if there is one. It reads no table itself. It returns false if
+// it can tell that the index will not answer, so that Badger must be searched. stored is the key with its prefix.
 func (x *Index) Locate(stored []byte, fn func(t *table.Table, offset, length int)) bool {
 	key := stored[1:]
 	if x.skip(key) {

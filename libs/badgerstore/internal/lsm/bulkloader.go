@@ -24,7 +24,7 @@ const bulkBufferBytes = 16 << 20
 type BulkLoader struct {
 	s          *State
 	tableBytes int64
-	verify     func(*table.Table) error // of each table, once it is written; may be nil
+	verify     func(*table.Table) error // checks each table once it is written; may be nil
 	next       *sstable.Builder         // nil after Close
 	buf        []byte
 	last       []byte // the last key written
@@ -73,7 +73,7 @@ func (l *BulkLoader) cut() {
 	l.next = sstable.NewBuilder(l.s.db.Opts(), l.tableBytes)
 }
 
-// write writes a table. An error is final for the state.
+// write writes a table. After an error, the state accepts no more writes.
 func (l *BulkLoader) write(builder *sstable.Builder) (*table.Table, error) {
 	if err := l.s.pending.space.Require(datadir.WorkBytes); err != nil {
 		return nil, l.s.fail(err)

@@ -29,7 +29,8 @@ type committer struct {
 	uncertain bool // the manifest may differ from what Badger believes
 }
 
-// newCommitter returns a committer without a database: a flush can fail while Badger opens it.
+// newCommitter returns a committer whose db is not set yet. It must exist before the database, because a flush can fail while
+// Badger is opening.
 func newCommitter(onError func(error)) *committer {
 	c := &committer{onError: onError}
 	c.ctx, c.cancel = context.WithCancelCause(context.Background())
@@ -43,7 +44,7 @@ func (c *committer) fail(err error) {
 	c.cancel(err)
 }
 
-// run calls change once no more than unflushed memtables wait for their flush.
+// run calls change under the committer's lock, once the number of memtables that wait for their flush is at most unflushed.
 func (c *committer) run(unflushed int, change func() error) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -61,11 +62,11 @@ func (c *committer) run(unflushed int, change func() error) error {
 // keep waiting after a flush has failed.
 func (c *committer) write(write func() error) error { return c.run(1, write) }
 
-// flushed returns when every memtable but the active one is a table.
+// flushed waits until every memtable except the active one has been flushed to a table.
 func (c *committer) flushed() error { return c.run(0, func() error { return nil }) }
 
-// commit runs a change of the manifest that adds the tables made. If it fails, the change may be on
-// disk or not. So both the old and the new tables stay, and the next start removes the unlisted ones.
+// commit runs a change of the manifest that adds the tables in made. If the change fails, it may or may not be on the disk. So
+// both the old and the new tables are kept, and the next start removes those that the manifest does not list.
 func (c *committer) commit(made []*table.Table, change func() error) error {
 	err := change()
 	if err == nil {
@@ -88,14 +89,14 @@ func (c *committer) add(made *table.Table) error {
 	})
 }
 
-// replace replaces the tables of a job by those made.
+// replace replaces the input tables of a merge by its output, made.
 func (c *committer) replace(job *mergeJob, made []*table.Table) error {
 	return c.run(0, func() error {
 		dir := c.db.Opts().Dir
 		if err := removeFlushedMemtables(dir); err != nil {
 			return err
 		}
-		if err := datadir.SyncDir(dir); err != nil { // for those removals and for the new tables
+		if err := datadir.SyncDir(dir); err != nil { // makes the removals and the new tables' names durable
 			return err
 		}
 		return c.commit(made, func() error { return badgerx.Replace(c.db, job.to, made, job.lower, job.from, job.upper) })
@@ -113,11 +114,11 @@ func (c *committer) close() error {
 	if err := c.db.Close(); err != nil || earlier != nil {
 		return err
 	}
-	return c.err() // of the last flush
+	return c.err() // the error, if any, of the flush during Close
 }
 
-// flushFailed handles the error that ends Badger's flushes. Badger has deleted the new table, even
-// if the manifest names it, so that record must go. The memtable's file still has the data.
+// flushFailed handles the error that ends Badger's flushes. Badger has deleted the new table even if the manifest already lists
+// it, so that record must be removed from the manifest. The memtable's file still has the data.
 func (c *committer) flushFailed(err error) {
 	if path, ok := manifestError(err, "sync"); ok {
 		err = errors.Join(err, manifest.DropLast(path))

@@ -29,14 +29,14 @@ const (
 	summaryFreeBytes = 1 << 30
 )
 
-// compactor merges tables in place of Badger's compactors. Those poll 40 times a second, write
-// through memory maps, and run several merges at once, which costs idle CPU, time and memory. They
-// also merge level 0 into itself, and may then drop a tombstone whose value is in a concurrent merge.
+// compactor merges tables in place of Badger's compactors. Badger's compactors poll 40 times a second, write through memory maps,
+// and run several merges at once, which costs CPU when idle, time and memory. They also merge level 0 into itself, and may then
+// drop a tombstone while the value that it hides is in a concurrent merge.
 type compactor struct {
 	db     *badger.DB
 	dir    string
 	space  *datadir.Space
-	budget *background.Budget // nil during a rollback, which the start waits for
+	budget *background.Budget // nil during a rollback, which must not be slowed down because the start waits for it
 	logger *slog.Logger
 	index  *keyindex.Index
 	head   sstable.HeadFunc
@@ -81,7 +81,7 @@ func (c *compactor) run() {
 			}
 			keep := uint64(mergeKeeps)
 			if !c.hasRoom(0) {
-				keep = 0 // writes wait for it
+				keep = 0 // writes are stalled until this merge is done
 			}
 			err := c.mergePicked(level, keep, c.picker())
 			switch {
@@ -128,8 +128,8 @@ func (c *compactor) merge(level int, keep uint64) error {
 	return c.mergePicked(level, keep, oldestTable)
 }
 
-// mergePicked merges tables of a level into a lower one, and leaves keep bytes of the reserve. With keep 0
-// it starts even without space for a full copy, because the output may be smaller.
+// mergePicked merges tables of a level into a lower level. It leaves keep bytes of the disk's reserve unused. If keep is 0, it
+// starts even without space for a full copy of its input, because the output may be smaller.
 func (c *compactor) mergePicked(level int, keep uint64, pick tablePicker) (err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -175,7 +175,8 @@ func (c *compactor) runJob(job *mergeJob, keep uint64) error {
 	return errors.Join(err, sstable.Release(made))
 }
 
-// holdFiles keeps tables from being deleted all at once, and while flushes wait. release deletes the replaced ones.
+// holdFiles takes references to a merge's input tables, so that their files are not all deleted at once while the committer
+// blocks flushes. The returned function drops the references gradually, which deletes the tables that were replaced.
 func (c *compactor) holdFiles(tables []*table.Table) (release func()) {
 	for _, t := range tables {
 		t.IncrRef()
@@ -222,7 +223,7 @@ func (c *compactor) write(builder *sstable.Builder, keep uint64) (made *table.Ta
 	return made, err
 }
 
-// summaryHead is nil on a nearly full disk, where a rewritten table must not grow.
+// summaryHead returns the HeadFunc for summaries, or nil on a nearly full disk, where a rewritten table must not grow.
 func (c *compactor) summaryHead() sstable.HeadFunc {
 	if c.space.Check(c.space.KeepFree+summaryFreeBytes) != nil {
 		return nil

@@ -7,10 +7,9 @@ import (
 	"github.com/kvorum/kvorum/libs/badgerstore/internal/listing"
 )
 
-// removeEmptyFiles removes the files of memtables and of the value log that have
-// no bytes: their names had reached the device when power failed and nothing
-// else. Badger refuses to open them. Nothing that a flush covered is lost by
-// that, for a flushed file has the size that Badger gave it at the begin.
+// removeEmptyFiles removes memtable and value log files of size 0, which Badger refuses to open. They result from a power failure
+// after a file's name had reached the device, but before its size had. No synced data is lost, because a synced file has the full
+// size that Badger gave it on creation.
 func removeEmptyFiles(dir string) error {
 	for _, pattern := range []string{"*.mem", "*.vlog"} {
 		paths, err := listing.Match(dir, pattern)

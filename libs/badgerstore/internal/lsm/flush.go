@@ -21,8 +21,8 @@ func (s *State) Flush() error {
 	return s.fail(s.pending.flushLocked(s.db, noPause))
 }
 
-// flushLocked passes the buffered writes to Badger. The caller holds p.handing. After an error, the
-// writes stay readable in the buffer. It calls pause between slices of the work.
+// flushLocked passes the buffered writes to Badger. The caller holds p.handing. After an error, the writes stay readable in the
+// buffer. flushLocked calls pause after every flushSlice writes.
 func (p *pending) flushLocked(db *badger.DB, pause func()) error {
 	if p.failed != nil {
 		return p.failed
@@ -37,7 +37,7 @@ func (p *pending) flushLocked(db *badger.DB, pause func()) error {
 	p.mu.Unlock()
 	bytes := uint64(p.old.bytes)
 	if p.old.bytes < p.ready {
-		bytes *= 2 // in the memtable, and in its table
+		bytes *= 2 // the writes take space in the memtable, and again in its table
 	}
 	p.failed = p.space.Require(datadir.WorkBytes + bytes)
 	if p.failed != nil {
@@ -47,7 +47,8 @@ func (p *pending) flushLocked(db *badger.DB, pause func()) error {
 	if p.failed != nil {
 		return p.failed
 	}
-	// A late or tied write may have replaced a version. Old entries would also keep the heap fragmented.
+	// Drop the version cache, because a late or tied write (see pending.add) may have replaced a cached version. Old entries
+	// would also keep the heap fragmented.
 	p.versions.Store(newVersionCache())
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -127,7 +128,7 @@ func (ws *writes) reset() {
 	*ws = writes{index: ws.index, list: ws.list[:0], tree: newSortedWrites()}
 }
 
-// load writes to the memtable. It encodes keys and values in room, which it returns for reuse.
+// load writes a list of writes to Badger's memtable. It encodes keys and values in the buffer room, which it returns for reuse.
 func load(db *badger.DB, list []write, room []byte) ([]byte, error) {
 	batch := db.NewManagedWriteBatch()
 	defer batch.Cancel()

@@ -15,8 +15,8 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// find returns the version of a key that the view sees in Badger, and its stored value, which never
-// changes.
+// find returns the timestamp and the stored value of the version of a key that the view sees in Badger. The returned bytes never
+// change.
 func (v *stateView) find(key []byte) (version uint64, stored []byte, err error) {
 	cold := v.state.checksCache()
 	if cold {
@@ -35,7 +35,8 @@ func (v *stateView) find(key []byte) (version uint64, stored []byte, err error) 
 	return found.Version, found.Value, nil
 }
 
-// search looks in every table that may have the key, unless it finds a version of exactly ts.
+// search finds the newest version of a key at or before ts without the key index: in the version cache, or by Badger's own
+// search. That search looks in every table that may have the key, unless it finds a version of exactly ts.
 func (v *stateView) search(key []byte, ts store.TS) (version uint64, stored []byte, err error) {
 	cache := v.state.pending.versions.Load()
 	if stored, ok := cache.get(key, ts); ok {
@@ -78,7 +79,7 @@ func (s *State) maintainIndex() {
 	}
 }
 
-// RebuildIndex indexes all keys, which costs about as much as searching for one in 16.
+// RebuildIndex indexes all keys. That costs about as much as searching Badger for a sixteenth of them.
 func (s *State) RebuildIndex() (err error) {
 	defer datadir.Guard(s.dir, &err)
 	c := s.pending.compactor
@@ -106,8 +107,7 @@ func (s *State) RebuildIndex() (err error) {
 	return nil
 }
 
-// rebuildTables is how many tables a rebuild reads before merges have their turn. Writes stall if
-// those wait for too long.
+// rebuildTables is how many tables a rebuild reads before it lets merges run. Writes stall if merges wait for too long.
 const rebuildTables = 32
 
 // indexTables adds the tables that have not been merged yet to a rebuild.
@@ -136,8 +136,8 @@ func allTables(db *badger.DB) (tables []*table.Table) {
 	return tables
 }
 
-// keysIn is an upper bound of the number of keys in a database. It counts versions, except in
-// tables with a single key.
+// keysIn returns an upper bound of the number of keys in a database. It counts each version as a key, except in tables that have
+// only one key.
 func keysIn(db *badger.DB) (keys int64) {
 	for _, t := range db.Tables() {
 		if y.SameKey(t.Left, t.Right) {

@@ -16,23 +16,21 @@ import (
 	"github.com/kvorum/kvorum/libs/badgerstore/internal/datadir"
 )
 
-// syncMemFiles flushes the file of every memtable in dir, and dir. A file that
-// is gone when its turn comes has become a table, which Badger flushes before
-// it removes the file.
+// syncMemFiles syncs the file of every memtable in dir, and dir itself. A file that disappears meanwhile has become a table, and
+// Badger syncs the table before it removes the file.
 func syncMemFiles(dir string) error {
 	return syncEachMemFile(dir, disk.Sync)
 }
 
-// syncLeftFiles flushes what an earlier process that was not closed may have left
-// unflushed, and has the next reads be the device's. Tables are not among that:
-// one is flushed before it is listed, and never written again.
+// syncLeftFiles syncs the manifest and the memtable files, which a crashed process may have left unsynced. It also evicts them
+// from the page cache, so that the next reads come from the device. Tables need neither: a table is synced before the manifest
+// lists it, and is never written again.
 func syncLeftFiles(dir string) error {
 	forget := func(f *os.File) error {
 		if err := disk.Sync(f); err != nil {
 			return err
 		}
-		// After an earlier failure the kernel may hold pages that it takes
-		// for written and that are not.
+		// After an earlier write error, the kernel may have marked pages as clean that never reached the device.
 		return disk.Forget(f)
 	}
 	if err := syncFile(filepath.Join(dir, badger.ManifestFilename), forget); err != nil {

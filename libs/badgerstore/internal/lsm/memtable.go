@@ -36,7 +36,7 @@ func (p *pending) rotateMemtable() error {
 	return p.committer.flushed()
 }
 
-// writeSentinel always writes the same version, so sentinels do not accumulate.
+// writeSentinel writes a sentinel key. It always uses the same version, so that sentinels do not accumulate.
 func writeSentinel(db *badger.DB, key []byte) error {
 	batch := db.NewManagedWriteBatch()
 	defer batch.Cancel()

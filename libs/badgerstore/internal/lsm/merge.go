@@ -11,13 +11,14 @@ import (
 	"github.com/kvorum/kvorum/libs/badgerstore/internal/badgerx"
 )
 
-// mergeJob is the input of one merge: tables of a level, and those of a lower level that overlap them.
+// mergeJob is the input of one merge: upper has tables of the level from, and lower has the tables of the level to that overlap
+// them.
 type mergeJob struct {
 	from, to     int
 	upper, lower []*table.Table
 	below        []*table.Table // overlapping tables of level to+1
-	above        []*table.Table // overlapping tables above level to that are not merged
-	deeper       bool           // some level below to overlaps the input
+	above        []*table.Table // overlapping tables of higher levels than the target level that are not part of the merge
+	deeper       bool           // a level below the target level overlaps the input
 	dropFrom     uint64         // if not 0, this version of the state's keys and all later ones are dropped
 }
 
@@ -45,8 +46,8 @@ func (m *mergeJob) advance(key []byte) {
 	}
 }
 
-// pickMerge returns the next merge of a level, or nil if the level is empty. It picks all of level 0,
-// whose tables overlap, and otherwise one table with the rest of its run (see splitter).
+// pickMerge returns the next merge of a level, or nil if the level is empty. In level 0, whose tables overlap, it picks all
+// tables. In other levels it picks one table, together with the other tables that hold versions of the same key (see splitter).
 func pickMerge(db *badger.DB, level int, pick tablePicker) *mergeJob {
 	upper := badgerx.Tables(db, level)
 	if len(upper) == 0 {
@@ -86,8 +87,8 @@ func (m *mergeJob) iterator() y.Iterator {
 	return table.NewMergeIterator(append(all, table.NewConcatIterator(m.lower, table.NOCACHE)), false)
 }
 
-// hidesAbove reports whether a tombstone hides a value in a higher level. Older versions are there
-// if an earlier release has replayed a stale memtable.
+// hidesAbove reports whether a tombstone hides an older value in a higher level. Higher levels normally have only newer versions,
+// but an earlier release may have put older ones there by replaying a stale memtable.
 func (m *mergeJob) hidesAbove(tombstone []byte) bool {
 	hash := y.Hash(y.ParseKey(tombstone))
 	return slices.ContainsFunc(m.above, func(t *table.Table) bool {
@@ -101,13 +102,13 @@ func (m *mergeJob) hidesAbove(tombstone []byte) bool {
 	})
 }
 
-// versionFilter keeps the versions of a key above the floor, and the newest one at or below it. If
-// that is a tombstone, it is kept only if it may hide a value outside the merge.
+// versionFilter decides which versions a merge keeps: all versions of a key above the floor, and the newest version at or below
+// it. If the latter is a tombstone, it is kept only if it may hide a value outside the merge.
 type versionFilter struct {
 	floor uint64
 	job   *mergeJob
-	key   []byte // with the version
-	done  bool   // older versions are obsolete
+	key   []byte // the current key, with its timestamp
+	done  bool   // the remaining versions of key are obsolete
 }
 
 // next reports whether to keep a version. Versions come in the iterator's order.

@@ -23,16 +23,16 @@ type Options struct {
 	Logger       *slog.Logger
 	Verification *sstable.Verification
 	Space        *datadir.Space
-	Budget       *background.Budget    // for merges and checkpoints; may be nil
+	Budget       *background.Budget    // limits the pace of merges and checkpoints; may be nil
 	ScanOnly     func(key []byte) bool // selects keys that the key index leaves out; may be nil
 	Head         sstable.HeadFunc      // for the summaries of tables; may be nil
 }
 
-// Shape is how a state holds its data. Tests vary it; zero fields take the defaults.
+// Shape has the sizes that determine how a state stores its data. Tests vary them; zero fields take the defaults.
 type Shape struct {
-	MemTableBytes  int64 // a transaction takes 15% of it, and at least 1 MiB
+	MemTableBytes  int64 // a Badger transaction may use 15% of it, which must be at least 1 MiB
 	BaseTableBytes int64
-	BaseLevelBytes int64 // of the last level, before there is another one above it
+	BaseLevelBytes int64 // the size that the last level reaches before a level is added above it
 	BlockBytes     int
 	NewTables      int    // how many of them wait before they are merged
 	ReadyBytes     int    // writes of so many bytes are given to Badger as a table
@@ -40,11 +40,11 @@ type Shape struct {
 	HashMask       uint64 // of the key index; few bits cause collisions
 }
 
-// What a memtable takes in memory is about 1.3 times its size, and a table that
-// is being built twice its size rounded up to a power of two.
+// A memtable takes about 1.3 times its size in memory. A table that is being built takes twice its size, rounded up to a power of
+// two.
 //
-// The memtable is the smallest that takes a value of MaxStateValueBytes
-// and Badger's threshold for values.
+// The default memtable size is the smallest that is compatible with values of store.MaxStateValueBytes and with Badger's value
+// threshold.
 const (
 	defaultMemTableBytes  = 8 << 20
 	defaultBaseTableBytes = 4 << 20
@@ -55,14 +55,12 @@ const (
 	defaultLongScanBytes  = 8 << 20
 )
 
-// badger are the options of the state's database. Without compression Badger needs no
-// block cache: the kernel's page cache serves the mapped tables, and the
-// process stays small. Checksums of blocks are verified by Open and Scrub alone,
-// since Badger skips a damaged block silently when it verifies while reading;
-// the records carry their own.
+// badger returns the options of the state's database. Without compression, Badger needs no block cache: the kernel's page cache
+// serves the mapped tables, and the process stays small. Badger does not verify block checksums while reading, because it would
+// silently skip a corrupt block. Open, Scrub and merges verify them, and each value has a checksum of its own.
 //
-// The level that new tables are merged into is large: with Badger's 10 MiB a
-// small database would have two levels, and write all data once more.
+// The base level, into which level 0 is merged, is large. With Badger's default of 10 MiB, even a small database would have two
+// levels below level 0, and would write all data once more.
 func (o Options) badger(dir string) badger.Options {
 	return badger.DefaultOptions(dir).
 		WithLogger(&badgerLogger{o.Logger.With("dir", dir)}).
@@ -85,7 +83,7 @@ func (o Options) badger(dir string) badger.Options {
 		WithMetricsEnabled(false)
 }
 
-// storedHead is o.Head for a key and a value as Badger has them.
+// storedHead calls o.Head for a key and a value in their stored form, with prefix and checksum.
 func (o Options) storedHead(key, value []byte) []byte {
 	if o.Head == nil || key[0] != statePrefix || len(value) < sumBytes {
 		return nil
@@ -96,10 +94,9 @@ func (o Options) storedHead(key, value []byte) []byte {
 // RemoveUnlisted removes the tables in dir that an unfinished merge has left.
 func (o Options) RemoveUnlisted(dir string) error { return sstable.RemoveUnlisted(dir, o.badger(dir)) }
 
-// openBadger opens a database. What an earlier process may have left in the page
-// cache is made durable first, and read from the device again: what is read
-// from now on may be acted upon. Tables are verified as verification says:
-// Badger reads them in goroutines of its own, where damage would end the process.
+// openBadger opens a database. It first syncs whatever an earlier process may have left in the page cache, so that the node never
+// acts on data that is not durable. It also verifies the tables, as far as v requires, before Badger opens them: Badger reads
+// tables in its own goroutines, where a panic due to corruption would end the process.
 func openBadger(opts badger.Options, v *sstable.Verification) (db *badger.DB, err error) {
 	dir := opts.Dir
 	defer func() {
@@ -133,16 +130,15 @@ func openBadger(opts badger.Options, v *sstable.Verification) (db *badger.DB, er
 	return db, nil
 }
 
-// closePatience is how long a database may take to write out what it holds in
-// memory; Badger itself tries forever where the disk does not let it. After an
-// error nothing of that is needed.
+// closePatience is how long closing a database may take to flush its memtables. Badger itself would retry forever on a failing
+// disk. After an error the flush is not needed, and closePatienceFailed applies.
 const (
 	closePatience       = 20 * time.Second
 	closePatienceFailed = time.Second
 )
 
-// closeBadger fails with ErrNotClosed where Badger may go on working in this
-// process.
+// closeBadger calls shut to close a database. If that fails or times out, it returns ErrNotClosed, because Badger may still be
+// running in this process.
 func closeBadger(dir string, shut func() error, failed bool) error {
 	patience := closePatience
 	if failed {
@@ -166,8 +162,7 @@ func closeBadger(dir string, shut func() error, failed bool) error {
 	}
 }
 
-// badgerLogger passes on Badger's reports; what it calls information is for
-// debugging here.
+// badgerLogger passes Badger's log messages to slog. Badger's info level becomes the debug level.
 type badgerLogger struct{ to *slog.Logger }
 
 func (l *badgerLogger) Errorf(format string, args ...any) { l.to.Error(fmt.Sprintf(format, args...)) }

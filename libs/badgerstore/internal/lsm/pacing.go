@@ -10,8 +10,8 @@ const flushSlice = 128
 
 func noPause() {}
 
-// checkpointShare is the floor of a checkpoint's flush, which physical compactions wait for. It is Full once
-// the next flush waits too.
+// checkpointShare returns the least share of time that the background budget must give to a checkpoint's flush. It is a quarter,
+// because physical compactions wait for checkpoints, and background.Full once another flush is waiting or due.
 func (p *pending) checkpointShare() background.Share {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
@@ -21,8 +21,9 @@ func (p *pending) checkpointShare() background.Share {
 	return background.Quarter
 }
 
-// mergeShare is the floor of every merge, also of Reclaim's, because each keeps level 0 from being merged. It rises
-// from when that merge is due, and is Full at half as many tables more, before slowDown delays writes by much.
+// mergeShare returns the least share of time that the background budget must give to a merge. It applies to every merge,
+// including those of Reclaim, because any running merge delays the merge of level 0. The share starts to rise when level 0 is due
+// for a merge. It reaches background.Full at 1.5 times that number of tables, before slowDown delays writes by much.
 func (c *compactor) mergeShare() background.Share {
 	if c.stopped() || !c.space.Merges.TryRLock() { // a write waits for disk space
 		return background.Full

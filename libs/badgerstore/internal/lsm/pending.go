@@ -15,64 +15,66 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// handOverBytes of writes are given to Badger at once. Up to aheadBytes wait while the disk is
-// slow. Where memory is scarce, batches are half as large, and only one waits.
+// The buffered writes are passed to Badger once they reach handOverBytes. While the disk is slow, up to aheadBytes are buffered.
+// If memory is scarce, batches are half as large, and the writer waits as soon as a second batch is full.
 const (
 	handOverBytes = 6 << 20
 	aheadBytes    = 4 * handOverBytes
-	// handOverWrites bounds the small writes of a large delete, each of which takes 100 bytes of memory.
+	// handOverWrites bounds the number of writes in a batch. It matters for a large delete, whose writes are small but take 100
+	// bytes of memory each.
 	handOverWrites = 200_000
 )
 
-// pending holds the newest writes of a state. Nothing of a state is durable
-// before a Sync, so that Badger need not have them one log entry at a time: it
-// gets them by the thousand, while the next ones are already applied.
+// pending is the write buffer of a state. The state need not be durable before Sync, so Badger need not get the writes of each
+// log entry separately. It gets thousands at a time, in a "hand-over" that runs in the background while the next entries are
+// applied.
 //
-// Get and Scan look here first.
+// Get and Scan look in the buffer before they look in Badger.
 type pending struct {
 	handing sync.Mutex   // held while writes are handed over
 	flushes atomic.Int32 // calls of Flush in progress
-	failed  error        // of a hand-over; there is none after it
+	failed  error        // the error of a hand-over; no further hand-over follows it
 	space   *datadir.Space
 
 	committer *committer
 
-	index     *keyindex.Index              // of what Badger has
-	versions  atomic.Pointer[versionCache] // of what Badger has
-	room      []byte                       // for what Badger gets, kept for the next hand-over
+	index     *keyindex.Index              // indexes Badger's tables
+	versions  atomic.Pointer[versionCache] // caches versions that were read from Badger
+	room      []byte                       // the encoding buffer, reused by each hand-over
 	compactor *compactor
 	ready     int  // see Shape.ReadyBytes
 	scarce    bool // see hostmem.Scarce
-	many      bool // the last hand-over had so many
+	many      bool // the last hand-over had at least ready bytes
 	loaded    bool // Badger's memtable has writes
 
-	sorting sync.Mutex // held while writes are added to their tree; before mu
+	sorting sync.Mutex // held while writes are added to their tree; locked before mu
 
 	mu    sync.RWMutex
-	young *writes // what Write adds to
-	old   *writes // is being handed over, and stays until Badger has it; else empty
-	// newest is the last version that is not in young. What is written in order is
-	// not below it, so that a Get need not compare what it finds here with the rest.
+	young *writes // the buffer that Write adds to
+	old   *writes // the buffer that is being handed over; empty once Badger has it
+	// newest is the highest timestamp outside young. Writes normally have no lower timestamp, so a version that Get finds in the
+	// buffer need not be compared with Badger's.
 	newest store.TS
 }
 
-// writes are some in the order in which they came.
+// writes is one buffer of writes, listed in the order of their arrival.
 type writes struct {
 	list   []write
 	index  writeIndex
-	bytes  int // in their stored form
+	bytes  int // the size of the writes in their stored form
 	newest store.TS
 	late   bool // Badger may have newer versions
 	tied   bool // Badger may have the same versions
 
-	tree   sortedWrites
-	inTree int // so many of list; whoever holds sorting changes it with mu read-locked
+	tree sortedWrites
+	// inTree is how many elements of list are in tree. The holder of pending.sorting changes it, with pending.mu read-locked.
+	inTree int
 }
 
 // write is one version of a key.
 type write struct {
 	store.Mutation
-	older int32 // place of the key's next older version; -1 for none
+	older int32 // the index in writes.list of the key's next older version; -1 for none
 }
 
 func newWrites() *writes { return &writes{index: make(writeIndex, 1), tree: newSortedWrites()} }
@@ -92,9 +94,10 @@ func newPending(c *committer, opts Options) *pending {
 	return p
 }
 
-// add reports whether it is time to hand over, and whether that must be done before
-// anybody reads: a write is older than what went before. A tied one has the same TS, like the parts of a
-// large delete. It can wait: readers prefer the buffer, and Badger has nothing newer.
+// add buffers writes. full means that it is time for a hand-over. late means that a write is older than what was handed over
+// before, so the buffer must be handed over before anybody reads. tied means that a write has the same timestamp as the newest
+// one handed over, as the parts of a large delete do. A tied write can stay in the buffer: readers prefer the buffer, and Badger
+// has nothing newer.
 func (p *pending) add(muts []store.Mutation) (full, late, tied bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -113,7 +116,7 @@ func (p *pending) full() bool {
 	return ws.bytes >= handOverBytes || len(ws.list) >= handOverWrites || (p.scarce && ws.bytes >= handOverBytes/2)
 }
 
-// begin is called before Badger gets its first tables in another way.
+// begin updates newest and resets the key index, before a bulk load adds its tables to Badger.
 func (p *pending) begin(tables []*table.Table) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -125,7 +128,7 @@ func (p *pending) begin(tables []*table.Table) {
 	p.index.Reset(keys, p.newest)
 }
 
-// held is how many bytes wait for Badger.
+// held returns the bytes of the buffered writes.
 func (p *pending) held() int {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
@@ -149,7 +152,7 @@ func (ws *writes) add(m store.Mutation) {
 	for older >= 0 && ws.list[older].TS > m.TS {
 		newer, older = older, ws.list[older].older
 	}
-	if older >= 0 && ws.list[older].TS == m.TS { // written again
+	if older >= 0 && ws.list[older].TS == m.TS { // the same version is written again
 		ws.list[older].Mutation = m
 		ws.inTree = min(ws.inTree, int(older))
 		return
@@ -162,8 +165,7 @@ func (ws *writes) add(m store.Mutation) {
 	ws.list = append(ws.list, write{m, older})
 }
 
-// find is a key's newest write at or before ts, which supersedes all that
-// Badger has of the key.
+// find returns a key's newest buffered write at or before ts. That write supersedes all versions of the key in Badger.
 func (p *pending) find(key []byte, ts store.TS) (m store.Mutation, ok bool) {
 	p.mu.RLock()
 	defer p.mu.RUnlock()

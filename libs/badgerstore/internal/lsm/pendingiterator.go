@@ -12,7 +12,8 @@ type countingIterator interface {
 	store.Iterator
 	store.HeadIterator
 	Visited() int
-	// nextThrough is Next, but visits no key beyond last, unless that is nil. After false, a later call continues.
+	// nextThrough is like Next, but visits no key beyond last, unless last is nil. After it has returned false, a call with a
+	// further bound continues the scan.
 	nextThrough(last []byte) bool
 }
 
@@ -31,12 +32,12 @@ type pendingIterator struct {
 	passed bool // older must advance: its key was returned or is shadowed, or it has not started
 
 	writes       sortedWrites
-	lower, upper []byte // the range of the writes that remain
+	lower, upper []byte // the range of the buffered writes that are not visited yet
 	reverse      bool
 	ts           store.TS
-	visited      int             // buffered keys
+	visited      int             // the number of buffered keys visited
 	next         *store.Mutation // the newest version of the next buffered key, or nil
-	at           *store.Mutation // the current write; nil if the current key is older's
+	at           *store.Mutation // the current write; nil if the current key comes from older
 }
 
 // over overlays the writes in [lower, upper), as of ts, on an iterator over that range.
@@ -67,14 +68,15 @@ func (it *pendingIterator) read() {
 
 func (it *pendingIterator) Next() bool { return it.nextThrough(nil) }
 
-// nextThrough moves older only as far as the next write: many tombstones may follow, and most scans end early.
+// nextThrough advances the older iterator only as far as the next buffered write: many tombstones may follow, and most scans end
+// early.
 func (it *pendingIterator) nextThrough(last []byte) bool {
 	for {
 		bound, buffered := last, it.next != nil && !beyond(it.next.Key, last, it.reverse)
 		if buffered {
 			bound = it.next.Key
 		}
-		if it.passed || !it.more { // even when exhausted, it reports a closed state
+		if it.passed || !it.more { // called even when exhausted, to detect a closed state
 			it.more = it.older.nextThrough(bound)
 		}
 		if it.Err() != nil || (!it.more && !buffered) {
@@ -127,7 +129,7 @@ func (it *pendingIterator) Value() []byte {
 	return slices.Clip(it.at.Value)
 }
 
-// Head implements store.HeadIterator. A buffered value costs nothing to read whole.
+// Head implements store.HeadIterator. It returns no head for a buffered value, because reading that whole value costs nothing.
 func (it *pendingIterator) Head(n int) (head []byte, verified bool) {
 	if it.at == nil {
 		return it.older.Head(n)

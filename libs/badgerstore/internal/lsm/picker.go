@@ -16,7 +16,8 @@ import (
 // upper is not empty.
 type tablePicker func(upper, lower []*table.Table) *table.Table
 
-// oldestTable gives every table its turn, so tombstones and overwrites reach the versions that they replace.
+// oldestTable chooses the table with the oldest data. So every table is merged eventually, and tombstones and overwrites reach
+// the versions that they replace.
 func oldestTable(upper, _ []*table.Table) *table.Table {
 	return slices.MinFunc(upper, func(a, b *table.Table) int { return cmp.Compare(a.MaxVersion(), b.MaxVersion()) })
 }
@@ -44,8 +45,8 @@ func endsBefore(a, b *table.Table) bool {
 	return bytes.Compare(y.ParseKey(a.Biggest()), y.ParseKey(b.Smallest())) < 0
 }
 
-// picker returns the choice for a background merge. The oldest tables may hold a few overwrites from all over the key
-// space. Merging them rewrites the whole next level and makes little room, so they wait while level 0 has a backlog.
+// picker returns the tablePicker for a background merge. The oldest tables may hold a few overwrites from all over the key space.
+// Merging such a table rewrites the whole next level and frees little room, so it is avoided while level 0 has a backlog.
 func (c *compactor) picker() tablePicker {
 	if c.hasBacklog() {
 		return leastOverlappingTable

@@ -30,7 +30,8 @@ var loadBuffers = sync.Pool{New: func() any { return new([loadBytesMax]byte) }}
 
 var _ store.Prefetcher = (*stateView)(nil)
 
-// checksCache is called once for each lookup in the tables, and reports whether it must load its blocks first.
+// checksCache reports whether a lookup should check that its blocks are in the page cache, and load them otherwise. It must be
+// called once for each lookup in the tables.
 func (s *State) checksCache() bool {
 	if s.cold.Load() > 0 {
 		s.cold.Add(-1)
@@ -42,7 +43,7 @@ func (s *State) checksCache() bool {
 // loadBlock returns when a block is in the page cache.
 func (s *State) loadBlock(t *table.Table, offset, length int) {
 	s.ifUncached(t, offset, length, func(buf []byte) {
-		_, _ = t.Fd.ReadAt(buf, int64(offset)) // the lookup meets the same error
+		_, _ = t.Fd.ReadAt(buf, int64(offset)) // if this read fails, so does the lookup
 	})
 }
 
@@ -62,7 +63,7 @@ func (v *stateView) Prefetch(keys iter.Seq[[]byte]) {
 		return
 	}
 	defer v.leave()
-	defer v.state.guardRead(new(error)) // Get reports it
+	defer v.state.guardRead(new(error)) // ignore corruption here: Get reports it
 	n, missed := int32(0), false
 	start := func(t *table.Table, offset, length int) {
 		v.state.ifUncached(t, offset, length, func(buf []byte) {
@@ -87,7 +88,7 @@ func (v *stateView) Prefetch(keys iter.Seq[[]byte]) {
 // expectCold makes at least the next n lookups check the page cache.
 func (s *State) expectCold(n int32) { s.cold.Store(max(s.cold.Load(), n)) }
 
-// eachSearched calls fn for the blocks that a search for a key may read. The key has its prefix.
+// eachSearched calls fn for the blocks that Badger's search for a key may read. stored is the key with its prefix.
 func (s *State) eachSearched(stored []byte, fn func(t *table.Table, offset, length int)) {
 	badgerx.EachTableFor(s.db, stored, func(t *table.Table) {
 		if offset, length := sstable.Extent(t, stored); length > 0 {

@@ -15,10 +15,10 @@ import (
 // readAhead loads the next tables of a long forward scan, such as that of a large delete. The kernel's
 // own read-ahead starts anew in every file, and includes large values that the scan may not need.
 type readAhead struct {
-	summaries bool // the scan reads them
+	summaries bool // the scan reads summaries instead of whole tables
 	started   bool
-	tables    []*table.Table // that begin in the rest of the range, in key order; a merge may close them
-	// So many of tables have their keys loaded, and so many their index.
+	tables    []*table.Table // the tables that begin in the rest of the range, in key order; a merge may close them
+	// keys and indexes count the first elements of tables whose keys, and whose index, have been read ahead.
 	keys, indexes int
 }
 

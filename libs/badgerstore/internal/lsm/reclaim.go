@@ -80,7 +80,8 @@ func (s *State) Reclaim(pause func(took time.Duration) error) error {
 	return nil
 }
 
-// reclaimWork is the tables that a Reclaim began with. It rewrites them all.
+// reclaimWork describes the tables that existed when a Reclaim began, all of which it rewrites: their highest id and their total
+// size.
 type reclaimWork struct{ lastID, bytes uint64 }
 
 func newReclaimWork(tables []badger.TableInfo) *reclaimWork {
@@ -91,8 +92,8 @@ func newReclaimWork(tables []badger.TableInfo) *reclaimWork {
 	return w
 }
 
-// ReclaimProgress returns the bytes of the tables that a running Reclaim has rewritten, and of all
-// that it began with. Both are 0 if none runs.
+// ReclaimProgress returns how many bytes of tables a running Reclaim has rewritten, and how many it must rewrite in total. Both
+// are 0 if no Reclaim is running.
 func (s *State) ReclaimProgress() (done, total uint64) {
 	w := s.reclaimWork.Load()
 	tables, err := s.Tables()
@@ -130,12 +131,13 @@ func (s *State) inBackground(do func() error) error {
 	return err
 }
 
-// uncovered returns the tables of the last level, unless level 0 is merged directly into it.
+// uncovered returns the tables that need a tombstone to be included in a merge: those of the last level, unless level 0 is merged
+// directly into that level.
 func (s *State) uncovered() ([]badger.TableInfo, error) {
 	levels := s.db.Levels()
 	last := len(levels) - 1
 	if levels[last].IsBaseLevel {
-		return nil, nil // the sentinel keys overlap them
+		return nil, nil // the table with the sentinel keys overlaps them all
 	}
 	tables, err := s.Tables()
 	return slices.DeleteFunc(tables, func(t badger.TableInfo) bool { return t.Level < last }), err
@@ -164,7 +166,7 @@ func (s *State) MergeDown(step func(func() error) error) error {
 	for _, l := range levels[:len(levels)-1] {
 		left := s.db.Levels()[l.Level].NumTables
 		if l.Level == 0 {
-			left = min(left, 1) // they are merged together
+			left = min(left, 1) // all tables of level 0 are merged at once
 		}
 		for ; left > 0; left-- {
 			if err := step(func() error { return s.pending.compactor.merge(l.Level, 0) }); err != nil {

@@ -33,7 +33,8 @@ func (s *State) Reclaimable(floor store.TS) (bytes uint64, err error) {
 	return bytes, nil
 }
 
-// sampleKeys returns keys with their versions, and the bytes that each stands for.
+// sampleKeys returns evenly spaced keys of the tables, with their timestamps, and the number of bytes that each sample
+// represents.
 func (s *State) sampleKeys() (keys [][]byte, each uint64, err error) {
 	s.open.RLock()
 	defer s.open.RUnlock()

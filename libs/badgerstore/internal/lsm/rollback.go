@@ -10,8 +10,8 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// rollBack removes all versions above ts. Replay would overwrite them only if it wrote the same keys
-// as the program that left them, and another release may not.
+// rollBack removes all versions above ts. Replaying the log would overwrite those versions only if it wrote exactly the same keys
+// again, and a different release may write different keys.
 //
 // It rewrites only the tables that have such versions, and can be interrupted and repeated. The
 // memtable must be empty, and nothing else may use the database.
@@ -19,8 +19,8 @@ func (c *compactor) rollBack(ts store.TS) (err error) {
 	defer datadir.Guard(c.dir, &err)
 	newer := func(t *table.Table) bool { return t.MaxVersion() > uint64(ts) }
 	var jobs []*mergeJob
-	// The order of level 0 decides between duplicates, and the output goes to its end. So the job
-	// includes all later tables.
+	// In level 0, the later table wins if two have the same version, and a merge's output is added last. To keep that order, the
+	// job includes all tables after the first affected one.
 	level0 := badgerx.Tables(c.db, 0)
 	if first := slices.IndexFunc(level0, newer); first >= 0 {
 		slices.Reverse(level0[first:]) // the iterator needs the newest first

@@ -28,10 +28,10 @@ func (v *stateView) ScanVersions(lower, upper []byte, from store.TS) store.Versi
 type versionIterator struct {
 	*stateIterator
 	more   bool // stateIterator is at a version
-	passed bool // it must advance: that version was returned, or it has not started
+	passed bool // stateIterator must advance: its version was returned, or it has not started
 
 	waiting  [2]sortedWrites
-	buffered [2]*store.Mutation // the next version in each, or nil
+	buffered [2]*store.Mutation // the next version in each write buffer, or nil
 	at       *store.Mutation    // the current version; nil if it is stateIterator's
 }
 
@@ -102,7 +102,7 @@ func (it *versionIterator) Value() []byte {
 	return it.stateIterator.Value()
 }
 
-// Head implements store.HeadIterator. A buffered value costs nothing to read whole.
+// Head implements store.HeadIterator. It returns no head for a buffered value, because reading that whole value costs nothing.
 func (it *versionIterator) Head(n int) (head []byte, verified bool) {
 	if it.at != nil {
 		return nil, false
@@ -110,7 +110,8 @@ func (it *versionIterator) Head(n int) (head []byte, verified bool) {
 	return it.stateIterator.Head(n)
 }
 
-// readVersion is read for everyVersion. It takes one version, and reports whether the view has it.
+// readVersion takes the place of read in a scan of all versions (ScanVersions). It loads the current version and advances by one.
+// It reports whether that version is visible: not newer than the view, and not one of Reclaim's tombstones.
 func (it *stateIterator) readVersion() bool {
 	value := it.entries.Value()
 	it.version, it.stored, it.headOnly = y.ParseTs(it.entries.Key()), value.Value, value.UserMeta == sstable.HeadOnly
@@ -120,7 +121,8 @@ func (it *stateIterator) readVersion() bool {
 	return store.TS(it.version) <= it.view.ts && (it.version != overlapTS || !it.deleted)
 }
 
-// seekFrom goes to a key. With everyVersion, it leaves out the versions of that key after the current one.
+// seekFrom seeks to key, or in a reverse scan to the last key before upper. In a scan of all versions, it skips the versions of
+// key that are newer than it.version.
 func (it *stateIterator) seekFrom(key, upper []byte) {
 	if it.everyVersion {
 		it.entries.Seek(y.KeyWithTs(key, it.version))
@@ -129,7 +131,7 @@ func (it *stateIterator) seekFrom(key, upper []byte) {
 	it.seek(key, upper)
 }
 
-// seekPast goes to what follows the current key, or with everyVersion the current version.
+// seekPast seeks to the key after the current key. In a scan of all versions, it seeks to the version after the current version.
 func (it *stateIterator) seekPast() {
 	if it.everyVersion && it.version > 0 {
 		it.entries.Seek(y.KeyWithTs(it.key, it.version-1))

@@ -39,7 +39,7 @@ func (v *stateView) ScanWrites(lower, upper []byte, through store.TS, fn func(st
 	}
 }
 
-// scanWrites is ScanWrites for buffered writes.
+// scanWrites implements ScanWrites for buffered writes.
 func (s sortedWrites) scanWrites(lower, upper []byte, through store.TS, fn func(store.TS) (bool, error)) error {
 	for m := s.from(lower, through); m != nil && (upper == nil || bytes.Compare(m.Key, upper) < 0); {
 		if m.TS > through {
@@ -63,11 +63,12 @@ func (s sortedWrites) scanWrites(lower, upper []byte, through store.TS, fn func(
 type writeIterator struct {
 	view         *stateView
 	badger       *badger.Iterator
-	lower, upper []byte // with prefix
-	key          []byte // of the current version; nil before the first
+	lower, upper []byte // the bounds, with statePrefix
+	key          []byte // the key of the current version; nil before the first
 }
 
-// open also returns the buffered writes, taken first so that none is missed.
+// open creates Badger's iterator, and returns the buffered writes. It takes the buffers first, so that no write is missed that is
+// handed over to Badger meanwhile.
 func (it *writeIterator) open(through store.TS) (waiting [2]sortedWrites, err error) {
 	if err := it.view.enter(); err != nil {
 		return waiting, err
@@ -84,7 +85,7 @@ func (it *writeIterator) open(through store.TS) (waiting [2]sortedWrites, err er
 	return waiting, err
 }
 
-// next moves to the next version, or without older to the next key.
+// next moves to the next version if older is set, and otherwise to the next key.
 func (it *writeIterator) next(older bool) (ts store.TS, ok bool, err error) {
 	if err := it.view.enter(); err != nil {
 		return 0, false, err

@@ -18,18 +18,18 @@ import (
 // reverse of Badger's order, so the loader buffers one table's worth at a time, and writes it
 // backwards to the last level. It divides the versions of a key as splitter does.
 //
-// From the first version in another order on, it falls back to State.Write.
+// If a version arrives out of that order, the loader falls back to State.Write for the rest of the snapshot.
 type SnapshotLoader struct {
 	bulk     *BulkLoader
-	versions uint64 // given to Write
+	versions uint64 // the number of versions passed to Write
 	unsorted bool
 
 	buffer []store.Mutation // not empty after the first version, until the bulk load ends
-	bytes  int64            // of buffer
+	bytes  int64            // the size of buffer
 	// The versions of the last key begin at buffer[keyStart], and take keyBytes.
 	keyStart int
 	keyBytes int64
-	split    bool // the last key has a run of tables
+	split    bool // the last key's versions fill a run of tables of their own: see splitter
 }
 
 // LoadSnapshot starts loading a state that is empty.

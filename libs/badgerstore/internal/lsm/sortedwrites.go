@@ -25,8 +25,8 @@ func compareVersions(a, b *store.Mutation) int {
 	return cmp.Or(bytes.Compare(a.Key, b.Key), cmp.Compare(b.TS, a.TS))
 }
 
-// sorted returns the writes that Badger may not have yet, the younger buffer first. It fails while
-// a buffer has out-of-order writes.
+// sorted returns the buffered writes, which Badger may not have yet, with the younger buffer first. ok is false while a buffer
+// has late writes (see pending.add); the caller must then flush and try again.
 func (p *pending) sorted() (all [2]sortedWrites, ok bool) {
 	p.sorting.Lock()
 	defer p.sorting.Unlock()

@@ -13,11 +13,10 @@ import (
 // splitter divides the output of a merge into tables of at most twice the base table size, plus
 // one value.
 //
-// A key's versions stay in one table unless they fill a table by themselves. Then they get a run
-// of tables that contain no other key. That makes the split safe for any compactor, including
-// those of earlier releases: a key range overlaps the whole run or none of it, and the table with
-// the oldest versions moves down first. If the run shared a table with other keys, a merge of those
-// could drop a tombstone and leave the versions that it hides in the next table.
+// All versions of a key stay in one table, unless they fill a table by themselves. In that case they get a "run": consecutive
+// tables that contain no other key. That makes the split safe for any compactor, including those of earlier releases: a key range
+// overlaps the whole run or none of it, and the table with the oldest versions moves down first. If the run shared a table with
+// other keys, a merge of those keys could drop a tombstone, and leave the versions that it hides in the next table.
 type splitter struct {
 	opts   badger.Options
 	job    *mergeJob
@@ -26,8 +25,8 @@ type splitter struct {
 	failed bool // out could not write a table
 
 	key      []byte          // the current key, followed by a timestamp
-	versions []y.ValueStruct // of key, not in a table yet; the values point into the job's tables
-	bytes    int64           // of versions
+	versions []y.ValueStruct // the versions of key that are not in a table yet; their values point into the job's tables
+	bytes    int64           // the size of versions
 	split    bool            // key has a run of tables
 }
 
@@ -38,7 +37,7 @@ func newSplitter(opts badger.Options, job *mergeJob, out *sstable.Writer) *split
 	return &splitter{opts: opts, job: job, out: out, table: sstable.NewBuilder(opts, opts.BaseTableSize)}
 }
 
-// add takes versions in Badger's order.
+// add appends a version to the output. Versions must come in Badger's order.
 func (s *splitter) add(key []byte, value y.ValueStruct) {
 	if !y.SameKey(key, s.key) {
 		s.drain()

@@ -23,7 +23,7 @@ import (
 // every file that it finds at startup. A stale file would put old versions above the tombstones
 // that hide them, or bring them back after a merge has dropped both.
 
-// removeFlushedMemtables removes all memtable files but the active one. No flush is pending.
+// removeFlushedMemtables removes all memtable files except that of the active memtable. No flush may be pending.
 func removeFlushedMemtables(dir string) error {
 	numbers, err := memNumbers(dir)
 	if err != nil || len(numbers) == 0 {
@@ -60,13 +60,14 @@ func removeStaleMemtables(opts badger.Options, tables []uint64) error {
 		switch {
 		case err != nil:
 			return datadir.Unreadable(opts.Dir, err)
-		case file.mark > flushed.mark: // Memtables are flushed in order: this one is not, nor any later one.
+		case file.mark > flushed.mark: // memtables are flushed in order, so neither this one nor any later one is flushed
 			return removeMemtables(opts.Dir, stale)
-		case file.mark > 0: // This one is, and every earlier one.
+		case file.mark > 0: // this memtable is flushed, and so is every earlier one
 			stale = slices.Clone(numbers[:i+1])
-		case full && flushed.mark == 0: // Possibly part of a snapshot, whose versions come in any order.
+		case full && flushed.mark == 0: // keep it: it may be part of a snapshot, whose versions come in any order
 		case file.version > 0 && file.version < flushed.version:
-			// Tables get versions in log order, so the file is flushed or holds a replay of what they have.
+			// Tables get versions in log order. So this file is either flushed, or holds a replay of versions that the tables
+			// already have.
 			stale = append(stale, n)
 		}
 	}
@@ -95,7 +96,7 @@ func (p *progress) addTable(path string) (err error) {
 	return it.Close()
 }
 
-// memtableProgress also reports whether the memtable may have reached its capacity.
+// memtableProgress returns the progress of a memtable's file, and whether the memtable may have reached its capacity.
 func memtableProgress(path string, capacity int64) (p progress, full bool, err error) {
 	file, err := z.OpenMmapFile(path, os.O_RDONLY, 0)
 	if err != nil {

@@ -7,15 +7,15 @@ import (
 	"github.com/kvorum/kvorum/libs/badgerstore/internal/badgerx"
 )
 
-// Writes stall here while level 0 is full, and not in Badger: there they would block the committer,
-// which the merge needs, and would wait forever for a compactor that has failed.
+// While level 0 is full, writes stall here and not inside Badger. Inside Badger they would hold the committer's lock, which the
+// merge needs, and they would wait forever for a compactor that has failed.
 
-// slowdownBytes of writes are delayed by a microsecond, times the square of the number of tables in
-// level 0 beyond those that start a merge.
+// slowdownBytes is the unit of slowDown's delay. Each slowdownBytes of a write is delayed by n² microseconds, where n is the
+// number of tables in level 0 beyond those that start a merge.
 const slowdownBytes = 32 << 10
 
-// slowDown delays a large write while merges lag. A stall would block all requests for a whole merge of
-// level 0, which can take longer than a lease.
+// slowDown delays a large write while merges lag, in order to avoid a stall. A stall would block all requests for a whole merge
+// of level 0, which can take longer than a lease's TTL.
 func (c *compactor) slowDown(bytes int) {
 	if bytes < slowdownBytes {
 		return

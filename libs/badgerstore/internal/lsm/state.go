@@ -1,8 +1,29 @@
 // Package lsm implements store.State on Badger's LSM tree, with its own write buffer and compactor.
 //
-// Many writes are given to it as a table (newtable.go), few through its memtable. Until
-// then, reads find them in memory. Scans sort them there with github.com/tidwall/btree, which
-// can be read while it grows.
+// The state is a keyspace in which each version has a timestamp from the Raft log. It need not be durable between two calls of
+// Sync, because the log can be replayed (see package store). The design relies on that to write in large batches. In this
+// package, "merge" means an LSM compaction, and "compaction" is left to the store's MVCC history.
+//
+// # Writes
+//
+//  1. State.Write adds versions to a buffer in memory (pending.go).
+//  2. A full buffer is handed over to Badger in the background (flush.go). A large batch is written directly as a table of level
+//     0 (newtable.go), and a small batch goes through Badger's memtable.
+//  3. The compactor's goroutine merges tables into lower levels (compactor.go), and drops the versions that were discarded and
+//     that no open view needs. If it falls behind, writes are slowed down and finally stalled (stall.go).
+//
+// Every change to the database goes through the committer (committer.go), which allows none after the first error.
+//
+// # Reads
+//
+// A view reads as of one timestamp. Get looks in the write buffer, then in the key index (package keyindex), and only then
+// searches Badger. A scan merges Badger's iterator with the buffered writes, which it sorts with github.com/tidwall/btree because
+// that tree can be read while it grows. A write leaves the buffer only after Badger has it, so a reader always finds it in one of
+// the two.
+//
+// Decisions 27, 28, 29 and 41 in docs/internals/decisions give the reasons.
+//
+// # Durability
 //
 // Badger's own Sync does not cover memtables that were rotated and not yet
 // flushed (TestBadgerSyncSkipsRotatedMemtables), so memfiles.go flushes the
@@ -32,14 +53,13 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// Keys of a state database: statePrefix and the key, so that none collides with
-// those that Badger reserves. The Badger version is the TS. The value: CRC-32C
-// over TS (8, big-endian), key and value (4), then the value. A deletion is
-// one of Badger's, with an empty value.
+// The stored form of a version. Badger's key is statePrefix followed by the key, so that no key collides with those that Badger
+// reserves. Badger's version is the TS. Badger's value is a 4-byte checksum followed by the value; the checksum is the CRC-32C of
+// the TS (8 bytes, big-endian), the key and the value. A deletion is a Badger tombstone with an empty value.
 //
-// markKey, without a value, counts the Syncs in its version. Badger stops
-// reading a memtable's file at the first damaged record; a state whose mark is
-// below the one that the log recorded with its checkpoint has lost something.
+// markKey has no value. Its version, the "mark", counts the calls of Sync, and the log records it with each checkpoint. Badger
+// silently stops reading a memtable's file at the first corrupt record. So if a state's mark is below the mark in the log, the
+// state has lost synced data.
 const (
 	statePrefix = 'k'
 	markKey     = "m"
@@ -53,8 +73,7 @@ type State struct {
 	dir string
 	db  *badger.DB
 
-	// open is read-locked by everything that is inside the database and
-	// written by close alone.
+	// open is read-locked by every operation that uses the database, and write-locked only by Close.
 	open   sync.RWMutex
 	closed bool
 
@@ -62,23 +81,25 @@ type State struct {
 	longScan int64        // see Shape.LongScanBytes
 
 	pending    *pending
-	background sync.WaitGroup // hand-overs and what Reclaim does, begun with open locked
+	background sync.WaitGroup // hand-overs, merges and steps of Reclaim; none starts after Close
 
 	syncMu sync.Mutex    // held by Sync
-	mark   atomic.Uint64 // Syncs that returned
+	mark   atomic.Uint64 // the number of successful Syncs: see markKey
 
 	failMu sync.Mutex
-	failed error // of a write or a flush, which is final
+	failed error // the error of a write or flush; the state accepts no writes after it
 
 	viewMu    sync.Mutex
 	views     map[*stateView]struct{}
-	discarded store.TS // what Discard asked for
+	discarded store.TS // the highest timestamp passed to Discard
 	reclaimed store.TS // the floor of the last Reclaim
 
 	reclaiming  sync.Mutex                  // held by Reclaim
 	reclaimWork atomic.Pointer[reclaimWork] // while Reclaim runs
 
-	loader *BulkLoader // while there is one, Badger takes nothing else; of Write's caller
+	// loader is set during a bulk load, in which no other writes are handed over to Badger. It belongs to the goroutine that
+	// calls Write.
+	loader *BulkLoader
 }
 
 var _ store.State = (*State)(nil)
@@ -86,7 +107,7 @@ var _ store.State = (*State)(nil)
 // Open opens or creates the state in dir.
 func Open(dir string, opts Options) (*State, error) { return OpenAt(dir, opts, math.MaxUint64) }
 
-// OpenAt is Open without the versions above ts, which it removes.
+// OpenAt is like Open, but first removes all versions above ts.
 func OpenAt(dir string, opts Options, ts store.TS) (*State, error) {
 	if err := badgerx.Verify(); err != nil {
 		return nil, err
@@ -162,8 +183,8 @@ func (s *State) Write(muts []store.Mutation) error {
 	case !full:
 		return nil
 	}
-	// One hand-over at a time. If they do not keep up, the next one has more, and in the end
-	// the writer waits. A large delete waits at once: its small rows take several times their size in memory.
+	// Only one hand-over runs at a time. While it runs, the buffer keeps growing, until at aheadBytes the writer waits. A large
+	// delete (tied writes) waits at once, because its small rows take several times their size in memory.
 	if !s.pending.handing.TryLock() {
 		if !tied && s.pending.held() < aheadBytes && !s.pending.scarce {
 			return nil
@@ -194,7 +215,7 @@ func stateKey(key []byte) []byte {
 	return append(append(k, statePrefix), key...)
 }
 
-// appendSealed appends the stored form of m's value.
+// appendSealed appends the stored form of m's value: its checksum, then the value.
 func appendSealed(b []byte, m *store.Mutation) []byte {
 	b = binary.BigEndian.AppendUint32(b, stateSum(m.TS, m.Key, m.Value))
 	return append(b, m.Value...)
@@ -254,7 +275,7 @@ func (s *State) Sync() error {
 	return nil
 }
 
-// writable is called with open locked.
+// writable returns an error if the state is closed or has failed. s.open must be locked.
 func (s *State) writable() error {
 	if s.closed {
 		return store.ErrClosed
@@ -275,7 +296,8 @@ func (s *State) fail(err error) error {
 // Failure returns the error after which the state takes no more writes, or nil.
 func (s *State) Failure() error { return s.ShareFailure(nil) }
 
-// ShareFailure makes other final, unless the state has failed already. It returns the final error.
+// ShareFailure fails the state with the error other, unless that is nil or the state has failed already. It returns the state's
+// error.
 func (s *State) ShareFailure(other error) error {
 	s.failMu.Lock()
 	defer s.failMu.Unlock()
@@ -300,8 +322,7 @@ func (s *State) Read(ts store.TS) (store.View, error) {
 	return v, nil
 }
 
-// Discard implements store.State. Badger drops the versions when it compacts
-// the tables they are in.
+// Discard implements store.State. The versions are dropped when the tables that contain them are merged.
 func (s *State) Discard(ts store.TS) {
 	s.viewMu.Lock()
 	defer s.viewMu.Unlock()
@@ -309,10 +330,11 @@ func (s *State) Discard(ts store.TS) {
 	s.permit()
 }
 
-// permit tells the compactor what may go: all that no open view needs.
+// permit passes the current floor to the compactor, so that merges drop the versions that no reader needs. viewMu must be held.
 func (s *State) permit() { s.pending.compactor.floor.Store(uint64(s.floor())) }
 
-// floor is up to where nobody needs any but the newest versions. viewMu is locked.
+// floor returns the oldest timestamp as of which the state may still be read. Of a key's versions up to the floor, only the
+// newest is needed. viewMu must be held.
 func (s *State) floor() store.TS {
 	floor := s.discarded
 	for v := range s.views {
@@ -330,8 +352,8 @@ func (s *State) release(v *stateView) {
 	}
 }
 
-// Bytes implements store.State: tables, memtables and what waits for Badger, without what a
-// merge is writing. Summaries are left out, or a merge could take the state over its quota.
+// Bytes implements store.State. It counts tables, memtables and buffered writes, but not the output of a running merge. Summaries
+// are left out, because a merge that adds them could otherwise take the state over its quota.
 func (s *State) Bytes() (bytes uint64) {
 	s.open.RLock()
 	defer s.open.RUnlock()
@@ -347,19 +369,18 @@ func (s *State) Bytes() (bytes uint64) {
 	return bytes + s.BufferedBytes()
 }
 
-// BufferedBytes are the writes that wait for Badger.
+// BufferedBytes returns the size of the writes that are not handed over to Badger yet.
 func (s *State) BufferedBytes() uint64 { return uint64(s.pending.held()) }
 
-// MergingBytes is how much more disk the state may take for a while: the new tables, and
-// what memory holds, are merged with the level below them, and removed once the result
-// is written.
+// MergingBytes returns how much additional disk space the state may need temporarily. The tables of level 0 and the memtables are
+// merged with the level below them, and the inputs are removed only after the output is written.
 func (s *State) MergingBytes() (bytes uint64) {
 	s.open.RLock()
 	defer s.open.RUnlock()
 	if s.closed {
 		return 0
 	}
-	bytes = uint64(len(badgerx.Memtables(s.db))+1) * uint64(s.db.Opts().MemTableSize) // and one that is begun meanwhile
+	bytes = uint64(len(badgerx.Memtables(s.db))+1) * uint64(s.db.Opts().MemTableSize) // plus one memtable that may be started meanwhile
 	most := int64(math.MaxInt64)
 	for _, l := range s.db.Levels() {
 		bytes += uint64(min(l.Size, most))
@@ -382,10 +403,11 @@ func (s *State) Close() error {
 	s.closed = true
 	close(s.pending.compactor.stop)
 	if s.loader != nil {
-		_ = s.loader.cancel() // what it has filled is of no use
+		_ = s.loader.cancel() // the tables of an unfinished bulk load are of no use
 	}
 	failed := s.ShareFailure(nil) != nil
-	// Badger writes out what it has in memory. The log has that as well.
+	// Closing flushes Badger's memtables, which needs disk space. Without space, leave Badger open: the Raft log has the same
+	// data.
 	if err := s.pending.space.Require(datadir.WorkBytes); errors.Is(err, datadir.ErrNoSpace) {
 		return fmt.Errorf("%w: %s: %w", datadir.ErrNotClosed, s.dir, err)
 	}
@@ -401,7 +423,7 @@ func (s *State) Close() error {
 // Remove closes the state and deletes its files.
 func (s *State) Remove() error { return errors.Join(s.Close(), os.RemoveAll(s.dir)) }
 
-// Tables lists the state's tables. Badger reads their indexes for that, which closing unmaps.
+// Tables lists the state's tables. It holds s.open because Badger reads the tables' indexes, which Close unmaps.
 func (s *State) Tables() ([]badger.TableInfo, error) {
 	s.open.RLock()
 	defer s.open.RUnlock()
@@ -426,7 +448,7 @@ func (s *State) Scrub(pace func(bytes int) error) error {
 		if err != nil {
 			return err
 		}
-		// Otherwise a compaction has truncated and removed it meanwhile.
+		// The failure counts only if the table still exists. Otherwise a merge has truncated and removed it meanwhile.
 		if slices.ContainsFunc(now, func(n badger.TableInfo) bool { return n.ID == t.ID }) {
 			return failed
 		}

@@ -15,9 +15,9 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// A key that is overwritten all the time has thousands of versions until Badger
-// compacts them. An iterator passes at least passBytesMax of them, each counted as
-// passBytes, before it seeks the next key: that costs as much.
+// A key that is overwritten all the time has thousands of versions until a merge drops them. An iterator steps over versions,
+// counting each as passBytes. Once they exceed passBytesMax and the cost of a seek (see seekCost), it seeks to the next key
+// instead.
 const (
 	passBytesMax = 16 << 10
 	passBytes    = 1 << 10
@@ -29,30 +29,30 @@ const unreadBytesMax = 256 << 10
 // stateIterator implements store.Iterator. Badger's iterator gives it all versions,
 // also those that the view does not see: Badger itself would walk through them.
 //
-// A forward scan that passes many values without reading one switches to the summaries of the
-// tables, and back when it needs a value.
+// A forward scan that passes many values without reading any switches to the tables' summaries, which have only the start (the
+// "head") of each value. It switches back when the caller needs a whole value.
 type stateIterator struct {
 	view         *stateView
 	badger       *badger.Iterator
-	entries      y.Iterator // of badger, or summaries
-	lower, upper []byte     // with prefix
+	entries      y.Iterator // the iterator in use: badger's internal iterator, or summaries
+	lower, upper []byte     // the bounds, with statePrefix
 	reverse      bool
 	started      bool
-	key          []byte // with prefix
-	stored       []byte // its value, in Badger's memory
-	copied       []byte // of stored
+	key          []byte // the current key, with statePrefix
+	stored       []byte // the current stored value, in Badger's memory
+	copied       []byte // a copy of stored, for the caller
 	version      uint64
 	visited      int
 	seekBytes    int // see seekCost; 0 until it is needed
 	err          error
 
-	passed    int64 // bytes of values, also of deleted and overwritten ones
-	needed    int64 // passed, when the caller last needed more than a head
+	passed    int64 // the bytes of all values passed so far, including deleted and overwritten ones
+	needed    int64 // the value of passed when the caller last needed a whole value
 	ahead     readAhead
 	summaries y.Iterator   // nil until the first switch
-	levels    []y.Iterator // of summaries
+	levels    []y.Iterator // the iterators that summaries merges, which Close must close
 	headOnly  bool         // stored is from a summary
-	headAsked bool         // for the current key
+	headAsked bool         // Head was called for the current key
 
 	everyVersion bool // Next moves to the next version: see ScanVersions
 	deleted      bool // with everyVersion: the current version is a deletion
@@ -95,7 +95,8 @@ func (it *stateIterator) nextThrough(last []byte) (ok bool) {
 	return ok
 }
 
-// switchIfUnread continues after key in the summaries, if the caller has not needed the last values.
+// switchIfUnread continues the scan in the summaries, after the current key, if the caller has needed no whole value within the
+// last longScan bytes.
 func (it *stateIterator) switchIfUnread() {
 	if it.entries == it.summaries || it.passed-it.needed < min(unreadBytesMax, it.view.state.longScan) {
 		return
@@ -111,7 +112,7 @@ func (it *stateIterator) switchIfUnread() {
 	it.seekPast()
 }
 
-// switchToValues reads key again, from the tables themselves.
+// switchToValues leaves the summaries, and reads the current key again from the tables themselves.
 func (it *stateIterator) switchToValues() error {
 	version := it.version
 	it.entries, it.needed = badgerx.Entries(it.badger), it.passed
@@ -132,7 +133,8 @@ func (it *stateIterator) seek(lower, upper []byte) {
 	it.entries.Seek(y.KeyWithTs(from, math.MaxUint64)) // sorts before every version of that key
 }
 
-// read takes the view's version of key, if it is live, and goes on to the next key.
+// read loads the version of the current key that the view sees, and advances entries to the next key. It reports whether that
+// version exists and is not a tombstone.
 func (it *stateIterator) read() (live bool, err error) {
 	if it.everyVersion {
 		return it.readVersion(), nil
@@ -147,7 +149,7 @@ func (it *stateIterator) read() (live bool, err error) {
 		it.visited++
 		passed += passBytes
 		if passed > passBytesMax && passed > it.seekCost() {
-			if it.reverse || !found { // what counts may be still to come
+			if it.reverse || !found { // the visible version may be among those that the seek skips
 				live, err = it.get()
 			}
 			it.seek(append(it.key, 0), it.key)
@@ -157,7 +159,7 @@ func (it *stateIterator) read() (live bool, err error) {
 		version, value := y.ParseTs(key), it.entries.Value()
 		it.passed += int64(len(value.Value))
 		if store.TS(version) > it.view.ts || (found && !it.reverse) {
-			continue // The newest comes first, in reverse last.
+			continue // going forward, the newest version comes first; in reverse, it comes last
 		}
 		found, live = true, value.Meta&badgerx.Tombstone == 0
 		it.version, it.stored, it.headOnly = version, value.Value, value.UserMeta == sstable.HeadOnly
@@ -165,7 +167,7 @@ func (it *stateIterator) read() (live bool, err error) {
 	return live, nil
 }
 
-// seekCost is the cost of a seek in the unit of passBytes. It searches each table of level 0 that overlaps the range.
+// seekCost returns the cost of a seek, in the unit of passBytes. A seek searches each table of level 0 that overlaps the range.
 func (it *stateIterator) seekCost() int {
 	if it.seekBytes == 0 {
 		tables := keyRange{it.lower, it.upper}.overlapped(badgerx.Tables(it.view.state.db, 0))
@@ -183,14 +185,14 @@ func (it *stateIterator) get() (live bool, err error) {
 	return err == nil, err
 }
 
-// Visited returns the number of versions and tombstones visited so far, with seeks at their
-// equivalent cost. The state machine caches the keys of ranges where it is high.
+// Visited returns the number of versions and tombstones visited so far, with seeks counted at their equivalent cost. The state
+// machine caches the live keys of ranges for which this number is high.
 func (it *stateIterator) Visited() int { return it.visited }
 
 func (it *stateIterator) Key() []byte { return it.key[1:] }
 
 func (it *stateIterator) Value() (value []byte) {
-	if !it.headAsked { // otherwise a summary would have sufficed
+	if !it.headAsked { // if the caller asked for the head first, a summary would have been good enough
 		it.needed = it.passed
 	}
 	it.copy(wholeValue)
@@ -218,7 +220,7 @@ func (it *stateIterator) Head(n int) (head []byte, verified bool) {
 
 const wholeValue = math.MaxInt
 
-// copy copies up to n stored bytes, because closing the state unmaps them.
+// copy copies up to n bytes of the stored value. The caller cannot be given Badger's memory, because closing the state unmaps it.
 func (it *stateIterator) copy(n int) {
 	if it.err != nil {
 		return

@@ -18,10 +18,10 @@ import (
 type stateView struct {
 	state *State
 	ts    store.TS
-	room  []byte // for stored keys
+	room  []byte // a buffer for keys with statePrefix
 }
 
-// at reads as of ts. What only reads holds nothing in Badger that had to be discarded.
+// at returns a read-only transaction as of ts. Such a transaction holds no resources in Badger, so it need not be discarded.
 func (s *State) at(ts store.TS) *badger.Txn { return s.db.NewTransactionAt(uint64(ts), false) }
 
 func (s *State) iterator(ts store.TS, opts badger.IteratorOptions) (it *badger.Iterator, err error) {
@@ -29,8 +29,8 @@ func (s *State) iterator(ts store.TS, opts badger.IteratorOptions) (it *badger.I
 	return s.at(ts).NewIterator(opts), nil
 }
 
-// guardRead is datadir.Guard for reads. Badger also panics in every read after it has failed to create a
-// memtable. That is a failed write, and no reason to mark the files as damaged.
+// guardRead is like datadir.Guard, for reads. Badger also panics in every read after it has failed to create a memtable. That is
+// a failed write, and no reason to mark the files as corrupt.
 func (s *State) guardRead(err *error) {
 	r := recover()
 	if r == nil {
@@ -78,7 +78,7 @@ func (v *stateView) Get(key []byte) (value []byte, err error) {
 	return v.state.unseal(version, key, stored)
 }
 
-// value returns the item's own copy of its stored value: it is there as long as the item is.
+// value returns an item's stored value. The bytes are the item's own copy, and are valid as long as the item is.
 func (s *State) value(item *badger.Item) (stored []byte, err error) {
 	if err := item.Value(func(b []byte) error { stored = b; return nil }); err != nil {
 		return nil, fmt.Errorf("badgerstore: %s: value of key %q: %w", s.dir, item.Key()[1:], err)
@@ -96,7 +96,7 @@ func (v *stateView) Scan(lower, upper []byte, reverse bool) store.Iterator {
 	return young.over(old.over(it, lower, upper, reverse, v.ts), lower, upper, reverse, v.ts)
 }
 
-// openIterator returns an iterator over what Badger has of a range, and the buffered writes. A failure is the iterator's Err.
+// openIterator returns an iterator over a range in Badger, and the buffered writes. An error is reported by the iterator's Err.
 func (v *stateView) openIterator(lower, upper []byte, reverse bool) (it *stateIterator, waiting [2]sortedWrites) {
 	it = &stateIterator{view: v, lower: stateKey(lower), reverse: reverse}
 	it.upper = []byte{statePrefix + 1}
@@ -108,7 +108,7 @@ func (v *stateView) openIterator(lower, upper []byte, reverse bool) (it *stateIt
 		return it, waiting
 	}
 	defer v.leave()
-	// Before Badger's iterator is made, so that what is handed over meanwhile is not missed.
+	// Take the buffers before creating Badger's iterator, so that no write is missed that is handed over meanwhile.
 	waiting, ok := v.state.pending.sorted()
 	for ; !ok; waiting, ok = v.state.pending.sorted() {
 		if it.err = v.state.Flush(); it.err != nil {
@@ -117,8 +117,8 @@ func (v *stateView) openIterator(lower, upper []byte, reverse bool) (it *stateIt
 	}
 	opts := badger.IteratorOptions{Reverse: reverse, AllVersions: true}
 	if !reverse {
-		// Badger reads ahead: not past the bound's prefix. The other way it would
-		// take the bound itself for the end.
+		// A prefix keeps Badger from reading ahead past the range. A reverse scan cannot use it: its upper bound may lack the
+		// prefix, and Badger would take that for the end of the scan.
 		opts.Prefix = commonPrefix(it.lower, it.upper)
 	}
 	it.badger, it.err = v.state.iterator(math.MaxUint64, opts)
@@ -127,7 +127,7 @@ func (v *stateView) openIterator(lower, upper []byte, reverse bool) (it *stateIt
 
 func commonPrefix(a, b []byte) []byte { return bytes.Clone(keyspace.CommonPrefix(a, b)) }
 
-// Versions implements store.View. Backwards, Badger's oldest version of a key comes first.
+// Versions implements store.View. It iterates in reverse, so that the oldest version of each key comes first.
 func (v *stateView) Versions(fn func(store.Mutation) error) error {
 	if err := v.enter(); err != nil {
 		return err
@@ -153,8 +153,8 @@ func (v *stateView) Versions(fn func(store.Mutation) error) error {
 	}
 }
 
-// nextVersion moves to the next version. fn runs outside of it, since it may
-// write to another database or wait for a receiver.
+// nextVersion moves to the next version. It holds the state open only for that step, because the callback of Versions may write
+// to another database or wait for the network.
 func (v *stateView) nextVersion(it *badger.Iterator, first bool) (m store.Mutation, ok bool, err error) {
 	if err := v.enter(); err != nil {
 		return m, false, err
@@ -183,13 +183,13 @@ func (v *stateView) nextVersion(it *badger.Iterator, first bool) (m store.Mutati
 	return m, err == nil, err
 }
 
-// closeIterator leaves the iterator of a closed database alone: the tables
-// that it reads are gone.
+// closeIterator closes an iterator and those derived from it. If the database is closed, it does nothing, because the iterator's
+// tables are gone.
 func (v *stateView) closeIterator(it *badger.Iterator, derived ...y.Iterator) {
 	if v.enter() == nil {
 		defer v.leave()
 		for _, d := range derived {
-			_ = d.Close() // it holds their tables too
+			_ = d.Close() // cannot fail, because the main iterator still holds the same tables
 		}
 		it.Close()
 	}

@@ -10,11 +10,11 @@ import (
 // The cache has at most 4 MiB.
 const (
 	versionCacheSlots      = 4096
-	versionCacheEntryBytes = 1 << 10 // of key and value
+	versionCacheEntryBytes = 1 << 10 // the largest key and value that are cached, together
 )
 
-// versionCache keeps versions that had to be searched for. These are mostly in the memtable, where
-// the key index knows a key's timestamp but not its position.
+// versionCache caches versions that needed a search in Badger. These are mostly in the memtable, where the key index knows a
+// key's timestamp but not its position.
 //
 // A version is found only by its exact timestamp, so newer writes invalidate nothing.
 type versionCache struct {
@@ -42,7 +42,7 @@ func (c *versionCache) get(key []byte, ts store.TS) (value []byte, ok bool) {
 	return nil, false
 }
 
-// put replaces whatever has the key's slot.
+// put caches a version, unless it is too large. It evicts any other entry in the key's slot.
 func (c *versionCache) put(key []byte, ts store.TS, value []byte) {
 	if len(key)+len(value) <= versionCacheEntryBytes {
 		c.slot(key).Store(&cachedVersion{string(key), ts, value})

@@ -12,7 +12,7 @@ type writeIndex []indexSlot
 
 type indexSlot struct {
 	hash uint32 // 0 in an empty slot
-	at   int32  // in the list
+	at   int32  // the write's index in the list
 }
 
 var writeSeed = maphash.MakeSeed()
@@ -30,7 +30,7 @@ func (x writeIndex) slot(list []write, key []byte, hash uint32) *indexSlot {
 
 func (x writeIndex) at(i uint32) *indexSlot { return &x[i&uint32(len(x)-1)] }
 
-// grow returns the index with room for so many keys in total.
+// grow returns an index with the same contents and with room for the given total number of keys.
 func (x writeIndex) grow(keys int) writeIndex {
 	if 2*keys < len(x) {
 		return x

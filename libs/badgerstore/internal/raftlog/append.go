@@ -12,7 +12,7 @@ import (
 // maxEntryBytes is the largest entry, encoded.
 const maxEntryBytes = store.EntryBytesCeiling
 
-// Append implements store.Log. A batch is one record, whatever it has in it.
+// Append implements store.Log. The whole batch is written as one record, so it is atomic.
 func (l *Log) Append(b store.Batch) error {
 	l.write.Lock()
 	defer l.write.Unlock()
@@ -30,7 +30,7 @@ func (l *Log) Append(b store.Batch) error {
 	return l.put(&next, b.Entries)
 }
 
-// check refuses what only a mistake of the caller can ask for.
+// check refuses a batch that is inconsistent with the log, which can only result from a bug in the caller.
 func check(m *meta, b store.Batch) error {
 	base, last := m.base, m.last
 	if b.Install != nil {
@@ -61,8 +61,8 @@ func check(m *meta, b store.Batch) error {
 	return nil
 }
 
-// take is what b changes, but for an Install. mark is the state's, which goes with
-// a checkpoint.
+// take updates m with the changes of a batch, except its Install. mark is the state's current mark, which is recorded together
+// with a checkpoint.
 func (m *meta) take(b store.Batch, mark uint64) {
 	if n := len(b.Entries); n > 0 {
 		m.last = b.Entries[n-1].GetIndex()
@@ -75,8 +75,8 @@ func (m *meta) take(b store.Batch, mark uint64) {
 	}
 }
 
-// install switches to a received state: snapshot, hard state, log reset, the
-// state's directory and what else is in the batch, in one record.
+// install switches to a state that was received as a snapshot. A single record resets the log, names the new state's directory,
+// and stores the snapshot's metadata and the rest of the batch, so the switch is atomic.
 func (l *Log) install(next meta, b store.Batch) error {
 	snapshot := raftpb.EnsureSnapshotMetadata(proto.CloneOf(b.Install.Snapshot))
 	index := snapshot.GetIndex()
@@ -92,8 +92,8 @@ func (l *Log) install(next meta, b store.Batch) error {
 	return l.release()
 }
 
-// Truncate implements store.Log. That the log starts later is on the device
-// before the first entry is given up, so that no crash leaves a hole.
+// Truncate implements store.Log. The new start of the log is durable before any file is released, so a crash cannot leave a gap
+// in the log.
 func (l *Log) Truncate(index uint64) error {
 	l.write.Lock()
 	defer l.write.Unlock()
@@ -118,7 +118,7 @@ func (l *Log) Truncate(index uint64) error {
 	return l.release()
 }
 
-// release gives up the files whose entries are not needed any more.
+// release lets the WAL delete or reuse the files whose entries are no longer needed.
 func (l *Log) release() error {
 	to := l.wal.End()
 	if v := l.current(); len(v.places) > 0 {

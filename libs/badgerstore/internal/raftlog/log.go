@@ -1,4 +1,14 @@
 // Package raftlog implements store.Log on top of package wal.
+//
+// Each Append or Truncate writes exactly one WAL record, with one sync. A record has the new entries and a full copy of the log's
+// metadata: its bounds, the hard state, the checkpoint and the number of the state's directory (record.go). So each change is
+// atomic, the last record alone has the current metadata, and old files can be dropped without rewriting anything. Entries that
+// Raft replaces are not erased; a later record supersedes them.
+//
+// Open rebuilds an index in memory, the view, by reading all records (logview.go). The view has the terms of all entries, the
+// newest entries themselves, and the file positions of older entries. One goroutine writes, and publishes a new view after each
+// record is durable. Readers copy the current view, so they never wait for a write to the disk. After a failed write, the log
+// accepts no more writes. See docs/internals/decisions/0009-the-log-in-its-own-files.md.
 package raftlog
 
 import (
@@ -20,15 +30,16 @@ import (
 // Options configure a Log, and connect it to the state.
 type Options struct {
 	SegmentBytes int64
-	TailBytes    uint64 // of the cache of recent entries
+	TailBytes    uint64 // the size of the cache of recent entries
 	Space        *datadir.Space
 	// Mark returns the sync counter of the state in use, which is recorded with a checkpoint.
 	Mark func() uint64
-	// Install switches to a received state, once commit has recorded its number and mark.
+	// Install switches to a received state. It must call commit, which records the state's number and mark in the log, before it
+	// switches.
 	Install func(state store.Incoming, commit func(number, mark uint64) error) error
 }
 
-// Log is the Raft log, of which every change is one record.
+// Log is the Raft log. Each change to it is one WAL record.
 type Log struct {
 	dir  string
 	opts Options
@@ -36,8 +47,8 @@ type Log struct {
 	// write is held by Append and Truncate; it guards the fields up to mu.
 	write  sync.Mutex
 	wal    *wal.Log
-	failed error  // the first error of a write, which is final
-	record []byte // the last one, whose room the next one uses
+	failed error  // the first error of a write; no write follows it
+	record []byte // the last record's buffer, which the next record reuses
 
 	// view is what readers see. It is replaced, never changed.
 	mu     sync.RWMutex
@@ -45,7 +56,8 @@ type Log struct {
 	closed bool
 }
 
-// Open opens the log or creates it, the latter unless initialized.
+// Open opens the log in dir. If there is none, Open creates a log that starts after bootstrap, unless initialized is set: then a
+// missing log is an error.
 func Open(dir string, opts Options, bootstrap *raftpb.SnapshotMetadata, initialized bool) (l *Log, err error) {
 	if _, err := os.Stat(dir); err != nil && initialized {
 		return nil, datadir.Missing(dir, "the Raft log", err)
@@ -85,7 +97,7 @@ func Open(dir string, opts Options, bootstrap *raftpb.SnapshotMetadata, initiali
 	return l, nil
 }
 
-// put makes a record durable and shows what it changes to the readers.
+// put writes a record durably, and then publishes the new view to readers.
 func (l *Log) put(next *meta, entries []*raftpb.Entry) (err error) {
 	if l.record, err = appendRecord(l.record[:0], next, entries); err != nil {
 		return l.fail(err)
@@ -96,7 +108,7 @@ func (l *Log) put(next *meta, entries []*raftpb.Entry) (err error) {
 	}
 	size := len(l.record)
 	if size > store.MaxEntryBytes {
-		l.record = nil // more than usual
+		l.record = nil // do not keep an unusually large buffer
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -112,7 +124,7 @@ func (l *Log) State() (number, mark uint64) {
 	return v.state, v.mark
 }
 
-// ShareFailure makes other final, unless the log has failed already. It returns the final error.
+// ShareFailure fails the log with the error other, unless that is nil or the log has failed already. It returns the log's error.
 func (l *Log) ShareFailure(other error) error {
 	l.write.Lock()
 	defer l.write.Unlock()
@@ -120,13 +132,13 @@ func (l *Log) ShareFailure(other error) error {
 	return l.failed
 }
 
-// fail makes an error final.
+// fail records a write error. All later writes return it.
 func (l *Log) fail(err error) error {
 	l.failed = fmt.Errorf("badgerstore: the Raft log in %s accepts no more writes after an error: %w", l.dir, err)
 	return l.failed
 }
 
-// writable is called with write locked.
+// writable returns an error if the log is closed or has failed. l.write must be held.
 func (l *Log) writable() error {
 	if l.closed {
 		return store.ErrClosed
@@ -134,7 +146,7 @@ func (l *Log) writable() error {
 	return l.failed
 }
 
-// current is the readers' view of now.
+// current returns a copy of the current view.
 func (l *Log) current() view {
 	l.mu.RLock()
 	defer l.mu.RUnlock()

@@ -19,8 +19,7 @@ func (l *Log) InitialState() (*raftpb.HardState, *raftpb.ConfState, error) {
 	return proto.CloneOf(v.hard), proto.CloneOf(v.snapshot.GetConfState()), nil
 }
 
-// Entries implements raft.Storage. What followers that keep up need is served
-// from memory.
+// Entries implements raft.Storage. Recent entries, which are all that up-to-date followers need, are served from memory.
 func (l *Log) Entries(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
 	v := l.current()
 	if lo <= v.base {
@@ -51,7 +50,7 @@ func (l *Log) Entries(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
 	return limit(out, maxSize), nil
 }
 
-// limit is the longest prefix of at most maxSize bytes, or one entry.
+// limit returns the longest prefix of entries that has at most maxSize bytes, but at least one entry.
 func limit(entries []*raftpb.Entry, maxSize uint64) []*raftpb.Entry {
 	var size uint64
 	for i, e := range entries {
@@ -75,7 +74,7 @@ func (l *Log) FirstIndex() (uint64, error) { return l.current().base + 1, nil }
 // LastIndex implements raft.Storage.
 func (l *Log) LastIndex() (uint64, error) { return l.current().last, nil }
 
-// Snapshot implements raft.Storage: the metadata that the log starts behind.
+// Snapshot implements raft.Storage. It returns the metadata of the snapshot after which the log was started.
 func (l *Log) Snapshot() (*raftpb.Snapshot, error) {
 	return &raftpb.Snapshot{Metadata: proto.CloneOf(l.current().snapshot)}, nil
 }
@@ -91,9 +90,8 @@ func (l *Log) Bytes() uint64 {
 
 var errEnough = errors.New("enough was read")
 
-// read calls fn with the entries [lo, hi), from disk, until fn fails. It fails as
-// raft.Storage does where the entries were truncated or replaced meanwhile, and with
-// store.ErrCorrupt where one is missing.
+// read reads the entries [lo, hi) from the disk and calls fn for each, until fn fails. It returns the errors of raft.Storage if
+// the entries were truncated or replaced meanwhile, and store.ErrCorrupt if an entry is missing.
 func (l *Log) read(lo, hi uint64, fn func(e *raftpb.Entry) error) error {
 	for lo < hi {
 		v := l.current()
@@ -105,7 +103,7 @@ func (l *Log) read(lo, hi uint64, fn func(e *raftpb.Entry) error) error {
 		}
 		place := v.place(lo)
 		end := min(hi, place.end)
-		var failed error // fn's
+		var failed error // the error that fn returned
 		err := wal.Read(l.dir, place.at, func(record []byte) (more bool, err error) {
 			_, entries, err := decodeRecord(record)
 			for _, e := range entries {
@@ -138,7 +136,7 @@ func (l *Log) read(lo, hi uint64, fn func(e *raftpb.Entry) error) error {
 	return nil
 }
 
-// Scrub verifies the kept entries as the device has them.
+// Scrub reads all entries of the log from the device, which verifies their checksums.
 func (l *Log) Scrub(pace func(bytes int) error) error {
 	v := l.current()
 	err := l.read(v.base+1, v.last+1, func(e *raftpb.Entry) error {
@@ -148,7 +146,7 @@ func (l *Log) Scrub(pace func(bytes int) error) error {
 		return pace(proto.Size(e))
 	})
 	if errors.Is(err, raft.ErrCompacted) || errors.Is(err, raft.ErrUnavailable) {
-		return nil // what was verified is not kept any more
+		return nil // the entries were truncated or replaced meanwhile
 	}
 	return err
 }

@@ -10,28 +10,28 @@ import (
 	"github.com/kvorum/kvorum/libs/badgerstore/wal"
 )
 
-// view is the log as readers see it: bounds, terms, the newest entries, and where
-// the others are. Copies share their slices, of which only the newest copy appends.
+// view is the log as readers see it: its bounds, the terms, the newest entries, and the file positions of the other entries.
+// Copies of a view share their slices, and only the newest copy appends to them.
 type view struct {
 	meta
-	terms     []termSpan // of the entries base+1..last, ascending
+	terms     []termSpan // the terms of the entries base+1..last, in ascending order
 	tail      []*raftpb.Entry
 	tailBytes uint64
-	places    []recordSpan // ascending; the first one is of base+1 or earlier
+	places    []recordSpan // in ascending order; the first span starts at base+1 or earlier
 	written   uint64       // bytes of all records so far
 }
 
-// termSpan says that the entries from first on have a term.
+// termSpan says that the entries from the index first on have the given term.
 type termSpan struct{ first, term uint64 }
 
-// recordSpan is a record from which on the entries first to end, end excluded, follow one another.
+// recordSpan says where to start reading the WAL: the records from the position at on contain the entries [first, end) in order.
 type recordSpan struct {
 	first, end uint64
 	at         wal.Position
-	written    uint64 // before it
+	written    uint64 // view.written before that record
 }
 
-// placeBytes is how far apart places are.
+// placeBytes is the approximate distance in the WAL between two elements of view.places.
 const placeBytes = 64 << 10
 
 // uncommittedTailFactor is how many times its usual size the tail may have while its oldest entry is not committed.
@@ -80,7 +80,8 @@ func (v *view) add(e *raftpb.Entry, tailBytesMax uint64) {
 // tailSize is about what a cached entry takes in memory.
 func tailSize(e *raftpb.Entry) uint64 { return uint64(len(e.GetData())) + 96 }
 
-// cut forgets the entries from first on. Older copies of the view may hold them.
+// cut forgets the entries from the index first on. Older copies of the view may still use them, so the slices are clipped or
+// copied to keep later appends from overwriting them.
 func (v *view) cut(first uint64) {
 	for n := len(v.tail) - 1; n >= 0 && v.tail[n].GetIndex() >= first; n-- {
 		v.tailBytes -= tailSize(v.tail[n])
@@ -118,12 +119,12 @@ func (v *view) truncate() {
 	}
 }
 
-// whole reports whether the entries from base+1 on were all seen.
+// whole reports whether the records that were read contain all entries from base+1 on.
 func (v *view) whole() bool {
 	return v.base == v.last || (len(v.places) > 0 && v.places[0].first <= v.base+1)
 }
 
-// bytes is about the size of the kept entries, and of those that they replaced.
+// bytes returns the approximate size of the log's entries, including replaced entries that are still in the files.
 func (v *view) bytes() uint64 {
 	if len(v.places) == 0 {
 		return 0
@@ -131,12 +132,12 @@ func (v *view) bytes() uint64 {
 	return v.written - v.places[0].written
 }
 
-// recordSpan is the nearest one before the entry at i, which is there.
+// place returns the span from which to read the entry at index i. The log must contain that entry.
 func (v *view) place(i uint64) recordSpan {
 	return v.places[sort.Search(len(v.places), func(k int) bool { return v.places[k].first > i })-1]
 }
 
-// tailFirst is the index from which on entries are in memory.
+// tailFirst returns the index of the first entry that is cached in memory.
 func (v *view) tailFirst() uint64 { return v.last + 1 - uint64(len(v.tail)) }
 
 func (v *view) term(i uint64) (uint64, error) {

@@ -9,16 +9,16 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// meta is what the log knows besides its entries. Every record has all of it, so
-// that what a batch changes is there as a whole or not at all, and old records can go.
+// meta is the log's state apart from its entries. Every record has a full copy, so that a batch is atomic and old records can be
+// deleted.
 type meta struct {
 	base       uint64 // index of the entry before the first one
 	baseTerm   uint64
 	last       uint64 // index of the last entry; base if there is none
 	checkpoint uint64
 	state      uint64            // number of the state's directory
-	mark       uint64            // what the state's mark is at least (package lsm)
-	hard       *raftpb.HardState // nil until the first one
+	mark       uint64            // the lowest mark that the state may have: see markKey in package lsm
+	hard       *raftpb.HardState // nil until a hard state is written
 	snapshot   *raftpb.SnapshotMetadata
 }
 
@@ -65,7 +65,7 @@ func appendMessage(b []byte, m proto.Message) ([]byte, error) {
 
 var errRecord = errors.New("a record of the log is not readable")
 
-// decodeRecord copies what it needs of b.
+// decodeRecord decodes a record. The results do not share memory with b.
 func decodeRecord(b []byte) (m *meta, entries []*raftpb.Entry, err error) {
 	if len(b) < metaFixed {
 		return nil, nil, errRecord
@@ -104,7 +104,7 @@ func decodeRecord(b []byte) (m *meta, entries []*raftpb.Entry, err error) {
 	return m, entries, nil
 }
 
-// takeMessage reads m from the begin of b and returns the rest.
+// takeMessage decodes a length-prefixed message from the start of b into m, and returns the rest of b.
 func takeMessage(b []byte, m proto.Message) (rest []byte, err error) {
 	if len(b) < 4 {
 		return nil, errRecord

@@ -19,14 +19,15 @@ import (
 	"github.com/kvorum/kvorum/internal/keys/keyspace"
 )
 
-// Builder produces the same bytes as Badger's table.Builder, apart from a summary, faster and in a third of the memory.
+// Builder builds a table file. It produces the same bytes as Badger's table.Builder, apart from an optional summary, but is
+// faster and needs a third of the memory.
 type Builder struct {
-	data    []byte // the part of the file that has not been spilled
+	data    []byte // the part of the file that Spill has not written yet
 	spilled int
 	opts    badger.Options
 	blocks  []builtBlock
-	offsets []uint32 // of the entries in the last block
-	hashes  []uint32 // of all keys
+	offsets []uint32 // the offsets of the entries in the last block
+	hashes  []uint32 // the hashes of all keys, for the Bloom filter
 	newest  uint64
 	summary *summaryBuilder // nil for none
 }
@@ -61,7 +62,7 @@ func (b *Builder) Full() bool { return int64(b.size()) >= b.opts.BaseTableSize }
 
 // Add appends a version. Keys ascend, and the versions of a key descend.
 func (b *Builder) Add(key []byte, value y.ValueStruct) {
-	const header, ending = 4, 4 + 8 + 4 // Badger's estimates
+	const header, ending = 4, 4 + 8 + 4 // the overheads that Badger assumes, so that blocks end at the same entries
 	if b.summary != nil {
 		b.summary.addHead(key, value)
 	}
@@ -114,7 +115,7 @@ func appendSum(to, data []byte) []byte {
 	return binary.BigEndian.AppendUint32(to, uint32(len(to)-begin))
 }
 
-// SpillBytes is the size of a write. It fits into the CPU cache.
+// SpillBytes is the unit in which Spill writes. It fits into the CPU cache.
 const SpillBytes = 256 << 10
 
 // Spill writes finished blocks in multiples of SpillBytes, and reuses their memory.

@@ -5,8 +5,8 @@ import "io"
 // partBytes is how much of a table is sent to the device at once.
 const partBytes = 512 << 10
 
-// partWriter sends a file to the device in parts, each when the previous one has arrived. A single sync
-// at the end would queue the whole table, and the log's next write would wait behind it.
+// partWriter sends a file to the device in parts, and starts each part when the previous part has been written. A single sync at
+// the end would queue the whole table at once, and the Raft log's next write would wait behind it.
 type partWriter struct {
 	file      io.Writer
 	writeBack func() error // see disk.WriteBack

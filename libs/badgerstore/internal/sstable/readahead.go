@@ -8,10 +8,11 @@ import (
 )
 
 const (
-	// headBytes covers a record's metadata, and trailerBytes what follows the last entry of a block, or the index.
+	// headBytes is enough for the metadata at the start of a value. trailerBytes is enough for what follows the last entry of a
+	// block, or follows the index.
 	headBytes    = 2 << 10
 	trailerBytes = 64
-	// adviceBytes is Linux's default read-ahead window. It may ignore the rest of a longer advice.
+	// adviceBytes is Linux's default read-ahead window. The kernel may ignore the part of a read-ahead request that exceeds it.
 	adviceBytes = 128 << 10
 )
 
@@ -27,8 +28,8 @@ func ReadAheadSummary(t *table.Table) bool {
 	return from < to
 }
 
-// ReadAheadKeys starts to load what an iterator needs for the keys and the first bytes of their values.
-// A block of more than blockBytes has one entry, so its middle is left out.
+// ReadAheadKeys starts to load the parts of a table that an iterator needs for the keys and the first bytes of their values. A
+// block of more than blockBytes has only one entry, so the middle of such a block is skipped.
 func ReadAheadKeys(t *table.Table, blockBytes int) {
 	index := indexOf(t)
 	var at fb.BlockOffset

@@ -8,8 +8,8 @@ import (
 	"github.com/dgraph-io/badger/v4/y"
 )
 
-// A summary has all entries of a table, but only the heads of their values, so a scan of keys need
-// not load the values. It is a table itself, stored between the last block and the index:
+// A summary has all entries of a table, but only the first bytes (the "head") of each value, so that a scan of keys need not load
+// the values. The summary is a table itself, stored between the last block and the index:
 //
 //	blocks, [summary, checksum, checksum length(4)], index, ...
 //
@@ -19,11 +19,12 @@ const (
 	HeadOnly = 1
 	// A table gets a summary if its blocks are at least summaryRatio times as large.
 	summaryRatio = 8
-	// summaryEntryBytes is about the least that a key with a head takes.
+	// summaryEntryBytes is roughly the smallest size of an entry in a summary.
 	summaryEntryBytes = 64
 )
 
-// HeadFunc returns the part of a value that a summary keeps. The key has no version. With nil, a table gets no summary.
+// HeadFunc returns the part of a value that a summary keeps. The key has no timestamp. If the HeadFunc is nil, a table gets no
+// summary.
 type HeadFunc func(key, value []byte) []byte
 
 type summaryBuilder struct {
@@ -35,14 +36,15 @@ func (s *summaryBuilder) addHead(key []byte, v y.ValueStruct) {
 	s.Add(key, y.ValueStruct{Meta: v.Meta, UserMeta: HeadOnly, Value: s.head(y.ParseKey(key), v.Value)})
 }
 
-// StartSummary precedes the entries of a table of that size. It gets a summary if its values are large.
+// StartSummary must be called before the first entry is added, with the expected number and size of the entries. The table gets a
+// summary only if its values are large.
 func (b *Builder) StartSummary(head HeadFunc, entries, bytes int) {
 	if head != nil && entries*summaryEntryBytes <= bytes/summaryRatio {
 		b.summary = &summaryBuilder{Builder{opts: b.opts, data: make([]byte, 0, 2*entries*summaryEntryBytes)}, head}
 	}
 }
 
-// AddSummary is StartSummary after the last entry of a table that has not spilled.
+// AddSummary is an alternative to StartSummary that is called after the last entry. Spill must not have been called.
 func (b *Builder) AddSummary(head HeadFunc) {
 	b.endBlock()
 	b.StartSummary(head, len(b.hashes), b.size())
@@ -88,7 +90,8 @@ func summaryExtent(t *table.Table) (from, to int64) {
 	return blocksEnd(indexOf(t)), int64(len(rest))
 }
 
-// summaryOf returns a table's verified summary, or else the table. CheckTables reports a corrupt summary.
+// summaryOf returns a table's summary after verifying its checksum. If the summary is missing or corrupt, it returns the table
+// itself; CheckTables reports the corruption.
 func summaryOf(t *table.Table) *table.Table {
 	from, to := summaryExtent(t)
 	data, err := verifyBlock(t.Data[from:to])

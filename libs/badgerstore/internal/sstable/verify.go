@@ -14,23 +14,21 @@ import (
 	"github.com/kvorum/kvorum/libs/badgerstore/internal/datadir"
 )
 
-// Verification is of what a process finds in a data directory. Of a small
-// state Open verifies all; of a larger one what Badger reads of each table
-// when it opens it, and Scrub the rest while the node serves.
+// Verification decides how much of a state's tables is verified at startup. Open verifies a small state completely. Of a larger
+// state, it verifies only the parts that Badger reads when it opens a table, and Scrub verifies the rest while the node serves.
 //
-// Badger reads tables in goroutines of its own, where damage ends the process. So until all
-// is verified the file UNVERIFIED is in the directory, with a byte for every process in a row
-// that ended before that and was not closed. After three of them Open
-// verifies all before Badger reads anything.
+// Badger reads tables in its own goroutines, where corruption crashes the process. To avoid a crash loop, the file UNVERIFIED
+// exists until everything is verified. Its size counts the consecutive processes that ended before then without a clean shutdown.
+// After three of them, Open verifies everything before Badger reads anything.
 type Verification struct {
 	path        string
-	unfinished  int   // processes in a row
-	atOnceBytes int64 // of the tables of a state that is verified by Open
+	unfinished  int   // the consecutive processes that ended before verification was complete
+	atOnceBytes int64 // the largest total size of tables that Open verifies completely
 	Pending     atomic.Bool
 }
 
-// UnfinishedMost is how many processes may have ended, by a kill most likely, before
-// Open takes the time to verify all.
+// UnfinishedMost is how many consecutive processes may end before verification is complete, most likely because they were killed.
+// After more than that, Open takes the time to verify everything.
 const UnfinishedMost = 2
 
 func NewVerification(dir string, atOnceBytes int64) *Verification {
@@ -47,8 +45,7 @@ func NewVerification(dir string, atOnceBytes int64) *Verification {
 	return v
 }
 
-// Check verifies tables of a database in dir as far as it must be done before
-// Badger opens them.
+// Check performs the verification that must precede Badger's opening of the tables in dir.
 func (v *Verification) Check(dir string, tables []uint64) error {
 	var bytes int64
 	for _, number := range tables {
@@ -67,13 +64,14 @@ func (v *Verification) Check(dir string, tables []uint64) error {
 	return CheckTables(dir, tables, whole, nil)
 }
 
-// Done is called when all was verified.
+// Done records that all tables have been verified.
 func (v *Verification) Done() error {
 	v.Pending.Store(false)
 	return v.Forget()
 }
 
-// Forget is called when this process will not end by damage any more.
+// Forget removes the file UNVERIFIED. It is called once corruption can no longer crash this process: after verification, or at a
+// clean shutdown.
 func (v *Verification) Forget() error {
 	if err := os.Remove(v.path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("badgerstore: record that verification is complete: %w", err)
