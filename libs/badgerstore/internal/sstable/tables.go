@@ -22,14 +22,13 @@ import (
 	"github.com/kvorum/kvorum/libs/badgerstore/internal/listing"
 )
 
-// ListedTables are the numbers of the tables that the database in dir consists
-// of. Others may be in the directory, cut short: a crash leaves what was being
-// written, and Badger removes it.
+// ListedTables returns the numbers of the tables that the manifest in dir lists. The directory may also contain incomplete tables
+// that a crash has left behind, which Badger removes.
 func ListedTables(dir string, opts badger.Options) (tables []uint64, err error) {
 	path := filepath.Join(dir, badger.ManifestFilename)
 	f, err := os.Open(path)
 	if err != nil && datadir.Absent(path) {
-		// Badger would take the directory for a new one and remove the tables.
+		// Without a manifest, Badger would treat the directory as new, and delete the tables.
 		left, err := listing.Match(dir, "*.sst")
 		if len(left) > 0 {
 			return nil, datadir.Corruptf(dir, "the file %s is missing, but tables exist", badger.ManifestFilename)
@@ -47,7 +46,7 @@ func ListedTables(dir string, opts badger.Options) (tables []uint64, err error) 
 	return slices.Collect(maps.Keys(manifest.Tables)), nil
 }
 
-// RemoveUnlisted removes the others, as Badger does once it is open.
+// RemoveUnlisted removes the tables that the manifest does not list, as Badger does when it opens the database.
 func RemoveUnlisted(dir string, opts badger.Options) error {
 	listed, err := ListedTables(dir, opts)
 	if err != nil {
@@ -62,11 +61,11 @@ func RemoveUnlisted(dir string, opts badger.Options) error {
 	return err
 }
 
-// CheckTables verifies the checksums of tables in dir: all of them as the device
-// has them, or those of what Badger reads when it opens a table.
+// CheckTables verifies the checksums of tables in dir. If whole is set, it reads each table completely, from the device.
+// Otherwise it verifies only the parts that Badger reads when it opens a table.
 func CheckTables(dir string, tables []uint64, whole bool, pace func(bytes int) error) error {
 	for _, number := range tables {
-		var paced error // pace has ended the scrub
+		var paced error // the error with which pace has stopped the check
 		err := checkTable(table.NewFilename(number, dir), whole, func(bytes int) error {
 			if pace != nil {
 				paced = pace(bytes)
@@ -85,17 +84,16 @@ func CheckTables(dir string, tables []uint64, whole bool, pace func(bytes int) e
 	return nil
 }
 
-// checkTable verifies the index and the last block of a table, or the whole. The
-// file ends:
+// checkTable verifies the index and the last block of a table, or the whole table if whole is set. The layout of a file is:
 //
 //	blocks, [summary], index, index length(4), checksum, checksum length(4)
 //
-// and a block, whose place the index tells:
+// The index has the offset and length of each block. The layout of a block is:
 //
 //	entries, offsets, their number(4), checksum, checksum length(4)
 func checkTable(path string, whole bool, pace func(bytes int) error) (err error) {
 	defer func() {
-		if r := recover(); r != nil { // a flatbuffer or checksum that makes no sense
+		if r := recover(); r != nil { // a malformed index or checksum
 			err = fmt.Errorf("%s", datadir.FirstLine(r))
 		}
 	}()
@@ -105,8 +103,8 @@ func checkTable(path string, whole bool, pace func(bytes int) error) (err error)
 	}
 	defer f.Close()
 	if whole {
-		// The device's bytes are to be verified, not the kernel's copy of them.
-		_ = disk.Forget(f) // advice
+		// Verify the bytes on the device, not the copy in the page cache.
+		_ = disk.Forget(f) // only a hint to the kernel
 	}
 	info, err := f.Stat()
 	if err != nil {
@@ -167,7 +165,7 @@ func checkBlock(file section, offset, length int64, buf []byte) ([]byte, error) 
 	return buf, err
 }
 
-// verifyBlock returns a block or a summary without its checksum.
+// verifyBlock verifies the checksum of a block or a summary, and returns the data without the checksum.
 func verifyBlock(b []byte) ([]byte, error) {
 	if end := len(b) - 4; end < 0 || int64(binary.BigEndian.Uint32(b[end:])) > int64(end) {
 		return nil, errors.New("a checksum longer than its block")
@@ -176,13 +174,13 @@ func verifyBlock(b []byte) ([]byte, error) {
 	return data, verifySum(data, sum)
 }
 
-// section is the part of a file that was not taken yet.
+// section is the start of a file, up to size. takeLast shortens it.
 type section struct {
 	f    *os.File
 	size int64
 }
 
-// takeLast takes a length off the end, and as many bytes as it says.
+// takeLast removes the section's last part, which is followed by its 4-byte length, and returns that part.
 func (s *section) takeLast() ([]byte, error) {
 	var raw [4]byte
 	if s.size < int64(len(raw)) {
