@@ -17,8 +17,8 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// Users and roles are a row each, and so are the settings. A cluster that has never had
-// any has no row.
+// Each user and each role is stored in a row of its own, and one more row has the settings. A cluster that has never had users or
+// roles has none of these rows.
 const (
 	authSettings = 's'
 	authUser     = 'u'
@@ -52,10 +52,10 @@ func readAuth(view store.View) (*auth.State, error) {
 	return s, err
 }
 
-// ErrNoUsersYet refuses changes of users and roles in a cluster of an older version.
+// ErrNoUsersYet refuses changes of users and roles while the cluster version is too low for them.
 var ErrNoUsersYet = api.Errorf(api.KindUnavailable, "there can be users when all nodes run a version that knows how: update the others first")
 
-// changeAuth changes users and roles.
+// changeAuth applies a command that changes users and roles.
 func (b *batch) changeAuth(r *kvpb.AuthChangeRequest) (*kvpb.AuthChangeResponse, error) {
 	if b.roster.GetVersion() < roster.VersionAuth {
 		return nil, ErrNoUsersYet
@@ -73,7 +73,7 @@ func (b *batch) changeAuth(r *kvpb.AuthChangeRequest) (*kvpb.AuthChangeResponse,
 
 var errAuthRowTooLarge = api.Errorf(api.KindTooLarge, "a user or role would exceed 768 KiB: use shorter or fewer permissions and roles")
 
-// changedAuth is auth.Change, but refuses a user or role that does not fit into a row.
+// changedAuth calls auth.Change, and also refuses a user or role that would not fit into a row.
 func changedAuth(s *auth.State, r *kvpb.AuthChangeRequest) (*auth.State, auth.Changed, error) {
 	next, changed, err := auth.Change(s, r)
 	if err != nil {
@@ -103,13 +103,13 @@ func (b *batch) setAuth(next *auth.State, changed auth.Changed) {
 	b.auth, b.judge = next, auth.NewView(next)
 }
 
-// writeAuth writes a row, or deletes that of what is nil.
+// writeAuth writes the row of a user, a role or the settings. If m is a nil message, it deletes the row.
 func (b *batch) writeAuth(key []byte, m proto.Message) {
 	mut, encoded := stored.Deletion(key, b.Src.TS), []byte(nil)
 	if m.ProtoReflect().IsValid() {
 		var err error
 		if encoded, err = (proto.MarshalOptions{Deterministic: true}).Marshal(m); err != nil {
-			panic("mvcc: encode users and roles: " + err.Error()) // they came in a message
+			panic("mvcc: encode users and roles: " + err.Error()) // only invalid UTF-8 could fail, and the strings come from a decoded message
 		}
 		mut = b.Row(key, encoded)
 	}
@@ -117,8 +117,7 @@ func (b *batch) writeAuth(key []byte, m proto.Message) {
 	b.m.digest.Auth(key, encoded)
 }
 
-// permit refuses a command that its sender may not have carried out, as of now. That time
-// has run out is nobody's command.
+// permit checks a command against its sender's current permissions. Expire and Tick commands have no sender, so they always pass.
 func (b *batch) permit(c *command.Command) error {
 	if b.judge == nil || c.GetExpire() != nil || c.GetTick() != nil {
 		return nil
@@ -129,7 +128,8 @@ func (b *batch) permit(c *command.Command) error {
 		}
 	}
 	needs := auth.OfCommand(c)
-	// Keys come before leases, so that the refusal of a key is the same whatever a lease holds.
+	// Check the keys that the command names before the keys of its leases, so that the error for a forbidden key does not depend
+	// on which keys a lease has.
 	if b.roster.GetVersion() >= roster.Version4 && slices.ContainsFunc(needs, func(n auth.Need) bool { return n.Lease != 0 }) {
 		if err := b.judge.PermitKeys(c.Principal, needs); err != nil {
 			return err
@@ -138,8 +138,9 @@ func (b *batch) permit(c *command.Command) error {
 	return b.judge.Permit(c.Principal, needs, func(id int64) ([][]byte, error) { return leasedKeys(&b.Rows, id, b.judge, c.Principal, &b.m.limits) })
 }
 
-// leasedKeys lists the keys by which a principal's access to a lease is judged, none if there is no such lease.
-// Every put with a lease needs this. So for a large lease, the list has only a sample that gives the same verdict.
+// leasedKeys returns the keys of a lease that a permission check must consider: a principal may use a lease only if it has access
+// to the lease's keys. It returns none if the lease does not exist. Every put with a lease needs this check, so for a large
+// lease, leasedKeys returns only a sample that gives the same result.
 func leasedKeys(r *pending.Rows, id int64, judge *auth.View, principal string, limit *limits) ([][]byte, error) {
 	l, found, err := r.Lease(id)
 	if err != nil || !found {
@@ -151,7 +152,7 @@ func leasedKeys(r *pending.Rows, id int64, judge *auth.View, principal string, l
 	return r.Sample(id, &l, judge.Boundaries(principal))
 }
 
-// Permit refuses, with an *api.Error, a read that a principal may not do as of p.
+// Permit checks a read against the principal's permissions as of p. It returns an *api.Error if the read is not allowed.
 func (p *Published) Permit(principal string, needs []auth.Need) error {
 	if p.Judge == nil {
 		return nil

@@ -14,8 +14,7 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// BackupQuery asks for one page of a backup. All pages are of the same state as the first one,
-// whichever node answers.
+// BackupQuery asks for one page of a backup. All pages show the same state as the first page, whichever node answers.
 type BackupQuery = save.BackupQuery
 
 // NewBackupQuery returns an *api.Error for an invalid request.
@@ -32,7 +31,7 @@ func (p *Published) Backup(q *BackupQuery, now int64, cluster uint64, maxBytes i
 	return s.Page(q)
 }
 
-// NextEntry is the number that the next entry of the journal gets; 0 below cluster version 3.
+// NextEntry returns the number of the journal's next entry, or 0 below cluster version 3.
 func (p *Published) NextEntry() uint64 { return journal.Next(p.Roster, p.journaled) }
 
 // backupStore implements save.Store.

@@ -8,8 +8,8 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// ChangedAfter reports whether the history that the node still has shows a put or delete of a key after a revision. Unlike that
-// of Versions, its cost does not grow with the size of a delete.
+// ChangedAfter reports whether the history that this node still has shows a put or delete of a key after a revision. Unlike
+// Versions, it is not slowed down by large deletes in the history.
 func (p *Published) ChangedAfter(key []byte, revision int64) (changed bool, err error) {
 	p, view, err := p.open()
 	if err != nil {

@@ -60,7 +60,7 @@ type deferredRange struct {
 	intervals []keyrange.Interval
 	// keys is the number of live keys that the delete has found.
 	keys int
-	// after is the length that batch.Changes had when the delete ran. Those changes get lower subs than its own.
+	// after is the length that batch.Changes had when the delete ran. Those changes get lower subs than the delete's changes.
 	after int
 }
 
@@ -135,7 +135,7 @@ func (b *batch) commitInParts() error {
 	b.Muts = slices.Grow(b.Muts, min(total+total/16, limit.spillBytes/shortDeleteBytes))
 	b.m.digest.Revision(b.meta.Revision+1, uint64(b.Src.TS), total)
 
-	added := 0 // of the immediate changes
+	added := 0 // the number of immediate changes that have been added
 	for _, r := range large.ranges {
 		if err := p.addImmediate(immediate[added:r.after]); err != nil {
 			return err
@@ -290,7 +290,8 @@ func (p *parts) deleteKey(i *stored.Item) error {
 	return p.add(change, p.listsEvents)
 }
 
-// noteContender records that a lock has lost a contender, if the key is one and no event will say so.
+// noteContender records in Unlisted that a lock has lost a contender, if the key is a contender and its delete gets no event in
+// Applied.Events.
 func (p *parts) noteContender(key []byte) {
 	_, contender := lockqueue.PlaceOf(key, 0)
 	if contender && !p.listsEvents {

@@ -112,7 +112,7 @@ func (b *batch) deleteNow(r *kvpb.DeleteRangeRequest, resp *kvpb.DeleteRangeResp
 		}
 		change := b.Changes[len(b.Changes)-1]
 		change.Forgotten = tombstone
-		change.Was = b.Records.One() // saves the features a lookup of the deleted record
+		change.Was = b.Records.One() // spares the features a lookup of the deleted record
 		*change.Was = rec.WithoutValue()
 		return true, nil
 	})

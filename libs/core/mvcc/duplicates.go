@@ -6,10 +6,11 @@ import (
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/dedup"
 )
 
-// executeUnlessDuplicate is execute, except for a write whose duplicate_id its bucket remembers.
+// executeUnlessDuplicate calls execute, unless the command is a write to a bucket that has recently seen the same duplicate_id.
+// Such a write gets the revision of the earlier write.
 //
-// That id is the application's, and lasts for the bucket's duplicate window. The command's message id is
-// apart from it, so a node's own repeat applies once however short the window is.
+// The duplicate_id is chosen by the application, and is remembered for the bucket's duplicate window. It is separate from the
+// command's message id, so a node's own retry is applied only once, however short that window is.
 func (b *batch) executeUnlessDuplicate(c *command.Command, res *Result) error {
 	id, window := b.m.features.buckets.Set().DuplicateID(c.GetBucketWrite())
 	if id == "" {

@@ -15,7 +15,8 @@ func checkTick(t *command.Tick) *api.Error {
 	return nil
 }
 
-// tick applies a command.Tick. Its response is that of an expiry without effect.
+// tick applies a command.Tick: it records the elapsed time and lease renewals, and evicts old message ids. It returns the same
+// response as an expiry that had no effect.
 func tick(b *batch, t *command.Tick) (*kvpb.LeaseRevokeResponse, error) {
 	if err := roster.Require(b.roster, roster.Version5, "a tick"); err != nil {
 		return nil, err

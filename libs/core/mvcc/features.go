@@ -18,8 +18,8 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// allFeatures lists the features in the order in which they are opened and saved. Append new ones: the
-// cursor of a backup has the number of a part.
+// allFeatures lists the features in the order in which they are opened and saved in backups. Add new features at the end, because
+// the cursor of a backup refers to a feature's part by its index.
 var allFeatures = []struct {
 	feature.Definition
 	open func(*Machine, store.View) (feature.Applier, error)
@@ -39,7 +39,7 @@ var allFeatures = []struct {
 	}},
 }
 
-// backupParts are those of the features that have one.
+// backupParts are the backup parts of the features that have one, in the order of allFeatures.
 var backupParts = func() (parts []feature.Backup) {
 	for _, f := range allFeatures {
 		if f.Backup != nil {
@@ -59,7 +59,7 @@ func featureOf(c *command.Command) int {
 	return -1
 }
 
-// checkFeature is Check for a command that is not the state machine's own.
+// checkFeature implements Check for a command that belongs to a feature.
 func checkFeature(c *command.Command) *api.Error {
 	if i := featureOf(c); i >= 0 {
 		return allFeatures[i].Check(c)
@@ -73,7 +73,8 @@ func replayable(c *command.Command) bool {
 	return i >= 0 && allFeatures[i].Replayable(c)
 }
 
-// temporary reports whether an error of a command ends by itself, so that it must not be remembered.
+// temporary reports whether a command's error may go away by itself. Such an error is not remembered with the message id, so that
+// a retry can succeed.
 func temporary(err error) bool {
 	if err == nil {
 		return false
@@ -109,15 +110,15 @@ var (
 type features struct {
 	store               *featureStore
 	journal             journal.Writer
-	appliers            []feature.Applier // of allFeatures
-	loaders             []feature.Applier // of backupParts
+	appliers            []feature.Applier // one for each of allFeatures
+	loaders             []feature.Applier // one for each of backupParts
 	observers           []feature.Observer
 	guards              []feature.Guard
 	retainers           []feature.Retainer
 	compactionObservers []feature.CompactionObserver
 	owners              []feature.Owner
 
-	// Those that have snapshots for Published:
+	// The appliers that provide snapshots for Published:
 	retention *retention.Applier
 	buckets   *buckets.Applier
 	quotas    *quotas.Applier
@@ -129,7 +130,7 @@ type featureSnapshots struct {
 	buckets   buckets.Set
 	removals  buckets.Removals
 	quotas    []*kvpb.Quota
-	journaled uint64 // entries of the journal so far
+	journaled uint64 // the number of the journal's newest entry
 }
 
 func (f *features) snapshots() featureSnapshots {
@@ -186,12 +187,12 @@ func (f *features) admit() error {
 	return nil
 }
 
-// claims reports whether a feature owns a key that a put with bucket_owned creates.
+// claims reports whether a feature owns a key that is being created by a put with bucket_owned.
 func (f *features) claims(key []byte) bool {
 	return slices.ContainsFunc(f.owners, func(o feature.Owner) bool { return o.Claims(key) })
 }
 
-// compacted reports a compaction to a revision of the entry with this index.
+// compacted tells the features of a compaction. index is the log entry that created the revision to which the store is compacted.
 func (f *features) compacted(index uint64) error {
 	for _, o := range f.compactionObservers {
 		if err := o.Compact(index); err != nil {
@@ -263,7 +264,7 @@ func (f *features) endBatch() {
 	f.store.b = nil
 }
 
-// commitAndJournal commits a command of the log, and records what its events do not show.
+// commitAndJournal commits a command from the log, and records in the journal those of its effects that events do not show.
 func (b *batch) commitAndJournal(c *command.Command) error {
 	o := journal.Outcome{Replay: b.replay, Swept: c.GetSweep() != nil, Marking: b.m.features.retention.Marking, Auth: c.GetAuth()}
 	if o.Auth != nil {
@@ -278,7 +279,8 @@ func (b *batch) commitAndJournal(c *command.Command) error {
 	return b.m.features.journal.Record(o)
 }
 
-// ScaleBucketSteps makes the steps of purges and deletions small, for simulations. The conditions are those of ScaleWindow.
+// ScaleBucketSteps makes the steps of purges and deletions small, for simulations. As with ScaleWindow, every machine of the
+// cluster needs the same setting before it applies anything.
 func (m *Machine) ScaleBucketSteps(keys int) {
 	m.limits.purgeKeys, m.features.buckets.StepKeys = keys, keys
 }

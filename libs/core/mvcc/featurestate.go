@@ -13,12 +13,13 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// featureState lets features read a source. It implements feature.State and what they add to it.
+// featureState lets features read user keys from a pending.Source. It implements feature.State, and the interfaces with which
+// features extend it.
 type featureState struct {
 	src *pending.Source
 	m   *Machine
-	p   *Published // nil for the applier
-	b   *batch     // nil for a reader
+	p   *Published // set for a read of a published state; nil while a command is applied
+	b   *batch     // set while a command is applied; nil for a read
 
 	skipOwned int64 // see buckets.State
 }
@@ -95,8 +96,8 @@ func (s *featureState) Scan(key, end []byte, fn func(feature.Record) (bool, erro
 
 func (s *featureState) Count(key, end []byte) (int64, error) { return s.src.Count(key, end) }
 
-// errValueMoved ends a read that is so old that the values it refers to have been copied, and
-// their originals compacted, since.
+// errValueMoved ends a read of a state so old that the store no longer has a retained value where that state expects it: the
+// value has since been copied into its rule, and the original has been compacted.
 var errValueMoved = api.Errorf(api.KindCompacted, "the state that was being read has been compacted: start again at a later revision")
 
 func (s *featureState) Value(key []byte, at store.TS) ([]byte, error) {

@@ -11,7 +11,7 @@ import (
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/stored"
 )
 
-// featureStore lets features change the current batch. It implements the Store of each.
+// featureStore lets features change the current batch. It implements the Store interface of every feature.
 type featureStore struct {
 	b *batch // nil between batches
 }
@@ -88,7 +88,7 @@ func (s *featureStore) Delete(key []byte, purged bool) error {
 	return nil
 }
 
-// removeAs is remove, and can mark the event as a purge.
+// removeAs is like remove, but can also mark the event as a purge.
 func (b *batch) removeAs(key []byte, prev *stored.Record, expired, purged bool) error {
 	err := b.remove(key, prev, expired)
 	if err == nil {

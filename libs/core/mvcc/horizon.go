@@ -17,12 +17,12 @@ type Horizon struct {
 // Horizon returns where the history of p begins.
 func (p *Published) Horizon() Horizon { return Horizon{p.Compacted, p.DiscardTS, p.m} }
 
-// SameStore reports whether two horizons belong to one machine. A state that a snapshot has brought
+// SameStore reports whether two horizons belong to the same Machine. After a snapshot is installed they do not, and the new state
 // lacks the history before its own horizon.
 func (h Horizon) SameStore(other Horizon) bool { return h.m == other.m }
 
-// EventsSince is Events for the history back to an earlier horizon. The caller must not discard or
-// trim beyond that horizon before the call has returned.
+// EventsSince is like Events, but can also read compacted history back to an earlier horizon. The caller must not discard or trim
+// beyond that horizon before the call has returned.
 func (p *Published) EventsSince(h Horizon, q EventQuery) (*EventPage, error) {
 	if h.m != p.m || h.Compacted >= p.Compacted {
 		return p.Events(q)

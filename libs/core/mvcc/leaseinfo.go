@@ -13,19 +13,19 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// listedKeyOverhead is what a key takes of a page in addition to its own bytes.
+// listedKeyOverhead is how many bytes a key counts for in a page, in addition to its length.
 const listedKeyOverhead = 16
 
-// Lease tells of a lease, with its keys in order where asked for, as of p. What
-// is left of its time to live is not in the state: left_millis is 0. Without
-// that lease it fails with lease_not_found, with too_large where the keys have
-// more than api.MaxAnswerBytes.
+// Lease returns a lease as of p, with its sorted keys if keys is set. The remaining time to live is not part of the state, so
+// left_millis is 0. Lease fails with lease_not_found if the lease does not exist, and with too_large if its keys exceed
+// api.MaxAnswerBytes.
 func (p *Published) Lease(id int64, keys bool) (*kvpb.LeaseInfoResponse, error) {
 	return p.LeaseInfo(auth.System, &kvpb.LeaseInfoRequest{Id: id, Keys: keys})
 }
 
-// LeaseInfo is Lease, and can also return the keys in pages. The caller has checked the principal's access to
-// the present keys of the lease. LeaseInfo checks its access to those of an earlier revision.
+// LeaseInfo is like Lease, but can also return the keys in pages. The caller must have checked the principal's access to the
+// lease's current keys. If the request names an earlier revision, LeaseInfo checks the access to the keys that the lease had
+// then.
 func (p *Published) LeaseInfo(principal string, r *kvpb.LeaseInfoRequest) (*kvpb.LeaseInfoResponse, error) {
 	switch {
 	case r.Paged && !r.Keys, !r.Paged && (len(r.After) > 0 || r.Revision != 0):
@@ -58,7 +58,8 @@ func (p *Published) LeaseInfo(principal string, r *kvpb.LeaseInfoRequest) (*kvpb
 	}
 	defer done()
 	if r.Revision != 0 {
-		// All keys count, not only those of the page. Otherwise a search with r.After would reveal a forbidden key.
+		// Check all keys of the lease, not only those of this page. Otherwise a client could find a forbidden key by varying
+		// r.After.
 		then := pending.Rows{View: src.View}
 		leased := func(id int64) ([][]byte, error) { return leasedKeys(&then, id, p.Judge, principal, &p.m.limits) }
 		if err := p.Judge.Permit(principal, []auth.Need{{Lease: r.Id}}, leased); err != nil {
@@ -93,7 +94,7 @@ func listLeaseKeys(view store.View, r *kvpb.LeaseInfoRequest, resp *kvpb.LeaseIn
 		}
 		return !resp.More
 	}
-	inline := l.Inline // until it has been added; it has no attachment row
+	inline := l.Inline // the key in the lease's own row, which the scan below does not see; nil once it is added
 	if bytes.Compare(inline, r.After) <= 0 {
 		inline = nil
 	}

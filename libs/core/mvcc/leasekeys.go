@@ -11,8 +11,8 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// checkLeaseRoom refuses one more key for a lease that is full. The end of a lease has all its keys in memory, so
-// a large lease takes only short ones. These errors are remembered with message ids.
+// checkLeaseRoom returns an error if a lease cannot take another key. Ending a lease loads all its keys into memory, so a large
+// lease accepts only short keys. These errors are remembered with message ids, so their texts must not change.
 func (b *batch) checkLeaseRoom(id int64, l *stored.Lease, key []byte) error {
 	limits := &b.m.limits
 	switch {
@@ -31,7 +31,7 @@ func (b *batch) checkLeaseRoom(id int64, l *stored.Lease, key []byte) error {
 type leaseKeys struct {
 	id      int64    // the id of the lease
 	keys    [][]byte // all keys that are attached to the lease, sorted
-	inline  []byte   // the one of them that is stored in the lease's row and has no attachment row; may be empty
+	inline  []byte   // the key that is stored in the lease's row and has no attachment row; may be empty
 	expired bool     // the lease has expired, and was not revoked
 }
 
@@ -44,8 +44,8 @@ func (b *batch) deleteLeaseKeys(l *leaseKeys) error {
 	})
 }
 
-// deleteLease makes the changes of a large lease part by part, so that their rows and events need not be in
-// memory at once. Its keys are not a range that the overlay could hide, so each of them still gets a version there.
+// deleteLease deletes the keys of a large lease part by part, so that their rows and events need not be in memory at once. The
+// keys are not a range that the overlay could hide, so each key still gets a version in the overlay.
 func (p *parts) deleteLease(l *leaseKeys) error {
 	b := p.b
 	err := b.eachLeaseKey(l, func(v *pending.Version) error {

@@ -14,7 +14,7 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// RequireLimits refuses changes of limits in a cluster of an older version.
+// RequireLimits refuses changes of users' limits while the cluster version is too low for them.
 func RequireLimits(members *command.Roster, r *kvpb.AuthChangeRequest) error {
 	if !slices.ContainsFunc(r.Changes, func(c *kvpb.AuthChange) bool { return c.GetSetLimits() != nil }) {
 		return nil
@@ -25,7 +25,7 @@ func RequireLimits(members *command.Roster, r *kvpb.AuthChangeRequest) error {
 // leaseOwners counts the leases of each user. The counts follow from the rows of leases, and are not stored.
 type leaseOwners struct {
 	counts    map[uint64]int64 // by the user's id
-	published bool             // readers have counts, so it is copied before a change
+	published bool             // readers share counts, so the map must be copied before a change
 }
 
 func (o *leaseOwners) add(owner uint64, n int64) {
@@ -63,13 +63,14 @@ var errLeaseLimit = &api.Error{
 	Message: "the user has reached its limit of leases: revoke some, or have it raised with `kvorum user limit`",
 }
 
-// IsLeaseLimit reports whether a grant was refused for its user's limit.
+// IsLeaseLimit reports whether err refuses a lease grant because the user has reached its limit of leases.
 func IsLeaseLimit(err error) bool {
 	e, ok := errors.AsType[*api.Error](err)
 	return ok && e.Message == errLeaseLimit.Message
 }
 
-// own makes a new lease the principal's. The grant must not fail afterwards.
+// own records the principal as the owner of a new lease, or fails if the user has reached its limit. The count is not rolled
+// back, so the grant must not fail afterwards.
 func (b *batch) own(l *stored.Lease, principal string) error {
 	u := b.judge.User(principal)
 	if u == nil || b.roster.GetVersion() < roster.Version6 {

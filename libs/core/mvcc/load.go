@@ -7,9 +7,9 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// Loader fills a new state with a backup. Keys keep their revisions and versions, events are applied on top
-// of them, and Finish makes it the first state of a new cluster. It refuses whatever no cluster could have
-// saved. The state must not be opened before Finish, and is of no use after an error.
+// Loader restores a backup into a new state. Keys keep their revisions and versions, the backup's events are applied on top of
+// them, and Finish turns the result into the first state of a new cluster. The Loader refuses any content that no cluster could
+// have saved. The state must not be opened before Finish, and is unusable after an error.
 type Loader struct {
 	target  *loadTarget
 	restore *restore.Restore
@@ -20,7 +20,7 @@ var restoreRules = restore.Rules{
 	Replayable: replayable, Parts: backupParts,
 }
 
-// NewLoader begins with a state that has nothing in it. sorted may be nil.
+// NewLoader returns a Loader for an empty state. sorted may be nil.
 func NewLoader(st store.State, sorted Sorted) (*Loader, error) {
 	return newLoader(st, sorted, defaultLimits)
 }
@@ -38,10 +38,10 @@ func newLoader(st store.State, sorted Sorted, l limits) (*Loader, error) {
 	return loader, nil
 }
 
-// Revision is the backup's as far as it was loaded.
+// Revision returns the revision that the pages loaded so far have reached.
 func (l *Loader) Revision() int64 { return l.target.m.meta.Revision }
 
-// Keys counts the keys that there are after Finish.
+// Keys returns the number of keys in the state. Call it after Finish.
 func (l *Loader) Keys() (int64, error) {
 	r, err := l.target.m.Published().Range(&kvpb.RangeRequest{Key: []byte{0}, RangeEnd: []byte{0}, CountOnly: true})
 	return r.GetCount(), err

@@ -12,25 +12,25 @@ import (
 	"github.com/kvorum/kvorum/libs/core/roster"
 )
 
-// Begin says how the loaded state goes on.
+// Begin describes the new cluster that starts from a restored state.
 type Begin struct {
-	// Index and Term of the entry behind which the log begins.
+	// Index and Term identify the entry after which the new cluster's log begins.
 	Index, Term uint64
-	// Revision is the store's, not below that of the backup. All before it is compacted.
+	// Revision is the new store's revision, which must not be below the backup's. All earlier revisions are compacted.
 	Revision int64
-	// Members, all of whom vote, and ids that must not come back.
+	// Members are the new cluster's members, all of which are voters. Removed are the member ids that must never be used again.
 	Members []*command.Member
 	Removed []uint64
-	// AuthRaise is by how much the revision of users goes up, beyond all that the lost
-	// cluster may have had after the backup: by it, others see whether users have changed.
+	// AuthRaise is added to the auth revision, to raise it above any value that the lost cluster may have reached after the
+	// backup. Other programs compare that revision to detect changes of users.
 	AuthRaise uint64
-	// TokenKey signs the tokens of users. Those of the lost cluster end.
+	// TokenKey is the new key that signs users' tokens. Tokens from the lost cluster become invalid.
 	TokenKey []byte
 	// RestoredMillis is the time of the restore, by which the nodes of the lost cluster recognize their successor.
 	RestoredMillis int64
 }
 
-// Finish makes the state that of a cluster with these members.
+// Finish turns the loaded state into the first state of the cluster that to describes.
 func (l *Loader) Finish(to Begin) error {
 	t, revision := l.target, l.Revision()
 	if err := l.restore.Complete(); err != nil {
@@ -42,7 +42,8 @@ func (l *Loader) Finish(to Begin) error {
 	if err := t.st.end(); err != nil {
 		return err
 	}
-	// Each revision that can be read has a change record. Events have made that of the last one.
+	// Every readable revision needs a change record. If the backup's events were applied, they have written the record of the
+	// last revision.
 	recorded := to.Revision == revision && (l.restore.Followed || revision == 1)
 	changes, s := t.base.changes()
 	if to.Revision > revision {
@@ -63,7 +64,7 @@ func (l *Loader) Finish(to Begin) error {
 	})
 }
 
-// foundCluster begins the newest cluster version, with members who all vote.
+// foundCluster writes the roster of a new cluster, with the newest cluster version and with all members as voters.
 func foundCluster(b *batch, r *command.Roster) error {
 	r.Members = slices.SortedFunc(slices.Values(r.Members), roster.ByID)
 	for _, m := range r.Members {
@@ -79,11 +80,11 @@ func foundCluster(b *batch, r *command.Roster) error {
 			return err
 		}
 	}
-	return b.setRoster(next) // once: a command writes one version of a row
+	return b.setRoster(next) // only once, because a command may write only one version of a row
 }
 
-// loadAuth makes the users and roles of a backup. Whoever has logged in before has to do so
-// again: ids may belong to other users than they did.
+// loadAuth writes the users and roles of a backup. All earlier logins become invalid, because a user id may now belong to another
+// user.
 func loadAuth(b *batch, a *kvpb.BackupAuth, to *Begin) error {
 	if a == nil {
 		return nil

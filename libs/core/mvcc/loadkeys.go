@@ -11,7 +11,8 @@ import (
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/stored"
 )
 
-// subOf returns the place of a page's key inside its revision. Older backups do not have it.
+// subOf returns the sub of the page's key i: its index among the changes of its revision. Older backups lack the subs, and give
+// 0.
 func subOf(p *kvpb.BackupPage, i int) int64 {
 	if i >= len(p.Subs) {
 		return 0
@@ -40,7 +41,7 @@ func loadKey(b *batch, kv *kvpb.KeyValue, sub int64) error {
 	return nil
 }
 
-// ensureLease grants the lease of a key, unless it exists.
+// ensureLease grants a lease that a loaded key refers to, unless the lease exists already.
 func ensureLease(b *batch, id int64) error {
 	if id == 0 {
 		return nil
@@ -70,7 +71,7 @@ func loadLease(b *batch, id, ttlMillis int64) error {
 	return err
 }
 
-// loadRevision makes a revision from its events.
+// loadRevision applies the events of one revision of a backup.
 func loadRevision(b *batch, r restore.Revision) error {
 	b.RevMeta, b.m.features.retention.Marking = stored.RevisionMetaOf(r.Events[0].Kv), r.Marking
 	b.meta.Time = max(b.meta.Time, b.RevMeta.Time)
@@ -83,7 +84,7 @@ func loadRevision(b *batch, r restore.Revision) error {
 	return b.commit()
 }
 
-// loadRun deletes the keys of a run, as ranges of adjacent keys.
+// loadRun applies an event that packs many deletes (see package deleterun). It deletes each group of adjacent keys as one range.
 func loadRun(b *batch, run *kvpb.Event) error {
 	keys, err := deleterun.Keys(run)
 	for err == nil && len(keys) > 0 {

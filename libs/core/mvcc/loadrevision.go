@@ -12,13 +12,14 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// A restored store is compacted at its first revision, and a watch may start there. A change
-// record cannot be empty, so where that revision has no known events, it has one of these.
+// A restored store is compacted at its first revision, and a watch may start at that revision, so it needs a change record. A
+// change record cannot be empty, so if the revision has no known events, it gets one of these placeholders.
 var (
-	// noChanges is for a revision that the restore has made. No key is empty, and Events skips it.
+	// noChanges stands for a revision that the restore itself has created. No real key is empty, and Events skips the
+	// placeholder.
 	noChanges = []stored.Change{{Deleted: true}}
-	// unknownChanges is for the revision of a backup that does not describe it. Earlier releases
-	// wrote it in both cases, with more zero bytes if the key existed.
+	// unknownChanges stands for the revision of a backup that does not describe that revision's events. Earlier releases wrote it
+	// in both cases, with more zero bytes in the key if that key really existed.
 	unknownChanges = []stored.Change{{Deleted: true, Key: []byte{0}}}
 )
 
@@ -26,7 +27,7 @@ var (
 func eventsKnown(view store.View, revision int64) (bool, error) {
 	it := view.Scan(stored.AppendChangeKey(nil, revision, 0), stored.AppendChangeKey(nil, revision+1, 0), false)
 	defer it.Close()
-	if !it.Next() { // it shares a record with later revisions, which a placeholder never does
+	if !it.Next() { // the revision shares a record with later revisions, which a placeholder never does
 		return true, it.Err()
 	}
 	r, err := stored.ChangeRecordAt(it)
@@ -37,7 +38,7 @@ func eventsKnown(view store.View, revision int64) (bool, error) {
 	return !placeholder, err
 }
 
-// baseRevision gathers the events of the revision that a backup's keys are of.
+// baseRevision gathers the events of the revision at which a backup's keys were saved.
 type baseRevision struct {
 	described *kvpb.BackupRevision
 	puts      []*kvpb.Event
@@ -47,7 +48,7 @@ func (r *baseRevision) addPut(kv *kvpb.KeyValue, sub int64) {
 	r.puts = append(r.puts, &kvpb.Event{Sub: sub, Kv: &kvpb.KeyValue{Key: kv.Key, TimeNanos: kv.TimeNanos, Author: kv.Author, Note: kv.Note}})
 }
 
-// changes returns the events in their order, or unknownChanges unless the backup has them all.
+// changes returns the revision's changes in order, or unknownChanges if the backup does not have all of them.
 func (r *baseRevision) changes() (all []stored.Change, s stored.RevisionMeta) {
 	events := slices.Concat(r.puts, r.described.GetDeletes())
 	if r.described == nil || int64(len(events)) != r.described.Events {

@@ -7,17 +7,17 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// Sorted writes keys to a state in their order, and is closed before any of them is read. The
-// state takes other writes meanwhile.
+// Sorted is a fast way to write keys to a state in ascending order. It must be closed before any of those keys is read. The state
+// accepts other writes meanwhile.
 type Sorted interface {
 	Write(muts []store.Mutation) error
 	Close() error
 }
 
-// loadState is the state while it gets the keys of a backup.
+// loadState wraps the state during a restore, and diverts the records of user keys to a Sorted.
 type loadState struct {
 	store.State
-	sorted Sorted // for the records of keys, which are most of it; nil: they go the usual way
+	sorted Sorted // takes the records of user keys, which are most of the data; if nil, State.Write takes them
 }
 
 func (s *loadState) Write(muts []store.Mutation) error {
@@ -29,8 +29,8 @@ func (s *loadState) Write(muts []store.Mutation) error {
 		if m.Key[0] == stored.PrefixKey {
 			records = append(records, m)
 		} else {
-			// The state may keep these for long, and with them the memory that they share
-			// with records.
+			// Copy the other rows. The state may buffer them for a long time, which would keep alive the memory that they share
+			// with the records.
 			m.Key, m.Value = bytes.Clone(m.Key), bytes.Clone(m.Value)
 			others = append(others, m)
 		}
@@ -41,7 +41,7 @@ func (s *loadState) Write(muts []store.Mutation) error {
 	return s.State.Write(others)
 }
 
-// end has all later writes go the usual way.
+// end closes the Sorted. All later writes go to State.Write.
 func (s *loadState) end() error {
 	if s.sorted == nil {
 		return nil

@@ -16,7 +16,7 @@ import (
 // LoadedLeaseMillis is the time to live of a lease that a backup names only in its keys or events.
 const LoadedLeaseMillis = 60 * 60 * 1000
 
-// loadTarget implements restore.Target. It writes log entries of its own, with indexes from 1 on.
+// loadTarget implements restore.Target. It writes the backup as if it applied log entries, with indexes from 1 on.
 type loadTarget struct {
 	st      *loadState
 	m       *Machine
@@ -24,7 +24,7 @@ type loadTarget struct {
 	hasKeys bool
 }
 
-// entry writes a log entry, whose first command has begun when fill is called.
+// entry writes the rows of one such log entry. It begins the entry's first command, and calls fill to make the changes.
 func (t *loadTarget) entry(index, term uint64, fill func(b *batch) error) error {
 	m := t.m
 	view, err := m.st.Read(store.EndOf(m.meta.Index))
@@ -45,7 +45,7 @@ func (t *loadTarget) entry(index, term uint64, fill func(b *batch) error) error 
 	return m.write(b)
 }
 
-// nextEntry is entry for what reads keys, and follows the last entry.
+// nextEntry calls entry with the next index. It first ends the sorted load, so that fill can read the loaded keys.
 func (t *loadTarget) nextEntry(fill func(b *batch) error) error {
 	if err := t.st.end(); err != nil {
 		return err
@@ -122,13 +122,14 @@ func (t *loadTarget) Leases(leases []*kvpb.BackupLease) error {
 	})
 }
 
-// Replay applies all steps of a command, and then sweeps if the cluster had no such work left.
+// Replay applies all steps of a journal entry's command. It then runs sweeps until none is due, unless the original cluster still
+// had sweeps to do at that point.
 func (t *loadTarget) Replay(c *command.Command, p *kvpb.BackupPage) (err error) {
 	for c != nil && err == nil {
 		err = t.nextEntry(func(b *batch) error {
 			defer func(loading *command.Roster) { b.roster = loading }(b.roster)
 			b.roster = &command.Roster{Version: roster.Version3}
-			b.meta.Time = max(b.meta.Time, p.Entry.TimeNanos) // not TimedSince: the restored cluster has no history before its own
+			b.meta.Time = max(b.meta.Time, p.Entry.TimeNanos) // TimedSince stays unset: the restored cluster has no history before its start
 			b.RevMeta, b.replaying = stored.RevisionMeta{Time: b.meta.Time}, true
 			more, err := t.m.features.appliers[featureOf(c)].Replay(c, p)
 			if err != nil {

@@ -51,8 +51,8 @@ func (b *batch) prefetch(ops []*kvpb.RequestOp) error {
 	return it.Err()
 }
 
-// uncached returns the single keys that the operations delete and that the cache lacks. It leaves out keys
-// that the batch has changed: the cache is as of before the batch, and does not receive all its deletions.
+// uncached returns the single keys that the operations delete and that the cache of recent writes lacks. It leaves out keys that
+// the batch has changed: the cache reflects the state before the batch, and is not told of all of the batch's deletions.
 func (b *batch) uncached(ops []*kvpb.RequestOp) [][]byte {
 	keys := make([][]byte, 0, len(ops))
 	for _, op := range ops {
@@ -70,9 +70,9 @@ func (b *batch) uncached(ops []*kvpb.RequestOp) [][]byte {
 	return keys[:n]
 }
 
-// prefetcher returns a function to call before each of the entries is applied. It has the view prefetch the keys of the
-// next entries, one window at a time. A backlog is applied in large batches, and without prefetching, each of their
-// lookups would wait for its own turn on the disk: the backlog would then grow on a disk that could serve it.
+// prefetcher returns a function to call before each entry is applied. That function makes the view prefetch the keys of the next
+// entries, a window of keys at a time. A backlog is applied in large batches. Without prefetching, their lookups would wait for
+// the disk one after the other, and the backlog could grow although the disk has spare capacity.
 func (m *Machine) prefetcher(view store.View, entries []Entry) func(entry int) {
 	p, ok := view.(store.Prefetcher)
 	if !ok {
@@ -121,7 +121,8 @@ func (m *Machine) lookups(e *Entry) iter.Seq[[]byte] {
 	}
 }
 
-// keysOf returns the keys that a command compares, puts or deletes, without nested transactions. Some are empty.
+// keysOf returns the keys that a command compares, puts or deletes, ignoring failure branches and nested transactions. The result
+// can contain empty keys.
 func keysOf(c *command.Command) [][]byte {
 	keys := [][]byte{c.GetPut().GetKey(), c.GetDeleteRange().GetKey()}
 	for _, compare := range c.GetTxn().GetCompare() {

@@ -12,8 +12,8 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// RequireQuotas returns the error for a quota, also a bucket's, in a cluster of an older version.
-// A proposer must check it: older programs cannot decode these commands.
+// RequireQuotas returns an error if the cluster version is too low for quotas, including those of buckets. A proposer must check
+// it, because older programs cannot decode these commands.
 func (p *Published) RequireQuotas() error { return quotas.Require(p.Roster) }
 
 // Quotas lists the quotas by prefix, without reading the store. The caller must not change them.

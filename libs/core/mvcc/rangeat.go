@@ -8,7 +8,7 @@ import (
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/stored"
 )
 
-// CheckRangeAt is Check for a read as of a revision or a time.
+// CheckRangeAt validates a request for a range as of a revision or a time, as Check does for a command.
 func CheckRangeAt(r *kvpb.RangeAtRequest) error {
 	if len(r.GetKey())+len(r.GetRangeEnd()) > 0 {
 		if e := feature.CheckKeys(r.Key, r.RangeEnd); e != nil {
@@ -24,14 +24,14 @@ func CheckRangeAt(r *kvpb.RangeAtRequest) error {
 	return nil
 }
 
-// RangeAt reads a range as of a revision or a time. now is the cluster's time, which
-// tells the past from the future. Before the compacted revision it answers from retained
-// versions; if they do not show exactly what the range was, it fails with compacted.
+// RangeAt reads a range as of a revision or a time. now is the cluster's time; a later time is refused. Before the compacted
+// revision, RangeAt answers from retained versions. If they do not show exactly what the range contained, it fails with
+// compacted.
 func (p *Published) RangeAt(r *kvpb.RangeAtRequest, now int64) (*kvpb.RangeAtResponse, error) {
 	if err := CheckRangeAt(r); err != nil {
 		return nil, err
 	}
-	// While the views are open, p is not replaced by a state with another compacted revision.
+	// The open views keep the store from discarding p's history, so the reads below all use the same compacted revision.
 	p, view, compacted, err := p.openHistory()
 	if err != nil {
 		return nil, err

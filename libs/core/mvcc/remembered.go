@@ -7,9 +7,9 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// These constants describe the window of message ids to those who propose commands.
+// These constants describe the window of remembered message ids, for the code that proposes commands.
 const (
-	// IDRoomMax is Published.IDRoom of an empty window, and IDBytesMin the least that an id takes of it.
+	// IDRoomMax is the Published.IDRoom of an empty window. IDBytesMin is the least room that one id takes.
 	IDRoomMax  = dedup.RoomMax
 	IDBytesMin = dedup.IDBytesMin
 )
@@ -18,7 +18,7 @@ const (
 // that the outcome is unknown: this copy has no effect, but another may have had one.
 var ErrFloorExpired = api.Errorf(api.KindTimeout, "the write arrived so late that the store cannot tell whether it has applied it before: read the keys that it writes before you send it again")
 
-// OldestFloor returns the lowest id floor that the window covers.
+// OldestFloor returns the lowest id floor (see command.Command.IdFloor) for which the window still has all later message ids.
 func (p *Published) OldestFloor() uint64 { return p.ids.Tail + 1 }
 
 // CoversFloor reports whether the window has every message id from a floor on.
@@ -34,7 +34,8 @@ func (p *Published) NextID() uint64 { return p.ids.Head }
 // IDRoom returns the bytes that new message ids may take before writes are refused.
 func (p *Published) IDRoom() int64 { return p.ids.Room(p.Roster) }
 
-// ForgetIDs returns the command that evicts message ids below a number, or nil if that is not due.
+// ForgetIDs returns the command that evicts the message ids with numbers below before, or nil if that is not worth a log entry
+// yet.
 func (p *Published) ForgetIDs(before uint64) *command.Command {
 	if !p.ids.ShouldForget(before, p.Roster) {
 		return nil
@@ -42,8 +43,8 @@ func (p *Published) ForgetIDs(before uint64) *command.Command {
 	return &command.Command{Op: &command.Command_Tick{Tick: &command.Tick{ForgetIdsBefore: before}}}
 }
 
-// Recall returns the result of a command that has been applied under its message id, and changes
-// nothing. It must not run concurrently with Apply.
+// Recall returns the remembered result of a command whose message id has been applied before. It changes nothing, and must not
+// run concurrently with Apply.
 func (m *Machine) Recall(c *command.Command) (Result, bool, error) {
 	view, err := m.st.Read(store.EndOf(m.meta.Index))
 	if err != nil {

@@ -22,7 +22,7 @@ func (p *Published) RevisionAt(time, now int64) (int64, error) {
 		return 0, err
 	}
 	defer view.Close()
-	// Binary search: low is not after the time, and all revisions above high are.
+	// Binary search. Invariant: the time of low is at most the requested time, and all revisions above high are later.
 	low, high := max(p.Compacted, 1), p.Revision
 	lowTime, err := stored.RevisionTime(view, low)
 	if err != nil {
@@ -43,7 +43,8 @@ func (p *Published) RevisionAt(time, now int64) (int64, error) {
 			high = middle - 1
 		}
 	}
-	// Of the revisions without a time, the last one is known to have been current at TimedSince.
+	// Revisions from before cluster version 3 have no time. The last of them is known to have been current only from TimedSince
+	// on.
 	if lowTime == 0 && (p.TimedSince == 0 || time < p.TimedSince) {
 		return 0, p.errBeforeHistory(time, p.TimedSince)
 	}

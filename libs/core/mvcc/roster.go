@@ -13,7 +13,7 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// The roster is one row, which a cluster of version 0 does not have.
+// The roster is stored in a single row. A cluster of version 0 has no such row.
 var rosterKey = []byte{stored.PrefixRoster}
 
 func readRoster(view store.View) (*command.Roster, error) {
@@ -26,7 +26,7 @@ func readRoster(view store.View) (*command.Roster, error) {
 	return decodeRoster(b)
 }
 
-// RosterIn finds the roster among the rows of a state; nil where it is not.
+// RosterIn returns the roster if it is among the given rows of a state, and otherwise nil.
 func RosterIn(rows []store.Mutation) (*command.Roster, error) {
 	for _, m := range rows {
 		if len(m.Key) == 1 && m.Key[0] == stored.PrefixRoster {
@@ -51,7 +51,7 @@ func decodeRoster(b []byte) (*command.Roster, error) {
 	return r, nil
 }
 
-// change changes the roster.
+// change applies a command that changes the roster.
 func (b *batch) change(c *command.Change) (*command.Roster, error) {
 	next, err := roster.Change(b.roster, c)
 	if err != nil {

@@ -8,14 +8,15 @@ import (
 // selectionBlock is how many keys share an allocation.
 const selectionBlock = 128
 
-// selection keeps the keys of a scan for a deferred delete, with as much of their records as parts.deleteKey uses.
+// selection stores the keys that a scan has selected for a deferred delete, with the parts of their records that parts.deleteKey
+// needs.
 type selection struct {
 	blocks [][]stored.Item
 	arena  pending.Arena
 	len    int
 }
 
-// add copies a key whose head has been read.
+// add copies a key and its record. The caller must have called i.Head.
 func (s *selection) add(i *stored.Item) {
 	kept := stored.Item{Key: s.arena.Clone(i.Key), Rec: i.Rec.WithoutValue()}
 	if i.Rec.Size <= carriedValueBytes {

@@ -9,10 +9,10 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// CheckSizes is Check for a request for sizes.
+// CheckSizes validates a request for sizes, as Check does for a command.
 func CheckSizes(r *kvpb.SizesRequest) error { return sizes.Check(r) }
 
-// Sizes returns a page of what the folders and keys under a prefix take.
+// Sizes returns one page of the sizes of the folders and keys under a prefix.
 func (p *Published) Sizes(r *kvpb.SizesRequest) (*kvpb.SizesResponse, error) {
 	if err := CheckSizes(r); err != nil {
 		return nil, err

@@ -9,16 +9,16 @@ import (
 	"github.com/kvorum/kvorum/libs/core/roster"
 )
 
-// Space is what the voter with the least space has left, on its disk and in its quota. The zero
-// Space is unlimited. It decides only what is proposed: applying an entry never depends on it.
+// Space is the free space of the voter that has the least, on its disk and within its quota. The zero Space is unlimited. Space
+// only decides which commands are proposed; applying an entry never depends on it.
 type Space struct {
-	// Low is the alarm: no data may be added.
+	// Low is the no-space alarm: no data may be added.
 	Low bool
-	// CopyBytes is what copies of retained values may take while space is low.
+	// CopyBytes is the space for copies of retained values while space is low.
 	CopyBytes int64
-	// SpareBytes is what the markers of deletes and other small writes may take.
+	// SpareBytes is the space for the retention rules' markers of deletes, and for other small writes.
 	SpareBytes int64
-	// DeleteBytes is what the rows of deletes themselves may take. The quota does not limit them.
+	// DeleteBytes is the space for the rows that deletes themselves write. The quota does not limit those rows.
 	DeleteBytes int64
 	// Busy says that the commands in flight could copy more than CopyBytes.
 	Busy bool
@@ -27,13 +27,14 @@ type Space struct {
 // DeleteAllowanceBytes is how much deletes may write after each compaction, however full the disk is.
 const DeleteAllowanceBytes = 4 << 20
 
-// scarceBytes is more than the rows of a delete take, without those of rules, unless Cost estimates them.
+// scarceBytes is the free space below which Cost should read a command's keys. Above it, any delete fits, apart from the rows of
+// retention rules and the large ranges that Cost estimates anyway.
 const scarceBytes = 1 << 30
 
 // Scarce reports whether it is worth reading the keys of a command to know its cost.
 func (s Space) Scarce() bool { return s.Low || min(s.SpareBytes, s.DeleteBytes) < scarceBytes }
 
-// Covers reports whether the rows of a command fit in addition to others of so many bytes.
+// Covers reports whether the rows of a command fit, in addition to others bytes for other commands.
 func (s Space) Covers(c Cost, others int64) bool {
 	return (c.RuleBytes == 0 || c.RuleBytes+c.DeleteBytes+others <= s.SpareBytes) && (c.DeleteBytes == 0 || c.DeleteBytes+others <= s.DeleteBytes)
 }
@@ -50,7 +51,7 @@ func (p *Published) AddsData(c *command.Command) bool {
 	case *command.Command_LeaseGrant, *command.Command_Tick:
 		return true
 	case *command.Command_BucketSet:
-		old := p.Bucket(op.BucketSet.Name) // an update can lower the history, but a new TTL rewrites keys
+		old := p.Bucket(op.BucketSet.Name) // an update is allowed, because it can lower the history, unless a new TTL rewrites keys
 		return !op.BucketSet.Update || (old != nil && old.Settings.TtlMillis != op.BucketSet.Settings.GetTtlMillis())
 	case *command.Command_BucketWrite:
 		return op.BucketWrite.Operation == kvpb.BucketWriteRequest_PUT
@@ -63,8 +64,8 @@ func (p *Published) AddsData(c *command.Command) bool {
 	return false
 }
 
-// Fits reports whether a command other than a sweep may be proposed. It reads the store only when
-// space is exhausted; what cannot be read does not fit.
+// Fits reports whether there is enough space to propose a command other than a sweep. It reads the store only when space is
+// exhausted, and returns false if that read fails.
 func (p *Published) Fits(c *command.Command, cost Cost, s Space) bool {
 	switch {
 	case s == Space{}:
@@ -72,7 +73,8 @@ func (p *Published) Fits(c *command.Command, cost Cost, s Space) bool {
 	case s.Low && p.AddsData(c), s.exhausted() && !p.helps(c), !s.Covers(cost, 0):
 		return false
 	}
-	// Version 3 cannot postpone copies. Space is measured at intervals, so several entries must fit.
+	// In cluster version 3, a delete cannot postpone the copying of retained values. Space is measured only at intervals, so
+	// there must be room for several entries.
 	const entries = 8
 	if s.Low && p.Roster.GetVersion() < roster.Version4 && s.CopyBytes < entries*int64(p.m.limits.retention.CopyBytes) {
 		return cost.CopyBytes == 0
@@ -80,8 +82,8 @@ func (p *Published) Fits(c *command.Command, cost Cost, s Space) bool {
 	return true
 }
 
-// helps reports whether a command can free space or withdraw access. Even one without effect
-// writes a few rows, and its reply is remembered.
+// helps reports whether a command can free space or withdraw access. A delete without effect does not help: it still writes a few
+// rows, and its reply is remembered.
 func (p *Published) helps(c *command.Command) bool {
 	switch op := c.Op.(type) {
 	case *command.Command_DeleteRange:
@@ -106,8 +108,8 @@ func (p *Published) hasKeys(r *kvpb.DeleteRangeRequest) bool {
 	return err == nil && resp.Count > 0
 }
 
-// NextSweep returns the sweep that a leader proposes at the given time, in Unix nanoseconds, or nil.
-// It proposes one at a time.
+// NextSweep returns the Sweep command that the leader should propose at the given time, in Unix nanoseconds, or nil. The leader
+// proposes one sweep at a time.
 func (p *Published) NextSweep(now int64, s Space) (*command.Command, error) {
 	sweep := &command.Sweep{}
 	due := p.rules.Due(max(now, p.Time), s.Low && s.CopyBytes <= 0)
@@ -132,8 +134,8 @@ func (p *Published) NextSweep(now int64, s Space) (*command.Command, error) {
 	return &command.Command{Op: &command.Command_Sweep{Sweep: sweep}}, nil
 }
 
-// AlarmSweep returns the sweep that stops other commands from copying values, or nil if there is
-// room for that or the state already stops them.
+// AlarmSweep returns a Sweep command that stops later commands from copying retained values. It returns nil if there is enough
+// space for those copies, or if the state has stopped them already.
 func (p *Published) AlarmSweep(s Space) *command.Command {
 	if (!s.Low && !s.Busy) || p.rules.Len() == 0 || p.rules.Low() || p.Roster.GetVersion() < roster.Version4 {
 		return nil
@@ -141,7 +143,7 @@ func (p *Published) AlarmSweep(s Space) *command.Command {
 	return &command.Command{Op: &command.Command_Sweep{Sweep: &command.Sweep{LowSpace: true}}}
 }
 
-// Uncopied returns the prefix of a rule that has yet to copy deleted values. Until it has, or they
+// Uncopied returns the prefix of a retention rule that has yet to copy deleted values. Until the rule has copied them, or they
 // are purged, compaction frees nothing that was deleted later.
 func (p *Published) Uncopied() (prefix string, ok bool) {
 	if p.rules.Hold() != 0 {

@@ -13,10 +13,9 @@ import (
 	"github.com/kvorum/kvorum/libs/core/roster"
 )
 
-// A delete writes rowsPerDelete rows for a key: the tombstone and the change; the end of a lease or
-// TTL writes one more. It writes up to rowsPerRule into each rule that covers the key: the replaced
-// version, the marker, the head, and entries of the expiry queue and the index. Each has the key and
-// about rowBytes more.
+// A delete writes rowsPerDelete rows for each key: the tombstone and the change. The end of a lease or TTL writes one more. A
+// delete also writes up to rowsPerRule rows for each retention rule that covers the key: the replaced version, the marker, the
+// head, and entries of the expiry queue and the index. Each row has the size of the key plus about rowBytes.
 const (
 	rowsPerDelete = 2
 	rowsPerRule   = 6
@@ -25,9 +24,9 @@ const (
 
 // Cost estimates what a command writes for the keys that it deletes.
 type Cost struct {
-	DeleteBytes int64 // its own rows
+	DeleteBytes int64 // the command's own rows
 	RuleBytes   int64 // the rows of retention rules, without values
-	CopyBytes   int64 // the most that it copies of values
+	CopyBytes   int64 // an upper bound of the values that it copies into retention rules
 }
 
 // deletionKind says what is written for a deleted key, apart from the rows of administrators' rules.
@@ -48,12 +47,13 @@ type costEstimate struct {
 	Cost
 	p    *Published
 	scan bool
-	left int // keys that it may still delete
+	left int // how many more keys the command may delete
 	err  error
 }
 
-// Cost reads the keys of ranges and leases if scan is set. Otherwise it needs only what is in memory,
-// and leaves out their rows, except for an estimate of large ranges.
+// Cost estimates the space that a command's deletes need. If scan is set, it reads the keys of the ranges and leases that the
+// command deletes. Otherwise it uses only what is in memory, and ignores the rows of those keys, except for an estimate for large
+// ranges.
 func (p *Published) Cost(c *command.Command, scan bool) (Cost, error) {
 	k := costEstimate{p: p, scan: scan, left: p.m.limits.deleteKeys}
 	if p.Roster.GetVersion() >= roster.Version6 {
@@ -129,7 +129,7 @@ func (k *costEstimate) deleteRange(r *kvpb.DeleteRangeRequest) {
 	}
 }
 
-// segment adds the keys of a segment, as if all were like its first.
+// segment adds the cost of deleting the keys of a segment, assuming that each costs as much as the first.
 func (k *costEstimate) segment(first string, keys int64) {
 	one := costEstimate{p: k.p}
 	one.key([]byte(first), plainDelete)
@@ -176,7 +176,7 @@ func (k *costEstimate) lease(id int64, kind deletionKind) {
 	})
 }
 
-// read calls fn with the newest state, if it may scan.
+// read calls fn with the newest state, if k.scan is set.
 func (k *costEstimate) read(fn func(*pending.Source) error) {
 	if !k.scan || k.left <= 0 || k.err != nil {
 		return
@@ -189,7 +189,7 @@ func (k *costEstimate) read(fn func(*pending.Source) error) {
 	}
 }
 
-// pass adds the step of a rule's pass that a change of the rule does.
+// pass adds the cost of changing a rule: the change runs one step of the rule's pass, which may copy values.
 func (k *costEstimate) pass(r *retained.Rule) {
 	if r != nil && r.Holding() {
 		k.CopyBytes += int64(k.p.m.limits.retention.CopyBytes)

@@ -14,7 +14,7 @@ import (
 // versionsPageMax bounds the events of one call of Versions.
 const versionsPageMax = 1000
 
-// CheckVersions is Check for a request for versions.
+// CheckVersions validates a request for versions, as Check does for a command.
 func CheckVersions(r *kvpb.VersionsRequest) error {
 	if e := feature.CheckKeys(r.GetKey(), r.GetRangeEnd()); e != nil {
 		return e
@@ -25,11 +25,11 @@ func CheckVersions(r *kvpb.VersionsRequest) error {
 	return nil
 }
 
-// Versions returns the changes of a range, newest first: the uncompacted ones, then the records
-// as of the compacted revision together with the retained versions. Event.last is not set.
+// Versions returns the changes of a range, newest first. It lists the uncompacted changes first, and then the records as of the
+// compacted revision together with the retained versions. Event.last is not set.
 //
-// Beside what it returns, a page costs at most one pass over the keys of the range, whatever
-// was written to other keys.
+// Apart from the events that it returns, a page costs at most one pass over the keys of the range, however much was written to
+// other keys.
 func (p *Published) Versions(r *kvpb.VersionsRequest) (*kvpb.VersionsResponse, error) {
 	if err := CheckVersions(r); err != nil {
 		return nil, err
@@ -67,8 +67,8 @@ func (p *Published) Versions(r *kvpb.VersionsRequest) (*kvpb.VersionsResponse, e
 	return v.resp, nil
 }
 
-// openHistory is open with a second view, as of the compacted revision. While that is open,
-// the store keeps all later versions.
+// openHistory is like open, but also returns a view as of the compacted revision. While that view is open, the store keeps all
+// later versions.
 func (p *Published) openHistory() (_ *Published, view, compacted store.View, err error) {
 	for {
 		compacted, err = p.m.st.Read(p.compactedTS)
@@ -90,7 +90,7 @@ type versionsPage struct {
 	p         *Published
 	r         *kvpb.VersionsRequest
 	src       *pending.Source // as of p
-	before    api.Position    // what is at or after it has been looked at
+	before    api.Position    // the changes at and after this position have been handled
 	limit     int
 	bytesLeft int
 	resp      *kvpb.VersionsResponse
@@ -128,7 +128,7 @@ func (v *versionsPage) Add(e *kvpb.Event) error {
 	return v.src.Spend(size)
 }
 
-// compacted adds the versions up to the compacted revision. src is as of that.
+// compacted adds the versions up to the compacted revision. src reads as of that revision.
 func (v *versionsPage) compacted(src *pending.Source) error {
 	h := retention.History{Rows: retention.Reader(v.p.state(v.src), v.p.rules), Compacted: v.p.Compacted}
 	return h.Versions(retention.Reader(v.p.state(src), v.p.rules), v.r, v.before, max(v.limit-len(v.resp.Events), 1), v.resp, v)

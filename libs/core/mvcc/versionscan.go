@@ -15,9 +15,9 @@ import (
 // visiting one key in the store.
 const changesPerKey = 8
 
-// uncompacted adds the changes after the compacted revision. It reads the change records
-// backwards, which is cheapest if the range is busy. Once that has cost as much as a pass over
-// the range's keys, it asks the store which entries wrote to the range, and reads only theirs.
+// uncompacted adds the changes after the compacted revision. It reads the change records backwards, which is cheapest if the
+// range is written often. Once that has cost as much as a pass over the range's keys, it asks the store which log entries wrote
+// to the range, and reads only the change records of those entries.
 func (v *versionsPage) uncompacted() error {
 	budget := 0
 	scanner, indexed := v.src.View.(store.WriteScanner)
@@ -49,7 +49,7 @@ func (v *versionsPage) uncompactedDone() bool {
 	return v.resp.More || v.lastRevision() <= max(v.p.Compacted, 1)
 }
 
-// lastRevision is the newest revision that has not been looked at completely.
+// lastRevision returns the newest revision whose changes have not all been handled.
 func (v *versionsPage) lastRevision() int64 {
 	if v.before.Sub == 0 {
 		return v.before.Revision - 1
@@ -57,8 +57,8 @@ func (v *versionsPage) lastRevision() int64 {
 	return v.before.Revision
 }
 
-// entries returns the newest entries that wrote to the range up to lastRevision, newest first:
-// enough to fill the page, or all.
+// entries returns the indexes of the newest log entries that wrote to the range, up to lastRevision, newest first. It returns
+// enough of them to fill the page; all means that there are no older ones.
 func (v *versionsPage) entries(scanner store.WriteScanner) (indexes []uint64, all bool, err error) {
 	through, err := stored.RevisionTS(v.src.View, v.lastRevision())
 	if err != nil {
@@ -68,7 +68,8 @@ func (v *versionsPage) entries(scanner store.WriteScanner) (indexes []uint64, al
 	if len(v.r.RangeEnd) == 0 {
 		upper = append(slices.Clone(lower), 0)
 	}
-	// One more tells whether there is another page, and the first may have been read already.
+	// Ask for two more entries than the page needs: one shows whether there is another page, and the newest may have been read
+	// already.
 	want, floor, calls := v.limit-len(v.resp.Events)+2, v.p.compactedTS, 0
 	trim := func() {
 		slices.Sort(indexes)
@@ -125,7 +126,7 @@ func (v *versionsPage) walk(take func(r *stored.ChangeRecord, changes int) bool)
 	if v.uncompactedDone() {
 		return nil
 	}
-	// The record of a revision has the key of its last one, which is of the same entry.
+	// A change record is stored under the last of its revisions, so the scan must start from that revision's key.
 	upper, err := v.recordAfter()
 	if err != nil {
 		return err
@@ -178,7 +179,8 @@ func (v *versionsPage) recordAfter() ([]byte, error) {
 	return stored.AppendChangeKey(nil, r.Last+1, 0), nil
 }
 
-// matches appends the record as it is at each of its changes that the page needs.
+// matches appends a copy of r, positioned at the change, for each change in the record that belongs on the page. It also returns
+// the total number of changes in the record.
 func (v *versionsPage) matches(r *stored.ChangeRecord, matches []stored.ChangeRecord) (_ []stored.ChangeRecord, changes int, err error) {
 	for ; ; changes++ {
 		if ok, err := r.Next(); err != nil {

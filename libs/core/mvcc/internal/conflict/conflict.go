@@ -1,5 +1,5 @@
-// Package conflict decides from a transaction alone whether it may write a key twice. Check refuses the cases that
-// etcd refuses, and MayRewrite reports the others.
+// Package conflict decides from a transaction's request alone whether it may write a key twice. Check refuses the cases that etcd
+// refuses, and MayRewrite reports the cases that are allowed.
 package conflict
 
 import (
@@ -19,11 +19,11 @@ import (
 // write is a key that an operation may put, or a range that it may delete.
 type write struct {
 	key []byte
-	end []byte // of a delete: exclusive, nil for none
-	op  int    // which operation of the level does it
+	end []byte // the exclusive end of a delete's range; nil if the range has no end
+	op  int    // the index of the operation in its branch
 }
 
-// puts tells whether a level's operations may put something.
+// puts reports whether a branch, or a transaction nested in it, contains a put.
 func puts(ops []*kvpb.RequestOp) bool {
 	return slices.ContainsFunc(ops, func(op *kvpb.RequestOp) bool {
 		t := op.GetTxn()
@@ -31,8 +31,7 @@ func puts(ops []*kvpb.RequestOp) bool {
 	})
 }
 
-// WritesOf lists what a level's operations may write, and refuses conflicts
-// between them.
+// WritesOf lists the keys and ranges that the operations of a branch may write. It returns an error if two operations conflict.
 func WritesOf(ops []*kvpb.RequestOp) (puts, deletes []write, err *api.Error) {
 	for n, op := range ops {
 		switch op := op.GetRequest().(type) {
@@ -86,12 +85,11 @@ func deleteOf(r *kvpb.DeleteRangeRequest, op int) write {
 	return w
 }
 
-// putAndDeleted finds a key that one operation puts and another deletes. Both
-// lists are sorted by key. Of the deletes that begin at or before a put it
-// needs only the one that reaches furthest, and the furthest of another
-// operation.
+// putAndDeleted returns a key that one operation puts and another deletes, or nil. Both lists are sorted by key. Of the deletes
+// that begin at or before a put, only two matter: the one that reaches furthest, and, in case that belongs to the put's own
+// operation, the furthest one of another operation.
 func putAndDeleted(puts, deletes []write) []byte {
-	none := write{end: []byte{}, op: -1} // reaches nowhere
+	none := write{end: []byte{}, op: -1} // covers no key
 	first, second := none, none
 	for _, p := range puts {
 		for len(deletes) > 0 && bytes.Compare(deletes[0].key, p.key) <= 0 {
@@ -119,8 +117,7 @@ func putAndDeleted(puts, deletes []write) []byte {
 	return nil
 }
 
-// further tells whether a range that ends at end goes beyond b. Nil is the end
-// of all keys.
+// further reports whether end is greater than b. A nil bound is greater than all keys.
 func further(end, b []byte) bool {
 	return b != nil && (end == nil || bytes.Compare(end, b) > 0)
 }

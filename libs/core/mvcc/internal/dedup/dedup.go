@@ -14,44 +14,42 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// Window is the window of remembered message ids. Ids are numbered as they come.
-// Those that one entry remembers share records, in the order of their numbers; a
-// record is deleted with the last id in it.
+// Window holds the remembered message ids. Ids are numbered in the order of their commands. The ids of one log entry share
+// records, in that order, and a record is deleted together with its last id.
 //
-// In memory is a hash of each, by which it is found; the ids themselves are compared
-// with the slot.
+// Memory holds only a hash of each id. A lookup finds candidates by their hash, and compares the id itself with the stored slot.
 type Window struct {
 	limits Limits
 	seed   maphash.Seed
-	ring   []dedupEntry // of number n at n mod its length
-	tail   uint64       // number of the oldest id
-	head   uint64       // number of the next one
-	bytes  int          // counted of all
-	open   openSlots    // of the entry being applied
-	// fresh has the slots of the records that the store does not have yet, by
-	// the number of the first one.
+	ring   []dedupEntry // the entry of id number n is at index n mod len(ring)
+	tail   uint64       // the number of the oldest id
+	head   uint64       // the number of the next id
+	bytes  int          // the sum of slot.counted over all ids
+	open   openSlots    // the record that the current log entry fills
+	// fresh has the encoded slots of the records that the store does not have yet, by the number of each record's first slot.
 	fresh   map[uint64][]byte
 	bodyBuf []byte
 	index   replyIndex
 }
 
-// dedupEntry is what is known of an id. Ids whose hashes are the same modulo the
-// length of the ring form a list, which ends where they are no longer remembered.
+// dedupEntry is an element of the ring, which is also a chained hash table. Ids whose hashes are equal modulo the ring's length
+// form a chain from the newest to the oldest. A chain ends at the first id that has been evicted. newest belongs to the hash
+// bucket at this index of the ring, and the other fields belong to the id that is stored here.
 type dedupEntry struct {
-	newest uint64 // of the list that belongs to this place of the ring: its number + 1
-	older  uint64 // the next id of the list that this one is in: its number + 1
+	newest uint64 // 1 + the number of the newest id in this bucket's chain
+	older  uint64 // 1 + the number of the next older id in this id's chain
 	hash   uint64
-	size   uint32 // counted
-	place  uint16 // slots before it in its record
-	values bool   // slot.mayHaveValues
+	size   uint32 // see slot.counted
+	place  uint16 // the number of slots before this id's slot in its record
+	values bool   // see slot.mayHaveValues
 }
 
-// openSlots is the record that the entry being applied fills.
+// openSlots is the record that collects the slots of the log entry that is being applied.
 type openSlots struct {
 	data  []byte
 	first uint64
 	count int
-	ts    store.TS // of the last slot
+	ts    store.TS // the TS of the last slot's command
 }
 
 func (d *Window) len() int { return int(d.head - d.tail) }
@@ -61,9 +59,9 @@ func (d *Window) at(number uint64) *dedupEntry { return &d.ring[number%uint64(le
 // Hash returns the hash by which a message id is found. It differs between processes.
 func (d *Window) Hash(msgID string) uint64 { return maphash.String(d.seed, msgID) }
 
-// fromSame tells whether a command that is repeated may have come from one principal
-// before and from another now. users: there are some, and so they may have begun to count
-// in between, or ceased to.
+// fromSame reports whether a command from the principal now can be a retry of a command from the principal before. Normally the
+// two must be equal. But if any users exist, authentication may have been enabled or disabled between the attempts, so the
+// anonymous principal matches any other.
 func fromSame(before, now string, users bool) bool {
 	return before == now || (users && (before == auth.Anonymous || now == auth.Anonymous))
 }
@@ -76,7 +74,7 @@ func Open(view store.View, m *stored.Meta, l Limits) (*Window, error) {
 	} else if n == 0 {
 		return d, nil
 	}
-	// The oldest id has at most the others of one entry before it in its record.
+	// The record that contains the oldest id begins at most store.MaxCommands-1 numbers earlier.
 	lower := d.tail - min(d.tail, store.MaxCommands-1)
 	it := view.Scan(stored.AppendSlotKey(nil, lower), stored.AppendSlotKey(nil, m.DedupHead), false)
 	defer it.Close()
@@ -98,7 +96,7 @@ func Open(view store.View, m *stored.Meta, l Limits) (*Window, error) {
 	return d, nil
 }
 
-// load adds the slots of a record, those evicted left out.
+// load adds the slots of a stored record to the window, except those that have been evicted.
 func (d *Window) load(recordKey, b []byte) error {
 	first, err := stored.DecodeSlotKey(recordKey)
 	if err != nil {
@@ -161,7 +159,7 @@ func (d *Window) NewWriter(b *pending.Batch, sum *pending.Digest) Writer {
 // EndBatch is called when the store has the records of the batch.
 func (d *Window) EndBatch() { clear(d.fresh) }
 
-// evict forgets the oldest id, and its record if no other id is in it.
+// evict forgets the oldest id, and deletes its record if that was the record's last id.
 func (d *Writer) evict() {
 	oldest := d.at(d.tail)
 	if d.at(d.tail+1).place == 0 {
@@ -171,7 +169,8 @@ func (d *Writer) evict() {
 	d.bytes, d.tail = d.bytes-int(oldest.size), d.tail+1
 }
 
-// Recall looks for the result of a command that was applied before.
+// Recall returns the remembered reply to a command's message id, if there is one. If the id was used for a different request, the
+// reply is an error.
 func (d *Window) Recall(view store.View, hash uint64, c *command.Command, users bool) (res Reply, found bool, err error) {
 	s, found, err := d.find(view, hash, c, users)
 	if !found {
@@ -217,7 +216,7 @@ func (d *Window) slot(view store.View, number uint64) (s slot, err error) {
 	return s, nil
 }
 
-// record returns the slots of the record that begins with a number.
+// record returns the encoded slots of the record whose first slot has the number first.
 func (d *Window) record(view store.View, first uint64) ([]byte, error) {
 	if d.open.count > 0 && d.open.first == first {
 		return d.open.data, nil
@@ -235,7 +234,7 @@ func (d *Window) record(view store.View, first uint64) ([]byte, error) {
 	return decodeSlotRecord(recordKey, b)
 }
 
-// Remember adds a command's result to the window and evicts what then is too old.
+// Remember adds a command's result to the window. Below cluster version 6, it also evicts the oldest ids if the window is full.
 func (d *Writer) Remember(hash uint64, c *command.Command, res *Reply, r *command.Roster) error {
 	s := slot{number: d.head, principal: c.Principal, msgID: c.MsgId, hash: c.RequestHash}
 	if err := s.setResult(c, res, briefSlots(r), d.limits.ResultBytes, d.bodyBuf[:0]); err != nil {
@@ -243,7 +242,7 @@ func (d *Writer) Remember(hash uint64, c *command.Command, res *Reply, r *comman
 	}
 	d.bodyBuf = s.body
 	o := &d.open
-	if len(o.data)+s.counted() > stored.RecordBytes || o.count == store.MaxCommands { // Open relies on that count
+	if len(o.data)+s.counted() > stored.RecordBytes || o.count == store.MaxCommands { // Open relies on this limit of slots per record
 		d.CloseSlots(r)
 	}
 	if o.count == 0 {

@@ -57,8 +57,8 @@ func (d *Window) SetSize(ids int) { d.limits.IDs = ids }
 // Len returns the number of ids in the window.
 func (w Extent) Len() int { return int(w.Head - w.Tail) }
 
-// Covers reports whether the window has every id from a floor on: see command.Command.IdFloor. A floor beyond the
-// next id is not from this store.
+// Covers reports whether the window still has every id from a floor on: see command.Command.IdFloor. A floor beyond the next id
+// comes from another store, and is not covered.
 func (w Extent) Covers(floor uint64) bool {
 	return floor == 0 || (w.Tail < floor && floor <= w.Head+1) || mutant.Is(mutant.FloorIgnored)
 }
@@ -77,8 +77,8 @@ func (d *Window) Full(r *command.Roster) bool {
 	return l.retainsIDs(r) && (d.len() >= l.idsMax() || d.bytes >= l.Bytes*l.Growth)
 }
 
-// Forget applies a tick, which allows it to evict the ids with numbers below before. A tick with 0 is not about ids.
-// The newest id always stays. The digest gets the resulting tail:
+// Forget applies a tick that allows the ids with numbers below before to be evicted. It does nothing if before is 0. The newest
+// id always stays. The digest gets the resulting tail:
 //
 //	'F' | number of the oldest id 8
 func (d *Writer) Forget(before uint64, r *command.Roster) {
@@ -100,7 +100,8 @@ func (d *Writer) Forget(before uint64, r *command.Roster) {
 	d.digest.Tagged('F', int64(d.tail))
 }
 
-// Room returns how many bytes new ids may take before the window is full. A window that evicts at once is never full.
+// Room returns how many bytes new ids may take before the window is full. Below cluster version 6, new ids evict old ones, so the
+// window is never full.
 func (w Extent) Room(r *command.Roster) int64 {
 	l := &w.limits
 	if !l.retainsIDs(r) {

@@ -17,30 +17,28 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// slot is one remembered message id with the result of its command. Those that
-// one entry remembers share slot records:
+// slot is one remembered message id with the result of its command. The slots of one log entry share a record:
 //
 //	crc32c 4 | format 1 | slots
 //	slot: outcome 1 | flags 1 | revision | size | length | principal |
 //	length | message id | length | request hash | length | body
 //
-// A record's key has the number of its first slot, the others follow without a
-// gap. The checksum covers the state key and everything after itself. Integers
-// without a number of bytes are unsigned varints. Flags are slotOmitted, slotPlain
-// and slotBrief. Body is the response, or the error as a kvpb.Error, in protobuf of
-// size bytes; that of a plain slot, of a put without prev_kv, is
+// A record's key has the number of its first slot, and the other slots have the following numbers. The checksum covers the state
+// key and everything after itself. Integers without a size are unsigned varints. The flags are slotOmitted, slotPlain and
+// slotBrief. The body is normally the response, or the error as a kvpb.Error, in protobuf. The field size is always the length of
+// that protobuf encoding. A "plain" slot is used for a put without prev_kv, and has this body instead:
 //
 //	create | version | lease | time to live in milliseconds | key
 //
-// and brief.go has that of a brief slot. Records of format 2 have none.
+// brief.go describes the body of a "brief" slot. Records of format 2 have no brief slots.
 type slot struct {
-	number    uint64 // remembered ids before it, ever
-	revision  int64  // of the result
+	number    uint64 // how many ids were ever remembered before this one
+	revision  int64  // the revision of the result
 	outcome   outcome
-	omitted   bool // the body has lost its results
+	omitted   bool // the body lacks the command's results
 	plain     bool
 	brief     bool
-	size      int // of the body in protobuf
+	size      int // the size of the response or error in protobuf
 	principal string
 	msgID     string
 	hash      []byte
@@ -53,8 +51,8 @@ const (
 	slotBrief
 )
 
-// counted is what the slot counts of the window's bytes. It tells what is
-// evicted, so it does not depend on how slots are stored.
+// counted returns how many bytes the slot counts for in the window's size. That decides when ids are evicted, which must be the
+// same on all nodes, so it does not depend on the slot's encoding.
 func (s *slot) counted() int {
 	return 29 + len(s.principal) + len(s.msgID) + len(s.hash) + s.size
 }
@@ -68,7 +66,7 @@ type Reply struct {
 	Omitted   bool
 }
 
-// outcome tells what the body of a slot is.
+// outcome identifies the type of message in a slot's body.
 type outcome byte
 
 const (
@@ -100,7 +98,7 @@ var responses = [...]proto.Message{
 const (
 	slotFormat      = 2
 	slotFormatBrief = 3
-	slotHeaderBytes = 4 + 1 // of a record
+	slotHeaderBytes = 4 + 1 // the size of a record's header
 )
 
 func appendSlot(b []byte, s *slot) []byte {
@@ -113,8 +111,8 @@ func appendSlot(b []byte, s *slot) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(s.body))), s.body...)
 }
 
-// cutSlot reads the slot at the beginning of slots, all but its number, and
-// gives what follows. Hash and body are parts of slots.
+// cutSlot decodes the first of the encoded slots, and returns the rest. It does not set the slot's number. The slot's hash and
+// body share memory with slots.
 func cutSlot(slots []byte) (s slot, rest []byte, err error) {
 	c := cutter{rest: slots}
 	head := c.bytes(2)
@@ -129,7 +127,7 @@ func cutSlot(slots []byte) (s slot, rest []byte, err error) {
 	return s, c.rest, nil
 }
 
-// cutter cuts fields off a slice. What is cut after it was too short is nothing.
+// cutter decodes fields from the start of a slice. If the slice is too short for a field, it sets short and returns a zero value.
 type cutter struct {
 	rest  []byte
 	short bool
@@ -172,9 +170,8 @@ func decodeSlotRecord(recordKey, b []byte) (slots []byte, err error) {
 	return b[slotHeaderBytes:], nil
 }
 
-// setResult stores the result of c in the slot; one of more than bytesMax without
-// what makes it large. The slot is brief where it may be and can. The body is
-// appended to buf, which must be empty.
+// setResult stores the result of c in the slot. A response larger than bytesMax is stored without its results. If brief is set,
+// the slot uses the brief encoding where possible. The body is appended to buf, which must be empty.
 func (s *slot) setResult(c *command.Command, res *Reply, brief bool, bytesMax int, buf []byte) error {
 	s.revision, s.omitted = res.Revision, res.Omitted
 	msg := res.Response
@@ -269,7 +266,8 @@ func (s *slot) result(c *command.Command) (Reply, error) {
 	return res, nil
 }
 
-// WithoutResults is the outcome of a committed command alone.
+// WithoutResults returns a response without its potentially large parts: keys, values and the responses of a transaction's
+// operations.
 func WithoutResults(resp proto.Message) proto.Message {
 	switch r := resp.(type) {
 	case *kvpb.PutResponse:

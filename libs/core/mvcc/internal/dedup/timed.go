@@ -8,15 +8,15 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// The duplicate id of a bucket's write has a slot of its own. In place of a request's hash, that slot has
+// The duplicate_id of a write to a bucket is remembered in a slot of its own. In place of the request's hash, that slot has
 //
 //	'T' | time of the write in Unix nanoseconds 8
 //
 // An id that is used again gets another slot, and a lookup finds the newest.
 const timedBytes = 1 + 8
 
-// WrittenAfter returns the revision of the last write with the message id and the principal of name, if
-// that was after a time, and otherwise 0.
+// WrittenAfter returns the revision of the last write with the same message id and principal as the command name, if that write
+// happened after the given time. Otherwise it returns 0.
 func (d *Window) WrittenAfter(view store.View, name *command.Command, time int64, users bool) (revision int64, err error) {
 	s, found, err := d.find(view, d.Hash(name.MsgId), name, users)
 	if !found || len(s.hash) != timedBytes || int64(binary.BigEndian.Uint64(s.hash[1:])) <= time {

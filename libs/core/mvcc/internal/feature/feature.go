@@ -1,6 +1,7 @@
-// Package feature is the contract between the state machine and the features that are built on its keys
-// and revisions. A feature is a package with a Definition and an Applier, and one line in the list in
-// mvcc's features.go. It declares the methods that it needs of the state machine, and does not import it.
+// Package feature is the contract between the state machine and the features that are built on its keys and revisions: retention
+// rules, buckets and quotas. A feature is a package with a Definition and an Applier, and has an entry in the list in mvcc's
+// features.go. A feature does not import package mvcc. It declares an interface with the methods that it needs from the state
+// machine.
 package feature
 
 import (
@@ -35,13 +36,14 @@ type Definition struct {
 // Applier changes the state of a feature. It lives as long as the state machine, and only the goroutine
 // that applies entries calls it. Readers get immutable snapshots from methods of the concrete type.
 //
-// Changes of keys are rolled back if a command fails with an *api.Error. Rows, digests and the Applier's
-// own state are not, so it changes them last. Any other error stops the state machine.
+// If a command fails with an *api.Error, its changes of user keys are rolled back. A feature's rows, its effects on the digest
+// and the Applier's own state are not, so an Applier changes them only once the command can no longer fail. Any other error stops
+// the state machine.
 type Applier interface {
 	// Apply applies a command that has passed Check.
 	Apply(*command.Command) (proto.Message, error)
-	// Replay applies one step of the command of a page's journal entry, after the page's events. It
-	// must not change any key. With more, it has advanced the command, and is called again.
+	// Replay applies one step of the command in a page's journal entry during a restore, after the page's events. It must not
+	// change any user key. If it returns more, it has updated the command for the next step, and is called again.
 	Replay(*command.Command, *kvpb.BackupPage) (more bool, err error)
 	// Load loads the feature's part of a page, which its Verifier has accepted.
 	Load(*kvpb.BackupPage) error
@@ -50,13 +52,13 @@ type Applier interface {
 // Observer is an Applier that also follows the changes of keys. The methods that take muts append
 // the feature's own writes.
 type Observer interface {
-	// EndCommand is called after every command; one that has failed has no changes.
+	// EndCommand is called after every command. A failed command has no changes.
 	EndCommand(muts []store.Mutation) ([]store.Mutation, error)
 	// EndPart precedes EndCommand for a large delete, which can no longer fail. Each of these calls
 	// sees only the next part of its changes. A row is still written at most once per command.
 	EndPart(muts []store.Mutation) ([]store.Mutation, error)
-	// Spilled may follow EndPart: view has all of muts, which the Observer need no longer keep. Earlier
-	// views stay open until the batch ends.
+	// Spilled may follow EndPart. It means that all mutations so far have been written to the store and can be read from view, so
+	// the Observer need no longer keep them. Earlier views stay open until the batch ends.
 	Spilled(view store.View)
 	// EndEntry is called after the last command of a log entry.
 	EndEntry(index uint64, muts []store.Mutation) []store.Mutation
@@ -64,22 +66,23 @@ type Observer interface {
 	EndBatch()
 }
 
-// Guard is an Applier that can refuse the commands of others.
+// Guard is an Applier that can refuse any command that changes keys.
 type Guard interface {
-	// Admit is called for a command that has changed keys, before any Observer. An *api.Error rolls
-	// those changes back, so it must not refuse a command that changes anything else of a feature.
+	// Admit is called for a command that has changed keys, before any Observer. An *api.Error rolls back the changes of keys, but
+	// nothing else. So Admit must not refuse a command that has also changed a feature's own state.
 	Admit() error
 }
 
 // Retainer is an Observer that keeps the values that commands replace.
 type Retainer interface {
-	// WantsValues reports whether it may read the values that the current command deletes. A large delete
-	// then passes on the small values that its scan has read anyway.
+	// WantsValues reports whether the Retainer may read the values that the current command deletes. A large delete then passes
+	// on the small values that its scan has read anyway.
 	WantsValues() bool
-	// Written returns about how many bytes of rows it has added to the batch. Too many end the batch.
+	// Written returns about how many bytes of rows the Retainer has added to the batch. Above a limit, the state machine ends the
+	// batch.
 	Written() int
-	// Hold returns the oldest TS as of which it has yet to read values, or 0. The store must keep that state,
-	// even if it has been compacted.
+	// Hold returns the oldest TS as of which the Retainer has yet to read values, or 0. The store must keep that state, even if
+	// it has been compacted.
 	Hold() store.TS
 	// Close is called at the end of every batch, also of one that has failed.
 	Close()
@@ -87,13 +90,13 @@ type Retainer interface {
 
 // CompactionObserver is an Applier that follows compactions.
 type CompactionObserver interface {
-	// Compact is called for a compaction to a revision that the log entry with this index has made.
+	// Compact is called for a compaction. index is the log entry that created the revision to which the store is compacted.
 	Compact(index uint64) error
 }
 
 // Owner is an Applier that can own keys.
 type Owner interface {
-	// Claims reports whether the feature owns a key that a put with bucket_owned creates now.
+	// Claims reports whether the feature owns a key that is being created by a put with bucket_owned.
 	Claims(key []byte) bool
 }
 
@@ -101,24 +104,24 @@ type Owner interface {
 type Command struct {
 	TS        store.TS
 	Time      int64           // Unix time in nanoseconds; 0 before cluster version 3
-	Revision  int64           // the store's, before the command
-	Compacted int64           // the store's
-	Changes   int             // of keys, so far
-	Deferred  int             // further keys, which it deletes when it commits
-	Roster    *command.Roster // of version 3 during a replay, and without a version in the rest of a restore
-	Replayed  bool            // by a restore
+	Revision  int64           // the store's revision before the command
+	Compacted int64           // the store's compacted revision
+	Changes   int             // the number of changes of keys that the command has made so far
+	Deferred  int             // the number of further keys that it will delete when it commits
+	Roster    *command.Roster // during a restore, it has version 3 while a command is replayed, and otherwise version 0
+	Replayed  bool            // a restore is replaying the command from the journal
 }
 
-// CurrentRevision includes the command's own revision once it has changed a key.
+// CurrentRevision returns the store's revision, which includes the command's own revision once the command has changed a key.
 func (c Command) CurrentRevision() int64 { return c.Revision + int64(min(c.Changes+c.Deferred, 1)) }
 
 // Store is what every Applier needs of the state machine.
 type Store interface {
 	// Command describes the current command.
 	Command() Command
-	// Digest adds an effect to the digest of the state. It begins with a tag that nothing else uses.
+	// Digest adds an effect to the digest of the state. The effect begins with a tag that identifies its kind.
 	Digest(effect []byte)
-	// Journal makes a restore replay c in place of the current command.
+	// Journal records c in the journal, as the command that a restore replays in place of the current command.
 	Journal(c *command.Command)
 }
 
@@ -130,10 +133,10 @@ type Rows interface {
 
 // Backup writes and verifies one part of a backup.
 type Backup interface {
-	// Save adds to a page until it is full, from a cursor on, which is empty at first and comes from a
-	// client. It returns the next cursor, or nil at the end.
+	// Save adds the feature's data to a page until the page is full. It starts at the cursor from, which is empty at first and
+	// otherwise comes from a client, so it may be invalid. It returns the next cursor, or nil at the end.
 	Save(s State, page Page, from []byte) (next []byte, err error)
-	// In reports whether a page has anything of this part.
+	// In reports whether a page contains data of this part.
 	In(*kvpb.BackupPage) bool
 	NewVerifier() Verifier
 }
@@ -145,7 +148,7 @@ type Page interface {
 	Add(p *kvpb.BackupPage) error
 }
 
-// Verifier refuses what no cluster could have saved in one part of a backup.
+// Verifier checks one part of a backup, and refuses content that no cluster could have saved.
 type Verifier interface {
 	// Verify checks the next page of a backup of the given revision.
 	Verify(p *kvpb.BackupPage, revision int64, keys Keys) error

@@ -10,7 +10,7 @@ type Record struct {
 	Version, Lease   int64
 	TTL              int64 // the key's own time to live in milliseconds
 	Size             int64 // the length of the value
-	// Value is set if the read had it at hand. State.Value always returns it.
+	// Value is set only if the read has loaded it anyway. Use State.Value to get it in every case.
 	Value []byte
 
 	Time         int64 // Unix time in nanoseconds; 0 before cluster version 3
@@ -28,14 +28,14 @@ type State interface {
 	View() store.View
 	// Record returns the record of a live key.
 	Record(key []byte) (r Record, found bool, err error)
-	// Replaced is Record as of before the current command. With brief, the record may lack its value, time,
-	// author and note. Only an Applier may call it.
+	// Replaced is like Record, as of before the current command. If brief is set, the record may lack its value, time, author and
+	// note. Only an Applier may call it.
 	Replaced(key []byte, brief bool) (r Record, found bool, err error)
 	// Scan calls fn with the records of a range in key order and without their values, until fn returns false.
 	Scan(key, end []byte, fn func(Record) (bool, error)) error
 	// Count returns the number of live keys in a range, without reading them all.
 	Count(key, end []byte) (int64, error)
-	// Value reads the value of a key as of a TS that Retainer.Hold protects. For 0, it reads the live value.
+	// Value reads the value of a key as of a TS that Retainer.Hold protects. If at is 0, it reads the current value.
 	Value(key []byte, at store.TS) ([]byte, error)
 	// Spend charges bytes of an answer to the read's budget. A long read also calls it with 0 at intervals.
 	// Its error ends the read.

@@ -1,12 +1,13 @@
-// Package journal lists the newest commands whose effects events do not show, numbered from 1, so that a
-// continuous backup can record them in order between the events. It begins with cluster version 3. Its rows:
+// Package journal records the newest commands whose effects do not show in events, such as changes of users, leases and retention
+// rules. Its entries are numbered from 1, so that a continuous backup can store them in order between the events. The journal
+// begins with cluster version 3. Its rows:
 //
 //	'J'              number of commands so far
 //	'J' | number 8   TS of the command | kvpb.JournalEntry
 //	'J' | 'a'        number | kvpb.BackupAuth: what the last change of users and roles did
 //
-// An entry for users and roles has no content: it is read as of the entry's TS, from the last row, which
-// exists from cluster version 4 on, or else from all users and roles. The digest has each entry as
+// An entry for a change of users and roles has no content. A reader gets the content from the state as of the entry's TS: from
+// the row 'J' | 'a', which exists from cluster version 4 on, or else by reading all users and roles. The digest has each entry as
 //
 //	'U' | length 4 | state key | length 4 | kvpb.JournalEntry
 package journal
@@ -28,8 +29,8 @@ import (
 const (
 	// Prefix is the first byte of the journal's state keys.
 	Prefix = 'J'
-	// Length is how many entries the newest state has. Older ones are read from earlier states, until those
-	// are compacted.
+	// Length is how many entries the newest state has. Older entries are read from earlier states, until those states are
+	// compacted.
 	Length = 4096
 )
 
@@ -49,7 +50,7 @@ func Last(view store.View) (uint64, error) {
 	return number[0], err
 }
 
-// Next is the number of the first entry that a state does not include; 0 if it has no journal.
+// Next returns the number of the entry that follows last, or 0 if the cluster version has no journal.
 func Next(r *command.Roster, last uint64) uint64 {
 	if r.GetVersion() < roster.Version3 {
 		return 0
@@ -66,15 +67,15 @@ type Store interface {
 	SweepDue() bool
 }
 
-// Outcome is what a committed command did, beside its events.
+// Outcome describes the effects of a committed command that its events do not show.
 type Outcome struct {
-	Replay       *command.Command // for a restore; see feature.Store
+	Replay       *command.Command // the command that a restore replays: see feature.Store.Journal
 	Swept        bool
 	Marking      retained.Marking
-	Lease        int64 // that it granted or ended
-	LeaseMillis  int64 // 0 if it ended
+	Lease        int64 // the lease that the command granted or ended
+	LeaseMillis  int64 // that lease's TTL; 0 if the lease ended
 	Auth         *kvpb.AuthChangeRequest
-	AuthRevision uint64 // after Auth
+	AuthRevision uint64 // the auth revision after the change in Auth
 }
 
 // Writer adds entries.
@@ -88,7 +89,7 @@ func (w *Writer) Record(o Outcome) (err error) {
 	if o == (Outcome{}) {
 		return nil
 	}
-	c := w.Store.Command() // its Revision includes its own now
+	c := w.Store.Command() // c.Revision now includes the committed command's revision
 	version, madeRevision := c.Roster.GetVersion(), c.Changes > 0
 	if version < roster.Version4 {
 		o.Marking, o.Lease = retained.Marking{}, 0
@@ -132,7 +133,7 @@ func (w *Writer) write(e *kvpb.JournalEntry, ts store.TS) error {
 	return nil
 }
 
-// writeAuth records the changes of the newest entry, if they fit into a row.
+// writeAuth stores the changes of users and roles that the newest entry stands for, if they fit into a row.
 func (w *Writer) writeAuth(r *kvpb.AuthChangeRequest, revision uint64) error {
 	a := &kvpb.BackupAuth{Revision: revision, Continues: true}
 	for _, c := range r.Changes {

@@ -13,21 +13,21 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// ChangesAuth reports whether a stored entry is for users and roles: it has no content.
+// ChangesAuth reports whether a stored entry stands for a change of users and roles. Only such entries have no content.
 func ChangesAuth(e *kvpb.JournalEntry) bool {
 	return len(e.Command) == 0 && e.Lease == nil && !e.Swept && !e.MadeRevision
 }
 
 // Reader reads the entries of a state and of earlier ones.
 type Reader struct {
-	View store.View // Rewind may replace it; the caller closes the last one
+	View store.View // Rewind may replace it; the caller closes the final view
 	Last uint64     // the newest entry in View
 	// ReadAt opens the state as of a TS, which has the given revision.
 	ReadAt func(ts store.TS, revision int64) (store.View, error)
 }
 
-// Rewind moves back to a state that has an entry. The state as of the oldest entry in View has
-// the entries before that.
+// Rewind moves the Reader back to an earlier state that still has the entry with the given number. Each step opens the state as
+// of the oldest entry in View, which has the entries before that one.
 func (j *Reader) Rewind(number uint64) error {
 	for number+Length <= j.Last {
 		oldest, ts, err := j.Entry(j.Last - Length + 1)
@@ -66,8 +66,8 @@ func (j *Reader) Entry(number uint64) (*kvpb.JournalEntry, store.TS, error) {
 	return e, store.TS(ts[0]), nil
 }
 
-// Batch returns about maxBytes of entries from a number on. It ends before one that needs all
-// users and roles.
+// Batch returns about maxBytes of entries, starting with the given number. It stops before a change of users and roles whose
+// content was not recorded, because that entry needs a full copy of all users and roles.
 func (j *Reader) Batch(number uint64, maxBytes int) (entries []*kvpb.JournalEntry, err error) {
 	for size := 0; number <= j.Last; number++ {
 		e, ts, err := j.Entry(number)
@@ -90,7 +90,7 @@ func (j *Reader) Batch(number uint64, maxBytes int) (entries []*kvpb.JournalEntr
 
 // authChanges returns the changes of an entry for users and roles, nil if they were not recorded.
 func (j *Reader) authChanges(e *kvpb.JournalEntry, ts store.TS) (*kvpb.BackupAuth, error) {
-	if a, err := readAuthChanges(j.View, e); a != nil || err != nil { // no compaction takes the newest
+	if a, err := readAuthChanges(j.View, e); a != nil || err != nil { // the newest change is in View, so it is readable even after a compaction
 		return a, err
 	}
 	view, err := j.ReadAt(ts, e.Revision)

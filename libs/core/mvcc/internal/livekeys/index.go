@@ -1,10 +1,10 @@
 // Package livekeys caches which keys exist in those ranges of a versioned store that were expensive
 // to scan. A scan of a cached range reads the keys that it returns, and no old versions or tombstones.
 //
-// The cache describes the newest timestamp. A log of recent creations and deletions translates
-// between that and the timestamp of a scan, in both directions: to answer a scan from the cache, and
-// to cache the result of a scan that the writer has overtaken. Older scans have a smaller cache of
-// their own, which answers only scans of the same timestamp.
+// The cache describes the newest timestamp. A log of recent creations and deletions translates between that timestamp and the
+// timestamp of a scan, in both directions: to answer a scan from the cache, and to cache the result of a scan although the store
+// has changed since. Scans that are older than the log have a smaller cache of their own, which answers only scans of the same
+// timestamp.
 //
 // Results never depend on what is cached, so replicas may cache different ranges.
 package livekeys
@@ -20,8 +20,8 @@ import (
 // Limits bound the memory of an Index.
 type Limits struct {
 	SpanKeys int // keys per span, the unit of eviction
-	Bytes    int // of all spans; those of old timestamps take another 1/pastShare
-	LogBytes int // of the log of changes
+	Bytes    int // the memory of all spans; the cache for old timestamps takes another 1/pastShare of it
+	LogBytes int // the memory of the log of changes
 }
 
 const pastShare = 4
@@ -41,7 +41,7 @@ func (c Change) bytes() int { return len(c.Key) + changeOverhead }
 // Index is the cache. It is safe for concurrent use. A nil Index caches nothing.
 type Index struct {
 	limits Limits
-	// past has the spans of timestamps below floor, with the timestamp before each key. It never advances.
+	// past is the cache for timestamps below floor. Its keys are prefixed with their timestamp, and it never advances.
 	past *Index
 
 	mu       sync.Mutex
@@ -65,7 +65,7 @@ type Clear struct {
 	TS           store.TS
 }
 
-// Advance moves the index to ts. changes and clears are all since the previous call, each in timestamp
+// Advance moves the index to ts. changes and clears must be complete since the previous call, and each must be in timestamp
 // order. A clear precedes the changes of its own timestamp. The store must already have them.
 func (x *Index) Advance(ts store.TS, changes []Change, clears ...Clear) {
 	if x == nil {
@@ -85,7 +85,7 @@ func (x *Index) Advance(ts store.TS, changes []Change, clears ...Clear) {
 	for _, c := range changes {
 		x.logBytes += c.bytes()
 	}
-	// Trimming first keeps a large batch out of the log's array.
+	// Trim before appending, so that a large batch does not enlarge the log's array.
 	x.log = x.trim(x.log)
 	x.log = append(x.log, x.trim(changes)...)
 }
@@ -123,7 +123,7 @@ func firstAfter(changes []Change, ts store.TS) int {
 	return sort.Search(len(changes), func(i int) bool { return changes[i].TS > ts })
 }
 
-// Scan is view.Scan for a view as of ts. upper must not be nil, and Advance must be told of every
+// Scan is like view.Scan, but uses the cache. The view must be as of ts. upper must not be nil, and Advance must be told of every
 // change in the range.
 func (x *Index) Scan(view store.View, ts store.TS, lower, upper []byte, reverse bool) store.Iterator {
 	if x == nil {

@@ -15,18 +15,18 @@ type visitCounter interface {
 	Visited() int
 }
 
-// A scan is expensive from visitsPerKey visits for each key, plus visitsMin. Below that, it is
-// about as fast as a Get of each key, or faster.
+// A scan counts as expensive if it visits at least visitsPerKey versions for each live key, plus visitsMin. Below that, it is at
+// least as fast as a Get of each key.
 const (
 	visitsPerKey = 4
 	visitsMin    = 16
 )
 
-// iterator reads a range part by part. A part is either cached, and its values are read by key, or
-// a gap, which is scanned in the store. What was expensive to scan is then cached.
+// iterator reads a range part by part. A part is either cached, so that its keys come from the cache and its values from lookups,
+// or it is a gap, which is scanned in the store. A gap that was expensive to scan is then cached.
 type iterator struct {
 	index   *Index
-	prefix  string // of keys and bounds in the index
+	prefix  string // precedes all keys and bounds in the index: see Index.past
 	view    store.View
 	reverse bool
 	rest    bounds // the parts after the current one
@@ -36,11 +36,11 @@ type iterator struct {
 	cached []string // the remaining keys of a cached part, ascending
 	key    []byte   // the current key of a cached part
 
-	scan    store.Iterator // of a gap; nil in a cached part
+	scan    store.Iterator // the scan of the current gap; nil in a cached part
 	record  bool           // false if the scan is too old to be cached
 	gap     bounds         // the part of the gap that has not been cached
 	scanned []string       // the keys found in gap, in scan order
-	visited int            // by scan, before gap
+	visited int            // the visits that scan had made before it reached gap
 }
 
 func (it *iterator) Next() bool {
@@ -200,7 +200,7 @@ func (it *iterator) Head(n int) (head []byte, verified bool) {
 	return nil, false
 }
 
-// Stable reports whether the current value of an iterator stays valid after Next, like one of Get.
+// Stable reports whether the iterator's current value stays valid after Next, as a value from Get does.
 func Stable(it store.Iterator) bool {
 	own, ok := it.(*iterator)
 	return ok && own.scan == nil

@@ -16,7 +16,7 @@ func (b bounds) contains(key string) bool { return b.lower <= key && key < b.upp
 type span struct {
 	bounds
 	keys  []string
-	bytes int // its part of spans.bytes
+	bytes int // the span's share of spans.bytes
 	lru   *list.Element
 }
 
@@ -74,7 +74,7 @@ func (ss *spans) first(b bounds) (bounds, *span) {
 	return b, nil
 }
 
-// last is first for the other direction.
+// last is like first, but returns the last part of b.
 func (ss *spans) last(b bounds) (bounds, *span) {
 	s := ss.before(b.upper)
 	switch {
@@ -127,7 +127,7 @@ func (ss *spans) evict(limit int) {
 
 // apply updates the spans that contain the changed keys.
 func (ss *spans) apply(changes []Change) {
-	var s *span // of the previous change; not rebalanced yet
+	var s *span // the span of the previous change; not rebalanced yet
 	for _, c := range changes {
 		if s != nil && (!s.contains(c.Key) || len(s.keys) > ss.keysMax) {
 			ss.rebalance(s)

@@ -10,11 +10,9 @@ import (
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/stored"
 )
 
-// The contenders of a lock are the keys made of its name, a slash and the 16
-// lower-case hex digits of a lease. The one with the lowest create revision
-// holds it, and that revision is its fence. Of contenders created in one
-// revision, which the requests for locks never do, the one with the lowest key
-// comes first.
+// The contenders of a lock are the keys that consist of the lock's name, a slash, and a lease id as 16 lower-case hex digits. The
+// contender with the lowest create revision holds the lock, and that revision is its fence (fencing token). If several contenders
+// were created in one revision, which lock requests never do, the lowest key comes first.
 const contenderDigits = 16
 
 func isContender(suffix []byte) bool {
@@ -29,7 +27,7 @@ func isContender(suffix []byte) bool {
 	return true
 }
 
-// Fence is the create revision of a lock's holder, 0 where there is none.
+// Fence returns the create revision of a lock's holder, or 0 if nobody holds the lock.
 func (q *View) Fence(src *pending.Source, name []byte) (int64, error) {
 	holder, err := q.First(src, name, 1)
 	if err != nil || len(holder) == 0 {
@@ -38,7 +36,7 @@ func (q *View) Fence(src *pending.Source, name []byte) (int64, error) {
 	return holder[0].Create, nil
 }
 
-// First gives the first contenders of a name, up to limit of them.
+// First returns up to limit contenders from the front of a lock's queue.
 func (q *View) First(s *pending.Source, name []byte, limit int) ([]Contender, error) {
 	if q.has(Contender{name: string(name)}) {
 		var found []Contender
@@ -55,7 +53,7 @@ func (q *View) First(s *pending.Source, name []byte, limit int) ([]Contender, er
 	return all[:min(limit, len(all))], err
 }
 
-// Ahead counts the contenders before one; found is false where it is not in the queue.
+// Ahead returns the number of contenders ahead of p. found is false if p is not in the queue.
 func (q *View) Ahead(s *pending.Source, p Contender) (n int, found bool, err error) {
 	head := Contender{name: p.name}
 	if q.has(head) {
@@ -72,7 +70,7 @@ func (q *View) Ahead(s *pending.Source, p Contender) (n int, found bool, err err
 // readQueue reads all contenders of a name from the state.
 func (q *View) readQueue(s *pending.Source, name []byte) (all []Contender, err error) {
 	prefix := append(bytes.Clone(name), '/')
-	// All that begins with a digit, and a little more.
+	// These bounds include every suffix that begins with a hex digit. isContender filters out the other keys.
 	lower, upper := append(bytes.Clone(prefix), '0'), append(bytes.Clone(prefix), 'f'+1)
 	own := string(name)
 	err = s.Scan(lower, upper, false, func(i *stored.Item) (bool, error) {
@@ -98,7 +96,8 @@ func (q *View) readQueue(s *pending.Source, name []byte) (all []Contender, err e
 	return all, nil
 }
 
-// Answer reads the queue that readers have missed last, if it is still missed.
+// Answer loads into the cache the queue that a reader has most recently failed to find there, unless it is cached by now. The
+// goroutine that applies entries calls it.
 func (q *Queues) Answer(src *pending.Source) error {
 	name := q.asked.Swap(nil)
 	if name == nil {

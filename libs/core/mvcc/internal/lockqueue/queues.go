@@ -13,30 +13,29 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// Queues are the contenders of locks in their order, in memory: who is first, and how many
-// are ahead of one, costs the same however long a queue is. A queue is read from the
-// state when somebody first asks for it, and follows the changes from then on. What is
-// here decides nothing but speed, so that it may differ between nodes.
+// Queues caches the contenders of locks in their order, so that finding the first contender, or a contender's position, is cheap
+// however long the queue is. A queue is read from the state when it is first needed, and is kept up to date from then on. The
+// cache affects only speed, so it may differ between nodes.
 //
-// Past limits.queueBytes all queues are forgotten, to be read again when they are asked
-// for; one that is larger by itself is always read.
+// If the cache exceeds its limit, all queues are dropped, and are read again when they are needed. A queue that exceeds the limit
+// by itself is never cached.
 type Queues struct {
 	Tree  ordered.Tree[Contender]
-	shown ordered.Tree[Contender] // a copy of tree to publish; nil: another has to be made
+	shown ordered.Tree[Contender] // a copy of Tree for readers; nil if Tree has changed since the last copy
 	bytes int
 	max   int
-	asked atomic.Pointer[string] // a name that readers have missed: the next apply reads its queue
+	asked atomic.Pointer[string] // a name whose queue a reader did not find in the cache: see Answer
 }
 
-// Contender is the place of a contender in the queue for a name. One with a create revision of 0
-// is nobody's: it stands before the others and says that the queue is here.
+// Contender is an element of a lock's queue. A Contender with a create revision of 0 is a sentinel: it sorts before the real
+// contenders, and marks the queue as cached.
 type Contender struct {
 	name   string
 	Create int64
-	lease  uint64 // what the digits of its key say
+	lease  uint64 // the lease id at the end of the contender's key
 }
 
-// PlaceBytes is about what a place takes, beside the name, which a queue has once.
+// PlaceBytes is the approximate memory of one Contender, without the name, which is stored once per queue.
 const PlaceBytes = 64
 
 func (p Contender) compare(o Contender) int {
@@ -56,7 +55,7 @@ func (p Contender) Key() []byte {
 	return hex.AppendEncode(key, id[:])
 }
 
-// PlaceOf is that of a key with its create revision; ok is false where it is no contender's.
+// PlaceOf returns the Contender for a key and its create revision. ok is false if the key does not have the form of a contender.
 func PlaceOf(key []byte, create int64) (p Contender, ok bool) {
 	n := len(key) - contenderDigits - 1
 	if n < 0 || key[n] != '/' || !isContender(key[n+1:]) {
@@ -79,7 +78,8 @@ func New(bytesMax int) *Queues {
 	return &Queues{Tree: ordered.NewTree(less), max: bytesMax}
 }
 
-// Live is what the applier reads, show what readers do, as of now.
+// Live returns a view of the current queues, for the goroutine that applies entries. Queues that it reads from the state are
+// added to the cache.
 func (q *Queues) Live() View { return View{q.Tree, q.keep} }
 
 // Show returns an immutable view for readers.
@@ -100,7 +100,7 @@ func (q *Queues) size(name []byte, queue []Contender) int {
 	return len(name) + (1+len(queue))*PlaceBytes
 }
 
-// keep takes a queue that was read.
+// keep adds a queue that was read from the state to the cache, unless it is too large.
 func (q *Queues) keep(name []byte, queue []Contender) {
 	size := q.size(name, queue)
 	if size > q.max {
@@ -113,7 +113,7 @@ func (q *Queues) keep(name []byte, queue []Contender) {
 	}
 }
 
-// grow counts what is about to be added, and forgets everything else if there is no room.
+// grow accounts for size more bytes. If that exceeds the limit, it empties the cache and returns true.
 func (q *Queues) grow(size int) (forgot bool) {
 	q.shown = nil
 	q.bytes += size
@@ -125,7 +125,7 @@ func (q *Queues) grow(size int) (forgot bool) {
 	return true
 }
 
-// Follow brings the queues in line with the changes of a command that stays.
+// Follow updates the cached queues with the changes of a committed command.
 func (q *Queues) Follow(changes []*pending.Version) error {
 	for _, v := range changes {
 		if q.Tree.Len() == 0 {
@@ -142,15 +142,16 @@ func (q *Queues) Follow(changes []*pending.Version) error {
 		if !here {
 			continue
 		}
+		// All contenders of a queue share one copy of the name.
 		p.name = head.name
-		if v.Deleted { // one copy of the name for all
+		if v.Deleted {
 			p.Create = v.Ended
 			if _, was := q.Tree.Delete(p); !was {
 				return fmt.Errorf("%w: contender %q of revision %d is not in its queue", store.ErrCorrupt, v.Key, p.Create)
 			}
 			q.shown, q.bytes = nil, q.bytes-PlaceBytes
 		} else if q.grow(PlaceBytes) {
-			q.bytes = 0 // its queue is forgotten too
+			q.bytes = 0 // this contender's queue was dropped too, so it is not added
 		} else {
 			q.Tree.Set(p)
 		}
@@ -158,10 +159,10 @@ func (q *Queues) Follow(changes []*pending.Version) error {
 	return nil
 }
 
-// View is how a source finds the contenders of a name.
+// View finds the contenders of a lock, in the cache or else in the state.
 type View struct {
 	tree ordered.Tree[Contender]
-	// missed is told of a queue that is not in the tree, and was read.
+	// missed is called with a queue that was not in the cache and has been read from the state.
 	missed func(name []byte, queue []Contender)
 }
 
@@ -173,7 +174,7 @@ func (q *View) has(p Contender) bool {
 	return here
 }
 
-// rank is how many places of the tree are before one.
+// rank returns the number of elements of the tree that sort before p.
 func (q *View) rank(p Contender) int {
 	return sort.Search(q.tree.Len(), func(i int) bool {
 		at, _ := q.tree.GetAt(i)

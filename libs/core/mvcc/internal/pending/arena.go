@@ -2,16 +2,15 @@ package pending
 
 import "github.com/kvorum/kvorum/libs/core/mvcc/internal/stored"
 
-// Arena hands out byte slices for the mutations of one Apply with few
-// allocations. They are never reused.
+// Arena hands out byte slices for the mutations of one batch, with few allocations. The slices are never reused.
 type Arena struct{ block []byte }
 
-// The first block of an arena is of the former size, each next one of twice the
-// last one's up to the latter: most applies are of few small commands.
+// An arena's first block has arenaFirstBytes, and each further block is twice as large, up to arenaBlockBytes. Blocks start small
+// because most batches have only a few small commands.
 const (
 	arenaFirstBytes = 1 << 10
 	arenaBlockBytes = 64 << 10
-	// arenaOwnBytes is the most that shares a block with others.
+	// arenaOwnBytes is the size of the largest slice that shares a block. A larger slice gets an allocation of its own.
 	arenaOwnBytes = stored.SharedBytesMax
 )
 
@@ -34,14 +33,13 @@ func (a *Arena) Clone(b []byte) []byte { return append(a.Alloc(len(b)), b...) }
 // Slab hands out values of one type with few allocations. They are never reused.
 type Slab[T any] struct {
 	free []T
-	next int // the size of the next allocation; 0 is 1
+	next int // the number of values in the next allocation; 0 means 1
 }
 
 // NewSlab returns a slab whose first allocation has room for n values.
 func NewSlab[T any](n int) Slab[T] { return Slab[T]{next: n} }
 
-// slabMax is how many values are allocated at once at most: each keeps the
-// others in memory.
+// slabMax bounds the values of one allocation, because a reference to any of them keeps all of them in memory.
 const slabMax = 64
 
 // One returns a new zero value.

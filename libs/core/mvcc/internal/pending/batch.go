@@ -12,26 +12,26 @@ type Batch struct {
 	// current command, and every write has that TS.
 	Src Source
 
-	// These have the writes of the committed commands and of the current one. Rollback removes the latter.
+	// Output and Rows have the writes of the committed commands and of the current command. Rollback removes the latter.
 	Output
 	Rows Rows // the rows of leases, which become mutations when their command commits
 
 	// Changes are those of the current command in the order of their subs. Unless the command rewrites keys,
 	// there is at most one for each key. A large delete has only one part of its changes here at a time.
 	Changes  []*Version
-	FirstSub int                 // the sub of the first of those changes; 0 unless they are such a part
+	FirstSub int                 // the sub of Changes[0]; it is 0 except in the later parts of a large delete
 	RevMeta  stored.RevisionMeta // the metadata of the current command's revision; zero before cluster version 3
 
 	mark int                // the number of mutations before the current command
 	open stored.OpenChanges // the revisions of the current entry that have no change record yet
 
-	// This memory is never used again, so that events and results can refer to it.
+	// These slabs are never reused, so that events and results can refer to their memory.
 	Versions    Slab[Version]
 	Records     Slab[stored.Record]
-	deletedMeta *stored.Record // has only metadata, and is shared by the deletions with that metadata
+	deletedMeta *stored.Record // a record with only metadata, shared by all deletions with that metadata
 }
 
-// NewBatch returns an empty batch for about so many commands. r reads the state before it, and cache has
+// NewBatch returns an empty batch, sized for the given number of commands. r reads the state before the batch, and cache has
 // recent writes of that state. cache may be nil.
 func NewBatch(r stored.Reader, cache *Hot, commands int) Batch {
 	r.Sums = new(stored.SegmentSums)
@@ -61,7 +61,7 @@ func (b *Batch) Rollback() {
 // Output is what a batch gives to the store.
 type Output struct {
 	Muts  []store.Mutation // at most one per state key and TS
-	Arena Arena            // never used again, so that muts, events and results can refer to it
+	Arena Arena            // never reused, so that mutations, events and results can refer to its memory
 }
 
 // Delete adds the deletion of a key, whose record was prev, to the current command.
@@ -77,8 +77,7 @@ func (b *Batch) Deletion(key []byte, prev *stored.Record, expired bool) Version 
 	return Version{Key: key, TS: b.Src.TS, Deleted: true, Expired: expired, Ended: prev.Create, Adds: -1, Rec: b.deletedRecord(), Replaced: prev.Size}
 }
 
-// Write adds a change to the command: v takes the place of a record whose value
-// had so many chunks.
+// Write adds a change to the current command. oldChunks is the number of chunks of the value that v replaces.
 func (b *Batch) Write(v *Version, oldChunks int) {
 	b.WriteRecord(v, oldChunks)
 	b.Src.Overlay.Put(v)

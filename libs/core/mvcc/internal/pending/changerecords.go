@@ -5,13 +5,14 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// KeepChanges gives b.changes to the change records of their entry. Their revision has total changes.
-// A record of several revisions ends at about recordBytesMax.
+// KeepChanges adds b.Changes to the change records of the current entry. total is the number of changes in the whole revision. A
+// record with several revisions is closed at about recordBytesMax.
 func (b *Batch) KeepChanges(revision int64, total, recordBytesMax int) {
 	o := &b.open
 	if b.FirstSub == 0 {
-		// A release that replays this entry after a rollback must split it at the same revisions. 0.2.0
-		// has no metadata, and 0.3.0 counts one for every revision.
+		// After a rollback to another release, that release may replay this entry, and must split its records at the same
+		// revisions. So the size is computed as in earlier releases: 0.2.0 has no metadata, and 0.3.0 counts the metadata for
+		// every revision, even where it is not stored.
 		size := 4
 		if b.RevMeta.Time != 0 {
 			size += stored.RevisionMetaFixedBytes + b.RevMeta.TextBytes()

@@ -13,16 +13,15 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// Segments are all of them, as of the last entry applied and what has been
-// applied since.
+// Segments holds all segments (see stored.Segment) in memory, including the changes of the log entry that is being applied.
 type Segments struct {
 	Tree    ordered.Tree[*stored.Segment]
-	shown   ordered.Tree[*stored.Segment] // a copy of tree to publish; nil: another has to be made
-	touched []*stored.Segment             // that have an entry
+	shown   ordered.Tree[*stored.Segment] // a copy of Tree for readers; nil if Tree has changed since the last copy
+	touched []*stored.Segment             // the segments that the current log entry has changed
 	pivot   stored.Segment
 }
 
-// Show is the segments as they are, for readers.
+// Show returns an immutable copy of the current segments, for readers.
 func (s *Segments) Show() ordered.Tree[*stored.Segment] {
 	if s.shown == nil {
 		s.shown = ordered.Copy(s.Tree)
@@ -58,7 +57,7 @@ func OpenSegments(view store.View) (Segments, error) {
 	return s, it.Err()
 }
 
-// of is the segment of a key.
+// of returns the segment that contains a key.
 func (s *Segments) of(key []byte) (found *stored.Segment) {
 	s.pivot.First = string(key)
 	ordered.Descend(s.Tree, &s.pivot, func(g *stored.Segment) bool {
@@ -68,7 +67,7 @@ func (s *Segments) of(key []byte) (found *stored.Segment) {
 	return found
 }
 
-// around are the segments before and after one; nil for none.
+// around returns the segments before and after g. Either is nil if there is none.
 func (s *Segments) around(g *stored.Segment) (before, after *stored.Segment) {
 	s.Tree.Descend(g, func(other *stored.Segment) bool {
 		before = other
@@ -87,7 +86,8 @@ func (s *Segments) around(g *stored.Segment) (before, after *stored.Segment) {
 	return before, after
 }
 
-// touch gives a segment a part in the entry, and returns the one to change.
+// touch returns a segment that the current log entry may modify. On the first call for g, that is a copy which replaces g in the
+// tree, because readers may still use g.
 func (s *Segments) touch(g *stored.Segment) *stored.Segment {
 	if g.Entry == nil {
 		g = &stored.Segment{First: g.First, Keys: g.Keys, Entry: &stored.SegmentEntry{}}
@@ -97,16 +97,16 @@ func (s *Segments) touch(g *stored.Segment) *stored.Segment {
 	return g
 }
 
-// reshape sets a segment's number of keys for the end of the entry.
+// reshape sets a segment's number of keys after a split or a join at the end of the entry.
 func (s *Segments) reshape(g *stored.Segment, keys int64) *stored.Segment {
 	g = s.touch(g)
 	g.Keys, g.Entry.Shaped = keys, true
 	return g
 }
 
-// Count brings the segments in line with the changes of a command that stays.
+// Count updates the segments' numbers of keys with the changes of a committed command.
 func (s *Segments) Count(changes []*Version) {
-	var g, next *stored.Segment // of the last key, and the one after it
+	var g, next *stored.Segment // the segment of the previous key, and the segment after it
 	for _, v := range changes {
 		if v.Adds == 0 {
 			continue
@@ -128,8 +128,8 @@ func (s *Segments) Count(changes []*Version) {
 	}
 }
 
-// WriteSegments ends the part that the segments have in the entry at index, after
-// all else of it was written. A segment of more than full keys is split.
+// WriteSegments writes the rows of the segments that the log entry at index has changed. It must be called after the entry's
+// other writes. It splits segments with more than full keys, and joins small ones.
 func (b *Batch) WriteSegments(s *Segments, index uint64, full int) error {
 	if len(s.touched) == 0 {
 		return nil
@@ -160,7 +160,7 @@ func (b *Batch) writeSegment(g *stored.Segment, index uint64) {
 	e, end := g.Entry, b.Src.TS
 	key := stored.AppendSegmentKey(b.Arena.Alloc(1+len(g.First)), g.First)
 	if len(e.Steps) > 0 {
-		// A version at the end of the entry takes the place of one with the same TS.
+		// A split or join writes a version at the end of the entry. If that has the same TS, it replaces this version.
 		if ts := store.At(index, int(e.Steps[0].Command)); ts < end || !e.Shaped {
 			row := b.Row(key, stored.AppendSteps(nil, e.Steps), index, uint64(e.Keys))
 			row.TS = ts
@@ -174,8 +174,8 @@ func (b *Batch) writeSegment(g *stored.Segment, index uint64) {
 	}
 }
 
-// shape splits a segment, or joins it to a neighbour, if its size asks for it.
-// Any two neighbours together have at least a quarter of what one may have.
+// shape splits a segment that has more than full keys, or joins a small segment with a neighbour. Any two neighbours together
+// then have at least full/4 keys.
 func (s *Segments) shape(g *stored.Segment, src *Source, full int64) error {
 	if g.Keys > full {
 		return s.split(g, src, full)
@@ -200,7 +200,7 @@ func (s *Segments) join(g, after *stored.Segment) *stored.Segment {
 	return g
 }
 
-// split divides a segment into equal parts of at least half a full one.
+// split divides a segment into equal parts of at least full/2 keys.
 func (s *Segments) split(g *stored.Segment, src *Source, full int64) error {
 	parts := g.Keys / (full / 2)
 	end := []byte{0}
@@ -231,7 +231,8 @@ func (s *Segments) split(g *stored.Segment, src *Source, full int64) error {
 	return nil
 }
 
-// Fill makes segments of keys that come after all others.
+// Fill creates segments for keys that a restore loads, which sort after all existing keys. first means that the store has no keys
+// yet.
 func (s *Segments) Fill(kvs []*kvpb.KeyValue, first bool, full int) {
 	for size := full * 3 / 4; len(kvs) > 0; first = false {
 		n := min(size, len(kvs))

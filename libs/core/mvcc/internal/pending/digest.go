@@ -10,7 +10,7 @@ import (
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/stored"
 )
 
-// Digest chains what entries did to the state:
+// Digest computes a hash chain over the effects of all log entries, by which nodes detect that their states have diverged:
 //
 //	digest(entry) = sha256(digest(entry before) | index 8 | effects)
 //
@@ -38,14 +38,13 @@ import (
 //	'K' | mod 8 | as 'P' or 'T'                    a key of a backup, or one with a new time to live
 //	'I' | number 8 | oldest 8 | revision 8 | outcome 1 | 3 x (length 4 | bytes)
 //
-// With FastValues, the 8 bytes of its xxHash take the place of a long value: replicas diverge by accident, not by design.
-// With deferred deletes, the effects of features precede each part of the changes, and not 'R'.
+// With FastValues, a long value is represented by its 8-byte xxHash. A non-cryptographic hash is enough, because replicas diverge
+// only by accident. In a command with deferred deletes, 'R' comes first, and the effects of features precede each part of the
+// changes.
 //
-// Results and the bytes that package store sees are not hashed. But the size of a
-// remembered result decides which id is the oldest in 'I' (see dedup.slot.counted). So, like
-// effects, the replies and error texts of batch.permit and batch.execute must be the
-// same in all programs that support a cluster version. Errors of Check are not
-// remembered, and their texts may change.
+// Results and the encoded rows are not hashed. But the size of a remembered result decides which id is the oldest in 'I' (see
+// dedup.slot.counted). So, like effects, the replies and error texts of batch.permit and batch.execute must be the same in all
+// programs that support a cluster version. Errors of Check are not remembered, and their texts may change.
 type Digest struct {
 	FastValues bool
 
@@ -56,7 +55,7 @@ type Digest struct {
 // digestBufBytes is how much is gathered before it is hashed.
 const digestBufBytes = 4 << 10
 
-// longValueBytes is the size from which a value is long.
+// longValueBytes is the size from which FastValues applies to a value.
 const longValueBytes = 1024
 
 // NewDigest returns a digest that is ready for Begin.
@@ -99,7 +98,7 @@ func (d *Digest) Words(v ...uint64) {
 	}
 }
 
-// Bytes adds a field. A long one is not copied.
+// Bytes adds a byte string after its length. A long string is hashed directly, without a copy into the buffer.
 func (d *Digest) Bytes(b []byte) {
 	d.buf = binary.BigEndian.AppendUint32(d.buf, uint32(len(b)))
 	if len(d.buf)+len(b) <= digestBufBytes {
@@ -166,7 +165,7 @@ func (d *Digest) put(v *Version) {
 	d.Words(xxhash.Sum64(v.Rec.Value))
 }
 
-// Loaded is of a key that was put elsewhere.
+// Loaded adds the effect 'K', for a key that is written without a new revision: by a restore, or with a new time to live.
 func (d *Digest) Loaded(v *Version) {
 	d.buf = append(d.buf, 'K')
 	d.Words(uint64(v.Rec.Mod))

@@ -7,19 +7,19 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// HeadReader is Source.Head for many sorted keys, and evicts them from the cache of recent writes. If the
-// uncached keys are close together, it scans the store, which takes a fraction of the time of lookups.
+// HeadReader does the work of Source.Head for many sorted keys that are about to be deleted, and evicts them from the cache of
+// recent writes. If the uncached keys are close together, it scans the store, which is much faster than a lookup for each.
 type HeadReader struct {
 	src   *Source
-	keys  [][]byte   // not read yet
-	own   []*Version // of the batch, from the next key on
+	keys  [][]byte   // the keys that are not read yet
+	own   []*Version // the batch's own versions, from the next key on
 	ahead []*hotPlace
 	it    store.Iterator
 	here  bool // the iterator is at a key
-	reads int  // keys that were not cached
+	reads int  // how many keys were not in the cache
 }
 
-// A scan begins after walkMin lookups, if the range has at most WalkMax keys for each one that is wanted.
+// A scan begins after walkMin lookups, provided that the remaining range has at most WalkMax keys for each wanted key.
 const (
 	walkMin = 64
 	WalkMax = 4
@@ -88,11 +88,11 @@ func (r *HeadReader) read(key []byte) (rec stored.Record, found bool, err error)
 	if err != nil {
 		return stored.Record{}, false, err
 	}
-	is.Value = nil // it is valid for a moment only
+	is.Value = nil // the iterator will reuse the value's memory
 	return *is, true, nil
 }
 
-// walk begins a scan from a key to the last one, if they are close enough.
+// walk begins a scan from key to the last wanted key, if the wanted keys are dense enough in that range.
 func (r *HeadReader) walk(key []byte) error {
 	last := key
 	if n := len(r.keys); n > 0 {

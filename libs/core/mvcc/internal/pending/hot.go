@@ -9,41 +9,38 @@ import (
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/stored"
 )
 
-// Hot remembers, for the keys that were written last, what a write needs to know
-// of its predecessor: the record without its value, or that there is none. It is
-// as of the last applied entry, and saves the applier a read of the store for
-// each write. What it holds decides nothing but speed.
+// Hot is the cache of recent writes. For each recently written key, it has what the next write needs to know: the key's record
+// without its value, or that the key does not exist. It reflects the state before the current batch, and saves a read of the
+// store for each write. Its contents affect only speed.
 //
-// A key is known by its hash, which no two keys share, and is in one of the
-// hotReach places that begin where the hash says; if others have them all, it takes
-// that of the one whose write is the oldest. Places have no pointers, so that the
-// garbage collector passes them by.
+// Hot is a hash table with open addressing. It identifies a key by a 128-bit cryptographic hash, and does not store the key
+// itself. A key is in one of the hotReach places that start at the index given by its hash. If all of them are taken and the
+// table cannot grow, the key evicts the one with the oldest write. Places contain no pointers, so the garbage collector need not
+// scan them.
 type Hot struct {
 	places     []hotPlace
 	tombstones []RangeTombstone
 }
 
-// hotPlace is a key with its record. A version of 0 says that the key does not
-// exist.
+// hotPlace is one element of the hash table: a key's hash and its record. A version of 0 means that the key does not exist.
 type hotPlace struct {
 	id                               hotID
 	mod, create, version, lease, ttl int64
 	sub, size                        uint32 // sub includes hotOwned
 }
 
-// hotOwned is stored.Record.Owned, in a bit that no sub needs.
+// hotOwned is the bit of hotPlace.sub that stores stored.Record.Owned. No sub is large enough to need that bit.
 const hotOwned = 1 << 31
 
-// hotID is the first half of a key's SHA-256; all zero in a place that is free.
+// hotID is the first half of a key's SHA-256. It is all zero in a place that was never used.
 type hotID [16]byte
 
-// hotNobody has the place of a key that was forgotten, so that those behind it are found.
+// hotNobody marks the place of an evicted key. A search must continue past it, unlike at a place that was never used.
 var hotNobody = hotID{15: 1}
 
 const (
 	hotReach = 16
-	// The table begins with the former number of places and is doubled up to the
-	// latter, of 12 MiB: about 200,000 keys.
+	// The table starts with hotPlacesMin places, and doubles up to hotPlacesMax, which is 12 MiB for about 200,000 keys.
 	hotPlacesMin = 3 << 8
 	hotPlacesMax = 3 << 16
 )
@@ -56,7 +53,7 @@ func idOf(key []byte) hotID {
 	return hotID(sum[:])
 }
 
-// find is the place of a key, or the one it would take.
+// find returns the place of a key. If the key is not in the cache, it returns the place that the key would take.
 func (h *Hot) find(id hotID) (p *hotPlace, known bool) {
 	at, _ := bits.Mul64(binary.LittleEndian.Uint64(id[:]), uint64(len(h.places)-hotReach))
 	reach := h.places[at : at+hotReach]
@@ -65,7 +62,7 @@ func (h *Hot) find(id hotID) (p *hotPlace, known bool) {
 		switch q := &reach[i]; {
 		case q.id == id:
 			return q, true
-		case q.id == hotID{}: // no place becomes free again, so the key is not behind it
+		case q.id == hotID{}: // a used place never becomes free again, so the key cannot be further on
 			return q, false
 		case q.mod < p.mod:
 			p = q
@@ -74,8 +71,7 @@ func (h *Hot) find(id hotID) (p *hotPlace, known bool) {
 	return p, false
 }
 
-// Get returns the record of a key without its value; known is false where the
-// store must be asked.
+// Get returns the cached record of a key, without its value. If known is false, the caller must read the store.
 func (h *Hot) Get(key []byte) (rec stored.Record, exists, known bool) {
 	p, known := h.find(idOf(key))
 	if !known || p.version == 0 || h.deletedSince(key, p.mod) {
@@ -91,15 +87,15 @@ func (p *hotPlace) record() stored.Record {
 	}
 }
 
-// take is record, and forgets the key.
+// take returns the place's record, and evicts its key.
 func (p *hotPlace) take() (rec stored.Record, exists bool) {
 	rec, exists = p.record(), p.version > 0
 	*p = hotPlace{id: hotNobody}
 	return rec, exists
 }
 
-// FindAll finds the places of some keys, nil for those that are not known. The processor
-// fetches them from memory at the same time, which takes a fraction of one after the other.
+// FindAll returns the places of several keys, with nil for each key that is not cached. It is much faster than separate lookups,
+// because the processor overlaps the memory loads.
 func (h *Hot) FindAll(keys [][]byte) []*hotPlace {
 	ids, places := make([]hotID, len(keys)), make([]*hotPlace, len(keys))
 	for i, key := range keys {

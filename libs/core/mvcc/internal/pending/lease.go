@@ -49,8 +49,8 @@ func (b *Batch) PutLease(id int64, l *stored.Lease) {
 	b.Rows.Put(b.Row(stored.AppendLeaseKey(b.Arena.Alloc(stored.LeaseKeyBytes), id), l.Inline, words[:n]...))
 }
 
-// Sample returns keys of a lease, among them at least one of each interval between two boundaries that has any.
-// The boundaries are sorted. It costs one seek for each such interval.
+// Sample returns some of a lease's keys. The sorted boundaries divide the key space into intervals, and the sample has at least
+// one key from each interval in which the lease has keys. It costs one seek for each such interval.
 func (r *Rows) Sample(id int64, l *stored.Lease, boundaries [][]byte) (keys [][]byte, err error) {
 	if len(l.Inline) > 0 {
 		keys = append(keys, l.Inline)
@@ -71,7 +71,7 @@ func (r *Rows) Sample(id int64, l *stored.Lease, boundaries [][]byte) (keys [][]
 	return keys, nil
 }
 
-// sampleStored is sample for the attachments in the view that the batch has not changed.
+// sampleStored is the part of Sample that reads the store. It skips the attachments that the batch has changed.
 func (r *Rows) sampleStored(id int64, boundaries [][]byte) (keys [][]byte, err error) {
 	lower, upper := stored.AttachmentBounds(id)
 	for {

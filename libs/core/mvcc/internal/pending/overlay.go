@@ -11,47 +11,49 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// Version is one state of one user key that the batch being applied has made. There are
-// 100,000 of them where a command deletes so many keys.
+// Version is a put or delete of one user key by the current batch. The struct is kept small, because one command can create
+// 100,000 of them.
 type Version struct {
 	Key       []byte
 	TS        store.TS
 	Deleted   bool
-	Expired   bool           // deleted because its time had run out
-	Purged    bool           // deleted by a purge of the NATS KeyValue API
-	transient bool           // a put whose key the same command has deleted again
-	Forgotten bool           // hot has forgotten the key, or gets a range tombstone
-	Adds      int8           // by how many it changes the number of live keys
-	Replaced  uint32         // the size of the value before it
-	Ended     int64          // the create revision of what was deleted
-	Rec       *stored.Record // with its whole value, even a chunked one; of a deletion, only the metadata
-	Was       *stored.Record // of a key that a range or a rewrite has deleted: the record before, which may lack its value
-	older     *Version       // made by an earlier command of the batch, or in a rewrite by the same one
+	Expired   bool   // deleted because its lease or time to live expired
+	Purged    bool   // deleted by a purge of the NATS KeyValue API
+	transient bool   // a put whose key the same command has deleted again
+	Forgotten bool   // Hot need not be updated: the key is evicted already, or a range tombstone covers it
+	Adds      int8   // the change in the number of live keys: 1, 0 or -1
+	Replaced  uint32 // the size of the value that this version replaces
+	Ended     int64  // for a deletion, the create revision of the deleted key
+	// Rec is the new record, with its whole value even if that is stored in chunks. For a deletion, it has only the metadata.
+	Rec *stored.Record
+	// Was is the deleted record, if a range delete or a rewrite has deleted the key. It may lack its value.
+	Was *stored.Record
+	// older is the key's previous version in the batch: from an earlier command, or in a rewrite from the same command.
+	older *Version
 }
 
-// NoRecord is that of all keys that do not exist. It is never changed.
+// NoRecord is the shared empty record of keys that do not exist. It must not be changed.
 var NoRecord = new(stored.Record)
 
-// Overlay holds what the commands of a batch have written and the store does
-// not have yet, all versions of it: a transaction may read a revision that an
-// earlier command of its own batch has made.
+// Overlay holds the writes of a batch that the store does not have yet. It keeps all versions of each key, because a transaction
+// may read at a revision that an earlier command of the same batch has created.
 type Overlay struct {
 	tree  ordered.Tree[*Version] // newest version of each key
 	pivot Version
 	All   []*Version // in the order in which they were written
-	kept  logSize    // before the current command
-	ts    store.TS   // of the last write: from there on, a read sees the newest state
+	kept  logSize    // the lengths of All and hides before the current command
+	ts    store.TS   // the TS of the last write; a read at or after it sees the newest state
 
 	hides    []*hiddenRange     // in the order in which they were deleted
 	deferred []*hiddenByCommand // in the order of their commands
 
 	// Caches that keep ranges from visiting all of the batch's writes:
-	empty       keyrange.Set               // where scans have found no live key in the newest state
-	emptyBefore map[store.TS]*keyrange.Set // likewise in earlier states
+	empty       keyrange.Set               // the intervals in which scans have found no live key in the newest state
+	emptyBefore map[store.TS]*keyrange.Set // the same for earlier states, by their TS
 	versionSums prefixsum.LogSums[*Version]
 	hideSums    prefixsum.LogSums[*hiddenRange]
 
-	visits int // of versions and hidden ranges by reads
+	visits int // how many versions and hidden ranges reads have visited
 }
 
 func newOverlay() *Overlay {
@@ -61,7 +63,7 @@ func newOverlay() *Overlay {
 
 // Put makes v the newest version of its key.
 func (o *Overlay) Put(v *Version) {
-	v.older, _ = o.tree.Load(v) // which is quick where keys come in their order
+	v.older, _ = o.tree.Load(v) // Load is fast if keys arrive in ascending order
 	o.All, o.ts = append(o.All, v), v.TS
 	if !v.Deleted {
 		o.empty.Remove(v.Key)
@@ -82,7 +84,7 @@ func (o *Overlay) emptyAt(ts store.TS) *keyrange.Set {
 	return o.emptyBefore[ts]
 }
 
-// Keep ends a command whose writes stay, rollback one whose writes go.
+// Keep commits the current command's writes, so that a later rollback does not remove them.
 func (o *Overlay) Keep() { o.kept = o.size() }
 
 func (o *Overlay) rollback(ts store.TS) {
@@ -105,8 +107,8 @@ func (o *Overlay) rollback(ts store.TS) {
 // Current returns the versions that the current command has written.
 func (o *Overlay) Current() []*Version { return o.All[o.kept.versions:] }
 
-// Costly reports whether further commands had better begin a new batch: the overlay hides ranges, or its
-// versions or the visits of them exceed a limit.
+// Costly reports whether further entries should go into a new batch, because reading this overlay has become expensive: it hides
+// ranges, or its number of versions or of visits exceeds limit.
 func (o *Overlay) Costly(limit int) bool {
 	return len(o.deferred) > 0 || max(len(o.All), o.visits) > limit
 }
@@ -114,14 +116,16 @@ func (o *Overlay) Costly(limit int) bool {
 // Work returns how many versions and hidden ranges reads have visited, those of counts included.
 func (o *Overlay) Work() int { return o.visits + o.versionSums.Visits + o.hideSums.Visits }
 
-// Own is the newest version of key at or before ts, even a hidden one; nil if there is none.
+// Own returns the batch's newest version of key at or before ts, even if a hidden range covers it. It returns nil if there is
+// none.
 func (o *Overlay) Own(key []byte, ts store.TS) *Version {
 	o.pivot.Key = key
 	v, _ := o.tree.Get(&o.pivot)
 	return v.asOf(ts)
 }
 
-// Find is the state of key at ts, nil if the batch has not changed it by then.
+// Find returns the state of key at ts, taking hidden ranges into account. It returns nil if the batch has not changed the key by
+// then.
 func (o *Overlay) Find(key []byte, ts store.TS) *Version {
 	v, since := o.Own(key, ts), store.TS(0)
 	if v != nil {

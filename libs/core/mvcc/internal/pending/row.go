@@ -9,7 +9,8 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// Row is the mutation that writes a row with the TS of the current command. The words and tails of rows:
+// Row returns the mutation that writes a row (see package row) with the TS of the current command. The rows have these words and
+// tails:
 //
 //	lease       ttl in milliseconds | TS of the grant | attached keys | [since] | [owner] | stored.Lease.Inline
 //	attachment  none
@@ -20,16 +21,15 @@ func (b *Batch) Row(stateKey, tail []byte, words ...uint64) store.Mutation {
 	return store.Mutation{Key: stateKey, Value: value, TS: b.Src.TS}
 }
 
-// Rows are the rows of leases and attachments as the batch being applied has
-// them: its own writes in front of the store. Only the newest version counts, no
-// command reads an older one.
+// Rows gives the current batch its view of the rows of leases and attachments: the batch's own writes take precedence over the
+// store. Only the newest version of a row is kept, because no command reads an older one.
 type Rows struct {
 	View store.View
 	tree ordered.Tree[*rowVersion] // nil before the first write
 	undo []*rowVersion             // one for each row that the current command has written
-	// leases is how many of undo KeepFinal has left.
+	// leases is the number of elements at the start of undo that KeepFinal has left there.
 	leases int
-	// detached are leases whose attachments in view are gone.
+	// detached has the leases whose attachments in View have all been deleted: see Detach.
 	detached map[int64]bool
 }
 
@@ -59,7 +59,7 @@ func (r *Rows) get(key []byte, words []uint64, tail *[]byte) (found bool, err er
 	return true, row.Decode(key, v.Value, words, tail)
 }
 
-// Put writes a row. Of several writes of a command to one row the last counts.
+// Put writes a row. If a command writes the same row several times, the last write replaces the others.
 func (r *Rows) Put(mut store.Mutation) {
 	if r.tree == nil {
 		less := func(a, b *rowVersion) bool { return bytes.Compare(a.Key, b.Key) < 0 }
@@ -74,8 +74,7 @@ func (r *Rows) Put(mut store.Mutation) {
 	r.undo = append(r.undo, v)
 }
 
-// Keep ends a command whose writes stay and appends them to muts, rollback one
-// whose writes go.
+// Keep commits the current command's writes, and appends them to muts.
 func (r *Rows) Keep(muts []store.Mutation) []store.Mutation {
 	for _, v := range r.undo {
 		muts = append(muts, v.Mutation)
@@ -85,8 +84,9 @@ func (r *Rows) Keep(muts []store.Mutation) []store.Mutation {
 	return muts
 }
 
-// KeepFinal is keep for a command that stays but has not ended, before the store gets muts and
-// view is replaced. Rows of leases that still have keys remain, because a command writes one version of each.
+// KeepFinal is like Keep, for a large delete that can no longer fail but has not ended. It is called before a spill, which writes
+// muts to the store and replaces View. It holds back the rows of leases that still have keys: they may change again, and a
+// command may write only one version of a row.
 func (r *Rows) KeepFinal(muts []store.Mutation) []store.Mutation {
 	for _, v := range r.undo[r.leases:] {
 		if v.Key[0] == stored.PrefixAttachment || stored.IsEmptyLease(&v.Mutation) {
@@ -135,8 +135,8 @@ func (r *Rows) attachments(id int64, fn func(key []byte)) error {
 	return nil
 }
 
-// Detach has attachments know that a lease has none any more: the command, which stays,
-// deletes their rows itself. There may be very many, and nobody else reads them.
+// Detach records that a lease has no attachments any more. The current command must be unable to fail, and must delete the
+// attachments' rows itself. They bypass Rows because there may be very many, and no later command reads them.
 func (r *Rows) Detach(id int64) {
 	if r.detached == nil {
 		r.detached = map[int64]bool{}

@@ -34,8 +34,8 @@ const (
 	emptyRunMin = 4
 )
 
-// Scan calls fn for the live keys of a request's range in their order, or in the opposite order, until fn returns
-// false or fails. fn may change the key that it is given, but no other.
+// Scan calls fn for the live keys of a request's range, in ascending order or in reverse, until fn returns false or fails. fn may
+// write to the key that it is given, but to no other key.
 func (s *Source) Scan(key, end []byte, reverse bool, fn func(*stored.Item) (bool, error)) error {
 	if s.Overlay == nil {
 		return s.Reader.Scan(key, end, reverse, fn)

@@ -5,13 +5,12 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// Source reads user keys as of one TS: from a view of the store and, in front
-// of it, what the batch being applied has written by then. Its Get, Scan, Count and CountRest
-// replace those of the reader.
+// Source reads user keys as of one TS. It combines a view of the store with the current batch's writes up to that TS, which take
+// precedence. Its Get, Scan, Count and CountRest override those of the embedded Reader.
 type Source struct {
-	stored.Reader          // versions of the overlay after its TS are not seen
-	Overlay       *Overlay // nil: nothing in front
-	hot           *Hot     // as of the view; nil: none
+	stored.Reader          // the overlay's versions after Reader.TS are not visible
+	Overlay       *Overlay // the batch's writes; nil outside a batch
+	hot           *Hot     // recent writes as of the view; may be nil
 }
 
 // SourceOf returns a source that reads a view and nothing else.
@@ -27,7 +26,7 @@ func (s *Source) Get(key []byte) (rec stored.Record, found bool, err error) {
 	return s.Reader.Get(key)
 }
 
-// Head is Get, but it may leave out the record's value.
+// Head is like Get, but the record may lack its value. That lets the cache of recent writes answer.
 func (s *Source) Head(key []byte) (rec stored.Record, found bool, err error) {
 	if s.hot != nil {
 		if v := s.Overlay.Find(key, s.TS); v != nil {
@@ -40,7 +39,7 @@ func (s *Source) Head(key []byte) (rec stored.Record, found bool, err error) {
 	return s.Get(key)
 }
 
-// HeadOr is Head, or Get where the value is wanted.
+// HeadOr calls Get if withValue is set, and Head otherwise.
 func (s *Source) HeadOr(key []byte, withValue bool) (stored.Record, bool, error) {
 	if withValue {
 		return s.Get(key)

@@ -11,9 +11,8 @@ import (
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/stored"
 )
 
-// Branches evaluates the compares of a transaction and of those nested in the
-// branches that will run, before any of its writes. The outcomes are appended
-// to path in the order in which the transactions will run.
+// Branches evaluates the comparisons of a transaction, and those of the transactions nested in the branches that will run. As in
+// etcd, all are evaluated before any write. The outcomes are appended to path in the order in which the transactions will run.
 func Branches(src *pending.Source, locks *lockqueue.View, r *kvpb.TxnRequest, path []bool) ([]bool, error) {
 	holds := true
 	for _, c := range r.GetCompare() {
@@ -45,9 +44,8 @@ func Branch(r *kvpb.TxnRequest, holds bool) []*kvpb.RequestOp {
 	return r.GetFailure()
 }
 
-// compareHolds evaluates one compare. With a range every key must hold. No key
-// at all compares as one with zero revisions and version, and never holds where
-// the value is compared.
+// compareHolds evaluates one comparison. For a range, it must hold for every key. A missing key or an empty range is compared as
+// if its revisions, version and lease were 0, and a comparison of its value is always false.
 func compareHolds(src *pending.Source, locks *lockqueue.View, c *kvpb.Compare) (bool, error) {
 	if c.Target == kvpb.Compare_LOCK {
 		number, err := locks.Fence(src, c.Key)

@@ -26,11 +26,12 @@ func CheckFolders(r *kvpb.RangeRequest) error {
 	return nil
 }
 
-// oneLevel fills the page with the keys directly below a prefix, and an entry for each folder. A folder belongs to the
-// range if its name does. So a client continues after a folder as it does after a key, and may read all of the folder.
+// oneLevel fills the page with the keys directly below a prefix, and an entry for each folder. A folder is listed only if its
+// name is in the range. So a client can continue after a folder as it does after a key, and permission to read the range includes
+// the whole folder.
 func (p *Page) oneLevel() error {
-	// Later pages begin at other keys, but the range's end keeps the length of the prefix, apart from
-	// final 0xff bytes. Without a prefix it has one byte, so a key's leading slash ends no folder.
+	// Later pages begin at other keys, so the prefix's length is taken from the range's end, which has the same length apart from
+	// final 0xff bytes. Without a prefix, the end has one byte, so a key's leading slash does not end a folder.
 	prefixBytes := len(p.r.RangeEnd)
 	from, folders := p.r.Key, 0
 	return p.src.Scan(p.r.Key, p.r.RangeEnd, false, func(i *stored.Item) (bool, error) {
@@ -57,6 +58,6 @@ func (p *Page) oneLevel() error {
 		if err := p.src.Spend(size); err != nil {
 			return false, err
 		}
-		return true, p.src.Spend(0) // a seek costs as much as the keys between two checks
+		return true, p.src.Spend(0) // check the budget now, because a seek costs as much as the keys between two regular checks
 	})
 }

@@ -18,10 +18,10 @@ type Page struct {
 	src      *pending.Source
 	r        *kvpb.RangeRequest
 	Resp     *kvpb.RangeResponse
-	limit    int64 // 0: none
+	limit    int64 // 0 means no limit
 	bytesMax int
 	bytes    int
-	cut      bool // left out at least one key because of bytesMax
+	cut      bool // at least one key was left out because of bytesMax
 	filtered bool
 	values   bool
 	shares   bool   // values that never change are not copied: the page is not kept
@@ -30,10 +30,9 @@ type Page struct {
 	memory   arena
 }
 
-// PageOf answers a range from a source. The revision of the answer is left to
-// the caller; that the request is well formed was checked before. logged says that
-// a log entry reads the range. segmentKeys is the size of a full segment, which decides
-// how many keys after the page are counted one by one.
+// PageOf answers a range request from a source. The request must be valid, and the caller sets the response's revision. logged
+// means that the range is part of a command in the log. segmentKeys is the size of a full segment, which decides how many keys
+// after the page are counted one by one.
 func PageOf(src *pending.Source, r *kvpb.RangeRequest, segmentKeys, bytesMax int, logged bool) (*Page, error) {
 	p := &Page{
 		src: src, r: r, Resp: &kvpb.RangeResponse{}, limit: r.Limit, bytesMax: bytesMax,
@@ -65,7 +64,7 @@ func PageOf(src *pending.Source, r *kvpb.RangeRequest, segmentKeys, bytesMax int
 func (p *Page) countRest(descend bool) error {
 	key, end := p.r.Key, p.r.RangeEnd
 	switch {
-	case p.last == nil || (descend && keyspace.Unbounded(p.last)): // no key is before that one
+	case p.last == nil || (descend && keyspace.Unbounded(p.last)): // no key sorts before "\x00", which as an end would mean unbounded
 		return nil
 	case descend:
 		end = p.last
@@ -77,9 +76,8 @@ func (p *Page) countRest(descend bool) error {
 	return err
 }
 
-// add counts a key and gives it if it passes the filters and fits. It reads no
-// record once the page is full, only whether there are more keys, and leaves
-// them to countRest where there are many.
+// add counts a key, and adds it to the page if it passes the filters and fits. Once the page is known to be incomplete, add only
+// counts keys and reads no records. After a few such keys it ends the scan, and countRest counts the remainder.
 func (p *Page) add(i *stored.Item) (bool, error) {
 	p.Resp.Count++
 	if p.r.CountOnly || p.Resp.More {
@@ -145,12 +143,12 @@ func passes(r *kvpb.RangeRequest, rec *stored.Record) bool {
 		rec.Create >= r.MinCreateRevision && (r.MaxCreateRevision == 0 || rec.Create <= r.MaxCreateRevision)
 }
 
-// Answer is the room that the results of one transaction may still take.
+// Answer tracks how many bytes the results of one transaction may still take.
 type Answer struct {
 	SegmentKeys int // see PageOf
 	Left        int
-	Over        bool // the results did not fit: none of them will be given
-	Reads       bool // of a transaction that is no log entry
+	Over        bool // the results did not fit, so none of them will be returned
+	Reads       bool // the transaction is a read that does not go through the log
 }
 
 // Take accounts for n more bytes of results.
@@ -159,8 +157,8 @@ func (a *Answer) Take(n int) {
 	a.Over = a.Over || a.Left < 0
 }
 
-// Page answers a range of a transaction. Where the results do not fit anyway it
-// reads nothing. A range is cut at the bound that it asks for itself only.
+// Page answers a range of a transaction. Once the results no longer fit, it reads nothing. A range may be truncated only by its
+// own max_bytes. If the transaction's limit truncates it, Over is set.
 func (a *Answer) Page(src *pending.Source, r *kvpb.RangeRequest) (*kvpb.RangeResponse, error) {
 	if a.Over {
 		return &kvpb.RangeResponse{}, nil

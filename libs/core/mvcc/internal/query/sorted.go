@@ -14,15 +14,15 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// SortBytesMax bounds the keys and values gathered to sort a range by
-// something other than its keys: too_large.
+// SortBytesMax bounds the keys and values that are gathered to sort a range by something other than its keys. Exceeding it fails
+// with too_large.
 const SortBytesMax = 64 << 20
 
-// sorted answers a range sorted by something other than its keys. It keeps what
-// sorts before the end of the page and no more, and reads values after the cut,
-// but for those to sort by. A log entry is refused where all keys and values that
-// it sorts have more than SortBytesMax, as it always was: the result is a part of
-// what is applied.
+// sorted answers a range that is sorted by something other than its keys. It keeps in memory only the keys that can still be on
+// the page. Unless it sorts by value, it loads values only after the page is known.
+//
+// A command in the log is refused if all the keys and values that it sorts exceed SortBytesMax, although they are not all kept.
+// Earlier releases did that, and all nodes must get the same result.
 func (p *Page) sorted(logged bool) error {
 	first := newFirst(p)
 	seen := 0
@@ -91,23 +91,23 @@ func (p *Page) fill() error {
 	return nil
 }
 
-// candidate is a key that may come on a sorted page.
+// candidate is a key that may end up on a sorted page.
 type candidate struct {
 	key   []byte
-	rec   stored.Record // with its value only where that is sorted by
-	bytes int           // in the answer
-	kept  int           // in memory
+	rec   stored.Record // includes the value only if the range is sorted by value
+	bytes int           // its size in the response
+	kept  int           // its size in memory
 }
 
-// topKeys holds those that sort first of the keys offered: a page, and the one after
-// it, which tells that there are more and why the page ends.
+// topKeys keeps those of the offered keys that sort first: enough for a page, plus one more. The extra key shows that there are
+// more keys, and which limit ends the page.
 type topKeys struct {
 	page    *Page
 	byValue bool
 	tree    *btree.BTreeG[*candidate]
-	bytes   int // in the answer
-	kept    int // in memory
-	paid    int // the most that kept was
+	bytes   int // the candidates' size in the response
+	kept    int // the candidates' size in memory
+	paid    int // the highest value of kept so far, which has been charged to the budget
 	probe   candidate
 }
 
@@ -137,15 +137,14 @@ func compareBy(t kvpb.RangeRequest_SortTarget, a, b *stored.Record) int {
 	}
 }
 
-// beyond tells whether the page ends before a key that so many others, with so many
-// bytes, come before.
+// beyond reports whether a key is not needed, given the number and the total size of the candidates that sort before it.
 func (f *topKeys) beyond(others, bytes int) bool {
 	return (f.page.limit > 0 && int64(others) > f.page.limit) || (others > 1 && bytes > f.page.bytesMax)
 }
 
-// offer keeps a key if it may come on the page. key and rec are the caller's.
+// offer keeps a copy of a key and its record if the key may end up on the page.
 func (f *topKeys) offer(key []byte, rec *stored.Record) (err error) {
-	c := &f.probe // most are not kept
+	c := &f.probe // avoids an allocation, because most keys are not kept
 	*c = candidate{key: key, rec: *rec, bytes: len(key) + rec.RevMeta.TextBytes() + feature.KeyOverheadBytes}
 	c.kept = c.bytes
 	if f.page.values {
@@ -179,7 +178,7 @@ func (f *topKeys) offer(key []byte, rec *stored.Record) (err error) {
 	return f.pay()
 }
 
-// pay asks for memory where more is kept than ever before.
+// pay charges the read's budget whenever the candidates take more memory than ever before.
 func (f *topKeys) pay() error {
 	if f.kept > SortBytesMax && f.tree.Len() > 1 {
 		return ErrSortTooLarge

@@ -5,24 +5,23 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// Operator runs the operations of a transaction: a batch, or a reader for
-// transactions that write nothing.
+// Operator runs the operations of a transaction. It is implemented by a batch, and by a reader for transactions that write
+// nothing.
 type Operator interface {
 	Range(*kvpb.RangeRequest) (*kvpb.RangeResponse, error)
 	Put(*kvpb.PutRequest) (*kvpb.PutResponse, error)
 	DeleteRange(*kvpb.DeleteRangeRequest) (*kvpb.DeleteRangeResponse, error)
-	// CurrentRevision is the store's, the transaction's own included once it
-	// has written something.
+	// CurrentRevision returns the store's revision, which includes the transaction's own revision once it has written something.
 	CurrentRevision() int64
 }
 
-// RunTxn runs the branches that path tells and uses it up.
+// RunTxn runs a transaction. It takes the outcomes of the comparisons from the front of path, which Branches has computed.
 func RunTxn(o Operator, r *kvpb.TxnRequest, path *[]bool) (*kvpb.TxnResponse, error) {
 	resp := &kvpb.TxnResponse{Succeeded: (*path)[0]}
 	*path = (*path)[1:]
 	ops := Branch(r, resp.Succeeded)
 	resp.Responses = make([]*kvpb.ResponseOp, len(ops))
-	results := make([]opResult, len(ops)) // in one piece of memory
+	results := make([]opResult, len(ops)) // one allocation for all results
 	for i, op := range ops {
 		if err := results[i].run(o, op, path); err != nil {
 			return nil, err

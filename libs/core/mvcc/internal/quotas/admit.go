@@ -14,13 +14,13 @@ import (
 type demand struct {
 	amounts
 	listed, puts bool
-	// putsData says that some of its puts are not of locks, so the allowance of locks does not apply.
+	// putsData says that some of the command's puts are not contenders of locks, so api.LockAllowanceBytes does not apply.
 	putsData bool
-	// mostRetained is the most that retention rules can add to bytes.
+	// mostRetained is an upper bound of what retention rules can add to amounts.bytes.
 	mostRetained int64
 }
 
-// Admit refuses a command that puts a key under a quota, unless all its changes together fit.
+// Admit refuses a command that puts a key under a quota, if all of the command's changes together would exceed that quota.
 func (a *Applier) Admit() (err error) {
 	if len(a.all) == 0 {
 		return nil
@@ -30,7 +30,7 @@ func (a *Applier) Admit() (err error) {
 		key, before, after := a.store.Sizes(sub)
 		puts := after > 0 || (after == 0 && string(key) != api.CompactionKey) // compaction must always be possible
 		if before < 0 && after < 0 && err == nil {
-			// A bucket's marker for a key without entries frees nothing.
+			// A bucket writes a marker even for a delete of a key that has no entries. That frees nothing, so it counts as a put.
 			puts, err = a.rules.Writer().Empty(key)
 		}
 		a.demand(key, before, after, puts, puts && !a.isLock(key, a.store.Lease(sub)))
@@ -50,8 +50,8 @@ func (a *Applier) Admit() (err error) {
 	return err
 }
 
-// isLock reports whether a key with this lease contends for a lock or an election. Both Kvorum's and etcd's
-// clients end such a key with a slash and its lease in hex. Before cluster version 7, no key counts as one.
+// isLock reports whether a key with this lease contends for a lock or an election. Both Kvorum's and etcd's clients end such a
+// key with a slash and its lease in hex. Before cluster version 7, isLock is always false.
 func (a *Applier) isLock(key []byte, lease int64) bool {
 	slash := bytes.LastIndexByte(key, '/')
 	if lease == 0 || slash < 0 || a.store.Command().Roster.GetVersion() < roster.Version7 {
@@ -74,8 +74,8 @@ func (a *Applier) demand(key []byte, before, after int64, puts, putsData bool) {
 	}
 }
 
-// admit checks one quota. Its messages are remembered with message ids, so they belong to a cluster version.
-// They omit the usage, which includes keys that the writer may not read.
+// admit checks the current command against one quota. The error texts are remembered with message ids, so they must not change
+// within a cluster version. They omit the usage, which includes keys that the writer may not read.
 func (a *Applier) admit(q *quota) error {
 	d, used := q.demand, q.used()
 	exceeds := func(used, growth, limit int64) bool { return limit > 0 && growth > 0 && used+growth > limit }
@@ -97,7 +97,7 @@ func (a *Applier) admit(q *quota) error {
 	case exceeds(used.bytes, d.bytes, q.limit.bytes):
 		return api.Errorf(api.KindQuotaExceeded, "the prefix %q would exceed its quota of %d bytes: delete keys, purge retained versions, or raise the quota",
 			q.prefix, q.limit.bytes)
-	case exceeds(0, history, q.limit.history): // a new key too, because deleting it is never refused
+	case exceeds(0, history, q.limit.history): // also refuses a new key: deleting it would add history, and deletes are never refused
 		return api.Errorf(api.KindQuotaExceeded, "the prefix %q would exceed its quota of %d bytes of uncompacted history: wait for compaction, or raise the quota",
 			q.prefix, q.limit.history)
 	}

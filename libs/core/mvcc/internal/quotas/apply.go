@@ -24,13 +24,13 @@ type Store interface {
 	Read() feature.State
 	// ReadEntry opens the state as of the end of an entry, or as of before the batch if that is earlier.
 	ReadEntry(index uint64) (store.View, error)
-	// Sizes returns a change of the current command: the sizes of the key's value before and after it,
-	// -1 where the key does not exist.
+	// Sizes returns the key of a change of the current command, and the sizes of the key's value before and after the change. A
+	// size is -1 if the key does not exist.
 	Sizes(sub int) (key []byte, before, after int64)
 	// Lease returns the lease that a change of the current command attaches its key to, 0 for none.
 	Lease(sub int) int64
-	// Deferred calls fn, until it fails, with the keys that the current command deletes besides its
-	// changes. An Observer gets them as changes later.
+	// Deferred calls fn for each key of the current command's deferred deletes, until fn fails. Those keys are not among the
+	// command's changes yet; an Observer gets them later.
 	Deferred(fn func(key []byte, before int64) error) error
 }
 
@@ -38,18 +38,18 @@ type Store interface {
 type Applier struct {
 	store    Store
 	rules    *retention.Applier
-	stepKeys int // counted by one step
+	stepKeys int // the number of keys that one counting step visits
 	all      index
-	shown    []*kvpb.Quota // all, as of the last batch; replaced, never changed
+	shown    []*kvpb.Quota // the result of List; the slice is replaced, never changed
 
 	demanded []*quota         // reused by Admit
-	muts     []store.Mutation // of the current command
-	dirty    []*quota         // in the current entry
-	ended    []ended          // in the current batch
+	muts     []store.Mutation // the current command's rows
+	dirty    []*quota         // the quotas whose counters the current log entry has changed
+	ended    []ended          // the totals at the end of each log entry of the current batch
 	reshaped bool             // the batch has created or removed a quota
 }
 
-// Open reads the quotas of a state, and has rules report the versions that they add and remove.
+// Open reads the quotas of a state. It also makes the retention rules report the versions that they add and remove.
 func Open(view store.View, s Store, rules *retention.Applier, stepKeys int) (*Applier, error) {
 	all, err := readLimits(view)
 	if err != nil {
@@ -99,13 +99,13 @@ func (a *Applier) Replay(c *command.Command, _ *kvpb.BackupPage) (more bool, err
 	return false, err
 }
 
-// SetBucket sets the quota of a bucket, or for 0 removes the one that it has.
+// SetBucket sets the quota of a bucket. A maxBytes of 0 removes the bucket's quota.
 func (a *Applier) SetBucket(name string, maxBytes int64) error {
 	_, err := a.set([]byte(api.BucketPrefix(name)), true, amounts{bytes: maxBytes})
 	return err
 }
 
-// set creates or changes a quota. Without limits it removes it, and returns nil.
+// set creates or changes a quota. If all limits are 0, it removes the quota and returns nil.
 func (a *Applier) set(prefix []byte, bucket bool, limit amounts) (*quota, error) {
 	ts, q := a.store.Command().TS, &quota{prefix: bytes.Clone(prefix), bucket: bucket}
 	place, found := slices.BinarySearchFunc(a.all, q, compare)
@@ -146,7 +146,8 @@ func (a *Applier) remove(q *quota, ts store.TS) {
 	a.all.link()
 }
 
-// step counts more keys of one quota. They take turns, so that a small one does not wait for a large one.
+// step continues the counting of existing keys for one quota. The quotas take turns, so that a small one does not wait for a
+// large one.
 func (a *Applier) step() error {
 	counting := slices.DeleteFunc(slices.Clone(a.all), func(q *quota) bool { return !q.counting() })
 	if len(counting) == 0 {
@@ -155,7 +156,8 @@ func (a *Applier) step() error {
 	return a.count(counting[a.store.Command().TS.Index()%uint64(len(counting))])
 }
 
-// count moves a quota's cursor by one step. The command must not have changed any key.
+// count adds the next keys at a quota's cursor to its usage, and advances the cursor. The current command must not have changed
+// any key.
 func (a *Applier) count(q *quota) error {
 	if !q.counting() {
 		return nil
@@ -169,7 +171,7 @@ func (a *Applier) count(q *quota) error {
 			next, keys.Upper = v.Key, v.Key
 			return false, nil
 		}
-		live, left = append(live, v), left-1-v.Size/retained.InlineBytes // a record is read with its value
+		live, left = append(live, v), left-1-v.Size/retained.InlineBytes // large values count extra, because a record is read with its value
 		return true, nil
 	})
 	if err != nil {

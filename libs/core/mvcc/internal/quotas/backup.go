@@ -16,7 +16,7 @@ func (backup) In(p *kvpb.BackupPage) bool { return len(p.Quotas) > 0 }
 
 func (backup) NewVerifier() feature.Verifier { return &verifier{} }
 
-// Save has the number of the next quota, in 4 bytes, as its cursor.
+// Save implements feature.Backup. Its cursor is the index of the next quota, in 4 bytes.
 func (backup) Save(s feature.State, page feature.Page, from []byte) (next []byte, err error) {
 	all, err := readLimits(s.View())
 	if err != nil {
@@ -37,7 +37,7 @@ func (backup) Save(s feature.State, page feature.Page, from []byte) (next []byte
 	return nil, nil
 }
 
-// Load leaves the quotas of buckets to the buckets, which have been loaded.
+// Load implements feature.Applier. It skips the quotas of buckets, which were created when the buckets were loaded.
 func (a *Applier) Load(p *kvpb.BackupPage) error {
 	for _, q := range p.Quotas {
 		if q.Bucket {

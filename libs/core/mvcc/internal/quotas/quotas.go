@@ -1,10 +1,10 @@
-// Package quotas is the feature of quotas, which libs/api/QUOTAS.md specifies.
+// Package quotas implements quotas as a feature of the state machine (see package feature). libs/api/QUOTAS.md specifies them.
 //
 // # Usage
 //
-// A quota has counters, and nothing per key. Every change of a live key or of a retained version adjusts them.
-// Keys that are older than the quota are counted in steps, in key order: only keys before the cursor adjust the
-// counters, so they are a lower bound until it has reached the end.
+// A quota has counters, and stores nothing per key. Every change of a live key or of a retained version adjusts the counters.
+// Keys that existed before the quota are counted in steps, in key order, behind a cursor. Only changes of keys before the cursor
+// adjust the counters, so the counters are a lower bound until the cursor has reached the end.
 //
 // History is the difference of two totals: the bytes that were replaced since the quota was created, and what that
 // total was at the compacted revision. A compaction reads the latter from the state as of that revision's log entry.
@@ -39,7 +39,7 @@ var Feature = feature.Definition{
 	Backup:     backup{},
 }
 
-// Require returns the error for a quota in a cluster of an older version.
+// Require returns an error if the cluster version is too low for quotas.
 func Require(r *command.Roster) error { return roster.Require(r, roster.Version6, "a quota") }
 
 func check(r *kvpb.QuotaSetRequest) *api.Error {
@@ -67,7 +67,7 @@ type quota struct {
 	counters
 
 	parent *quota // the nearest earlier quota that covers all its keys
-	place  int    // in Applier.all
+	place  int    // its index in Applier.all
 	dirty  bool   // its counters have changed in the current entry
 	demand demand // only during Admit
 }
@@ -75,9 +75,9 @@ type quota struct {
 type counters struct {
 	id          uint64 // the TS of the quota's creation
 	bytes, keys int64
-	replaced    int64  // bytes, since its creation
-	compacted   int64  // replaced, as of the compacted revision
-	cursor      []byte // the keys from this one on are not counted yet; empty: all are
+	replaced    int64  // the bytes that were replaced or deleted since the quota's creation
+	compacted   int64  // the value that replaced had at the compacted revision
+	cursor      []byte // the keys from this one on are not counted yet; empty once all are counted
 }
 
 func (c *counters) counting() bool { return len(c.cursor) > 0 }
@@ -93,7 +93,7 @@ func (q *quota) show() *kvpb.Quota {
 	}
 }
 
-// index has quotas by prefix, a bucket's after an administrator's.
+// index lists quotas, sorted by prefix. For the same prefix, a bucket's quota comes after an administrator's.
 type index []*quota
 
 func compare(a, b *quota) int {
@@ -116,7 +116,7 @@ func (q *quota) nearest(key []byte) *quota {
 	return q
 }
 
-// covering returns the innermost quota of a key, or nil. Its ancestors are the others.
+// covering returns the innermost quota that covers a key, or nil. The other quotas that cover the key are its ancestors.
 func (x index) covering(key []byte) *quota {
 	after, _ := slices.BinarySearchFunc(x, key, func(q *quota, key []byte) int { return cmp.Or(bytes.Compare(q.prefix, key), -1) })
 	if after == 0 {

@@ -59,7 +59,7 @@ func (a *Applier) EndCommand(muts []store.Mutation) ([]store.Mutation, error) {
 		for sub := range now.Changes {
 			key, before, after := a.store.Sizes(sub)
 			g := growthOf(key, before, after)
-			if restoring { // a restored store is compacted
+			if restoring { // a restored store is compacted, so it has no history
 				g.history = 0
 			}
 			a.add(key, g)
@@ -103,8 +103,8 @@ func (a *Applier) EndBatch() {
 	a.ended, a.reshaped = a.ended[:0], false
 }
 
-// Compact releases the history up to the end of an entry, or all of it if that is the current one.
-// The command must not fail afterwards.
+// Compact subtracts from the usage the history that was replaced up to the end of the log entry at index, or all history if that
+// is the current entry. This is not rolled back, so the command must not fail afterwards.
 func (a *Applier) Compact(index uint64) error {
 	if !slices.ContainsFunc(a.all, func(q *quota) bool { return q.used().history > 0 }) {
 		return nil

@@ -20,8 +20,7 @@ func entriesOf(p *kvpb.BackupPage) []*kvpb.JournalEntry {
 	return append(slices.Clip(p.Entries), p.Entry)
 }
 
-// checkEntries checks the journal entries of a page, and returns the command that follows its
-// events, nil for none.
+// checkEntries checks the journal entries of a page. It returns the command to replay after the page's events, or nil.
 func (r *Restore) checkEntries(p *kvpb.BackupPage) (*command.Command, error) {
 	for _, e := range entriesOf(p) {
 		if e.Auth != nil || (e != p.Entry && (len(e.Command) > 0 || e.Swept)) || e.MarkerTtlMillis < 0 || e.MarkerTtlMillis > api.MaxLeaseMillis {
@@ -54,12 +53,12 @@ func Sweep() *command.Command {
 	return &command.Command{Op: &command.Command_Sweep{Sweep: &command.Sweep{}}}
 }
 
-// markingsOf returns, by revision, the markers that a page's deletes left in buckets, unless they
-// are the usual ones. c is the page's command.
+// markingsOf returns, by revision, how a page's deletes must be marked in buckets. Revisions with the default markers are left
+// out. c is the command to replay for the page.
 func markingsOf(p *kvpb.BackupPage, c *command.Command) map[int64]retained.Marking {
 	markings := map[int64]retained.Marking{}
 	for _, e := range entriesOf(p) {
-		if e.MadeRevision { // cluster version 3 does not say that purges and deletions leave no markers
+		if e.MadeRevision { // in cluster version 3, the entries of purges and deletions lack NoMarkers
 			markings[e.Revision] = retained.Marking{TTLMillis: e.MarkerTtlMillis, NoMarker: e.NoMarkers || (e == p.Entry && c.BucketRequest() != nil)}
 		}
 	}

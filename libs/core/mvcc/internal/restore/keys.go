@@ -118,12 +118,12 @@ func KeyError(kv *kvpb.KeyValue, err error) error {
 	return fmt.Errorf("the key %q of the backup: %w", kv.Key, err)
 }
 
-// MismatchError is the error of a Target for an event that cannot follow the key's last version.
+// MismatchError is the error that a Target returns for an event that cannot follow the key's last version.
 func MismatchError(kv *kvpb.KeyValue) error {
 	return fmt.Errorf("the backup's event of revision %d does not match the previous state of the key %q", kv.ModRevision, kv.Key)
 }
 
-// LeaseError is the error of a Target for the end of a lease that has keys.
+// LeaseError is the error that a Target returns if a backup ends a lease that still has keys.
 func LeaseError(id int64) error {
 	return fmt.Errorf("the backup ends the lease %016x, but does not delete its keys", uint64(id))
 }

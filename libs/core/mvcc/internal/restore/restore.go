@@ -1,5 +1,5 @@
-// Package restore checks the pages of a backup, and passes their contents to a Target in order. Anybody can
-// have written them, so it refuses whatever no cluster could have saved.
+// Package restore checks the pages of a backup, and passes their contents to a Target in order. The pages are untrusted input, so
+// it refuses any content that no cluster could have saved.
 package restore
 
 import (
@@ -12,23 +12,24 @@ import (
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/feature"
 )
 
-// Target receives a backup. It returns an error for what contradicts the keys or leases that it has.
+// Target receives the contents of a backup. Its methods return an error for input that contradicts the keys or leases received so
+// far.
 type Target interface {
-	// Begin is called once, with the revision of the keys.
+	// Begin is called once, with the revision at which the backup's keys were saved.
 	Begin(revision int64)
 	// Keys adds the leases and keys of a page. The keys sort after all earlier ones.
 	Keys(*kvpb.BackupPage) error
 	// Part adds a feature's part of a page, if verify accepts it.
 	Part(number int, p *kvpb.BackupPage, verify func(feature.Keys) error) error
-	// Revisions applies consecutive revisions, which change a key at most once unless they have Rewrites.
+	// Revisions applies consecutive revisions. A revision changes each key at most once, unless its Rewrites is set.
 	Revisions([]Revision) error
-	// Leases grants leases, and ends those without a time to live.
+	// Leases grants leases. It ends a lease whose time to live is 0.
 	Leases([]*kvpb.BackupLease) error
 	// Replay applies the command of a page's journal entry.
 	Replay(*command.Command, *kvpb.BackupPage) error
 }
 
-// Rules are those of the state machine.
+// Rules are the state machine's own checks, which a restore applies to a backup.
 type Rules struct {
 	// Check refuses a command that is invalid in any state.
 	Check      func(*command.Command) error
@@ -36,18 +37,18 @@ type Rules struct {
 	Parts      []feature.Backup
 }
 
-// Restore is the restore of one backup. After an error it is of no use.
+// Restore is the state of the restore of one backup. It is unusable after an error.
 type Restore struct {
-	Revision int64            // that it has reached; 0 before the first page
-	Followed bool             // there were events
+	Revision int64            // the revision reached so far; 0 before the first page
+	Followed bool             // events have been applied on top of the keys
 	Auth     *kvpb.BackupAuth // the newest users and roles, unchecked
 
 	target    Target
 	rules     Rules
-	verifiers []feature.Verifier // of rules.Parts
-	count     int64              // keys that the pages promise
-	loaded    int64              // keys that they had
-	last      []byte             // of those keys
+	verifiers []feature.Verifier // one for each of rules.Parts
+	count     int64              // the number of keys that the pages announce
+	loaded    int64              // the number of keys received
+	last      []byte             // the last key received
 	keysEnded bool               // a feature's part has begun
 	put       *command.Command   // reused to check keys
 }
@@ -93,7 +94,7 @@ func (r *Restore) Add(p *kvpb.BackupPage) error {
 	return nil
 }
 
-// Complete reports whether the pages so far are a whole backup.
+// Complete returns an error unless the pages so far are a whole backup.
 func (r *Restore) Complete() (err error) {
 	switch {
 	case r.Revision == 0:

@@ -12,18 +12,18 @@ import (
 type Revision struct {
 	Events  []*kvpb.Event
 	Marking retained.Marking
-	// Rewrites says that the revision puts and deletes the same key. Then Events has no runs of deletes.
+	// Rewrites says that the revision puts and deletes the same key. Events then has no packed deletes (see package deleterun).
 	Rewrites bool
 }
 
 // keyChanges is what the events of a revision have done to one key so far.
 type keyChanges struct {
-	put     bool // one of them is a put
-	deleted bool // the last one is a delete
+	put     bool // one of the events is a put
+	deleted bool // the last event is a delete
 }
 
-// newRevision refuses events that put a key twice, or delete it twice in a row. It remembers only the keys of
-// events outside runs, which can have millions. A Target refuses a run's delete of a key that does not exist.
+// newRevision refuses events that put a key twice, or delete it twice in a row. It does not track the keys that occur only in
+// packed runs of deletes, which can have millions of keys. For those, the Target refuses the delete of a key that does not exist.
 func newRevision(events []*kvpb.Event, marking retained.Marking) (Revision, error) {
 	r := Revision{Events: events, Marking: marking}
 	if len(events) == 1 && !deleterun.Is(events[0]) {

@@ -6,8 +6,8 @@ import (
 	"github.com/kvorum/kvorum/internal/keys/keyspace"
 )
 
-// Saved is one item of a rule in a backup. The items of a key are numbered: item 0 says what its list has lost, and
-// is left out if that is nothing. Item i + 1 is row i of the list.
+// Saved is one item of a rule in a backup. The items of a key are numbered. Item 0 records what was removed from the key's list,
+// and is omitted if there is nothing to record. Item i + 1 is row i of the list.
 type Saved struct {
 	Key []byte
 	// Row is nil in item 0.
@@ -28,7 +28,7 @@ func (p Place) Append(b []byte) []byte {
 	return append(binary.BigEndian.AppendUint64(b, p.Item), p.Key...)
 }
 
-// PlaceOf is the inverse of Append. Too few bytes are the beginning.
+// PlaceOf is the inverse of Place.Append. It returns the zero Place if b is too short.
 func PlaceOf(b []byte) Place {
 	if len(b) < 8 {
 		return Place{}
@@ -95,7 +95,7 @@ func (w *Writer) Load(rule *Rule, item Saved) error {
 		return err
 	}
 	w.append(l, v)
-	l.rule.Last = max(l.rule.Last, v.Mod) // the saved one can be too low: see Through
+	l.rule.Last = max(l.rule.Last, v.Mod) // the saved Last can be too low: see Rule.Through
 	if live == nil {
 		w.setMarker(l, v)
 	}

@@ -11,7 +11,7 @@ import (
 type Drop struct {
 	// Keep is how many of the newest versions stay, the live record or marker included.
 	Keep int64
-	// Before, if it is not 0, is the revision from which on versions stay.
+	// Before, if it is not 0, protects the versions at and after this revision.
 	Before int64
 	// Markers says that the marker of a deleted key can be removed too. Otherwise it stays like a live record.
 	Markers bool

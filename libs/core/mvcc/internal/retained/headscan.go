@@ -34,8 +34,8 @@ func (w *Writer) scanHeads(keys keyspace.Range) map[uint64]*headScan {
 	return scans
 }
 
-// find returns a head's row, or nil if the head does not exist. known is false if the scan cannot tell, because the
-// head is outside its range or too far ahead. A nil scan never can.
+// find returns a head's row, or nil if the head does not exist. known is false if the scan cannot tell, because the head is
+// outside its range or too far ahead. For a nil scan, known is always false.
 //
 // For example, if b and e have heads, then a request for b returns its row. A request for c advances to e, and so
 // knows that c has none. A later request for a is not known.
@@ -56,7 +56,7 @@ func (s *headScan) find(stateKey []byte) (row []byte, known bool) {
 	return nil, false
 }
 
-// head is get for a head of the rule with this id. The row is valid until the next call.
+// head is like get, for a head of the rule with this id. The row is valid until the next call.
 func (r *rows) head(id uint64, stateKey []byte) ([]byte, error) {
 	if r.largeDelete != nil {
 		scan := r.largeDelete.heads[id]

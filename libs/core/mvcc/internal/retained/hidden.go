@@ -4,7 +4,7 @@ package retained
 // they are not counted, indexed or listed, and get no row when they are replaced. The purge has restarted the rule, so
 // a hidden key has no head.
 
-// Hides reports whether a live record, which may be nil, has been purged from the rule's bucket.
+// Hides reports whether a live record, which may be nil, belongs to a key that the bucket's purge has yet to delete.
 func (r *Rule) Hides(v *Version) bool {
 	return r.Purging && v != nil && v.Owned && v.Mod <= r.Since.Revision
 }
@@ -18,7 +18,7 @@ func (r *Reader) HidesKey(rule *Rule, key []byte) (bool, error) {
 	return rule.Hides(v), err
 }
 
-// replacesHidden is HidesKey as of before the current command.
+// replacesHidden is like HidesKey, as of before the current command.
 func (w *Writer) replacesHidden(r *Rule, key []byte) (bool, error) {
 	if !r.Purging {
 		return false, nil

@@ -44,7 +44,7 @@ type indexScan struct {
 	last int64
 	// window is the number of revisions in the next window. It never exceeds windowMax.
 	window, windowMax int64
-	// budget is the cost that the scan may still spend. A negative rest is carried over to the next turn.
+	// budget is the cost that the scan may still spend. An overdraft is carried over to the next call of advance.
 	budget int64
 
 	// found counts the selected versions so far. Unless the scan is counting, versions has them in order.
@@ -71,8 +71,8 @@ func indexRevision(stateKey []byte) int64 {
 	return int64(binary.BigEndian.Uint64(stateKey[kindBytes:]))
 }
 
-// advance adds to the budget and continues the scan. It reports whether the scan has ended. Versions that go into the
-// page earn their own cost, so the budget limits only the work that yields nothing.
+// advance adds to the budget and continues the scan. It reports whether the scan has ended. The cost of each version that goes
+// into the page is refunded, so the budget limits only the work that yields nothing.
 func (s *indexScan) advance(budget int64) (done bool, err error) {
 	s.budget += budget
 	for !s.more && indexRevision(s.from) <= s.last {
@@ -123,8 +123,8 @@ func (s *indexScan) scan(to []byte) error {
 	return c.err()
 }
 
-// add handles one index row. A count reads the row's version only if it may be hidden, or if it has to know whether
-// that is its key's newest, and some key has several.
+// add handles one index row. A scan that only counts need not read the row's version, with two exceptions: the query may hide the
+// version, or the query selects only newest versions and some key has several.
 func (s *indexScan) add(stateKey []byte) error {
 	if len(stateKey) <= indexKeyBytes {
 		return corrupt(stateKey, "has a malformed key")

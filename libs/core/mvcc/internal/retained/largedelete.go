@@ -51,8 +51,8 @@ func (b *largeDelete) write(m store.Mutation) {
 	b.muts = append(b.muts, m)
 }
 
-// EndPart appends the new writes of a command that goes on with other keys. Until EndCommand, only Record, EndPart
-// and Spilled may be called. rest returns a range whose keys are likely to come next, in order.
+// EndPart appends the new writes of a large delete that will continue with other keys. Until EndCommand, only Record, EndPart and
+// Spilled may be called. rest returns a range whose keys are likely to come next, in order.
 func (w *Writer) EndPart(muts []store.Mutation, rest func() keyspace.Range) []store.Mutation {
 	b := w.rows.largeDelete
 	if b == nil {

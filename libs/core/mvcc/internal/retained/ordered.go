@@ -31,7 +31,8 @@ type Query struct {
 // Span is a range of keys, given as in requests.
 type Span struct {
 	Key, End []byte
-	// Seek returns a lower bound for the selected keys from a key on. It is nil if all are selected.
+	// Seek returns a lower bound for the next selected key at or after the given key. It is nil if all keys of the span are
+	// selected.
 	Seek func(key []byte) []byte
 }
 
@@ -44,7 +45,7 @@ const (
 	seekAfter = 32
 	// listsPerLookup is about how many lists cost as much as looking up one version.
 	listsPerLookup = 4
-	// A first page gives up the index if that yields nothing for the cost of 1/giveUpShare of a bucket's lists.
+	// A first page stops using the index once that has found nothing at the cost of reading 1/giveUpShare of the bucket's lists.
 	giveUpShare = 32
 )
 
@@ -52,7 +53,7 @@ const (
 type Page struct {
 	Versions []*Version
 	More     bool
-	// Count is the result of Reader.Count if finding the page has shown it, and otherwise 0.
+	// Count is what Reader.Count would return, if that became known while the page was found. Otherwise it is 0.
 	Count int64
 }
 
@@ -174,9 +175,10 @@ func (s *listScan) keys(span Span) keyspace.Range {
 
 // run answers the query. It returns the index scan if that has the result, and nil if s has it.
 //
-// A bucket offers two ways. Reading the lists costs as much as the spans contain. Reading the index costs as much as
-// lies between the selected versions, which is not known in advance. So the two take turns with the same budget,
-// which doubles each round, until one has finished. A query thus costs at most a small multiple of the cheaper way.
+// A bucket's rule can answer in two ways. The cost of reading the lists grows with the number of keys in the spans. The cost of
+// reading the index grows with the number of versions between the selected ones, which is not known in advance. So the two scans
+// take turns with the same budget, which doubles each round, until one has finished. A query thus costs at most a small multiple
+// of the cheaper way.
 //
 // For example, a bucket has a million keys. A query for a span of 40 keys gets budgets of 16 and then 32 lists, and
 // the lists finish in the second round. A query for the first 10 versions of all keys is finished by the index in its

@@ -7,8 +7,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 )
 
-// Earlier gives top the rows of all rules that are in a range and before a position. top must select the newest
-// first.
+// Earlier offers to top the retained versions of a range that precede a position, from all rules. top.NewestFirst must be set.
 //
 // It works in two rounds, to read few rows. The first round offers only the newest such row of each list. A key whose
 // newest row is not selected cannot have an older one that is, so the second round reads further rows only for the
@@ -45,8 +44,8 @@ func (r *Reader) Earlier(key, end []byte, before api.Position, top *Top) error {
 	return nil
 }
 
-// offerOlder gives top the rows of a key that precede the newest one for which old is true, from new to old, until
-// top refuses one.
+// offerOlder offers to top the remaining rows of a key, from new to old, until top refuses a row. It starts below the newest row
+// for which old is true.
 func (r *Reader) offerOlder(rule *Rule, key []byte, old func(*Version) bool, top *Top) error {
 	l, err := r.list(rule, key)
 	if err != nil {
@@ -202,7 +201,8 @@ func (r *Reader) stateIn(l *list, at Instant) (v *Version, known bool, err error
 	return nil, createdLater && (creationHasTime || !at.ByTime), nil
 }
 
-// state is stateIn for the first rule that can tell. A key that has not changed since the instant needs no rule.
+// state calls stateIn for each rule that covers the key, and returns the first known result. A key that has not changed since the
+// instant needs no rule.
 func (r *Reader) state(key []byte, at Instant) (v *Version, known bool, err error) {
 	live, err := r.live.Get(key)
 	if err != nil || (live != nil && live.Mod <= at.Revision) {
@@ -259,11 +259,11 @@ func (r *Reader) At(key, end []byte, at Instant, fn func(*Version) (bool, error)
 	return unknown == nil, unknown, err
 }
 
-// RevisionAt turns a time into a revision for At. It returns the newest revision that the lists of a range show to be
-// not after the time, or 0 if there is none.
+// RevisionAt turns a time into a revision for At. Of the revisions that the lists of a range mention, it returns the newest whose
+// time is at or before the given time, or 0 if there is none.
 //
-// The store may have had a later revision at that time. But if At is exact for the result with ByTime, the range was
-// the same at both: At would not be exact if a change before the time could be missing from the lists.
+// The store may have had a later revision at that time. But if At is exact for the result with ByTime set, the range was the same
+// at both revisions: At would not be exact if a change before the time could be missing from the lists.
 func (r *Reader) RevisionAt(key, end []byte, time int64) (revision int64, err error) {
 	keys := keyspace.Of(key, end)
 	consider := func(m Moment) {

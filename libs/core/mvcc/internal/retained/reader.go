@@ -11,14 +11,14 @@ import (
 type Live interface {
 	// Get returns a key's record, or nil.
 	Get(key []byte) (*Version, error)
-	// Replaced is Get as of before the current command. With brief, the record may lack its
-	// time, author and note. Only a Writer calls it.
+	// Replaced is like Get, as of before the current command. If brief is set, the record may lack its time, author and note.
+	// Only a Writer calls it.
 	Replaced(key []byte, brief bool) (*Version, error)
 	// Scan calls fn with the records of a request's range in key order, until it returns false.
 	Scan(key, end []byte, fn func(*Version) (bool, error)) error
 	// Count returns the number of records in a request's range, without reading them all.
 	Count(key, end []byte) (int64, error)
-	// Value reads a key's value as of a TS that Rules.Hold protects; for 0, its live value.
+	// Value reads a key's value as of a TS that Rules.Hold protects. If at is 0, it reads the current value.
 	Value(key []byte, at store.TS) ([]byte, error)
 	// Check is called regularly during long reads. Its error ends the read.
 	Check() error

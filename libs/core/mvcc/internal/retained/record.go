@@ -9,7 +9,7 @@ import (
 type Marking struct {
 	Purge     bool  // the key's earlier versions are removed, and only the marker stays
 	NoMarker  bool  // the key's whole list is removed
-	Bulk      bool  // with NoMarker: a faster way to do that, which has another digest
+	Bulk      bool  // with NoMarker: use a faster way to remove the list, which has a different effect on the digest
 	TTLMillis int64 // if it is not 0, the marker is kept this long, whatever the policy says
 }
 
@@ -265,8 +265,8 @@ func (w *Writer) countLive(r *Rule, v *Version, n int64) {
 	r.Last = max(r.Last, v.Mod)
 }
 
-// mayExpose reports whether a list has lost rows since its first row had the number first, so that its oldest row may
-// now be a marker with a time to live of its own. The list must then be scheduled again.
+// mayExpose reports whether a bucket's list has lost rows; first is the number that its first row had before. The new oldest row
+// may be a marker with a time to live of its own, so the list's expiry must then be scheduled again.
 func (w *Writer) mayExpose(l *list, first int64) bool {
 	return w.ExpireEarlierMarkers && l.rule.Bucket && l.first != first
 }

@@ -44,8 +44,8 @@ type Expiries struct {
 	Keys    int64 // their part of Counts.Deleted
 }
 
-// Rule is a retention rule with its state. Only a Writer changes a rule, and only its own copy, so a rule that a
-// reader has never changes.
+// Rule is a retention rule with its state. Only a Writer changes a rule, and it changes its own copy, so readers can treat a Rule
+// as immutable.
 type Rule struct {
 	Prefix string
 	// Bucket says that the rule keeps a bucket's history. Such a rule has a revision index, and can share its prefix
@@ -127,7 +127,7 @@ func (r *Rule) Through(revision int64) *Rule {
 // keys returns the range of the keys that the rule covers.
 func (r *Rule) keys() keyspace.Range { return keyspace.Prefix([]byte(r.Prefix)) }
 
-// adopted reports whether the rule is a bucket's, and its first pass has left a key behind.
+// adopted reports whether the rule belongs to a bucket, and its first pass has already passed the key.
 func (r *Rule) adopted(key []byte) bool {
 	return r.Bucket && (!r.adopting || string(key) < string(r.cursor))
 }
@@ -142,8 +142,8 @@ func (r *Rule) tracks(v *Version) bool {
 	return r.tracksAtOnce(v.Mod) || (r.adopted(v.Key) && !r.Hides(v))
 }
 
-// requestPass makes sure that a pass visits every key from now on. If the current pass has already left some keys
-// behind, that takes another pass after it, and requestPass returns true.
+// requestPass makes sure that a pass will visit every key after this call. If the current pass has already passed some keys,
+// another pass must follow it, and requestPass returns true.
 func (r *Rule) requestPass() (another bool) {
 	another = r.passing && len(r.cursor) > 0
 	r.passing = true

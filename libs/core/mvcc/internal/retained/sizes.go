@@ -10,8 +10,8 @@ type Size struct {
 	Bytes int64
 }
 
-// Sizes returns the sizes of the first keys of a range, in key order, after reading about so many rows. They
-// cover the keys before next, which is nil at the end of the range.
+// Sizes returns the sizes of the first keys of a range, in key order. It stops after reading about the given number of rows. The
+// result covers the keys before next, which is nil at the end of the range.
 func (r *Reader) Sizes(keys keyspace.Range, rows int) (sizes []Size, next []byte, err error) {
 	w := &Writer{Reader: *r, limits: Limits{StepRows: rows}} // only a Writer may keep lists; this one writes nothing
 	w.rows.written = newWritten()

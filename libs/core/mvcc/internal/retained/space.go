@@ -4,8 +4,8 @@ import (
 	"github.com/kvorum/kvorum/internal/keys/keyspace"
 )
 
-// smallBytes is the size of the largest value that is copied at once even while space is low. It takes no more than
-// the other rows of its delete, and copying it saves a pass.
+// smallBytes is the size of the largest value that is copied at once even while space is low. Such a value takes no more space
+// than the other rows of its delete, and copying it saves a pass.
 const smallBytes = 256
 
 // Low reports whether the last sweep said that space is low.

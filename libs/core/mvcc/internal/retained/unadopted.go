@@ -8,9 +8,10 @@ func (r *Reader) LiveKeys(rule *Rule) (int64, error) {
 	return r.live.Count(all.Lower, all.End())
 }
 
-// AsAdopted returns the counts and the last revision that a bucket's rule will have once it has adopted its keys. If
-// it is adopting and has more than limit versions, hidden ones included, complete is false. Only the numbers of
-// versions and keys are right then, and if the rule is Purging, those lack the keys that it has yet to adopt.
+// AsAdopted returns the counts and the last revision that a bucket's rule will have once it has adopted all existing keys. If the
+// rule is still adopting and has more than limit versions, including hidden ones, AsAdopted does not scan the keys, and complete
+// is false. Only counts.Versions and counts.Keys are correct then, and if the rule is Purging, even they lack the keys that are
+// not adopted yet.
 func (r *Reader) AsAdopted(rule *Rule, limit int64) (counts Counts, last int64, complete bool, err error) {
 	counts, last = rule.Counts, rule.Last
 	if !rule.adopting {

@@ -30,7 +30,7 @@ func (w *Writer) Growth(key []byte, steps ...Step) (growth int64, err error) {
 		if err != nil {
 			return 0, err
 		}
-		// The loop follows record, but only with the number of rows.
+		// The loop mirrors Writer.record, but tracks only the number and size of the rows.
 		var added []int64 // the bytes of each new row
 		rows, keep := l.rows(), r.Policy.Versions-1
 		for i, step := range steps {
@@ -42,7 +42,7 @@ func (w *Writer) Growth(key []byte, steps ...Step) (growth int64, err error) {
 				rows, added = rows+1, append(added, int64(len(key)))
 			}
 		}
-		// The list keeps its newest rows: stay of the new ones, and rows - stay of those that it has now.
+		// The list keeps its newest rows. The variable stay counts the new rows among them; the others are existing rows.
 		stay := min(rows, int64(len(added)))
 		for _, size := range added[int64(len(added))-stay:] {
 			growth += size

@@ -49,7 +49,7 @@ type Writer struct {
 	limits Limits
 	digest Digest
 
-	// owned has the Writer's own copies of rules, by id. It changes no other rule.
+	// owned has the Writer's own copies of rules, by id. The Writer changes no other Rule.
 	owned map[uint64]*Rule
 	// dirty has exactly the rules whose dirty flag is set and whose rows are still needed.
 	dirty []*Rule
@@ -62,15 +62,15 @@ type Writer struct {
 
 	ts  store.TS // the TS of all its writes
 	now int64    // its time, as Unix time in nanoseconds
-	// muts has its writes that have not been returned yet, at most one for each state key. They are also in
+	// muts has the command's writes that have not been returned yet, at most one for each state key. They are also in
 	// rows.written.
 	muts []*store.Mutation
 	// budget is what is left of the limits. StepRows starts anew with each command, and CopyBytes with each log
 	// entry. Both can become negative.
 	budget Limits
-	// copiesPaused says that its passes copy no values, because space is low.
+	// copiesPaused says that the command's passes copy no values, because space is low.
 	copiesPaused bool
-	// rulesChanged says that it has changed more of a rule than its counts. Such a rule's row is written with the
+	// rulesChanged says that the command has changed more of a rule than its counts. Such a rule's row is written with the
 	// command, and not at the end of the entry.
 	rulesChanged bool
 	survey       survey

@@ -17,7 +17,7 @@ type Store interface {
 	feature.Store
 	// Read reads rows as of before the batch, and records as of the current command.
 	Read() feature.State
-	// ChangedKey and Change return a change of the current command.
+	// ChangedKey returns the key of a change of the current command, and Change returns the whole change.
 	ChangedKey(sub int) []byte
 	Change(sub int) feature.Record
 	// RestOfRange returns the keys from the last change to the end of the large delete that covers it, if any.
@@ -28,17 +28,17 @@ type Store interface {
 type Applier struct {
 	// Marking says which markers the current command's deletes leave. EndCommand resets it.
 	Marking retained.Marking
-	// LoadOwner is called with the owner of each loaded rule that has one.
+	// LoadOwner is called during a restore with the bucket of each rule that belongs to a bucket.
 	LoadOwner func(*kvpb.Bucket) error
-	// Account is retained.Writer.Account.
+	// Account is passed on to retained.Writer.Account.
 	Account func(key []byte, bytes int64)
 
 	store  Store
 	limits *retained.Limits
 	rules  *retained.Rules    // changed only through writer, which owns a copy
-	writer *retained.Writer   // of the current batch; nil until a command needs it
+	writer *retained.Writer   // the current batch's writer; nil until a command needs it
 	effect []byte             // reused for digests
-	loaded []*kvpb.BackupRule // by their number in the backup
+	loaded []*kvpb.BackupRule // the rules that a restore has loaded, by their number in the backup
 }
 
 // Open reads the rules of a state.
@@ -47,7 +47,7 @@ func Open(view store.View, s Store, limits *retained.Limits) (*Applier, error) {
 	return &Applier{store: s, limits: limits, rules: rules}, err
 }
 
-// Rules returns the rules. Those returned between batches never change.
+// Rules returns the current rules. A result that was obtained between batches never changes.
 func (a *Applier) Rules() *retained.Rules { return a.rules }
 
 // Writer returns the batch's writer, set to the current command.
@@ -60,7 +60,7 @@ func (a *Applier) Writer() *retained.Writer {
 	c := a.store.Command()
 	a.writer.Begin(c.TS, c.Time)
 	a.writer.ExpireEarlierMarkers = c.Replayed || c.Roster.GetVersion() != roster.Version3
-	// A restore has no cluster version yet, and its result has the newest.
+	// During a restore, the roster does not have the real cluster version yet. The restored cluster will have the newest version.
 	restoring := c.Replayed || c.Roster.GetVersion() < roster.Version3
 	a.writer.Version7 = restoring || c.Roster.GetVersion() >= roster.Version7
 	return a.writer

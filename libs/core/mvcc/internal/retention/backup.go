@@ -11,9 +11,9 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// Owner is the feature that rules can belong to. A backup has an owner inside its rule.
+// Owner is the feature that can own retention rules: buckets. A backup stores each bucket inside its rule.
 type Owner interface {
-	// Save adds the owner of a rule.
+	// Save adds the rule's owner, if it has one, to the saved rule.
 	Save(store.View, *kvpb.BackupRule) error
 	// Verify refuses an owner that does not match its rule.
 	Verify(*kvpb.BackupRule) error
@@ -24,8 +24,8 @@ type backup struct{ owner Owner }
 
 func (backup) In(p *kvpb.BackupPage) bool { return len(rulesOf(p))+len(p.Versions) > 0 }
 
-// Guard returns the rule that ends those of a page with quotas. Releases that would ignore the quotas
-// refuse it, and print its prefix.
+// Guard returns an invalid rule, which is added as the last rule of a page with quotas. Older releases would silently ignore the
+// quotas. They refuse this rule instead, and print its prefix, which is a message for the user.
 func Guard() []*kvpb.BackupRule {
 	return []*kvpb.BackupRule{{Prefix: []byte("(this backup has quotas: use a newer release)")}}
 }
@@ -40,7 +40,8 @@ func rulesOf(p *kvpb.BackupPage) []*kvpb.BackupRule {
 
 func (b backup) NewVerifier() feature.Verifier { return &verifier{owner: b.owner} }
 
-// Save writes a rule itself unless the cursor has a place in it:
+// Save implements feature.Backup. It writes each rule, followed by the rule's versions. A cursor with a place continues within
+// the versions:
 //
 //	number of the rule 4 | [retained.Place]
 func (b backup) Save(s feature.State, page feature.Page, from []byte) (next []byte, err error) {

@@ -26,7 +26,8 @@ func (a *Applier) Apply(c *command.Command) (proto.Message, error) {
 	return &kvpb.RetentionResponse{Revision: now.Revision}, a.Writer().Sweep(low, c.GetSweep().GetCopyBytes())
 }
 
-// Replay continues a purge to the end of its range: its steps need not end where they did in the cluster.
+// Replay implements feature.Applier. It repeats a purge until the end of its range, because the steps need not end at the same
+// keys as in the original cluster.
 func (a *Applier) Replay(c *command.Command, _ *kvpb.BackupPage) (more bool, err error) {
 	resp, err := a.Apply(c)
 	if purged, ok := resp.(*kvpb.PurgeResponse); ok && len(purged.GetNext()) > 0 {
@@ -40,7 +41,7 @@ func (a *Applier) SetRule(prefix string, bucket bool, p retained.Policy) error {
 	return a.Writer().SetRule(prefix, bucket, p, a.store.Command().Revision)
 }
 
-// Drop is retained.Writer.Drop.
+// Drop calls retained.Writer.Drop for the current command.
 func (a *Applier) Drop(rule *retained.Rule, key, end []byte, d retained.Drop) (dropped int64, next []byte, err error) {
 	d.WholeKeys = a.store.Command().Roster.GetVersion() >= roster.Version4 // so that the journal can name the step's range
 	return a.Writer().Drop(rule, key, end, d)

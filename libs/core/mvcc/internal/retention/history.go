@@ -45,7 +45,7 @@ func (h History) RevisionAt(r *kvpb.RangeAtRequest) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	// The revision stands for the time only if all keys are known, also those of later pages.
+	// The revision represents the time only if the state of every key in the range is known, including the keys of later pages.
 	exact, unknown := false, []byte(nil)
 	if revision > 0 {
 		exact, unknown, err = h.Rows.At(r.Key, r.RangeEnd, retained.Instant{Revision: revision, ByTime: true}, func(*retained.Version) (bool, error) { return true, nil })
@@ -86,7 +86,8 @@ func (h History) RangeAt(r *kvpb.RangeAtRequest, resp *kvpb.RangeAtResponse, max
 	return err
 }
 
-// errNotRetained refuses a read before the compacted revision. key, if not nil, is not known.
+// errNotRetained returns the error for a read before the compacted revision that the retained versions cannot answer. key, if not
+// nil, is the key whose state is unknown.
 func (h History) errNotRetained(r *kvpb.RangeAtRequest, key []byte) *api.Error {
 	e := api.Errorf(api.KindCompacted, "revision %d has been compacted, up to %d", r.Revision, h.Compacted)
 	if r.TimeNanos != 0 {
@@ -104,20 +105,20 @@ func (h History) errNotRetained(r *kvpb.RangeAtRequest, key []byte) *api.Error {
 	return e
 }
 
-// Page adds events to a kvpb.VersionsResponse, and sets its More when one does not fit.
+// Page adds events to a kvpb.VersionsResponse. It sets the response's More field when an event does not fit.
 type Page interface {
 	Full(at api.Position) bool
 	Add(*kvpb.Event) error
 }
 
-// Versions adds about limit versions from before a position, newest first. records is as of the compacted
+// Versions adds about limit versions that precede a position, newest first. records reads the live records as of the compacted
 // revision.
 func (h History) Versions(records *retained.Reader, r *kvpb.VersionsRequest, before api.Position, limit int, resp *kvpb.VersionsResponse, page Page) error {
 	if bound := (api.Position{Revision: h.Compacted + 1}); before.After(bound) {
 		before = bound
 	}
 	top := &retained.Top{Limit: limit, NewestFirst: true}
-	since := resp.Revision // a rule must be this old to have the predecessors of those records
+	since := resp.Revision // a rule must have existed at this revision to have all earlier versions of those records
 	err := records.Records(r.Key, r.RangeEnd, func(rec *retained.Version) (bool, error) {
 		if rec.Version > 1 {
 			since = h.Compacted
@@ -159,7 +160,7 @@ func (h History) Versions(records *retained.Reader, r *kvpb.VersionsRequest, bef
 	return err
 }
 
-// event converts a version whose value is in from.
+// event converts a version to an event, and reads its value with the reader from.
 func (h History) event(v *retained.Version, from *retained.Reader, r *kvpb.VersionsRequest) (e *kvpb.Event, err error) {
 	e = Event(v)
 	if e.Kv, err = keyValueOf(from, v, !r.KeysOnly); err != nil || !r.PrevKv || v.Version == 1 {

@@ -29,7 +29,7 @@ func LiveVersion(s feature.State, key []byte) (*retained.Version, error) {
 func (l liveRecords) Get(key []byte) (*retained.Version, error) {
 	v, err := LiveVersion(l.State, key)
 	if v != nil && len(v.Value) > retained.InlineBytes {
-		v.Value = nil // a read keeps many versions, and only then asks its budget for values
+		v.Value = nil // drop a large value: a read keeps many versions, and charges its budget for values only later
 	}
 	return v, err
 }

@@ -1,5 +1,5 @@
-// Package retention is the feature of retention rules: their commands, their part of a backup, and reads
-// of compacted history. Package retained stores the versions.
+// Package retention implements retention rules as a feature of the state machine (see package feature): their commands, their
+// part of a backup, and reads of compacted history. Package retained stores the versions.
 package retention
 
 import (
@@ -12,7 +12,7 @@ import (
 	"github.com/kvorum/kvorum/libs/core/roster"
 )
 
-// Feature returns the definition of the feature. owner saves and verifies what rules belong to.
+// Feature returns the definition of the feature. owner saves and verifies the buckets that own rules.
 func Feature(owner Owner) feature.Definition {
 	return feature.Definition{
 		Owns:       owns,
@@ -38,7 +38,7 @@ func owns(c *command.Command) bool {
 
 func replayable(c *command.Command) bool { return c.GetRetain() != nil || c.GetPurge() != nil }
 
-// Require returns the error for a command of the feature in a cluster of an older version.
+// Require returns an error if the cluster version is too low for retention rules.
 func Require(r *command.Roster) error { return roster.Require(r, roster.Version3, "retention") }
 
 func check(c *command.Command) *api.Error {

@@ -16,8 +16,8 @@ import (
 type verifier struct {
 	owner   Owner
 	rules   []*kvpb.BackupRule
-	version *kvpb.BackupVersion // the last one
-	// unfinished: the last version is a put whose successor is neither live nor loaded yet.
+	version *kvpb.BackupVersion // the version that was checked last
+	// unfinished means that the last version is a put whose successor is neither the live key nor has been seen yet.
 	unfinished bool
 }
 

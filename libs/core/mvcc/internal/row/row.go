@@ -23,8 +23,8 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Checksum covers a value together with what identifies it, so that a value found under the wrong key
-// does not pass.
+// Checksum returns the CRC-32C of a value together with its key or another identifier, so that a value under the wrong key fails
+// the check.
 func Checksum(id, value []byte) uint32 {
 	return crc32.Update(crc32.Checksum(id, castagnoli), castagnoli, value)
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// fewKeys are not worth the memory of a whole page from the beginning.
+// fewKeys is the number of keys up to which the buffer for a whole page is not allocated in advance.
 const fewKeys = 1000
 
 func (w *writer) keys() (next []byte, err error) {
@@ -49,7 +49,8 @@ const (
 	fieldKvs = 6
 )
 
-// key encodes a key by hand, with its value last, so that the value is copied once.
+// key appends a kvpb.KeyValue to the page. It encodes the protobuf by hand, with the value last, so that the value is copied only
+// once.
 func (w *writer) key(kv *kvpb.KeyValue) {
 	b := protowire.AppendBytes(protowire.AppendTag(w.scratch[:0], fieldKey, protowire.BytesType), kv.Key)
 	for i, v := range [...]int64{kv.CreateRevision, kv.ModRevision, kv.Version, kv.Lease, kv.TtlMillis, kv.TimeNanos} {

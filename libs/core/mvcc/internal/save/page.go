@@ -10,7 +10,8 @@ import (
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/feature"
 )
 
-// writer writes one page. Concatenated protobuf messages are one message, with the lists of all.
+// writer writes one page. It appends separately encoded messages, which protobuf decodes as one message with the repeated fields
+// of all of them.
 type writer struct {
 	state    State
 	features []feature.Backup
@@ -44,7 +45,7 @@ func (w *writer) run() error {
 		if q.part == partLeases {
 			q.from = make([]byte, 8)
 		}
-		if q.ask.Entry != 0 || int(q.part) == int(partFeatures)+len(w.features) { // an entry has only users and roles
+		if q.ask.Entry != 0 || int(q.part) == int(partFeatures)+len(w.features) { // the pages of a journal entry contain only users and roles
 			q.part = partEnd
 		}
 	}
@@ -54,7 +55,7 @@ func (w *writer) run() error {
 // Full implements feature.Page.
 func (w *writer) Full() bool { return len(w.buf) >= w.max }
 
-// end says where the next page begins.
+// end adds the cursor of the next page.
 func (w *writer) end(next []byte) error {
 	place := append(binary.BigEndian.AppendUint64(nil, uint64(w.q.ts)), w.q.part)
 	w.q.head.Next = append(place, next...)

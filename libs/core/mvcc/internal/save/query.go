@@ -11,22 +11,21 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// BackupQuery asks for one page of a backup. All pages are of the same state as the first one,
-// whichever node answers.
+// BackupQuery asks for one page of a backup. All pages show the same state as the first page, whichever node answers.
 type BackupQuery struct {
-	// Held is a view of that state, or nil. A page that is not the last one leaves it open, which keeps
-	// compactions from discarding the state. Give it to the query for the next page, or close it.
+	// Held is a view of that state, or nil. After any page but the last, the view stays open, which keeps compactions from
+	// discarding the state. The caller must pass it to the query for the next page, or close it.
 	Held store.View
 
 	ask  *kvpb.BackupRequest
 	head *kvpb.BackupPage // the fields that all pages have
-	ts   store.TS         // of the state; 0 before the first page
-	part byte             // in which the page begins
+	ts   store.TS         // the TS of the state; 0 before the first page
+	part byte             // the part in which the page begins
 	from []byte           // the cursor in that part
 }
 
-// The parts of a backup in their order; those of features follow. The cursor of users and roles is the number
-// of a change, that of leases the last id, that of keys the next key.
+// The parts of a backup, in order. The features' parts follow from partFeatures on. The cursor is the index of a change for users
+// and roles, the last id for leases, and the next key for keys.
 const (
 	partAuth byte = iota
 	partLeases
@@ -36,14 +35,14 @@ const (
 	partEnd byte = 0xff
 )
 
-// The next of a page is its head, with a next of its own:
+// The field next of a page is an encoded BackupPage with the fields that all pages share. The field next of that inner page is
 //
 //	ts 8 | part 1 | cursor
 const nextHeaderBytes = 8 + 1
 
 var errNext = api.Errorf(api.KindBadRequest, "next is not a value returned by a backup page: restart the backup")
 
-// NewQuery returns an *api.Error for an invalid request. features is the number of their parts.
+// NewQuery returns an *api.Error for an invalid request. features is the number of parts that features add.
 func NewQuery(ask *kvpb.BackupRequest, features int) (*BackupQuery, error) {
 	q := &BackupQuery{ask: ask, head: &kvpb.BackupPage{}}
 	switch {
@@ -65,11 +64,11 @@ func NewQuery(ask *kvpb.BackupRequest, features int) (*BackupQuery, error) {
 	return q, nil
 }
 
-// Awaits returns what a state must have applied to answer. The first page without a revision must be
-// linearizable.
+// Awaits returns the log index and the revision that a node must have applied before it answers. A first page without a revision
+// needs a linearizable read instead: see Newest.
 func (q *BackupQuery) Awaits() (index uint64, revision int64) { return q.ts.Index(), q.ask.Revision }
 
-// Newest reports whether the page is the first one, of the newest revision.
+// Newest reports whether the query asks for the first page of a backup of the newest revision.
 func (q *BackupQuery) Newest() bool { return q.ts == 0 && q.ask.Revision == 0 }
 
 // Moment is the TS of the backup's state, or 0 before the first page.

@@ -34,12 +34,12 @@ type Snapshot struct {
 	Revision int64
 	Newest   bool
 	Roster   *command.Roster // as of View
-	Term     uint64          // of the newest state
+	Term     uint64          // the Raft term of the newest state
 	// Count counts the keys.
 	Count func() (int64, error)
 }
 
-// State reads what a backup has of one state. The scans end when fn returns false.
+// State reads the contents of a backup from one state. Each scan ends when its callback returns false.
 type State interface {
 	feature.State
 	Auth() (*auth.State, error)
@@ -56,7 +56,7 @@ type Source struct {
 	Cluster  uint64
 	Roster   *command.Roster // the newest
 	Now      int64           // Unix time in milliseconds
-	MaxBytes int             // about the size of a page
+	MaxBytes int             // the approximate size of a page
 }
 
 // Page returns the encoded page that q asks for.
@@ -86,7 +86,7 @@ func (s *Source) Page(q *BackupQuery) (page []byte, err error) {
 		return nil, err
 	}
 	if err = cmp.Or(w.Add(q.head), w.Add(first)); err == nil {
-		w.max += len(w.buf) // so that something fits
+		w.max += len(w.buf) // the header does not count, so that every page has room for data
 		err = w.run()
 	}
 	return w.buf, err
@@ -125,11 +125,12 @@ func (s *Source) begin(q *BackupQuery, first *kvpb.BackupPage) error {
 	return err
 }
 
-// smallRevisionBytes is the size of a description that fits into the smallest reply.
+// smallRevisionBytes is the size up to which a revision's description is always included, because it fits into the smallest
+// reply.
 const smallRevisionBytes = 512
 
-// describe returns what a backup needs, beside its keys, to know the events of its revision; nil if they
-// are compacted, or would take much of a page.
+// describe returns what a restore needs, in addition to the keys, to reconstruct the events of the backup's revision: their
+// number and the deletes. It returns nil if the events are compacted, or would take much of a page.
 func (s *Source) describe(revision int64) (*kvpb.BackupRevision, error) {
 	events, ok, err := s.Store.Events(revision)
 	if !ok {
@@ -143,9 +144,9 @@ func (s *Source) describe(revision int64) (*kvpb.BackupRevision, error) {
 	return described, nil
 }
 
-// beginEntry adds one entry of the journal to the first page, or a batch of about MaxBytes. The pages of a
-// single entry have all users and roles if it changed them. For an entry that does not exist yet, there is
-// one page with the present revision and members.
+// beginEntry adds one entry of the journal to the first page, or a batch of entries of about MaxBytes. If a single entry changed
+// users or roles, its pages contain all users and roles. For an entry that does not exist yet, there is one page with the current
+// revision and members.
 func (s *Source) beginEntry(q *BackupQuery, first *kvpb.BackupPage) error {
 	state, last, err := s.open(q, 0)
 	if err != nil {

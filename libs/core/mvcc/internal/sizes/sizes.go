@@ -1,4 +1,4 @@
-// Package sizes adds up what the keys under a prefix take, by folder. libs/api/QUOTAS.md specifies the result.
+// Package sizes adds up the sizes of the keys under a prefix, by folder. libs/api/QUOTAS.md specifies the result.
 //
 // Nothing is counted in advance. A page scans the versions of its keys in key order, without their values, and
 // ends at a limit, if necessary within the history of one key. The versions of a key come newest first:
@@ -25,10 +25,10 @@ import (
 
 // Limits bound the work and the reply of a page. All are at least 1.
 type Limits struct {
-	Versions     int // that are visited
-	ValueBytes   int // of those versions, because the store may have to load them
-	RetainedRows int // that are read; those of one key are never split
-	ReplyBytes   int // of the names, and entryBytes for each
+	Versions     int // the number of versions visited
+	ValueBytes   int // the size of those versions' values, because the store may have to load them
+	RetainedRows int // the number of retained rows read; the rows of one key are never split
+	ReplyBytes   int // the size of the reply: the names, plus entryBytes for each
 }
 
 // entryBytes is about the size of an entry without its name.
@@ -52,17 +52,17 @@ func Check(r *kvpb.SizesRequest) error {
 // State is what a page reads.
 type State struct {
 	Versions    store.VersionScanner
-	CompactedTS store.TS // as of which the compacted revision is read
+	CompactedTS store.TS // the TS of the compacted revision
 	Retained    *retained.Reader
 	Spend       func(bytes int) error // see stored.Reader.Budget
 }
 
-// page is a response in the making.
+// page is a response that is being built.
 type page struct {
 	State
 	request  *kvpb.SizesRequest
 	left     Limits
-	retained []retained.Size // not added yet, by key
+	retained []retained.Size // the retained sizes that are not added yet, sorted by key
 	resp     *kvpb.SizesResponse
 }
 
@@ -96,7 +96,7 @@ func (p *page) scan(keys keyspace.Range) error {
 	if keys.Upper != nil {
 		upper = stored.AppendUserKey(nil, keys.Upper)
 	}
-	var key []byte     // of the previous version
+	var key []byte     // the key of the previous version
 	var compacted bool // the remaining versions of key are not counted
 	from := store.TS(math.MaxUint64)
 	if p.request.FromVersion != 0 {
@@ -137,8 +137,8 @@ func (p *page) scan(keys keyspace.Range) error {
 
 func (p *page) scanned() bool { return p.left.Versions <= 0 || p.left.ValueBytes <= 0 }
 
-// begin reports whether a key belongs to this page. Otherwise the next one begins with it. A key
-// whose retained versions were added belongs to it.
+// begin starts a key, and adds the size of its retained versions. If the page is full, it returns false, and the next page begins
+// with that key.
 func (p *page) begin(key []byte) bool {
 	if p.scanned() || p.left.ReplyBytes <= 0 {
 		p.resp.Next = key
@@ -151,7 +151,7 @@ func (p *page) begin(key []byte) bool {
 	return true
 }
 
-// addRetained adds the keys before a key, or all for nil, that have only retained versions. It
+// addRetained adds the keys that have only retained versions and sort before the given key, or all such keys if that is nil. It
 // returns false if the page is full.
 func (p *page) addRetained(before []byte) bool {
 	for len(p.retained) > 0 && (before == nil || bytes.Compare(p.retained[0].Key, before) < 0) {
@@ -178,7 +178,7 @@ func (p *page) add(version *stored.Item, live bool) error {
 	return nil
 }
 
-// entry returns the entry that a key counts for. Keys must come in order.
+// entry returns the entry of the response to which a key's sizes are added. Keys must come in order.
 func (p *page) entry(key []byte) *kvpb.Size {
 	name, folder := nameOf(key, len(p.request.Prefix), p.request.Depth)
 	if n := len(p.resp.Sizes); n > 0 && bytes.Equal(p.resp.Sizes[n-1].Name, name) {
@@ -190,8 +190,8 @@ func (p *page) entry(key []byte) *kvpb.Size {
 	return e
 }
 
-// nameOf returns the folder of a key that is depth levels below its first bytes, or else the key. The
-// slash with which a key begins does not end a folder.
+// nameOf returns the key's folder that is depth levels below the prefix, or the key itself if it is not that deep. A slash at the
+// very start of a key does not end a folder.
 func nameOf(key []byte, prefixBytes int, depth int64) (name []byte, folder bool) {
 	end := prefixBytes
 	for range depth {

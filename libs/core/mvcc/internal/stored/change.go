@@ -14,37 +14,35 @@ import (
 //	crc32c 4 | format 1 | last 1 | first revision 8 | index 8 | revisions
 //	revision: command 2 | count 2 | [metadata] | count x (kind 1 | length of key 2 | key)
 //
-// A revision has the metadata of the one before it in the record, the first one the zero
-// value, unless changeHasRevisionMeta is set in its command. Records of format 2 have no metadata.
+// A revision's metadata is stored only if changeHasRevisionMeta is set in its field "command". Otherwise it equals the metadata
+// of the previous revision in the record, or is zero for the first revision. Records of format 2 have no metadata.
 //
-// Its key names the last of its revisions, so that a seek from a revision finds
-// the record that holds it. A revision of more than BlockChanges changes has
-// records to itself, numbered blocks of so many changes each: the first change
-// of a block has the sub block*BlockChanges. Every other record is block 0.
+// The record's key has the last of its revisions, so that a seek to any revision finds the record that holds it. A revision with
+// more than BlockChanges changes has records of its own: numbered blocks of BlockChanges changes each, where the first change of
+// a block has the sub block*BlockChanges. Every other record is block 0.
 //
-// Records of one entry can overlap, because 0.3.0 replayed entries of earlier releases
-// beside their records. Overlapping records agree, and readers skip what they have seen.
+// The records of one entry can overlap: when release 0.3.0 replayed an entry of an earlier release, it wrote its own records next
+// to the existing ones. Overlapping records agree, and readers skip the changes that they have already seen.
 //
-// Last is 0 where another block of the same revision follows. A kind is one of
-// Change.kind. The TS of a revision is that of its command in the entry at
-// index. The checksum covers the state key and everything after itself.
+// The field "last" is 0 if another block of the same revision follows. The field "kind" is the result of Change.kind. The TS of a
+// revision is that of its command in the entry at index. The checksum covers the state key and everything after itself.
 const (
 	changeFormat             = 2
 	changeFormatRevisionMeta = 3
 	changeHasRevisionMeta    = 1 << 15
 	ChangeHeaderBytes        = 4 + 1 + 1 + 8 + 8
-	// BlockChanges keeps a block of the longest keys within the size of a state
-	// value, and finds the block of a sub by division.
+	// BlockChanges is the number of changes in a block. It is small enough that a block of the longest keys fits into a state
+	// value, and it is fixed so that a division gives the block of a sub.
 	BlockChanges = 128
 )
 
-// A block of the longest keys fits into a state value.
+// This fails to compile unless a block of the longest keys fits into a state value.
 const _ = uint(store.MaxStateValueBytes - ChangeHeaderBytes - 4 - RevisionMetaFixedBytes - api.MaxUserNameBytes - api.MaxNoteBytes - BlockChanges*(3+api.MaxKeyBytes))
 
 // Change is what a change record says about one changed key.
 type Change struct {
 	Deleted bool
-	Expired bool // deleted because its time had run out
+	Expired bool // deleted because its lease or time to live expired
 	Purged  bool // deleted by a purge of the NATS KeyValue API
 	// Transient is set for a put whose key the same revision deletes: see transient.go.
 	Transient bool
@@ -73,17 +71,17 @@ func (c *Change) kind() byte {
 	return changePut
 }
 
-// OpenChanges is the change record that the entry being applied fills.
+// OpenChanges is the change record that collects the revisions of the log entry that is being applied.
 type OpenChanges struct {
-	Data        []byte // the revisions
+	Data        []byte // the encoded revisions
 	first, Last int64
 	Changes     int
-	TS          store.TS     // of the last revision
-	revMeta     RevisionMeta // of the last revision
-	withMeta    bool         // data has metadata
+	TS          store.TS     // the TS of the last revision
+	revMeta     RevisionMeta // the metadata of the last revision
+	withMeta    bool         // Data contains metadata
 }
 
-// Begin adds a revision of so many changes, which add then adds.
+// Begin adds a revision with count changes. The caller must then call Add for each of them.
 func (o *OpenChanges) Begin(revision int64, ts store.TS, count int, s *RevisionMeta) {
 	if o.Changes == 0 {
 		o.first = revision
@@ -108,7 +106,7 @@ func (o *OpenChanges) Add(c Change) {
 // Reset empties the record and keeps its memory.
 func (o *OpenChanges) Reset() { *o = OpenChanges{Data: o.Data[:0]} }
 
-// AppendTo appends the record.
+// AppendTo appends the encoded record to b. last is false if another block of the same revision follows.
 func (o *OpenChanges) AppendTo(b, recordKey []byte, last bool) []byte {
 	start := len(b)
 	b = append(b, 0, 0, 0, 0, changeFormat, Bit(last))
@@ -122,23 +120,22 @@ func (o *OpenChanges) AppendTo(b, recordKey []byte, last bool) []byte {
 	return b
 }
 
-// ChangeRecord walks over the changes of a record. Keys are parts of the value
-// that it was decoded from.
+// ChangeRecord iterates over the changes of a record. The keys share memory with the value that it was decoded from.
 type ChangeRecord struct {
 	First, Last int64
 	Block       int
 	Complete    bool // no other block follows
 	Index       uint64
 
-	// The current change, after next has returned true:
+	// The current change, after Next has returned true:
 	Change
 	At      api.Position
-	TS      store.TS     // of its revision
-	RevMeta RevisionMeta // of its revision
-	End     bool         // it is the last one of its revision
+	TS      store.TS     // the TS of its revision
+	RevMeta RevisionMeta // the metadata of its revision
+	End     bool         // it is the last change of its revision
 
 	rest []byte
-	left int // changes of the current revision in rest
+	left int // how many changes of the current revision are left in rest
 }
 
 func decodeChangeRecord(recordKey, b []byte) (r ChangeRecord, err error) {

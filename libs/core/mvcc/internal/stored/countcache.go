@@ -7,7 +7,8 @@ import (
 	"github.com/kvorum/kvorum/internal/keys/keyspace"
 )
 
-// countCacheRanges is about how many lists can be paged through at the same time without counting their rest again.
+// countCacheRanges is the size of the cache: about that many lists can be paged through concurrently without counting their
+// remaining keys again.
 const countCacheRanges = 256
 
 // CountCache makes paging through a long list cheap. Every page reports how many keys its whole range has, so without
@@ -71,7 +72,7 @@ func (c *CountCache) replace(old, rest *countedRange) {
 	c.ranges = append(c.ranges, rest)
 }
 
-// CountRest is Count for the keys that follow a page. It uses the reader's CountCache, if it has one.
+// CountRest is like Count, for the keys that follow a page. It uses the reader's CountCache, if it has one.
 func (s *Reader) CountRest(key, end []byte) (n int64, err error) {
 	if s.Counts == nil {
 		return s.Count(key, end)

@@ -8,8 +8,8 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// ElapsedKey is the key of the row with the elapsed time of package lease, which exists from the first tick on. The
-// rows of leases and of times to live have its value at their start, unless that is 0. The digest has a tick as
+// ElapsedKey is the key of the row with the elapsed time of package lease. The row exists from the first tick on. The row of a
+// lease or of a key's time to live stores the elapsed time at which its timer started, unless that is 0. The digest has a tick as
 //
 //	'E' | elapsed 8 | for each lease that exists: 'N' | id 8
 var ElapsedKey = []byte{PrefixElapsed}

@@ -7,8 +7,7 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// Readable refuses revisions that are gone or not there yet. The compacted
-// revision itself can be read.
+// Readable returns an error for a revision that is compacted or in the future. The compacted revision itself can be read.
 func Readable(revision, current, compacted int64) error {
 	if revision < compacted {
 		return ErrCompacted(revision, compacted)
@@ -28,8 +27,8 @@ func ErrCompacted(revision, compacted int64) *api.Error {
 	return e
 }
 
-// RevisionTS is the TS of the command that made a revision, from its changes.
-// Revision 1 is the state before every entry.
+// RevisionTS returns the TS of the command that created a revision, which it finds in the change records. Revision 1 is the empty
+// store, and has TS 0.
 func RevisionTS(view store.View, revision int64) (store.TS, error) {
 	r, err := firstChange(view, revision)
 	return r.TS, err
@@ -50,11 +49,11 @@ func firstChange(view store.View, revision int64) (ChangeRecord, error) {
 	return *r, nil
 }
 
-// FindChange finds the change at a position, nil if there is none. Its key is
-// not valid any more.
+// FindChange returns the change record positioned at the given change, or nil if there is no such change. The Key of the result
+// is not valid, because it points into a closed iterator.
 func FindChange(view store.View, at api.Position) (*ChangeRecord, error) {
 	lower := AppendChangeKey(nil, at.Revision, int(at.Sub/BlockChanges))
-	upper := AppendChangeKey(nil, at.Revision+store.MaxCommands, 0) // a record is of one entry
+	upper := AppendChangeKey(nil, at.Revision+store.MaxCommands, 0) // a record has the revisions of only one entry
 	it := view.Scan(lower, upper, false)
 	defer it.Close()
 	if !it.Next() {

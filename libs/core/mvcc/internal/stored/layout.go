@@ -9,8 +9,8 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// The state keys. Integers are big-endian. Values are drawn where they are
-// encoded: record.go, change.go, meta.go, and pending.Batch.Row and package dedup.
+// The state keys. Integers are big-endian. The format of each value is documented where it is encoded: in record.go, change.go
+// and meta.go, at pending.Batch.Row, and in package dedup.
 //
 //	'k' | user key                                   record
 //	'c' | length of key 2 | user key | number 4      one chunk of a large value
@@ -30,9 +30,8 @@ import (
 //	'q', 'Q'                                         package quotas
 //	'm'                                              meta
 //
-// Everything that a command writes has the command's TS, a record that several
-// commands of an entry share that of the last one, the meta record the end of
-// its entry, segments as segments.go tells.
+// Every row that a command writes has the command's TS. A record that several commands of an entry share has the TS of the last
+// of them, and the meta record has the TS of the end of its entry. segments.go describes the TS of segments.
 const (
 	PrefixKey        = 'k'
 	PrefixChunk      = 'c'
@@ -49,8 +48,7 @@ const (
 	PrefixMeta       = 'm'
 )
 
-// RecordBytes is about the size that a record of several revisions, or of
-// several remembered ids, does not exceed.
+// RecordBytes is the approximate size limit of a record that holds several revisions or several remembered ids.
 const RecordBytes = 32 << 10
 
 // AppendUserKey appends the state key of a user key's record.
@@ -95,7 +93,7 @@ func AppendLeaseKey(b []byte, id int64) []byte {
 	return binary.BigEndian.AppendUint64(append(b, PrefixLease), uint64(id))
 }
 
-// AttachmentHeaderBytes is what comes before the user key in an attachment's key.
+// AttachmentHeaderBytes is the length of an attachment's state key before the user key.
 const AttachmentHeaderBytes = 1 + 8
 
 // AppendAttachmentKey appends the state key of the row that attaches a key to a lease.
@@ -103,7 +101,7 @@ func AppendAttachmentKey(b []byte, id int64, key []byte) []byte {
 	return append(binary.BigEndian.AppendUint64(append(b, PrefixAttachment), uint64(id)), key...)
 }
 
-// AttachmentBounds are those of the attachments to one lease.
+// AttachmentBounds returns the range of the state keys of one lease's attachments.
 func AttachmentBounds(id int64) (lower, upper []byte) {
 	lower = AppendAttachmentKey(nil, id, nil)
 	if uint64(id) == math.MaxUint64 {
@@ -128,8 +126,7 @@ func DecodeChangeKey(b []byte) (revision int64, block int, err error) {
 	return int64(binary.BigEndian.Uint64(b[1:])), int(binary.BigEndian.Uint32(b[9:])), nil
 }
 
-// UserBounds turns a request's range into bounds of state keys. The range is
-// [key, end), every key from key on where end is "\0".
+// UserBounds converts a request's range [key, end) to a range of state keys. An end of "\x00" means all keys from key on.
 func UserBounds(key, end []byte) (lower, upper []byte) {
 	lower = AppendUserKey(nil, key)
 	if keyspace.Unbounded(end) {

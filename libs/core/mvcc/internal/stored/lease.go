@@ -8,19 +8,19 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// Lease is the state of one lease. Which keys are attached stands in rows of
-// their own, and in the records of the keys. Most leases have one key: one stands
-// here, and has no row, so that such a lease is read and written at one place.
+// Lease is the state of one lease. Each attached key has an attachment row, and its record names the lease. Most leases have only
+// one key, so one key is stored inline here instead, without an attachment row. Such a lease needs only one row.
 type Lease struct {
 	TTLMillis int64
-	Granted   store.TS // of the command that granted it: no other lease of that id has had it
-	Keys      int64    // attached
-	Inline    []byte   // one of the keys; empty for none
-	Since     int64    // see Timer.Since
+	Granted   store.TS // the TS of the grant, which distinguishes this lease from others that had the same id
+	Keys      int64    // the number of attached keys
+	Inline    []byte   // the attached key that has no attachment row; may be empty
+	Since     int64    // see mvcc.Timer.Since
 	Owner     uint64   // the id of the user who granted it, from cluster version 6 on; 0 for none
 }
 
-// These flags in the number of keys of a lease's row say which words precede the inline key, in this order.
+// These flags are set in the word of a lease's row that has the number of keys. They say which optional words precede the inline
+// key, in this order.
 const (
 	LeaseHasSince = 1 << 63
 	LeaseHasOwner = 1 << 62

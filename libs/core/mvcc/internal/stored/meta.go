@@ -8,27 +8,28 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// Meta is what the machine knows beside its keys, as of the end of one entry.
-// Every entry writes one, so that the machine can be opened at any index.
+// Meta is the state machine's global state as of the end of one log entry. Every entry writes the meta record, so that the
+// machine can be opened at any index.
 //
 //	crc32c 4 | format 1 | index 8 | term 8 | revision 8 | compacted 8 |
 //	compacted TS 8 | dedup tail 8 | dedup head 8 | digest 32 | [time 8 | timed since 8]
 //
-// Format 3 has the times, and is used once there is one. The checksum covers everything after itself.
+// Format 3 includes the two times, and is used once the state has a time. The checksum covers the state key and everything after
+// itself.
 type Meta struct {
 	Index, Term uint64
 	Revision    int64
-	Compacted   int64    // 0: never
-	CompactedTS store.TS // of the compacted revision
-	DedupTail   uint64   // number of the oldest remembered id
-	DedupHead   uint64   // number of the next one
+	Compacted   int64    // the compacted revision; 0 before the first compaction
+	CompactedTS store.TS // the TS of the compacted revision
+	DedupTail   uint64   // the number of the oldest remembered id
+	DedupHead   uint64   // the number of the next id
 	Digest      [32]byte
 	Time        int64 // see Published.Time
 	TimedSince  int64 // see Published.TimedSince
 }
 
 const (
-	// metaFormat is of the whole state: a state of another one is not opened.
+	// metaFormat is also the format version of the whole state: a state with an unknown format is not opened.
 	metaFormat = 2
 	metaBytes  = 4 + 1 + 7*8 + 32
 

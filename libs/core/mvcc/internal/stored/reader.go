@@ -11,7 +11,7 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// Iterator scans records of user keys in the source's view. The bounds are state keys.
+// Iterator scans the records of user keys in the reader's view. The bounds are state keys.
 func (s *Reader) Iterator(lower, upper []byte, reverse bool) store.Iterator {
 	return s.Live.Scan(s.View, s.ViewTS, lower, upper, reverse)
 }
@@ -20,15 +20,16 @@ func (s *Reader) Iterator(lower, upper []byte, reverse bool) store.Iterator {
 // reads cheaper or bound them.
 type Reader struct {
 	View store.View
-	// TS is the TS that is read, if that can be inside a log entry. It may be 0 for a view as of the end of one.
+	// TS is the TS as of which the reader reads. It is needed if that can be inside a log entry, and may be 0 for a view as of
+	// the end of an entry.
 	TS store.TS
-	// Budget is asked before a read keeps more bytes in memory, and at intervals for 0. Its error ends the
-	// read. It may be nil.
+	// Budget is called before a read keeps more bytes in memory, and at intervals with 0 bytes. If it returns an error, the read
+	// ends. It may be nil.
 	Budget func(bytes int) error
 
-	// Segments are those of the view, or of a newer state. If they are nil, a count reads their rows.
+	// Segments are the segments of the view, or of a newer state. If it is nil, a count reads the segments' rows.
 	Segments ordered.Tree[*Segment]
-	Later    []livekeys.Change // the creations and deletions between the view and newer segments
+	Later    []livekeys.Change // the creations and deletions between the view and Segments, if those are newer
 	Sums     *SegmentSums      // speeds up repeated counts over segments; nil outside a batch
 
 	Live   *livekeys.Index // nil: ranges are scanned in the store
@@ -40,7 +41,7 @@ type Reader struct {
 	buf []byte // is reused for state keys
 }
 
-// BudgetEvery is how many keys a scan passes without asking.
+// BudgetEvery is how many keys a scan passes between two calls of Reader.Budget.
 const BudgetEvery = 64
 
 // Spend asks the budget, if there is one, for more bytes.
@@ -68,8 +69,8 @@ func (s *Reader) Get(key []byte) (rec Record, found bool, err error) {
 // SharedBytesMax is the size up to which a value may share a block of memory with others.
 const SharedBytesMax = 16 << 10
 
-// Value reads the value of a record, which stays as it is. A small one is copied: it may be
-// part of an arena's block, which would stay with it.
+// Value returns the value of a record, and reads its chunks if necessary. The result stays valid and never changes. A small value
+// is copied, because it may be part of an arena's block, and would keep the whole block in memory.
 func (s *Reader) Value(key []byte, rec *Record) ([]byte, error) {
 	if int(rec.Size) == len(rec.Value) {
 		if rec.Lent || len(rec.Value) <= SharedBytesMax {
@@ -90,14 +91,14 @@ func (s *Reader) Value(key []byte, rec *Record) ([]byte, error) {
 			return nil, err
 		}
 	}
-	value := bytes.Join(chunks, nil) // which does not clear the memory first
+	value := bytes.Join(chunks, nil) // Join does not zero the memory first
 	if len(value) != int(rec.Size) {
 		return nil, fmt.Errorf("%w: chunks of key %q have %d bytes, not %d", store.ErrCorrupt, key, len(value), rec.Size)
 	}
 	return value, nil
 }
 
-// KeyValue is a record as the API shows it, with its value if asked.
+// KeyValue converts a record to a kvpb.KeyValue. It includes the value if withValue is set.
 func (s *Reader) KeyValue(key []byte, rec *Record, withValue bool) (*kvpb.KeyValue, error) {
 	kv := rec.KeyValue(bytes.Clone(key), nil)
 	if withValue {
@@ -138,11 +139,11 @@ func (s *Reader) Scan(key, end []byte, reverse bool, fn func(*Item) (bool, error
 	}
 }
 
-// Item is a key met by scan. It is valid during the call only.
+// Item is a key that a scan has reached. It is valid only during the call of the scan's callback.
 type Item struct {
 	Key []byte
 	Rec Record
-	It  store.Iterator // where the record still is; nil if rec has it
+	It  store.Iterator // the iterator from which the record can be read; nil once Rec has the record
 }
 
 // Record reads the key's record, without the chunks of its value.
@@ -160,7 +161,7 @@ func (i *Item) Record() (*Record, error) {
 	return &i.Rec, err
 }
 
-// Head is record, but it may leave out the value.
+// Head is like Record, but the result may lack the value.
 func (i *Item) Head() (*Record, error) {
 	if it, ok := i.It.(store.HeadIterator); ok {
 		head, verified := it.Head(RecordHeadBytes)
@@ -172,7 +173,7 @@ func (i *Item) Head() (*Record, error) {
 	return i.Record()
 }
 
-// HeadOr is head, or record where the value is wanted.
+// HeadOr calls Record if withValue is set, and Head otherwise.
 func (i *Item) HeadOr(withValue bool) (*Record, error) {
 	if withValue {
 		return i.Record()

@@ -15,27 +15,25 @@ import (
 //	crc32c 4 | format 1 | mod 8 | create 8 | version 8 | lease 8 | sub 4 | size 4 |
 //	[flags 1] | [ttl 8] | [own ttl 8] | [metadata] | [crc32c 4] | value
 //
-// Format 1 has none of the optional fields, and format 2 the time to live. Format 3 has
-// flags, which say what follows; it is used only if the others do not suffice.
-// The first checksum covers the user key and everything after itself. The second, from cluster
-// version 6 on, leaves out the value, so that a delete need not read it. A value of more
-// than ChunkBytes is left out and stored in ceil(size/ChunkBytes) chunks:
+// Format 1 has none of the optional fields, and format 2 has only the time to live. Format 3 has flags, which say which fields
+// follow; it is used only if the other formats do not suffice. The first checksum covers the user key and everything after
+// itself. The second checksum, from cluster version 6 on, does not cover the value, so that a delete need not read the value. A
+// value of more than ChunkBytes is stored separately, in ceil(size/ChunkBytes) chunks:
 //
 //	crc32c 4 | mod 8 | data
 //
-// whose checksum covers the chunk's state key and everything after itself; mod
-// ties it to its record.
+// A chunk's checksum covers its state key and everything after itself. The field mod ties the chunk to its record.
 type Record struct {
 	Mod, Create, Version, Lease int64
-	Sub                         uint32       // place of the put inside its revision
-	Size                        uint32       // bytes of the value
-	TTL                         int64        // the key's own, in milliseconds; 0 for none
+	Sub                         uint32       // the put's index among the changes of its revision
+	Size                        uint32       // the length of the value
+	TTL                         int64        // the key's own time to live, in milliseconds; 0 for none
 	OwnTTL                      int64        // see kvpb.KeyValue.OwnTtlMillis; pending.Source.Head may leave it out
-	Value                       []byte       // nil where it is in chunks that were not read
+	Value                       []byte       // nil if the value is in chunks that were not read
 	Owned                       bool         // the key was created through a bucket
-	HeadSum                     bool         // it has the second checksum; pending.Source.Head may leave that out
-	Lent                        bool         // value is in memory that an iterator uses again
-	RevMeta                     RevisionMeta // of the revision mod; pending.Source.Head may leave it out
+	HeadSum                     bool         // the record has the second checksum; pending.Source.Head may leave this unset
+	Lent                        bool         // Value is in memory that an iterator will reuse
+	RevMeta                     RevisionMeta // the metadata of the revision Mod; pending.Source.Head may leave it out
 }
 
 const (
@@ -46,7 +44,8 @@ const (
 	recordTTLBytes    = 8
 	ChunkHeaderBytes  = 4 + 8
 	ChunkBytes        = 512 << 10
-	// RecordHeadBytes bounds what precedes the value, but for OwnTTL. Longer inline values get the second checksum.
+	// RecordHeadBytes bounds the size of a record's fields before the value, not counting OwnTTL. A record with a longer inline
+	// value gets the second checksum.
 	RecordHeadBytes = recordHeaderBytes + 1 + recordTTLBytes + RevisionMetaFixedBytes + api.MaxUserNameBytes + api.MaxNoteBytes + 4
 )
 
@@ -66,7 +65,7 @@ func (r *Record) flags() byte {
 		Bit(r.HeadSum)*recordHasHeadSum | Bit(r.OwnTTL != 0)*recordHasOwnTTL
 }
 
-// Chunks is how many chunks the value takes; 0 where it is inline.
+// Chunks returns the number of chunks in which the value is stored, or 0 if the value is inline.
 func (r *Record) Chunks() int {
 	if r.Size <= ChunkBytes {
 		return 0
@@ -230,14 +229,14 @@ func decodeChunk(chunkKey []byte, mod int64, b []byte) (data []byte, err error) 
 	return b[ChunkHeaderBytes:], nil
 }
 
-// KeyValue is the record as the API shows it, with the given value.
+// KeyValue converts the record to a kvpb.KeyValue with the given key and value.
 func (r *Record) KeyValue(key, value []byte) *kvpb.KeyValue {
 	kv := &kvpb.KeyValue{}
 	r.Show(kv, key, value)
 	return kv
 }
 
-// Show is keyValue in memory that the caller has.
+// Show is like KeyValue, but fills a message that the caller provides.
 func (r *Record) Show(kv *kvpb.KeyValue, key, value []byte) {
 	kv.Key, kv.Value = key, value
 	kv.CreateRevision, kv.ModRevision, kv.Version, kv.Lease, kv.TtlMillis = r.Create, r.Mod, r.Version, r.Lease, r.TTL

@@ -15,7 +15,7 @@ type timedRevision struct {
 	ts       store.TS
 }
 
-// TS is RevisionTS for a revision that view has published.
+// TS returns RevisionTS, from the cache if possible. The revision must be published.
 func (c *RevisionCache) TS(view store.View, revision int64) (store.TS, error) {
 	slot := &c[uint64(revision)%uint64(len(c))]
 	if known := slot.Load(); known != nil && known.revision == revision {

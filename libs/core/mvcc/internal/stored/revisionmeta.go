@@ -19,7 +19,7 @@ type RevisionMeta struct {
 // RevisionMetaFixedBytes is the size of the metadata without its text.
 const RevisionMetaFixedBytes = 8 + 2*2
 
-// RevisionMetaOf is the inverse of show.
+// RevisionMetaOf is the inverse of RevisionMeta.Show.
 func RevisionMetaOf(kv *kvpb.KeyValue) RevisionMeta {
 	return RevisionMeta{Time: kv.GetTimeNanos(), Author: kv.GetAuthor(), Note: kv.GetNote()}
 }

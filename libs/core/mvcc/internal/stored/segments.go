@@ -10,40 +10,37 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// Segment is a run of consecutive live keys, from its first key on up to the
-// next segment's. The first segment begins with the empty key, so that every key
-// is of one. Their rows let a range be counted without a look at all of its keys.
+// Segment is a range of user keys with the number of its live keys. It extends from its first key to the first key of the next
+// segment. The first segment begins with the empty key, so every key belongs to a segment. The segments' rows allow a range to be
+// counted without visiting all of its keys.
 //
-// An entry writes a segment that it puts new keys into or deletes keys of once,
-// however many commands do: with the TS of the first of them, and with what the
-// later ones changed, so that any revision inside the entry has its count too. At
-// its end a segment that has grown too large is split and one that has become
-// small joins a neighbour; that has the TS of the end of the entry. Where the
-// segments end depends on limits.segmentKeys, which may differ between nodes; no
-// answer depends on it.
+// A log entry writes the row of each segment in which it creates or deletes keys once, however many of its commands do so. The
+// row has the TS of the first such command, and lists the changes of the later commands, so that the count is known for every
+// revision inside the entry. At the end of the entry, a segment that has grown too large is split, and a small segment is joined
+// with a neighbour. Those rows have the TS of the end of the entry. The boundaries of segments depend on limits.segmentKeys,
+// which may differ between nodes; no answer depends on them.
 //
-// A damaged row fails its checksum. One that is whole and wrong is found when
-// its segment is split, which meets its keys, or when it has fewer than none.
+// A corrupt row fails its checksum. An intact row with a wrong count is detected when the segment is split, which visits its
+// keys, or when the count becomes negative.
 //
-// In memory there are the newest ones of all. A published segment does not change:
-// an entry works on a copy.
+// The newest version of every segment is kept in memory. A published segment never changes: an entry modifies a copy.
 type Segment struct {
 	First string
 	Keys  int64
-	Entry *SegmentEntry // what the entry being applied does to it; nil for nothing
+	Entry *SegmentEntry // the changes of the log entry that is being applied; nil if there are none
 }
 
-// SegmentEntry is the part that one segment has in one entry.
+// SegmentEntry describes how one log entry changes one segment.
 type SegmentEntry struct {
 	Steps  []SegmentStep // in the order of their commands
-	Keys   int64         // after the last step
-	Shaped bool          // keys or bounds are others at the end of the entry
-	Gone   bool          // joined to the segment before it
+	Keys   int64         // the number of keys after the last step
+	Shaped bool          // the segment is split or joined at the end of the entry
+	Gone   bool          // the segment is joined to the segment before it
 }
 
-// SegmentStep is by how many keys a command changed a segment.
+// SegmentStep is the change in a segment's number of keys that one command has made.
 type SegmentStep struct {
-	Command uint64 // its number in the entry
+	Command uint64 // the command's index in its entry
 	Change  int64
 }
 
@@ -56,8 +53,8 @@ func AppendSteps(b []byte, steps []SegmentStep) []byte {
 	return b
 }
 
-// SegmentKeys is how many keys a segment has as of a TS that can see its row:
-// the words and the tail are those of the row.
+// SegmentKeys returns a segment's number of keys as of ts. words and tail are those of the row that is visible at ts. It undoes
+// the steps of the commands after ts.
 func SegmentKeys(words [2]uint64, tail []byte, ts store.TS) (int64, error) {
 	keys := int64(words[1])
 	for len(tail) > 0 {
@@ -77,9 +74,8 @@ func SegmentKeys(words [2]uint64, tail []byte, ts store.TS) (int64, error) {
 	return keys, nil
 }
 
-// Count is the number of live keys in a request's range. It looks at the keys of
-// the segments that the range begins and ends in, and at the rows of those
-// between.
+// Count returns the number of live keys in a request's range. It counts the keys one by one in the segments in which the range
+// begins and ends, and uses the stored counts of the segments in between.
 func (s *Reader) Count(key, end []byte) (n int64, err error) {
 	m, err := s.wholeSegments(key, end)
 	if err != nil {
@@ -106,8 +102,8 @@ func (s *Reader) countKeys(key, end []byte) (n int64, err error) {
 	return n, err
 }
 
-// middle is the part of a range that consists of whole segments, [from, to); to
-// is nil where it goes to the end of the store.
+// middle is the part [from, to) of a range that consists of whole segments. to is nil if that part extends to the end of the
+// store.
 type middle struct {
 	found    bool
 	from, to []byte
@@ -143,8 +139,8 @@ func (s *Reader) wholeSegments(key, end []byte) (m middle, err error) {
 	return m, nil
 }
 
-// SegmentsFrom calls fn for the segments that begin in a request's range or
-// right behind it, as the view has them. In a batch, it may merge all but the last one.
+// SegmentsFrom calls fn for the segments that begin inside a request's range or exactly at its end, with their first key and
+// their number of keys. In a batch, it may report all but the last segment as one: see SegmentSums.
 func (s *Reader) SegmentsFrom(key, end []byte, fn func(first string, keys int64)) error {
 	open := keyspace.Unbounded(end)
 	if s.Sums.merged(s.Segments, key, end, fn) {
@@ -177,7 +173,7 @@ func (s *Reader) SegmentsFrom(key, end []byte, fn func(first string, keys int64)
 	})
 }
 
-// FirstSegmentKeys is the number of keys in the segment of a key, before the batch.
+// FirstSegmentKeys returns the number of keys that the segment which contains a key had before the batch.
 func (s *Reader) FirstSegmentKeys(key []byte) (n int) {
 	s.Segments.Descend(&Segment{First: string(key)}, func(g *Segment) bool {
 		n = int(g.Keys)
@@ -186,7 +182,7 @@ func (s *Reader) FirstSegmentKeys(key []byte) (n int) {
 	return n
 }
 
-// About estimates the keys of a range, to within two segments.
+// About estimates the number of keys in a range. The error is at most the size of two segments.
 func (s *Reader) About(key, end []byte) (n int, err error) {
 	err = s.SegmentsFrom(key, end, func(_ string, keys int64) { n += int(keys) })
 	return n, err
