@@ -9,8 +9,8 @@ import (
 	"github.com/kvorum/kvorum/libs/core/command"
 )
 
-// Backup lists the changes that make the users and roles of a state where there are none.
-// What tokens are signed with is left out: old tokens would count again.
+// Backup returns the changes that recreate the state's users and roles in an empty state. It leaves out the key that signs
+// tokens, because a restore would otherwise make old tokens valid again.
 func (s *State) Backup() []*kvpb.AuthChange {
 	var all []*kvpb.AuthChange
 	for _, name := range slices.Sorted(maps.Keys(s.Roles)) {

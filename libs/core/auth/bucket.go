@@ -7,8 +7,8 @@ import (
 	"github.com/kvorum/kvorum/libs/core/bucket"
 )
 
-// ofBucket is Needs for the requests about buckets, and root for all others. Answers about
-// buckets leave out what is about keys that the user may not read.
+// ofBucket implements Needs for the requests about buckets. Any other request needs the role root. The replies about buckets
+// leave out information about keys that the user may not read.
 func ofBucket(ask proto.Message) []Need {
 	switch ask := ask.(type) {
 	case *kvpb.BucketWriteRequest:
@@ -34,20 +34,20 @@ func ofBucket(ask proto.Message) []Need {
 	case *kvpb.BucketDeleteRequest:
 		key, end := bucket.Range(ask.Bucket)
 		return written(nil, key, end, true)
-	case *kvpb.BucketPurgeRequest: // the answer names the next key
+	case *kvpb.BucketPurgeRequest: // needs read access too, because the reply names the next key
 		f := bucket.NewFilter(ask.Bucket, ask.Filter)
 		return written(nil, f.Key, f.End, true)
 	}
 	return root
 }
 
-// InBucket is the need to read or write at least one key of a bucket.
+// InBucket returns the Need to read or write at least one key of a bucket.
 func InBucket(name string) Need {
 	key, end := bucket.Range(name)
 	return Need{Key: key, End: end, Any: true}
 }
 
-// Allows reports whether a principal has a right that is not about a lease.
+// Allows reports whether a principal has the permission that n requires. n must not refer to a lease.
 func (v *View) Allows(principal string, n Need) bool {
 	if v == nil || principal == System {
 		return true

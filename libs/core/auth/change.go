@@ -11,13 +11,13 @@ import (
 	"github.com/kvorum/kvorum/libs/core/command"
 )
 
-// Changed names the users and roles that a change has changed or deleted, in order.
+// Changed has the sorted names of the users and roles that a request has added, changed or deleted.
 type Changed struct {
 	Users, Roles []string
 }
 
-// Change gives the state after changes, which take effect one after the other and all or
-// not at all. What is wrong with them is an *api.Error.
+// Change returns the state after a request's changes, which are applied in order and atomically. s is not modified. If a change
+// is not valid in that state, the error is an *api.Error.
 func Change(s *State, r *kvpb.AuthChangeRequest) (*State, Changed, error) {
 	c := draft{
 		State: State{proto.CloneOf(s.Settings), maps.Clone(s.Users), maps.Clone(s.Roles)},
@@ -31,10 +31,11 @@ func Change(s *State, r *kvpb.AuthChangeRequest) (*State, Changed, error) {
 	return &c.State, Changed{slices.Sorted(maps.Keys(c.users)), slices.Sorted(maps.Keys(c.roles))}, nil
 }
 
-// draft is a state of its own, whose users and roles still are those of the last one.
+// draft is the new state that Change builds. It has its own maps, but shares the users and roles with the previous state, so each
+// must be cloned before it is changed.
 type draft struct {
 	State
-	users, roles map[string]bool // changed ones
+	users, roles map[string]bool // the names of the changed users and roles
 }
 
 func (s *draft) change(c *kvpb.AuthChange) error {
@@ -100,7 +101,7 @@ func (s *draft) addUser(l *kvpb.Login) error {
 	return nil
 }
 
-// checkNkeys: a key tells whose it is.
+// checkNkeys refuses an nkey that another user has, because an nkey alone identifies its user.
 func (s *draft) checkNkeys(l *kvpb.Login) error {
 	if len(l.Nkeys) == 0 {
 		return nil
@@ -206,7 +207,7 @@ func (s *draft) deleteRole(name string) error {
 	return nil
 }
 
-// grant gives a role a permission, or another access to a range that it has.
+// grant gives a role a permission. If the role has a permission for exactly that range, grant replaces it.
 func (s *draft) grant(c *kvpb.RolePermission) error {
 	r := s.Roles[c.Role]
 	if r == nil {
@@ -241,7 +242,7 @@ func (s *draft) revoke(c *kvpb.RolePermission) error {
 	return nil
 }
 
-// enable does not raise the revision, as in etcd.
+// enable enables authentication. As in etcd, that does not raise the auth revision.
 func (s *draft) enable(c *kvpb.Switch) error {
 	root := s.Users[Root]
 	switch {

@@ -9,9 +9,8 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// Check refuses, with an *api.Error, changes that can be refused without looking at the
-// state, apart from what only the libraries of passwords and keys can tell. Of a password
-// there must be the hash.
+// Check returns an *api.Error for changes that are invalid in any state. It does not check the format of password hashes and
+// nkeys, which needs their libraries. Passwords must already be hashed.
 func Check(r *kvpb.AuthChangeRequest) error {
 	switch n := len(r.GetChanges()); {
 	case n == 0:
@@ -44,7 +43,7 @@ func checkChange(c *kvpb.AuthChange) error {
 	case nil:
 		return errEmptyChange
 	}
-	return nil // the others name what the state has or does not have
+	return nil // the other changes only name users and roles, which Change looks up
 }
 
 func checkLogin(l *kvpb.Login) error {

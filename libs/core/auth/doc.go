@@ -1,35 +1,33 @@
-// Package auth decides who may do what. It is the only judge: requests of NATS clients
-// and of etcd's clients, writes and reads, on whichever node, are all decided here.
+// Package auth decides who may do what. All authorization is decided here: for NATS clients and etcd clients, for writes and
+// reads, on every node.
 //
-//   - State is the users and roles, a part of the replicated state. Only entries of the
-//     log change it (Change).
-//   - Needs lists what a request may touch, whatever the state is. What it does not know,
-//     only root may do.
-//   - View compares the two. It belongs to one State and does not change, so that a
-//     request is judged with the same state that answers it: a write when its entry is
-//     applied, a read with the snapshot that it reads. Nothing that is under way outlives
-//     the loss of a permission.
+//   - State is the users and roles, which are part of the replicated state. Only log entries change it: see Change.
+//   - Needs lists the permissions that a request requires, regardless of the state. A request of an unknown type requires the
+//     role root.
+//   - View checks those needs against a State. A View is immutable, so a request is checked against the same state that answers
+//     it: a write when its entry is applied, and a read against the snapshot that it reads. So a request in flight cannot use a
+//     permission that was revoked before it takes effect.
 //
-// # Who asks
+// # Principals
 //
-// A principal is a string: the id of a user, which is never used again, or one of the
-// constants below. It comes from the connection on which a request arrived, or from a
-// token that a gateway passes on; never from anything else that a client says.
+// A principal identifies the sender of a request. It is a string: the id of a user, which is never reused, or one of the
+// constants below. It comes from the connection on which the request arrived, or from a token that a gateway passes on, and never
+// from anything else that a client sends.
 package auth
 
-// The principals that are no users.
+// The principals that are not users.
 const (
-	// Anonymous has not logged in, and may do everything while authentication is disabled.
+	// Anonymous is a client that has not logged in. It may do everything while authentication is disabled.
 	Anonymous = ""
-	// System is the nodes themselves, and who proves to know the cluster's secret, with
-	// which he could be a node. It may do everything.
+	// System is the nodes themselves, and any client that proves that it knows the cluster secret. It may do everything, since
+	// the secret would also let it join as a node.
 	System = "system"
-	// Gateway passes on the requests of users, whose tokens it shows. By itself it may
-	// follow the feed, log users in and ask for the status.
+	// Gateway passes on the requests of users, together with their tokens. On its own behalf, it may follow the feed, log users
+	// in and ask for the status.
 	Gateway = "gateway"
 )
 
-// Root is the name of the role that may do everything, and of the user who must have it.
+// Root is the name of the role that may do everything, and of the user who must have that role.
 const Root = "root"
 
 // BackupRole lets a user who may read all keys take backups. Reading all keys is not enough,

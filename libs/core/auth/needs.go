@@ -11,27 +11,26 @@ import (
 	"github.com/kvorum/kvorum/libs/core/command"
 )
 
-// Need is what a principal must be allowed for a request: to read or write keys, those
-// of a lease, or everything.
+// Need is one permission that a request requires: to read or write a range of keys or the keys of a lease, or to have a special
+// role.
 type Need struct {
-	// Key alone, where End is empty; [Key, End); or Key and all after it, where End is
-	// one zero byte.
+	// Key and End are a range as in etcd: only Key if End is empty, all keys from Key on if End is "\x00", and otherwise [Key,
+	// End).
 	Key, End []byte
-	// Lease, if not 0, means the keys that are attached to it instead, which only the
-	// state knows.
+	// Lease, if it is not 0, replaces the range by the keys that are attached to that lease. They must be looked up in the state.
 	Lease int64
 	Write bool
-	// Root: only the role root will do.
+	// Root means that the user must have the role root.
 	Root bool
-	// Backup: the user must have the role BackupRole, or root.
+	// Backup means that the user must have the role BackupRole, or root.
 	Backup bool
-	// Any: it is enough to be allowed to read or write one key of the range.
+	// Any means that permission to read or write at least one key of the range is enough.
 	Any bool
 }
 
 var root = []Need{{Root: true}}
 
-// OfCommand is what the command of a log entry needs, from whomever it comes.
+// OfCommand returns the permissions that a command in the log requires, whoever has sent it.
 func OfCommand(c *command.Command) []Need {
 	conditional := c.IfRevision != nil
 	switch op := c.Op.(type) {
@@ -49,11 +48,12 @@ func OfCommand(c *command.Command) []Need {
 	return ofBucket(c.BucketRequest())
 }
 
-// Needs is all that a request may touch, in any state: both branches of transactions,
-// what they compare, values that are told before they are replaced, and the keys of
-// leases. Who may write a key may also learn whether it exists, and its revisions, but a
-// condition tells more. Requests that are about no keys need a login; and a batch nothing
-// else, since its parts are requests of their own.
+// Needs returns the permissions for everything that a request may touch, in any state: both branches of a transaction, the keys
+// that it compares, previous values that it returns, and the keys of leases.
+//
+// A user who may write a key may also learn whether it exists, and its revisions. But a conditional write, for which conditional
+// is set, needs read permission too. A request that concerns no keys needs only a login. So does a batch, because each of its
+// parts is checked as a request of its own.
 func Needs(ask proto.Message, conditional bool) []Need {
 	switch ask := ask.(type) {
 	case *kvpb.RangeRequest:
@@ -73,18 +73,18 @@ func Needs(ask proto.Message, conditional bool) []Need {
 	case *kvpb.VersionsRequest:
 		return ofRange(ask.Key, ask.RangeEnd)
 	case *kvpb.RangeAtRequest:
-		if len(ask.Key)+len(ask.RangeEnd) == 0 { // it only asks for a revision
+		if len(ask.Key)+len(ask.RangeEnd) == 0 { // the request only converts a time to a revision
 			return nil
 		}
 		return ofRange(ask.Key, ask.RangeEnd)
-	case *kvpb.RetentionListRequest: // prefixes are parts of keys
+	case *kvpb.RetentionListRequest: // the rules' prefixes reveal parts of keys
 		return ofRange(nil, nil)
 	case *kvpb.SizesRequest:
 		if len(ask.Prefix) == 0 {
 			return ofRange(nil, nil)
 		}
 		return ofRange(ask.Prefix, keyspace.PrefixEnd(ask.Prefix))
-	case *kvpb.QuotaListRequest: // the answer has only the quotas of the user's own keys
+	case *kvpb.QuotaListRequest: // the reply has only the quotas of the user's own keys
 		return nil
 	case *kvpb.LockRequest:
 		return ofContender(ask.Name, ask.Lease)
@@ -102,7 +102,7 @@ func Needs(ask proto.Message, conditional bool) []Need {
 			needs[i] = Need{Lease: id, Write: true}
 		}
 		return needs
-	case *kvpb.LeaseListRequest: // ids of leases are all that is needed to ask for their keys
+	case *kvpb.LeaseListRequest: // a lease's id is all that is needed to ask for its keys
 		return ofRange(nil, nil)
 	case *kvpb.BackupRequest:
 		return append([]Need{{Backup: true}}, ofRange(nil, nil)...)
@@ -121,7 +121,7 @@ func Needs(ask proto.Message, conditional bool) []Need {
 	return ofBucket(ask)
 }
 
-// ofRange is for requests in which an empty range is everything.
+// ofRange returns the Need to read a range, for requests in which an empty range means all keys.
 func ofRange(key, end []byte) []Need {
 	if len(key)+len(end) == 0 {
 		key, end = []byte{0}, []byte{0}
@@ -130,13 +130,14 @@ func ofRange(key, end []byte) []Need {
 }
 
 func ofPut(all []Need, put *kvpb.PutRequest, conditional bool) []Need {
-	if put.Lease != 0 { // the key ends with the others, and may keep them from ending
+	if put.Lease != 0 { // the new key shares the fate of the lease's other keys, and could keep their owner from revoking it
 		all = append(all, Need{Lease: put.Lease, Write: true})
 	}
 	return written(all, put.Key, nil, put.PrevKv || conditional)
 }
 
-// written adds a range that is written, and read as well if the reply has its previous state.
+// written appends the Need to write a range. If withPrevious is set, the request reveals the range's previous state, so it needs
+// to read the range too.
 func written(all []Need, key, end []byte, withPrevious bool) []Need {
 	if withPrevious {
 		all = append(all, Need{Key: key, End: end})
@@ -171,12 +172,12 @@ func ofTxn(all []Need, txn *kvpb.TxnRequest) []Need {
 	return all
 }
 
-// queue is the keys of those who contend for a name.
+// queue returns the Need to read the keys of all contenders for a lock or an election.
 func queue(name []byte) Need {
 	return Need{Key: append(bytes.Clone(name), '/'), End: append(bytes.Clone(name), '/'+1)}
 }
 
-// ofContender: who waits in a queue writes one key there, and learns who is before it.
+// ofContender returns the needs of a contender: it writes its own key in the queue, and learns who is ahead of it.
 func ofContender(name []byte, lease int64) []Need {
 	return []Need{queue(name), {Key: fmt.Appendf(nil, "%s/%016x", name, uint64(lease)), Write: true}}
 }

@@ -7,9 +7,9 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// OwnLogin returns the new login if a request is nothing but a set_login by which a user
-// without the role root changes their own. From cluster version 2 on, PermitOwnLogin
-// authorizes such a request instead of Permit.
+// OwnLogin returns the new credentials if the request's only change is a set_login by which a user without the role root changes
+// their own credentials. Otherwise it returns nil. From cluster version 2 on, PermitOwnLogin authorizes such a request instead of
+// Permit.
 func (v *View) OwnLogin(principal string, r *kvpb.AuthChangeRequest) *kvpb.Login {
 	if len(r.GetChanges()) != 1 {
 		return nil

@@ -7,7 +7,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// rights are what a user's roles allow together.
+// rights are the combined permissions of a user's roles.
 type rights struct {
 	root, backup bool
 	read, writes keyspace.Set

@@ -9,20 +9,20 @@ import (
 	"github.com/kvorum/kvorum/libs/core/command"
 )
 
-// State is the users and roles as of one entry of the log. It is not changed, but
-// replaced, and neither is anything in it.
+// State is the users and roles as of one log entry. It is immutable, including everything that it refers to: a change creates a
+// new State.
 type State struct {
 	Settings *command.AuthSettings
 	Users    map[string]*command.AuthUser // by name
 	Roles    map[string]*command.AuthRole // by name
 }
 
-// NewState is that of a cluster without users.
+// NewState returns the state of a cluster without users.
 func NewState() *State {
 	return &State{Settings: &command.AuthSettings{Revision: 1}, Users: map[string]*command.AuthUser{}, Roles: map[string]*command.AuthRole{}}
 }
 
-// List gives users and roles as clients see them: one user, one role, or all.
+// List returns users and roles as clients see them: one user, one role, or all of them.
 func (s *State) List(ask *kvpb.AuthListRequest) (*kvpb.AuthListResponse, error) {
 	resp := &kvpb.AuthListResponse{}
 	if ask.User != "" {

@@ -9,18 +9,16 @@ import (
 	"github.com/kvorum/kvorum/libs/api/subject"
 )
 
-// Subjects are those of events that a principal may subscribe to, apart from the denied
-// ones. A subscription to a wildcard gets all below it, so that a range has a subject only
-// if it is one key, or all keys below a prefix; events in other ranges can be asked for
-// (kv.history, kv.feed).
+// Subjects are the event subjects that a principal may subscribe to: those in Allow, except those in Deny. A wildcard
+// subscription receives everything below it, so a permitted range has a subject only if it is a single key or all keys below a
+// prefix. A client must request the events of other ranges, with kv.history or kv.feed.
 type Subjects struct {
 	Allow, Deny []string
 }
 
 var (
 	everything = keyspace.Range{Lower: []byte{0}}
-	// rooted is the keys that begin with a slash: those of all subjects but the ones that
-	// begin with `~`.
+	// rooted is the keys that begin with a slash. Their subjects are all those that do not begin with the token `~`.
 	rooted = keyspace.Prefix([]byte("/"))
 )
 
@@ -50,8 +48,8 @@ func (v *View) Subjects(principal string) Subjects {
 	return Subjects{Allow: slices.Compact(some)}
 }
 
-// appendSubjects adds the subjects of a range: that of its first key, and of the keys
-// below the prefix that begins there.
+// appendSubjects appends the subjects that a readable range permits: those of its first key, and those of the keys below the
+// prefix that begins at that key, if the range covers them all.
 func appendSubjects(all []string, s keyspace.Range) []string {
 	if tokens, full := subject.Event(s.Lower); full {
 		all = append(all, api.SubjectWatch+tokens, api.SubjectTailKey+tokens)

@@ -11,14 +11,13 @@ import (
 	"github.com/kvorum/kvorum/libs/core/command"
 )
 
-// A token says who somebody is, until it expires or the user gets other ways to log in.
-// Every node can read it, and only nodes can make one: it is signed with a key in the
-// state.
+// A token identifies a user until it expires or the user's credentials change. Every node can verify a token, and only nodes can
+// create one, because it is signed with a key in the replicated state. Its format is
 //
-//	user id . auth revision of the login's making . expiry in seconds since 1970 . signature
+//	user id . auth revision of the user's credentials . expiry in seconds since 1970 . signature
 const tokenSignatureBytes = 16
 
-// Token makes a token for a user. Times are in seconds since 1970.
+// Token creates a token for a user. expiry is in seconds since 1970.
 func (v *View) Token(u *command.AuthUser, expiry int64) string {
 	text := strings.Join([]string{ID(u), strconv.FormatUint(u.Since, 10), strconv.FormatInt(expiry, 10)}, ".")
 	return text + "." + v.sign(text)
@@ -30,7 +29,7 @@ func (v *View) sign(text string) string {
 	return base64.RawURLEncoding.EncodeToString(mac.Sum(nil)[:tokenSignatureBytes])
 }
 
-// Holder is the user for whom a token was made.
+// Holder verifies a token, and returns the user for whom it was created. now is in seconds since 1970.
 func (v *View) Holder(token string, now int64) (*command.AuthUser, error) {
 	text, signature, _ := cutLast(token)
 	if len(v.Settings.TokenKey) == 0 || !hmac.Equal([]byte(signature), []byte(v.sign(text))) {

@@ -10,15 +10,15 @@ import (
 	"github.com/kvorum/kvorum/libs/core/command"
 )
 
-// View judges by one State. Its methods may be called from any goroutine, and on nil,
-// which is the view while authentication is disabled: everybody may do everything.
+// View checks permissions against one State. Its methods may be called from any goroutine. A nil View stands for disabled
+// authentication, and allows everything.
 type View struct {
 	*State
 	byID   map[string]*command.AuthUser
-	rights sync.Map // of *rights, by the name of the user; made when asked for
+	rights sync.Map // a *rights for each user's name, computed on first use
 }
 
-// NewView makes the view of a state.
+// NewView returns the view of a state, or nil if authentication is disabled.
 func NewView(s *State) *View {
 	if !s.Settings.Enabled {
 		return nil
@@ -30,10 +30,10 @@ func NewView(s *State) *View {
 	return v
 }
 
-// ID is a user as a principal.
+// ID returns the principal of a user.
 func ID(u *command.AuthUser) string { return strconv.FormatUint(u.Id, 10) }
 
-// User is the user that a principal stands for; nil if it stands for none any more.
+// User returns the user that a principal stands for, or nil if there is no such user, for example because it was deleted.
 func (v *View) User(principal string) *command.AuthUser {
 	if v == nil {
 		return nil
@@ -41,7 +41,7 @@ func (v *View) User(principal string) *command.AuthUser {
 	return v.byID[principal]
 }
 
-// Name is a principal for people.
+// Name returns a principal's name for display: the user's name if it has one.
 func (v *View) Name(principal string) string {
 	if u := v.User(principal); u != nil {
 		return u.Name
@@ -57,8 +57,8 @@ func (v *View) of(u *command.AuthUser) *rights {
 	return r.(*rights)
 }
 
-// Permit refuses, with an *api.Error, what a principal may not do. keys lists the keys of a
-// lease, none if there is no such lease.
+// Permit returns an *api.Error unless a principal has all the permissions in needs. The function keys lists the keys of a lease,
+// and returns none if the lease does not exist.
 func (v *View) Permit(principal string, needs []Need, keys func(lease int64) ([][]byte, error)) error {
 	if v == nil || principal == System {
 		return nil
@@ -91,7 +91,7 @@ func (v *View) Permit(principal string, needs []Need, keys func(lease int64) ([]
 	return nil
 }
 
-// PermitKeys is Permit without the keys of leases. Its result depends on users and roles alone.
+// PermitKeys is like Permit, but ignores the keys of leases. Its result depends only on users and roles.
 func (v *View) PermitKeys(principal string, needs []Need) error {
 	return v.Permit(principal, needs, func(int64) ([][]byte, error) { return nil, nil })
 }
@@ -112,8 +112,8 @@ func (r *rights) allow(n Need) bool {
 	return r.read.Covers(keyspace.Accessed(n.Key, n.End))
 }
 
-// MayList refuses to show a user or a role, or all, to who may not see them: a user may see
-// itself and its roles.
+// MayList returns an error unless the principal may see the given user or role, or all of them if both are empty. A user without
+// the role root may see only itself and its own roles.
 func (v *View) MayList(principal, user, role string) error {
 	u := v.User(principal)
 	if u != nil && (user != "" || role != "") && (user == "" || user == u.Name) && (role == "" || slices.Contains(u.Roles, role)) {
@@ -129,7 +129,7 @@ func errNobody(principal string) error {
 	return api.Errorf(api.KindUnauthenticated, "the user who logged in does not exist any more: log in again")
 }
 
-// errDenied does not tell what the keys of a lease are.
+// errDenied returns the error for a missing permission. It does not reveal the keys of a lease.
 func errDenied(u *command.AuthUser, n Need) error {
 	access := "read"
 	if n.Write {

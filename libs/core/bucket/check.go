@@ -13,14 +13,14 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// NoExpiry is the time to live of a put that overrides the bucket's.
+// NoExpiry, as the time to live of a put, means that the key does not expire even if the bucket has a time to live.
 const NoExpiry = -1
 
 // filterBytesMax bounds the filters of one request together.
 const filterBytesMax = 256 * api.MaxKeyBytes
 
-// Continue is the next of every step of a bucket's deletion but the last. As the from of a
-// request, it continues a deletion, and never begins one.
+// Continue returns the cursor that every step of a bucket's deletion, except the last, returns in the field next. A request with
+// that cursor in its field from continues a deletion, and never begins a new one.
 func Continue(name string) []byte { return []byte(api.BucketPrefix(name) + "(deletion in progress)") }
 
 // Check returns an error for a request about buckets that is invalid in any state.
@@ -58,7 +58,7 @@ func notNegative(field string, n int64) *api.Error {
 	return nil
 }
 
-// checkMillis accepts 0, and what a key's time to live may be.
+// checkMillis accepts 0, and any valid time to live of a key.
 func checkMillis(field string, millis int64) *api.Error {
 	if millis != 0 && (millis < api.MinTTLMillis || millis > api.MaxLeaseMillis) {
 		return api.Errorf(api.KindBadRequest, "%s of %d ms is out of range: must be %d to %d ms", field, millis, api.MinTTLMillis, int64(api.MaxLeaseMillis))
@@ -82,7 +82,7 @@ func checkSettings(s *kvpb.BucketSettings) *api.Error {
 	)
 }
 
-// checkKey accepts the keys of a bucket, and filters of them.
+// checkKey checks that a key, or a filter of keys, belongs to the named bucket.
 func checkKey(name string, key []byte) *api.Error {
 	if len(key) > api.MaxKeyBytes {
 		return api.Errorf(api.KindBadKey, "the key has %d bytes, more than %d", len(key), api.MaxKeyBytes)

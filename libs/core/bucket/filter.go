@@ -21,14 +21,14 @@ func prefixRange(prefix []byte) (key, end []byte) {
 
 // Filter selects keys of a bucket: see kvpb.BucketEntriesRequest.
 type Filter struct {
-	// Key and End are the smallest range, as in a kvpb.RangeRequest, that has all of its keys.
+	// Key and End are the smallest range, as in a kvpb.RangeRequest, that contains all keys that the filter selects.
 	Key, End []byte
 
-	segments [][]byte        // from the first wildcard on; nil: there is none
-	set      *keypattern.Set // of all filters that NewFilters has returned with this one
+	segments [][]byte        // the pattern's segments from the first wildcard on; nil if it has no wildcard
+	set      *keypattern.Set // matches all filters that NewFilters has returned together with this one
 }
 
-// NewFilter parses a filter that Check has accepted. The empty one selects the whole bucket.
+// NewFilter parses a filter that Check has accepted. An empty filter selects the whole bucket.
 func NewFilter(name string, pattern []byte) Filter {
 	if len(pattern) == 0 {
 		pattern = []byte(api.BucketPrefix(name) + ">")
@@ -68,10 +68,10 @@ func (f Filter) Match(key []byte) bool {
 	return !more
 }
 
-// Filters select the keys that any of them selects.
+// Filters selects the keys that at least one of its filters selects.
 type Filters []Filter
 
-// NewFilters parses the filters of a request. None select the whole bucket.
+// NewFilters parses the filters of a request. Without filters, the result selects the whole bucket.
 func NewFilters(name string, patterns [][]byte) Filters {
 	if len(patterns) == 0 {
 		return Filters{NewFilter(name, nil)}
@@ -87,8 +87,8 @@ func NewFilters(name string, patterns [][]byte) Filters {
 	return all
 }
 
-// Match reports whether any filter selects a key. For the result of NewFilters, whose elements must
-// not be replaced, it does not try each one.
+// Match reports whether any filter selects a key. For the result of NewFilters, whose elements must not be replaced, it matches
+// all filters at once instead of trying each.
 func (all Filters) Match(key []byte) bool {
 	if len(all) > 1 && all[0].set != nil && all[0].set.Len() == len(all) {
 		return all[0].set.Match(string(key))

@@ -21,7 +21,7 @@ type Span struct {
 
 // Spans returns the ranges of the filters, sorted and disjoint.
 func (all Filters) Spans() (spans []Span) {
-	// Two ranges are disjoint, or one contains the other. That one sorts first.
+	// Two filters' ranges are either disjoint, or one contains the other. The containing range sorts first.
 	sorted := slices.SortedFunc(slices.Values(all), func(a, b Filter) int {
 		if order := bytes.Compare(a.Key, b.Key); order != 0 {
 			return order
@@ -40,7 +40,7 @@ func (all Filters) Spans() (spans []Span) {
 	return spans
 }
 
-// Seek takes a key of the span, and returns a key such that none from the first up to it is selected.
+// Seek returns a lower bound for the next selected key at or after key, which must be in the span.
 func (s Span) Seek(key []byte) []byte {
 	if s.Whole || len(s.filters) > seekFiltersMax {
 		return key
@@ -54,7 +54,7 @@ func (s Span) Seek(key []byte) []byte {
 	return least
 }
 
-// seek returns a lower bound for the filter's keys from a key on, or nil if there are none.
+// seek returns a lower bound for the filter's next key at or after key, or nil if there is no such key.
 func (f Filter) seek(key []byte) []byte {
 	if bytes.Compare(key, f.Key) <= 0 {
 		return f.Key

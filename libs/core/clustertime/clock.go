@@ -19,10 +19,10 @@ const (
 	// Tolerance is how far a node's clock may be from the median and still be used.
 	// It covers the delay of the other nodes' readings.
 	Tolerance = 2 * second
-	// JumpMax is the largest jump ahead that one clock can cause at once. A restart after
-	// a long downtime looks the same as a jump, so it is generous.
+	// JumpMax is the largest jump ahead that a single clock can cause at once. It is generous, because a restart after a long
+	// downtime looks the same as a jump.
 	JumpMax = 90 * 24 * hour
-	// JumpDelay is how long a larger jump must persist.
+	// JumpDelay is how long a larger jump must persist before it is accepted.
 	JumpDelay = hour
 	// readingAge is how long a peer's reading is used.
 	readingAge = 10 * second
@@ -31,16 +31,16 @@ const (
 // reading is a wall time and the monotonic time at which it was learned.
 type reading struct{ wall, at int64 }
 
-// advanced is the wall time by now.
+// advanced returns the reading's wall time plus the time that has passed since.
 func (r reading) advanced(now int64) int64 { return r.wall + now - r.at }
 
-// slowed is advanced at half speed.
+// slowed is like advanced, but counts only half of the time that has passed.
 func (r reading) slowed(now int64) int64 { return r.wall + (now-r.at)/2 }
 
 // Clock is one node's estimate of the cluster's time. The zero value is ready to use.
 type Clock struct {
 	peers    map[uint64]reading
-	recorded reading // the state's time; zero if it has none
+	recorded reading // the time in the state machine; zero if it has none
 	// beforeJump is the expected time when an unconfirmed jump was first seen; zero if there is none.
 	beforeJump reading
 	sorted     []int64 // reused by median
@@ -54,7 +54,7 @@ func (c *Clock) Heard(peer uint64, wall, now int64) {
 	c.peers[peer] = reading{wall, now}
 }
 
-// Recorded reports the time in the state machine, 0 if it has none.
+// Recorded tells the clock the newest time that the state machine has recorded, or 0 if it has none.
 func (c *Clock) Recorded(wall, now int64) {
 	if wall > 0 && (c.recorded.wall == 0 || wall > c.recorded.slowed(now)) {
 		c.recorded = reading{wall, now}
@@ -80,7 +80,7 @@ func (c *Clock) Time(own, now int64, voters []uint64) int64 {
 	return max(wall, c.recorded.slowed(now))
 }
 
-// median returns the median of the voters' clocks, and whether two of them have reached it.
+// median returns the median of the voters' clocks, and whether at least two clocks are at or beyond that time.
 func (c *Clock) median(own, now int64, voters []uint64) (wall int64, confirmed bool) {
 	all := append(c.sorted[:0], own)
 	for _, id := range voters {
@@ -90,8 +90,8 @@ func (c *Clock) median(own, now int64, voters []uint64) (wall int64, confirmed b
 	}
 	slices.Sort(all)
 	c.sorted = all
-	// Of two middle values, the later one is used only if it fits the recorded time better:
-	// a time that is too early is corrected by the next entry, one that is too late is not.
+	// Of two middle values, the later one is used only if it fits the recorded time better. The next entry corrects a time that
+	// is too early, but nothing can correct a time that is too late.
 	i := (len(all) - 1) / 2
 	if later, expected := len(all)/2, c.recorded.advanced(now); c.recorded.wall != 0 && distance(all[later], expected) < distance(all[i], expected) {
 		i = later

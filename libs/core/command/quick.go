@@ -8,16 +8,15 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// Most commands are a put of a key and a value, or a transaction, under a message id. They
-// are decoded at a fraction of what protobuf takes for them, and have parts of b. Both
-// functions return nil for everything else.
+// decodePut and decodeTxn are fast paths for the most frequent commands: a put of only a key and a value, and a transaction. They
+// are much faster than proto.Unmarshal, and their results share memory with b. Both return nil for any other command.
 
 func decodePut(b []byte) *Command {
 	put, b := cut(b, 1)
 	if put == nil {
 		return nil
 	}
-	var c struct { // in one piece of memory
+	var c struct { // one allocation for all three
 		command Command
 		op      Command_Put
 		put     kvpb.PutRequest
@@ -48,7 +47,8 @@ func decodeTxn(b []byte) *Command {
 	return &c.command
 }
 
-// sent takes what Encode adds to a request, if b has nothing else.
+// sent decodes the fields that follow the request in an encoded command. It returns false if b has any other field, or invalid
+// text.
 func (c *Command) sent(b []byte) bool {
 	note, b := cut(b, 15)
 	id, b := cut(b, 11)
@@ -60,8 +60,8 @@ func (c *Command) sent(b []byte) bool {
 	return len(b) == 0 && utf8.Valid(id) && utf8.Valid(principal) && (note == nil || utf8.Valid(note))
 }
 
-// cut takes the field of so many bytes with this number off the beginning of a
-// message; nil where another one is there.
+// cut removes the first field of an encoded message and returns its bytes, if it is a non-empty, length-delimited field with the
+// given number. Otherwise it returns nil and the unchanged message.
 func cut(message []byte, number protowire.Number) (field, rest []byte) {
 	got, kind, n := protowire.ConsumeTag(message)
 	if n < 0 || got != number || kind != protowire.BytesType {
@@ -74,7 +74,7 @@ func cut(message []byte, number protowire.Number) (field, rest []byte) {
 	return field[:len(field):len(field)], message[n+m:]
 }
 
-// cutNumber is cut for a varint. It returns 0 where another field is there.
+// cutNumber is like cut, for a varint field. It returns 0 if the message begins with another field.
 func cutNumber(message []byte, number protowire.Number) (value uint64, rest []byte) {
 	got, kind, n := protowire.ConsumeTag(message)
 	if n < 0 || got != number || kind != protowire.VarintType {

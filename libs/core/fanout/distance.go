@@ -6,13 +6,13 @@ import (
 	"github.com/kvorum/kvorum/libs/core/grant"
 )
 
-// probeEvery is how often a standby asks for the grant although another replica publishes.
+// probeEvery is how often a standby replica asks for the grant, the exclusive right to publish, while another replica holds it.
 const probeEvery = 1000 * millisecond
 
-// distance is how far a replica is from the leader, which gives the grant to the nearest one. It is the
-// shortest round trip of a request for the grant. That includes a quorum round, which is the same for all.
+// distance measures how far a replica is from the leader, which gives the grant to the nearest replica. The measure is the
+// shortest round trip of a request for the grant. That includes a quorum round, which is the same for all replicas.
 type distance struct {
-	term     uint64  // of the leader that was measured
+	term     uint64  // the term of the leader that was measured
 	since    Instant // the first measurement in that term
 	shortest Instant
 	// Since slowSince, unless that is 0, all round trips were much longer than shortest, and took
@@ -23,12 +23,13 @@ type distance struct {
 // slowMargin is by how much a round trip must exceed twice the shortest one to count as much longer.
 const slowMargin = 5 * millisecond
 
-// observe takes a round trip. After grant.HoldDown of much longer ones, the link has become slow.
+// observe records a round trip. If all round trips have been much longer than shortest for grant.HoldDown, the link has become
+// slow, and shortest is raised.
 func (d *distance) observe(took, now Instant) {
 	switch {
 	case took <= 2*d.shortest+slowMargin:
 		d.shortest, d.slowSince = min(d.shortest, took), 0
-	case d.slowSince == 0: // the link may have been slow for only a part of this one
+	case d.slowSince == 0: // the link may have been slow for only a part of this round trip
 		d.slowSince, d.slowShortest = now, GrantPatience
 	case now-d.slowSince < Instant(grant.HoldDown):
 		d.slowShortest = min(d.slowShortest, took)
@@ -37,8 +38,8 @@ func (d *distance) observe(took, now Instant) {
 	}
 }
 
-// Measured takes the answer to a request for the grant, with the times at which the request was sent and
-// the answer arrived. The answer is nil if there was none.
+// Measured records the round trip of a request for the grant, given the times at which the request was sent and the answer
+// arrived. answer is nil if there was none.
 func (r *Replica) Measured(sent, arrived Instant, answer *kvpb.GrantResponse) {
 	if answer == nil {
 		return
@@ -53,9 +54,8 @@ func (r *Replica) Measured(sent, arrived Instant, answer *kvpb.GrantResponse) {
 	}
 }
 
-// withDistance adds the distance to a request. A replica that has only just started does not report it,
-// nor does a standby that is behind the holder or whose link may have become slow. So none of them takes
-// the grant from a working holder.
+// withDistance adds the distance to a request. A replica does not report its distance if it has only just started, if it lags
+// behind the grant's holder, or if its link may have become slow. So such a replica never takes the grant from a working holder.
 func (r *Replica) withDistance(request *kvpb.GrantRequest, now Instant) *kvpb.GrantRequest {
 	d, p := &r.distance, r.publisher
 	if d.term != 0 && d.slowSince == 0 && now-d.since >= Instant(grant.HoldDown) && p != nil && !fanout.BehindHolder(p) {

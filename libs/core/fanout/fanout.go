@@ -16,7 +16,7 @@ type (
 	Instant = fanout.Instant
 	// Limits bounds a Publisher.
 	Limits = fanout.Limits
-	// Message is what to publish.
+	// Message is a NATS message to publish.
 	Message = fanout.Message
 	// Page is a part of the history.
 	Page = fanout.Page
@@ -26,9 +26,9 @@ type (
 	Query = fanout.Query
 	// Range selects keys.
 	Range = fanout.Range
-	// Snapshot is what requests are answered from.
+	// Snapshot is the immutable state from which requests are answered.
 	Snapshot = fanout.Snapshot
-	// StoreQuestion is what a snapshot must ask the nodes.
+	// StoreQuestion is a request that a snapshot must send to the nodes to answer a query.
 	StoreQuestion = fanout.StoreQuestion
 	// View has the most recent events.
 	View = fanout.View

@@ -2,19 +2,19 @@ package fanout
 
 import "github.com/kvorum/kvorum/libs/core/grant"
 
-// latencyMemory is for how long, at least, slow answers lengthen the grant. They are forgotten after twice that.
+// latencyMemory is the least time for which slow answers lengthen the grant. They are forgotten after twice that time.
 const latencyMemory = 5000 * millisecond
 
 // latency is how long the answers to requests for the grant have recently taken. It determines the
 // length of the grant, which is also how long nobody publishes after the holder has crashed.
 type latency struct {
 	last Instant
-	// peak is the longest since the time since, and earlierPeak that of the latencyMemory before.
+	// peak is the longest duration in the period that began at since, and earlierPeak is the longest in the period before.
 	peak, earlierPeak Instant
 	since             Instant
 }
 
-// observe takes the duration of a request. A single slow one, as after a pause of this process, has no effect.
+// observe records the duration of a request. A single slow request, as after a pause of this process, has no effect.
 func (l *latency) observe(took, now Instant) {
 	switch age := now - l.since; {
 	case age >= 2*latencyMemory:

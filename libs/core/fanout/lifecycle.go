@@ -7,20 +7,20 @@ import (
 	"github.com/kvorum/kvorum/libs/core/grant"
 )
 
-// refusedFor is how long a replica that has not begun waits for a progress message while the grant is
-// refused. It outlasts the grant of a holder that has crashed.
+// refusedFor is how long a replica that has not begun to follow the feed waits for a progress message while its requests for the
+// grant are refused. It is longer than the grant of a holder that has crashed.
 const refusedFor = Instant(2 * grant.Period)
 
 // pausedAfter is the time between two ticks from which the process counts as having been paused.
 const pausedAfter = 4 * BeatEvery
 
-// Lifecycle is a replica across its lives and the idle periods between them. It decides where a life
-// begins, when it ends, what wakes the replica, and when the requests that woke it may be answered.
-// It belongs to one goroutine.
+// Lifecycle manages a replica that goes idle while nobody watches. A "life" is an active period, with a Replica of its own.
+// Lifecycle decides at which position a life begins, when it ends, what wakes the replica, and when the requests that woke it may
+// be answered. It belongs to one goroutine.
 //
-// After Wake, ask for the grant until Begun: if it is granted, pass the answer to StartRequest to
-// Start; otherwise Progress or Refused begins the life. Whenever a life or an idle period begins,
-// follow the feed after From.
+// After Wake, ask for the grant until Begun returns true. If the grant is given, send StartRequest, and pass the answer to Start.
+// Otherwise Progress or Refused begins the life. Whenever a life or an idle period begins, follow the feed after the position
+// From.
 type Lifecycle struct {
 	*Replica // the current life, or the last one while idle
 
@@ -28,8 +28,8 @@ type Lifecycle struct {
 	from       api.Position
 	resumes    bool         // no event with a subscriber was missed up to from
 	newest     api.Position // the end of the store when this life began
-	elsewhere  bool         // another replica publishes, as far as was last heard
-	idleRoutes uint64       // at the last tick
+	elsewhere  bool         // another replica was publishing, according to the last answer
+	idleRoutes uint64       // the routes that were passed to the last Tick
 	watchedAt  Instant      // the last tick, or 0 if it saw no watcher
 	refusedAt  Instant      // when Refused first saw a holder's position in this life, or 0
 }
@@ -40,10 +40,10 @@ type Action int
 const (
 	// Continue changes nothing.
 	Continue Action = iota
-	// AskAgain repeats the request to the feed, which may be lost with a route.
+	// AskAgain means that the request to the feed must be repeated, because it may have been lost with a route.
 	AskAgain
-	// GoIdle ends the life: Release the grant, hold requests, and pass the events that have a
-	// subscriber to IdlePage. A client's request ends the idle period too.
+	// GoIdle ends the life. The caller must release the grant, hold requests, and pass the events that have a subscriber to
+	// IdlePage. A client's request ends the idle period too.
 	GoIdle
 	// WakeUp ends the idle period: call Wake.
 	WakeUp
@@ -68,14 +68,14 @@ func (l *Lifecycle) From() api.Position { return l.from }
 // Resumes reports whether a life begins after From, and not at the end of the store.
 func (l *Lifecycle) Resumes() bool { return l.resumes }
 
-// Ask is Replica.Ask. A replica that has not begun reports where it will resume, so that the nodes
-// keep the history after that position. They take a holder without a position to be up to date.
+// Ask wraps Replica.Ask. A replica that has not begun reports where it will resume, so that the nodes keep the history after that
+// position. They assume that a holder without a position is up to date.
 func (l *Lifecycle) Ask(now Instant) (request *kvpb.GrantRequest, patience Instant) {
 	request, patience = l.Replica.Ask(now)
 	return l.withResume(request), patience
 }
 
-// Release is Replica.Release, with the position as for Ask.
+// Release wraps Replica.Release, and reports the position as Ask does.
 func (l *Lifecycle) Release(now Instant) (request *kvpb.GrantRequest, held bool) {
 	request, held = l.Replica.Release(now)
 	return l.withResume(request), held
@@ -88,8 +88,8 @@ func (l *Lifecycle) withResume(request *kvpb.GrantRequest) *kvpb.GrantRequest {
 	return request
 }
 
-// Answered is Replica.Answered. A replica that has no position of its own resumes at that of its
-// predecessor, if the leader knows it.
+// Answered wraps Replica.Answered. A replica that has no position of its own resumes at the previous holder's position, if the
+// leader knows it.
 func (l *Lifecycle) Answered(sent Instant, answer *kvpb.GrantResponse, late bool) (again bool) {
 	if answer != nil {
 		l.elsewhere = !answer.Granted
@@ -100,7 +100,8 @@ func (l *Lifecycle) Answered(sent Instant, answer *kvpb.GrantResponse, late bool
 	return l.Replica.Answered(sent, answer, late)
 }
 
-// Progress takes another holder's progress message, and reports whether the life begins with it.
+// Progress handles a progress message from another replica that holds the grant. It reports whether that message begins this
+// replica's life.
 func (l *Lifecycle) Progress(through api.Position, now Instant) (begins bool) {
 	switch {
 	case l.idle:
@@ -114,9 +115,9 @@ func (l *Lifecycle) Progress(through api.Position, now Instant) (begins bool) {
 	return false
 }
 
-// Refused takes an answer after Answered, and reports whether the life begins with it. Replicas on
-// different machines usually have no route to each other, so a standby gets no progress messages. It
-// then follows the store from the holder's position, which the leader reports with each refusal.
+// Refused is called after Answered with the same answer, and reports whether that answer begins this replica's life. Replicas on
+// different machines usually have no route to each other, so a standby gets no progress messages. It then follows the store from
+// the holder's position, which the leader reports with each refusal.
 func (l *Lifecycle) Refused(sent Instant, answer *kvpb.GrantResponse) (begins bool) {
 	if l.Begun() || answer.GetGranted() || answer.GetResume() == nil {
 		return false
@@ -127,8 +128,8 @@ func (l *Lifecycle) Refused(sent Instant, answer *kvpb.GrantResponse) (begins bo
 	return sent-l.refusedAt >= refusedFor && l.Progress(position.Clamped(answer.GetResume()), sent)
 }
 
-// StartRequest asks the leader for the events with a subscriber since the replica went idle. If it
-// is nil, ask for the newest revision instead.
+// StartRequest returns the request for the events with a subscriber since the replica went idle. If it returns nil, ask for the
+// newest revision instead.
 func (l *Lifecycle) StartRequest() *kvpb.FeedRequest {
 	if !l.resumes {
 		return nil
@@ -136,8 +137,8 @@ func (l *Lifecycle) StartRequest() *kvpb.FeedRequest {
 	return &kvpb.FeedRequest{After: position.Wire(l.from)}
 }
 
-// Start takes the answer to StartRequest. The life begins before the first event that has a
-// subscriber, or else where the answer ends. again means that there is a new StartRequest.
+// Start handles the answer to StartRequest. The life begins before the first event that has a subscriber, or else where the
+// answer ends. If again is set, call StartRequest again.
 func (l *Lifecycle) Start(page *kvpb.FeedResponse, err error) (again bool) {
 	if err != nil {
 		again = l.resumes && api.KindOf(err) == api.KindCompacted
@@ -161,11 +162,11 @@ func (l *Lifecycle) Start(page *kvpb.FeedResponse, err error) (again bool) {
 	return false
 }
 
-// Tick is due every BeatEvery, with the routes as for Replica.Beat, or 0 if there are none.
+// Tick must be called every BeatEvery. routes is as for Replica.Beat, or 0 if there are no routes.
 //
-// A replica learns of watchers through its routes. Without routes, and until new ones have brought their
-// subscriptions, it must not go idle: it would skip events that a compaction then takes from the watchers.
-// After a pause, its routes may be closing right now, and their subscriptions disappear before they do.
+// A replica learns of watchers through its NATS routes. It must not go idle while it has no routes, or until new routes have
+// delivered their subscriptions: it would skip events, which a compaction could remove before the watchers get them. The same
+// applies after a pause of the process, when its routes may be closing and their subscriptions disappear first.
 func (l *Lifecycle) Tick(now Instant, routes uint64) Action {
 	changed := routes != l.idleRoutes
 	l.idleRoutes = routes
@@ -193,9 +194,9 @@ func (l *Lifecycle) Tick(now Instant, routes uint64) Action {
 	return Continue
 }
 
-// IdlePage takes a page of the events that have a subscriber, or the error that ends that feed. It
-// reports whether to wake. Never ask beyond a page with events: after an empty answer, the leader
-// would no longer return them to StartRequest.
+// IdlePage handles a page of the events that have a subscriber, or the error that ends that feed. It reports whether the replica
+// must wake. Never ask for what follows a page with events: after an empty answer, the leader would no longer return those events
+// for StartRequest.
 func (l *Lifecycle) IdlePage(page *kvpb.FeedResponse, err error) (wake bool) {
 	if err != nil || len(page.Events) > 0 {
 		l.resumes = api.KindOf(err) != api.KindCompacted
@@ -205,9 +206,9 @@ func (l *Lifecycle) IdlePage(page *kvpb.FeedResponse, err error) (wake bool) {
 	return false
 }
 
-// Ready reports, after Settle, whether the requests that woke the replica can stop waiting: it has
-// published all that was committed before them, as shown, or another replica answers them. A grant
-// that has merely expired does not mean that there is another.
+// Ready is called after Settle, and reports whether the requests that woke the replica can stop waiting. They can if the snapshot
+// shown has everything that was committed before them, or if another replica answers them, in which case elsewhere is set. A
+// grant that has merely expired does not mean that there is another holder.
 func (l *Lifecycle) Ready(shown *Snapshot) (ready, elsewhere bool) {
 	if _, holding := l.publisher.Holding(); holding {
 		return !l.newest.After(shown.Through()), false

@@ -8,8 +8,8 @@ const (
 	// HoldDown is how long a replica measures its round trip to a leader before it reports it, and the
 	// shortest time between two handovers. It is in nanoseconds.
 	HoldDown = 10 * Period
-	// nearerMicros is by how much a replica's round trip must be shorter than the holder's, and
-	// nearerPart by which part of itself: long round trips vary more.
+	// For a handover, a replica's round trip must be shorter than the holder's by at least nearerMicros, and by at least
+	// 1/nearerPart of itself, because long round trips vary more.
 	nearerPart   = 8
 	nearerMicros = 500
 )
@@ -37,7 +37,7 @@ type handover struct {
 	notBefore int64
 }
 
-// advanceHandover starts or continues a handover, as a request allows.
+// advanceHandover starts or continues a handover, based on a replica's request for the grant.
 func (l *Leader) advanceHandover(r *kvpb.GrantRequest, now int64) {
 	h := &l.handover
 	var micros int64

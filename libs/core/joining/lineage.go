@@ -3,22 +3,22 @@ package joining
 import "slices"
 
 const (
-	// linksMax is how many links a chain keeps. A node that has missed more cannot compare the chain with the link
-	// that it knows.
+	// linksMax is how many links a chain keeps. If a peer has missed more links than that, the last link that it knows can no
+	// longer be compared with the chain.
 	linksMax = 512
-	// originsMax is how many chains are remembered of a node.
+	// originsMax is how many different chains of one node its peers remember.
 	originsMax = 16
 )
 
-// Chain distinguishes a data directory from an older copy of it. It grows by a random link at every start and
-// periodically; each link is durable before other nodes learn it. A restored copy continues from an older link
-// than they know, so its chain diverges.
+// Chain distinguishes a data directory from an older copy of it. It grows by a random number, a "link", at every start and
+// periodically. Each link is durable before other nodes learn it. A restored copy continues from an older link than the one that
+// they know, so its chain diverges from their record.
 type Chain struct {
-	// Incarnation is the directory's: a new directory has another chain.
+	// Incarnation identifies the data directory. A new directory starts a new chain.
 	Incarnation uint64 `json:"incarnation"`
-	Origin      uint64 `json:"origin"` // drawn with the chain
-	Number      uint64 `json:"number"` // of the newest link
-	// Links are the last ones, the newest at the end.
+	Origin      uint64 `json:"origin"` // a random number that identifies the chain
+	Number      uint64 `json:"number"` // the sequence number of the newest link
+	// Links are the most recent links, with the newest at the end.
 	Links []uint64 `json:"links"`
 }
 
@@ -29,11 +29,11 @@ type Link struct {
 	ID     uint64 `json:"id"`
 }
 
-// Lineage is what a data directory knows of its own past and of the others'. It may be
-// lost: then nothing is known.
+// Lineage is a data directory's own chain, together with what it remembers of the other nodes' chains. Losing it is safe, but
+// older copies then go undetected.
 type Lineage struct {
 	Chain Chain `json:"chain"`
-	// Heard are the newest links of other nodes' chains, the last chain at the end.
+	// Heard has, for each other node, the newest link of each of its chains. The node's most recent chain is last.
 	Heard map[uint64][]Link `json:"heard,omitempty"`
 }
 
@@ -48,7 +48,7 @@ func (c Chain) Extend(incarnation uint64, draw func() uint64) Chain {
 	return c
 }
 
-// Newest is what others are to remember.
+// Newest returns the chain's newest link, which other nodes remember.
 func (c Chain) Newest() Link {
 	if len(c.Links) == 0 {
 		return Link{}
@@ -62,7 +62,7 @@ func (c Chain) Outdated(heard []Link) bool {
 	at := slices.IndexFunc(heard, func(l Link) bool { return l.Origin == c.Origin })
 	switch {
 	case at < 0:
-		return false // nothing is known
+		return false // the other node does not know this chain
 	case at < len(heard)-1 || heard[at].Number > c.Number:
 		return true
 	}
@@ -70,8 +70,7 @@ func (c Chain) Outdated(heard []Link) bool {
 	return back < uint64(len(c.Links)) && c.Links[uint64(len(c.Links))-1-back] != heard[at].ID
 }
 
-// Hear returns l updated with a node's chain, and whether it has changed. The chain of an older copy is
-// ignored.
+// Hear returns l updated with another node's chain, and whether that has changed anything. An outdated chain is ignored.
 func (l Lineage) Hear(node uint64, c Chain) (next Lineage, changed bool) {
 	heard, newest := l.Heard[node], c.Newest()
 	if newest.Origin == 0 || c.Outdated(heard) || (len(heard) > 0 && heard[len(heard)-1] == newest) {
@@ -90,9 +89,9 @@ func (l Lineage) Hear(node uint64, c Chain) (next Lineage, changed bool) {
 	return next, true
 }
 
-// Forgotten reports whether a leader that serves proves that this node has applied what
-// the cluster has forgotten: every leader has all that was ever committed. applied is an
-// index, term the highest that the node knew after it had applied that.
+// Forgotten reports whether a serving leader's reply proves that this node has applied entries that the cluster has lost. A
+// leader has every entry that was ever committed, so its commit index cannot be below an index that this node has applied.
+// applied is such an index, and term is the highest term that this node knew after it had applied that index.
 func (r Reply) Forgotten(applied, term uint64) bool {
 	return r.Committed > 0 && r.Term >= term && r.Committed < applied
 }

@@ -10,11 +10,11 @@ import (
 // summary combines the replies to a Hello.
 type summary struct {
 	all      map[uint64]uint64 // the incarnations of this node and of the nodes that replied
-	founded  bool              // somebody has data, or had
-	founders map[uint64]uint64 // their incarnations; nil if nobody knows
-	leader   Reply             // of the latest term, if it knows the newest members
-	enough   bool              // a majority of the voters has reported its term
-	term     uint64            // the highest, but for those of removed nodes, which may be anywhere
+	founded  bool              // some node has data, or once had
+	founders map[uint64]uint64 // the founders' incarnations; nil if no node knows them
+	leader   Reply             // the reply of the leader with the highest term, if it knows the newest roster
+	enough   bool              // a majority of the voters have reported their terms
+	term     uint64            // the highest term, ignoring removed nodes, whose terms may be arbitrary
 }
 
 func listen(self Self, replies map[uint64]Reply, roster *command.Roster) summary {
@@ -46,7 +46,7 @@ func listen(self Self, replies map[uint64]Reply, roster *command.Roster) summary
 	return t
 }
 
-// theSame: the nodes of a map are these, and no others.
+// theSame reports whether the keys of nodes are exactly the given ids.
 func theSame(nodes map[uint64]uint64, ids []uint64) bool {
 	for _, id := range ids {
 		if _, ok := nodes[id]; !ok {

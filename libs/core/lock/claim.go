@@ -13,8 +13,7 @@ import (
 	"github.com/kvorum/kvorum/libs/core/mvcc"
 )
 
-// Claim is a request to join a queue, from its first command to its answer. The
-// leader drives it:
+// Claim tracks a request to join a lock's queue, from its first command to its reply. The leader drives it:
 //
 //	for data := c.Command(); data != nil; data = c.Command() {
 //		c.Applied(result of proposing data)     // an error is the answer
@@ -22,23 +21,23 @@ import (
 //	waits.Add(c.Wait(...))                      // until its turn, or the end of its time
 //	c.Answer(state, wait.First)                 // after a quorum round
 //
-// A repetition with the same message id comes to the same place in the queue.
+// A retry with the same message id gets the same place in the queue.
 type Claim struct {
 	ask       *kvpb.LockRequest
 	principal string
-	granted   bool     // the lease is granted for the request
-	todo      [][]byte // commands, in their order
+	granted   bool     // the request also grants its lease
+	todo      [][]byte // the commands that are left to propose, in order
 	place     *kvpb.LockResponse
-	again     bool // the request had joined the queue before
+	again     bool // an earlier copy of the request had already joined the queue
 }
 
-// NewClaim plans a request that CheckLock accepts. Where it names no lease but a time to
-// live, it is granted one, whose id has been put in already: see LeaseFor.
+// NewClaim plans a request that CheckLock accepts. If the client gave a time to live instead of a lease, the Claim first grants a
+// lease. The caller must already have put that lease's id into the request: see LeaseFor.
 func NewClaim(ask *kvpb.LockRequest, msgID, principal string) (*Claim, error) {
 	return NewClaimWithNote(ask, msgID, principal, "")
 }
 
-// NewClaimWithNote is NewClaim with a note for the revision that creates the contender's key.
+// NewClaimWithNote is like NewClaim, with a note for the revision that creates the contender's key.
 func NewClaimWithNote(ask *kvpb.LockRequest, msgID, principal, note string) (*Claim, error) {
 	c := &Claim{ask: ask, principal: principal, granted: ask.GetTtlMillis() != 0}
 	if c.granted {
@@ -56,14 +55,14 @@ func (c *Claim) plan(cmd *command.Command, msgID string) error {
 	return err
 }
 
-// LeaseFor is the id of a lease for a request that names none. It follows from the
-// message id, so that a repetition speaks of the same lease.
+// LeaseFor returns the id of the lease to grant for a request that names no lease. The id is derived from the message id, so that
+// a retry refers to the same lease.
 func LeaseFor(msgID string) int64 {
 	sum := sha256.Sum256([]byte("lease of " + msgID))
 	return max(int64(binary.BigEndian.Uint64(sum[:])>>1), 1)
 }
 
-// grantID is the message id of the grant inside a request with an id.
+// grantID derives the message id of the lease grant from the message id of the lock request.
 func grantID(id string) string {
 	if id == "" {
 		return ""
@@ -72,7 +71,7 @@ func grantID(id string) string {
 	return "kvorum.grant." + hex.EncodeToString(sum[:16])
 }
 
-// Command is what to propose next, nil once the contender is in the queue.
+// Command returns the next command to propose, or nil once the contender is in the queue.
 func (c *Claim) Command() []byte {
 	if len(c.todo) == 0 {
 		return nil
@@ -80,7 +79,7 @@ func (c *Claim) Command() []byte {
 	return c.todo[0]
 }
 
-// Applied takes what became of Command.
+// Applied takes the result of the command that Command has returned. An error is the reply to the request.
 func (c *Claim) Applied(res mvcc.Result) (err error) {
 	if res.Err != nil {
 		return res.Err
@@ -94,7 +93,7 @@ func (c *Claim) Applied(res mvcc.Result) (err error) {
 	return err
 }
 
-// Wait is the contender's wait for its turn, in a leadership and until a time.
+// Wait returns the contender's wait for its turn. term is the leader's term, and until is the deadline.
 func (c *Claim) Wait(term uint64, until int64, tag any) *Wait {
 	w := &Wait{Waiter: c.waiter(), Term: term, Until: until, Tag: tag}
 	if c.granted {
@@ -107,8 +106,8 @@ func (c *Claim) waiter() Waiter {
 	return Waiter{Name: c.ask.Name, Lease: c.ask.Lease, Fence: c.place.Fence}
 }
 
-// Answer returns the contender's place in the queue as of a state, and whether the request had joined it
-// before. first means that it was the contender's turn, which it keeps as long as its key exists.
+// Answer returns the contender's place in the queue as of the state p, and whether an earlier copy of the request had joined the
+// queue. first is Wait.First: the contender has reached the front of the queue, where it stays as long as its key exists.
 func (c *Claim) Answer(p *mvcc.Published, first bool) (resp *kvpb.LockResponse, again bool, err error) {
 	ahead, err := c.ahead(p, first)
 	if err != nil {
@@ -119,7 +118,7 @@ func (c *Claim) Answer(p *mvcc.Published, first bool) (resp *kvpb.LockResponse, 
 	return resp, c.again, nil
 }
 
-// ahead counts the contenders before this one; one whose key is gone has an error.
+// ahead returns the number of contenders ahead of this one. It returns an error if this contender's key is gone.
 func (c *Claim) ahead(p *mvcc.Published, first bool) (int64, error) {
 	kv, err := find(p, Look{Name: c.ask.Name, Key: c.place.Key})
 	if err != nil {
@@ -143,7 +142,7 @@ func Leader(p *mvcc.Published, name []byte) (*kvpb.LeaderResponse, error) {
 	return &kvpb.LeaderResponse{Revision: p.Revision, Leader: kv}, err
 }
 
-// find answers a Look; nil for nothing.
+// find reads the key that a Look asks for from the state. It returns nil if there is none.
 func find(p *mvcc.Published, l Look) (*kvpb.KeyValue, error) {
 	if l.Key == nil {
 		kvs, err := p.Contenders(l.Name, 1)

@@ -9,46 +9,45 @@ import (
 	"github.com/kvorum/kvorum/libs/core/replica"
 )
 
-// Waits are the requests that wait on a leader: contenders for their turn, observers
-// for another holder or value. What they wait for is replicated state, so that only the
-// waiting is lost with a leadership. One goroutine owns them; after any inputs it calls
+// Waits holds the requests that wait on the leader: contenders wait for their turn, and observers wait for a new holder or value.
+// The queues themselves are replicated state, so a change of leader loses only the waiting requests, which clients retry. One
+// goroutine owns a Waits. After any inputs, it calls
 //
 //	waits.Settle(state)     // as new as the events given so far, or newer
 //	perform(waits.Effects())
 type Waits struct {
 	registry *Registry
 	waiting  map[uint64]*Wait
-	last     uint64 // id given last
-	term     uint64 // that this node leads, 0 for none
+	last     uint64 // the id of the newest Wait
+	term     uint64 // the term in which this node leads, or 0
 	effects  Effects
 }
 
 // Wait is one request that waits.
 type Wait struct {
-	// Waiter is a contender's place. An observer has the lease 0, and as its fence the
-	// mod revision of the holder that it knows, 0 for nobody.
+	// Waiter is a contender's place in the queue. For an observer, Lease is 0, and Fence is the mod revision of the holder that
+	// the observer knows, or 0 for no holder.
 	Waiter
-	Term  uint64 // the leadership that it waits under
-	Until int64  // when its time is over: then Over is called
-	// Kept is a lease that was granted for the request, 0 for none: it must not run out
-	// while the request waits.
+	Term  uint64 // the leader's term in which the request waits
+	Until int64  // the deadline, at which the owner calls Over
+	// Kept is the lease that was granted for the request, or 0. That lease must not expire while the request waits.
 	Kept int64
-	Tag  any // the owner's
+	Tag  any // for the owner's use
 
-	// First: it ended because it is this contender's turn, or because of what the
-	// observer waits for; otherwise its time was over, or the contender is gone.
+	// First is set if the wait ended because it is the contender's turn, or because the change that the observer waits for has
+	// happened. Otherwise its deadline has passed, or the contender's key is gone.
 	First bool
 	id    uint64
 }
 
 // Effects is what the owner of Waits must do, in the order of the fields.
 type Effects struct {
-	// Begun have a time to wait: see Wait.Until.
+	// Begun are the waits that have started. The owner must call Over for each at its deadline, Wait.Until.
 	Begun []*Wait
-	// Keep and Release are leases, for member.Leases.
+	// Keep and Release are the leases that must start and stop being kept alive: see member.Member.Waited.
 	Keep, Release []int64
-	// Ended are answered after a quorum round of their leadership that begins after
-	// their Kept leases were renewed.
+	// Ended are the waits that are ready for a reply. For each, the owner renews its Kept lease, then completes a quorum round in
+	// the wait's term, and only then replies.
 	Ended []*Wait
 	// Failed are answered with an error.
 	Failed []Failed
@@ -60,10 +59,10 @@ type Failed struct {
 	Err error
 }
 
-// NewWaits makes Waits in which nobody waits, on a node that does not lead.
+// NewWaits returns an empty Waits for a node that is not the leader.
 func NewWaits() *Waits { return &Waits{registry: NewRegistry(), waiting: map[uint64]*Wait{}} }
 
-// Lead takes the node's role. Requests that wait under another leadership must be retried.
+// Lead reports the node's role. When the leadership changes, all waiting requests fail, and their clients must retry.
 func (w *Waits) Lead(role replica.Role) {
 	var term uint64
 	if role.Leading {
@@ -75,7 +74,7 @@ func (w *Waits) Lead(role replica.Role) {
 	}
 }
 
-// Add lets a request wait, at a time.
+// Add starts a wait. now is the current time.
 func (w *Waits) Add(r *Wait, now int64) {
 	if r.Term != w.term {
 		w.fail(r, ErrMoved())
@@ -105,19 +104,19 @@ func (w *Waits) register(r *Wait) error {
 	return w.registry.Wait(r.id, r.Waiter)
 }
 
-// Over ends a wait whose time is over, if it has not ended. One that an event has decided
-// since the last Settle is left to the next.
+// Over ends a wait whose deadline has passed, unless it has ended already. If an event has decided the wait since the last
+// Settle, the next Settle ends it instead.
 func (w *Waits) Over(r *Wait) {
 	if w.waiting[r.id] == r && w.registry.Cancel(r.id) {
 		w.end(r)
 	}
 }
 
-// Event takes an event of the store, in the order of events.
+// Event reports an event of the store. Events must be reported in order.
 func (w *Waits) Event(e *kvpb.Event) { w.registry.Event(e) }
 
-// Settle reads the affected queues from the state, and ends the waits that this decides. After an error, all
-// must be retried.
+// Settle reads from the state the queues that events have affected, and ends the waits that are now decided. If a read fails, all
+// waits fail, and their clients must retry.
 func (w *Waits) Settle(p *mvcc.Published) error {
 	for looks := w.registry.Looks(); len(looks) > 0; looks = w.registry.Looks() {
 		for _, l := range looks {

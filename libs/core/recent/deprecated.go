@@ -1,6 +1,6 @@
 package recent
 
-// Heed has the poll leave out the events of other keys than those for which heeded is true.
+// Heed restricts the poll to the events of the keys for which heeded returns true.
 //
 // Deprecated: give the request a key range instead.
 func (p *Poll) Heed(heeded func(key []byte) bool) { p.query.Heeded = heeded }

@@ -7,10 +7,10 @@ import (
 	"github.com/kvorum/kvorum/libs/core/command"
 )
 
-// alarmsMax bounds the alarms that are raised by hand.
+// alarmsMax bounds the alarms that operators can raise manually.
 const alarmsMax = 64
 
-// setAlarm raises or clears a no_space alarm by hand. As in etcd, the id need not be a member's.
+// setAlarm raises or clears a manual no_space alarm. As in etcd, the id need not be a member's.
 func setAlarm(r *command.Roster, id uint64, raised bool) error {
 	if err := Require(r, Version5, "an alarm that is set by hand"); err != nil {
 		return err

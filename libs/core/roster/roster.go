@@ -1,13 +1,12 @@
-// Package roster decides who belongs to the cluster. The roster is a part of the
-// replicated state, and only entries of the log change it, one member at a time: the
-// quorums before and after a change then have a node in common.
+// Package roster has the rules for the cluster's membership, the roster. The roster is part of the replicated state. Only log
+// entries change it, and only by one member at a time, so that the quorums before and after a change have a node in common.
 //
-// A new member begins as a learner. It gets everything and counts for nothing, and is
-// made a voter when it has caught up. The id of a removed member never comes back, so
-// that a node which was removed and does not know it is told apart from a new one.
+// A new member begins as a learner, which receives the log but does not count toward a quorum. It is promoted to a voter when it
+// has caught up. The id of a removed member is never reused, so that a node that does not know of its removal can be told apart
+// from a new node.
 //
-// The rules here hold whatever the nodes are doing. That a change leaves a quorum of
-// nodes which answer is for the leader to see before it proposes one: package member.
+// The rules in this package do not depend on which nodes are running. The leader checks that a change leaves a quorum of
+// reachable nodes before it proposes the change: see package member.
 package roster
 
 import (
@@ -24,14 +23,13 @@ import (
 // Version is the newest cluster version that this program knows.
 const Version = 9
 
-// VersionAuth is the cluster version that began users and roles.
+// VersionAuth is the cluster version that introduced users and roles.
 const VersionAuth = 1
 
-// VotersMax bounds the voters: each write waits for a majority of them.
+// VotersMax bounds the number of voters, because each write waits for a majority of them.
 const VotersMax = 7
 
-// Change gives the roster after a change. What is wrong with it, and why nothing
-// changes, is an *api.Error.
+// Change returns the roster after a change. r is not modified. If the change is not valid, the error is an *api.Error.
 func Change(r *command.Roster, c *command.Change) (next *command.Roster, err error) {
 	if found := c.GetFound(); found != nil {
 		next, err = raise(r, found)
@@ -68,7 +66,7 @@ func change(r *command.Roster, c *command.Change) error {
 	return api.Errorf(api.KindBadRequest, "the membership change is empty")
 }
 
-// raise begins version 1, and records the members, who were not in the state.
+// raise moves the cluster from version 0 to version 1. It records the members, which version 0 does not keep in the state.
 func raise(r, found *command.Roster) (*command.Roster, error) {
 	if r.GetVersion() != 0 || found.Version != 1 {
 		return nil, api.Errorf(api.KindBadRequest, "cluster version %d cannot follow %d", found.Version, r.GetVersion())
@@ -76,7 +74,7 @@ func raise(r, found *command.Roster) (*command.Roster, error) {
 	return proto.CloneOf(found), nil
 }
 
-// add takes a node in, or keeps a place for one that has no name yet.
+// add adds a member as a learner. A member without a name reserves a place for a node that has yet to join.
 func add(r *command.Roster, m *command.Member) error {
 	name := cmp.Or(m.Name, "the node at "+m.PeerAddress)
 	// From version 8 on, a standby counts neither as a joining node nor as a future voter.
@@ -138,8 +136,8 @@ func remove(r *command.Roster, id uint64) error {
 	return nil
 }
 
-// update replaces addresses. A member without a name gets that of the node which takes
-// its place.
+// update replaces a member's addresses. A member without a name also gets the name and incarnation of the node that takes its
+// place.
 func update(r *command.Roster, m *command.Member) error {
 	old := Find(r, m.Id)
 	if old == nil {
@@ -159,10 +157,10 @@ func errNoMember(id uint64) error {
 	return api.Errorf(api.KindNotFound, "no member has the id %016x", id)
 }
 
-// ByID orders members as they stand in a roster.
+// ByID orders members by their id, which is their order in a roster.
 func ByID(a, b *command.Member) int { return cmp.Compare(a.Id, b.Id) }
 
-// Find gives the member with an id, nil for none.
+// Find returns the member with an id, or nil.
 func Find(r *command.Roster, id uint64) *command.Member {
 	for _, m := range r.GetMembers() {
 		if m.Id == id {
@@ -181,7 +179,7 @@ func IDs(r *command.Roster) []uint64 {
 	return ids
 }
 
-// Named gives the member with a name, nil for none. Places that are kept have no name.
+// Named returns the member with a name, or nil. It never returns a reserved place, which has no name.
 func Named(r *command.Roster, name string) *command.Member {
 	for _, m := range r.GetMembers() {
 		if m.Name == name && name != "" {
@@ -191,7 +189,8 @@ func Named(r *command.Roster, name string) *command.Member {
 	return nil
 }
 
-// Conf is the roster as raft knows it; nil for version 0, where the log has it.
+// Conf converts the roster to raft's configuration. It returns nil for cluster version 0, which keeps the configuration in the
+// log.
 func Conf(r *command.Roster) *raftpb.ConfState {
 	if r.GetVersion() == 0 {
 		return nil
@@ -205,7 +204,7 @@ func Conf(r *command.Roster) *raftpb.ConfState {
 	return conf
 }
 
-// Raft is what a change means to raft; nil where that is nothing.
+// Raft returns the raft configuration change that corresponds to a roster change, or nil if raft's configuration stays the same.
 func Raft(c *command.Change) *raftpb.ConfChangeV2 {
 	kind, id := raftpb.ConfChangeAddLearnerNode, c.GetAdd().GetId()
 	switch c := c.GetChange().(type) {

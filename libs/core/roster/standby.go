@@ -6,9 +6,9 @@ import (
 	"github.com/kvorum/kvorum/libs/core/command"
 )
 
-// A standby is a permanent learner whose incarnation ends in standbyTag. A field of its own would need a
-// new cluster version. No other node has such an incarnation, because all releases draw odd ones. The
-// roster keeps a member's first incarnation, so the role outlasts the loss of a disk.
+// A standby is a permanent learner. It is marked by an incarnation whose low bits are standbyTag, because a field of its own
+// would need a new cluster version. No other node has such an incarnation: the tag is even, and all releases draw odd
+// incarnations. The roster keeps a member's first incarnation, so the member remains a standby after the loss of its disk.
 const (
 	standbyTag  = 0x57be
 	standbyMask = 0xffff

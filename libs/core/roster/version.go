@@ -37,8 +37,8 @@ const Version6 = 6
 // purges of buckets remove values from remembered replies.
 const Version7 = 7
 
-// Version8 is the cluster version from which commands carry an id floor and the revision of their login, all
-// members announce their cluster on their routes, and a node can join beside a standby.
+// Version8 is the cluster version from which commands carry an id floor and the auth revision of their sender's login, all
+// members announce their cluster on their NATS routes, and a node can join while there is a standby.
 const Version8 = 8
 
 // Require returns an error of kind unavailable if r has a lower version than a feature
@@ -56,9 +56,9 @@ const uidBytes = 16
 // NextVersion returns the change that raises r by one version. ready lists the members
 // that are known to support that version; it must cover all members of r.
 //
-// Version 1 is entered with Found, which records the members. Later versions are entered
-// with Raise, a field that programs of version 1 cannot decode: they stop at that entry,
-// whereas they would reject a Found and continue with a different state.
+// Version 1 is entered with a Found change, which records the members. Later versions are entered with a Raise change, a field
+// that programs of version 1 cannot decode. Those programs stop at such an entry, whereas they would reject a Found and continue
+// with a different state.
 func NextVersion(r, ready *command.Roster) (*command.Change, error) {
 	if r.GetVersion() == 0 {
 		first := proto.CloneOf(ready)

@@ -1,11 +1,11 @@
 package store
 
-// VersionScanner is implemented by the views of both drivers. It reads the history of a range in key
-// order, at a cost that does not depend on the writes to other keys.
+// VersionScanner is implemented by the views of both memstore and badgerstore. It reads the history of a range in key order, at a
+// cost that does not depend on the writes to other keys.
 type VersionScanner interface {
-	// ScanVersions iterates over the kept versions, deletions included, of the keys in [lower, upper) that
-	// are at or before the view's TS. Keys ascend, the versions of a key come newest first, and each comes
-	// once. The versions of the key lower that are after from are left out.
+	// ScanVersions iterates over the stored versions of the keys in [lower, upper), including deletions, up to the view's TS.
+	// Keys come in ascending order, the versions of a key come newest first, and each version comes once. For the key lower, the
+	// versions newer than from are skipped, so that a scan can resume within a key.
 	ScanVersions(lower, upper []byte, from TS) VersionIterator
 }
 

@@ -119,7 +119,7 @@ func (c Command) CurrentRevision() int64 { return c.Revision + int64(min(c.Chang
 type Store interface {
 	// Command describes the current command.
 	Command() Command
-	// Digest adds an effect to the digest of the state. The effect begins with a tag that identifies its kind.
+	// Digest adds an effect to the digest of the state. The effect must begin with a tag that nothing else uses.
 	Digest(effect []byte)
 	// Journal records c in the journal, as the command that a restore replays in place of the current command.
 	Journal(c *command.Command)
