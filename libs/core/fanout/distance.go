@@ -13,7 +13,7 @@ const probeEvery = 1000 * millisecond
 // shortest round trip of a request for the grant. That includes a quorum round, which is the same for all replicas.
 type distance struct {
 	term     uint64  // the term of the leader that was measured
-	since    Instant // the first measurement in that term
+	since    Instant // the time of the first measurement in that term
 	shortest Instant
 	// Since slowSince, unless that is 0, all round trips were much longer than shortest, and took
 	// slowShortest at least.

@@ -26,7 +26,7 @@ type learner struct {
 	began     int64
 	slowRound int64 // an election timeout plus twice the voters' commit latency
 	steady    int   // rounds in a row within slowRound
-	until     int64 // it counts as caught up before this time
+	until     int64 // the learner counts as caught up until this time
 }
 
 // observe ends the current round if the learner has reached its goal. has is the learner's last usable index, and commit is the

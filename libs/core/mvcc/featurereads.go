@@ -18,8 +18,8 @@ import (
 // not index it.
 func ScanOnly(stateKey []byte) bool { return retained.ScanOnly(stateKey) }
 
-// RequireRetention returns the error for a retain or purge command in a cluster of an older
-// version. A proposer must check it: older programs cannot decode these commands.
+// RequireRetention returns an error if the cluster version is too low for retain and purge commands. A proposer must check it,
+// because older programs cannot decode these commands.
 func (p *Published) RequireRetention() error { return retention.Require(p.Roster) }
 
 // SweepDue reports whether a command.Sweep with the given time, in Unix nanoseconds, has work
@@ -89,10 +89,10 @@ func (p *Published) CheckRemovals(ask proto.Message) error {
 		return err
 	}
 	defer view.Close()
-	return p.removals.Check(newest.state(newest.current(view)), auth.Needs(ask, false), math.MaxInt) // the read's budget applies
+	return p.removals.Check(newest.state(newest.current(view)), auth.Needs(ask, false), math.MaxInt) // no limit here, because the read's own budget applies
 }
 
-// checkRemovals is CheckRemovals for a command. A bucket's own commands are checked when they are applied.
+// checkRemovals is like CheckRemovals, for a command. A bucket's own commands are checked when they are applied.
 func (b *batch) checkRemovals(c *command.Command) error {
 	removals := b.m.features.buckets.Removals()
 	if len(removals) == 0 || c.BucketRequest() != nil || !capability.GuardedRemovals.In(b.roster) {
@@ -122,7 +122,7 @@ func (p *Published) BucketEntries(r *kvpb.BucketEntriesRequest) (*kvpb.BucketEnt
 	return readBuckets(p, func(s *buckets.Snapshot) (*kvpb.BucketEntriesResponse, error) { return s.Entries(r) })
 }
 
-// readBuckets never returns a nil response.
+// readBuckets calls read with a snapshot of the buckets. It never returns a nil response, even with an error.
 func readBuckets[R any](p *Published, read func(*buckets.Snapshot) (*R, error)) (*R, error) {
 	p, view, err := p.open()
 	if err != nil {

@@ -67,7 +67,7 @@ func (c *compactor) notify() { c.wake.Notify() }
 
 func (c *compactor) run() {
 	defer c.wakeWriters(true)
-	warned := false // about a lack of space
+	warned := false // a lack of space has been logged
 	for {
 		select {
 		case <-c.wake:

@@ -25,7 +25,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 type Record struct {
 	Key     []byte // points into the file
 	Version uint64
-	Size    int // in the file
+	Size    int // the record's size in the file
 }
 
 // Records iterates over the records of a file, up to the first incomplete or damaged one.

@@ -33,7 +33,7 @@ type Builder struct {
 }
 
 type builtBlock struct {
-	begin, length int    // in the file
+	begin, length int    // the block's offset and length in the file
 	key           []byte // the block's first key
 }
 

@@ -19,7 +19,7 @@ type secondConn struct {
 	mu      sync.Mutex
 	nc      *nats.Conn
 	idle    *time.Timer
-	retryAt time.Time // after a failure to connect
+	retryAt time.Time // no attempt to connect is made before this time
 }
 
 // bypass sends a lease renewal on the second connection once the first connection is busy. It returns how long to wait before

@@ -152,7 +152,7 @@ type Page interface {
 type Verifier interface {
 	// Verify checks the next page of a backup of the given revision.
 	Verify(p *kvpb.BackupPage, revision int64, keys Keys) error
-	// Complete reports whether the part may end here.
+	// Complete returns an error if the part cannot end after the pages so far.
 	Complete() error
 }
 

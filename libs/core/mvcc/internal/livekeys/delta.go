@@ -13,7 +13,7 @@ type delta struct {
 	keys    btree.Map[string, bool] // true: live only at through; false: live only for the scan
 }
 
-// extend moves through to ts. changes are all changes in between.
+// extend advances d.through to ts. changes must be all changes between the two timestamps.
 func (d *delta) extend(changes []Change, ts store.TS) {
 	d.through = ts
 	for _, c := range changes {

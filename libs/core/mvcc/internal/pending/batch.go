@@ -16,8 +16,8 @@ type Batch struct {
 	Output
 	Rows Rows // the rows of leases, which become mutations when their command commits
 
-	// Changes are those of the current command in the order of their subs. Unless the command rewrites keys,
-	// there is at most one for each key. A large delete has only one part of its changes here at a time.
+	// Changes are the current command's changes, in the order of their subs. Unless the command rewrites keys, there is at most
+	// one for each key. A large delete has only one part of its changes here at a time.
 	Changes  []*Version
 	FirstSub int                 // the sub of Changes[0]; it is 0 except in the later parts of a large delete
 	RevMeta  stored.RevisionMeta // the metadata of the current command's revision; zero before cluster version 3

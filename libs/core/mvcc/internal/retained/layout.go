@@ -78,8 +78,8 @@ func chunkKey(id uint64, key []byte, number int64, chunk int) []byte {
 }
 
 const (
-	expiryKeyBytes = kindBytes + 8     // before the user key
-	indexKeyBytes  = kindBytes + 8 + 4 // before the user key
+	expiryKeyBytes = kindBytes + 8     // the length of the state key before the user key
+	indexKeyBytes  = kindBytes + 8 + 4 // the length of the state key before the user key
 )
 
 func expiryKey(id uint64, due int64, key []byte) []byte {

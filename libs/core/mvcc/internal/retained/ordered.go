@@ -173,7 +173,7 @@ func (s *listScan) keys(span Span) keyspace.Range {
 	return s.rule.keys().Intersect(keyspace.Of(span.Key, span.End))
 }
 
-// run answers the query. It returns the index scan if that has the result, and nil if s has it.
+// run answers the query. If the index scan finished first, run returns it. Otherwise run returns nil, and s has the result.
 //
 // A bucket's rule can answer in two ways. The cost of reading the lists grows with the number of keys in the spans. The cost of
 // reading the index grows with the number of versions between the selected ones, which is not known in advance. So the two scans
