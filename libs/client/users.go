@@ -9,7 +9,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// Login is a user's name and credentials: a Password, which only the nodes see, Nkeys, or both. A user with neither can log in
+// Login is a user's name and credentials: a Password, which only the nodes see, Nkeys, or both. A user needs neither to log in
 // with a client certificate whose common name is the user's name.
 type Login = kvpb.Login
 
@@ -89,7 +89,7 @@ func DisableUsers() *AuthChange {
 }
 
 // ChangeUsers applies changes of users and roles, in order and atomically. The nodes that the response lists in Behind have not
-// applied the changes yet, and still let users read what they could read before.
+// confirmed the changes in time. They may still serve events and serializable reads with the old permissions.
 //
 // A change that closes the connections of this client's own user also closes this client's connection, often before the reply
 // arrives. The client then reconnects and repeats the request. If the change sets a new password for that user, reconnecting

@@ -67,9 +67,9 @@ func (v *View) Snapshot() *Snapshot {
 	return v.current
 }
 
-// Next waits until there is a newer snapshot than seen, and returns the newest. A slow caller skips revisions; use Watch to get
-// each of them. After the span was read again, the new snapshot may have the same keys. Once the view has ended, Next returns the
-// reason.
+// Next waits until the view's newest snapshot is a different one from seen, and returns it. Its revision can be lower than that
+// of seen: see View. A slow caller skips revisions; use Watch to get each of them. After the span was read again, the new
+// snapshot may have the same keys. Once the view has ended, Next returns the reason.
 func (v *View) Next(ctx context.Context, seen *Snapshot) (*Snapshot, error) {
 	for {
 		v.mu.Lock()

@@ -11,7 +11,7 @@ package client
 //   - A watch's position is the last position up to which it has every event.
 //   - A scope is the smallest set of keys with a subject of its own that covers the watched span: a key, the keys below a
 //     prefix, or the whole store. A topic is the pair of subscriptions for one scope: its events and its tails.
-//   - A tail is a message with the position of the scope's last event. It reveals that this event was lost.
+//   - A tail is a message with the position of the scope's last event. A watch that lacks that event has lost it.
 //   - A progress message is the watch fan-out's numbered heartbeat.
 //   - A question is a watch's request for the events after its position.
 //

@@ -1,12 +1,12 @@
-// Package auth decides who may do what. All authorization is decided here: for NATS clients and etcd clients, for writes and
-// reads, on every node.
+// Package auth decides what users may do. The same rules apply to NATS clients and etcd clients, to writes and reads, on every
+// node.
 //
 //   - State is the users and roles, which are part of the replicated state. Only log entries change it: see Change.
 //   - Needs lists the permissions that a request requires, regardless of the state. A request of an unknown type requires the
 //     role root.
-//   - View checks those needs against a State. A View is immutable, so a request is checked against the same state that answers
-//     it: a write when its entry is applied, and a read against the snapshot that it reads. So a request in flight cannot use a
-//     permission that was revoked before it takes effect.
+//   - View checks those needs against a State. A View is immutable, so a client's command is checked against the state to which
+//     it is applied, and a read against the snapshot that it reads. Neither can use a permission that this state has revoked,
+//     even if the request was already in flight. The snapshot of a serializable read may be older than the revocation.
 //
 // # Principals
 //
@@ -22,8 +22,8 @@ const (
 	// System is the nodes themselves, and any client that proves that it knows the cluster secret. It may do everything, since
 	// the secret would also let it join as a node.
 	System = "system"
-	// Gateway passes on the requests of users, together with their tokens. On its own behalf, it may follow the feed, log users
-	// in and ask for the status.
+	// Gateway passes on the requests of users, together with their tokens. A View gives it no permissions. The node's server lets
+	// it make a few requests on its own behalf, such as following the feed, logging users in and asking for the status.
 	Gateway = "gateway"
 )
 

@@ -102,7 +102,7 @@ func Needs(ask proto.Message, conditional bool) []Need {
 			needs[i] = Need{Lease: id, Write: true}
 		}
 		return needs
-	case *kvpb.LeaseListRequest: // a lease's id is all that is needed to ask for its keys
+	case *kvpb.LeaseListRequest: // reveals the ids of all users' leases
 		return ofRange(nil, nil)
 	case *kvpb.BackupRequest:
 		return append([]Need{{Backup: true}}, ofRange(nil, nil)...)

@@ -10,8 +10,8 @@ import (
 )
 
 // Subjects are the event subjects that a principal may subscribe to: those in Allow, except those in Deny. A wildcard
-// subscription receives everything below it, so a permitted range has a subject only if it is a single key or all keys below a
-// prefix. A client must request the events of other ranges, with kv.history or kv.feed.
+// subscription receives everything below it, so subjects can cover a permitted range completely only if it is a single key or all
+// keys below a prefix. A client must request the events of other ranges, with kv.history or kv.feed.
 type Subjects struct {
 	Allow, Deny []string
 }

@@ -36,7 +36,8 @@ func (r *Replica) SetFitness(reaches int) {
 }
 
 // SetFanOutRoute reports whether this node has a NATS route to a watch fan-out. A leader with such a route does not hand over to
-// a node without one, because nobody would publish that node's events.
+// a node without one, because nobody would publish that node's events. The exceptions are a leader that is isolated or whose disk
+// has stalled, and calls of HandOver and HandOverTo.
 func (r *Replica) SetFanOutRoute(routed bool) { r.candidacy.fanOut = routed }
 
 // Pin keeps this leader from handing over by priority for a while, because an operator has chosen it.

@@ -15,9 +15,9 @@
 //  4. Committed entries come out in Effects.Apply. By their headers, they are matched with the proposals that wait for them. The
 //     owner applies the entries, answers the clients and calls Applied.
 //
-// A linearizable read uses raft's ReadIndex (reads.go). A "round" or "quorum round" is the exchange of heartbeats by which the
-// leader confirms that it still leads; waiting reads share a round. Effects.Reads then releases the reads with an index, and the
-// owner answers them once it has applied that index.
+// A linearizable read uses raft's ReadIndex (reads.go). A "round" or "quorum round" is the exchange of messages that confirms
+// that the leader still leads. Waiting reads share a round, but a read never joins a round that began before the read arrived.
+// Effects.Reads then releases the reads with an index, and the owner answers them once it has applied that index.
 //
 // The other files add to raft in four areas. Raft's safety does not depend on any of their timers or measurements.
 //

@@ -1,9 +1,9 @@
 // Package raftlog implements store.Log on top of package wal.
 //
-// Each Append or Truncate writes exactly one WAL record, with one sync. A record has the new entries and a full copy of the log's
-// metadata: its bounds, the hard state, the checkpoint and the number of the state's directory (record.go). So each change is
-// atomic, the last record alone has the current metadata, and old files can be dropped without rewriting anything. Entries that
-// Raft replaces are not erased; a later record supersedes them.
+// Each Append or Truncate that changes the log writes exactly one WAL record, with one sync. A record has the new entries and a
+// full copy of the log's metadata: its bounds, the hard state, the checkpoint and the number of the state's directory
+// (record.go). So each change is atomic, the last record alone has the current metadata, and old files can be dropped without
+// rewriting anything. Entries that Raft replaces are not erased; a later record supersedes them.
 //
 // Open rebuilds an index in memory, the view, by reading all records (logview.go). The view has the terms of all entries, the
 // newest entries themselves, and the file positions of older entries. One goroutine writes, and publishes a new view after each

@@ -136,7 +136,7 @@ func (l *Log) read(lo, hi uint64, fn func(e *raftpb.Entry) error) error {
 	return nil
 }
 
-// Scrub reads all entries of the log from the device, which verifies their checksums.
+// Scrub reads all entries of the log from its files, which verifies their checksums. It does not bypass the page cache.
 func (l *Log) Scrub(pace func(bytes int) error) error {
 	v := l.current()
 	err := l.read(v.base+1, v.last+1, func(e *raftpb.Entry) error {

@@ -40,9 +40,9 @@ const inFlightMax = 2048
 // admission records which of the client's limits a call counts against, so that release can undo that.
 type admission struct{ slot, values, large, upload, waited bool }
 
-// admit waits until the client's limits allow a call to start. A call waits only here, before its first attempt, so that no retry
-// is delayed until the store has forgotten the message id. A gateway's clients are served round-robin. The caller must pass the
-// result to release, even after an error.
+// admit waits until the client's limits allow a call to start. A call waits for those limits only before its first attempt, so
+// that they delay no retry until the store has forgotten the message id. A gateway's clients are served round-robin. The caller
+// must pass the result to release, even after an error.
 func (c *Conn) admit(ctx context.Context, r *Request, end deadline) (held admission, err error) {
 	slots, full := c.laneOf(r).slots, false
 	if r.Wait == 0 && r.Attempts == 0 && fair.CallOf(ctx) == nil { // a gateway limits each of its clients itself

@@ -11,8 +11,9 @@
 //     directly to NATS.
 //  4. failure.go classifies a failed attempt: whether to retry, and whether a write may have taken effect.
 //
-// All attempts of a write have the same message id, and carry an id floor (floor.go), so the write takes effect at most once. If
-// an attempt may have taken effect and no later one settles that, the error is a timeout.
+// All attempts of a write have the same message id, so the write takes effect at most once. The id floor (floor.go) lets the
+// store refuse an attempt that arrives after it has forgotten that id. If an attempt may have taken effect and no later one
+// settles that, the error is a timeout.
 //
 // Each Conn also looks after its connection in the background. link.go pings the server, and reconnects if socket.go sees no
 // bytes move. pool.go learns the addresses of the cluster's members, and package failover leaves a node without a leader.

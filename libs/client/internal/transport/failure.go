@@ -93,8 +93,8 @@ func beforeDeduplication(r *Request, err *api.Error) bool {
 	case api.KindUnavailable, api.KindNoSpace, api.KindLoginFailed, api.KindUnknownOperation:
 		return true
 	case api.KindUnauthenticated:
-		// A token can expire between attempts, and is checked before the lookup. A request without a token is refused by the
-		// state machine, after the lookup.
+		// A token can expire between attempts, and is checked before the lookup. A request without a token is refused after the
+		// lookup, unless it is a change of users, which may have passwords to hash.
 		return len(r.Header[api.HeaderToken]) > 0 || r.Subject == api.SubjectAuthChange
 	case api.KindPermissionDenied:
 		return r.Subject == api.SubjectAuthChange

@@ -18,8 +18,9 @@
 //   - No stage or handler blocks. A request that must wait leaves a function behind, and continues on another goroutine.
 //   - Once they are parsed, a sender's puts, deletes and transactions are proposed in their order. A write that has to wait
 //     keeps its place (request.keepPlace), and the later ones wait behind it. An urgent write, such as the release of a lock, may
-//     overtake them.
-//   - A request is authorized before it reads any data, and again in the state that answers it (authorize.go).
+//     overtake them. So may any later write, if this node is not the leader and holds or forwards a proposal (see propose).
+//   - A request is authorized before it reads any data. A read is authorized again in the state that answers it, and a client's
+//     command when it is applied (authorize.go). Other requests, such as membership changes, are authorized before they start.
 //   - A request is not refused merely because this node has yet to apply a new user or permission: the node first catches up
 //     (request.catchUp). The exception is a serializable read, whose client accepts an older state.
 //
@@ -27,8 +28,8 @@
 //
 // A request belongs to the goroutine that is moving it on. The Server has little state of its own. Package admission has the
 // senders' shares and the order of their writes, polls has the long polls, waiters the requests that wait for locks, and backups
-// the backups in progress. As the Raft node's observer, the Server passes applied entries and changes of the
-// node's role to the packages that need them (observer.go).
+// the backups in progress. As the Raft node's observer, the Server passes applied entries and changes of the node's role to the
+// packages that need them (observer.go).
 //
 // Decisions 42 (overload) and 47 (stamps) in docs/internals/decisions explain the limits and the refusal of late copies.
 package server
