@@ -12,16 +12,19 @@ import (
 )
 
 const (
-	// surveyEvery is how often the configured addresses are asked for their cluster while that is in doubt.
+	// surveyEvery is the interval of surveys while the fan-out may be serving the wrong cluster. A survey asks each configured
+	// address which cluster it belongs to.
 	surveyEvery = time.Second
-	// absentSurveys is how many of them in a row must miss the fan-out's cluster before it takes another.
+	// absentSurveys is how many consecutive surveys must miss the fan-out's cluster before the fan-out switches to another
+	// cluster.
 	absentSurveys = 3
-	// quietSurveys is how many are skipped while no other cluster is in contact.
+	// quietSurveys is how many surveys are skipped while no server of another cluster is in contact.
 	quietSurveys = 30
 )
 
-// affiliation is the cluster that a fan-out serves; its bus refuses all others. A fan-out has no data that would say which.
-// So it takes the first that it meets, and changes to another one at its configured addresses only if
+// affiliation is the cluster that a fan-out serves. Its bus refuses routes to all other clusters. A fan-out stores no data that
+// could name its cluster, so it adopts the first cluster that it meets. It switches to another cluster at its configured
+// addresses only if
 //
 //   - no node of its own is left, as after a restore, or
 //   - its own has never had a majority of those addresses, and the other has more of them.
@@ -33,9 +36,9 @@ type affiliation struct {
 	mu      sync.Mutex
 	cluster identity.Identity
 
-	// These belong to awaitOther.
+	// Only the goroutine of awaitOther uses the following fields while it runs.
 	support int // the most configured addresses at which the cluster has answered
-	absent  int // surveys in a row without it
+	absent  int // consecutive surveys that did not find the cluster
 }
 
 // Announced implements identity.Source.
@@ -98,8 +101,8 @@ func (a *affiliation) awaitOther(ctx context.Context, cfg Config, bus *natsbus.C
 	}
 }
 
-// choose takes what a survey of the configured addresses has found, and whether there is a route to a node of the fan-out's
-// cluster. It returns the cluster to change to, or nil.
+// choose evaluates the servers that a survey has found, and returns the cluster to switch to, or nil. routed says whether the
+// fan-out has a route to a node of its own cluster.
 func (a *affiliation) choose(found []identity.Identity, configured int, routed bool) (best *identity.Identity) {
 	own, ours, others := a.Announced(), 0, map[string]int{}
 	for _, server := range found {

@@ -31,7 +31,7 @@ func newMetrics(cfg Config, bus *natsbus.ClientBus) *metrics {
 	return m
 }
 
-// ready is nil if the replica publishes, or would as soon as it is needed.
+// ready returns nil if the replica is publishing events, or is able to as soon as a node asks for them.
 func (m *metrics) ready(context.Context) error {
 	if m.bus.Routes() == 0 {
 		return errors.New("it is not connected to any node")
@@ -56,7 +56,7 @@ func (m *metrics) look(read func(replicaSample)) {
 		through, publishes := (*state)()
 		s.published, s.publishes = through.Revision, publishes
 	}
-	s.events, s.committed = m.events.Load(), m.committed.Load() // last, since it is never behind
+	s.events, s.committed = m.events.Load(), m.committed.Load() // read last, so that committed is never below published
 	read(s)
 }
 

@@ -19,7 +19,7 @@ func announcePolicy(ctx context.Context, cfg Config, bus *natsbus.ClientBus) {
 	}
 	nc, err := bus.Internal()
 	if err != nil {
-		return // the replica cannot connect either, and says so
+		return // the replica cannot connect either, and reports the error
 	}
 	defer nc.Close()
 	if err := mergeRevocations(ctx, cfg, nc); err != nil {
@@ -32,8 +32,8 @@ func announcePolicy(ctx context.Context, cfg Config, bus *natsbus.ClientBus) {
 	})
 }
 
-// mergeRevocations fetches the revocation lists of each node when it first announces itself. To ask
-// only one would not do, because that may be the node whose certificate is revoked.
+// mergeRevocations fetches the certificate revocation lists of each node when the node first announces itself. Asking a single
+// node is not enough, because that may be the node whose certificate is revoked.
 func mergeRevocations(ctx context.Context, cfg Config, nc *nats.Conn) error {
 	merged := map[string]bool{}
 	_, err := nc.Subscribe(policy.Subject, func(m *nats.Msg) {
@@ -44,7 +44,7 @@ func mergeRevocations(ctx context.Context, cfg Config, nc *nats.Conn) error {
 		err := policy.FetchRevocations(cfg.Certs, func(ask *kvpb.RevocationsPage) (*kvpb.RevocationsPage, error) {
 			ctx, cancel := context.WithTimeout(ctx, policy.Interval)
 			defer cancel()
-			body, _ := proto.Marshal(ask) // its only string was decoded from protobuf
+			body, _ := proto.Marshal(ask) // cannot fail: its only string was decoded from protobuf
 			reply, err := nc.RequestWithContext(ctx, policy.RevocationsSubject(p.Name), body)
 			if err != nil {
 				return nil, err
@@ -55,7 +55,7 @@ func mergeRevocations(ctx context.Context, cfg Config, nc *nats.Conn) error {
 		if err != nil && !errors.Is(err, nats.ErrNoResponders) && ctx.Err() == nil { // nodes up to 0.7.0 do not respond
 			cfg.Logger.Warn("cannot read a node's revocation lists: retrying", "node", p.Name, "error", err)
 		}
-		merged[p.Name] = err == nil // else its next announcement brings another attempt
+		merged[p.Name] = err == nil // after an error, the node's next announcement causes a retry
 	})
 	return err
 }

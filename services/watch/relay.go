@@ -14,8 +14,8 @@ import (
 // relayedMax bounds the questions of each kind that wait for the leader's answer.
 const relayedMax = 64
 
-// relayToLeader passes on the questions of nodes that have no route to the leader, until the bus closes. Such a node's
-// clients still get events and history from the fan-out, so it must learn whose credentials have changed.
+// relayToLeader forwards requests from nodes that have no route to the leader, until the bus closes. The clients of such a node
+// still get events and history from the fan-out, so the node must learn whose credentials have changed.
 func relayToLeader(bus *natsbus.ClientBus) error {
 	nc, err := bus.Internal()
 	if err != nil {

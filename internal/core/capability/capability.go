@@ -1,4 +1,4 @@
-// Package capability names what a cluster version enables, from version 9 on.
+// Package capability names the features that each cluster version enables, from version 9 on.
 package capability
 
 import "github.com/kvorum/kvorum/libs/core/command"
@@ -7,8 +7,8 @@ import "github.com/kvorum/kvorum/libs/core/command"
 type Capability uint32
 
 const (
-	// GuardedRemovals refuses the commands that depend on a key which a bucket's deletion or purge has yet to remove,
-	// and stores a purge of several steps, so that the leader finishes it.
+	// GuardedRemovals refuses commands that depend on a key which the deletion or purge of a bucket has not removed yet. It also
+	// records a purge that takes several steps in the state, so that the leader can finish it.
 	GuardedRemovals Capability = 9
 	// OwnTTL stores the time to live that a write to a bucket has asked for.
 	OwnTTL Capability = 9

@@ -7,18 +7,20 @@ import (
 	"github.com/kvorum/kvorum/libs/core/mutant"
 )
 
-// Backfill reads the events before a replica's start into its table of last positions.
-// Without them, a new replica must list every range with an earlier position as changed,
-// and each watch would then have the store scan the same events.
+// Backfill reads the events from before a replica's start into the replica's table of last positions. Without them, a new replica
+// would have to report every range with an earlier position as changed, and each watch would then make the store scan the same
+// events.
 //
-// Send Request to any node and Add its answer until that reports done. A Backfill that
-// is abandoned does no harm. It may run beside the replica and other Backfills.
+// Send Request to any node and pass the answer to Add, until Add reports done. A Backfill may be abandoned at any time, and may
+// run concurrently with the replica and with other Backfills.
 type Backfill struct {
 	seen         *prefixes
 	from, at, to api.Position
 }
 
-// Backfill returns what would let the snapshot decide about more of the ranges, or nil.
+// Backfill returns a Backfill that extends the table of last positions back to the earliest position of the ranges. It ignores
+// positions that are compacted or more than BackfillRevisions before the replica's start, and returns nil if there is nothing to
+// read.
 func (s *Snapshot) Backfill(ranges []*kvpb.SyncRange) *Backfill {
 	to := s.seen.known()
 	from := to
@@ -39,7 +41,7 @@ func (b *Backfill) Request() *kvpb.FeedRequest {
 	return &kvpb.FeedRequest{After: position.Wire(b.at), MaxBytes: HistoryBytes}
 }
 
-// Add takes the answer to Request. It fails if the node is behind.
+// Add records the events of a node's answer to Request. It fails if that node has no further events yet.
 func (b *Backfill) Add(page *kvpb.FeedResponse) (done bool, err error) {
 	var tags []uint64
 	for _, e := range page.Events {

@@ -8,7 +8,7 @@ import (
 	"github.com/kvorum/kvorum/libs/core/mutant"
 )
 
-// beat asks for the tails and the progress of now. It does nothing while the messages of the previous beat are not all sent.
+// beat starts a beat for the current position. It does nothing until all messages of the previous beat have been sent.
 func (p *sequencer) beat() {
 	through := p.through
 	if mutant.Is(mutant.ProgressAhead) {
@@ -18,8 +18,9 @@ func (p *sequencer) beat() {
 	p.broken = p.broken || incomplete
 }
 
-// fill returns the messages to send next, and the same ones until done is called. One without a subject stands for an event
-// that has no subscriber. During a beat, its messages and events alternate, so that neither holds up the other.
+// fill returns the messages to send next, and returns the same messages until done is called. A message without a subject is a
+// placeholder for an event that has no subscriber. During a beat, batches of tails alternate with batches of events, so that
+// neither delays the other.
 func (p *sequencer) fill() []Message {
 	if len(p.out.messages) > 0 {
 		return p.out.messages
@@ -34,7 +35,7 @@ func (p *sequencer) fill() []Message {
 	return p.out.messages
 }
 
-// done takes that the messages of fill were sent.
+// done records that the messages which fill returned have been sent.
 func (p *sequencer) done() {
 	for i, e := range p.out.events {
 		p.tails.record(p.out.places[i], position.Of(e))
@@ -84,8 +85,8 @@ func (p *sequencer) fillEvents() {
 	}
 }
 
-// plan finds out which prefixes get a "+" for the first revision in the queue.
-// It reports false while the revision has to wait for its end.
+// plan computes p.plus for the events of the first revision in the queue: which prefixes get a "+" in Kv-Since. It returns false
+// if the queue is empty, or if the revision must wait for its remaining events.
 func (p *sequencer) plan() bool {
 	if p.queue.len() == 0 {
 		return false

@@ -9,10 +9,10 @@ import (
 	"github.com/kvorum/kvorum/libs/core/mutant"
 )
 
-// CatchUp answers kv.sync with ranges and events. For each range that it does not list as
-// changed, the answer has all events after the range's position, up to the published one.
-// It lists the ranges whose indexes are in denied, which must be sorted, and those whose
-// events are not in the window, or do not fit in bytes or in catchUpSteps.
+// CatchUp answers a kv.sync request that has ranges and asks for their events. For each range that the answer does not list as
+// changed, it has all events after the range's position, up to the published position. A range is listed as changed if its index
+// is in denied, which must be sorted, or if its events are not in the window, exceed bytes, or take more than catchUpSteps to
+// find.
 //
 // The window is scanned once for all ranges, and not at all if none has changed.
 func (s *Snapshot) CatchUp(ranges []*kvpb.SyncRange, denied []int64, bytes int) *kvpb.SyncResponse {
@@ -59,8 +59,8 @@ type lagging struct {
 	since, bound api.Position
 }
 
-// collect returns the events of the ranges, in order and once each. If they are not
-// complete, stop is the first position that it has left out.
+// collect returns the events of the ranges, in order and without duplicates. If a limit ends the scan early, complete is false
+// and stop is the position of the first event that was left out.
 func (v *View) collect(ranges []lagging, bytes int) (events []*kvpb.Event, stop api.Position, complete bool) {
 	if len(ranges) == 0 {
 		return nil, stop, true
@@ -89,7 +89,7 @@ func (v *View) collect(ranges []lagging, bytes int) (events []*kvpb.Event, stop 
 	return events, stop, true
 }
 
-// matcher reports whether any of some ranges lacks an event.
+// matcher decides whether an event is missing from at least one of a set of lagging ranges.
 type matcher struct {
 	keys      map[string]api.Position // the earliest position of each single key
 	intervals []lagging

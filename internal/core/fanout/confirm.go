@@ -9,9 +9,8 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// Confirm answers kv.sync with ranges: which of them may have an event after their
-// position, up to the published one. Each range costs one table lookup, and compaction
-// does not affect the answer.
+// Confirm answers a kv.sync request that has ranges. It lists each range that may have an event between the range's position and
+// the published position. A range costs one table lookup, and compaction does not affect the answer.
 func (s *Snapshot) Confirm(ranges []*kvpb.SyncRange) *kvpb.SyncResponse {
 	answer := &kvpb.SyncResponse{Published: position.Wire(s.Through()), Compacted: s.compacted, Epoch: s.wireEpoch()}
 	for i, r := range ranges {
@@ -23,8 +22,8 @@ func (s *Snapshot) Confirm(ranges []*kvpb.SyncRange) *kvpb.SyncResponse {
 	return answer
 }
 
-// bound is the position of the last published event in a range, or a later one. The table
-// may be ahead of the snapshot, but is never behind it.
+// bound returns an upper bound for the position of the last published event in a range. The table of last positions may be ahead
+// of the snapshot, but is never behind it.
 func (s *Snapshot) bound(r Range) api.Position {
 	return earlier(s.seen.last(r.tag()), s.Through())
 }
@@ -41,7 +40,7 @@ func earlier(a, b api.Position) api.Position {
 func (r Range) tag() uint64 {
 	key, fromEnd := r.Key, 1
 	if len(r.End) > 0 || len(r.Key) == 0 {
-		// As a key, a prefix is the first key below itself.
+		// The prefix is hashed as if it were a key. The tag of the prefix itself is then the last but one.
 		key, fromEnd = r.enclosingPrefix(), 2
 	}
 	if len(key) == 0 {

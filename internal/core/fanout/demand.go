@@ -9,19 +9,21 @@ import (
 const (
 	// Pause is how long a fan-out waits after a page while nobody waits for events. Few, large pages cost the leader less.
 	Pause = 500 * millisecond
-	// SkipRevisions is how many revisions during one Pause are too many to read for nobody.
+	// SkipRevisions is the number of new revisions after a Pause from which a fan-out without watchers skips them.
 	SkipRevisions = 100
-	// WatchedFor is how long a watcher counts after it was last seen, since it may be reconnecting.
+	// WatchedFor is how long a watcher is assumed to exist after it was last seen, since it may be reconnecting.
 	WatchedFor = 600_000 * millisecond
-	// wantedFor is how long there is no Pause after a call of Hurry.
+	// wantedFor is how long a call of Hurry prevents pauses.
 	wantedFor = 3000 * millisecond
-	// quorumFor is how long requests are answered after a node last had a leader.
+	// quorumFor is how long the fan-out keeps answering requests after a node last reported a leader.
 	quorumFor = 4000 * millisecond
 )
 
-// Demand decides how closely a fan-out follows the store. While nobody waits for its events, it pauses after each page. While the
-// store has no watchers at all, it skips what would be much to read. That loses no event, because streams and requests get earlier
-// ones from the nodes. But after a compaction, only a log without gaps can confirm that a quiet watch has missed nothing.
+// Demand decides how closely a fan-out follows the store. While nobody waits for its events, the fan-out pauses after each page
+// of the feed. While the store has no watchers at all, it also skips large amounts of events instead of reading them.
+//
+// Skipping loses no event, because streams and requests fetch earlier events from the nodes. It is still avoided while watchers
+// exist: after a compaction, only a log without gaps can confirm that an idle watch has missed nothing.
 type Demand struct {
 	watchedFor    Instant
 	skipRevisions int64
@@ -30,19 +32,19 @@ type Demand struct {
 	quorumUntil               Instant // quorumFor after a node last had a leader
 }
 
-// NewDemand returns the demand on a fan-out that has yet to hear from the nodes. Outside the simulator, the arguments are
-// WatchedFor and SkipRevisions.
+// NewDemand returns the Demand of a fan-out that has not heard from any node yet. Outside the simulator, pass WatchedFor and
+// SkipRevisions.
 func NewDemand(watchedFor Instant, skipRevisions int64, now Instant) *Demand {
 	return &Demand{watchedFor: watchedFor, skipRevisions: skipRevisions, watchedUntil: now + wantedFor}
 }
 
-// Hurry takes that somebody waits for events from this fan-out.
+// Hurry records that somebody waits for events from this fan-out.
 func (d *Demand) Hurry(now Instant) { d.wantedUntil = now + wantedFor }
 
-// SawWatchers takes that the store has a watcher or subscriber, whichever fan-out serves it.
+// SawWatchers records that the store has a watcher or subscriber, whichever fan-out serves it.
 func (d *Demand) SawWatchers(now Instant) { d.watchedUntil = now + d.watchedFor }
 
-// SawLeader takes that a node has a leader.
+// SawLeader records that a node has reported a leader.
 func (d *Demand) SawLeader(now Instant) { d.quorumUntil = now + quorumFor }
 
 // HasLeader reports whether a node has had a leader lately. Otherwise the fan-out cannot know that it is current.
@@ -51,12 +53,14 @@ func (d *Demand) HasLeader(now Instant) bool { return now < d.quorumUntil }
 // Wanted reports whether somebody waits for events.
 func (d *Demand) Wanted(now Instant) bool { return now < d.wantedUntil }
 
-// Unwatched reports whether events may be skipped. A time in which the nodes were silent does not count as one without watchers.
+// Unwatched reports whether the store has had no watchers for long enough that events may be skipped. Only the time up to the
+// last report of a leader counts, because the fan-out does not learn of watchers while the nodes are silent.
 func (d *Demand) Unwatched(now Instant) bool {
 	return !d.Wanted(now) && d.quorumUntil-quorumFor > d.watchedUntil
 }
 
-// PausesAfter reports whether a Pause follows a page of the feed. If its events were withheld, the log must then skip them.
+// PausesAfter reports whether the fan-out pauses after a page of the feed. If it does, and the node has withheld the page's
+// events because they are large, the caller must skip those events.
 func (d *Demand) PausesAfter(page *kvpb.FeedResponse, now Instant) bool {
 	if withheld(page) {
 		return d.Unwatched(now)
@@ -65,7 +69,8 @@ func (d *Demand) PausesAfter(page *kvpb.FeedResponse, now Instant) bool {
 	return caughtUp && !d.Wanted(now)
 }
 
-// Skips takes the leader's next page at the end of a Pause, and reports whether a new log begins at its revision.
+// Skips reports whether the fan-out discards its log, which ends at through, and begins a new log at the revision of page. page
+// is the leader's answer at the end of a Pause.
 func (d *Demand) Skips(through api.Position, page *kvpb.FeedResponse, now Instant) bool {
 	busy := page.Revision >= through.Revision+d.skipRevisions
 	return d.Unwatched(now) && (busy || withheld(page))

@@ -12,8 +12,8 @@ import (
 //
 // Batch gives messages. The caller publishes them in order, calls Done, and only then lets readers see View and Sequence.
 //
-// A Publisher begins as a standby. Take makes it the one that publishes, and Lose a standby again. A standby forgets events as the
-// holder's progress covers them (Skip), and gives no batches.
+// A Publisher begins as a standby. Take makes it the holder, the replica that publishes, and Lose makes it a standby again. A
+// standby returns no batches, and drops the events that the holder has published (see Skip).
 type Publisher struct {
 	// Interest, if not nil, reports whether anybody subscribes to a subject. Other events get no message.
 	Interest func(subject string) bool
@@ -21,8 +21,8 @@ type Publisher struct {
 	s       *sequencer
 	window  *window
 	holding bool
-	routes  uint64       // at the last progress: see Over
-	covered api.Position // the last progress of another holder
+	routes  uint64       // the result of Over's callback at the last progress message
+	covered api.Position // the position up to which another holder has published
 }
 
 // NewPublisher returns a Publisher for the events after start.
@@ -32,7 +32,7 @@ func NewPublisher(l Limits, start api.Position) *Publisher {
 	return p
 }
 
-// Reset makes it continue after start. Watchers learn of the gap from Kv-Since, and from a missing progress number.
+// Reset makes the Publisher continue after start. Watchers learn of the gap from Kv-Since, and from a skipped progress number.
 func (p *Publisher) Reset(start api.Position) {
 	old := p.s
 	p.s = newSequencer(old.limits, start, func(subject string) bool { return p.Interest == nil || p.Interest(subject) })
@@ -41,7 +41,7 @@ func (p *Publisher) Reset(start api.Position) {
 	p.covered = api.Position{}
 }
 
-// Add takes the next page of the feed. It ignores the events that it has.
+// Add queues the next page of the feed. It ignores events that were added before.
 func (p *Publisher) Add(events []*kvpb.Event, through api.Position) {
 	p.s.queue.add(events, through)
 	if !p.holding {
@@ -56,7 +56,7 @@ func (p *Publisher) Room() bool { return p.s.hasRoom() }
 // Fed is the position up to which the feed was added.
 func (p *Publisher) Fed() api.Position { return p.s.queue.fed }
 
-// Take makes it publish in an epoch. In the epoch that it had before, it continues where it stopped.
+// Take makes the Publisher the holder in an epoch. If the epoch is the same as before, it continues where it stopped.
 func (p *Publisher) Take(epoch api.Epoch) {
 	p.holding = true
 	if s := p.s; s.epoch != epoch {
@@ -77,7 +77,7 @@ func (p *Publisher) Take(epoch api.Epoch) {
 // Lose makes it a standby. A batch that is not Done counts as not published.
 func (p *Publisher) Lose() { p.holding = false }
 
-// Holding returns the epoch that it publishes in.
+// Holding returns the Publisher's last epoch, and whether it is the holder.
 func (p *Publisher) Holding() (api.Epoch, bool) { return p.s.epoch, p.holding }
 
 // Sequence is the number of the last progress message in the epoch.
@@ -95,7 +95,7 @@ func (p *Publisher) Skip(through api.Position) {
 	}
 }
 
-// forget drops what the other holder has covered.
+// forget moves the events that another holder has published to the window, without publishing them.
 func (p *Publisher) forget() {
 	s, out := p.s, &p.s.out
 	if !p.covered.After(p.window.through()) {
@@ -121,14 +121,15 @@ func (p *Publisher) settle() {
 	p.window.reach(p.s.through)
 }
 
-// Beat asks for the tails and the progress of now. Call it every BeatEvery.
+// Beat starts a beat: the tails and a progress message for the current position. Call it every BeatEvery.
 func (p *Publisher) Beat() {
 	if p.holding {
 		p.s.beat()
 	}
 }
 
-// Batch returns what to publish next, and the same until Done. A message without a subject is not published.
+// Batch returns the messages to publish next, and returns the same messages until Done is called. The caller skips messages
+// without a subject.
 func (p *Publisher) Batch() []Message {
 	if !p.holding {
 		return nil
@@ -136,14 +137,15 @@ func (p *Publisher) Batch() []Message {
 	return p.s.fill()
 }
 
-// Done takes that the batch was published.
+// Done records that the messages of Batch have been published.
 func (p *Publisher) Done() {
 	p.window.add(p.s.out.events)
 	p.s.done()
 	p.settle()
 }
 
-// Over takes a number that changes with the routes of the batch. Tails may be lost with a route, so the progress then leaves out a number.
+// Over checks, at the end of a beat, whether the NATS routes have changed. routes returns a number that changes whenever they do.
+// Tails may be lost when a route closes, so the progress message then skips a sequence number.
 func (p *Publisher) Over(routes func() uint64) {
 	s := p.s
 	if !s.out.beatDone {
@@ -158,12 +160,12 @@ func (p *Publisher) Over(routes func() uint64) {
 // BehindHolder reports whether a standby has not read all that the holder has published.
 func BehindHolder(p *Publisher) bool { return p.covered.After(p.Fed()) }
 
-// SnapshotOf returns the snapshot of a Publisher whose grant for an epoch holds before an Instant.
+// SnapshotOf returns a snapshot of a Publisher that has the right to publish in an epoch until heldUntil.
 func SnapshotOf(p *Publisher, epoch api.Epoch, heldUntil Instant, compacted int64) *Snapshot {
 	return &Snapshot{view: p.View(), seen: p.s.seen, epoch: epoch, sequence: p.Sequence(), heldUntil: heldUntil, compacted: compacted}
 }
 
-// Speaks reports whether the replica, whose newest snapshot is current, still holds the grant under which it made s.
+// Speaks reports whether the replica still has the right to publish in the epoch of s. current is its newest snapshot.
 func (s *Snapshot) Speaks(current *Snapshot, now Instant) bool {
 	return now < current.heldUntil && current.epoch == s.epoch
 }

@@ -3,24 +3,41 @@
 // no I/O and takes the time as an argument; services/watch and the simulator
 // perform its effects.
 //
-// A replica reads the committed events into a Log, whose snapshots answer
-// requests for history. For each node that asks, a Stream turns them into
-// batches of messages. The node's Receiver chooses
-// a replica, and accepts only the batches that continue its position.
+// # How events reach a node
+//
+// Each fan-out process, also called a replica, reads the committed events from the nodes' feed into a [Log]. An immutable
+// [Snapshot] of the Log answers the clients' requests for history. Replicas do not know of each other.
+//
+// On each node, a [Receiver] holds the node's position: the point in the history up to which the node's subscribers have every
+// event. The Receiver polls all replicas. Each replica answers with an offer, and the Receiver chooses the nearest replica that
+// is up to date. While the node has subscribers, the chosen replica runs a [Stream] for it, which turns the events after the
+// node's position into batches of NATS messages.
+//
+// The Receiver accepts a batch only if the batch begins exactly at the node's position. Otherwise it opens a new stream from that
+// position. So a lost, late or repeated batch cannot make a subscriber miss an event. See
+// docs/internals/decisions/0049-each-node-has-a-position.md.
+//
+// # Terms
+//
+//   - A position is a revision and the index of an event within that revision. End(r) is the position after all events of
+//     revision r.
+//   - The window holds the most recent events in memory. Older events are requested from the nodes.
+//   - A beat is a stream's heartbeat. It consists of tail messages, followed by one progress message.
+//   - A tail message gives the position of the last event under one prefix or key.
+//   - A tag is the 64-bit hash that identifies a prefix or a key in the table of last positions (prefixes.go).
+//   - The publisher is the replica whose Stream produces a node's messages.
 //
 // # What watchers can rely on
 //
-// A watcher of P, a key or a prefix of whole segments, holds a position L: it
-// has every event under P up to L. When an event under P arrives at position p,
-// with S from Kv-Since for P:
+// Let P be a key, or a prefix of whole segments. A watcher of P holds a position L: it has every event under P up to L. Each
+// event has a Kv-Since header, which gives the position S of the previous event under P. When an event arrives at position p:
 //
 //   - p <= L: it is a duplicate.
 //   - S <= L: nothing is missing between L and p, and p becomes L.
 //   - S > L: there may be a gap. The watcher asks for the history since L.
 //
-// S is exact, or a later bound if the publisher cannot know, which is the case
-// after a start and for prefixes that have not changed for long. It is never
-// too early.
+// S is exact if the publisher knows the previous event. After a start, and for prefixes that have not changed for a long time,
+// the publisher does not know it, and sends an upper bound instead. S is never earlier than the previous event.
 //
 // # Atomicity
 //
@@ -46,13 +63,12 @@
 // answers carry the epoch and the last sequence number that was sent before
 // them.
 //
-// After a gap in the numbers, or in a new epoch, a watcher asks for history. The
-// publisher skips a number when it had to leave out tails or events.
+// After a gap in the sequence numbers, or in a new epoch, a watcher asks for history. The publisher skips a number on purpose
+// when it had to leave out tails or events.
 //
-// Unbroken progress does not prove that the watcher's other subscriptions are in
-// effect. A quiet watcher moves L only when Snapshot.Confirm says that its range
-// has not changed.
+// Progress messages without a gap do not prove that the watcher's other subscriptions are in effect. So a watcher that receives
+// no events advances L only when Snapshot.Confirm says that its range has not changed.
 //
-// Package libs/core/fanout has aliases of the released types, so a new exported
-// method of one of those becomes public.
+// The public package libs/core/fanout has aliases of some types of this package. A new exported method of such a type becomes
+// public API.
 package fanout

@@ -8,11 +8,11 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// extents are the key ranges of the latest large revisions. Such a revision displaces everything else from
-// the window and the table of prefixes, so each watcher of other keys would have a node scan it.
-// A copy does not change when the original does.
+// extents remembers the key ranges of the latest large revisions. A large revision evicts everything else from the window and
+// from the table of last positions. Without its key range, every watcher of other keys would make a node scan that revision. A
+// copy of the struct is not affected by later changes to the original.
 type extents struct {
-	small  int      // a revision of up to so many events is not large
+	small  int      // a revision is large if it has more events than this
 	large  []extent // oldest first
 	newest extent   // of any size, and possibly incomplete
 }
@@ -24,7 +24,7 @@ type extent struct {
 	events          int
 }
 
-// add takes the next event after a position.
+// add records the next event. after is the position before that event.
 func (x *extents) add(after api.Position, e *kvpb.Event) {
 	n, key := &x.newest, e.Kv.Key
 	switch {
@@ -42,7 +42,7 @@ func (x *extents) add(after api.Position, e *kvpb.Event) {
 	n.events++
 }
 
-// skip advances a position over the revisions right after it that are known to have no event in a range.
+// skip advances since past the large revisions that directly follow it and have no event in the range.
 func (x *extents) skip(r Range, since api.Position) api.Position {
 	for i := range x.large {
 		since = x.large[i].skip(r, since)

@@ -5,9 +5,9 @@ import (
 	"github.com/kvorum/kvorum/libs/core/mutant"
 )
 
-// Freshness says when a fan-out must compare its log with the store before it serves anybody. After a Pause, the log may be
-// behind the store. After a node has started, it may be ahead: all nodes may have been restored from snapshots of their volumes,
-// which keeps the cluster's UID.
+// Freshness decides when a fan-out must compare its log with the store before it answers requests or polls. After a Pause, the
+// log may be behind the store. After a node has started, the log may be ahead of the store: all nodes may have been restored from
+// snapshots of their volumes, which does not change the cluster's UID.
 //
 // A lower revision at a node proves nothing, because that node may lag or be a deposed leader. The history was replaced only if a
 // linearizable read, begun after the log has reached its position, returns a lower revision.
@@ -16,22 +16,22 @@ type Freshness struct {
 	comparedAt Instant // when the last successful comparison began
 }
 
-// Doubt takes that the log may have differed from the store since an Instant.
+// Doubt records that the log may differ from the store since the given time.
 func (f *Freshness) Doubt(since Instant) { f.doubtedAt = max(f.doubtedAt, since) }
 
-// Compared takes that a comparison, begun at an Instant, has found the log to be a part of the store's history.
+// Compared records that a comparison, which began at the given time, found the log to be part of the store's history.
 func (f *Freshness) Compared(began Instant) { f.comparedAt = max(f.comparedAt, began) }
 
 // InDoubt reports whether requests must wait for a comparison.
 func (f *Freshness) InDoubt() bool { return f.doubtedAt >= f.comparedAt }
 
-// Admits reports whether a poll may be answered, because its node has started before the last comparison. So no node takes
-// a position or an event from a history that was replaced.
+// Admits reports whether a poll may be answered. That requires a successful comparison that began after the polling node started;
+// otherwise the log is now in doubt. So a restored node never accepts a position or an event from the history before the restore.
 func (f *Freshness) Admits(poll delivery.Poll, now Instant) bool {
 	if mutant.Is(mutant.RestoreIgnored) {
 		return true
 	}
-	started := now - Instant(poll.Sent) // or earlier, by the time that the poll has travelled
+	started := now - Instant(poll.Sent) // an upper bound, which includes the poll's time in transit
 	f.Doubt(started)
 	return started < f.comparedAt
 }

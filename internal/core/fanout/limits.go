@@ -5,9 +5,9 @@ type Instant int64
 
 const (
 	millisecond Instant = 1e6
-	// RetryAfter is how soon a request is repeated that no node has answered.
+	// RetryAfter is the delay before a request that no node has answered is repeated.
 	RetryAfter = 50 * millisecond
-	// BeatEvery is how often a stream has tails and progress.
+	// BeatEvery is the interval at which a stream sends tails and a progress message.
 	BeatEvery = 250 * millisecond
 	// silence is how long a node waits for the next batch before it polls again.
 	silence = BeatEvery + 100*millisecond
@@ -24,16 +24,16 @@ const (
 	MaxPrefixes = 1 << 18
 	// MaxTails bounds the prefixes and keys that get a tail in one beat.
 	MaxTails = 1 << 17
-	// tailsBytes bounds their subjects.
+	// tailsBytes bounds the total size of the subjects of one beat's tails.
 	tailsBytes = 16 << 20
 	// BatchMessages and BatchBytes bound a batch. A batch goes beyond BatchBytes by one message.
 	BatchMessages = 64
 	BatchBytes    = 256 << 10
-	// WindowBytes is the default of the window's size in memory, WindowEvents
-	// the most events it holds.
+	// WindowBytes is the default size of the window in memory, and WindowEvents is the maximum number of its events.
 	WindowBytes  = 64 << 20
 	WindowEvents = 1 << 20
-	// The key ranges of the last extentsMax revisions with more than 1/largeShare of WindowEvents are kept.
+	// A revision is large if it has more than WindowEvents/largeShare events. The key ranges of the last extentsMax large
+	// revisions are kept.
 	extentsMax = 16
 	largeShare = 128
 	// BackfillRevisions is how far a Backfill reaches back from the replica's start.
@@ -44,7 +44,7 @@ const (
 	eventOverheadBytes = 256
 )
 
-// Limits bounds a Log or a Stream. The zero value of a field is the constant above.
+// Limits bounds a Log or a Stream. A field that is zero defaults to the corresponding constant above.
 type Limits struct {
 	QueueEvents  int
 	QueueBytes   int

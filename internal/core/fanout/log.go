@@ -15,8 +15,8 @@ type Log struct {
 
 	seen   *prefixes
 	window *window
-	// compacted is what requests are answered by. It becomes announced, the compacted revision of the store, once the log
-	// has reached that: until then, watchers are behind it only because the fan-out is.
+	// announced is the store's compacted revision, and compacted is the one that applies to requests. compacted is raised to
+	// announced only when the log has reached that revision. Otherwise watchers would be refused merely because the fan-out lags.
 	compacted, announced int64
 	previous             int64    // compacted, before its last change
 	tags                 []uint64 // scratch
@@ -28,10 +28,10 @@ func NewLog(l Limits, start api.Position) *Log {
 	return &Log{seen: newPrefixes(l.Prefixes, start), window: newWindow(l.WindowEvents, l.WindowBytes, start)}
 }
 
-// Compacted takes the store's compacted revision.
+// Compacted records the store's compacted revision.
 func (l *Log) Compacted(revision int64) { l.announced = max(l.announced, revision) }
 
-// Add takes the next page of the feed.
+// Add appends the next page of the feed.
 func (l *Log) Add(page *kvpb.FeedResponse) {
 	l.Compacted(page.Compacted)
 	for _, e := range page.Events {
@@ -52,11 +52,11 @@ func (l *Log) Snapshot() *Snapshot {
 	return &Snapshot{view: l.window.view(), seen: l.seen, epoch: delivery.Epoch, compacted: l.compacted, previous: l.previous, discarded: l.Discarded}
 }
 
-// Overtakes reports whether the compaction has passed a position.
+// Overtakes reports whether the snapshot's compaction has removed events that follow a position.
 func Overtakes(s *Snapshot, p api.Position) bool { return p.Revision+1 < s.compacted }
 
-// Delayed returns the snapshot for the watchers of a node that has the events up to a position. A compaction beyond that does not
-// count for them yet, since they are behind it only because their node is.
+// Delayed returns the snapshot to use while a node has received events only up to delivered. If the last compaction is beyond
+// that position, the result does not apply it yet. Otherwise the node's watchers would be refused merely because their node lags.
 func Delayed(s *Snapshot, delivered api.Position) *Snapshot {
 	if !Overtakes(s, delivered) {
 		return s
@@ -66,7 +66,8 @@ func Delayed(s *Snapshot, delivered api.Position) *Snapshot {
 	return &delayed
 }
 
-// WithoutPurged returns a snapshot that refuses the values from before a revision, even if their compaction does not count yet.
+// WithoutPurged returns a snapshot that refuses values from before the revision purged, even if Delayed has postponed their
+// compaction.
 func WithoutPurged(s *Snapshot, purged int64) *Snapshot {
 	if purged = min(purged, s.lastCompaction()); purged <= s.valuesFrom() {
 		return s

@@ -14,18 +14,17 @@ import (
 	"github.com/kvorum/kvorum/libs/api/subject"
 )
 
-// Message is what to publish. Header has the shape of a NATS header. It is
-// not changed once it was published.
+// Message is a NATS message to publish. It must not be changed once it has been published.
 type Message struct {
 	Subject string
 	Header  map[string][]string
 	Body    []byte
 }
 
-// place is where an event is published.
+// place is the part of an event's subject that is derived from its key.
 type place struct {
 	tokens string
-	full   bool // tokens carries the key
+	full   bool // tokens encodes the whole key, so no Kv-Key header is needed
 }
 
 func placeOf(key []byte) place {
@@ -33,8 +32,8 @@ func placeOf(key []byte) place {
 	return place{tokens, full}
 }
 
-// Reached is the position up to which everything is there once e is: the end of
-// its revision if it is the last.
+// Reached returns the position of a reader that has received everything up to e. For the last event of a revision, that is the
+// end of the revision.
 func Reached(e *kvpb.Event) api.Position { return eventwindow.Reached(e) }
 
 func eventBytes(e *kvpb.Event) int {
@@ -95,8 +94,8 @@ func sinceText(list []since) string {
 	return string(text)
 }
 
-// Repeated returns the message for an event that is sent outside a stream. Each element of its Kv-Since is its own position,
-// so a watcher that lacks the event asks for history.
+// Repeated returns the message for an event that is sent outside a stream. Every element of its Kv-Since is the event's own
+// position, so a watcher that lacks the event sees a gap and asks for history.
 func Repeated(e *kvpb.Event) Message {
 	at := placeOf(e.Kv.Key)
 	list := slices.Repeat([]since{{position: position.Of(e)}}, len(at.appendTags(nil, e.Kv.Key)))

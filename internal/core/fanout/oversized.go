@@ -9,9 +9,11 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 )
 
-// WithinLimits returns the message, or a notice in its place if it would close a leaf link, or is above api.MaxPayloadBytes:
-// a few of those would make slow consumers of all watchers. NATS cannot send a message to only some subscribers of a subject,
-// so all of them get the notice. leafLimitBelow returns the limit of leaf links if a size exceeds it, and otherwise 0.
+// WithinLimits returns the message, or an error notice in its place if the message is too large. A message above the payload
+// limit of leaf links would close such a link, and a few messages above api.MaxPayloadBytes would turn all watchers into slow
+// consumers. NATS cannot send a message to only some subscribers of a subject, so all of them get the notice.
+//
+// leafLimitBelow returns the payload limit of leaf links if size exceeds it, and otherwise 0.
 func WithinLimits(m Message, leafLimitBelow func(size int) int) Message {
 	size := api.MessageBytes(m.Header, m.Body)
 	if limit := leafLimitBelow(size); limit != 0 {

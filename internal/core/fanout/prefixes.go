@@ -7,16 +7,16 @@ import (
 	"github.com/kvorum/kvorum/libs/core/mutant"
 )
 
-// prefixes knows the position of the last event under each prefix and key, or a
-// later bound. It is a set-associative table of fixed size: what it forgets, the
-// least recently changed of a set, raises the bound of all that the set does not
-// hold. Prefixes are told apart by a 64-bit hash; two of the same hash share a
-// position, which is the later one and so a bound for both.
+// prefixes is the table of last positions. For each prefix and key, it gives the position of the last event, or an upper bound.
+//
+// The table is a set-associative cache of fixed size. When a set is full, its least recently changed entry is evicted, and that
+// entry's position raises the set's bound. The bound is the answer for every tag that the set does not hold. If two prefixes have
+// the same tag, they share the later of their positions, which is an upper bound for both.
 type prefixes struct {
 	mu     sync.Mutex // snapshots share the table, which is too large to copy
 	sets   int
 	slots  []slot         // setSlots for each set; nil until the first use
-	bounds []api.Position // of what a set does not hold
+	bounds []api.Position // for each set, the upper bound for the tags that it does not hold
 	// The table covers the events after floor, so no answer is before it. floor is start
 	// until a Backfill lowers it.
 	start, floor api.Position
@@ -47,8 +47,8 @@ func (t *prefixes) setOf(tag uint64) (n int, set []slot) {
 	return n, t.slots[n*setSlots : (n+1)*setSlots]
 }
 
-// record notes an event at p under the prefix and gives the position of the one
-// before it, or a later bound. Positions of one prefix never go back.
+// record notes an event at p under a tag, and returns the position of the tag's previous event, or an upper bound. The positions
+// of one tag must be recorded in order.
 func (t *prefixes) record(tag uint64, p api.Position) (previous api.Position) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -89,7 +89,7 @@ func (t *prefixes) recordOld(tag uint64, p api.Position) {
 		}
 	}
 	switch {
-	case !p.After(t.bounds[n]): // covered, and the prefix may have been evicted with a later event
+	case !p.After(t.bounds[n]): // the set's bound covers p, and the tag may have been evicted with a later event
 	case oldest.last.After(p):
 		t.bounds[n] = p
 	default:
@@ -105,7 +105,7 @@ func (t *prefixes) known() api.Position {
 	return t.floor
 }
 
-// extend takes that all events after a position have been recorded.
+// extend lowers the floor, once all events after from have been recorded.
 func (t *prefixes) extend(from api.Position) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -130,8 +130,7 @@ const (
 	fnvPrime  = 1099511628211
 )
 
-// appendTags gives the tags of the prefixes that an event is under, from the
-// root to the deepest, and of the key itself, last.
+// appendTags appends the tags of all prefixes of a key, from the root to the deepest, and then the tag of the key itself.
 func (at place) appendTags(tags []uint64, key []byte) []uint64 {
 	h := uint64(fnvOffset)
 	tags = append(tags, tag(h, '>'))
@@ -149,8 +148,8 @@ func (at place) appendTags(tags []uint64, key []byte) []uint64 {
 	return append(tags, tag(h, '='))
 }
 
-// tag ends a hash, kind telling a prefix from the key of the same tokens, and
-// spreads it over all bits.
+// tag finishes the hash h and mixes its bits. kind distinguishes a prefix ('>') from a key ('=') with the same tokens. The result
+// is never 0.
 func tag(h uint64, kind byte) uint64 {
 	h = (h ^ uint64(kind)) * fnvPrime
 	h ^= h >> 33

@@ -10,10 +10,10 @@ import (
 
 // queue holds the events that were received and not yet published, in order.
 type queue struct {
-	events []*kvpb.Event // from head on
+	events []*kvpb.Event // the queue is events[head:]
 	head   int
 	bytes  int
-	// fed: every event up to here has been received.
+	// fed is the position up to which every event has been received.
 	fed api.Position
 }
 
@@ -41,8 +41,7 @@ func (q *queue) pop() *kvpb.Event {
 	return e
 }
 
-// first gives the received events of the first revision in the queue, and
-// whether they are all that is left of it.
+// first returns the queued events of the oldest revision, and whether that revision has been received up to its end.
 func (q *queue) first() (events []*kvpb.Event, complete bool) {
 	events = q.events[q.head:]
 	revision := events[0].Kv.ModRevision

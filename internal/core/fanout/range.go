@@ -2,8 +2,8 @@ package fanout
 
 import "github.com/kvorum/kvorum/internal/keys/keyspace"
 
-// Range selects keys as the messages do: an empty End is the one key, End "\0"
-// every key >= Key, else [Key, End). Both empty: everything.
+// Range selects keys as the protocol's requests do. An empty End selects only Key, and the End "\0" selects every key >= Key. Any
+// other End selects [Key, End). If both fields are empty, all keys are selected.
 type Range struct {
 	Key, End []byte
 }

@@ -14,21 +14,21 @@ const (
 	// PollEvery is the usual interval of a node's polls. While its subscribers wait, the interval starts at pollRetry.
 	PollEvery = 1000 * millisecond
 	pollRetry = 50 * millisecond
-	// idlePollEvery is the interval without subscribers and writes. It is below absentAfter, and below the time for which a
-	// fan-out trusts a poll that there is a leader.
+	// idlePollEvery is the interval of polls while there are neither subscribers nor writes. It must be below absentAfter and
+	// quorumFor.
 	idlePollEvery = 3000 * millisecond
-	// allFor is how long a node asks for all events after the fan-out has omitted one that had a subscriber.
+	// allFor is how long a node asks for all events, unfiltered, after the fan-out has omitted an event that had a subscriber.
 	allFor = 60_000 * millisecond
 )
 
-// Receiver is a node's side of the delivery. It has the position up to which the node's subscribers have every event. That
-// position passes an event only when its message is delivered, when it has no subscriber although it is committed, or when
-// all subscribers are disconnected.
+// Receiver is a node's side of the delivery of events. It holds the position up to which the node's subscribers have every event.
+// That position moves past an event in only three cases: the event's message is delivered, the event is committed and has no
+// subscriber, or all subscribers are disconnected.
 //
-// It is not safe for concurrent use. Call Poll whenever Due has come, which any other method may change.
+// A Receiver is not safe for concurrent use. Call Poll at the time that Due returns. Any other method may change that time.
 type Receiver struct {
 	node       string
-	unixMicros uint64 // at the Instant 0
+	unixMicros uint64 // the wall-clock time at Instant 0
 	subscribed func(subject string) bool
 
 	position, applied api.Position
@@ -37,7 +37,7 @@ type Receiver struct {
 
 	stream, lastStream     uint64 // stream is 0 without one
 	received, acknowledged int64
-	batchAt                Instant // the last batch, or when the subscribers began to wait
+	batchAt                Instant // when the last batch arrived, or the subscribers began to wait
 	allUntil               Instant
 	polledAt               Instant
 	urgent                 bool // the next poll is due at once
@@ -59,8 +59,9 @@ func (r *Receiver) Wanted() bool { return r.wanted }
 // FanOut returns the fan-out that must answer the requests of the node's clients, or "" if none is available.
 func (r *Receiver) FanOut(now Instant) string { return r.fanOuts.available(now) }
 
-// Applied takes that the node has reached a revision. complete says that events has all since the last call. Without a stream,
-// the position follows up to the first revision that has a subscriber.
+// Applied records that the node has applied a revision. complete says that events contains all events since the last call. While
+// the node has no stream, its position follows the applied revision, but stops before the first revision with an event that has a
+// subscriber.
 func (r *Receiver) Applied(events []*kvpb.Event, revision int64, complete bool, now Instant) {
 	follows := r.stream == 0 && complete && !r.applied.After(r.position)
 	r.applied = position.End(revision)
@@ -79,7 +80,7 @@ func (r *Receiver) Applied(events []*kvpb.Event, revision int64, complete bool, 
 	}
 }
 
-// Subscribed takes that the node has a subscriber of events, tails or progress.
+// Subscribed records that the node has a subscriber of events, tails or progress messages.
 func (r *Receiver) Subscribed(now Instant) {
 	if !r.wanted {
 		r.wanted, r.urgent = true, true
@@ -90,7 +91,8 @@ func (r *Receiver) Subscribed(now Instant) {
 // Committed returns the latest position that is known to be committed.
 func (r *Receiver) Committed() api.Position { return later(r.applied, r.fanOuts.committed) }
 
-// Unsubscribed takes that the node has had no subscriber at a moment at which a position was committed.
+// Unsubscribed records that the node had no subscriber at a time when the given position was already committed. So no subscriber
+// needs the events up to that position.
 func (r *Receiver) Unsubscribed(committed api.Position) {
 	r.Skip(committed)
 	r.wanted = r.applied.After(r.position) // a later event may have a new subscriber
@@ -102,14 +104,15 @@ func (r *Receiver) Skip(through api.Position) {
 	r.Reopen()
 }
 
-// Reopen abandons the stream. The progress messages of the next one make all watchers ask for history.
+// Reopen abandons the current stream. The next stream's progress messages have a gap in their sequence numbers, which makes all
+// watchers ask for history.
 func (r *Receiver) Reopen() {
 	r.urgent = r.urgent || r.stream != 0
 	r.stream = 0
 	r.received, r.acknowledged = 0, 0
 }
 
-// Offer takes a fan-out's answer to a poll.
+// Offer records a fan-out's answer to a poll.
 func (r *Receiver) Offer(o delivery.Offer, now Instant) {
 	if r.fanOuts.offer(o, now) {
 		r.Reopen()
@@ -117,8 +120,8 @@ func (r *Receiver) Offer(o delivery.Offer, now Instant) {
 	}
 }
 
-// Batch reports whether the messages of a batch must be delivered, which must happen before those of the next. If the batch is
-// Compacted, the subscribers must be disconnected instead.
+// Batch checks a batch from the fan-out, and reports whether it is accepted. The caller must deliver the messages of an accepted
+// batch before those of the next batch. If an accepted batch is Compacted, the caller must disconnect the subscribers instead.
 func (r *Receiver) Batch(b *delivery.Batch, now Instant) bool {
 	if b.Stream != r.stream || r.stream == 0 {
 		return false

@@ -9,23 +9,25 @@ import (
 )
 
 const (
-	// A node leaves a fan-out that does not answer within patienceMin and two round trips, if another one does. The first
-	// batch of a stream may take longer on a narrow link, so that time doubles with each such change, up to patienceMax,
-	// until there has been none for twice patienceMax.
+	// A node fails over to another fan-out if the chosen one does not answer within patienceMin plus two round trips. On a slow
+	// link, the first batch of a stream may take longer than that. So the timeout doubles with each failover, up to about
+	// patienceMax, and is reset after twice patienceMax without a failover.
 	patienceMin = 200 * millisecond
 	patienceMax = 15_000 * millisecond
-	// byteTime is added for each byte of an announced batch, up to transferMax. That is 256 kbit/s.
+	// byteTime extends the timeout for each byte of an announced batch, by at most transferMax in total. It assumes 256 kbit/s.
 	byteTime    = millisecond / 32
 	transferMax = 60_000 * millisecond
 	// absentAfter is how long a fan-out may be silent, or behind the node, before it no longer counts.
 	absentAfter = 4000 * millisecond
-	// While a stream fills a narrow link, its fan-out seems distant and behind, and a change would only send the same events again.
-	// So a node keeps one whose offers take over congestedAfter, for up to congestedMax.
+	// While a stream saturates a slow link, its fan-out appears distant and behind, but switching would only send the same events
+	// again. So if the chosen fan-out's offers take longer than congestedAfter, the node keeps it for up to congestedMax.
 	congestedAfter = 500 * millisecond
 	congestedMax   = 60_000 * millisecond
-	// samplesMax round trips, half a PollEvery or more apart, make a fan-out's distance.
+	// samplesMax is the number of round-trip times from which a fan-out's distance is computed. The samples are taken at least
+	// half a PollEvery apart.
 	samplesMax = 6
-	// nearerBy is by how much another fan-out must be nearer than the chosen one, and nearerPart by which part of its distance.
+	// A node switches to a nearer fan-out only if the difference exceeds both nearerBy and 1/nearerPart of that fan-out's
+	// distance.
 	nearerBy   = 3 * millisecond
 	nearerPart = 8
 )
@@ -39,7 +41,7 @@ type selector struct {
 	waiting      bool
 	waitingSince Instant
 	transfer     Instant // how long the batch that it has announced may take
-	// patience is what the last failover, at failedAt, has added to patienceMin.
+	// patience is the time that failovers have added to patienceMin. failedAt is the time of the last failover.
 	patience, failedAt Instant
 	// A fan-out keeps up if it has reached expected, which the node had applied at least a PollEvery ago.
 	// marked, which the node had applied at markedAt, is the next value of expected.
@@ -59,24 +61,26 @@ type candidate struct {
 
 func (c *candidate) roundTrip() Instant { return slices.Min(c.samples) }
 
-// distance is the way of an event from the leader to the node. The last part counts twice, since requests take it too.
+// distance estimates the latency from the leader, through the fan-out, to the node. The round trip between fan-out and node
+// counts twice, because the clients' requests take that path too.
 func (c *candidate) distance() Instant { return c.leaderRoundTrip + 2*c.roundTrip() }
 
 // isCurrent reports whether the fan-out's last offer was not behind the node.
 func (c *candidate) isCurrent() bool { return c.currentAt >= c.answered }
 
-// isNearerThan reports whether the fan-out's distance is known, and shorter than another's by enough for a change.
+// isNearerThan reports whether the fan-out has enough samples, and is so much nearer than other that switching is worthwhile.
 func (c *candidate) isNearerThan(other *candidate) bool {
 	margin := max(nearerBy, c.distance()/nearerPart)
 	return len(c.samples) == samplesMax && c.distance()+margin < other.distance()
 }
 
-// heard takes a batch of the chosen fan-out, and the bytes that it announces.
+// heard records that a batch has arrived from the chosen fan-out. following is the size of the next batch, if this one announces
+// it.
 func (s *selector) heard(following int64) {
 	s.waiting, s.transfer = false, min(Instant(following)*byteTime, transferMax)
 }
 
-// record takes an offer, and the position that the fan-out must have reached to be current.
+// record updates the candidate from its offer. The fan-out is current if it has reached the position expected.
 func (c *candidate) record(o delivery.Offer, expected api.Position, now Instant) {
 	c.answered, c.leaderRoundTrip = Instant(o.Sent), Instant(o.LeaderRoundTrip)
 	took := now - c.answered
@@ -92,12 +96,12 @@ func (c *candidate) record(o delivery.Offer, expected api.Position, now Instant)
 	}
 }
 
-// offer takes an offer, and reports whether the choice has changed.
+// offer records an offer, and reports whether the chosen fan-out has changed.
 func (s *selector) offer(o delivery.Offer, now Instant) (changed bool) {
 	if o.Stopping {
 		return s.withdraw(o.FanOut)
 	}
-	if Instant(o.Sent) > now { // the poll was one of an earlier process
+	if Instant(o.Sent) > now { // the offer answers a poll from before this node restarted
 		return false
 	}
 	i := slices.IndexFunc(s.candidates, func(c *candidate) bool { return c.name == o.FanOut })
@@ -127,7 +131,7 @@ func (s *selector) withdraw(name string) (changed bool) {
 
 func (s *selector) choose(c *candidate) { s.chosen, s.waiting = c, false }
 
-// poll takes that a poll is about to be sent, and reports whether the choice has changed.
+// poll records that a poll is about to be sent, and reports whether the chosen fan-out has changed.
 func (s *selector) poll(applied, delivered api.Position, now Instant) (changed bool) {
 	if now >= s.markedAt+PollEvery {
 		s.expected = s.marked
@@ -151,8 +155,8 @@ func (s *selector) poll(applied, delivered api.Position, now Instant) (changed b
 	return changed
 }
 
-// better returns the fan-out to change to, or nil, and whether the chosen one has failed. Distance does not count while the
-// node is catching up: that work makes whichever fan-out does it seem distant, and a new stream would repeat some of it.
+// better returns the fan-out to switch to, or nil, and whether the chosen one has failed. Distance is ignored while the node is
+// catching up: the load makes any fan-out that serves it appear distant, and a new stream would repeat part of the work.
 func (s *selector) better(now Instant, catchingUp bool) (best *candidate, failed bool) {
 	own := s.chosen
 	if own == nil {
@@ -181,7 +185,7 @@ func (s *selector) settled(applied api.Position) bool {
 	return s.chosen != nil && !s.waiting && len(s.chosen.samples) == samplesMax && s.expected == applied
 }
 
-// retry returns the interval of polls, which is shorter soon after one has stayed unanswered.
+// retry returns the interval until the next poll. It is short at first when a poll goes unanswered, and then grows to PollEvery.
 func (s *selector) retry(polledAt Instant) Instant {
 	if !s.waiting {
 		return PollEvery

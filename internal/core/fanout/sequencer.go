@@ -18,23 +18,22 @@ type sequencer struct {
 	queue  queue
 	// through is the position up to which every event has been sent.
 	through api.Position
-	// plus holds the "+" bits, by index in Kv-Since, of the first events in the
-	// queue, all of one revision; partial is the last revision that was
-	// published in parts.
+	// plus has an element for each of the first events in the queue, which all belong to one revision. Bit i says that element i
+	// of the event's Kv-Since gets a "+". partial is the last revision that was published in parts.
 	plus    []uint32
 	partial int64
 
 	epoch    api.Epoch
 	sequence uint64 // of the last progress message
-	// broken: the next progress leaves out a number.
+	// broken makes the next progress message skip a sequence number, so that watchers ask for history.
 	broken bool
 	tails  *tails
-	// beatNext: in a beat, the next batch is of tails and not of events.
+	// beatNext alternates, so that batches of tails and batches of events take turns during a beat.
 	beatNext bool
 
 	out batch
 
-	since []since             // of the event that next gave
+	since []since             // the Kv-Since of the event that next returned last
 	tags  []uint64            // scratch
 	more  map[uint64]struct{} // scratch
 }
@@ -45,10 +44,10 @@ type since struct {
 	more     bool
 }
 
-// batch is what was given out to be published and is not done.
+// batch holds the messages that fill has returned, until done is called.
 type batch struct {
 	messages []Message
-	events   []*kvpb.Event // one for each message, the empty ones too; none in a beat
+	events   []*kvpb.Event // one for each message, including placeholders; empty in a batch of tails
 	places   []place       // of the events, for their tails
 	beatDone bool          // the last message is the beat's progress
 }
@@ -62,7 +61,7 @@ func newSequencer(l Limits, start api.Position, interest func(subject string) bo
 	}
 }
 
-// add takes the next events in order, and the position up to which there are no others. It ignores those that it has.
+// add queues the next events, which are in order and complete up to through. It ignores events that were added before.
 func (p *sequencer) add(events []*kvpb.Event, through api.Position) {
 	p.queue.add(events, through)
 	p.settle()
@@ -73,14 +72,14 @@ func (p *sequencer) hasRoom() bool {
 	return p.queue.len() < p.limits.QueueEvents && p.queue.bytes < p.limits.QueueBytes
 }
 
-// settle moves through to where the feed is when nothing waits.
+// settle advances through to the position of the feed if no event is waiting to be sent.
 func (p *sequencer) settle() {
 	if p.queue.len() == 0 && len(p.out.events) == 0 {
 		p.through = later(p.through, p.queue.fed)
 	}
 }
 
-// next takes the next event out of the queue and records it.
+// next removes the next event from the queue, records it in the table of last positions, and sets p.since to its Kv-Since.
 func (p *sequencer) next() (e *kvpb.Event, at place) {
 	e = p.queue.pop()
 	var plus uint32

@@ -15,15 +15,15 @@ const (
 // storeWaitMillis is how long a node that is behind may wait for the events.
 const storeWaitMillis = 200
 
-// Snapshot is what requests are answered from. It may be read by any goroutine,
-// and never changes, except for the bounds in seen.
+// Snapshot is the state of a Log at one moment, from which requests are answered. Any goroutine may read it. It is immutable,
+// except for the table of last positions, which it shares with the Log.
 type Snapshot struct {
 	view      *View
 	seen      *prefixes
 	epoch     api.Epoch
 	compacted int64
-	previous  int64 // the compaction before that: see Delayed
-	delayed   int64 // the compaction that does not count yet, if any
+	previous  int64 // the compacted revision before the last compaction: see Delayed
+	delayed   int64 // the compacted revision that Delayed has postponed, or 0
 	purged    int64 // see WithoutPurged
 	discarded int64 // see Log.Discarded
 	// Only SnapshotOf sets these.
@@ -31,10 +31,11 @@ type Snapshot struct {
 	heldUntil Instant
 }
 
-// lastCompaction is the revision that errors name. Unlike the other bounds, it is that of a real compaction.
+// lastCompaction returns the compacted revision that errors report. Unlike s.compacted, which Delayed may have lowered, it is the
+// revision of a real compaction.
 func (s *Snapshot) lastCompaction() int64 { return max(s.compacted, s.delayed) }
 
-// mayBeDiscarded reports whether a position that the snapshot has not reached may be one of the replaced history.
+// mayBeDiscarded reports whether a position beyond the snapshot may belong to the history that a restore has replaced.
 func (s *Snapshot) mayBeDiscarded(p api.Position) bool {
 	return p.Revision > s.Through().Revision && p.Revision <= s.discarded
 }
@@ -55,8 +56,8 @@ func (s *Snapshot) Sync(keys Range) *kvpb.SyncResponse {
 	}
 }
 
-// History answers kv.history for a range, in a page of about that many bytes.
-// Where the window does not have the answer it gives a question for the store.
+// History answers a kv.history request for a range, with a page of about the given number of bytes. If the window cannot answer
+// the request, History returns a question to send to the nodes instead.
 func (s *Snapshot) History(r *kvpb.HistoryRequest, keys Range, bytes int) (*kvpb.HistoryResponse, *StoreQuestion, error) {
 	if r.Limit < 0 {
 		return nil, nil, api.Errorf(api.KindBadRequest, "limit %d is negative", r.Limit)
@@ -74,8 +75,8 @@ func (s *Snapshot) History(r *kvpb.HistoryRequest, keys Range, bytes int) (*kvpb
 	if r.Limit > 0 {
 		q.Limit = int(min(r.Limit, HistoryEvents))
 	}
-	// A question from inside a revision that is not published comes from a page
-	// of a node that was ahead, or from nowhere: only the store can tell.
+	// A position inside a revision that is not published yet either comes from a page of a node that was ahead of this fan-out,
+	// or is invalid. Only the nodes can tell which.
 	insideUnpublished := since.Revision > published.Revision && wholeUpTo(since) != since
 	ahead := insideUnpublished || s.mayBeDiscarded(since)
 	if !ahead && !s.bound(keys).After(since) { // unchanged: no scan, and no question for the store
@@ -92,7 +93,7 @@ func (s *Snapshot) History(r *kvpb.HistoryRequest, keys Range, bytes int) (*kvpb
 	return nil, s.question(q, r.PrevKv), nil
 }
 
-// since checks where a question begins.
+// since validates the position at which a request begins, and fails if the events after it are compacted.
 func (s *Snapshot) since(wire *kvpb.Position) (api.Position, error) {
 	p := api.Position{Revision: wire.Revision, Sub: wire.Sub}
 	if p.Revision < 0 || p.Sub < 0 || p.After(api.End(p.Revision)) {
@@ -104,8 +105,9 @@ func (s *Snapshot) since(wire *kvpb.Position) (api.Position, error) {
 	return p, nil
 }
 
-// checkCompacted refuses events with a compacted value, which may have been purged. A question can
-// begin inside the revision before the compacted one, and both the window and the nodes may have its rest.
+// checkCompacted fails if an event has a value from a compacted revision, because that value may have been purged. This can
+// happen when a request begins inside the revision before the compacted one: both the window and the nodes may still have the
+// rest of that revision.
 func (s *Snapshot) checkCompacted(events []*kvpb.Event) error {
 	for _, e := range events {
 		if e.Kv.ModRevision >= s.valuesFrom() {
@@ -118,8 +120,8 @@ func (s *Snapshot) checkCompacted(events []*kvpb.Event) error {
 	return nil
 }
 
-// errCompacted answers a question from a position on that is not in the history. A store that
-// was restored may lack the changes of the compacted revision itself.
+// errCompacted returns the error for a request whose first events are no longer in the history. A restored store may lack even
+// the changes of the compacted revision itself.
 func errCompacted(since api.Position, compacted int64) error {
 	asked := since.Revision + 1
 	e := api.Errorf(api.KindCompacted, "the changes of revision %d are compacted: the history begins with revision %d. To resume, list at a revision and watch from there",
@@ -139,9 +141,8 @@ func (s *Snapshot) wireEpoch() *kvpb.Epoch {
 	return &kvpb.Epoch{Term: s.epoch.Term, N: s.epoch.N}
 }
 
-// StoreQuestion is what a snapshot has to ask the storage nodes: any node first,
-// then, if that one failed or is behind, the leader. A node that says compacted
-// is believed.
+// StoreQuestion is a request for history that a snapshot cannot answer from memory. Send Request to any node, and then to the
+// leader if that node fails or is behind. If any node answers that the history is compacted, that answer is final.
 type StoreQuestion struct {
 	Request *kvpb.FeedRequest
 
@@ -159,18 +160,18 @@ func (s *Snapshot) question(q Query, prev bool) *StoreQuestion {
 	return &StoreQuestion{Request: r, snapshot: s, query: q}
 }
 
-// Compacted is the answer where a node says that the history begins later.
+// Compacted returns the error for the client when a node has answered that the history is compacted.
 func (q *StoreQuestion) Compacted(compacted int64) error {
 	return errCompacted(q.query.Since, compacted)
 }
 
-// Behind tells that the answer of some node brings nothing.
+// Behind reports whether a node's answer makes no progress beyond the requested position.
 func (q *StoreQuestion) Behind(answer *kvpb.FeedResponse) bool {
 	return !position.Clamped(answer.Through).After(q.query.Since)
 }
 
-// Answer makes the answer of a node's. The node may be ahead of what is
-// published, or behind, which the page says by More.
+// Answer converts a node's answer into the response for the client. The node may be ahead of the published position or behind it.
+// If it is behind, the response has More set.
 func (q *StoreQuestion) Answer(answer *kvpb.FeedResponse) (*kvpb.HistoryResponse, error) {
 	published, page, since := q.snapshot.view.Through(), Page{Through: q.query.Since}, q.query.Since
 	if answer.Revision < since.Revision && q.snapshot.mayBeDiscarded(since) {
@@ -203,7 +204,7 @@ func (q *StoreQuestion) Answer(answer *kvpb.FeedResponse) (*kvpb.HistoryResponse
 	}
 	through := position.Clamped(answer.Through)
 	if unfiltered := len(q.Request.Key) == 0 && !q.Request.PrevKv; unfiltered && len(answer.Events) == 0 && answer.Revision >= since.Revision {
-		// All of the node's events were looked at, and none is after since.
+		// The node has no event at all after since, so the page extends to the node's revision.
 		through = position.End(answer.Revision)
 	}
 	if through.After(page.Through) {
@@ -213,8 +214,7 @@ func (q *StoreQuestion) Answer(answer *kvpb.FeedResponse) (*kvpb.HistoryResponse
 	return q.snapshot.answer(page), nil
 }
 
-// wholeUpTo is a position itself if it is at the end of a revision, else the end
-// of the revision before.
+// wholeUpTo rounds a position down to the end of a revision.
 func wholeUpTo(p api.Position) api.Position {
 	if p.After(api.Position{}) && p != api.End(p.Revision) {
 		return api.End(p.Revision - 1)

@@ -14,7 +14,7 @@ import (
 const (
 	// streamWindow bounds the bytes of a stream that the node has not acknowledged. One batch may exceed it.
 	streamWindow = 4 << 20
-	// messageOverhead stands for the headers of a message in the size of a batch.
+	// messageOverhead is the estimated size of a message's headers, for the size of a batch.
 	messageOverhead = 256
 	// omittedEvery is the shortest interval between batches that have only omitted events.
 	omittedEvery = 20 * millisecond
@@ -22,12 +22,12 @@ const (
 	StreamExpiry = 10_000 * millisecond
 )
 
-// Stream is the fan-out's side of the delivery to one node. It belongs to one goroutine, which calls Next after every change
-// of the log, after Poll and Stored, and at Due.
+// Stream is the fan-out's side of the delivery to one node. It belongs to one goroutine, which calls Next after every change of
+// the log, after each call of Poll or Stored, and at the time that Due returns.
 type Stream struct {
 	sequencer *sequencer
 	poll      delivery.Poll  // the newest
-	batch     delivery.Batch // the next, as far as it is filled
+	batch     delivery.Batch // the batch that is being filled
 	sentAt    Instant
 	beatAt    Instant // when the next beat is due
 }
@@ -48,7 +48,7 @@ func NewStream(l Limits, poll delivery.Poll, subscribed func(subject string) boo
 	return s
 }
 
-// Poll takes a further poll for this stream.
+// Poll records a later poll for this stream, which acknowledges batches.
 func (s *Stream) Poll(poll delivery.Poll) { s.poll = poll }
 
 // Due returns when Next has a batch even if nothing else happens.
@@ -59,8 +59,8 @@ func (s *Stream) Due() Instant {
 	return s.beatAt
 }
 
-// Next returns a batch to send, and must then be called again. Otherwise it may return a request for events that the log
-// does not have. Send that to the nodes, and pass the answer to Stored, or call Compacted.
+// Next returns a batch to send, if one is ready, and must then be called again. Otherwise it may return a request for events that
+// the log does not have. Send that request to the nodes and pass the answer to Stored, or call Compacted if the events are gone.
 func (s *Stream) Next(log *Snapshot, now Instant) (batch *delivery.Batch, messages []Message, request *kvpb.FeedRequest) {
 	p, due := s.sequencer, now >= s.beatAt
 	if mutant.Is(mutant.TakeoverForgets) && s.beatAt == 0 {
@@ -68,7 +68,8 @@ func (s *Stream) Next(log *Snapshot, now Instant) (batch *delivery.Batch, messag
 	}
 	if due {
 		s.beatAt = now + BeatEvery
-		// A client that asks after a progress message must get an answer that reaches the node's position.
+		// A progress message can make clients ask for history, and the answer must reach the node's position. So no beat starts
+		// while the stream is ahead of the log.
 		if s.poll.HasLeader && !p.queue.fed.After(log.Through()) {
 			p.beat()
 		}
@@ -97,7 +98,7 @@ func (s *Stream) Next(log *Snapshot, now Instant) (batch *delivery.Batch, messag
 	return &done, messages, nil
 }
 
-// take moves the sequencer's batch to that of the stream.
+// take appends the sequencer's pending messages to messages, and accounts for them in the stream's batch.
 func (s *Stream) take(messages []Message) []Message {
 	out := &s.sequencer.out
 	for i, m := range out.messages {
@@ -114,8 +115,8 @@ func (s *Stream) take(messages []Message) []Message {
 	return messages
 }
 
-// read gives the sequencer the next events of the log, or returns the request for them. Only the store knows whether a
-// compacted value has been purged.
+// read passes the next events of the log to the sequencer. It returns a request for the nodes instead if the log lacks the
+// events, or if they have compacted values: only the nodes know whether such a value has been purged.
 func (s *Stream) read(log *Snapshot) *kvpb.FeedRequest {
 	after := s.sequencer.queue.fed
 	page, ok := log.view.History(Query{Since: after, Limit: HistoryEvents, Bytes: BatchBytes})
@@ -126,7 +127,8 @@ func (s *Stream) read(log *Snapshot) *kvpb.FeedRequest {
 	return nil
 }
 
-// Stored takes the answer to the request of Next, and reports whether it has anything new. The stream never gets ahead of the log.
+// Stored adds a node's answer to the request that Next returned, and reports whether the stream has advanced. Events beyond the
+// log are dropped, so that they cannot take the stream ahead of the log.
 func (s *Stream) Stored(log *Snapshot, page *kvpb.FeedResponse) bool {
 	before, events := s.sequencer.queue.fed, page.Events
 	for len(events) > 0 && position.Of(events[len(events)-1]).After(log.Through()) {

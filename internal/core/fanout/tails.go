@@ -14,7 +14,7 @@ type tails struct {
 	index map[changed]int // into dirty
 	dirty []tail
 	bytes int // of the tokens in dirty
-	// full: some change has no tail.
+	// full says that a limit was reached, so some changed prefix or key will get no tail.
 	full bool
 
 	beating  bool
@@ -36,7 +36,7 @@ func newTails(max int) *tails {
 	return &tails{max: max, index: make(map[changed]int)}
 }
 
-// record notes an event that was given out to be published.
+// record notes a published event for each of its prefixes and for its key.
 func (t *tails) record(at place, p api.Position) {
 	t.set(changed{}, p)
 	for i := range len(at.tokens) {
@@ -62,8 +62,8 @@ func (t *tails) set(c changed, p api.Position) {
 	t.dirty, t.bytes = append(t.dirty, tail{c, p}), t.bytes+len(c.tokens)
 }
 
-// beat starts a beat unless one is under way. broken tells that some change
-// since the last one gets no tail.
+// beat starts a beat, unless one is in progress. broken reports that a prefix or key has changed since the last beat but gets no
+// tail.
 func (t *tails) beat(through api.Position) (broken bool) {
 	if t.beating {
 		return false
@@ -75,8 +75,8 @@ func (t *tails) beat(through api.Position) (broken bool) {
 	return broken
 }
 
-// next gives at most max tails of the beat, of those that interest anybody; done
-// tells that none is left and the progress is due.
+// next returns up to max tail messages of the current beat, and skips tails without a subscriber. done reports that no tail is
+// left, so the progress message is due.
 func (t *tails) next(max int, epoch api.Epoch, interest func(subject string) bool) (list []Message, done bool) {
 	for len(t.draining) > 0 && len(list) < max {
 		c := t.draining[0]

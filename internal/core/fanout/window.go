@@ -30,7 +30,7 @@ func newWindow(events, bytes int, start api.Position) *window {
 
 func (w *window) through() api.Position { return w.to }
 
-// add appends events, which are after through.
+// add appends events, which must follow the window's last position.
 func (w *window) add(events []*kvpb.Event) {
 	for _, e := range events {
 		w.events.Add(e, eventBytes(e))
@@ -40,7 +40,7 @@ func (w *window) add(events []*kvpb.Event) {
 	w.events.Trim(nil)
 }
 
-// reach tells that there are no more events up to through.
+// reach records that there are no further events up to through.
 func (w *window) reach(through api.Position) {
 	if through.After(w.to) {
 		w.to = through
@@ -68,16 +68,15 @@ type Query struct {
 // Page is a part of the history. The events are shared: do not change them.
 type Page struct {
 	Events []*kvpb.Event
-	// Through: every event of the range after Query.Since up to here is given.
+	// Through is the position up to which Events has every event of the range after Query.Since.
 	Through api.Position
-	// More: the view has events after Through, or Through is inside a revision
-	// whose rest is not published yet.
+	// More says that the view has events after Through, or that Through is inside a revision whose remaining events are not
+	// published yet.
 	More bool
 }
 
-// History answers q; false if the view does not reach back to q.Since: ask the
-// store. A since after Through gives an empty page that ends where it began.
-// Without More a page never ends inside a revision.
+// History returns the page for a query. It returns false if the view does not reach back to q.Since; the caller must then ask the
+// nodes. If q.Since is beyond the view, the page is empty and ends at q.Since. A page without More never ends inside a revision.
 func (v *View) History(q Query) (Page, bool) {
 	if v.From().After(q.Since) && !mutant.Is(mutant.WindowOverflow) {
 		return Page{}, false
@@ -103,6 +102,6 @@ func (v *View) finish(page Page) Page {
 	return page
 }
 
-// Last is the position of the last event in a range, or a later bound: where
-// the view begins if it has none.
+// Last returns the position of the last event in a range. If the view has no such event, it returns the view's start, which is an
+// upper bound.
 func (v *View) Last(r Range) api.Position { return v.events.Last(r.Key, r.End) }

@@ -1,7 +1,7 @@
-// Package requesthash gives long commands a fast hash in place of that of command.Encode.
+// Package requesthash encodes long commands with a faster request hash than command.Encode uses.
 //
-// The hash only finds a caller that uses its own message id for two requests, so it need not withstand an attack. A
-// request can be applied with one kind of hash and repeated with the other, while the cluster version rises.
+// The hash only detects a client that uses one message id for two different requests, so it need not be cryptographic. While the
+// cluster version rises, a request can be applied with one kind of hash and retried with the other.
 package requesthash
 
 import (
@@ -28,7 +28,7 @@ var deterministic = proto.MarshalOptions{Deterministic: true}
 
 func fast(request []byte) []byte { return binary.BigEndian.AppendUint64(nil, xxhash.Sum64(request)) }
 
-// Encode is command.Encode for a cluster with these members.
+// Encode is like command.Encode, but uses the fast hash for a long command if the cluster version in members allows it.
 func Encode(c *command.Command, msgID, principal string, members *command.Roster) ([]byte, error) {
 	size := proto.Size(c)
 	if msgID == "" || size < longBytes || !capability.FastHashes.In(members) {
@@ -42,7 +42,7 @@ func Encode(c *command.Command, msgID, principal string, members *command.Roster
 	return deterministic.MarshalAppend(data, &command.Command{MsgId: msgID, Principal: principal, RequestHash: c.RequestHash})
 }
 
-// Other returns the kind of hash that an encoded command does not have.
+// Other computes the other kind of hash for an encoded command: the slow hash if it has the fast one, and vice versa.
 func Other(c *command.Command) []byte {
 	// The command has been encoded before, so this cannot fail.
 	request, _ := deterministic.Marshal(&command.Command{Op: c.Op, IfRevision: c.IfRevision, Note: c.Note})

@@ -24,7 +24,7 @@ func (e *ReplacedError) Error() string {
 	return fmt.Sprintf("the store has gone back from revision %d, as after a restore of its volumes: save a backup and restore it, so that all clients notice", e.Revision)
 }
 
-// Snapshot returns the snapshot that answers a request. If the log is in doubt, it first compares that with the store.
+// Snapshot returns the snapshot from which to answer a request. If the log is in doubt, it first compares the log with the store.
 func (f *Reader) Snapshot(ctx context.Context) (*fanout.Snapshot, error) {
 	if err := f.compare(ctx); err != nil {
 		return nil, api.Errorf(api.KindUnavailable, "the fan-out cannot tell whether it is current: try again (%v)", err)
@@ -33,7 +33,8 @@ func (f *Reader) Snapshot(ctx context.Context) (*fanout.Snapshot, error) {
 	return s, nil
 }
 
-// Admit takes a node's poll, and reports whether it may be answered. If not, a later one will be.
+// Admit records a node's poll, and reports whether the poll may be answered. If not, it starts a comparison with the store, so
+// that a later poll can be answered.
 func (f *Reader) Admit(ctx context.Context, poll delivery.Poll) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -57,7 +58,7 @@ func (f *Reader) inDoubt() bool {
 	return f.freshness.InDoubt()
 }
 
-// compare ends a pause, and removes any doubt: see fanout.Freshness.
+// compare ends a pause and, if the log is in doubt, compares it with the store: see fanout.Freshness.
 func (f *Reader) compare(ctx context.Context) error {
 	f.Hurry()
 	if !f.inDoubt() {
@@ -84,7 +85,9 @@ func (f *Reader) compare(ctx context.Context) error {
 		return err
 	}
 	f.update(page, func() {})
-	wait.Until(limited, func() bool { // a longer delay is not that of a pause
+	// Wait for the events that a pause has delayed. If that times out, the lag has another cause, and the comparison still
+	// counts.
+	wait.Until(limited, func() bool {
 		s, _ := f.Latest()
 		return !position.End(page.Revision).After(s.Through())
 	})
@@ -98,7 +101,7 @@ func (f *Reader) compare(ctx context.Context) error {
 func (f *Reader) checkExists(ctx context.Context, revision int64) error {
 	ctx, done := f.limit.Apply(ctx, Timeout)
 	defer done()
-	body, _ := proto.Marshal(&kvpb.RangeAtRequest{Revision: revision}) // only a number
+	body, _ := proto.Marshal(&kvpb.RangeAtRequest{Revision: revision}) // cannot fail: the request has only a number
 	reply, err := f.Delegate.RequestMsgWithContext(ctx, &nats.Msg{
 		Subject: natsbus.As(auth.System) + api.SubjectRangeAt, Header: nats.Header{api.HeaderContentType: {api.ContentProtobuf}}, Data: body,
 	})

@@ -1,4 +1,18 @@
-// Package follow reads the committed events from the leader, or from any node while the leader is silent, and keeps the newest in memory.
+// Package follow reads the committed events from the leader, or from any node while the leader is silent, and keeps the newest in
+// memory.
+//
+// A [Reader] performs the I/O for a fanout.Log. The goroutine in [Reader.Run] sends long polls to the nodes' feed and appends
+// each page to the log. After each page it stores an immutable snapshot, which the streams of package publish and the requests of
+// package history read. The Reader's mutex guards the log, the snapshot, and the state of two sets of rules:
+//
+//   - fanout.Demand decides when the Reader pauses or skips events because nobody needs them (pause.go).
+//   - fanout.Freshness decides when the log must be compared with the store before it is used (compare.go).
+//
+// A log never has a gap. If the next events are compacted or skipped, the Reader begins a new log at the store's current
+// revision, and earlier events must be requested from the nodes.
+//
+// A Reader follows only one store. [Nodes] checks the cluster UID of every reply, and ends the replica if the UID changes. A
+// store that has gone back to an earlier revision ends the replica too, with a [ReplacedError].
 package follow
 
 import (
@@ -42,8 +56,8 @@ type Reader struct {
 	stream  feedstream.Receiver
 	limit   AdaptiveTimeout
 	hurried wait.Signal
-	started time.Time // the Instant 0
-	// comparing has an element while the log is compared with the store.
+	started time.Time // the time that corresponds to fanout.Instant 0
+	// comparing is a semaphore that allows one comparison of the log with the store at a time.
 	comparing chan struct{}
 
 	mu        sync.Mutex
@@ -70,7 +84,7 @@ func Start(ctx context.Context, o Options) (*Reader, error) {
 
 func (f *Reader) now() fanout.Instant { return fanout.Instant(time.Since(f.started)) }
 
-// tell calls a method of the demand with the time, and holds calls one that returns a condition.
+// tell reports an event to f.demand, with the mutex held and the current time. holds queries f.demand in the same way.
 func (f *Reader) tell(event func(*fanout.Demand, fanout.Instant)) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -83,7 +97,8 @@ func (f *Reader) holds(condition func(*fanout.Demand, fanout.Instant) bool) bool
 	return condition(f.demand, f.now())
 }
 
-// named returns a connection for whose polls the nodes keep compacted history.
+// named returns a connection whose polls carry the fan-out's name, so that the nodes keep the history that it needs across a
+// compaction.
 func (f *Reader) named(nc feed.Conn) feed.Conn { return feed.Named(nc, "the fan-out "+f.Name) }
 
 // restart begins a new log at the end of the store.
@@ -111,7 +126,7 @@ func (f *Reader) startAfter(page *kvpb.FeedResponse) {
 	})
 }
 
-// peek returns a page without events, for the store's revisions.
+// peek requests a page without events, to learn the store's current and compacted revisions.
 func (f *Reader) peek(ctx context.Context) (*kvpb.FeedResponse, error) {
 	request := &kvpb.FeedRequest{After: position.Wire(position.Future)}
 	page, err := f.Ask(ctx, feed.SubjectLeader, request)
@@ -129,7 +144,7 @@ func (f *Reader) Ask(ctx context.Context, subject string, request *kvpb.FeedRequ
 	return feed.Ask(ctx, f.Nodes, subject, request)
 }
 
-// update changes the log because of a page, and replaces the snapshot.
+// update reports a page to Observe, calls change with the mutex held, and replaces the snapshot.
 func (f *Reader) update(page *kvpb.FeedResponse, change func()) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -165,13 +180,13 @@ func (f *Reader) PollAgain() {
 	f.feed.Again()
 }
 
-// Hurry says that somebody waits for events.
+// Hurry records that somebody waits for events, and ends a pause.
 func (f *Reader) Hurry() {
 	f.tell((*fanout.Demand).Hurry)
 	f.hurried.Notify()
 }
 
-// SawWatchers says that the store has a watcher.
+// SawWatchers records that the store has a watcher.
 func (f *Reader) SawWatchers() { f.tell((*fanout.Demand).SawWatchers) }
 
 // Latest returns the newest snapshot, and a channel that is closed when there is a newer one.

@@ -13,8 +13,8 @@ import (
 	"github.com/kvorum/kvorum/libs/feed"
 )
 
-// Nodes is a replica's connection to the nodes of one store. A reply from another store ends the
-// replica, whose successor starts without its window, position and permissions.
+// Nodes is a replica's connection to the nodes of one store. A reply from another store ends the replica, and a new replica
+// starts without the old window, position and cached permissions.
 type Nodes struct {
 	*nats.Conn
 	Fail   func(error)
@@ -29,7 +29,7 @@ func (n *Nodes) RequestMsgWithContext(ctx context.Context, m *nats.Msg) (*nats.M
 	return n.Checked(n.Conn.RequestMsgWithContext(ctx, m))
 }
 
-// With returns a connection whose requests have a header with the value "true".
+// With returns a connection that sets the given header to "true" in each request.
 func (n *Nodes) With(header string) feed.Conn { return withHeader{n, header} }
 
 type withHeader struct {
@@ -43,7 +43,7 @@ func (c withHeader) RequestMsgWithContext(ctx context.Context, m *nats.Msg) (*na
 	return c.nodes.RequestMsgWithContext(ctx, m)
 }
 
-// Checked passes on a reply if it belongs to the store.
+// Checked returns a reply if it comes from this store, and an error otherwise. It also records the reply's delivery.HeaderPurged.
 func (n *Nodes) Checked(reply *nats.Msg, err error) (*nats.Msg, error) {
 	if err != nil {
 		return nil, err
@@ -63,7 +63,8 @@ func (n *Nodes) Checked(reply *nats.Msg, err error) (*nats.Msg, error) {
 // Purged returns the highest delivery.HeaderPurged of all replies.
 func (n *Nodes) Purged() int64 { return n.purged.Load() }
 
-// Check returns an error unless a message with this UID belongs to the store.
+// Check returns an error unless a message with this cluster UID belongs to the store. It adopts the first UID that it sees, and
+// ends the replica if it later sees a different one.
 func (n *Nodes) Check(uid string) error {
 	for uid != "" {
 		switch known := n.uid.Load(); {
@@ -88,7 +89,7 @@ func (n *Nodes) Stamp(h map[string][]string) {
 	}
 }
 
-// MayBe reports whether the store has a UID, or has not told its own yet.
+// MayBe reports whether uid may be the store's UID: either it is equal, or the store's UID is not known yet.
 func (n *Nodes) MayBe(uid string) bool {
 	known := n.uid.Load()
 	return known == nil || (*known)[0] == api.NoClusterUID || (*known)[0] == uid

@@ -34,7 +34,8 @@ func (f *Reader) take(page *kvpb.FeedResponse) error {
 	return errPause
 }
 
-// pause waits before the next page, and for as long as it can skip events instead of reading them: see fanout.Demand.
+// pause waits for fanout.Pause before the next page, or until Hurry is called. It keeps pausing for as long as it can skip the
+// new events: see fanout.Demand.
 func (f *Reader) pause(ctx context.Context) {
 	for {
 		select {

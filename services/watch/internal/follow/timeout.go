@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// Timeout is how long the nodes may take for older history or a permission. While they are slow, it grows up to TimeoutMax.
+// Timeout is the initial timeout of requests to the nodes for older history or a permission. While the nodes are slow, it grows
+// up to TimeoutMax.
 const (
 	Timeout    = 2 * time.Second
 	TimeoutMax = 30 * time.Second
@@ -21,7 +22,7 @@ type AdaptiveTimeout struct {
 	until   time.Time // when slowest is forgotten
 }
 
-// Apply returns a context that lasts for shortest or longer. Call done as soon as the request has ended.
+// Apply returns a context with the current timeout, which is at least shortest. Call done as soon as the request has ended.
 func (a *AdaptiveTimeout) Apply(ctx context.Context, shortest time.Duration) (limited context.Context, done func()) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -11,8 +11,8 @@ import (
 	"github.com/kvorum/kvorum/libs/natsbus"
 )
 
-// admission keeps a burst of requests from starving other senders, and the goroutines that follow
-// and publish. The Go scheduler has no priorities, so it limits how many can be runnable.
+// admission keeps a burst of requests from starving other senders, or the goroutines that follow the store and publish events.
+// The Go scheduler has no priorities, so admission limits how many requests can be runnable.
 type admission struct {
 	pending *fair.Pool      // the bytes of unanswered requests
 	slots   *fair.Semaphore // one for each request that is being answered
@@ -34,8 +34,8 @@ func senderOf(m *nats.Msg) fair.Sender {
 	return fair.Identify(principal, m.Header, m.Reply)
 }
 
-// await waits for a slot. Requests wait rather than fail: a refusal would cost as much as an
-// answer, and come back.
+// await waits up to admitWait for a slot. Waiting is better than refusing at once: a refusal costs as much as an answer, and the
+// client would retry.
 func (a *admission) await(ctx context.Context, s fair.Sender) bool {
 	ctx, cancel := context.WithTimeout(ctx, admitWait)
 	defer cancel()

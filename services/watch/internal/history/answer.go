@@ -16,8 +16,8 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// answer makes the answer to a request, from the state at this moment: what was
-// published before the request arrived is in it.
+// answer returns the headers and the body of the reply to a request. The reply reflects everything that was published before the
+// request arrived.
 func (q *Server) answer(op operation, m *nats.Msg, sender fair.Sender) (nats.Header, []byte, error) {
 	req, err := parseRequest(op, m)
 	if err != nil {
@@ -51,8 +51,8 @@ func (q *Server) answer(op operation, m *nats.Msg, sender fair.Sender) (nats.Hea
 // headerBytes bounds the headers of an answer. Any byte of the replica's name may be escaped.
 func (q *Server) headerBytes() int { return 320 + 3*len(q.Name) }
 
-// encode answers with as much as fits into a message. JSON can be several times
-// as large as what it says.
+// encode computes and encodes an answer that fits into limit bytes. JSON can be several times as large as the data in it, so
+// encode retries with smaller pages until the answer fits.
 func (q *Server) encode(op operation, s *fanout.Snapshot, req *request, limit int) (body []byte, err error) {
 	room := min(limit-q.headerBytes(), answerBytesMax)
 	for req.bytes = min(fanout.HistoryBytes, max(1, room/4*3)); req.bytes > 0; req.bytes /= 8 {
@@ -90,7 +90,7 @@ func hasOneEvent(answer proto.Message) bool {
 	return ok && len(page.Events) == 1
 }
 
-// asError is the error that a client gets.
+// asError converts an error into the api.Error that the client gets.
 func asError(err error) *api.Error {
 	var e *api.Error
 	switch {

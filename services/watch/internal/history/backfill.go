@@ -13,12 +13,12 @@ import (
 
 // backfiller runs one fanout.Backfill at a time. Requests that wait for it usually find that it has covered their positions too.
 type backfiller struct {
-	turn    chan struct{} // has an element while one runs, or retryAt is in use
-	retryAt time.Time     // after a failure
+	turn    chan struct{} // a semaphore that allows one backfill at a time, and guards retryAt
+	retryAt time.Time     // after a failure, no backfill starts before this time
 }
 
-// backfill has the snapshot learn what happened before the replica's start, as far as the ranges need it. If that fails or takes
-// long, they count as changed, which is always safe. A slow backfill continues for later requests.
+// backfill reads the events from before the replica's start, as far back as the ranges need. If that fails or times out, the
+// ranges are reported as changed, which is always safe. A slow backfill continues in the background, for later requests.
 func (q *Server) backfill(s *fanout.Snapshot, ranges []*kvpb.SyncRange) {
 	f := &q.backfiller
 	for timeout := time.After(follow.Timeout); s.Backfill(ranges) != nil; {

@@ -22,7 +22,7 @@ func (q *Server) confirm(s *fanout.Snapshot, req *request, m *kvpb.SyncRequest) 
 	defer cancel()
 	denied, err := q.permits.denied(ctx, req.principal, req.token, m.Ranges)
 	switch {
-	case err != nil && ctx.Err() != nil: // a retry finds the permissions so far in the cache
+	case err != nil && ctx.Err() != nil: // a retry finds the permissions that were checked so far in the cache
 		return nil, api.Errorf(api.KindOverloaded, "the permissions for %d ranges were not checked in time: try again", len(m.Ranges))
 	case err != nil:
 		return nil, err
@@ -77,7 +77,7 @@ type pacer struct {
 	free [pacerQueues]time.Time
 }
 
-// pause is how long a client that has asked about so many ranges should wait.
+// pause returns how long a client that has asked about the given number of ranges should wait before its next request.
 func (p *pacer) pause(s fair.Sender, now time.Time, ranges int) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -18,22 +18,22 @@ import (
 	"github.com/kvorum/kvorum/libs/natsbus"
 )
 
-// request is one request, its options checked.
+// request is a kv.history or kv.sync request whose headers have been validated.
 type request struct {
 	body   []byte
 	sender fair.Sender
-	// principal and token are who asks: see permits.
+	// principal and token identify the sender: see permits.
 	principal, token string
-	permitted        bool   // to read what it asks for
-	operation        string // its subject without a prefix
-	tokens           string // the prefix on the subject, "" for none
-	protobuf         bool   // of body and answer; else JSON
+	permitted        bool   // the sender's permission to read the range has been verified
+	operation        string // the subject without the tokens of the key prefix
+	tokens           string // the key prefix in the subject, or ""
+	protobuf         bool   // the request and its answer are in protobuf instead of JSON
 	// bytes is how large the answer may become.
 	bytes int
 }
 
-// parseRequest refuses options that it does not know, instead of ignoring them.
-// What others add to the headers, tracing for example, is left alone.
+// parseRequest validates the headers of a request. It refuses unknown Kv- headers instead of ignoring them, but allows headers of
+// other software, such as tracing.
 func parseRequest(op operation, m *nats.Msg) (*request, error) {
 	principal, subject := natsbus.Sender(m.Subject)
 	req := &request{body: m.Data, principal: principal, operation: op.prefix, tokens: strings.TrimPrefix(strings.TrimPrefix(subject, op.prefix), ".")}
@@ -64,7 +64,7 @@ type ranged interface {
 	GetRangeEnd() []byte
 }
 
-// decode reads the body into m and gives the range that m and the subject name.
+// decode decodes the body into m, and returns the key range that the body or the subject specifies.
 func (req *request) decode(m ranged) (fanout.Range, error) {
 	var r fanout.Range
 	if req.protobuf {

@@ -12,7 +12,8 @@ import (
 	"github.com/kvorum/kvorum/services/watch/internal/follow"
 )
 
-// decode decodes a request. A large one counts as a scan, which also bounds the memory of those that are refused.
+// decode decodes a request. A large request needs one of the slots for scans, which also bounds the memory that invalid requests
+// can take.
 func (q *Server) decode(req *request, m ranged) (keys fanout.Range, err error) {
 	if len(req.body) <= pendingBytes/pendingRequests {
 		return req.decode(m)
@@ -21,7 +22,7 @@ func (q *Server) decode(req *request, m ranged) (keys fanout.Range, err error) {
 	return keys, err
 }
 
-// readable is decode for a range that the sender may read.
+// readable decodes a request, and fails unless the sender may read its range.
 func (q *Server) readable(req *request, m ranged) (fanout.Range, error) {
 	keys, err := q.decode(req, m)
 	if err == nil && !req.permitted {

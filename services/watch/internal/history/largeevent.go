@@ -21,7 +21,7 @@ type largeEventCache struct {
 	expiry  *time.Timer
 }
 
-// get returns the page for the same request with any size, or nil.
+// get returns the cached page if its request equals r apart from the size limit, and otherwise nil.
 func (c *largeEventCache) get(r *kvpb.FeedRequest) *kvpb.FeedResponse {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -13,8 +13,8 @@ const (
 	admitWait   = 2 * time.Second
 	// backfillPause is how long no backfill is tried after one has failed.
 	backfillPause = 2 * time.Second
-	// permitsBytes bounds the answers of nodes that permits remembers; past it, it begins anew.
-	// Each counts with its keys and permitBytes, so there is room for 200,000 watched ranges.
+	// permitsBytes bounds the cache of permissions, which is cleared when it is full. An entry counts as the size of its keys
+	// plus permitBytes, so there is room for about 200,000 watched ranges.
 	permitsBytes = 64 << 20
 	permitBytes  = 256
 	// Clients are paced to 2,000 confirmation requests or 50,000 ranges a second, as long
@@ -24,8 +24,8 @@ const (
 	pauseMax       = time.Minute
 	// pacerQueues is the number of queues that share that rate.
 	pacerQueues = 1024
-	// pendingRequests and pendingBytes bound what nats.go holds for a
-	// subscription before requests are lost, and again a lone sender's unanswered requests.
+	// pendingRequests and pendingBytes bound what nats.go buffers for a subscription before it drops requests. They also bound
+	// the unanswered requests of a sender that has the server to itself.
 	pendingRequests = 4096
 	pendingBytes    = 16 << 20
 	// answerBytesMax leaves room for headers in a message of the bus.

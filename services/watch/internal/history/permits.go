@@ -17,19 +17,18 @@ import (
 	"github.com/kvorum/kvorum/services/watch/internal/follow"
 )
 
-// permits caches which principal may read which range. It leaves the decision to a node, which it asks to
-// count the keys as that principal. While authentication is disabled, it asks nothing. A decision is cached
-// until the feed reports a change of users. So a revoked permission ends with the fan-out's own lag, as it
-// does for events.
+// permits caches which principal may read which range. A node makes each decision: the fan-out asks it to count the range's keys
+// in the principal's name. While authentication is disabled, anonymous senders need no check. A decision is cached until the feed
+// reports a new auth revision. So the revocation of a permission takes effect after the fan-out's own lag, as it does for events.
 type permits struct {
 	limit follow.AdaptiveTimeout
-	nc    *nats.Conn // nothing must be answered with it: see natsbus.ClientBus.Delegate
+	nc    *nats.Conn // must never be used to send replies: see natsbus.ClientBus.Delegate
 	// users is the auth revision of the feed's last page: 0 while authentication is disabled, usersUnknown before
 	// the first page.
 	users atomic.Int64
 
 	mu       sync.Mutex
-	revision int64 // of the users, for known
+	revision int64 // the auth revision for which known is valid
 	known    map[reader]*permit
 	bytes    int // of known
 }
@@ -39,7 +38,7 @@ const usersUnknown = -1
 // reader is a principal and the range that it wants to read.
 type reader struct{ principal, key, end string }
 
-// permit is what a node says, once done is closed.
+// permit is a node's decision about a reader. err is valid once done is closed.
 type permit struct {
 	done chan struct{}
 	err  error
@@ -51,11 +50,11 @@ func newPermits(nc *nats.Conn) *permits {
 	return p
 }
 
-// observe takes a page of the feed.
+// observe records the auth revision of a page of the feed.
 func (p *permits) observe(page *kvpb.FeedResponse) { p.users.Store(int64(page.GetAuthRevision())) }
 
-// read fails if the principal may not read a range. token is that of the user for whom a gateway asks.
-// Refusals are not cached: one may be older than a permission that was just granted.
+// read fails if the principal may not read a range. token is the user's token if a gateway asks on behalf of a user. A cached
+// refusal is checked again with a node, because the permission may just have been granted.
 func (p *permits) read(ctx context.Context, principal, token string, keys fanout.Range) error {
 	cached, err := p.lookup(ctx, principal, token, keys)
 	if cached && err != nil {
@@ -64,13 +63,13 @@ func (p *permits) read(ctx context.Context, principal, token string, keys fanout
 	return err
 }
 
-// lookup returns what a node says about a reader, or has said at this revision of the users.
+// lookup returns a node's decision about a principal and a range, from the cache if it has one for the current auth revision.
 func (p *permits) lookup(ctx context.Context, principal, token string, keys fanout.Range) (cached bool, err error) {
 	revision := p.users.Load()
 	switch {
 	case natsbus.Anonymous(principal) && revision == 0:
 		return false, nil
-	case revision <= 0, token != "": // a token ends without a change of users
+	case revision <= 0, token != "": // a token can expire without a new auth revision
 		return false, p.ask(ctx, principal, token, keys)
 	}
 	r := reader{principal, string(keys.Key), string(keys.End)}
@@ -95,7 +94,8 @@ func (p *permits) lookup(ctx context.Context, principal, token string, keys fano
 	return false, asked.err
 }
 
-// at returns what is known at a revision of the users. p.mu is locked.
+// at returns the cache for an auth revision. It clears the cache if that is full or belongs to another revision. p.mu must be
+// locked.
 func (p *permits) at(revision int64) map[reader]*permit {
 	if p.revision != revision || p.bytes >= permitsBytes {
 		p.revision, p.known, p.bytes = revision, map[reader]*permit{}, 0
@@ -105,14 +105,15 @@ func (p *permits) at(revision int64) map[reader]*permit {
 
 func (r reader) size() int { return permitBytes + len(r.key) + len(r.end) }
 
-// ask asks a node.
+// ask has a node check the permission, without the cache.
 func (p *permits) ask(ctx context.Context, principal, token string, keys fanout.Range) error {
 	return p.request(ctx, principal, token, api.SubjectRange, countOf(keys), nil)
 }
 
 // countOf is a read that needs the same permission as the history of a range.
 func countOf(keys fanout.Range) *kvpb.RangeRequest {
-	question := &kvpb.RangeRequest{Key: keys.Key, RangeEnd: keys.End, CountOnly: true, KeysOnly: true} // with both, it waits for no bucket's deletion
+	// With both CountOnly and KeysOnly, the read does not wait for a bucket's deletion.
+	question := &kvpb.RangeRequest{Key: keys.Key, RangeEnd: keys.End, CountOnly: true, KeysOnly: true}
 	if len(keys.Key) == 0 {
 		question.Key = []byte{0}
 		if len(keys.End) == 0 {
@@ -122,7 +123,7 @@ func countOf(keys fanout.Range) *kvpb.RangeRequest {
 	return question
 }
 
-// request sends a read in somebody's name. result may be nil.
+// request sends a read to a node in the name of a principal. result may be nil.
 func (p *permits) request(ctx context.Context, principal, token, subject string, question, result proto.Message) error {
 	ctx, cancel := p.limit.Apply(ctx, follow.Timeout)
 	defer cancel()

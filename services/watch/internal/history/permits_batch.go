@@ -10,8 +10,8 @@ import (
 	"github.com/kvorum/kvorum/libs/natsbus"
 )
 
-// denied returns the indexes of the ranges that somebody may not read, in order. It asks
-// about many with one request, and about each only if one of them is denied.
+// denied returns the sorted indexes of the ranges that a principal may not read. It checks many ranges with one transaction, and
+// checks them individually only if that transaction is refused.
 func (p *permits) denied(ctx context.Context, principal, token string, ranges []*kvpb.SyncRange) (denied []int64, err error) {
 	revision := p.users.Load()
 	if natsbus.Anonymous(principal) && revision == 0 {
@@ -58,7 +58,7 @@ func (p *permits) denied(ctx context.Context, principal, token string, ranges []
 	return denied, nil
 }
 
-// knows reports whether a node has been asked about a reader at a revision of the users.
+// knows reports whether the cache has an entry for a reader at an auth revision.
 func (p *permits) knows(revision int64, r reader) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -13,12 +13,12 @@ import (
 	"github.com/kvorum/kvorum/services/watch/internal/follow"
 )
 
-// rates enforces the users' limits of requests per second. The allowance is separate from those on
-// the nodes, so a user that is throttled there keeps its watches. No request waits for a limit to be
-// fetched: until then, there is none.
+// rates enforces the users' limits of requests per second. The allowance is separate from the allowances on the nodes, so a user
+// who is throttled there keeps its watches. A user's limit is fetched in the background, and the user is unlimited until it
+// arrives.
 type rates struct {
 	mu       sync.Mutex
-	revision int64            // of the users
+	revision int64            // the auth revision for which the limits were fetched
 	of       map[string]*rate // by principal
 }
 

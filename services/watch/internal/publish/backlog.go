@@ -12,11 +12,11 @@ import (
 // overtakenFor is how long the watchers of a node may still ask for compacted history after it was last behind the compaction.
 const overtakenFor = 3 * time.Second
 
-// backlog is how far a stream has come. Any goroutine may use it.
+// backlog tracks the position that a node's stream has reached. Any goroutine may use it.
 type backlog struct {
 	mu   sync.Mutex
 	sent api.Position
-	// overtaken is the position of the node's last poll that was behind the compaction.
+	// overtaken is the node's position in its last poll that was behind the compacted revision.
 	overtaken   api.Position
 	overtakenAt time.Time
 }
@@ -42,7 +42,8 @@ func (b *backlog) position() api.Position {
 	return b.sent
 }
 
-// Snapshot is that of the reader, without a compaction that a stream has yet to reach. With the methods of the reader, it implements history.Source.
+// Snapshot returns the Reader's snapshot, but postpones a compaction that some stream has not reached yet (see fanout.Delayed).
+// Together with the methods of the Reader, it implements history.Source.
 func (p *Streamer) Snapshot(ctx context.Context) (*fanout.Snapshot, error) {
 	s, err := p.Reader.Snapshot(ctx)
 	if err != nil {

@@ -1,4 +1,16 @@
 // Package publish answers the polls of the nodes, and sends a stream of events to each node that has chosen this fan-out.
+//
+// Every node polls every fan-out. The goroutine in [Streamer.Run] owns the table of nodes, and answers each poll with an offer,
+// which says how far this fan-out has read. The node chooses a fan-out by the offers. Its next polls name that fan-out, a stream
+// id, and the position after which it needs events.
+//
+// For each new stream id, the Streamer ends the node's previous stream and starts a goroutine that owns a fanout.Stream
+// (stream.go). That goroutine takes events from the snapshots of follow.Reader, or from the nodes if the events are older, and
+// sends them in batches. Later polls acknowledge the batches, which limits the bytes in flight. A stream ends when its node stops
+// polling or chooses another fan-out.
+//
+// Nothing is sent twice within a stream, and the fan-out stores nothing. The node detects a missing batch and opens a new stream
+// from its own position. See docs/internals/decisions/0049-each-node-has-a-position.md.
 package publish
 
 import (
@@ -28,27 +40,27 @@ type Streamer struct {
 	nodes           map[string]*node
 	leaderRoundTrip time.Duration
 	streams         sync.WaitGroup
-	backlogs        sync.Map // its keys are those of the streams
+	backlogs        sync.Map // a set of *backlog, one for each running stream
 }
 
-// node is one that has polled recently.
+// node is the state of a node that has polled recently.
 type node struct {
 	polledAt  time.Time
-	stream    uint64 // 0 without one
-	streaming bool   // from any fan-out
+	stream    uint64 // the id of the node's stream from this fan-out, or 0
+	streaming bool   // the node has a stream from this or another fan-out
 	backlog   backlog
 	polls     chan delivery.Poll
 	end       context.CancelFunc
 }
 
 const (
-	// pollsMax bounds the polls that wait to be answered. A node repeats one that is dropped.
+	// pollsMax bounds the polls that wait to be answered. If a poll is dropped, its node polls again.
 	pollsMax = 256
 	// stopWithin bounds the wait for the last messages to leave.
 	stopWithin = 500 * time.Millisecond
 )
 
-// Run serves the nodes until ctx ends, and then sends them to other fan-outs.
+// Run serves the nodes until ctx ends, and then tells them to switch to other fan-outs.
 func (p *Streamer) Run(ctx context.Context) error {
 	p.nodes = map[string]*node{}
 	polls := make(chan *nats.Msg, pollsMax)
@@ -73,7 +85,7 @@ func (p *Streamer) Run(ctx context.Context) error {
 			for name := range p.nodes {
 				p.offer(name, delivery.Offer{Stopping: true})
 			}
-			_ = p.Nodes.FlushTimeout(stopWithin) // otherwise the nodes notice the silence
+			_ = p.Nodes.FlushTimeout(stopWithin) // if this fails, the nodes notice the silence
 			return ctx.Err()
 		}
 	}
@@ -105,7 +117,7 @@ func (p *Streamer) answer(ctx context.Context, poll delivery.Poll) {
 	if n.stream != 0 {
 		f.Hurry()
 		select {
-		case <-n.polls: // only the newest counts
+		case <-n.polls: // drop an unread poll, since only the newest matters
 		default:
 		}
 		n.polls <- poll
@@ -141,6 +153,6 @@ func (p *Streamer) expire() {
 
 func (p *Streamer) offer(node string, o delivery.Offer) {
 	o.FanOut = p.Name
-	body, _ := json.Marshal(o)                             // only strings and numbers
-	_ = p.Nodes.Publish(delivery.SubjectOffer(node), body) // the node polls again
+	body, _ := json.Marshal(o)                             // cannot fail: an offer has only strings and numbers
+	_ = p.Nodes.Publish(delivery.SubjectOffer(node), body) // if this fails, the node polls again
 }
