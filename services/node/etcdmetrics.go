@@ -21,7 +21,7 @@ var etcdFamilies = append(
 	monitor.Gauge("etcd_server_is_leader", "1 if this node is the leader.", func(s *sample) float64 { return monitor.Bool(s.role.Leading) }),
 )
 
-// status has what etcdstatus.Gauges reads.
+// status returns the fields of the node's status that etcdstatus.Gauges reads.
 func (s *sample) status() *kvpb.StatusResponse {
 	return &kvpb.StatusResponse{
 		CommitIndex: max(s.committed, s.state.Index), AppliedIndex: s.state.Index, Revision: s.state.Revision, Compacted: s.state.Compacted,
@@ -29,7 +29,7 @@ func (s *sample) status() *kvpb.StatusResponse {
 	}
 }
 
-// alarms are the node's own, and no_space if that was raised by hand.
+// alarms returns the node's own alarms, and no_space if an operator has raised that alarm manually.
 func (n *Node) alarms() []string {
 	alarms := n.reporter.Alarms()
 	if len(n.raft.State().Roster.GetAlarms()) > 0 {

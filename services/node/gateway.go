@@ -50,7 +50,8 @@ type Host struct {
 // InProcessConn implements client.Node.
 func (h Host) InProcessConn() (net.Conn, error) { return h.node.clients.InProcessConn() }
 
-// Answer implements client.Node. The node answers what its NATS server would deliver to it.
+// Answer implements client.Node. It answers a request by a function call, if the NATS server would deliver that request to this
+// node.
 func (h Host) Answer(ctx context.Context, m *nats.Msg, timeout <-chan time.Time) (*nats.Msg, error) {
 	return h.node.server.ServeLocal(ctx, m, timeout)
 }

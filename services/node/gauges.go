@@ -31,7 +31,7 @@ type sample struct {
 type progress struct {
 	committed uint64
 	leases    int
-	silence   time.Duration // of the leader
+	silence   time.Duration // the time since the leader was last heard
 }
 
 // scrape calls read with a sample, if a node runs.
@@ -122,7 +122,7 @@ var families = slices.Concat([]monitor.Family[*sample]{
 	monitor.Gauge("kvorum_locks_waiting", "Requests waiting on this node to acquire or observe a lock or an election.", func(s *sample) float64 { return float64(s.load.LocksWaiting) }),
 }, quotaFamilies, buses, userFamilies, issuerFamilies, policyFamilies, etcdFamilies)
 
-// ofRaft is a gauge that is missing while the consensus goroutine does not answer.
+// ofRaft returns a gauge that is omitted while the consensus goroutine does not answer.
 func ofRaft(name, help string, read func(*sample) float64) monitor.Family[*sample] {
 	return monitor.Gauges(name, help, nil, func(s *sample, add func(float64, ...string)) {
 		if s.committed > 0 {

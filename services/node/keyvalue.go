@@ -28,7 +28,7 @@ type Hosted struct {
 // KeyValue serves the KeyValue API of NATS clients.
 type KeyValue struct {
 	Metrics prometheus.Collector
-	// Start returns when the service takes requests. It runs until ctx ends, and then wait returns.
+	// Start returns once the service accepts requests. The service runs until ctx ends, and wait blocks until it has stopped.
 	Start func(ctx context.Context, h KeyValueHost) (wait func(), err error)
 }
 
@@ -41,7 +41,8 @@ type KeyValueHost struct {
 	node *Node
 }
 
-// Submit hands the node a principal's request, unless that is another node's to answer.
+// Submit passes a principal's request to the node, which calls done with the reply. It returns false if another node must answer
+// the request.
 func (h KeyValueHost) Submit(principal string, m *nats.Msg, done func(*nats.Msg)) bool {
 	return h.node.server.Submit(principal, m, done)
 }
@@ -51,22 +52,22 @@ func (h KeyValueHost) RefusesPlainWrite(account, subject string) bool {
 	return h.node.replyGuard.RefusesPlainWrite(account, subject)
 }
 
-// AdmitWatch counts a consumer among the watches of a principal until release is called, or refuses
-// it for the user's limit. end is called if a lower limit leaves no room for it.
+// AdmitWatch counts a consumer among the watches of a principal until release is called. It fails if the user's limit of watches
+// is reached. end is called if the limit is later lowered and leaves no room for the consumer.
 func (h KeyValueHost) AdmitWatch(principal, connection string, end func(error)) (release func(), err error) {
 	return h.node.usage.AdmitConsumer(principal, connection, end)
 }
 
-// ListDurable shows a durable consumer among the node's clients while it has none itself, until unlist
-// is called. idle returns for how long that has been so, or 0. remove deletes the consumer.
+// ListDurable adds a durable consumer to the node's list of clients until unlist is called. It is shown only while no client uses
+// it. idle returns for how long it has been unused, or 0. remove deletes the consumer.
 func (h KeyValueHost) ListDurable(principal, name string, idle func() time.Duration, remove func()) (unlist func()) {
 	return h.node.usage.ListDurable(principal, name, idle, remove)
 }
 
-// Revision is the newest one that the node has applied.
+// Revision returns the newest revision that the node has applied.
 func (h KeyValueHost) Revision() int64 { return h.node.raft.State().Revision }
 
-// Supported returns an error while the cluster's version has no buckets.
+// Supported returns an error while the cluster version does not support buckets.
 func (h KeyValueHost) Supported() error {
 	behind := h.node.raft.Behind() // then the version may be out of date
 	err := roster.Require(h.node.raft.State().Roster, roster.Version3, "the NATS KeyValue API")
@@ -76,7 +77,7 @@ func (h KeyValueHost) Supported() error {
 	return err
 }
 
-// ClusterVersion is the newest one that the node has applied.
+// ClusterVersion returns the newest cluster version that the node has applied.
 func (h KeyValueHost) ClusterVersion() uint32 { return h.node.raft.State().Roster.GetVersion() }
 
 // MayRead returns an error unless the principal may read a key or a range.
@@ -84,7 +85,7 @@ func (h KeyValueHost) MayRead(principal string, key, end []byte) error {
 	return h.node.raft.State().Permit(principal, []auth.Need{{Key: key, End: end}})
 }
 
-// BucketID returns the id of a bucket, or 0, as of a revision.
+// BucketID returns the id of a bucket, or 0 if it does not exist, and the revision at which that was read.
 func (h KeyValueHost) BucketID(name string) (id uint64, revision int64) {
 	p := h.node.raft.State()
 	return p.Bucket(name).GetId(), p.Revision
@@ -107,7 +108,7 @@ func (h KeyValueHost) AllowsTTL(bucket string) bool {
 	return h.node.raft.State().Bucket(bucket).GetSettings().GetAllowTtl()
 }
 
-// Term is that of the leader, or 0 while the node has none to send writes to.
+// Term returns the term of the leader to which the node sends writes, or 0 if there is none.
 func (h KeyValueHost) Term() uint64 { return h.node.server.WriteTerm() }
 
 // Stamp returns the stamp of a request that arrives now.

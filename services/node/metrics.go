@@ -18,8 +18,8 @@ type metrics struct {
 	requests *monitor.Requests
 	raft     *raftnode.Metrics
 
-	node     atomic.Pointer[Node] // nil while none runs
-	damaged  atomic.Bool          // none runs because the data is corrupt
+	node     atomic.Pointer[Node] // nil while no node runs
+	damaged  atomic.Bool          // no node runs, because the data is corrupt
 	scraping sync.Mutex
 }
 
@@ -47,8 +47,8 @@ func (m *metrics) attach(n *Node) (detach func()) {
 	}
 }
 
-// ready is nil if the node serves linearizable requests. It confirms readiness with a read,
-// because a consensus goroutine that hangs raises no alarm; it answers no status either.
+// ready returns nil if the node serves linearizable requests. It confirms that with a read, because a consensus goroutine that
+// hangs raises no alarm.
 func (m *metrics) ready(ctx context.Context) error {
 	n := m.node.Load()
 	switch {

@@ -9,7 +9,7 @@ import (
 	"github.com/kvorum/kvorum/libs/monitor"
 )
 
-// quotaSeriesMax bounds the limits of quotas that have metrics.
+// quotaSeriesMax bounds the number of quota limits that are exported as metrics.
 const quotaSeriesMax = 100
 
 var quotaLabels = []string{"prefix", "source", "resource"}

@@ -36,7 +36,7 @@ func restoreMain(ctx context.Context, args []string) error {
 		return err
 	}
 	if r.DryRun {
-		signal.Ignore(syscall.SIGPIPE) // it removes its data even if nobody reads its log any more
+		signal.Ignore(syscall.SIGPIPE) // a dry run must remove its data even if its output is closed
 	}
 	begun := time.Now()
 	done, err := r.Run(ctx)
@@ -108,7 +108,7 @@ func warnOfCopiedSettings(nodeFlags *pflag.FlagSet, self Peer) {
 	}
 }
 
-// parseUntil echoes a local or relative time with its zone.
+// parseUntil parses the value of --until. It prints a local or relative time as an absolute time with its zone.
 func parseUntil(s string, approximate bool) (backup.Until, error) {
 	if s == "" && approximate {
 		return backup.Until{}, errors.New("--approximate requires --until")

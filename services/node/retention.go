@@ -6,22 +6,21 @@ import (
 	"time"
 )
 
-// Retention says which revisions automatic compaction keeps: those of the last
-// Age, or the last Revisions; both 0: all.
+// Retention says which revisions automatic compaction keeps: those that are younger than Age, or the last Revisions. If both are
+// 0, it keeps all revisions.
 type Retention struct {
 	Age       time.Duration
 	Revisions int64
 }
 
-// Values of --auto-compaction-mode, etcd's; without one a retention is what it looks
-// like.
+// The values of --auto-compaction-mode, as in etcd. Without a mode, the form of the retention decides: a duration is periodic,
+// and a number counts revisions.
 const (
 	modePeriodic = "periodic"
 	modeRevision = "revision"
 )
 
-// hoursMax is up to which number of revisions to keep somebody may have meant hours, as
-// etcd would have it.
+// hoursMax is the largest number of revisions that gets a warning, because the user may have meant hours, as in etcd.
 const hoursMax = 1000
 
 // ParseRetention reads a duration ("1h"), a number of revisions ("10000") or "0". A

@@ -10,7 +10,7 @@ import (
 // revocationsFile, in the data directory, has a copy of the revocation lists that are in effect.
 const revocationsFile = "revocations.pem"
 
-// restoreRevocations keeps a start with an older list from undoing revocations.
+// restoreRevocations loads the saved revocation lists, so that a restart with an older list does not undo revocations.
 func (c *Config) restoreRevocations() {
 	if c.Certs == nil {
 		return

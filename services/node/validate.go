@@ -20,8 +20,8 @@ import (
 	"github.com/kvorum/kvorum/services/node/internal/issuers"
 )
 
-// validate checks the settings that are given. Unlike check, it accepts missing ones, so that
-// --print-config can use it.
+// validate checks the settings that are given. Unlike check, it allows required settings to be missing, so that --print-config
+// can use it.
 func (c *Config) validate() error {
 	if err := api.CheckNodeName(c.Name); c.Name != "" && err != nil {
 		return fmt.Errorf("--name: %w", err)

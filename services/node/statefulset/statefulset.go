@@ -1,9 +1,8 @@
-// Package statefulset asks Kubernetes how many pods a StatefulSet is to have, so that one of
-// them can tell whether it is stopped for good or comes back, and whether it is the first.
+// Package statefulset asks Kubernetes for the replica count of a StatefulSet. With it, a pod can tell whether it is being removed
+// or only restarted, and whether it is the first pod of a new cluster.
 //
-// It needs the right to get the StatefulSet, its "scale" and the claims of its other pods, and
-// nothing else. Kubernetes' own client would do the same, with forty modules more in every
-// node: these are three kinds of request.
+// It needs only the permission to get the StatefulSet, its "scale" subresource, and the PersistentVolumeClaims of its other pods.
+// It does not use Kubernetes' own client, which would add forty modules to every node for three kinds of request.
 package statefulset
 
 import (
@@ -26,10 +25,10 @@ import (
 	"github.com/kvorum/kvorum/libs/core/roster"
 )
 
-// account is where every pod finds how to talk to Kubernetes.
+// account is the directory in which every pod finds its service account's token, namespace and CA certificate.
 const account = "/var/run/secrets/kubernetes.io/serviceaccount"
 
-// An answer may take so long, and be so large.
+// The limits on the duration and the size of a response.
 const (
 	answerWithin   = 5 * time.Second
 	answerBytesMax = 2 << 20
@@ -40,19 +39,19 @@ type Set struct {
 	name, host, account string
 }
 
-// claims is what the StatefulSet has to call the claims of its pods' volumes.
+// claims is the name that the StatefulSet's volume claim template must have.
 const claims = "data"
 
-// ErrNone is that of an object that is not there, or not any more.
+// ErrNone means that the requested object does not exist.
 var ErrNone = errors.New("not found")
 
 // errDenied marks a request that RBAC or authentication has rejected.
 var errDenied = errors.New("the pod's service account needs the get permission for it")
 
-// Scale is how many pods a StatefulSet is to have, and has, counting those that are about to end.
+// Scale has the desired and the current number of a StatefulSet's pods. Running includes pods that are terminating.
 type Scale struct{ Wanted, Running int }
 
-// Open fails outside of Kubernetes. It asks nothing yet.
+// Open returns the StatefulSet with the given name, without sending a request. It fails outside of Kubernetes.
 func Open(name string) (*Set, error) { return open(name, account) }
 
 func open(name, account string) (*Set, error) {
@@ -63,16 +62,16 @@ func open(name, account string) (*Set, error) {
 	return &Set{name, net.JoinHostPort(host, port), account}, nil
 }
 
-// Without reports whether a node is one of the pods that the StatefulSet is to do without.
-// Where no pod is wanted, all are to come back: it rests.
+// Without reports whether a scale-down removes a node's pod. A scale of 0 removes none: it only suspends the cluster, and all
+// pods are expected to return.
 func (s *Set) Without(scale Scale, node string) bool {
 	text, ok := strings.CutPrefix(node, s.name+"-")
 	ordinal, err := strconv.Atoi(text)
 	return ok && err == nil && scale.Wanted > 0 && ordinal >= scale.Wanted
 }
 
-// First reports whether a node is the only pod that there is, is to be, and has been: others
-// may have left the data of a cluster in their volumes, which is an error.
+// First reports whether a node is the StatefulSet's first and only pod. It returns an error if another pod has left a volume
+// behind, because that may hold the data of an existing cluster.
 func (s *Set) First(ctx context.Context, node string) (bool, error) {
 	if node != s.name+"-0" {
 		return false, nil
@@ -96,7 +95,7 @@ func (s *Set) First(ctx context.Context, node string) (bool, error) {
 	return true, nil
 }
 
-// Scale asks Kubernetes.
+// Scale fetches the StatefulSet's current scale.
 func (s *Set) Scale(ctx context.Context) (Scale, error) {
 	var answer struct{ Spec, Status struct{ Replicas int } }
 	err := s.get(ctx, "apis/apps/v1", "statefulsets/"+s.name+"/scale", "Scale", &answer)
@@ -193,7 +192,7 @@ func (s *Set) client() (*http.Client, error) {
 	return &http.Client{
 		Timeout:   answerWithin,
 		Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}}, // no proxy
-		// The token is for nobody else.
+		// Do not follow redirects, so that the token goes to no other server.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}, nil
 }

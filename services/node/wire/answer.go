@@ -15,11 +15,10 @@ import (
 	"github.com/kvorum/kvorum/libs/core/mvcc"
 )
 
-// AnswerBytesMax is the body of the largest answer that the bus carries, with room
-// for headers.
+// AnswerBytesMax is the size of the largest reply body that the bus carries, leaving room for headers.
 const AnswerBytesMax = api.MaxPayloadBytes - 64<<10
 
-// Answer is what a client gets.
+// Answer is the encoded reply to a request.
 type Answer struct {
 	Header nats.Header
 	Body   []byte
@@ -27,9 +26,9 @@ type Answer struct {
 	Response proto.Message
 }
 
-// Answer writes the response to a request in the form that was asked for. The store
-// was at the revision. A page of keys ends earlier where no message can carry all of
-// it: JSON can be several times as large as what it says. The rest is too_large.
+// Answer encodes a response in the form of the request. revision is the store's revision for the reply's headers. If a page of
+// results does not fit into a message, Answer shortens it; JSON can be several times as large as the data in it. Any other
+// response that does not fit fails with too_large.
 func (r *Request) Answer(resp proto.Message, revision int64) (Answer, error) {
 	a, err := r.write(resp, revision)
 	for err == nil && !r.Fits(a) {
@@ -44,7 +43,7 @@ func (r *Request) Answer(resp proto.Message, revision int64) (Answer, error) {
 	return a, err
 }
 
-// Encoded is Answer for a response that is written as protobuf already; of is an empty one.
+// Encoded is like Answer, for a response that is already encoded as protobuf. of is an empty message of the response's type.
 func (r *Request) Encoded(body []byte, of proto.Message, revision int64) (Answer, error) {
 	if r.form == formProtobuf {
 		return Answer{Header: nats.Header{api.HeaderRevision: {number(revision)}, api.HeaderContentType: {api.ContentProtobuf}}, Body: body}, nil
@@ -58,8 +57,8 @@ func (r *Request) Encoded(body []byte, of proto.Message, revision int64) (Answer
 // JSON reports whether the reply is in JSON, which can be several times as large as its content.
 func (r *Request) JSON() bool { return r.form == formJSON }
 
-// Result writes the result of the request's command, or only what it did where no
-// message can carry what it read besides.
+// Result encodes the result of the request's command. If that does not fit into a message, the reply has only the outcome of the
+// write, without the values that it has read, and has the header api.HeaderOmitted.
 func (r *Request) Result(res mvcc.Result) (Answer, error) {
 	if res.Err != nil {
 		return Answer{}, res.Err
@@ -82,7 +81,7 @@ func (r *Request) Result(res mvcc.Result) (Answer, error) {
 	return a, err
 }
 
-// response is what a command's result means for the request that it was planned for.
+// response converts a command's result into the response to the request. They differ for requests that run as a transaction.
 func (r *Request) response(res *mvcc.Result) (proto.Message, error) {
 	switch ask := r.Ask.(type) {
 	case *kvpb.UnlockRequest:

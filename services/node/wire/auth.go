@@ -14,8 +14,8 @@ import (
 	"github.com/kvorum/kvorum/libs/core/mvcc"
 )
 
-// completeAuth checks changes of users and roles. Their command is to follow, with hashes
-// in the place of passwords: PlanAuth.
+// completeAuth validates a change of users and roles. Its command is built later, by PlanAuth, once the passwords have been
+// hashed.
 func (r *Request) completeAuth(ask *kvpb.AuthChangeRequest, h headers) (err error) {
 	if r.MsgID, err = h.msgID(); err != nil {
 		return err
@@ -28,7 +28,7 @@ func (r *Request) completeAuth(ask *kvpb.AuthChangeRequest, h headers) (err erro
 	return mvcc.Check(&command.Command{Op: &command.Command_Auth{Auth: withoutSecrets(ask)}})
 }
 
-// Logins are the ways to log in that changes give to users.
+// Logins returns the credentials that the changes give to new or existing users.
 func Logins(ask *kvpb.AuthChangeRequest) (all []*kvpb.Login) {
 	for _, c := range ask.Changes {
 		if l := c.GetAddUser(); l != nil {
@@ -66,7 +66,8 @@ func checkNewLogin(l *kvpb.Login) error {
 	return nil
 }
 
-// withoutSecrets is a copy without what must not be guessed from a hash.
+// withoutSecrets returns a copy without passwords, password hashes and the token key, so that they cannot be guessed from the
+// request's hash.
 func withoutSecrets(ask *kvpb.AuthChangeRequest) *kvpb.AuthChangeRequest {
 	ask = proto.CloneOf(ask)
 	for _, l := range Logins(ask) {
@@ -80,8 +81,8 @@ func withoutSecrets(ask *kvpb.AuthChangeRequest) *kvpb.AuthChangeRequest {
 	return ask
 }
 
-// PlanAuth plans the command of a request whose passwords have been hashed. A repetition
-// has other hashes, and counts as the same request.
+// PlanAuth builds the command of a request whose passwords have been hashed. A retry has different password hashes, because they
+// are salted. The request hash leaves them out, so the retry is recognized as the same request.
 func (r *Request) PlanAuth() (err error) {
 	ask := r.Ask.(*kvpb.AuthChangeRequest)
 	for _, l := range Logins(ask) {

@@ -8,7 +8,7 @@ import (
 	"github.com/kvorum/kvorum/libs/core/mvcc"
 )
 
-// completeRead adds the options that a read has as headers.
+// completeRead copies the options in a read's headers into the request, and validates it.
 func (r *Request) completeRead(ask *kvpb.RangeRequest, h headers) error {
 	rev, present, err := h.revision(api.HeaderAtRevision)
 	if err != nil {
@@ -33,10 +33,10 @@ func (r *Request) completeRead(ask *kvpb.RangeRequest, h headers) error {
 	return mvcc.CheckRange(ask)
 }
 
-// takeName sets the name of a lock that the subject ends with.
+// takeName sets *name to the lock name at the end of the subject, if the operation has it there.
 func (r *Request) takeName(m *nats.Msg, name *[]byte) (err error) {
 	if pattern := r.Operation.Subjects[0]; pattern[len(pattern)-1] != '>' {
-		return nil // the body has it
+		return nil // the name is in the body
 	}
 	if len(*name) > 0 {
 		return api.Errorf(api.KindBadRequest, "the body must not have a name: it is already in the subject")
@@ -45,7 +45,8 @@ func (r *Request) takeName(m *nats.Msg, name *[]byte) (err error) {
 	return err
 }
 
-// checkNoWait refuses a wait in a request for the holder of a name: only observers wait.
+// checkNoWait refuses the fields after and wait in a request for the current holder of a lock or election. Only an observe
+// request may wait.
 func (r *Request) checkNoWait(ask *kvpb.LeaderRequest) error {
 	if !r.Operation.Waits && (ask.After != 0 || ask.WaitMillis != 0) {
 		return api.Errorf(api.KindBadRequest, "after and wait apply only to %s", api.SubjectObserve)

@@ -15,7 +15,7 @@ import (
 	"github.com/kvorum/kvorum/libs/core/mvcc"
 )
 
-// completeWrite plans the command of a write and encodes it for the log.
+// completeWrite builds and validates the command of a write, and encodes it for the log.
 func (r *Request) completeWrite(h headers) error {
 	rev, conditional, err := h.revision(api.HeaderIfRevision)
 	if err != nil {
@@ -47,8 +47,7 @@ func (r *Request) completeWrite(h headers) error {
 	return err
 }
 
-// planCommand is what a write puts into the log, and chooses the lease of a request
-// that is to be given one.
+// planCommand returns the log command for a write. If the request leaves the lease id to the server, it also chooses that id.
 func planCommand(ask proto.Message, msgID string) *command.Command {
 	switch ask := ask.(type) {
 	case *kvpb.PutRequest:
@@ -69,15 +68,16 @@ func planCommand(ask proto.Message, msgID string) *command.Command {
 	case *kvpb.ProclaimRequest:
 		return &command.Command{Op: &command.Command_Txn{Txn: lock.Proclaim(ask)}}
 	}
-	// Any other request is its own command. Puts and transactions are only spared the reflection.
+	// Any other request goes into the command's field of the same type. Puts and transactions are handled above only to avoid
+	// this reflection.
 	c := (&command.Command{}).ProtoReflect()
 	for fields, i := c.Descriptor().Fields(), 0; i < fields.Len(); i++ {
 		if f := fields.Get(i); f.Message() == ask.ProtoReflect().Descriptor() {
 			c.Set(f, protoreflect.ValueOfMessage(ask.ProtoReflect()))
 		}
 	}
-	return c.Interface().(*command.Command) // the check refuses an empty one
+	return c.Interface().(*command.Command) // mvcc.CheckWithin refuses an empty command
 }
 
-// chooseLease gives the id of a lease that nobody else has.
+// chooseLease returns a new lease id. It is derived from the message id, if there is one, so that a retry gets the same lease.
 func chooseLease(msgID string) int64 { return lock.LeaseFor(cmp.Or(msgID, rand.Text())) }

@@ -1,8 +1,17 @@
-// Package wire reads requests and writes answers: a message on a subject becomes a
-// Request, a plain value, and a response becomes headers and a body in the form that
-// the request was written in. It knows the contract (libs/api/PROTOCOL.md) and nothing
-// of the node: who answers a request, when, and from what is the node's business.
+// Package wire parses requests and encodes replies, as libs/api/PROTOCOL.md specifies them. It has no state and does no I/O. The
+// node decides who answers a request, when, and from which state.
 //
-// Everything that can be refused without the state is refused by Parse, so a Request
-// is well formed. What it touches is told by Access.
+// A request takes these steps:
+//
+//  1. [Find] returns the [Operation] of a subject.
+//  2. [Operation.ParseWithin] turns the NATS message into a [Request]. Whether the client sent JSON, protobuf, or a plain value
+//     with headers, [Request.Ask] is a message of package kvpb. For a write, the Request also has the command for the Raft log.
+//  3. The node checks the permissions that [Request.Needs] lists, and runs the read or proposes the command.
+//  4. [Request.Answer], [Request.Result] or [ErrorAnswer] encodes the reply. A successful reply has the form of its request.
+//
+// Parsing refuses everything that can be refused without reading the state, including unknown fields and unknown Kv- headers. So
+// a Request is well formed.
+//
+// A reply must fit into one NATS message. If it does not, a page of results ends early and the client asks for the rest. A write
+// has already taken effect by then, so its reply omits what the write has read, and says so in a header.
 package wire

@@ -13,7 +13,7 @@ import (
 // ErrUnknownOperation answers a request on a subject that belongs to no operation.
 func ErrUnknownOperation(subject string) error { return advice.UnknownOperation(subject) }
 
-// ErrorAnswer writes an error, and gives it as the client sees it.
+// ErrorAnswer encodes an error as a reply, and also returns it as the api.Error that the client will see.
 func ErrorAnswer(err error) (Answer, *api.Error) {
 	e := withKind(err)
 	return Answer{Header: nats.Header(e.Header()), Body: e.Body()}, e

@@ -12,7 +12,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 )
 
-// headers are those of a request that mean something to its operation.
+// headers are the headers of a request that are relevant to its operation.
 type headers []header
 
 type header struct{ name, value string }
@@ -26,8 +26,8 @@ func (h headers) get(name string) (value string, present bool) {
 	return "", false
 }
 
-// parseHeaders refuses our headers but for the known ones: an option that would be
-// ignored is an error.
+// parseHeaders returns the relevant headers of a request. It refuses any Kv- header that is not in known, so that no option is
+// silently ignored.
 func parseHeaders(h nats.Header, known ...string) (headers, error) {
 	if len(h) == 0 {
 		return nil, nil
@@ -41,7 +41,7 @@ func parseHeaders(h nats.Header, known ...string) (headers, error) {
 			continue
 		}
 		if (!ours && canonical != api.HeaderMsgID && canonical != api.HeaderContentType) || canonical == api.HeaderToken {
-			continue // somebody else's, tracing for example, or of a gateway for the node
+			continue // a header of other software, such as tracing, or a gateway's token
 		}
 		if ours && !slices.Contains(known, canonical) {
 			return nil, errHeader(canonical, known)
@@ -56,7 +56,7 @@ func parseHeaders(h nats.Header, known ...string) (headers, error) {
 
 func errHeader(name string, known []string) error {
 	advice := "it takes " + strings.Join(known, ", ")
-	if name == "Kv-Operation" { // JetStream's
+	if name == "Kv-Operation" { // a header of JetStream's KeyValue API
 		advice = "to delete a key, use " + api.SubjectDelete + "KEY"
 	} else if len(known) == 0 {
 		advice = "its options go in the body"
@@ -66,11 +66,11 @@ func errHeader(name string, known []string) error {
 	return api.Errorf(api.KindBadRequest, "the header %s is not supported by this operation: %s", name, advice)
 }
 
-// txnFields has what a transaction takes in place of a header of a put.
+// txnFields names the field of a transaction that replaces each header of a put.
 var txnFields = map[string]string{api.HeaderIfRevision: `"if"`, api.HeaderTTL: `"ttl" in each put`, api.HeaderLease: `"lease" in each put`}
 
-// jetStreamHeaders has what to use in place of each header of JetStream that changes what a write does. Releases
-// have served requests with them, so they are not refused.
+// jetStreamHeaders lists the JetStream headers that change what a write does, each with advice on what to use instead. Earlier
+// releases have served requests with these headers, so they are reported as ignored instead of refused.
 var jetStreamHeaders = map[string]string{
 	"Nats-Expected-Last-Subject-Sequence":         "use " + api.HeaderIfRevision,
 	"Nats-Expected-Last-Subject-Sequence-Subject": "compare the other key in " + api.SubjectTxn,
@@ -107,7 +107,7 @@ func (h headers) flag(name string) (bool, error) {
 	}
 }
 
-// revision reads a revision, at least 0; present tells whether it is there.
+// revision parses a header as a non-negative revision. present reports whether the request has the header.
 func (h headers) revision(name string) (rev int64, present bool, err error) {
 	v, ok := h.get(name)
 	if !ok {
@@ -160,7 +160,7 @@ func (h headers) serializable() (bool, error) {
 	}
 }
 
-// form is the form of a body that holds a message.
+// form returns the encoding of the body, according to its Content-Type.
 func (h headers) form() (form, error) {
 	switch v, ok := h.get(api.HeaderContentType); {
 	case !ok || v == api.ContentJSON:
@@ -172,7 +172,7 @@ func (h headers) form() (form, error) {
 	}
 }
 
-// msgID reads the id under which a write takes effect once.
+// msgID returns the message id, which makes a write take effect only once, or "" if the request has none.
 func (h headers) msgID() (string, error) {
 	id, ok := h.get(api.HeaderMsgID)
 	if ok && (id == "" || len(id) > api.MaxMsgIDBytes) {

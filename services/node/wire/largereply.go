@@ -6,11 +6,11 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 )
 
-// AllowLargeReply sets the limit, headers included, of a reply that cannot be shortened because it has
-// a value above api.MaxRequestBytes. Any node may have admitted that value, so no flag of this one counts.
+// AllowLargeReply sets the size limit, headers included, for a reply that cannot be shortened because it has a value above
+// api.MaxRequestBytes. Another node may have accepted that value, so this node's --max-request-bytes does not apply.
 func (r *Request) AllowLargeReply(bytes int) { r.largeLimit = bytes }
 
-// FitsLarge is Fits for the limit of AllowLargeReply.
+// FitsLarge is like Fits, but uses the limit of AllowLargeReply.
 func (r *Request) FitsLarge(a Answer) bool {
 	return api.MessageBytes(a.Header, a.Body)+laterHeaderBytes <= r.largeLimit
 }

@@ -47,7 +47,7 @@ func checkUpdate(ask *kvpb.MemberUpdateRequest) error {
 	return nil // the id of an alarm may be 0
 }
 
-// checkOne: a member is given in one way.
+// checkOne requires that a member is specified either by name or by id, but not by both.
 func checkOne(name string, id uint64) error {
 	if (name == "") == (id == 0) {
 		return api.Errorf(api.KindBadRequest, "specify the member by name or by id")

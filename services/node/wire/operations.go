@@ -9,28 +9,27 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 )
 
-// Operation is something that clients can ask for.
+// Operation is a kind of request that clients can send.
 type Operation struct {
 	Name string
-	// Subjects are those that it is asked on. One that ends in ">" has a key there,
-	// or a prefix or the name of a lock.
+	// Subjects are the subject patterns of its requests. A final ">" stands for a key, a prefix or the name of a lock.
 	Subjects []string
-	// Leader: it is answered by the leader, else by any node.
+	// Leader says that only the leader answers it. Otherwise any node does.
 	Leader bool
-	// Waits: it may take as long as the client wants to wait, so no others are to
-	// wait for it in a batch.
+	// Waits says that a request may wait for as long as its client asks. It cannot be part of a batch, whose other parts it would
+	// delay.
 	Waits bool
-	// Reserved: it has capacity that bulk traffic cannot take.
+	// Reserved says that the operation has capacity that bulk traffic cannot use up.
 	Reserved bool
-	// Ordered: its requests keep their order with those of the other such operations.
+	// Ordered says that the requests of all such operations are handled in the order of their arrival.
 	Ordered bool
-	// read reads a message: it sets the request's Ask and form.
+	// read decodes a message, and sets the request's Ask and form.
 	read reader
 }
 
 type reader func(*Request, *nats.Msg) (headers, error)
 
-// readers are for the operations whose body is not their request message.
+// readers has the decoders of the operations whose body is not simply their request message.
 var readers = map[string]reader{"get": readGet, "list": readList, "put": readPut, "delete": readDelete}
 
 var operations, byName = func() (all []*Operation, byName map[string]*Operation) {
@@ -64,14 +63,14 @@ var (
 	Status = newOperation(ops.Find(api.SubjectStatus))
 	// Defragment is answered by the node that it names.
 	Defragment = newOperation(ops.Find(api.SubjectDefragment + ">"))
-	// FeedLeader is answered by the leader, and by nobody while there is none.
+	// FeedLeader is answered only by the leader. Without a leader, it has no responder.
 	FeedLeader = newOperation(ops.Find(api.SubjectFeedLeader))
 	// FeedFanout is the feed for the watch fan-out, which asks on the bus's internal
 	// account, always in protobuf.
 	FeedFanout = &Operation{Name: "feed-fanout", Waits: true, read: readFanout}
 )
 
-// Operations are those that a node answers from its state, its log or its memory.
+// Operations returns the operations that a node answers, except for those with subscriptions of their own.
 func Operations() []*Operation { return slices.Clone(operations) }
 
 // Find gives the operation that a subject belongs to, nil for none.

@@ -12,13 +12,13 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// form is how a request is written, and its answer.
+// form is the encoding of a request and of its reply.
 type form int
 
 const (
 	formJSON form = iota
 	formProtobuf
-	formList  // as JSON, with the keys of a list below its prefix
+	formList  // JSON, with the keys relative to the list's prefix
 	formValue // the value of one key as the body, the rest as headers
 )
 
@@ -142,8 +142,7 @@ func readList(r *Request, m *nats.Msg) (headers, error) {
 	return h, err
 }
 
-// unmarshal reads a body in one of its forms. Unknown protobuf fields are
-// refused as unknown JSON ones are.
+// unmarshal decodes a body in the form f. It refuses unknown fields, in protobuf as in JSON.
 func (f form) unmarshal(body []byte, m proto.Message) error {
 	if f == formJSON {
 		return kvjson.Unmarshal(body, m)

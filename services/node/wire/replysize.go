@@ -10,8 +10,8 @@ import (
 // laterHeaderBytes is room for the headers that an Answer gets before it is sent, such as Kv-Node.
 const laterHeaderBytes = 512
 
-// LimitReply bounds the reply, headers included, where its path carries less than the bus. Pages
-// end earlier, and a write omits results that do not fit.
+// LimitReply bounds the size of the reply, headers included, if the path to the client carries smaller messages than the bus
+// does. Pages then end earlier, and a write omits results that do not fit.
 func (r *Request) LimitReply(bytes int) {
 	if bytes == 0 || bytes >= api.MaxPayloadBytes {
 		return
@@ -30,7 +30,7 @@ func (r *Request) BodyBytesMax(header map[string][]string) int {
 	return max(0, min(r.replyLimit-laterHeaderBytes-api.MessageBytes(header, nil), AnswerBytesMax))
 }
 
-// Fits reports whether the reply's path carries an answer.
+// Fits reports whether an answer is small enough for the path to the client.
 func (r *Request) Fits(a Answer) bool { return len(a.Body) <= r.BodyBytesMax(a.Header) }
 
 // ErrTooLarge is the error of a read whose answer does not fit.
@@ -54,7 +54,7 @@ func shorten(resp proto.Message, share float64) bool {
 		return keep(&page.Ids, share, &page.More)
 	case *kvpb.VersionsResponse:
 		if keepPositions(&page.Events, share, &page.More, func(e *kvpb.Event) *kvpb.Event { return e }) {
-			page.Truncated = false // it describes the last page
+			page.Truncated = false // Truncated applies only to the last page
 			return true
 		}
 	case *kvpb.BucketListResponse:
@@ -79,8 +79,8 @@ func keep[T any](list *[]T, share float64, more *bool) bool {
 	return true
 }
 
-// keepPositions is keep for a page that cannot end between events with the same position, as
-// the keys of one revision have after a restore.
+// keepPositions is like keep, but does not end the page between two events with the same position. After a restore, all keys of
+// one revision have the same position.
 func keepPositions[T any](list *[]T, share float64, more *bool, event func(T) *kvpb.Event) bool {
 	all := *list
 	kept := min(max(1, int(share*float64(len(all)))), len(all)-1)

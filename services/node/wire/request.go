@@ -20,26 +20,26 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// Request is what a message asks for.
+// Request is a parsed and validated request.
 type Request struct {
 	Operation *Operation
 	// Principal is the sender: see package auth.
 	Principal string
-	// Ask is the request in the contract's own messages, whatever form it came in. A
-	// lease that the server is to choose is chosen.
+	// Ask is the request as a message of package kvpb, whatever its encoding was. If the server chooses a lease id, Ask already
+	// has it.
 	Ask proto.Message
 
-	// Command is what the log is to get, Entry its encoding: nil for what writes
-	// nothing. It takes effect once under MsgID, unless that is empty.
+	// Command is the command for the Raft log, and Entry is its encoding. Both are nil for a request that writes nothing. If
+	// MsgID is not empty, the command takes effect only once for that id.
 	Command *command.Command
 	Entry   []byte
 	MsgID   string
 	// VerifiedSince is for PlanAuth: see command.Command.
 	VerifiedSince uint64
-	// Claim is in the place of Entry for what joins a queue, which may take two commands.
+	// Claim replaces Entry for a request that joins the queue of a lock or election, which may take two commands.
 	Claim *lock.Claim
 
-	// Serializable: a read that any state from MinRevision on may answer.
+	// Serializable marks a read that may be answered from any state whose revision is at least MinRevision.
 	Serializable bool
 	MinRevision  int64
 
@@ -47,17 +47,17 @@ type Request struct {
 	ignored    []string // see api.HeaderIgnored
 	limits     mvcc.Limits
 	members    *command.Roster
-	replyLimit int // see LimitReply; 0: that of the bus
+	replyLimit int // see LimitReply; 0 for the limit of the bus
 	largeLimit int // see AllowLargeReply
 }
 
-// Parse reads a message that came for the operation from a principal. It refuses whatever
-// can be refused without looking at the state.
+// Parse parses a principal's message for this operation, with the default limits. It refuses whatever can be refused without
+// reading the state.
 func (op *Operation) Parse(m *nats.Msg, principal string) (*Request, error) {
 	return op.parse(m, principal, mvcc.LimitsOf(nil), nil)
 }
 
-// ParseWithin is Parse on a node with these limits, in a cluster with this roster.
+// ParseWithin is like Parse, but applies the node's limits, and refuses what the cluster version in members does not support.
 func (op *Operation) ParseWithin(m *nats.Msg, principal string, limits mvcc.Limits, members *command.Roster) (*Request, error) {
 	r, err := op.parse(m, principal, limits, members)
 	if err != nil || r.Command == nil {
@@ -102,7 +102,7 @@ func (op *Operation) parse(m *nats.Msg, principal string, limits mvcc.Limits, me
 	return r, nil
 }
 
-// complete checks what is asked for, and plans the command of a write.
+// complete validates the request, and builds the command of a write.
 func (r *Request) complete(m *nats.Msg, h headers) (err error) {
 	switch ask := r.Ask.(type) {
 	case *kvpb.RangeRequest:
@@ -164,7 +164,7 @@ func (r *Request) complete(m *nats.Msg, h headers) (err error) {
 	return r.completeWrite(h)
 }
 
-// Needs is what its principal must be allowed.
+// Needs returns the permissions that the request's principal must have.
 func (r *Request) Needs() []auth.Need {
 	return auth.Needs(r.Ask, r.Command != nil && r.Command.IfRevision != nil)
 }
@@ -175,7 +175,7 @@ func (r *Request) Alone() bool {
 	return r.Operation.Waits || compact.GetPhysical()
 }
 
-// Wait is how long the client wants to wait for something to happen.
+// Wait returns how long the client is willing to wait, for example for a lock or for events.
 func (r *Request) Wait() time.Duration {
 	ask, _ := r.Ask.(interface{ GetWaitMillis() int64 })
 	if ask == nil {

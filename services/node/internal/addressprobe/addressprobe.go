@@ -13,7 +13,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// A failure is reused only briefly, so that a repair shows at once.
+// How long results are reused. A failure is reused only briefly, so that a repair shows at once.
 const (
 	successKept = 30 * time.Second
 	failureKept = 2 * time.Second

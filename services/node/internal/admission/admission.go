@@ -1,14 +1,26 @@
-// Package admission decides whether a node takes a request now, later or not at all, so that no sender
-// can use up what others need. Every request takes one path, whether it comes from the bus, from another
-// node, from a batch or from a service in this process. The steps are ordered by their cost:
+// Package admission decides whether a node accepts a request now, later or not at all, so that no sender can use up the resources
+// that others need. A sender is a user or a connection: see fair.Sender. For the design, see
+// docs/internals/decisions/0042-overload.md.
 //
-//  1. Queue: large writes wait for each other.
-//  2. Admit, before parsing: the sender's share of the memory for unanswered requests.
-//  3. AdmitID and AdmitWait, once the request is permitted: its share of message ids, and of waiting requests.
+// A node has one [Control], whose pools count the bytes of unanswered requests for each sender. Reads, writes, batches, waits for
+// locks and reserved operations such as lease renewals have separate pools, so a flood of one kind does not block the others. A
+// request that exceeds its sender's share of a pool is refused as overloaded.
 //
-// A Ticket records what a request holds, and Release gives all of it back. The server checks the user's rate
-// limits and the disk space between these steps. Reads and polls charge the memory of their replies while
-// they run, because it is not known in advance.
+// Every request takes the same steps, whether it comes from the bus, from another node, from a batch or from a service in this
+// process. The cheapest step comes first:
+//
+//  1. [Ticket.Queue]: a large write waits while too many other large writes are in progress (burst.go).
+//  2. [Ticket.Admit], before parsing: the request takes part of its sender's share of a pool.
+//  3. [Ticket.AdmitID] and [Ticket.AdmitWait], once the request is authorized: it takes part of its sender's share of the
+//     remembered message ids (messageids.go), and of the waiting requests.
+//
+// A [Ticket] records what a request holds, and [Ticket.Release] gives all of it back. The server checks the user's rate limits
+// and the disk space between these steps. Reads and polls are charged for the memory of their replies while they run, because
+// their size is not known in advance.
+//
+// Waiting must not reorder writes: when a write is queued or delayed, the later writes from the same connection wait behind it
+// (burst.go and order.go). Only reserved operations may overtake them. A Control is safe for concurrent use, but a Ticket belongs
+// to one goroutine at a time.
 package admission
 
 import (
@@ -26,8 +38,8 @@ const (
 	// requestBytes is the overhead charged for each request.
 	requestBytes = 2 << 10
 
-	// A single sender can take writeBytesShare of the pool of writes, and readBytesShare of those of reads
-	// and of batches. It can take reservedBytesShare of each pool that others cannot fill with bulk traffic.
+	// A single sender can take up to writeBytesShare of the pool of writes, and up to readBytesShare of the pool of reads and of
+	// the pool of batches. It can take up to reservedBytesShare of each of the two pools that bulk traffic cannot fill.
 	writeBytesShare    = 24 << 20
 	readBytesShare     = 48 << 20
 	reservedBytesShare = 4 << 20
@@ -35,15 +47,15 @@ const (
 
 // Control bounds the unanswered requests of one node. An admitted request is in one of its pools, which count bytes.
 type Control struct {
-	writes   *fair.Pool // whatever the leader answers
+	writes   *fair.Pool // all requests that the leader answers
 	reads    *fair.Pool
-	batches  *fair.Pool // their parts are requests of their own
+	batches  *fair.Pool // each part of a batch is also admitted as a request of its own
 	waits    *fair.Pool // for a lock or for a change of its holder
 	reserved *fair.Pool // renewals, releases, status and administration
 	admin    *fair.Pool // root and Kvorum's services, once another pool has refused them
 
-	penalties fair.Usage // of requests whose replies are delayed; they have left their pool
-	ids       fair.Usage // of the window of message ids, while that is short of room
+	penalties fair.Usage // bytes of requests whose replies are delayed: see penalty.go
+	ids       fair.Usage // each sender's usage of the window of message ids, while that is filling up
 	bursts    *burstQueue
 	order     writeOrder
 }
@@ -63,7 +75,7 @@ func (c *Control) Start(ctx context.Context, wg *sync.WaitGroup) {
 	wg.Go(func() { c.ageIDs(ctx) })
 }
 
-// WriteBytes is what the writes in progress count.
+// WriteBytes returns the bytes that the writes in progress hold in their pool.
 func (c *Control) WriteBytes() int64 { return c.writes.Used() }
 
 // Request is what is known of a request before it is parsed.
@@ -73,13 +85,14 @@ type Request struct {
 	InBatch bool
 }
 
-// size is what a request counts in a pool.
+// size returns the bytes that a request is charged in a pool.
 func (r Request) size() int64 { return int64(len(r.Body) + requestBytes) }
 
 // reserved reports whether a request may use the reserved pool, and so overtake its sender's
 // writes. The parts of a batch keep their order.
 func (r Request) reserved() bool {
-	if r.Op.Name == "delete-range" { // etcd's clients release a lock by deleting its key, which then ends the body
+	// etcd's clients release a lock by deleting its key, which is then the last field of the body.
+	if r.Op.Name == "delete-range" {
 		_, _, releases := lock.Contender(r.Body)
 		return releases && !r.InBatch
 	}
@@ -90,24 +103,24 @@ func (r Request) reserved() bool {
 type Ticket struct {
 	control  *Control
 	sender   fair.Sender
-	pool     *fair.Pool // nil: none
-	bytes    int64      // of pool
-	own      int64      // what its sender held of pool, including bytes
+	pool     *fair.Pool // nil if the request is in no pool
+	bytes    int64      // what the request holds of pool
+	own      int64      // what its sender held of pool at admission, including bytes
 	priority replica.Priority
 
-	largeBytes   int64  // what it counts among the large writes in progress
+	largeBytes   int64  // its part of burstQueue.active
 	penaltyBytes int64  // what counts against its sender while its reply is delayed; 0 without a penalty
 	chargesID    bool   // its reply counts toward its sender's share of message ids
-	place        *place // among its sender's writes, if it or an earlier one is delayed
+	place        *place // its entry in writeOrder, if it or an earlier write is delayed
 }
 
 // Ticket returns a ticket that holds nothing, and has no sender yet.
 func (c *Control) Ticket() Ticket { return Ticket{control: c} }
 
-// Sender returns whose share the request takes.
+// Sender returns the sender whose share the request takes.
 func (t *Ticket) Sender() fair.Sender { return t.sender }
 
-// SetSender names the sender. The ticket leaves the pool that it was in for another.
+// SetSender sets the request's sender. It first releases what the ticket holds in a pool for the previous sender.
 func (t *Ticket) SetSender(sender fair.Sender) {
 	t.leave()
 	t.sender = sender
@@ -116,12 +129,12 @@ func (t *Ticket) SetSender(sender fair.Sender) {
 // Priority returns how the request is scheduled. It is lower the more its sender has in progress.
 func (t *Ticket) Priority() replica.Priority { return t.priority }
 
-// Admit fails if the sender has more than its share in progress. privileged reports whether that
-// is root or one of Kvorum's services.
+// Admit puts the request into a pool, and fails if its sender's share of that pool is used up. privileged reports whether the
+// sender is root or one of Kvorum's services, whose small requests may then use the admin pool.
 func (t *Ticket) Admit(r Request, privileged func() bool) error {
 	c, size := t.control, r.size()
 	if r.reserved() && t.take(c.reserved, size) {
-		// The rest of a sender's share is for its renewals.
+		// Beyond fair.Busy requests, a sender's share of the reserved pool is kept for its lease renewals.
 		if t.own <= fair.Busy*requestBytes || r.Op.Name == "lease-keepalive" {
 			t.priority = replica.Urgent
 			return nil

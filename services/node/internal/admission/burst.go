@@ -9,12 +9,12 @@ import (
 	"github.com/kvorum/kvorum/internal/flow/wait"
 )
 
-// largeBytesMax bounds the large writes in progress. It is below writeBytesShare, so the pool of writes
-// admits them, and still has room for small ones.
+// largeBytesMax bounds the bytes of the large writes in progress. It is below writeBytesShare, so the pool of writes admits them
+// all, and still has room for small writes.
 const largeBytesMax = 16 << 20
 
-// burstQueue makes large writes wait for each other, where the pool of writes would refuse them. They
-// wait unparsed, because a write in progress takes several times its size. Senders take turns.
+// burstQueue makes large writes wait for each other, instead of letting the pool of writes refuse them. They wait unparsed,
+// because a write in progress takes several times its size in memory. Senders are served round-robin.
 //
 // Invariant: while a write waits, all later writes of its source wait behind it, which keeps their order.
 type burstQueue struct {
@@ -26,7 +26,7 @@ type burstQueue struct {
 	mu sync.Mutex
 	// waiting has the writes of each source in order. A write stays in it until it has been dispatched.
 	waiting map[Source][]waitingWrite
-	// turns has each source in waiting once, except the one whose write is being dispatched.
+	// turns has one entry for each source in waiting, except for the source whose write is being dispatched.
 	turns fair.Queue[Source]
 }
 
@@ -37,7 +37,8 @@ type Source struct{ Principal, Connection string }
 type Write struct {
 	Request
 	Source Source
-	// Identify returns its sender, and Dispatch continues it in its turn. Both are called only if it waits.
+	// Identify returns the write's sender, and Dispatch continues the write when its turn comes. Both are called only if it must
+	// wait.
 	Identify func() fair.Sender
 	Dispatch func()
 }
@@ -45,14 +46,14 @@ type Write struct {
 type waitingWrite struct {
 	Write
 	ticket *Ticket
-	sender fair.Sender // at its arrival
+	sender fair.Sender // as identified when the write arrived
 }
 
 func newBurstQueue(share int64) *burstQueue {
 	return &burstQueue{memory: fair.NewPool(share), activeMax: min(fair.UploadBytes(), largeBytesMax), wake: wait.NewSignal(), waiting: map[Source][]waitingWrite{}}
 }
 
-// MayWait reports whether a request must pass Queue. Most need not.
+// MayWait reports whether the caller must call Queue for a request. For most requests, it need not.
 func (c *Control) MayWait(r Request) bool {
 	return r.Op.Ordered && (r.large() || c.bursts.memory.Used() > 0) && !r.reserved()
 }
@@ -80,8 +81,8 @@ func (t *Ticket) Queue(w Write) (queued bool, err error) {
 	return true, nil
 }
 
-// schedule gives a source its next turn. New connections share their memory, but not a turn: the last of n
-// would wait for n rounds of all others, and its later writes behind it.
+// schedule queues a source for its next turn. New connections share one allowance of memory, but each gets its own turn. With a
+// shared turn, the last of n new connections would wait for n rounds of all other senders, and its later writes behind it.
 func (q *burstQueue) schedule(sender fair.Sender, from Source) {
 	q.turns.Push(fair.Named(sender.Name), from)
 }

@@ -16,20 +16,20 @@ import (
 const (
 	// idRetention is how long a message id is remembered at least.
 	idRetention = api.DedupMinMillis * time.Millisecond
-	// idReserveBytes of the window are for urgent writes.
+	// idReserveBytes is the part of the window of message ids that is reserved for urgent writes.
 	idReserveBytes = mvcc.IDRoomMax / 64
-	// idSharedBelow is the room in the window below which senders' usage is tracked.
+	// idSharedBelow is the free room in the window below which each sender's usage is tracked and limited.
 	idSharedBelow = mvcc.IDRoomMax / 4 * 3
 )
 
-// ageIDs halves what senders have used of the window, twice in each retention period, until ctx ends.
+// ageIDs halves each sender's recorded usage of the window twice per retention period, until ctx ends.
 func (c *Control) ageIDs(ctx context.Context) {
 	for wait.Idle(ctx, idRetention/2) {
 		c.ids.Halve()
 	}
 }
 
-// AdmitID fails if a write's sender has used its share of the window, of which room is left.
+// AdmitID fails if a write's sender has used its share of the window of message ids. room is the free space in that window.
 func (t *Ticket) AdmitID(room int64) error {
 	if room >= idSharedBelow || t.priority == replica.Urgent {
 		return nil
@@ -44,13 +44,13 @@ func (t *Ticket) AdmitID(room int64) error {
 	return nil
 }
 
-// ChargeID adds the reply that is remembered with the request's id to its sender's usage.
+// ChargeID charges the sender for the reply that the state machine remembers with the request's message id.
 func (t *Ticket) ChargeID(id string, res mvcc.Result) {
 	if !t.chargesID || res.Duplicate {
 		return
 	}
 	size := proto.Size(res.Response)
-	if size > api.DedupResultBytes { // it is remembered without its results
+	if size > api.DedupResultBytes { // such a reply is remembered without its results
 		size = 0
 	}
 	if res.Err != nil {

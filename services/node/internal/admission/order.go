@@ -12,7 +12,7 @@ import (
 // need a linearizable read first, such as one that a permission in a newer state may allow. The
 // sender's later writes are then proposed after it.
 type writeOrder struct {
-	// senders is len(queues), so that other writes need no lock.
+	// senders is len(queues). While it is 0, writes need not take the mutex.
 	senders atomic.Int64
 
 	mu     sync.Mutex
@@ -30,12 +30,13 @@ type orderQueue struct {
 // place is a write in an orderQueue. writeOrder.mu guards it.
 type place struct {
 	queue *orderQueue
-	// ready is set once the write is to be proposed, or has been answered. propose is nil in that case.
+	// ready is set once the write can be proposed, or has been answered without a proposal. In the latter case, propose is nil.
 	ready   bool
 	propose func()
 }
 
-// Delay keeps the place of a write among those of its sender. It must be called before the write continues on another goroutine.
+// Delay reserves a write's place in the order of its sender's writes. It must be called before the write continues on another
+// goroutine.
 func (t *Ticket) Delay() {
 	if t.priority == replica.Urgent || t.place != nil {
 		return
@@ -64,8 +65,8 @@ func (t *Ticket) InTurn(propose func()) {
 	o.release(t, propose)
 }
 
-// release lets the writes behind a delayed one continue, after propose unless that is nil. Only the
-// first call for a request has an effect.
+// release marks a delayed write as ready, and then proposes all ready writes at the head of its queue, in order. propose is nil
+// if the write has been answered instead. Only the first call for a request has an effect.
 func (o *writeOrder) release(t *Ticket, propose func()) {
 	if t.place == nil {
 		return

@@ -6,13 +6,13 @@ import (
 	"github.com/kvorum/kvorum/services/node/wire"
 )
 
-// Only the log decides whether a write fits a quota, so a refused one costs as much as any other, and
-// a loop of them must be slowed down. The penalty for such a write is a late reply.
+// Whether a write fits a quota is decided only when it is applied. So a refused write costs as much as a successful one, and a
+// client that repeats it in a loop must be slowed down. The penalty for such a write is a delayed reply.
 //
 // Invariant: a request holds nothing that other senders need during its penalty. It has left its pool,
 // has released its space on disk, and counts only against its own sender.
 
-// refusedBytesPerSecond is the pace of a sender's writes past a quota.
+// refusedBytesPerSecond is the rate to which a sender's writes are slowed down while a quota refuses them.
 const refusedBytesPerSecond = 2 << 20
 
 // Penalize marks a write that a quota has refused.

@@ -28,10 +28,10 @@ type Log struct {
 	mu      sync.Mutex
 	queue   []Record
 	bytes   int
-	dropped int64 // after the records in queue
+	dropped int64 // records dropped after those in queue
 
 	// Owned by Run.
-	lost    int64 // not yet reported in the file
+	lost    int64 // lost records that the file does not report yet
 	failing bool
 }
 
@@ -110,7 +110,7 @@ func encode(records []Record) []byte {
 	out.SetEscapeHTML(false)
 	for i := range records {
 		if err := out.Encode(&records[i]); err != nil {
-			panic(err) // only strings and numbers
+			panic(err) // cannot happen: a record has only strings and numbers
 		}
 	}
 	return lines.Bytes()

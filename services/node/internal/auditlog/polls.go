@@ -15,8 +15,8 @@ const (
 // Poll identifies who follows the events of which range.
 type Poll struct{ Principal, Key, End string }
 
-// Polls thins out long polls, of which one follower makes hundreds a second. The zero value
-// is ready for use.
+// Polls limits how often long polls are recorded, since one follower makes hundreds of them a second. The zero value is ready for
+// use.
 type Polls struct {
 	mu    sync.Mutex
 	since time.Time

@@ -25,7 +25,7 @@ type Record struct {
 	Retention  *Retention `json:"retention,omitempty"`
 	Quota      *Quota     `json:"quota,omitempty"`
 	Subject    string     `json:"subject,omitempty"`
-	Connection string     `json:"connection,omitempty"` // that a request closes
+	Connection string     `json:"connection,omitempty"` // the connection that the request closes
 	AtRevision int64      `json:"at_revision,omitempty"`
 
 	Error        api.Kind `json:"error,omitempty"`
@@ -50,14 +50,14 @@ type Member struct {
 	ClearAlarm    bool   `json:"clear_alarm,omitempty"`
 }
 
-// Retention is the rule that a request sets, or with 0 versions removes.
+// Retention is the retention rule that a request sets. A rule with 0 versions is removed.
 type Retention struct {
 	Prefix   string `json:"prefix"`
 	Versions int64  `json:"versions"`
 	For      string `json:"for,omitempty"`
 }
 
-// Quota is the quota that a request sets, or without limits removes.
+// Quota is the quota that a request sets. A quota without limits is removed.
 type Quota struct {
 	Prefix          string `json:"prefix"`
 	MaxBytes        int64  `json:"max_bytes,omitempty"`
@@ -96,7 +96,7 @@ func OutcomeOf(err error) Outcome {
 	}
 }
 
-// size counts the bytes whose number a client controls.
+// size returns the total length of the fields whose length a client controls.
 func (r *Record) size() int {
 	n := len(r.User) + len(r.TargetUser) + len(r.TargetRole) + len(r.Subject) + len(r.Connection)
 	if m := r.Member; m != nil {

@@ -17,7 +17,7 @@ import (
 	"github.com/kvorum/kvorum/services/node/wire"
 )
 
-// Describe adds what a request asked for and what its answer says.
+// Describe fills the record with the keys and targets of a request, and with the results in its answer.
 func (r *Record) Describe(req *wire.Request, answer wire.Answer) {
 	r.Revision, _ = strconv.ParseInt(answer.Header.Get(api.HeaderRevision), 10, 64) // 0 if absent
 	r.Duplicate = answer.Header.Get(api.HeaderDuplicate) != ""
@@ -32,7 +32,7 @@ func touched(req *wire.Request, response proto.Message) []auth.Need {
 	case *kvpb.TxnRequest:
 		resp, _ := response.(*kvpb.TxnResponse)
 		return auth.Needs(executed(ask, resp), false)
-	case *kvpb.BucketGetRequest: // by revision, the request names no key
+	case *kvpb.BucketGetRequest: // a get by revision names no key, so take it from the response
 		resp, _ := response.(*kvpb.BucketGetResponse)
 		if key := resp.GetEntry().GetEvent().GetKv().GetKey(); key != nil {
 			return []auth.Need{{Key: key}}
@@ -149,7 +149,7 @@ func (r *Record) addResult(response proto.Message) {
 	}
 }
 
-// clip shortens a name that is too long to exist. Unauthenticated clients choose some names.
+// clip truncates a name that is longer than any valid name. Unauthenticated clients control some of these names.
 func clip(name string) string {
 	return strings.Clone(name[:min(len(name), api.MaxUserNameBytes+1)])
 }

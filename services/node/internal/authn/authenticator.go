@@ -44,8 +44,8 @@ type Authenticator struct {
 	passwords *passwords
 }
 
-// NewAuthenticator returns one that works until ctx ends. enabled says whether authentication
-// is enabled while the state is behind.
+// NewAuthenticator returns an Authenticator that works until ctx ends. enabled says whether authentication is enabled; it is
+// consulted while the node's state is behind.
 func NewAuthenticator(ctx context.Context, users *Users, enabled *atomic.Bool, audit Audit, tokens Tokens) *Authenticator {
 	return &Authenticator{ctx, users.raft, users, enabled, audit, tokens, newPasswords(max(1, runtime.GOMAXPROCS(0)/2))}
 }
@@ -63,7 +63,8 @@ func (a *Authenticator) Connect(c natsbus.Credentials) (natsbus.Client, error) {
 			client.Admitted = func(refusal error) { a.audit.Connected(c, c.Proven, refusal) }
 		}
 		return client, nil
-	case judge != nil && a.raft.State().Judge == nil: // its own state would permit the user everything
+	// The leader has enabled authentication, but this node has not applied that yet, and would permit the user everything.
+	case judge != nil && a.raft.State().Judge == nil:
 		return natsbus.Client{}, ErrNotCaughtUp
 	case judge == nil:
 		return natsbus.Client{}, nil
@@ -80,7 +81,8 @@ func (a *Authenticator) Connect(c natsbus.Credentials) (natsbus.Client, error) {
 	return client, nil
 }
 
-// knowsUsers reports whether the node may decide about a login. One that lags asks the leader first.
+// knowsUsers reports whether the node's users are recent enough to decide about a login. A node that lags first fetches the
+// leader's users.
 func (a *Authenticator) knowsUsers() bool {
 	if !a.raft.Behind() || (a.raft.State().Judge == nil && !a.enabled.Load()) {
 		return true
@@ -88,15 +90,16 @@ func (a *Authenticator) knowsUsers() bool {
 	return a.users.refresh(a.ctx, connectTimeout) == nil
 }
 
-// awaitStamp delays a login with new credentials until the connections with the old ones are closed. Until then, its
-// requests would be refused like theirs.
+// awaitStamp delays a login with new credentials until the connections with the old credentials are closed, and the node's stamp
+// says so. Before that, the new connection's requests would be refused like those of the old connections.
 func (a *Authenticator) awaitStamp(u *command.AuthUser) {
 	ctx, cancel := context.WithTimeout(a.ctx, connectTimeout)
 	defer cancel()
 	wait.Until(ctx, func() bool { return a.users.stamped.Load() >= u.Since })
 }
 
-// userUntil is user, and also returns when the connection must end; zero if never.
+// userUntil is like user, but also accepts workload tokens. It returns the time at which the connection must be closed, or the
+// zero time for never.
 func (a *Authenticator) userUntil(users *auth.View, c natsbus.Credentials) (*command.AuthUser, time.Time, error) {
 	if c.Nkey == "" {
 		if err := a.tokens.checkSize(c.Token); err != nil {
@@ -110,7 +113,7 @@ func (a *Authenticator) userUntil(users *auth.View, c natsbus.Credentials) (*com
 	return u, time.Time{}, err
 }
 
-// user returns the user whom a connection's credentials prove.
+// user verifies a connection's credentials, and returns their user.
 func (a *Authenticator) user(users *auth.View, c natsbus.Credentials) (*command.AuthUser, error) {
 	switch {
 	case c.Nkey != "":
@@ -123,7 +126,7 @@ func (a *Authenticator) user(users *auth.View, c natsbus.Credentials) (*command.
 	case c.Token != "":
 		return a.tokens.holder(users, c.Token)
 	case c.User != "":
-		host, _, _ := net.SplitHostPort(c.Address) // without one, all share a source
+		host, _, _ := net.SplitHostPort(c.Address) // connections without an address share one source
 		ctx, cancel := context.WithTimeout(a.ctx, connectTimeout)
 		defer cancel()
 		return a.byPassword(ctx, users, host, c.User, c.Password)

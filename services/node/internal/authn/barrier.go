@@ -18,7 +18,7 @@ import (
 // appliedMessage asks whether a node has applied an entry. The reply has its applied index.
 type appliedMessage struct {
 	Index uint64 `json:"index"`
-	// Enforced asks for an authEpoch instead: see awaitMembers.
+	// Enforced, if not 0, asks whether the node enforces this authEpoch instead: see awaitMembers.
 	Enforced uint64 `json:"enforced,omitempty"`
 }
 
@@ -31,12 +31,12 @@ func authEpoch(s *auth.State) uint64 {
 	return 2 * s.Settings.Revision
 }
 
-// AwaitBarrier blocks until the events in p may go to the fan-outs; false if ctx ends first.
+// AwaitBarrier blocks until the events in p may be sent to the fan-outs. It returns false if ctx ends first.
 //
-// Most changes of users are acknowledged after the affected connections are closed. Enabling
-// authentication cannot be, because the reply travels on one of them. But only a node that
-// has applied the change has later events, so each node keeps them back until all members
-// have closed their anonymous connections.
+// Most changes of users are acknowledged only after the affected connections are closed. That is impossible for enabling
+// authentication, because the reply travels on one of those connections. Instead, anonymous subscribers are kept from later
+// events: only a node that has applied the change has such events, and it withholds them until all members have closed their
+// anonymous connections.
 func (e *Enforcer) AwaitBarrier(ctx context.Context, p *mvcc.Published) bool {
 	return wait.Until(ctx, func() bool {
 		return p.Judge == nil || (e.enforced.Load() >= authEpoch(p.Auth) && e.waiting.Load() == 0)

@@ -13,12 +13,11 @@ import (
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
 )
 
-// switchGrace is how long connections stay open after authentication is enabled or disabled, so
-// that the reply reaches whoever asked. Meanwhile all requests are authorized, and AwaitBarrier
-// withholds events.
+// switchGrace is how long connections stay open after authentication is enabled or disabled, so that the reply reaches the client
+// that made the change. Meanwhile, each request is still checked against the new setting, and AwaitBarrier withholds events.
 const switchGrace = 200 * time.Millisecond
 
-// Connections are those of the client bus.
+// Connections gives access to the connections of the client bus.
 type Connections interface {
 	Revise(permissions func(principal string) (natsbus.Client, bool))
 	ReleaseAccounts(exists func(principal string) bool)
@@ -34,11 +33,11 @@ type Enforcer struct {
 	ending  chan string // see Disconnect
 
 	revised  atomic.Pointer[auth.State] // the state that the connections comply with
-	enforced atomic.Uint64              // its authEpoch, stored once they are closed
-	waiting  atomic.Int32               // for other members; raised before enforced
+	enforced atomic.Uint64              // the authEpoch of revised, stored once the connections are closed
+	waiting  atomic.Int32               // calls of awaitMembers in progress; raised before enforced is stored
 }
 
-// NewEnforcer assumes that there are no connections from before the current state.
+// NewEnforcer returns an Enforcer that assumes that all existing connections comply with the current users.
 func NewEnforcer(users *Users, view *cluster.View, peers *cluster.Peers, clients Connections) *Enforcer {
 	e := &Enforcer{raft: users.raft, users: users, view: view, peers: peers, clients: clients, ending: make(chan string)}
 	e.revised.Store(users.current().state)
@@ -60,9 +59,9 @@ func (e *Enforcer) current() bool { return e.users.current().state == e.revised.
 
 // Observer is told of the steps in which a change is enforced.
 type Observer interface {
-	// Revoked comes first, whenever rights may have been lost.
+	// Revoked is called first, whenever a principal may have lost rights.
 	Revoked()
-	// Enforced says that no connection of a user is left whose credentials have changed up to an auth revision.
+	// Enforced says that all connections are closed whose user's credentials have changed at or before an auth revision.
 	Enforced(revision uint64)
 }
 
@@ -95,7 +94,7 @@ func (e *Enforcer) enforce(ctx context.Context, o Observer) {
 		e.complies(users, o)
 		return
 	}
-	// All connections will close, including the one that waits for the reply: release that first.
+	// All connections will be closed, including the one that waits for the reply to this change. So let that reply go out first.
 	e.complies(users, o)
 	if users.Settings.Enabled {
 		e.waiting.Add(1)
@@ -108,15 +107,16 @@ func (e *Enforcer) enforce(ctx context.Context, o Observer) {
 	e.reviseConnections()
 }
 
-// complies records a state as enforced. The stamp comes first, since the reply to the change waits only for revised.
+// complies records that the connections comply with a state of the users. It updates the stamp first, because the reply to the
+// change waits only for e.revised.
 func (e *Enforcer) complies(users *auth.State, o Observer) {
 	o.Enforced(users.Settings.Revision)
 	e.users.stamped.Store(users.Settings.Revision)
 	e.revised.Store(users)
 }
 
-// RecordEnabled copies the state's setting to the cluster view, which still has it when the node
-// has lost its state. A state that is behind can only turn it on.
+// RecordEnabled copies whether authentication is enabled from the state to the cluster view, which keeps that setting if the node
+// loses its state. While the state is behind, the setting can only be turned on.
 func (e *Enforcer) RecordEnabled() {
 	enabled := e.raft.State().Judge != nil
 	if (enabled || !e.raft.Behind()) && e.view.AuthEnabled.Swap(enabled) != enabled {
@@ -124,7 +124,7 @@ func (e *Enforcer) RecordEnabled() {
 	}
 }
 
-// Disconnect makes the users whose names begin with a prefix log in again. It waits until Run has taken that up.
+// Disconnect closes the connections of the users whose names begin with a prefix. It returns once Run has received the request.
 func (e *Enforcer) Disconnect(ctx context.Context, prefix string) {
 	select {
 	case e.ending <- prefix:
@@ -132,7 +132,8 @@ func (e *Enforcer) Disconnect(ctx context.Context, prefix string) {
 	}
 }
 
-// reviseConnections also closes the connections of the users whose names have one of the prefixes.
+// reviseConnections closes the connections that do not comply with the current users, and those of users whose names begin with
+// one of the prefixes.
 func (e *Enforcer) reviseConnections(prefixes ...string) {
 	e.RecordEnabled()
 	judge := e.users.current().judge

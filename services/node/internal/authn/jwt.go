@@ -70,7 +70,7 @@ func (t *JWT) issue(users *auth.View, u *command.AuthUser, expiry time.Time) (st
 	return jwt.NewWithClaims(t.method, jwtClaims{u.Name, users.Settings.Revision, jwt.RegisteredClaims{Issuer: tokenIssuer, ExpiresAt: jwt.NewNumericDate(expiry)}}).SignedString(t.sign)
 }
 
-// verify returns the user of a token, unless the credentials of that user have changed since.
+// verify returns the user of a token. It fails if that user's credentials have changed since the token was issued.
 func (t *JWT) verify(users *auth.View, token string) (*command.AuthUser, error) {
 	var claims jwtClaims
 	_, err := jwt.ParseWithClaims(token, &claims, func(*jwt.Token) (any, error) { return t.check, nil },
@@ -97,14 +97,15 @@ func (t *JWT) signed(token string) bool {
 // LogAttrs describes the key without revealing it.
 func (t *JWT) LogAttrs() []any { return []any{"algorithms", t.methods, "signing", t.sign != nil} }
 
-// Digest tells keys apart, and is empty for nil. It is too short to confirm a guess of a shared secret.
+// Digest returns a short hash by which nodes compare their keys, or "" for nil. It is too short to confirm a guess of a shared
+// secret.
 func (t *JWT) Digest() string {
 	if t == nil {
 		return ""
 	}
 	key, secret := t.sign.([]byte)
 	if !secret {
-		key, _ = x509.MarshalPKIXPublicKey(t.check) // ReadJWT accepts only types that it supports
+		key, _ = x509.MarshalPKIXPublicKey(t.check) // cannot fail for the key types that ReadJWT accepts
 	}
 	sum := sha256.Sum256(key)
 	return hex.EncodeToString(sum[:2])

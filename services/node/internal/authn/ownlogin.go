@@ -10,21 +10,20 @@ import (
 	"github.com/kvorum/kvorum/libs/core/roster"
 )
 
-// VerifyOwnLogin checks the credentials of a user who changes their own password: the token that
-// a gateway presents, or else current_password. It returns Command.VerifiedSince, and must
-// precede Seal.
+// VerifyOwnLogin checks the credentials of a user who changes their own password: the token that a gateway presents, or else
+// current_password. It returns the value for Command.VerifiedSince, and must be called before Seal.
 //
-// Wrong credentials give 0 and no error, and the change is denied when it is applied. That way a
-// repeated request, whose current_password is the old one by now, gets its original reply.
+// For wrong credentials it returns 0 and no error, and the change is denied when it is applied. That way a retry, whose
+// current_password is outdated by the first attempt, still gets the original reply.
 func (a *Authenticator) VerifyOwnLogin(ctx context.Context, from, principal, source string, h nats.Header, ask *kvpb.AuthChangeRequest) (uint64, error) {
 	p := a.raft.State()
 	login := p.Judge.OwnLogin(principal, ask)
-	// A hash from the client could have any cost, and occupy the nodes at every login.
+	// Do not allow a hash from the client: it could have any bcrypt cost, and occupy the nodes at every login.
 	if login == nil || len(login.PasswordHash) > 0 || p.Roster.GetVersion() < roster.Version2 {
 		return 0, nil
 	}
 	u := p.Judge.User(principal)
-	if from != principal { // see Principal
+	if from != principal { // the request came through a gateway: see Principal
 		// A workload token must not be turned into a password that outlives it.
 		if holder, _ := a.tokens.verify(p.Judge, h.Get(api.HeaderToken)); holder != u || a.tokens.Issuers.CanName(u.Name) {
 			return 0, nil

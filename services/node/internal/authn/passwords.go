@@ -24,9 +24,9 @@ const (
 	checkedMax = 20_000
 )
 
-// passwords verifies passwords. bcrypt takes tens of milliseconds, so concurrency is limited and
-// sources are served fairly: guessing from one cannot lock out the others. Results are cached
-// under an HMAC with a key of this process, so reconnects and repeated wrong passwords are cheap.
+// passwords verifies passwords. bcrypt takes tens of milliseconds, so concurrency is limited, and sources such as client hosts
+// are served fairly: one source that guesses passwords cannot lock out the others. Results are cached under an HMAC with a random
+// key of this process, so reconnects and repeated wrong passwords are cheap.
 type passwords struct {
 	hashing *fair.Semaphore
 	ofRoot  *fair.Semaphore // for the user root, so that the logins of others cannot lock it out
@@ -104,7 +104,7 @@ func (p *passwords) remember(code [sha256.Size]byte, right bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if len(p.checked) >= checkedMax {
-		clear(p.checked) // they are checked again
+		clear(p.checked) // the passwords are simply verified again
 	}
 	p.checked[code] = right
 }

@@ -15,12 +15,12 @@ import (
 	"github.com/kvorum/kvorum/services/node/wire"
 )
 
-// Principal returns who made a request: the principal of the connection, or the user whose token
-// a gateway presents. Gateways are anonymous for a moment after authentication is enabled, so
-// tokens count on anonymous connections too; their holders could log in with them anyway.
+// Principal returns who made a request: the principal of the connection, or the user whose token a gateway presents. A gateway's
+// connection is still anonymous for a moment after authentication is enabled, so tokens are accepted on anonymous connections
+// too. That is safe, because whoever has a token could log in with it anyway.
 //
-// login says that the request is kv.auth.login. Only that may present a workload token, and is
-// anonymous until Login has verified it, which can block.
+// login says that the request is kv.auth.login. Only that request may present a workload token. It counts as anonymous here, and
+// Login verifies the token later, because that can block.
 func (a *Authenticator) Principal(from string, h nats.Header, login bool) (string, error) {
 	users, token := a.raft.State().Judge, h[api.HeaderToken]
 	switch {
@@ -39,8 +39,9 @@ func (a *Authenticator) Principal(from string, h nats.Header, login bool) (strin
 	return "", err
 }
 
-// Login exchanges credentials for a token or, without a name, a token for a gateway's session
-// token. from is the principal of the connection; source is for the fair share of hashing.
+// Login exchanges credentials for a token. If the request has no user name, it exchanges a client's token for a gateway's session
+// token instead. from is the principal of the connection, and source identifies the sender for its fair share of password
+// hashing.
 func (a *Authenticator) Login(ctx context.Context, from, source string, h nats.Header, ask *kvpb.LoginRequest) (*kvpb.LoginResponse, error) {
 	var u *command.AuthUser
 	var err error

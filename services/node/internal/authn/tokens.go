@@ -31,7 +31,7 @@ type Tokens struct {
 	TTL     time.Duration
 }
 
-// isJWT recognises the beginning of a JSON object in base64; "ew" is one with a line break.
+// isJWT reports whether a token begins like a JSON object in base64. "ew" is the beginning if a line break follows the brace.
 func isJWT(token string) bool {
 	return strings.HasPrefix(token, "ey") || strings.HasPrefix(token, "ew")
 }
@@ -44,7 +44,7 @@ func (t Tokens) verify(users *auth.View, token string) (*command.AuthUser, error
 	return users.Holder(token, time.Now().Unix())
 }
 
-// holder returns the user of a token that a client presents.
+// holder returns the user of a token that a client presents. It refuses session tokens, which only gateways may use.
 func (t Tokens) holder(users *auth.View, token string) (*command.AuthUser, error) {
 	u, err := t.verify(users, token)
 	if err != nil {
@@ -77,10 +77,11 @@ func (t Tokens) issue(users *auth.View, u *command.AuthUser) (string, error) {
 	return users.Token(u, expiry.Unix()), nil
 }
 
-// session returns a token that does not expire, but is revoked by whatever revokes the
-// client's, and how long the gateway may accept the client's. It gives the gateway no new
-// power: a gateway can log in as any user. A third party's JWT is returned unchanged.
-// The exception is a workload token: see workloadSession.
+// session exchanges a client's token for a session token, which a gateway uses on the client's behalf. The session token does not
+// expire, but is revoked whenever the client's token is. The response also says for how long the gateway may accept the client's
+// token. This gives the gateway no new power, because a gateway can log in as any user.
+//
+// A third party's JWT is returned unchanged. A workload token gives a session token that does expire: see workloadSession.
 func (t Tokens) session(ctx context.Context, users *auth.View, from, token string, ask *kvpb.LoginRequest) (*kvpb.LoginResponse, error) {
 	switch {
 	case token == "":

@@ -16,18 +16,18 @@ import (
 	"github.com/kvorum/kvorum/libs/core/command"
 )
 
-// Users are the users and roles by which a node admits and closes connections: those of its own state, or the leader's
-// while they are newer. Requests are still judged by the state that answers or applies them.
+// Users are the users and roles by which a node accepts and closes connections: those of its own state, or the leader's while
+// those are newer. Requests are still authorized by the state that answers or applies them.
 type Users struct {
 	raft    State
 	leader  atomic.Pointer[nats.Conn] // of the internal account; set by Run
 	fetched atomic.Pointer[userSet]
-	// stale is notified when the leader has newer users, and changed when the current ones may be others.
+	// stale is notified when the leader has newer users. changed is notified when the result of current may have changed.
 	stale, changed wait.Signal
 	// stamped is the auth revision in the node's stamp.
 	stamped atomic.Uint64
 
-	turn  chan struct{} // full while somebody asks the leader
+	turn  chan struct{} // a semaphore that allows one request to the leader at a time
 	asked time.Time     // when the last answered question was sent; guarded by turn
 }
 
@@ -52,7 +52,7 @@ func (u *Users) current() userSet {
 // Epoch increases with every change of the users.
 func (u *Users) Epoch() uint64 { return authEpoch(u.current().state) }
 
-// LeaderHas takes the leader's Epoch.
+// LeaderHas reports the leader's Epoch. If that is newer, Run fetches the leader's users.
 func (u *Users) LeaderHas(epoch uint64) {
 	if epoch > u.Epoch() {
 		u.stale.Notify()
@@ -76,7 +76,8 @@ func (u *Users) Run(ctx context.Context, nc *nats.Conn) {
 	}
 }
 
-// refresh returns nil once the users are as new as the leader's were when it was called. Concurrent calls share a question.
+// refresh returns nil once the users are at least as new as the leader's were when it was called. Concurrent calls share one
+// request to the leader.
 func (u *Users) refresh(ctx context.Context, timeout time.Duration) error {
 	called := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, timeout)
@@ -122,7 +123,7 @@ func (u *Users) ask(ctx context.Context) (*command.AuthState, error) {
 	return newer, proto.Unmarshal(reply.Data, newer)
 }
 
-// Answer answers another node's question on a leader.
+// Answer runs on the leader, and replies to another node's request for newer users.
 func (u *Users) Answer(m *nats.Msg) error {
 	epoch, err := strconv.ParseUint(string(m.Data), 10, 64)
 	if err != nil {

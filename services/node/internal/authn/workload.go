@@ -11,11 +11,11 @@ import (
 	"github.com/kvorum/kvorum/services/node/internal/issuers"
 )
 
-// A workload token is a JWT of an issuer in --issuers-file. It is verified once: when a client
-// connects, or when a gateway exchanges it for a session token. Both then end when it expires.
+// A workload token is a JWT of an issuer in --issuers-file. It is verified only once: when a client connects, or when a gateway
+// exchanges it for a session token. The connection or session ends when the workload token expires.
 
-// workload returns a token if it is for the issuers to verify, and otherwise nil. A JWT of an
-// unlisted issuer may be valid for --jwt-key-file; if not, the issuers refuse it and log why.
+// workload returns the parsed token if it is to be verified as a workload token, and otherwise nil. A JWT of an unlisted issuer
+// gives nil if it is signed with --jwt-key-file. Otherwise it is returned, so that the issuers refuse it and log why.
 func (t Tokens) workload(token string) *issuers.Token {
 	if !isJWT(token) {
 		return nil
@@ -50,7 +50,7 @@ func (t Tokens) workloadSession(ctx context.Context, users *auth.View, w *issuer
 	switch {
 	case err != nil:
 		return nil, err
-	case !ask.AcceptExpiring: // its streams would outlive the token
+	case !ask.AcceptExpiring: // an older gateway, whose streams would outlive the token
 		return nil, t.Issuers.OldGateway(w)
 	}
 	return &kvpb.LoginResponse{Token: users.Token(u, expiry.Unix()), LeftMillis: max(0, time.Until(expiry).Milliseconds()), Expiring: true}, nil

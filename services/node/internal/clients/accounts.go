@@ -37,7 +37,7 @@ type account struct {
 	limiter *limiter          // nil exactly if the user has no rate limit
 }
 
-// limits returns the user's limits, of which 0 means none. It returns nil if there are none at all.
+// limits returns the user's limits, or nil if it has none. A field that is 0 means no limit.
 func (a *account) limits() *kvpb.Limits { return a.user.GetLimits() }
 
 func (a *account) administrator() bool { return slices.Contains(a.user.GetRoles(), auth.Root) }
@@ -70,7 +70,7 @@ const (
 // limitNames are the labels of the limits in metrics.
 var limitNames = [...]string{"connections", "watches", "leases", "rate", "write_rate"}
 
-// throttle records that a limit has refused or ended n things.
+// throttle records that a limit has refused or ended n requests, connections or watches.
 func (c *counters) throttle(by limit, n int64) {
 	if n > 0 {
 		c.throttled[by].Add(n)

@@ -44,7 +44,7 @@ func (l *Ledger) ListDurable(principal, name string, idle func() time.Duration, 
 	}
 }
 
-// abandoned describes the durable consumers that have had no client for the time of a sample.
+// abandoned returns a row for each durable consumer that has had no client for at least usage.Interval.
 func (l *Ledger) abandoned(t *table) (rows []connection) {
 	l.durables.mu.Lock()
 	all := maps.Clone(l.durables.byNumber)

@@ -25,8 +25,8 @@ type enforcement struct {
 	silence natsbus.SilenceCheck
 }
 
-// AdmitConnection reports whether a principal with so many open connections may have another. An
-// administrator always may, and Run closes that connection after administratorVisit.
+// AdmitConnection reports whether a principal that already has open connections may have another. An administrator always may,
+// but Run closes a connection above the limit after administratorVisit.
 func (l *Ledger) AdmitConnection(principal string, open int) bool {
 	a := l.current().of(principal)
 	limit := a.limits().GetConnections()
@@ -131,9 +131,9 @@ func (a *account) fitConnections(all []natsbus.Traffic) (kept, closing []natsbus
 	return kept, closing
 }
 
-// excessWatches returns by how much a user exceeds its limit of watches. The watches of leaf links keep
-// new ones from starting, but are no excess: closing a link would cut off all clients of a hub, and the
-// watches would return with the link.
+// excessWatches returns by how much a user exceeds its limit of watches. The watches of leaf links prevent new watches from
+// starting, but are not counted here: closing a link would cut off all clients of a hub, and the watches would return with the
+// link.
 func (a *account) excessWatches(all []natsbus.Traffic) int64 {
 	limit := a.limits().GetWatches()
 	if limit == 0 {

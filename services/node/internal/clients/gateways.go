@@ -68,8 +68,8 @@ func (g *gateways) current(now time.Time) (all []report) {
 	return all
 }
 
-// Report takes the report of a gateway that has logged in as the principal from. The ledger keeps ask,
-// so the caller must not change it afterwards.
+// Report records the report of a gateway that has logged in as the principal from. The ledger keeps ask, so the caller must not
+// change it afterwards.
 func (l *Ledger) Report(from string, ask *kvpb.GatewayRequest) (*kvpb.GatewayResponse, error) {
 	t := l.current()
 	r := report{Report: ask, Trusted: t.users == nil || from == auth.Gateway, from: from, at: time.Now()}
@@ -152,7 +152,7 @@ func (g *gateways) hasRoom(r report) bool {
 	return (r.Trusted && alike < trustedMax) || (alike < untrustedMax && own < perUserMax)
 }
 
-// ErrNoConnection is the error for an id that names nothing.
+// ErrNoConnection returns the error for an unknown connection id.
 func ErrNoConnection(id string) error {
 	return api.Errorf(api.KindNotFound, "there is no connection %s: see `kvorum clients`", usage.Clip(id))
 }

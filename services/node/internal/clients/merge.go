@@ -76,8 +76,8 @@ func (l *Ledger) Merge(ask *kvpb.ClientsRequest, samples []Sample) *kvpb.Clients
 	return &kvpb.ClientsResponse{Users: usage.Costliest(rows, limit), Connections: joinSenders(connections, senders, ask.User, limit)}
 }
 
-// supersedes reports whether r is a better report of a gateway than other. Several nodes can have one,
-// because a gateway behind a hub reports to any node. A trusted report wins, and then the newer one.
+// supersedes reports whether r is a better report of a gateway than other. Several nodes can have a report of the same gateway,
+// because a gateway behind a hub reports to any node. A trusted report wins, and otherwise the newer report.
 func (r report) supersedes(other report) bool {
 	if r.Trusted != other.Trusted {
 		return r.Trusted

@@ -19,7 +19,7 @@ type Sample struct {
 	Served, Connected []*kvpb.UserUsage
 	// Connections has the connections to this node, and its abandoned durable consumers.
 	Connections []connection
-	// Senders has the requests that this node has answered, by the connection that they name.
+	// Senders has the requests that this node has answered, by the connection that sent them.
 	Senders  []senderUsage
 	Gateways []report
 }

@@ -20,8 +20,8 @@ const (
 	prunePause      = 10 * time.Second
 )
 
-// sender is a connection as its requests name it. A request may be answered on another node than
-// that of its connection. A client can only pose as a connection of its own user.
+// sender identifies a connection by the name that its requests carry, because a request may be answered on a node other than the
+// one that has the connection. It includes the user, so a client can only pose as another connection of its own user.
 type sender struct{ User, Connection string }
 
 func newSender(user, connection string) sender { return sender{user, usage.Clip(connection)} }

@@ -82,9 +82,9 @@ func (l *Ledger) AdmitConsumer(principal, connection string, end func(error)) (r
 
 // Held returns the numbers of a user's connections and watches on this node. It blocks.
 //
-// Clients end watches that exceed the limit according to this count. So at the limit, it leaves out
-// silent connections, and with them all consumers, whose connections are unknown. A count that is too
-// low does no harm: Run enforces the limit in any case.
+// Clients use this count to end their own watches that exceed the limit, so it must not be too high. At the limit, it therefore
+// leaves out connections that do not answer a ping. If there are any, it also leaves out all consumers, whose connections are
+// unknown. A count that is too low does no harm: Run enforces the limit in any case.
 func (l *Ledger) Held(principal string) (connections, watches int64) {
 	a := l.current().of(principal)
 	all, consumers := l.connectionsOf(principal, &a.watches), a.watches.consumerCount()
@@ -96,7 +96,7 @@ func (l *Ledger) Held(principal string) (connections, watches int64) {
 		} else {
 			consumers = a.watches.consumerCount()
 		}
-		// The check may also have closed some at once.
+		// List the connections again, because the check may have closed some at once.
 		all = slices.DeleteFunc(l.connectionsOf(principal, &a.watches), func(c natsbus.Traffic) bool { return slices.Contains(silent, c.ID) })
 	}
 	for _, c := range all {

@@ -116,8 +116,8 @@ func isLoopback(host string) bool {
 // move says that a member is no longer at the peer address that the roster has.
 type move struct{ from, to string }
 
-// Relocate adds the address at which a member was found, for as long as the roster has its present one.
-// It reports whether that is news.
+// Relocate records another address at which a member was found. It is used for as long as the member's address in the roster
+// stays the same. Relocate reports whether the address is new.
 func (v *View) Relocate(id uint64, address string) bool {
 	m := v.Find(id)
 	if _, _, err := net.SplitHostPort(address); err != nil || m == nil || id == v.NodeID || m.PeerAddress == address {

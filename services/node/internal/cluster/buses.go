@@ -31,7 +31,7 @@ func (o *Options) routeTLS() (*tls.Config, error) {
 // StartPeers starts the peer bus, which delivers Raft's messages to h.
 func (v *View) StartPeers(ctx context.Context, h bus.Handler) (*Peers, error) {
 	o, name := &v.Options, v.Name
-	if !v.Admitted { // a member may have the name, and servers must differ in theirs
+	if !v.Admitted { // server names must be unique, and a member may have this name
 		name += "-" + HexID(v.NodeID)
 	}
 	routeTLS, err := o.routeTLS()
@@ -69,8 +69,8 @@ func (v *View) StartClients(login func(natsbus.Credentials) (natsbus.Client, err
 	return b, nil
 }
 
-// CheckDuplicate fails if another process runs as this member, with the same name or a copy of
-// its data. Each would get the other's messages, and acknowledge entries that only one has.
+// CheckDuplicate fails if another process runs as this member, with the same name or a copy of its data. Each process would get
+// the other's messages, and the member would acknowledge entries that only one of them has.
 func (v *View) CheckDuplicate(ctx context.Context) error {
 	me := v.PeerAddresses()[v.NodeID]
 	routeTLS, err := v.Options.routeTLS()

@@ -11,7 +11,7 @@ import (
 )
 
 var (
-	// ErrDiverged means that the node's state is not that of a majority.
+	// ErrDiverged means that the node's state differs from the state of a majority.
 	ErrDiverged = errors.New("the state differs from that of a majority")
 	// ErrRolledBack means that the data is an older copy, without writes that the node acknowledged.
 	ErrRolledBack = errors.New("the data is an older copy of this node's own: it was put back, or lost what was written last")

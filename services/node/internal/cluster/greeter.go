@@ -20,8 +20,8 @@ const (
 	WaitingNotice = 5 * time.Second
 )
 
-// Decide sends Hello to the other members until their replies allow a decision. It fails when ctx ends, or
-// with the error of waiting, which is called periodically with the names of unresponsive members.
+// Decide sends Hello to the other members until their replies decide how this node starts. While it waits, it periodically calls
+// waiting with the names of the members that do not respond. It fails if waiting returns an error, or when ctx ends.
 func (p *Peers) Decide(ctx context.Context, self rules.Self, waiting func(d rules.Decision, missing string) error) (rules.Decision, error) {
 	ticker := time.NewTicker(HelloEvery)
 	defer ticker.Stop()
@@ -51,12 +51,13 @@ func (p *Peers) Decide(ctx context.Context, self rules.Self, waiting func(d rule
 	}
 }
 
-// Hello sends h to all other members, and returns the replies. Members that these name are included the next
-// time.
+// Hello sends h to all other members, and returns the replies. It adopts a newer roster from the replies, so the next call also
+// reaches that roster's members.
 func (p *Peers) Hello(ctx context.Context, h rules.Hello) map[uint64]rules.Reply {
 	h.Version = roster.Version
 	replies := Broadcast[rules.Reply](ctx, p, SubjectHello, h)
-	// A node without a UID may have routes to two clusters. It takes that of the newest roster, and the bus refuses the other.
+	// A node without a cluster UID may have routes to two clusters. It adopts the UID of the newest roster, and the bus then
+	// refuses the other cluster.
 	uid := cmp.Or(p.view.Roster().GetUid(), rules.Newest(nil, replies).GetUid())
 	for id, r := range replies {
 		if r.Incarnation == 0 || (rules.Hello{UID: uid}).OtherCluster(r) {

@@ -14,8 +14,8 @@ import (
 // DefaultToken is the cluster token of nodes that are given none.
 const DefaultToken = "kvorum"
 
-// RestoredTokenPrefix begins the cluster token that the guides give a restored cluster. Nodes with such a token never
-// found a cluster: it would be empty and without users, at the addresses of the restored one.
+// RestoredTokenPrefix begins the cluster token that the guides give a restored cluster. A node with such a token refuses to
+// bootstrap a new cluster, which would run empty and without users at the addresses of the restored cluster.
 const RestoredTokenPrefix = "restored-"
 
 // RestoredIndex is where the log of a restored cluster starts. Loading the backup uses indexes below it.
@@ -46,7 +46,8 @@ func JoinerID(name string, incarnation uint64) uint64 {
 	return hashID("node", name, fmt.Sprint(incarnation))
 }
 
-// hashID is never 0, which raft reserves, nor among raft's local targets.
+// hashID derives an id from strings. The result is never 0, which Raft reserves, nor one of the ids of Raft's local message
+// targets.
 func hashID(kind string, parts ...string) uint64 {
 	h := sha256.New()
 	for _, p := range append([]string{kind}, parts...) {
@@ -56,7 +57,7 @@ func hashID(kind string, parts ...string) uint64 {
 	return binary.BigEndian.Uint64(h.Sum(nil))>>1 | 1
 }
 
-// NewIncarnation is never 0, which stands for none.
+// NewIncarnation returns a random number that identifies a data directory. It is never 0, which stands for none.
 func NewIncarnation() uint64 {
 	var b [8]byte
 	_, _ = crand.Read(b[:]) // it never fails: without randomness the process ends

@@ -39,8 +39,8 @@ func (d *Metadata) Update(change func(*rules.Membership)) error {
 	return d.Store.SetMembership(m)
 }
 
-// Persist stores the members, as of r or later, and whether authentication is enabled. It must
-// precede a checkpoint of a state that has r, so that older programs refuse to open that state.
+// Persist durably stores the newest known roster, which is r or a later one, and whether authentication is enabled. It must be
+// called before a checkpoint of a state that has r, so that releases which lack r's cluster version refuse to open that state.
 func (d *Metadata) Persist(r *command.Roster) error {
 	d.Learn(r)
 	d.mu.Lock()

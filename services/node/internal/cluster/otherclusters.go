@@ -25,11 +25,12 @@ func (v *View) Announced() identity.Identity {
 // Met implements identity.Source. A node learns its cluster only from a roster.
 func (*View) Met(identity.Identity) {}
 
-// survey yields who answers at some peer addresses with this node's secret, and with a cluster id unless that is 0.
+// survey yields the identities of the servers that answer at the peer addresses and accept this node's secret. Unless clusterID
+// is 0, they must also have that cluster id.
 func (v *View) survey(ctx context.Context, clusterID uint64, addresses []string) iter.Seq2[string, identity.Identity] {
 	routeTLS, err := v.Options.routeTLS()
 	if err != nil {
-		addresses = nil // the start of the peer bus reports it
+		addresses = nil // StartPeers reports this error
 	}
 	return natsbus.SurveyPeers(ctx, natsbus.PeerConfig{ClusterID: clusterID, Secret: v.Options.Secret, RouteTLS: routeTLS}, addresses)
 }
@@ -66,9 +67,10 @@ func (v *View) conflictingPeers(ctx context.Context) (one, other string) {
 	return "", ""
 }
 
-// YieldToSuccessor stops this node with fail if another cluster has taken the place of its own. That ends the old quorum
-// when machines return after a restore. It checks only in the first seconds after a start or a pause, and when there has
-// been no leader for as long, so no other cluster can stop one that works. It returns when ctx ends.
+// YieldToSuccessor stops this node with fail if another cluster has taken the place of its own. That prevents the old members
+// from forming a quorum when their machines return after a restore. It checks only in the first seconds after a start or a
+// suspension, and after several seconds without a leader, so another cluster cannot stop a working cluster. It returns when ctx
+// ends.
 func (v *View) YieldToSuccessor(ctx context.Context, hasLeader func() bool, fail func(error)) {
 	const checks = 5
 	for due, leaderless := checks, 0; ; {
@@ -99,8 +101,8 @@ func (v *View) YieldToSuccessor(ctx context.Context, hasLeader func() bool, fail
 	}
 }
 
-// findSuccessor returns an error if a cluster that was restored later than this one runs at a voter's address, or any
-// other cluster at those of a majority. complete says that all addresses have answered.
+// findSuccessor returns an error if a cluster that was restored later than this one runs at the address of any voter, or if any
+// other cluster runs at the addresses of a majority. complete says that all addresses have answered.
 func (v *View) findSuccessor(ctx context.Context) (complete bool, err error) {
 	own, r := v.Announced(), v.Roster()
 	var addresses []string

@@ -67,7 +67,7 @@ func Respond(m *nats.Msg, reply any) { _ = m.Respond(encode(reply)) }
 func encode(v any) []byte {
 	body, err := json.Marshal(v)
 	if err != nil {
-		panic(err) // only numbers and strings
+		panic(err) // cannot happen: the messages have only numbers and strings
 	}
 	return body
 }
@@ -107,8 +107,8 @@ func (p *Peers) Members(r *command.Roster, leader uint64) (all []*kvpb.Member) {
 	return all
 }
 
-// listedClientAddress is empty for a standby, which clients must not discover. The roster has its address
-// if it has ever run release 0.5.0, or if an operator has set one.
+// listedClientAddress returns a member's client address, or "" for a standby, which clients must not discover. The roster can
+// have a standby's address if the standby has ever run release 0.5.0, or if an operator has set one.
 func listedClientAddress(r *command.Roster, m *command.Member) string {
 	if roster.IsStandby(r, m.Id) {
 		return ""

@@ -48,7 +48,8 @@ type View struct {
 	Options Options
 	badgerstore.Identity
 	Token string // the cluster token in effect
-	// Admitted: the node is a member, or may become one at the first start. Removed: it was one.
+	// Admitted says that the node is a member, or may become one at its first start. Removed says that it was a member and has
+	// been removed.
 	Admitted, Removed bool
 	// AuthEnabled is what the state or another member last reported. It applies while this
 	// node has no current state.
@@ -59,7 +60,7 @@ type View struct {
 	Budget background.Budget
 
 	known atomic.Pointer[command.Roster] // at cluster version 0, the initial members
-	moves sync.Map                       // of move, by member id
+	moves sync.Map                       // member id to move: see Relocate
 }
 
 // NewView reads the data directory, and falls back on Options.Peers.
@@ -144,8 +145,8 @@ func (v *View) Learn(r *command.Roster) (newer bool) {
 	}
 }
 
-// Forget goes back to the initial members, so that any roster of another member counts as
-// newer. It is for a node that knows changes which the cluster has lost.
+// Forget resets the roster to version 0, so that any roster of another member counts as newer. It is for a node that knows
+// membership changes which the cluster has lost.
 func (v *View) Forget(founders map[uint64]uint64) {
 	r := proto.CloneOf(v.Roster())
 	r.Version, r.Changes, r.Removed = 0, 0, nil

@@ -12,7 +12,7 @@ import (
 const (
 	// KeepMax is how long after a compaction its history is kept at most.
 	KeepMax = 10 * time.Minute
-	// GrowthMax is by how many bytes the state may grow while the history of a compaction is kept.
+	// GrowthMax is how many bytes the state may grow after a compaction before the history is no longer kept for followers.
 	GrowthMax = 1 << 30
 )
 
@@ -22,7 +22,7 @@ type Disk struct {
 	Alarm      bool // space is low, or the quota is exceeded
 }
 
-// compaction is one whose obsolete history is still in the store.
+// compaction is a compaction whose obsolete history is still in the store.
 type compaction struct {
 	mvcc.Horizon
 	at         time.Time
@@ -34,8 +34,8 @@ type History struct {
 	followers *Registry
 	log       *slog.Logger
 
-	// mu is read-locked during a read behind the state's own horizon. The node removes history only
-	// after Release has returned, so it never removes what such a read needs.
+	// mu is read-locked while a follower reads compacted history. The node removes history only after Release has returned, so it
+	// never removes what such a read needs.
 	mu        sync.RWMutex
 	kept      mvcc.Horizon // the store has the history from here on
 	postponed []compaction // later than kept, the oldest first
@@ -46,7 +46,7 @@ func NewHistory(start mvcc.Horizon, followers *Registry, log *slog.Logger) *Hist
 	return &History{followers: followers, log: log, kept: start}
 }
 
-// Events is p.Events for a follower, which also gets the compacted history that the node has kept.
+// Events is like p.Events, but also returns the compacted history that the node has kept. It is only for followers.
 func (h *History) Events(p *mvcc.Published, q mvcc.EventQuery) (*mvcc.EventPage, error) {
 	if q.After.Revision >= p.Compacted {
 		return p.Events(q)

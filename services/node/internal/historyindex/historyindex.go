@@ -25,8 +25,8 @@ const (
 	// where a coarse one has a key of its range.
 	coarseChanges = 32 * fineChanges
 	fineChanges   = 512
-	// coarseBuilds bounds the coarse blocks that one read builds, and fineBlocks the fine blocks
-	// that it looks at. Those reach beyond the end of a coarse block.
+	// coarseBuilds bounds the coarse blocks that one read builds, and fineBlocks the fine blocks that it looks at. That many fine
+	// blocks cover more than one coarse block.
 	coarseBuilds = 2
 	fineBlocks   = 40
 	// bytesMax bounds the memory of each level, which is enough for about a million changes.
@@ -98,7 +98,7 @@ func (x *Index) narrow(history History, newest int64, q *mvcc.EventQuery) (err e
 			}
 		}
 		if b == nil || b.through.Revision > newest {
-			run++ // the rest of the history is less than a block
+			run++ // less than a block of history remains
 			break
 		}
 		overlaps := b.keys.Overlaps(q.Key, q.RangeEnd)
@@ -143,8 +143,8 @@ func (x *level) firstAfter(at api.Position) int {
 	return sort.Search(len(x.sorted), func(i int) bool { return x.sorted[i].after.After(at) })
 }
 
-// build reads a block of up to size changes after a position. It returns nil if the history has
-// fewer than fineChanges left, which are cheap to read for each watch.
+// build reads a block of up to size changes after a position, and adds it to the level. It returns nil if fewer than fineChanges
+// remain in the history, because each watch can read those cheaply.
 func (x *level) build(history History, at api.Position, size int) (*block, error) {
 	x.building.Lock()
 	defer x.building.Unlock()
@@ -175,7 +175,7 @@ func (x *level) gap(at api.Position, size int) int {
 	if next == len(x.sorted) {
 		return size
 	}
-	revisions := x.sorted[next].after.Revision - at.Revision // each has at least one change
+	revisions := x.sorted[next].after.Revision - at.Revision // each revision has at least one change
 	return int(min(max(revisions, fineChanges), int64(size)))
 }
 

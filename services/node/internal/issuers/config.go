@@ -36,8 +36,8 @@ type settings struct {
 	Require map[string]accepted `yaml:"require"`
 }
 
-// validName has no colon, so that the users of two issuers never have the same name. It is also
-// the name of a file.
+// validName allows no colon, so that the users of two issuers never have the same name. An issuer's name is also used as a file
+// name.
 var validName = regexp.MustCompile(`^[a-z0-9][a-z0-9._-]{0,62}$`)
 
 // read returns the entries of a file, with paths resolved against its directory, and their digest.
@@ -123,7 +123,7 @@ func (s *settings) address() string { return cmp.Or(s.KeysURL, s.Issuer) }
 
 // checkAddress refuses addresses at which others on the network could substitute their keys.
 func checkAddress(u *url.URL) error {
-	ip, _ := netip.ParseAddr(u.Hostname()) // a name gives the zero value
+	ip, _ := netip.ParseAddr(u.Hostname()) // a host name gives the zero address
 	switch {
 	case u.User != nil:
 		return errors.New("the URL contains credentials: use bearer-file")
@@ -133,7 +133,8 @@ func checkAddress(u *url.URL) error {
 	return fmt.Errorf("%.200q is not an https URL", u.String())
 }
 
-// digestOf does not depend on comments, layout or the order of entries. It is empty for no issuers.
+// digestOf returns a hash of the entries that does not depend on the file's comments, layout or order. It is empty if there are
+// no issuers.
 func digestOf(sorted []settings) string {
 	if len(sorted) == 0 {
 		return ""

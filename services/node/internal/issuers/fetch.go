@@ -28,7 +28,7 @@ const (
 func (s *settings) checkFiles() (err error) {
 	if s.KeysFile != "" {
 		if _, err = s.readKeys(); errors.Is(err, errNoKeys) {
-			return nil // that is reported, and does not concern the other issuers
+			return nil // the status reports this; it must not disable the other issuers
 		}
 	} else {
 		_, err = s.roots()

@@ -16,15 +16,15 @@ import (
 const (
 	// refreshEvery is how long a withdrawn key can stay in use while its issuer is reachable.
 	refreshEvery = 5 * time.Minute
-	// retryAfter is the pause after a failed refresh, between reads of a keys-file, and between
-	// refreshes for unknown keys. Issuers throttle those who ask too often.
+	// retryAfter is the pause after a failed refresh, between reads of a keys-file, and between refreshes for unknown keys.
+	// Issuers throttle clients that ask too often.
 	retryAfter = 10 * time.Second
 )
 
 // keys is the result of a successful refresh. It is never changed.
 type keys struct {
 	all     []jose.JSONWebKey
-	fetched time.Time // zero: there was none yet
+	fetched time.Time // zero if the keys were never fetched
 }
 
 // refresh is one attempt to fetch the keys.
@@ -41,14 +41,14 @@ type issuer struct {
 	settings
 	dir string // of the saved keys
 	log *slog.Logger
-	due wait.Signal // next is set
+	due wait.Signal // notified when next is set
 
 	mu       sync.Mutex
 	keys     keys
 	next     *refresh  // requested, but not started
 	running  *refresh  // in progress
-	last     *refresh  // the last finished one that a token caused
-	demanded time.Time // when a token last caused one
+	last     *refresh  // the last finished refresh that a token caused
+	demanded time.Time // when a token last caused a refresh
 	failures int64
 	problem  error // of the last refresh
 }
@@ -149,7 +149,7 @@ func (i *issuer) demand(keyID string) (r *refresh, conclusive bool) {
 	switch {
 	case i.next != nil:
 		return i.next, true
-	case i.running != nil: // it may have been answered before the key was published
+	case i.running != nil: // the issuer may have answered before it published the key
 		return i.running, i.running.onDemand && i.running.keyID == keyID
 	case time.Since(i.demanded) >= retryAfter:
 		i.next, i.demanded = &refresh{keyID: keyID, onDemand: true, done: make(chan struct{})}, time.Now()

@@ -8,7 +8,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 )
 
-// logEvery is how often one cause is logged for one issuer. Anybody can send tokens.
+// logEvery limits how often one cause of refusal is logged for one issuer, because anybody can send tokens.
 const logEvery = 10 * time.Second
 
 // refusal says why a token is not accepted. It never contains the token.
@@ -22,7 +22,8 @@ func invalid(format string, args ...any) *refusal {
 	return &refusal{api.KindUnauthenticated, format, args}
 }
 
-// undecided is for a token that may be valid. NATS clients give up after two authorization errors.
+// undecided returns a retryable refusal for a token that may be valid. It is not an authorization error, because NATS clients
+// give up after two of those.
 func undecided(format string, args ...any) *refusal {
 	return &refusal{api.KindUnavailable, format, args}
 }

@@ -9,10 +9,10 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// accepted has the values of which a required claim must have one, sorted.
+// accepted is the sorted list of the values that a required claim may have.
 type accepted []string
 
-// UnmarshalYAML reads one value or a list. Numbers and booleans count as they are written.
+// UnmarshalYAML reads one value or a list. Numbers and booleans are kept as the text in the file.
 func (a *accepted) UnmarshalYAML(node *yaml.Node) error {
 	values := make([]string, 1)
 	var into any = &values[0]
@@ -32,7 +32,7 @@ func (a accepted) match(claim any) bool {
 		return slices.Contains(a, v)
 	case bool:
 		return slices.Contains(a, strconv.FormatBool(v))
-	case float64: // a larger number may have been rounded
+	case float64: // JSON decoding may have rounded a number of 2^53 or more
 		return max(v, -v) < 1<<53 && slices.Contains(a, strconv.FormatFloat(v, 'f', -1, 64))
 	case []any:
 		return slices.ContainsFunc(v, a.match)
@@ -62,9 +62,9 @@ func (t *Token) checkRequired() *refusal {
 	return nil
 }
 
-// ownerClaims has the issuers that give anybody tokens for any audience, with the claims whose values
-// a stranger cannot choose. The first is the one to recommend. Claims about the person who has started a
-// job, or about a workflow that it calls, are not among them: the job may be in a stranger's repository.
+// ownerClaims lists the issuers that give anybody a token for any audience. For each, it has the claims whose values a stranger
+// cannot choose; the first is the one to recommend. Claims about the person who started a job, or about a workflow that the job
+// calls, are not among them, because the job may run in a stranger's repository.
 var ownerClaims = map[string][]string{
 	"https://token.actions.githubusercontent.com": {"repository_owner_id", "repository_owner", "repository_id", "repository", "sub", "workflow_ref", "enterprise_id", "enterprise"},
 	"https://gitlab.com": {
@@ -75,7 +75,7 @@ var ownerClaims = map[string][]string{
 	},
 }
 
-// strangers explains why an entry admits strangers. It is empty if that is not known.
+// strangers returns a warning if the entry is known to accept tokens that anybody can obtain, and otherwise "".
 func (s *settings) strangers() string {
 	safe := ownerClaims[s.Issuer]
 	if safe == nil || slices.ContainsFunc(safe, func(claim string) bool { return claim == s.Claim || s.Require[claim] != nil }) {

@@ -68,7 +68,7 @@ func sameKeys(a, b []jose.JSONWebKey) bool {
 	return errA == nil && errB == nil && bytes.Equal(textA, textB)
 }
 
-// removeSaved removes the saved keys of all issuers but these.
+// removeSaved removes the saved keys of all issuers that are not in keep.
 func removeSaved(dir string, keep map[string]*issuer) error {
 	wanted := map[string]bool{}
 	for _, i := range keep {

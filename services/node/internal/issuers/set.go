@@ -97,7 +97,7 @@ func (s *Set) Run(ctx context.Context, disconnect func(prefix string)) {
 	last := s.Digest()
 	for range wait.Every(ctx, reloadEvery) {
 		if info, err := os.Stat(s.path); err == nil && info.Mode()&fs.ModeNamedPipe != 0 {
-			continue // it would be empty now
+			continue // a pipe can be read only once, and would be empty now
 		}
 		old := s.file.Load()
 		f, err := s.read(old)
@@ -108,7 +108,8 @@ func (s *Set) Run(ctx context.Context, disconnect func(prefix string)) {
 			continue
 		}
 		s.invalid.Store(nil)
-		// A version must be read twice: while a file is written, it may lack all entries, or the require of one.
+		// A version takes effect only after it was read twice. A file that is being written may lack its entries, or an entry's
+		// require.
 		if f.digest != old.digest && f.digest == last {
 			s.apply(ctx, f, running)
 			for _, i := range old.byIssuer {
@@ -162,7 +163,7 @@ func (s *Set) Digest() string {
 	return s.file.Load().digest
 }
 
-// CanName reports whether the tokens of some issuer can name a user.
+// CanName reports whether a user's name has the prefix of an issuer, so that a workload token can log in as that user.
 func (s *Set) CanName(user string) bool {
 	if s == nil {
 		return false

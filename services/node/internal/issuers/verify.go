@@ -12,7 +12,7 @@ import (
 // clockSkew is how far an issuer's clock may be ahead. It does not apply to the expiry.
 const clockSkew = time.Minute
 
-// algorithms are the asymmetric ones. With HMAC, a public key would serve as the secret.
+// algorithms are the accepted signature algorithms, which are all asymmetric. With HMAC, a public key would serve as the secret.
 var algorithms = []string{"RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384", "ES512", "EdDSA"}
 
 // Identity is what a valid token proves.
@@ -26,7 +26,7 @@ type Token struct {
 	text   string
 	header map[string]any
 	claims jwt.MapClaims
-	issuer *issuer // nil: it is not in the file
+	issuer *issuer // nil if the token's issuer is not in the file
 }
 
 // Parse decodes a JWT. It returns nil for anything else, and for the nodes' own tokens.
@@ -54,8 +54,8 @@ func (t *Token) iss() string {
 // Listed reports whether the token names an issuer in the file.
 func (t *Token) Listed() bool { return t != nil && t.issuer != nil }
 
-// Verify returns whom a token identifies, and otherwise logs why not. If its key is unknown, it waits for
-// a refresh until ctx ends. The error is api.KindUnavailable if the token may be valid.
+// Verify returns the identity that a token proves, or logs and returns why it is refused. If the token's key is unknown, Verify
+// waits for a refresh of the issuer's keys until ctx ends. The error has the kind api.KindUnavailable if the token may be valid.
 func (s *Set) Verify(ctx context.Context, t *Token) (Identity, error) {
 	id, refused := t.verify(ctx)
 	if refused != nil {

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// decode reads PEM or DER below at most the given number of base64 or hex layers.
+// decode reads a key in PEM or DER, which may be wrapped in up to the given number of base64 or hex layers.
 func decode(data []byte, layers int) (Key, bool) {
 	if key, ok := fromDER(data); ok || layers == 0 {
 		return key, ok

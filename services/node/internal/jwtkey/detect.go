@@ -33,8 +33,8 @@ var binaryMarker = regexp.MustCompile(strings.Join([]string{
 	`52534131..[01].0000`,                  // Windows RSA public key blob
 }, "|"))
 
-// detect returns an error if data contains a trace of an asymmetric key, below at most the
-// given number of base64 or hex layers.
+// detect returns an error if data contains a trace of an asymmetric key, which may be wrapped in up to the given number of base64
+// or hex layers.
 func detect(data []byte, layers int) error {
 	text := plainText(data)
 	if what := identify(data, text); what != "" {

@@ -24,8 +24,8 @@ const (
 
 // Key has either Secret or Public set.
 type Key struct {
-	// Secret has the bytes of the file, including a byte-order mark: nodes of earlier releases
-	// verify with those. Decoded is the text that an editor shows, nil if it is the same.
+	// Secret has the bytes of the file, including any byte-order mark, because nodes of earlier releases verify with those bytes.
+	// Decoded is the text as an editor shows it, or nil if that equals Secret.
 	Secret, Decoded []byte
 
 	Public  crypto.PublicKey

@@ -8,8 +8,8 @@ import (
 	"github.com/kvorum/kvorum/services/node/statefulset"
 )
 
-// DelayShutdown is for a node that was told to stop. In a StatefulSet, it returns once the quorum
-// no longer depends on this node.
+// DelayShutdown is called when the node is told to stop. In a StatefulSet, it returns once the quorum no longer depends on this
+// node.
 func (j *Manager) DelayShutdown(ctx context.Context) {
 	if j.Set == nil {
 		return

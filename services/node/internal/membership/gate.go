@@ -8,8 +8,8 @@ import (
 	"github.com/kvorum/kvorum/libs/core/bus"
 )
 
-// Gate blocks Raft's messages from a peer until a handshake with it has succeeded. So every node
-// that takes part in an election with this one has confirmed that this one's data is current.
+// Gate drops Raft's messages from a peer until a handshake with that peer has succeeded. So every node that takes part in an
+// election with this node has confirmed that this node's data is not an older copy.
 type Gate struct {
 	bus.Handler
 	verified   sync.Map    // by node id
@@ -29,7 +29,7 @@ func (g *Gate) Receive(from uint64, msgs []*raftpb.Message) {
 	}
 	select {
 	case g.unverified <- from:
-	default: // it will send again
+	default: // the peer will send again
 	}
 }
 

@@ -15,8 +15,8 @@ import (
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
 )
 
-// Handshakes detect rollbacks. Each node extends a chain of random numbers in its data directory,
-// and its peers remember the newest link. Data that lacks that link is an older copy.
+// Handshakes detect that a node's data was replaced by an older copy. Each node extends a chain of random numbers in its data
+// directory, and its peers remember the newest link. Data that lacks that link is an older copy.
 const (
 	// linkEvery is how often the chain is extended. A copy that is older than this is detected.
 	linkEvery = 5 * time.Minute
@@ -59,7 +59,7 @@ func (j *Manager) extendChain() {
 // keepVerified repeats the handshake with one peer until it succeeds, and again after each new
 // link and whenever that peer leads in a new term.
 func (j *Manager) keepVerified(ctx context.Context, id uint64) {
-	var link, term uint64 // of the last handshake, and of the last one with the peer as leader
+	var link, term uint64 // the link of the last handshake; the term of the last handshake with the peer as leader
 	verified := false
 	for ctx.Err() == nil && !slices.Contains(j.data.Roster().Removed, id) {
 		delay, role := wait.Tick, j.raft.Role()
@@ -80,15 +80,15 @@ func (j *Manager) keepVerified(ctx context.Context, id uint64) {
 	}
 }
 
-// handshake sends the chain to a peer. It stops this node if the reply shows that its data was
-// rolled back, has entries that the cluster lost, or is of another cluster.
+// handshake sends this node's chain to a peer. It stops this node if the reply shows that the node's data is an older copy, or
+// has entries that the cluster has lost. It fails without stopping the node if the peer belongs to another cluster.
 func (j *Manager) handshake(ctx context.Context, id uint64) (r rules.Reply, err error) {
 	st, applied := j.data.Store, j.raft.State().Index
 	hard, _, err := st.Log().InitialState()
 	if err != nil {
 		return r, err
 	}
-	applied = max(applied, hard.GetCommit())        // what it will have applied soon
+	applied = max(applied, hard.GetCommit())        // committed entries will soon be applied
 	term := max(hard.GetTerm(), j.raft.Role().Term) // must be read after the index
 	ctx, cancel := context.WithTimeout(ctx, j.peers.CallTimeout(id))
 	defer cancel()

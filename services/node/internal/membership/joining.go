@@ -20,8 +20,8 @@ import (
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
 )
 
-// Join makes a node with an empty disk a member, as package joining of the core decides. It
-// returns when the node is a member, or an error when ctx ends first.
+// Join makes a node with an empty disk a member, by the rules of libs/core/joining. It returns nil when the node is a member, or
+// an error if it cannot become one or ctx ends first.
 func (j *Manager) Join(ctx context.Context) error {
 	defer func() { j.self = j.data.Self(j.data.Get().Incarnation) }()
 	if j.data.Get().Incarnation == 0 {
@@ -71,11 +71,11 @@ func (j *Manager) Join(ctx context.Context) error {
 	return j.data.Update(func(m *rules.Membership) { *m = j.data.Annotate(d.Membership) })
 }
 
-// aloneFor is how long a node that is to found a cluster alone listens before.
+// aloneFor is how long a node listens for other members before it bootstraps a single-node cluster.
 const aloneFor = 2 * time.Second
 
-// awaitOthers listens whether others take this node for a member: it may have founded its
-// cluster alone, and lost its disk since others joined. They try to reach it every second.
+// awaitOthers waits for aloneFor to learn whether other nodes regard this node as a member. It may have bootstrapped a cluster
+// alone, and lost its disk after others joined. Those members try to reach it every second.
 func (j *Manager) awaitOthers(ctx context.Context) {
 	select {
 	case <-ctx.Done():
@@ -92,16 +92,17 @@ func (j *Manager) awaitOthers(ctx context.Context) {
 // ErrOutsider means that the directory is new, and the cluster has other members.
 var ErrOutsider = errors.New("this node is not a member of the cluster yet")
 
-// AnswerHello tells a node that asks what this one knows. A leader that still counts
-// on that node's old log hands over.
+// AnswerHello replies to another node's Hello with this node's membership. If the sender has lost its data, and this node is a
+// leader that still relies on the sender's old log, it transfers the leadership.
 func (j *Manager) AnswerHello(m *nats.Msg) {
 	var h rules.Hello
 	if err := json.Unmarshal(m.Data, &h); err != nil {
-		return // no node of ours
+		return // not a Kvorum node
 	}
 	reply := rules.Reply{Membership: j.data.Get()}
 	if reply.State == "" && h.Chain == nil && j.data.Alone() {
-		return // others without data must not count on a founder that does not count on them
+		// This node is about to bootstrap alone. Other nodes without data must not count it as a founder of their cluster.
+		return
 	}
 	if j.raft.Started() {
 		if j.isOutdated(h) {
@@ -139,8 +140,7 @@ func (j *Manager) isOutdated(h rules.Hello) bool {
 	return true
 }
 
-// vouch waits until a replaced node has applied all that was committed when it
-// asked, and makes it a full member.
+// vouch waits until a rebuilding node has applied everything that was committed when it asked, and then makes it a full member.
 func (j *Manager) vouch(ctx context.Context, caughtUp func()) {
 	for j.raft.Barrier(ctx) != nil {
 		if !wait.Sleep(ctx, cluster.HelloEvery) {
@@ -152,8 +152,8 @@ func (j *Manager) vouch(ctx context.Context, caughtUp func()) {
 	}
 }
 
-// admit ends the state of a replaced node, on disk before it votes. Only then
-// are the files that were set aside of no more use.
+// admit makes a rebuilding node a full member. It records that on disk before the node may vote, and only then removes the
+// damaged files that were set aside.
 func (j *Manager) admit(caughtUp func()) error {
 	term := j.raft.Role().Term
 	if cluster.IsForgotten(j.data.Get().Reason) {

@@ -49,7 +49,7 @@ type Manager struct {
 
 	self     *command.Member // this node's entry for the roster; set by Join
 	unwanted atomic.Uint64   // a member whose removal was requested at cluster version 0
-	outdated atomic.Uint64   // the incarnation that isOutdated has logged last
+	outdated atomic.Uint64   // the incarnation of the node that isOutdated logged last
 }
 
 // New returns a Manager. peers must deliver Raft's messages to gate.

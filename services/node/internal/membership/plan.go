@@ -17,7 +17,8 @@ func (j *Manager) Plan(r *command.Roster, ask any) (*command.Change, uint64, err
 	if r.Version > 0 {
 		return planChange(r, ask)
 	}
-	// Version 0 allows no changes. The upgrade need not wait for a member that is to be removed.
+	// Cluster version 0 allows no membership changes. Remember the request, so that the upgrade of the version does not wait for
+	// this member.
 	if ask, ok := ask.(*kvpb.MemberRemoveRequest); ok {
 		m, err := findMember(j.data.Roster(), ask.Name, ask.Id)
 		if err != nil {
@@ -66,7 +67,8 @@ func planChange(r *command.Roster, ask any) (*command.Change, uint64, error) {
 	return nil, 0, fmt.Errorf("%T is not a membership change", ask)
 }
 
-// planAdd reserves an entry for an address, gives a node the entry reserved for it, or adds it.
+// planAdd plans an addition. A request without a name reserves an entry for an address. A request with a name takes the entry
+// that is reserved for its address, or else adds a new one.
 func planAdd(r *command.Roster, ask *kvpb.MemberAddRequest) (*command.Change, uint64, error) {
 	next := &command.Member{Name: ask.Name, Incarnation: ask.Incarnation, PeerAddress: ask.PeerAddress,
 		RouteAddress: ask.RouteAddress, ClientAddress: ask.ClientAddress, StaysLearner: ask.StaysLearner}

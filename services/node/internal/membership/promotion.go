@@ -14,7 +14,7 @@ import (
 const (
 	// promotionEvery is how often a node checks whether it may become a voter.
 	promotionEvery = 250 * time.Millisecond
-	// promotionNoticeEvery is how often it repeats why it may not.
+	// promotionNoticeEvery is how often the node logs why it may not become a voter yet.
 	promotionNoticeEvery = time.Minute
 )
 
@@ -42,15 +42,15 @@ func (j *Manager) requestPromotion(ctx context.Context) {
 	}
 }
 
-// awaitsPromotion reports whether this node is a learner that has added itself. An entry that an
-// operator has reserved has a random id, and only the operator may promote it, or a standby.
+// awaitsPromotion reports whether this node is a learner that has added itself, and so may request its own promotion. That
+// excludes a standby, and an entry that an operator has reserved, which has a random id and which only the operator may promote.
 func (j *Manager) awaitsPromotion() bool {
 	me := j.data.Find(j.data.NodeID)
 	return me.GetStaysLearner() && !j.data.Standby() && !cluster.IsVoter(j.data.Roster(), me.Id) && me.Id == cluster.JoinerID(me.Name, me.Incarnation)
 }
 
-// absentVoters names the voters that are not ready. A node that replaces one of them adds no voter
-// in the end, so it waits for none.
+// absentVoters returns the names of the voters that are not ready. It returns nil if this node replaces one of them, because its
+// promotion then does not raise the number of voters for long.
 func (j *Manager) absentVoters(ctx context.Context) (names []string) {
 	for _, m := range j.data.Others() {
 		if !cluster.IsVoter(j.data.Roster(), m.Id) || j.peerReady(ctx, m.Id) {

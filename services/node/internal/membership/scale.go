@@ -16,7 +16,7 @@ import (
 // otherwise the pod returns with its data and must remain a member. The StatefulSet's replica count
 // decides. If Kubernetes does not answer, the node remains a member and the leader removes it later.
 const (
-	// countTimeout is how long a stopping node asks for the replica count.
+	// countTimeout is how long a stopping node keeps trying to get the replica count.
 	countTimeout = 10 * time.Second
 	countRetry   = 200 * time.Millisecond
 	// departMax is how long a scaled-down node waits until the others can do without it.
@@ -26,8 +26,8 @@ const (
 	absentEvery = 5 * time.Second
 )
 
-// LeaveIfScaledDown is for a node that was told to stop. It keeps serving until it has left: while
-// other members are down, the cluster may need its data and its vote.
+// LeaveIfScaledDown is called when the node is told to stop, and removes it from the cluster if the StatefulSet was scaled down.
+// The node keeps serving until it has left: while other members are down, the cluster may need its data and its vote.
 func (j *Manager) LeaveIfScaledDown(ctx context.Context) {
 	if j.Set == nil || !j.scaledDown(ctx) {
 		return
@@ -80,11 +80,11 @@ func (j *Manager) removeAbsent(ctx context.Context) {
 	}
 }
 
-// ErrAlone means that the other members, for which a node without data waits, will never start.
-// What they have told it describes a cluster of which no copy is left.
+// ErrAlone means that a node without data waits for other members that will never start. No copy of their cluster's data is left,
+// so the node must forget what it has learned about that cluster.
 var ErrAlone = errors.New("the StatefulSet has one replica: this node bootstraps the cluster alone")
 
-// checkFounders returns ErrAlone if the StatefulSet has no other pod, and no volume of one.
+// checkFounders returns ErrAlone if the StatefulSet has no other pod, and no volume of another pod.
 func (j *Manager) checkFounders(ctx context.Context) error {
 	if j.Set == nil || j.data.Alone() {
 		return nil
@@ -92,15 +92,16 @@ func (j *Manager) checkFounders(ctx context.Context) error {
 	return j.checkFirst(ctx)
 }
 
-// othersWerePods reports whether all other members are unreachable pods of the StatefulSet. Only then
-// does Kubernetes know every place that may have the data: a member elsewhere has no claim.
+// othersWerePods reports whether all other members are unreachable pods of the StatefulSet. Only then does Kubernetes know every
+// place that may have the data, because a member elsewhere has no volume claim.
 func (j *Manager) othersWerePods() bool {
 	return j.Set != nil && !slices.ContainsFunc(j.data.Others(), func(m *command.Member) bool {
 		return j.peers.Reachable(m.Id) || !j.Set.Without(statefulset.Scale{Wanted: 1}, m.Name)
 	})
 }
 
-// checkFirst returns ErrAlone, or logs the volume or the error that stands against it.
+// checkFirst returns ErrAlone if this node is the StatefulSet's first and only pod. If another pod's volume or an error prevents
+// that conclusion, it logs the reason.
 func (j *Manager) checkFirst(ctx context.Context) error {
 	first, err := j.Set.First(ctx, j.data.Name)
 	if err != nil {

@@ -16,8 +16,8 @@ import (
 const (
 	// upgradeEvery is how often the leader checks whether all members support a newer cluster version.
 	upgradeEvery = 200 * time.Millisecond
-	// upgradeStep is the pause between versions, and before a new cluster's first one. It is
-	// short because revisions have no times until then.
+	// upgradeStep is the pause between two raises of the cluster version, and before the first raise in a new cluster. It is
+	// short because revisions get no timestamps at the first versions.
 	upgradeStep = 20 * time.Millisecond
 	// upgradeNoticeEvery is how often the leader logs the members for which it waits.
 	upgradeNoticeEvery = 10 * time.Minute
@@ -50,8 +50,8 @@ func (j *Manager) upgradeVersion(ctx context.Context) {
 	}
 }
 
-// agreed lists the members that support the newest version, or returns nil and the names of those that are
-// unreachable or too old. It does not wait for a member whose removal was requested.
+// agreed returns a roster of all members if they all support the newest cluster version. Otherwise it returns nil, and the names
+// of the members that are unreachable or too old. It does not wait for a member whose removal was requested.
 func (j *Manager) agreed(ctx context.Context) (ready *command.Roster, missing []string) {
 	current, hello := j.data.Roster(), rules.Hello{Node: j.data.NodeID, Incarnation: j.data.Get().Incarnation, Version: roster.Version}
 	found := &command.Roster{Version: roster.Version, Members: []*command.Member{j.self}, Voters: current.Voters}

@@ -13,17 +13,17 @@ import "time"
 const Tick = 250 * time.Millisecond
 
 const (
-	// minorityTicks is how long a node without a leader must be out of contact with a majority.
+	// minorityTicks is how long a node without a leader must be out of contact with a majority before it counts as partitioned.
 	minorityTicks = int(time.Second / Tick)
-	// partialTicks is how long any other lack of a leader must last: much longer than an election.
+	// partialTicks is how long a node must lack a usable leader for any other reason. It is much longer than an election.
 	partialTicks = int(5 * time.Second / Tick)
 )
 
 // View is what a node knows about its cluster.
 type View struct {
-	Leader bool // it follows a leader, or serves as one
+	Leader bool // the node follows a leader, or serves as one
 	Routed bool // its clients' requests can reach that leader
-	Voter  bool // it is a voter
+	Voter  bool // the node is a voter
 	Peers  []Peer
 }
 

@@ -9,11 +9,11 @@ import (
 )
 
 const (
-	// firstGrace is how long a client may stay that connects during a partition. It is enough
-	// for one request to be answered, even with no_leader.
+	// firstGrace is how long a client that connects during a partition may stay. It is enough for one request to be answered,
+	// even with no_leader.
 	firstGrace = int(3 * time.Second / Tick)
-	// A client that returns has probably found nothing better. Each time, it may stay
-	// graceFactor times as long, up to maxGrace.
+	// A client that reconnects has probably found no better node. Each time, it may stay graceFactor times as long, up to
+	// maxGrace.
 	graceFactor = 4
 	maxGrace    = int(time.Minute / Tick)
 	// backlogGrace is how much longer a backlogged connection may stay: about as long as its writes wait for a leader.
@@ -33,7 +33,7 @@ type Server interface {
 type Evictor struct {
 	now     int
 	stays   map[uint64]gracePeriod // by connection
-	evicted map[origin]gracePeriod // the last one that ended, remembered for maxGrace
+	evicted map[origin]gracePeriod // each client's last grace period, remembered for maxGrace
 }
 
 // origin identifies a client across connections, as well as a server can.

@@ -1,5 +1,5 @@
-// Package policies keeps the policies that the other programs of a cluster have announced to a node,
-// and compares them with the node's own.
+// Package policies keeps the policies that the other programs of a cluster have announced to a node, and compares them with the
+// node's own. A policy lists the settings that should be the same throughout a cluster.
 package policies
 
 import (
@@ -20,7 +20,8 @@ import (
 	"github.com/kvorum/kvorum/libs/certs"
 )
 
-// These bound the policies of each kind of program, so that gateways cannot displace nodes, and a status fits a message.
+// These bound the stored policies for each kind of program, so that gateways cannot displace nodes, and a status fits into a
+// message.
 const (
 	programsMax = 128
 	bytesMax    = 192 << 10
@@ -55,8 +56,8 @@ func New(nc *nats.Conn, node string, source *certs.Source, own func() *kvpb.Poli
 	}
 	_, err = nc.Subscribe(policy.RevocationsSubject(node), func(m *nats.Msg) {
 		if ask := new(kvpb.RevocationsPage); proto.Unmarshal(m.Data, ask) == nil {
-			body, _ := proto.Marshal(r.Revocations(ask, api.MaxPayloadBytes)) // its only string is ASCII
-			_ = m.Respond(body)                                               // the fan-out asks again
+			body, _ := proto.Marshal(r.Revocations(ask, api.MaxPayloadBytes)) // cannot fail: its only string is ASCII
+			_ = m.Respond(body)                                               // if this fails, the fan-out asks again
 		}
 	})
 	return r, err

@@ -1,5 +1,22 @@
-// Package polls answers long polls for committed events: from the newest ones in memory, or from the store.
-// Fan-outs, gateways, the KeyValue API and clients all follow the store that way.
+// Package polls answers long polls for committed events. Fan-outs, gateways, the KeyValue API and clients all follow the store
+// that way.
+//
+// A poll asks for the events after a position. The caller keeps that position, so the node needs no subscription state, and any
+// node can answer the next poll. The rules are in libs/core/recent; this package adds the waiting and the limits.
+//
+// The applier adds the events of each apply to [Recent], a bounded buffer under a mutex, and wakes the waiting polls.
+// [Feed.Serve] runs each poll in a goroutine of its own, which
+//
+//  1. checks the sender's permission,
+//  2. waits until Recent has matching events, the poll's time is up, or users or roles change,
+//  3. checks the permission again, in the newest state, and
+//  4. answers from Recent, or from the store if the events are older than Recent's.
+//
+// Each [Class] of caller has separate limits, so that clients cannot crowd out fan-outs and gateways.
+//
+// A follower is a fan-out, a gateway or a backup that names itself in its polls. The nodes record its position and keep the
+// history that it still needs across a compaction (followers.go, and docs/internals/decisions/0019-compaction-and-watches.md).
+// Other clients cannot read compacted events from the store.
 package polls
 
 import (
@@ -24,14 +41,14 @@ const (
 	recentBytesMax = 8 << 20
 	// pollsShare bounds the waiting polls of a single sender.
 	pollsShare = 1024
-	// pollAnswersMax bounds the answers to polls that are made at the same time.
+	// pollAnswersMax bounds the answers that are being built at the same time, for each class.
 	pollAnswersMax = 16
 )
 
-// Class is a kind of caller. Each has limits of its own, so however many clients ask, the others are heard.
+// Class is a kind of caller. Each class has its own limits, so that no number of clients can crowd out the other classes.
 type Class int
 
-// The classes. A Service is a gateway or the KeyValue API, when it asks for itself.
+// The classes. A Service is a gateway or the KeyValue API when it polls on its own behalf, and not for a user.
 const (
 	Client Class = iota
 	Service
@@ -45,7 +62,7 @@ type Poll struct {
 	Class     Class
 	Principal string
 	Follower  string // the name under which it wants compacted history kept, if any
-	Own       bool   // the node asks for itself
+	Own       bool   // the node polls on its own behalf
 }
 
 // Request is the request that carries a poll.
@@ -72,7 +89,7 @@ type Options struct {
 type Feed struct {
 	Options
 	*Recent
-	ctx   context.Context // its end answers all that wait
+	ctx   context.Context // when it ends, all waiting polls fail
 	end   context.CancelFunc
 	lanes [FanOut + 1]lane
 	index historyindex.Index
@@ -80,8 +97,8 @@ type Feed struct {
 
 // lane bounds the polls of a class.
 type lane struct {
-	polls   *fair.Pool      // one for each that was taken
-	answers *fair.Semaphore // one for each whose answer is being made, a page of events in memory
+	polls   *fair.Pool      // counts the polls that have been accepted
+	answers *fair.Semaphore // counts the answers being built, each of which holds a page of events
 }
 
 // New returns a feed that answers until Stop, or until ctx ends.
@@ -97,7 +114,7 @@ func New(ctx context.Context, o Options) *Feed {
 
 var errFeedStops = api.Errorf(api.KindUnavailable, "this node is stopping: try another node")
 
-// Serve calls either answer or r.Fail, usually from a goroutine of the poll's own.
+// Serve answers a poll. It calls either answer or r.Fail, usually from a new goroutine.
 func (f *Feed) Serve(r Poll, answer func(*kvpb.FeedResponse)) {
 	l := f.lanes[r.Class]
 	p, err := events.NewPoll(r.Ask)
@@ -129,7 +146,7 @@ func (f *Feed) Serve(r Poll, answer func(*kvpb.FeedResponse)) {
 		defer l.answers.Release()
 		now := f.State()
 		if err == nil {
-			err = r.Permitted(now) // it may have waited for long
+			err = r.Permitted(now) // the permission may have been revoked during the wait
 		}
 		resp = p.Unpurged(resp, now)
 		if err == nil && resp == nil {
@@ -154,14 +171,15 @@ func (f *Feed) Serve(r Poll, answer func(*kvpb.FeedResponse)) {
 // Stopped reports whether the feed refuses polls.
 func (f *Feed) Stopped() bool { return f.ctx.Err() != nil }
 
-// Stop answers all that wait, and has done so when it returns or ctx ends.
+// Stop fails all waiting polls and refuses new ones. It returns when all polls have ended, or when ctx ends.
 func (f *Feed) Stop(ctx context.Context) {
 	f.end()
 	wait.Until(ctx, func() bool { return !slices.ContainsFunc(f.lanes[:], func(l lane) bool { return l.polls.Used() > 0 }) })
 }
 
-// wait waits until there is an answer; nil is one that the store has. The wait ends when users
-// or roles change, so that its length tells nothing about keys that may no longer be read.
+// wait blocks until the poll can be answered. A nil answer without an error means that the events must be read from the store.
+// The wait also ends when users or roles change, so that its duration reveals nothing about keys that the sender may no longer
+// read.
 func (f *Feed) wait(p *events.Poll, users *auth.State) (*kvpb.FeedResponse, error) {
 	timeout := time.NewTimer(time.Duration(p.WaitMillis) * time.Millisecond)
 	defer timeout.Stop()
@@ -174,7 +192,7 @@ func (f *Feed) wait(p *events.Poll, users *auth.State) (*kvpb.FeedResponse, erro
 			return nil, nil
 		}
 		timeUp = f.State().Auth != users
-		if timeUp { // the reply has AuthRevision
+		if timeUp { // answer now, so that the caller learns the new AuthRevision
 			continue
 		}
 		select {

@@ -9,8 +9,9 @@ import (
 	"github.com/kvorum/kvorum/libs/core/mvcc"
 )
 
-// followerName returns the name under which a poll counts as that of a gateway or a backup, or the
-// empty string. Any other client could use the header to keep compacted history on every node.
+// followerName returns the name under which a poll's sender is tracked as a follower, or "" if it is not one. With authentication
+// enabled, a client needs the permission to take backups. Otherwise any client could use the header to keep compacted history on
+// every node.
 func (r Poll) followerName(users *auth.View) string {
 	name, principal := r.Follower, r.Principal
 	switch {
@@ -19,7 +20,7 @@ func (r Poll) followerName(users *auth.View) string {
 	case users == nil, r.Class != Client:
 		return name
 	case users.PermitKeys(principal, auth.Needs(&kvpb.BackupRequest{}, false)) == nil:
-		return name + " of " + principal // so that a user cannot move the position of another
+		return name + " of " + principal // so that one user cannot move another user's position
 	}
 	return ""
 }

@@ -7,8 +7,7 @@ import (
 	events "github.com/kvorum/kvorum/libs/core/recent"
 )
 
-// Recent shares the newest events between the applier and those who follow, and
-// wakes the latter when there are more.
+// Recent passes the newest events from the applier to the polls, and wakes the waiting polls when there are new events.
 type Recent struct {
 	mu      sync.Mutex
 	events  *events.Events
@@ -19,8 +18,8 @@ func newRecent(revision, compacted int64) *Recent {
 	return &Recent{events: events.New(revision, compacted, recentBytesMax), changed: make(chan struct{})}
 }
 
-// Add takes the events of an apply, which brought the store to a revision. They may lack some of
-// the revision unlisted.
+// Add appends the events of an apply, which brought the store to revision. The list may lack events of the revision unlisted,
+// which must then be read from the store.
 func (r *Recent) Add(events []*kvpb.Event, revision, compacted, unlisted int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -30,7 +29,7 @@ func (r *Recent) Add(events []*kvpb.Event, revision, compacted, unlisted int64) 
 	}
 }
 
-// Reset forgets everything: the state was exchanged for another.
+// Reset discards all events, after a snapshot has replaced the state.
 func (r *Recent) Reset(revision, compacted int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -38,7 +37,7 @@ func (r *Recent) Reset(revision, compacted int64) {
 	r.wake()
 }
 
-// UsersChanged has all who wait look again.
+// UsersChanged wakes all waiting polls, so that their permissions are checked again.
 func (r *Recent) UsersChanged() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -50,7 +49,7 @@ func (r *Recent) wake() {
 	r.changed = make(chan struct{})
 }
 
-// look tries to answer a poll; changed is closed when it is worth another look.
+// look tries to answer a poll from memory. changed is closed when the poll should be tried again.
 func (r *Recent) look(p *events.Poll, timeUp bool) (answer *kvpb.FeedResponse, next events.Next, changed <-chan struct{}) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

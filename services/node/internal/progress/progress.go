@@ -23,7 +23,7 @@ const (
 // logEvery is how often a running task logs its progress.
 const logEvery = 10 * time.Second
 
-// Task is work of some length.
+// Task is a long-running piece of work.
 type Task struct {
 	Kind string
 	Peer string // the other node of a transfer

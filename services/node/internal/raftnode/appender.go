@@ -15,8 +15,7 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// appender writes the Raft log, one durable write at a time; all that waits and
-// fits joins the next one.
+// appender writes the Raft log, one durable write at a time. All queued items that fit are combined into the next write.
 type appender struct {
 	node    *Node
 	queue   *wait.Queue[member.LogItem]
@@ -24,7 +23,7 @@ type appender struct {
 	clock   func() int64
 	metrics *Metrics
 	began   logWrite // the write that is under way
-	// fastest is the duration of the fastest recent durable write. Each slower one raises it a little.
+	// fastest is the duration of the fastest recent durable write. Each slower write raises it a little.
 	fastest atomic.Int64
 }
 
@@ -37,8 +36,8 @@ func (a *appender) run(ctx context.Context) {
 		if items == nil {
 			return
 		}
-		// The entries go to the followers first: the goroutines that send them are on this
-		// thread's list, and would wait there while the kernel writes.
+		// Yield, so that the entries are sent to the followers first. The goroutines that send them are in this thread's run
+		// queue, and would wait there during the system call.
 		runtime.Gosched()
 		for len(items) > 0 {
 			w := member.Join(items, member.LogBytesMax)
@@ -62,7 +61,7 @@ func (a *appender) run(ctx context.Context) {
 	}
 }
 
-// Install, Send and Appended are member.LogOwner's.
+// Install, Send and Appended implement member.LogOwner.
 func (a *appender) Install(b store.Batch) error { return a.node.snapshots.install(b) }
 
 func (a *appender) Send(msgs []*raftpb.Message) { a.node.consensus.send(msgs) }

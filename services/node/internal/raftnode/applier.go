@@ -12,14 +12,14 @@ import (
 	"github.com/kvorum/kvorum/services/node/internal/resultcache"
 )
 
-// applier owns the state machine: it applies entries in their order, answers the
-// writes behind them and tells the observer and the readers.
+// applier owns the state machine. It applies committed entries in order, answers the writes that proposed them, and notifies the
+// observer and the waiting reads.
 type applier struct {
 	node          *Node
 	queue         *wait.Queue[member.ApplyItem]
 	bytes         int // applied since checkpointDue was last notified
 	checkpointDue wait.Signal
-	// When the oldest item in the queue, and the oldest in progress, was put; 0 for none.
+	// queued and taken are the times at which the oldest queued item and the oldest item in progress were added, or 0.
 	queued, taken atomic.Int64
 
 	resultcache.Cache // for member.Apply
@@ -30,8 +30,7 @@ func (a *applier) put(it member.ApplyItem) {
 	a.queue.Put(it)
 }
 
-// do runs fn between two applies and waits for it; false if the applier has
-// stopped.
+// do runs fn on the applier's goroutine, between two applies, and waits for it. It returns false if ctx ends first.
 func (a *applier) do(ctx context.Context, fn func()) bool {
 	done := make(chan struct{})
 	a.put(member.ApplyItem{Call: func() { fn(); close(done) }})
@@ -43,7 +42,7 @@ func (a *applier) do(ctx context.Context, fn func()) bool {
 	}
 }
 
-// run works until ctx ends or the state fails.
+// run applies entries until ctx ends or the state machine fails.
 func (a *applier) run(ctx context.Context) {
 	for {
 		items := a.queue.Take(ctx)
@@ -75,7 +74,7 @@ func (a *applier) run(ctx context.Context) {
 	}
 }
 
-// Applied, Answer and Published are member.Audience's.
+// Applied, Answer and Published implement member.Audience.
 func (a *applier) Applied(done member.Applied) {
 	a.node.box.put(func(in *inputs) { in.Applied = append(in.Applied, done) })
 }
@@ -88,11 +87,11 @@ func (a *applier) Published(p *mvcc.Published, events []*kvpb.Event) {
 	a.node.readers.published(p)
 }
 
-// adopt makes m the state machine in use. The clock of leases is exchanged on
-// the consensus goroutine, in the order of what is applied.
+// adopt replaces the state machine with m after a snapshot was installed. The consensus goroutine gets the new lease timers
+// through the mailbox, in order with the results of earlier and later applies.
 func (a *applier) adopt(m *mvcc.Machine, opened member.Applied) {
 	p := m.Published()
-	a.Cache = resultcache.Cache{} // a snapshot may skip a purge
+	a.Cache = resultcache.Cache{} // the snapshot may include a purge, whose values must not stay in the cache
 	a.Applied(opened)
 	a.node.machine.Store(m)
 	a.node.opts.Cluster.Learn(p.Roster)

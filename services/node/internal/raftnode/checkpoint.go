@@ -19,10 +19,12 @@ import (
 // CheckpointDue is notified whenever checkpointBytes have been applied.
 func (n *Node) CheckpointDue() wait.Signal { return n.applier.checkpointDue }
 
-// Checkpoint makes the state durable as it is now, records that, and only then
-// lets go of what the record makes unnecessary. It calls released before it trims the
-// history, which takes long after a compaction of many revisions. keep says how much log stays.
-// history gets the horizon of the durable state, and returns the one up to which history is removed.
+// Checkpoint syncs the current state, records its index in the log, and only then releases the data that the checkpoint makes
+// unnecessary. It then trims the compacted history and truncates the log.
+//
+//   - history gets the horizon of the durable state, and returns the horizon up to which history may be removed.
+//   - released is called before the history is trimmed, which takes long after a compaction of many revisions.
+//   - keep returns how much of the log is retained.
 func (n *Node) Checkpoint(ctx context.Context, history func(mvcc.Horizon) mvcc.Horizon, released func(), keep func() replica.Retention) error {
 	defer trace.StartRegion(ctx, "checkpoint").End()
 	p := n.State()
@@ -48,7 +50,7 @@ func (n *Node) Checkpoint(ctx context.Context, history func(mvcc.Horizon) mvcc.H
 	c.Keep(history(p.Horizon()))
 	c.Release()
 	released()
-	if err := n.machine.Load().PrepareTrim(); err != nil && !errors.Is(err, store.ErrClosed) { // closed: replaced by a snapshot
+	if err := n.machine.Load().PrepareTrim(); err != nil && !errors.Is(err, store.ErrClosed) { // ErrClosed: a snapshot replaced the state
 		return fmt.Errorf("trimming the history: %w", err)
 	}
 	for more := true; more; {
@@ -70,8 +72,8 @@ func (n *Node) Checkpoint(ctx context.Context, history func(mvcc.Horizon) mvcc.H
 	return nil
 }
 
-// FinalCheckpoint records a checkpoint after Run has returned, so that the next start replays
-// nothing. That start may be of an earlier release, which keeps the rows above the checkpoint.
+// FinalCheckpoint records a checkpoint after Run has returned, so that the next start replays no entries. This matters for a
+// rollback: an earlier release does not remove the rows above the checkpoint before it replays.
 func (n *Node) FinalCheckpoint() error {
 	p, log := n.State(), n.opts.Store.Log()
 	if p.Index <= log.Checkpoint() {

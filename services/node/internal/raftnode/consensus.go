@@ -17,11 +17,12 @@ import (
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
 )
 
-// consensus owns the member: it brings it inputs and performs its effects.
+// consensus is the goroutine that owns the member.Member. It passes the mailbox's inputs to the member, and performs the member's
+// effects.
 type consensus struct {
 	node      *Node
 	box       *mailbox
-	opened    member.Applied // the state's timers, until the member has them
+	opened    member.Applied // the lease timers of the loaded state, until Start passes them to the member
 	member    *member.Member
 	transport bus.Transport
 	forwarder *forwarder
@@ -47,7 +48,7 @@ func (c *consensus) run(ctx context.Context) {
 				return
 			case <-c.box.wake:
 				if c.crowd {
-					runtime.Gosched() // runnable goroutines may have reads for the next one
+					runtime.Gosched() // let runnable goroutines add their reads to the next quorum round
 				}
 			case <-timer.C:
 			}
@@ -65,7 +66,7 @@ func (c *consensus) busy() (writes, reads int) {
 	return writes, max(c.member.Replica.MissingReads()-1, 0)
 }
 
-// step brings the member everything that came in and performs what follows.
+// step passes all inputs to the member, and performs the resulting effects.
 func (c *consensus) step(in inputs) {
 	c.node.opts.Metrics.proposals.Add(float64(len(in.Proposals)))
 	now := c.node.Now()
@@ -127,7 +128,7 @@ func (c *consensus) perform(e member.Effects) {
 	}
 }
 
-// send gives messages to the network, those to one peer as one batch.
+// send passes messages to the transport, in one batch for each peer.
 func (c *consensus) send(msgs []*raftpb.Message) {
 	for len(msgs) > 0 {
 		to := msgs[0].GetTo()
@@ -167,8 +168,8 @@ func (n *Node) moving(move *replica.Move) {
 	n.opts.Log.Warn("transferring leadership: "+move.Detail, "to", n.opts.Cluster.NameOf(move.To), "reason", move.Reason)
 }
 
-// recoverLostLog turns two of Raft's panics into errors that start a rebuild: a leader relies on
-// entries that this node acknowledged and no longer has, or would overwrite committed ones.
+// recoverLostLog turns two of Raft's panics into errors that start a rebuild. In one case, the leader relies on entries that this
+// node has acknowledged but no longer has. In the other, the leader would overwrite entries that this node knows to be committed.
 func (c *consensus) recoverLostLog() {
 	r := recover()
 	switch text := fmt.Sprint(r); {

@@ -7,7 +7,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// diskTimes is a histogram with etcd's buckets for disks: a millisecond, doubled for each further one.
+// diskTimes is a histogram with etcd's buckets for disk latency: the first ends at 1 ms, and each further bucket doubles that.
 type diskTimes struct {
 	mu     sync.Mutex
 	count  uint64

@@ -20,7 +20,7 @@ type Forwardable interface {
 type forwarder struct {
 	network Network
 	leader  uint64
-	// moved ends when the leader changes or becomes unknown.
+	// moved is canceled when the leader changes or becomes unknown.
 	moved  context.Context
 	cancel context.CancelFunc
 }
@@ -31,7 +31,7 @@ func newForwarder(network Network) *forwarder {
 	return f
 }
 
-// follow cancels the requests that wait at another leader.
+// follow records the current leader. If that has changed, it cancels the forwarded requests that wait at the previous leader.
 func (f *forwarder) follow(leader uint64) {
 	if leader != f.leader {
 		f.leader = leader

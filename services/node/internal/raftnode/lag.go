@@ -7,11 +7,9 @@ import (
 	"github.com/kvorum/kvorum/internal/flow/wait"
 )
 
-// watchLag refuses reads that wait too long for the state, and notices when the
-// state is behind, as after a long absence: a read that came here would wait in
-// vain while another node could answer it. Until the state has caught up with
-// what a quorum confirms, this node answers reads only if there is no leader,
-// and says that it is not ready. So it begins.
+// watchLag fails reads that have waited too long for the state, and detects when the state is behind, as after a long absence. A
+// read would then wait here although another node could answer it. So until a linearizable read succeeds in time, the node
+// reports that it is not ready, and a follower answers reads only if there is no leader. Every node starts out as behind.
 func (n *Node) watchLag(ctx context.Context) {
 	var probed time.Time
 	for range wait.Every(ctx, wait.Tick) {

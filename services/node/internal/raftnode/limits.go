@@ -13,29 +13,29 @@ const (
 	probeEvery = 500 * time.Millisecond
 	// proposedBytesMax bounds the commands that wait for the consensus goroutine.
 	proposedBytesMax = 64 << 20
-	// leadsMax bounds the requests that wait for the leader to take them.
+	// leadsMax bounds the requests of OnLeader that wait for the consensus goroutine.
 	leadsMax = 16_384
 
-	// The workers that serve reads: of each priority, and of reads that look at many keys.
+	// The numbers of workers that serve reads: one group for each priority, and one for expensive reads, which scan many keys.
 	bulkReaders      = 8
 	lightReaders     = 8
 	urgentReaders    = 2
 	expensiveReaders = 4
 	readersCount     = bulkReaders + lightReaders + urgentReaders + expensiveReaders
-	// readersQueueMax batches of readBatchMax reads of each priority may wait to begin, and
-	// expensiveQueueShare expensive reads of a single sender to go on.
+	// For each priority, readersQueueMax batches of up to readBatchMax reads may wait for a worker. A single sender may have
+	// expensiveQueueShare expensive reads waiting.
 	readersQueueMax     = 4096
 	readBatchMax        = 16
 	expensiveQueueShare = 1024
 
-	// leaderPoll is how often a received snapshot looks for the end of an election.
+	// leaderPoll is how often a node that has received a snapshot checks whether an election has ended.
 	leaderPoll = 50 * time.Millisecond
 
 	// checkpointBytes of applied entries make a checkpoint due.
 	checkpointBytes = 16 << 20
 )
 
-// scarceWindowBytes bounds the entries on their way to a follower, and to the state machine, where memory is scarce.
+// scarceWindowBytes bounds the entries in flight to a follower, and those that wait to be applied, on hosts with little memory.
 const scarceWindowBytes = 3 << 20
 
 func tuning(scale timing.Scale) replica.Tuning {

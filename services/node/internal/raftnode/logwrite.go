@@ -13,10 +13,10 @@ const (
 	starvedMax = int64(4 * time.Second)
 )
 
-// logWrite is the log write in progress. Only time that it spends blocked in the kernel counts
-// as a disk stall: writes are also slow without CPU, and a new leader would not help then.
+// logWrite tracks the log write in progress, to detect a stalled disk. Only the time that the write spends blocked in the kernel
+// counts. Writes are also slow when the process gets no CPU time, but a change of leader would not help then.
 type logWrite struct {
-	began  atomic.Int64 // 0 for none
+	began  atomic.Int64 // 0 while no write is in progress
 	thread atomic.Int64
 
 	// Owned by the consensus goroutine, which calls Load.
@@ -31,7 +31,8 @@ func (w *logWrite) begin(now int64) {
 
 func (w *logWrite) end() { w.began.Store(0) }
 
-// Load returns when the write began, plus the time without CPU; 0 if there is no write.
+// Load returns when the current write began, moved forward by the time that it has waited for the CPU. It returns 0 if no write
+// is in progress.
 func (w *logWrite) Load() int64 {
 	began, now := w.began.Load(), w.clock()
 	if began != w.of {

@@ -16,25 +16,24 @@ type inputs struct {
 	proposed int // bytes of proposals
 }
 
-// framesMax bounds the batches that wait; past it the network loses them.
+// framesMax bounds the waiting batches of Raft messages. Further batches are dropped, as if the network had lost them.
 const framesMax = 4096
 
-// mailbox hands inputs from any goroutine to the one that owns the replica,
-// all that came in at once. What is in it is bounded: proposals, reads, leads
-// and frames by those who put them there, the rest by the tasks under way.
+// mailbox passes inputs from any goroutine to the consensus goroutine, which takes all waiting inputs at once. Its size is
+// bounded: proposals, reads, leads and frames have explicit limits, and the other inputs are bounded by the tasks in progress.
 type mailbox struct {
 	mu sync.Mutex
 	in inputs
-	// So many writes, and reads, wait for what is under way and wake nobody.
+	// writes and reads are how many proposals and reads may accumulate without waking the consensus goroutine: see rest.
 	writes, reads int
-	// So many are adding more than one.
+	// adding counts the calls of together that are in progress.
 	adding int
 	wake   wait.Signal
 }
 
 func newMailbox() *mailbox { return &mailbox{wake: wait.NewSignal()} }
 
-// put adds to the inputs and wakes the owner.
+// put lets add change the inputs, and wakes the consensus goroutine.
 func (m *mailbox) put(add func(*inputs)) {
 	m.mu.Lock()
 	add(&m.in)
@@ -42,8 +41,8 @@ func (m *mailbox) put(add func(*inputs)) {
 	m.wake.Notify()
 }
 
-// propose adds a write, read a read. The owner is woken unless it has said that
-// it would not even look at them now.
+// propose adds a proposal, and read adds a read. Both return false if the mailbox is full. They wake the consensus goroutine only
+// if it could act on the input now: see rest.
 func (m *mailbox) propose(p replica.Proposal) (ok bool) {
 	m.mu.Lock()
 	if ok = p.Priority == replica.Urgent || (len(m.in.Proposals) < replica.QueueMax && m.in.proposed <= proposedBytesMax); ok {
@@ -63,7 +62,8 @@ func (m *mailbox) read(r replica.Read) (ok bool) {
 	return ok
 }
 
-// together has the owner see all writes and reads at once that add adds.
+// together defers the wake-up for the proposals and reads that add submits until add returns, so that they are normally handled
+// in one step.
 func (m *mailbox) together(add func()) {
 	m.mu.Lock()
 	m.adding++
@@ -74,8 +74,7 @@ func (m *mailbox) together(add func()) {
 	m.settle()
 }
 
-// settle unlocks the mailbox, and wakes its owner if there is more for it than it
-// is too busy for.
+// settle unlocks the mailbox. It wakes the consensus goroutine if the proposals or reads exceed the thresholds of rest.
 func (m *mailbox) settle() {
 	wake := m.adding == 0 && m.more()
 	m.mu.Unlock()
@@ -88,8 +87,8 @@ func (m *mailbox) more() bool {
 	return len(m.in.Proposals) > m.writes || len(m.in.Reads) > m.reads
 }
 
-// rest is called before the owner waits: what it is busy with. It reports whether
-// something has come meanwhile that it is not too busy for.
+// rest is called by the consensus goroutine before it sleeps. It sets how many proposals and reads may accumulate without a
+// wake-up, and reports whether more than that are already waiting.
 func (m *mailbox) rest(writes, reads int) (more bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -106,7 +105,7 @@ func (m *mailbox) take() inputs {
 	return in
 }
 
-// Receive is bus.Handler's.
+// Receive implements bus.Handler.
 func (m *mailbox) Receive(from uint64, msgs []*raftpb.Message) {
 	m.put(func(in *inputs) {
 		if len(in.Frames) < framesMax {
@@ -115,7 +114,7 @@ func (m *mailbox) Receive(from uint64, msgs []*raftpb.Message) {
 	})
 }
 
-// PeerLost is bus.Handler's.
+// PeerLost implements bus.Handler.
 func (m *mailbox) PeerLost(id uint64) {
 	m.put(func(in *inputs) { in.Lost = append(in.Lost, id) })
 }

@@ -49,7 +49,7 @@ func NewMetrics(add func(...prometheus.Collector)) *Metrics {
 	return m
 }
 
-// led counts a change of leader; 0 is none.
+// led records the current leader, or 0 for none, and counts a change.
 func (m *Metrics) led(leader uint64) {
 	if leader != 0 && leader != m.leader {
 		m.leader = leader
@@ -67,7 +67,7 @@ func (m *Metrics) wrote(w *member.Write, took time.Duration) {
 	}
 }
 
-// snapshot counts one that was sent or received.
+// snapshot counts a snapshot that was sent or received.
 func (m *Metrics) snapshot(direction string, err error) {
 	outcome := "ok"
 	if err != nil {

@@ -1,9 +1,37 @@
-// Package raftnode runs Raft: the consensus loop, the log, the state machine, snapshots and
-// the workers that serve reads. It knows requests only as Proposer, Reader and Forwardable,
-// and reports what happens to one Observer.
+// Package raftnode runs Raft in a node: the consensus loop, the log, the state machine, snapshots and the workers that serve
+// reads. The decisions are made by libs/core/member and libs/core/replica, which do no I/O. This package adds the goroutines, the
+// clock, the disk and the network. It knows requests only as [Proposer], [Reader] and [Forwardable], and reports what happens to
+// one [Observer].
 //
-// Each goroutine owns one thing: consensus the replica and the timers of leases, the appender
-// the log, and the applier the state machine. Readers share immutable published states.
+// # Goroutines
+//
+// Each piece of mutable state has one owner, so a slow disk or a slow apply does not delay heartbeats.
+//
+//   - The consensus goroutine owns the Raft replica and the lease timers. Other goroutines reach it through the mailbox.
+//   - The appender owns the writes to the Raft log.
+//   - The applier owns the state machine. After each apply, it publishes an immutable state.
+//   - The readers are a pool of workers that serve reads from published states.
+//
+// # A write
+//
+//  1. [Node.Propose] puts the command into the mailbox.
+//  2. The consensus goroutine passes it to Raft, sends the new entry to the followers, and queues it for the appender. A follower
+//     forwards the request to the leader instead (forward.go).
+//  3. The appender syncs the entry. Only then does it send the messages that acknowledge the entry, and report to the mailbox.
+//  4. When a majority has synced the entry, the consensus goroutine queues it for the applier.
+//  5. The applier applies the entry, calls [Proposer.Done], and passes the events to the Observer.
+//
+// # A read
+//
+// [Node.Read] puts a linearizable read into the mailbox. After a quorum round (Raft's ReadIndex), the consensus goroutine
+// releases the read with a log index. The read waits until the applier has published a state with that index, and then a worker
+// runs it. A serializable read uses [Node.Await], and needs no quorum round.
+//
+// # Durability
+//
+// A write is durable because it is in the log; the state is not synced for a reply. [Node.Checkpoint] syncs the state and records
+// its index before the log is truncated, and a restart applies the entries after that index again. After an error of the log or
+// the state machine, the node calls Options.Fail and acknowledges nothing more.
 package raftnode
 
 import (
@@ -37,11 +65,11 @@ import (
 type Options struct {
 	ID      uint64
 	Store   store.Node
-	Budget  *background.Budget // is told how long writes wait
+	Budget  *background.Budget // paces background work by how long writes wait
 	Cluster Cluster
 	Metrics *Metrics
 	Log     *slog.Logger
-	Fail    func(error) // stops the node after an error that allows no further acknowledgement
+	Fail    func(error) // stops the node after an error that makes further acknowledgements unsafe
 
 	LeaderPriority uint64
 	Timing         timing.Scale
@@ -60,8 +88,9 @@ type Network interface {
 	SendSnapshot(ctx context.Context, to uint64, header []byte, state io.Reader) error
 }
 
-// Observer is called synchronously and must not block. Applied and Restored run on the applier
-// before reads that waited for the state are served, RoleChanged on the consensus goroutine.
+// Observer is notified of changes in the node. Its methods are called synchronously and must not block. Applied and Restored run
+// on the applier's goroutine, before the reads that waited for the new state are served. RoleChanged runs on the consensus
+// goroutine.
 type Observer interface {
 	Applied(*mvcc.Published, []*kvpb.Event)
 	Restored(*mvcc.Published) // from a snapshot
@@ -90,7 +119,7 @@ type Node struct {
 
 	promptness promptness
 
-	// Copies of the replica's.
+	// Copies of values of the replica, which the consensus goroutine updates for other goroutines.
 	quorumLatency atomic.Int64
 	commit        atomic.Uint64
 	leaderHeard   atomic.Int64
@@ -133,7 +162,7 @@ func (n *Node) Start(m rules.Membership, transport bus.Transport, network Networ
 	}
 	c.transport, c.forwarder, c.opened = transport, newForwarder(network), member.Applied{}
 	n.snapshots.network, n.observer = network, observer
-	n.box.take() // what was sent to a node that was not yet a member
+	n.box.take() // discard what arrived before the node was a member
 	n.started.Store(true)
 	return nil
 }
@@ -159,14 +188,14 @@ func (n *Node) Started() bool { return n.started.Load() }
 // Now is the monotonic clock of deadlines, in nanoseconds. It is never 0.
 func (n *Node) Now() int64 { return int64(time.Since(n.epoch)) + 1 }
 
-// Deadline is that of a request that begins now, and whose client has not set one.
+// Deadline returns the default deadline of a request that begins now.
 func (n *Node) Deadline() int64 { return n.Now() + int64(n.opts.Timing.Request()) }
 
 // State returns the newest applied state.
 func (n *Node) State() *mvcc.Published { return n.machine.Load().Published() }
 
-// Role is as of the last step of consensus.
+// Role returns the node's Raft role as of the last step of the consensus goroutine.
 func (n *Node) Role() replica.Role { return *n.role.Load() }
 
-// damaged stops the node: data that fails a checksum once is not to be trusted anywhere.
+// damaged stops the node. After one failed checksum, none of its data can be trusted.
 func (n *Node) damaged(err error) { n.opts.Fail(cluster.Damaged(err)) }

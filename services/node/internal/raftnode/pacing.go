@@ -17,7 +17,8 @@ func (n *Node) writeDelay() time.Duration {
 	return time.Duration(applying + max(writing-n.appender.fastest.Load(), 0))
 }
 
-// snapshotShare is the floor of a snapshot's export, which must outrun the log that is kept for it.
+// snapshotShare returns the minimum share of time for the export of a snapshot. The export must finish before the log that is
+// retained for its receiver reaches its limit.
 func (n *Node) snapshotShare() background.Share {
 	if n.promptness.backlog.Load() {
 		return background.Quarter
@@ -25,8 +26,8 @@ func (n *Node) snapshotShare() background.Share {
 	return background.Full
 }
 
-// pacedWriter paces the export of a snapshot. The time within a write counts as a pause, so a transfer
-// that mostly waits for a narrow link does not become slower.
+// pacedWriter paces the export of a snapshot. The time spent in Write counts as a pause, so a transfer that mostly waits for a
+// slow link is not slowed down further.
 type pacedWriter struct {
 	node    *Node
 	to      io.Writer

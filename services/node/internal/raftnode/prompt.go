@@ -21,7 +21,7 @@ const (
 
 // promptness tracks whether a node applies entries about as soon as they are committed.
 type promptness struct {
-	ended atomic.Pointer[chan struct{}] // nil while the node is not prompt
+	ended atomic.Pointer[chan struct{}] // closed when the node stops being prompt; nil while it is not prompt
 	asked atomic.Bool                   // Prompt was called since the last check
 	// backlog is set if the last check found unapplied entries that were already committed at the check before.
 	backlog atomic.Bool
@@ -73,8 +73,8 @@ func (n *Node) Prompt() (ended <-chan struct{}, ok bool) {
 	return nil, false
 }
 
-// lagSampler times linearizable reads, one at a time. They show what the node's own commit index does not: entries that
-// wait on a congested link, and a steady delay below a check's period.
+// lagSampler measures the duration of linearizable reads, one at a time. They reveal lag that the node's own commit index does
+// not show: entries that wait on a congested link, and a steady delay that is shorter than the interval of the checks.
 type lagSampler struct {
 	began time.Time
 	took  chan time.Duration // nil unless a read is under way
@@ -91,7 +91,7 @@ func (s *lagSampler) begin(now time.Time) chan<- time.Duration {
 	return s.took
 }
 
-// lags reports whether the current read exceeds limit. A single slow one is tolerated if it ends by the next check.
+// lags reports whether the sampled reads exceed limit. A single slow read is tolerated if it ends before the next check.
 func (s *lagSampler) lags(now time.Time, limit time.Duration) bool {
 	select {
 	case took := <-s.took:

@@ -11,8 +11,8 @@ import (
 	"github.com/kvorum/kvorum/libs/core/replica"
 )
 
-// Proposer is the tag of a proposal or of a request for the leader. It gets one call: Done on
-// the applier when the command was applied, or Fail.
+// Proposer is the tag of a proposal, or of a request for the leader: the value through which it gets its result. Either Done is
+// called, on the applier's goroutine once the command has been applied, or Fail.
 type Proposer interface {
 	Done(mvcc.Result)
 	Fail(error)
@@ -21,14 +21,15 @@ type Proposer interface {
 // failer is what the tags of proposals and reads have in common.
 type failer interface{ Fail(error) }
 
-// Propose submits a command. Its tag is a Proposer, and for a client's also Forwardable.
+// Propose submits a command. Its tag must be a Proposer. For a client's command, the tag must also be Forwardable.
 func (n *Node) Propose(p replica.Proposal) {
 	if !n.box.propose(p) {
 		p.Tag.(Proposer).Fail(api.Errorf(api.KindOverloaded, "too many pending writes on this node: try again later"))
 	}
 }
 
-// Together makes consensus see all proposals and reads that submit makes in one step.
+// Together calls submit, and wakes the consensus goroutine only afterwards for the proposals and reads that it submits. So they
+// are normally handled in one step.
 func (n *Node) Together(submit func()) { n.box.together(submit) }
 
 // OnLeader runs fn on the consensus goroutine if this node serves as leader. Otherwise the
@@ -47,7 +48,7 @@ func (n *Node) OnLeader(p replica.Proposal, bytes int, fn func(*member.Member, m
 	}
 }
 
-// Recall calls done on the applier with the result that the state has for a command's message id.
+// Recall looks up the stored result for a command's message id, and passes it to done on the applier's goroutine.
 func (n *Node) Recall(c *command.Command, done func(res mvcc.Result, found bool, err error)) {
 	n.applier.put(member.ApplyItem{Call: func() { done(n.machine.Load().Recall(c)) }})
 }
@@ -57,15 +58,15 @@ func (n *Node) Do(fn func(*member.Member)) {
 	n.box.put(func(in *inputs) { in.Calls = append(in.Calls, func() { fn(n.consensus.member) }) })
 }
 
-// Submit proposes a command for background work. The outcome shows only in the state.
+// Submit proposes a command for background work. The caller gets no result, and can see the outcome only in the state.
 func (n *Node) Submit(entry []byte) { n.Propose(n.background(entry)) }
 
-// ChangeMembers is Submit for a change of the membership.
+// ChangeMembers proposes a change of the membership in the background, as Submit does for a command.
 func (n *Node) ChangeMembers(c *command.Change) {
 	n.OnLeader(n.background(nil), 0, func(m *member.Member, r member.Request) { m.Change(r, c) })
 }
 
-// background is a proposal that is never forwarded.
+// background returns a proposal that is never forwarded to another node, and whose result is discarded.
 func (n *Node) background(entry []byte) replica.Proposal {
 	return replica.Proposal{Command: entry, Deadline: n.Deadline(), Client: entry != nil, Passed: true, Tag: discard{}}
 }
@@ -75,7 +76,7 @@ type discard struct{}
 func (discard) Done(mvcc.Result) {}
 func (discard) Fail(error)       {}
 
-// TransferLeadership returns when this node does not lead, or ctx ends.
+// TransferLeadership asks Raft to hand over to another voter, and waits until this node is not the leader or ctx ends.
 func (n *Node) TransferLeadership(ctx context.Context) {
 	if n.Role().Leading {
 		n.Do(func(m *member.Member) { m.Replica.HandOver(0) })

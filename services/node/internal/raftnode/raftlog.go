@@ -11,8 +11,8 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// watchedLog tells of damage that raft meets: it would send a snapshot instead
-// of the damaged entries, and nobody would know.
+// watchedLog reports corrupt entries that Raft reads. Raft itself would silently send a snapshot instead of those entries, and
+// the damage would go unnoticed.
 type watchedLog struct {
 	store.Log
 	damaged func(error)
@@ -27,9 +27,8 @@ func (l watchedLog) Entries(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
 	return entries, err
 }
 
-// raftLogger writes raft's messages to the node's log: its chatter for
-// debugging only, and its panics as panics, which end the process before
-// anything wrong is acknowledged.
+// raftLogger writes Raft's messages to the node's log. Raft's info messages are logged at the debug level. Its fatal errors
+// panic, so that the node stops before it acknowledges anything wrong.
 type raftLogger struct{ log *slog.Logger }
 
 func (l raftLogger) write(level slog.Level, format string, v []any) {

@@ -10,7 +10,7 @@ import (
 	"github.com/kvorum/kvorum/libs/core/replica"
 )
 
-// Reader is the tag of a read. It is run once on a state that is new enough, or fails.
+// Reader is a read that waits in the node. Either Run is called with a state that is new enough, or Fail.
 type Reader interface {
 	Run(*mvcc.Published)
 	Fail(error)
@@ -23,18 +23,18 @@ type BudgetedReader interface {
 	Scheduled
 	Spend(bytes int) error // an mvcc.Budget
 	Expensive() bool
-	Left() time.Duration // until its client stops waiting
+	Left() time.Duration // the time until its client stops waiting
 }
 
-// Read runs r once a quorum has confirmed the leader, and the state has everything that was
-// committed when Read was called. It fails at the deadline, at the latest at Deadline, or if no leader is found.
+// Read runs r as a linearizable read: after a quorum has confirmed the leader, and the state has everything that was committed
+// when Read was called. The read fails if no leader is found, or at the earlier of deadline and the node's default Deadline.
 func (n *Node) Read(r Reader, deadline int64) {
 	if !n.box.read(replica.Read{Deadline: min(deadline, n.Deadline()), Tag: r}) {
 		r.Fail(errReadsWait)
 	}
 }
 
-// Await runs reads without a quorum round, as soon as the state is as new as a requires.
+// Await runs reads without a quorum round, as soon as the state has reached the index or revision that they require.
 func (n *Node) Await(a member.Awaited) { n.readers.await(a) }
 
 // ReadsWaiting counts the reads that wait for a newer state.

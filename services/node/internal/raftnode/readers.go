@@ -13,9 +13,9 @@ import (
 	"github.com/kvorum/kvorum/libs/core/replica"
 )
 
-// readers serve reads from published states, several at a time. Expensive ones, which
-// look at many keys, have workers of their own, so that no other waits for them.
-// Which they are shows only when they have begun. So have those of each priority.
+// readers is the pool of workers that serve reads from published states. Each priority has its own workers. Expensive reads,
+// which scan many keys, have separate workers too, so that they do not delay other reads. A read is only found to be expensive
+// while it runs; it then stops and is queued again.
 type readers struct {
 	cheap     [replica.Urgent + 1]chan readBatch // by priority
 	expensive *scans
@@ -23,10 +23,10 @@ type readers struct {
 	handovers chan duty           // unbuffered: idle workers of expensive reads receive from it
 	current   func() *mvcc.Published
 	clock     func() int64
-	pace      atomic.Int64 // nanoseconds that expensive reads take of late
+	pace      atomic.Int64 // moving average of the duration of expensive reads, in nanoseconds
 
 	mu      sync.Mutex
-	waiting member.Waiting // until the applier has come so far
+	waiting member.Waiting // reads that wait for the applier to reach their index or revision
 }
 
 type readBatch []Reader
@@ -131,7 +131,7 @@ func (r *readers) release(rel replica.ReleasedReads) {
 	r.await(member.Awaited{Since: r.clock(), Index: rel.Index, Reads: rel.Reads})
 }
 
-// await serves reads as soon as the state is as new as a says.
+// await serves reads as soon as the state has reached the index or revision that they require.
 func (r *readers) await(a member.Awaited) {
 	r.mu.Lock()
 	ready := r.waiting.Await(a, r.current())
@@ -141,7 +141,7 @@ func (r *readers) await(a member.Awaited) {
 	}
 }
 
-// published serves what waited for the state that was just published.
+// published serves the reads that were waiting for the state p.
 func (r *readers) published(p *mvcc.Published) {
 	r.mu.Lock()
 	ready := r.waiting.Published(p)
@@ -158,8 +158,7 @@ func (r *readers) count() int {
 	return r.waiting.Len()
 }
 
-// stuck reports whether a read that a quorum has confirmed waits for the state
-// longer than a state that keeps up would take.
+// stuck reports whether a read that a quorum has confirmed has waited for the state for more than nanos.
 func (r *readers) stuck(nanos int64) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -199,8 +198,8 @@ func (r *readers) serve(reads []replica.Read) {
 	}
 }
 
-// serveExpensive refuses a read that would hardly be done in time: begun all the same, it
-// would take the time of one that could be.
+// serveExpensive queues an expensive read. It refuses a read that is unlikely to finish before its deadline, because that would
+// only delay reads that can.
 func (r *readers) serveExpensive(req BudgetedReader) {
 	if !r.expensive.push(req, r.pace.Load()) {
 		req.Fail(errReadsWait)

@@ -7,7 +7,7 @@ import (
 	"github.com/kvorum/kvorum/libs/core/replica"
 )
 
-// Scheduled is the Reader of a client's request. Other readers are the node's own, and urgent.
+// Scheduled is implemented by the Reader of a client's request. All other reads are the node's own, and have the priority Urgent.
 type Scheduled interface {
 	Sender() fair.Sender
 	Priority() replica.Priority
@@ -31,8 +31,8 @@ func newScans() *scans {
 	return &scans{ready: make(chan struct{}, expensiveQueueShare+expensiveQueueShare/3+1)}
 }
 
-// push refuses a read that exceeds its sender's share, or that would hardly be done in time if
-// each read ahead of it takes pace nanoseconds.
+// push queues a read. It returns false if the sender's share of the queue is used up, or if the read would not start before its
+// deadline, given that each read ahead of it takes pace nanoseconds.
 func (s *scans) push(r BudgetedReader, pace int64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

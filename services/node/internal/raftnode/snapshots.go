@@ -22,21 +22,21 @@ import (
 	"github.com/kvorum/kvorum/services/node/internal/progress"
 )
 
-// conflictEvery is how often a transfer to a standby is checked for conflicts with the voters.
+// conflictEvery is how often a transfer to a standby is checked for whether it harms the voters: see yieldToVoters.
 const conflictEvery = 250 * time.Millisecond
 
-// snapshots moves whole states between nodes. Raft's message is only told to
-// the receiving replica once the state has arrived, verified and synced.
+// snapshots transfers whole states between nodes. The receiving replica gets Raft's snapshot message only after the state has
+// arrived, and has been verified and synced.
 //
 // A transfer goes on when its sender loses the leadership: see Replica.SnapshotReceived.
 // Its header is Raft's message, with the size of the state in the otherwise unused field Index.
 type snapshots struct {
 	node    *Node
 	network Network
-	// busy while a state is received, until raft has taken or refused it.
+	// busy is set from the start of an incoming transfer until its state has been installed or discarded.
 	busy atomic.Bool
 
-	// retention is that of the last checkpoint. It belongs to the consensus goroutine.
+	// retention is the log retention of the last checkpoint. It belongs to the consensus goroutine.
 	retention replica.Retention
 
 	tasks progress.Tracker
@@ -87,7 +87,8 @@ func (s *snapshots) stream(m *raftpb.Message) error {
 	return err
 }
 
-// yieldToVoters abandons a transfer to a standby as soon as it is at the voters' expense. It returns when ctx ends.
+// yieldToVoters abandons a transfer to a standby as soon as Replica.SnapshotConflict says that it harms the voters. It returns
+// when ctx ends, or if the receiver is not a standby.
 func (s *snapshots) yieldToVoters(ctx context.Context, to uint64, abandon func(error)) {
 	for wait.Sleep(ctx, conflictEvery) && roster.IsStandby(s.node.State().Roster, to) {
 		s.node.Do(func(on *member.Member) {
@@ -98,7 +99,7 @@ func (s *snapshots) yieldToVoters(ctx context.Context, to uint64, abandon func(e
 	}
 }
 
-// ReceiveSnapshot takes a state that a leader streams.
+// ReceiveSnapshot imports the state that a leader streams, and passes it to Raft.
 func (n *Node) ReceiveSnapshot(_ context.Context, from uint64, header []byte, r io.Reader) error {
 	m := &raftpb.Message{}
 	if err := proto.Unmarshal(header, m); err != nil {
@@ -120,7 +121,7 @@ func (n *Node) ReceiveSnapshot(_ context.Context, from uint64, header []byte, r 
 	n.opts.Metrics.snapshot("received", err)
 	if err != nil {
 		n.opts.Log.Warn("receiving a snapshot failed", "from", n.opts.Cluster.NameOf(from), "error", err)
-		if errors.Is(err, syscall.EIO) { // of this node's disk; corruption may be the sender's
+		if errors.Is(err, syscall.EIO) { // this node's disk has failed; corrupt data may be the sender's fault
 			n.opts.Fail(err)
 		}
 		s.release()
@@ -131,7 +132,7 @@ func (n *Node) ReceiveSnapshot(_ context.Context, from uint64, header []byte, r 
 		return err
 	}
 	n.opts.Log.Info("received a snapshot", "from", n.opts.Cluster.NameOf(from), "index", received.Index())
-	// Raft drops a snapshot of an earlier term during an election.
+	// Wait for the end of an election, during which Raft would drop a snapshot of an earlier term.
 	wait.Poll(n.ctx, leaderPoll, func() bool { role := n.Role(); return role.Term <= m.GetTerm() || role.Leader != 0 })
 	n.Do(func(on *member.Member) { on.SnapshotReceived(received) })
 	return nil
@@ -143,7 +144,7 @@ func (s *snapshots) release() {
 	s.busy.Store(false)
 }
 
-// drop throws a received state away that raft had no use for.
+// drop discards a received state that Raft has refused.
 func (s *snapshots) drop(state store.Incoming) {
 	if err := state.Abort(); err != nil {
 		s.node.opts.Fail(fmt.Errorf("removing an outdated snapshot: %w", err))
@@ -151,8 +152,8 @@ func (s *snapshots) drop(state store.Incoming) {
 	s.release()
 }
 
-// install exchanges log and state for the received snapshot. It runs on the
-// appender's goroutine with the applier standing still.
+// install replaces the log and the state with the received snapshot. It is called on the appender's goroutine and does the work
+// on the applier's, so neither runs meanwhile.
 func (s *snapshots) install(b store.Batch) (err error) {
 	n := s.node
 	defer s.release()

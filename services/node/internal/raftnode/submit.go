@@ -6,8 +6,7 @@ import (
 	"github.com/kvorum/kvorum/libs/core/mvcc"
 )
 
-// SubmitAndWait is Submit, and returns when the command has been applied or has failed, or when
-// ctx ends.
+// SubmitAndWait is like Submit, but waits until the command has been applied or has failed, or until ctx ends.
 func (n *Node) SubmitAndWait(ctx context.Context, entry []byte) error {
 	p, done := n.background(entry), make(outcome, 1)
 	p.Tag = done

@@ -13,8 +13,8 @@ import (
 	"github.com/kvorum/kvorum/libs/core/roster"
 )
 
-// LostMajority returns advice for a node without data if so many voters report the same that the
-// others cannot elect a leader. It returns "" otherwise: a silent member may still have its data.
+// LostMajority returns advice for a node without data if so many voters have lost their data that the others cannot elect a
+// leader. Otherwise it returns "". A member that does not reply is assumed to still have its data.
 func LostMajority(r *command.Roster, self uint64, replies map[uint64]joining.Reply) string {
 	var lost []string
 	for _, m := range r.GetMembers() {
@@ -40,7 +40,7 @@ func NoLeader(r *command.Roster, replies map[uint64]joining.Reply) string {
 	return "the cluster has no leader: start the members that are down. Only if a majority has lost its data permanently, " + steps
 }
 
-// restoreSteps returns "" if no member with data has replied.
+// restoreSteps returns the instructions for a restore from a member that still has data, or "" if no such member has replied.
 func restoreSteps(r *command.Roster, replies map[uint64]joining.Reply) string {
 	for _, m := range r.GetMembers() {
 		if reply := replies[m.Id]; reply.State == joining.StateMember {

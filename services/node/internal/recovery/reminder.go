@@ -8,14 +8,14 @@ import (
 const (
 	// patience is how long a situation lasts before it is logged: longer than an election.
 	patience = 5 * time.Second
-	// repeatEvery keeps the advice near the end of the log.
+	// repeatEvery is how often the advice is repeated, so that it stays near the end of the log.
 	repeatEvery = time.Minute
 )
 
 // Reminder logs advice for as long as it applies. The zero value is ready for use.
 type Reminder struct{ due time.Time }
 
-// Observe takes the advice that applies now, "" for none.
+// Observe is called regularly with the advice that applies now, or "" for none, and logs the advice when it is due.
 func (r *Reminder) Observe(log *slog.Logger, now time.Time, advice string) {
 	switch {
 	case advice == "":

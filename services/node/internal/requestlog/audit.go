@@ -19,7 +19,7 @@ type Audit struct {
 	log     *auditlog.Log
 	users   func() *auth.View
 	polls   auditlog.Polls
-	pending sync.Map // of *Request: unanswered, and may take effect
+	pending sync.Map // a set of the unanswered *Request that may take effect
 }
 
 // NewAudit returns nil for an empty path.
@@ -79,7 +79,8 @@ func (a *Audit) Answered(r *Request, answer wire.Answer, err error) {
 	a.log.Add(rec)
 }
 
-// wants excludes routine requests unless they were denied.
+// wants reports whether a request belongs in the audit log. Routine requests, such as lease renewals, are recorded only if they
+// were denied.
 func (a *Audit) wants(r *Request, err error) bool {
 	switch {
 	case r.Own:

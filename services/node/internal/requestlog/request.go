@@ -25,7 +25,7 @@ type Request struct {
 	Endpoint string // the name of the operation
 	Began    time.Time
 	Parsed   *wire.Request // nil until it has been parsed
-	Own      bool          // the node asks for itself, not for a client
+	Own      bool          // the node made the request on its own behalf
 	Users    *auth.View    // the users and roles at the request's authentication, for the audit log
 }
 
@@ -49,7 +49,7 @@ func (r *Request) principal() string {
 	return r.From
 }
 
-// wait is how long the request is meant to block: as its client asked, or for a measurement.
+// wait returns how long the request is expected to block: the wait that its client asked for, or the duration of a usage sample.
 func (r *Request) wait() time.Duration {
 	if r.Parsed == nil {
 		return 0
@@ -60,8 +60,8 @@ func (r *Request) wait() time.Duration {
 	return r.Parsed.Wait()
 }
 
-// waitsToJoin reports whether a node was told to ask again for its admission. That is normal,
-// because nodes join one at a time. A node that waits for long logs the reason itself.
+// waitsToJoin reports whether the request is that of a joining node, and was told to try again. That is normal, because nodes
+// join one at a time. A node that waits for a long time logs the reason itself.
 func (r *Request) waitsToJoin(kind api.Kind) bool {
 	if r.Parsed == nil || kind != api.KindUnavailable {
 		return false

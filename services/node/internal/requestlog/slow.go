@@ -9,7 +9,7 @@ import (
 	"github.com/kvorum/kvorum/libs/core/auth"
 )
 
-// linesPerSecond limits the log: when everything fails, a few lines show why.
+// linesPerSecond limits the rate of the log. When every request fails, a few lines are enough to show why.
 const linesPerSecond = 10
 
 // Slow logs requests that take long or fail with a server error, without their keys. A nil

@@ -1,5 +1,5 @@
-// Package resultcache keeps the latest results that are too large to be stored with their message ids.
-// Clients repeat a slow write and stop waiting for the first reply, so they would otherwise lose its results.
+// Package resultcache keeps the latest results that are too large to be stored with their message ids in the state. A client that
+// retries a slow write stops waiting for the first reply, so without the cache it would never get that write's results.
 package resultcache
 
 import (
@@ -34,11 +34,12 @@ type Cache struct {
 type result struct {
 	key      key
 	response []byte           // encoded; nil after a purge
-	reads    []keyspace.Range // contain the keys of its values
+	reads    []keyspace.Range // the key ranges from which the response's values come
 	bytes    int
 }
 
-// key has the hash and the revision because an id can be used again once it is forgotten.
+// key identifies a result. It includes the request hash and the revision, because a message id can be reused once it is
+// forgotten.
 type key struct {
 	principal, id, hash string
 	revision            int64
@@ -48,7 +49,8 @@ func keyOf(cmd *command.Command, res *mvcc.Result) key {
 	return key{cmd.Principal, cmd.MsgId, string(cmd.RequestHash), res.Revision}
 }
 
-// Remember adds the large results of entries, and drops those that may have purged values.
+// Remember adds the large results of applied entries. For each purge, it drops the cached results that may contain a purged
+// value.
 func (c *Cache) Remember(entries []mvcc.Entry, results [][]mvcc.Result) {
 	for i := range entries {
 		for n, cmd := range entries[i].Commands {
@@ -100,7 +102,7 @@ func (c *Cache) purge(keys keyspace.Range) {
 	}
 }
 
-// Complete restores what the result of a repeated command omits, if the cache has it.
+// Complete replaces the shortened result of a retried command with the full result, if the cache has it.
 func (c *Cache) Complete(cmd *command.Command, res *mvcc.Result) {
 	if !res.Duplicate || !res.Omitted {
 		return

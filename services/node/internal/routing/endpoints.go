@@ -29,7 +29,7 @@ func (s *Router) Announce(version string, stats *natsbus.Stats) (stop func(), er
 	}, stats.Endpoints)
 }
 
-// RespondError rejects a message that never became a request.
+// RespondError replies with an error to a message that is refused before it is parsed.
 func RespondError(m *nats.Msg, err error) {
 	_, e := wire.ErrorAnswer(err)
 	a, _ := wire.ErrorAnswer(e.Shortened(min(api.ReplyMaxBytes(m.Header), api.MaxErrorBytes)))

@@ -15,9 +15,8 @@ const largeBytes = 8 << 10
 
 var errBacklogFull = api.Errorf(api.KindOverloaded, "this node has received too many writes at once: wait for their replies, then try again")
 
-// writeQueue handles the messages of several subscriptions of one connection in the order of their
-// arrival. With a handler of its own, each subscription would have its own goroutine, and a client's
-// delete could overtake its put.
+// writeQueue handles the messages of several subscriptions of one connection in the order of their arrival. If each subscription
+// had its own handler, each would have its own goroutine, and a client's delete could overtake its put.
 type writeQueue struct {
 	// arrived is the channel of the subscriptions. nats.go bounds a channel only by its capacity,
 	// so run empties it before it handles each message, and bounds the bytes in backlog.

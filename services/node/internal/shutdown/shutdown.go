@@ -38,8 +38,8 @@ type View struct {
 	Peers    []Peer
 }
 
-// Wait returns when the node may stop, or when ctx ends. After leaderlessMax without a leader, there is
-// no quorum to protect, and the restart may be the repair.
+// Wait returns when the node may stop, or when ctx ends. It also returns after leaderlessMax without a leader: there is then no
+// quorum to protect, and a restart may fix the problem.
 func Wait(ctx context.Context, log *slog.Logger, leaderlessMax time.Duration, observe func(context.Context) View) {
 	lastLeader := time.Now()
 	var logged time.Time

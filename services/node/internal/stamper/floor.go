@@ -20,7 +20,7 @@ func newSchedule() *stamp.Schedule {
 	return &stamp.Schedule{Retention: api.DedupMinMillis * time.Millisecond}
 }
 
-// Floor is the leader's side: the id floor that it announces to the stampers of all nodes.
+// Floor is the leader's side of stamping. It computes the id floor that the leader announces to the Stampers of all nodes.
 type Floor struct {
 	Raft *raftnode.Node
 	// AuthEpoch returns the epoch of this node's users.
@@ -35,16 +35,17 @@ func (f *Floor) Of(p *mvcc.Published) uint64 { return max(f.scheduled.Load(), p.
 // Answer answers a question on stamp.SubjectFloor.
 func (f *Floor) Answer(m *nats.Msg) {
 	p := f.Raft.State()
-	body, _ := json.Marshal(Reply{Floor: f.Of(p), Oldest: p.OldestFloor(), AuthEpoch: f.AuthEpoch()}) // only numbers
-	_ = m.Respond(body)                                                                               // the node asks again
+	body, _ := json.Marshal(Reply{Floor: f.Of(p), Oldest: p.OldestFloor(), AuthEpoch: f.AuthEpoch()}) // cannot fail: a Reply has only numbers
+	_ = m.Respond(body)                                                                               // if this fails, the node asks again
 }
 
-// Run advances the floor until ctx ends. It has the leader evict the message ids that exceed the window, once they are old enough.
+// Run advances the floor until ctx ends. On the leader, it also proposes to forget the message ids that exceed the window, once
+// they are old enough.
 func (f *Floor) Run(ctx context.Context) error {
 	schedule := newSchedule()
 	for range wait.Every(ctx, wait.Tick) {
 		p := f.Raft.State()
-		now := f.Raft.Now() // after the state
+		now := f.Raft.Now() // must be read after the state
 		floor, evictable := schedule.Observe(stamp.Observation{
 			Now: time.Duration(now), IDs: p.NextID(), Serving: f.Raft.Role().Serving, Crowded: p.IDRoom() < mvcc.IDRoomMax/2,
 		})

@@ -17,7 +17,7 @@ import (
 	"github.com/kvorum/kvorum/libs/natsbus"
 )
 
-// For startWait after its start, a node asks every startPoll.
+// During the first startWait after its start, a node asks the leader every startPoll until it gets an answer.
 const (
 	startWait = 500 * time.Millisecond
 	startPoll = 20 * time.Millisecond
@@ -40,14 +40,14 @@ type Clients interface {
 type Stamper struct {
 	Clients Clients
 	Log     *slog.Logger
-	// Changed is called after each change of the stamp, and returns when requests get the new one.
+	// Changed is called after each change of the stamp, and must not return before new requests get the new stamp.
 	Changed func()
 	// LeaderHas is told the epoch of the leader's users. It must not block.
 	LeaderHas func(authEpoch uint64)
 
 	mu         sync.Mutex // serializes changes
 	current    atomic.Pointer[stamp.Stamp]
-	adopted    atomic.Bool  // a leader's floor
+	adopted    atomic.Bool  // a leader's floor has been adopted
 	unanswered atomic.Int64 // questions since the last reply
 }
 
@@ -62,11 +62,12 @@ func (s *Stamper) Stamp() stamp.Stamp {
 // Enforced must be called once all connections comply with a revision of users and roles.
 func (s *Stamper) Enforced(authRevision uint64) { s.raise(stamp.Stamp{AuthRevision: authRevision}) }
 
-// Recovered takes the oldest floor of the state that the node had before it started. It holds until a leader answers.
+// Recovered sets the initial floor to the oldest floor of the state that the node has loaded from disk. It applies until a leader
+// answers.
 func (s *Stamper) Recovered(floor uint64) { s.raise(stamp.Stamp{Floor: floor}) }
 
-// AwaitLeader waits a moment for the leader's first answer. The recovered floor has often expired by then, which
-// would cost the first clients their connections.
+// AwaitLeader waits up to startWait for the leader's first answer. The recovered floor has often expired, and clients that
+// connected before the answer would then be disconnected.
 func (s *Stamper) AwaitLeader(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, startWait)
 	defer cancel()
@@ -113,8 +114,9 @@ func (s *Stamper) Run(ctx context.Context, nc *nats.Conn) error {
 	}
 }
 
-// take adopts the leader's floor. If the window has passed the node's own, the node was paused, frozen or cut off, and
-// its sockets may hold writes from before that. They must not get the new floor, so their connections are closed first.
+// take adopts the leader's floor. If the node's own floor is older than the leader's window of message ids, the node was paused
+// or cut off, and its sockets may still hold writes from before that. Those writes must not get the new floor, so the connections
+// are closed first.
 func (s *Stamper) take(r Reply) {
 	s.unanswered.Store(0)
 	s.LeaderHas(r.AuthEpoch)
@@ -133,5 +135,6 @@ func (s *Stamper) closeConnections() {
 	for _, c := range open {
 		s.Clients.Disconnect(c.ID)
 	}
-	time.Sleep(wait.Tick) // the node still handles what it has read, also from connections that their clients have closed
+	// Wait for the node to handle what it has already read, including from connections that their clients have closed.
+	time.Sleep(wait.Tick)
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/kvorum/kvorum/libs/core/replica"
 )
 
-// gatherDiagnostics is gatherStatus with diagnostics. It may wait for connection attempts, so it has
-// its own goroutine, and does not delay the statuses by which clients choose a node.
+// gatherDiagnostics returns the status with diagnostics. It may wait for connection attempts, so it runs on its own goroutine,
+// and does not delay the plain status requests by which clients choose a node.
 func (s *Reporter) gatherDiagnostics() (*kvpb.StatusResponse, error) {
 	addresses := s.prober.Probe(s.ctx, s.Peers.Members(s.Data.Roster(), 0), 2*s.Timing.Election())
 	measured := make(chan replica.Latencies, 1)
@@ -27,7 +27,7 @@ func (s *Reporter) gatherDiagnostics() (*kvpb.StatusResponse, error) {
 		ContinuousBackupAgeMillis: ageMillis(s.Maintenance.Followers.LastContinuousBackup()),
 		FanoutAgeMillis:           ageMillis(s.fanOutSeen.Load()),
 		NativeWatchers:            s.Clients.Interest(api.SubjectProgress) && !s.Clients.Interest(subjectFanOutPing),
-		OtherApis:                 s.OtherAPIs || s.Clients.HasGateway() || s.Usage.HasGateway(), // a gateway at a hub only reports
+		OtherApis:                 s.OtherAPIs || s.Clients.HasGateway() || s.Usage.HasGateway(), // a gateway behind a hub is known only from its reports
 	}
 	select {
 	case l := <-measured:
@@ -56,7 +56,8 @@ func (s *Reporter) gatherDiagnostics() (*kvpb.StatusResponse, error) {
 	return resp, nil
 }
 
-// deliveryReport first gives a fan-out that has only just connected the time to answer.
+// deliveryReport describes the delivery of events to this node. It first waits briefly for an answer from a fan-out that has only
+// just connected.
 func (s *Reporter) deliveryReport() *kvpb.Delivery {
 	if s.Clients.Interest(subjectFanOutPing) {
 		ctx, cancel := context.WithTimeout(s.ctx, s.Timing.Election())

@@ -9,7 +9,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 )
 
-// allowsAnonymous reports whether authentication is disabled. A node that is catching up cannot know.
+// allowsAnonymous reports whether authentication is known to be disabled. A node that is catching up cannot know that.
 func (s *Reporter) allowsAnonymous() bool { return s.Raft.State().Judge == nil && !s.Raft.Behind() }
 
 // openListeners returns the listeners beyond loopback that accept anonymous writes while authentication

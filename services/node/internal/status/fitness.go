@@ -12,13 +12,13 @@ import (
 // subjectFanOutPing is a subject to which every fan-out subscribes.
 const subjectFanOutPing = "$SRV.PING.kvorum-watch"
 
-// fitness is what decides whether a node may take over. The zero value is that of an unfit node.
+// fitness has the facts that decide whether a node should take over the leadership. The zero value is an unfit node.
 type fitness struct {
 	voters int  // that the node reaches, itself included
 	fanOut bool // whether it has a route to a fan-out
 }
 
-// ReportFitness keeps Raft informed whether this node is fit to lead, and withdraws that when ctx ends.
+// ReportFitness keeps Raft informed of whether this node is fit to lead. When ctx ends, it reports the node as unfit.
 func (s *Reporter) ReportFitness(ctx context.Context) {
 	var reported fitness
 	report := func(f fitness) {

@@ -32,7 +32,7 @@ func roundTrips(of natsbus.Histogram) *kvpb.Histogram {
 	return h
 }
 
-// withMeasurements returns a copy of a status, which other requests share.
+// withMeasurements returns a copy of a status with the measurements added. Other requests share the original.
 func (s *Reporter) withMeasurements(status *kvpb.StatusResponse) *kvpb.StatusResponse {
 	status = proto.CloneOf(status)
 	status.Measurements = s.Measurements()

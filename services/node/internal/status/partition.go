@@ -21,7 +21,8 @@ func (s *Reporter) partitionView() partition.View {
 		v.Peers = append(v.Peers, partition.Peer{
 			Reachable: s.Peers.Reachable(m.Id),
 			Routed:    routed(m.Name),
-			// A firewall may refuse connections too, but an open route outlasts that for seconds.
+			// A firewall may refuse connections too. But an existing route then stays open for seconds, whereas a stopped process
+			// closes it.
 			Stopped: func() bool { return !routed(m.Name) && partition.Refused(s.ctx, m.PeerAddress, m.ClientAddress) },
 		})
 	}

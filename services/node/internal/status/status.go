@@ -12,7 +12,7 @@ import (
 	"github.com/kvorum/kvorum/libs/core/replica"
 )
 
-// gatherStatus adds what is too slow for the consensus goroutine.
+// gatherStatus gets the status from the consensus goroutine, and adds the fields that are too slow to compute there.
 func (s *Reporter) gatherStatus() (*kvpb.StatusResponse, error) {
 	done := make(chan *kvpb.StatusResponse, 1)
 	s.Raft.Do(func(on *member.Member) { done <- s.status(on.Replica) })
@@ -32,7 +32,7 @@ func (s *Reporter) gatherStatus() (*kvpb.StatusResponse, error) {
 	}
 }
 
-// status is gathered on the consensus goroutine.
+// status returns the node's status. It must run on the consensus goroutine.
 func (s *Reporter) status(r *replica.Replica) *kvpb.StatusResponse {
 	role, p, log := s.Raft.Role(), s.Raft.State(), s.Data.Store.Log()
 	first, _ := log.FirstIndex()
@@ -84,7 +84,7 @@ func (s *Reporter) status(r *replica.Replica) *kvpb.StatusResponse {
 	return resp
 }
 
-// Alarms are the kinds of errors that clients of this node meet now.
+// Alarms returns the kinds of errors that clients of this node currently get.
 func (s *Reporter) Alarms() (kinds []string) {
 	if role := s.Raft.Role(); role.Leader == 0 || (role.Leading && !role.Serving) {
 		kinds = append(kinds, string(api.KindNoLeader))
@@ -98,8 +98,8 @@ func (s *Reporter) Alarms() (kinds []string) {
 	return kinds
 }
 
-// readiness is the one rule for the status, /readyz and systemd: nil if a node with these alarms serves
-// linearizable requests. Lack of space does not count, because clients must reach the node to free some.
+// readiness returns nil if a node with these alarms serves linearizable requests. The status, /readyz and systemd all use this
+// rule. Lack of space does not make a node unready, because clients must reach the node to free space.
 func readiness(alarms []string) error {
 	switch {
 	case slices.Contains(alarms, string(api.KindNoLeader)):
