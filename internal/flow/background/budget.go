@@ -11,10 +11,10 @@ import (
 	"github.com/kvorum/kvorum/internal/flow/wait"
 )
 
-// Share is a fraction of the time. As a task's floor, it is what the task gets however small the budget is.
+// Share is a fraction of the time. A task's floor is the Share that it gets however small the budget is.
 type Share float64
 
-// The budget is between Least and Half. It is never Full, because it does not see reads wait.
+// The budget is between Least and Half. It is never Full, because it only notices when writes wait, and not when reads do.
 const (
 	Least   Share = 0.05
 	Quarter Share = 0.25
@@ -37,18 +37,19 @@ const (
 
 // Budget is the share of the time for all background work of a node. The zero value is ready for use.
 type Budget struct {
-	// SpaceShort is set while writes are refused, or soon will be, unless merges free disk space.
+	// SpaceShort is set while disk space is so low that writes are refused, or soon will be, unless Badger's compactions free
+	// some.
 	SpaceShort atomic.Bool
-	// Delay, once it is set, returns for how long writes are waiting now.
+	// Delay, once it is set, returns how long writes currently wait.
 	Delay atomic.Pointer[func() time.Duration]
 
-	pausing atomic.Int32 // tasks
+	pausing atomic.Int32 // the number of tasks that are in Pause
 	mu      sync.Mutex
 	halved  time.Time
-	base    Share // after that halving
+	base    Share // the budget just after the last halving
 }
 
-// Share adjusts the budget and returns it. No timer does that, so a node without background work is not woken.
+// Share updates the budget and returns it. There is no timer for the updates, so a node without background work is not woken.
 func (b *Budget) Share() Share {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -61,9 +62,12 @@ func (b *Budget) Share() Share {
 	return share
 }
 
-// Pause returns when the work from began to ended fits the task's part of the budget or its floor, or when ctx ends.
-// The time since ended is part of the pause. A floor of Quarter or more means that somebody waits for the work, and
-// limits the pause to wait.PauseMax. A nil budget never pauses.
+// Pause sleeps after a piece of work that ran from began to ended, for long enough that the task stays within its share of the
+// time. That share is the budget divided among the pausing tasks, but at least floor. The time since ended counts toward the
+// pause, and ctx ends it early.
+//
+// A floor of Quarter or more means that somebody waits for the work, and limits the pause to wait.PauseMax. A nil Budget never
+// pauses.
 func (b *Budget) Pause(ctx context.Context, began, ended time.Time, floor func() Share) {
 	if b == nil {
 		return

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 )
 
-var holds sync.Map // *Held by Point
+var holds sync.Map // maps a Point to its *Held
 
 // Held stops the first goroutine that reaches a point. Later ones pass.
 type Held struct {

@@ -3,11 +3,12 @@ package fair
 import "runtime/debug"
 
 const (
-	// LargeBytes is the size above which the requests of a burst wait for each other.
+	// LargeBytes is the size above which a request is large. In a burst, large requests wait for each other.
 	LargeBytes = 16 << 10
 	// burstBytesMax bounds BurstBytes.
 	burstBytesMax = 192 << 20
-	// uploadBytesMin fills a round of Raft. uploadBytesMax is half of the backlog at which NATS closes a route.
+	// uploadBytesMin is enough to fill one round of Raft replication. uploadBytesMax is half of the backlog at which NATS closes
+	// a route.
 	uploadBytesMin = 2 << 20
 	uploadBytesMax = 32 << 20
 	// baseBytes is about what a busy node needs besides its requests.
@@ -18,8 +19,8 @@ const (
 // process's soft memory limit, up to burstBytesMax.
 func BurstBytes() int64 { return min(debug.SetMemoryLimit(-1)/4, burstBytesMax) }
 
-// UploadBytes returns how much of its clients' large requests a node or gateway has in progress. A
-// leader holds those of all nodes, and some of them in several copies.
+// UploadBytes returns how many bytes of its clients' large requests a node or gateway may have in progress. It is a small part of
+// the memory limit, because a leader holds the requests of all nodes, some of them in several copies.
 func UploadBytes() int64 {
 	return min(max((debug.SetMemoryLimit(-1)-baseBytes)/16, uploadBytesMin), uploadBytesMax)
 }

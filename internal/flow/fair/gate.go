@@ -15,11 +15,11 @@ type Gate struct {
 
 	mu      sync.Mutex
 	all     int64
-	senders map[uint64]*line // those that hold something or wait, by Sender.ID
-	waiting []*line          // the next one first
+	senders map[uint64]*line // the senders that hold something or wait, by Sender.ID
+	waiting []*line          // the senders that wait, in the order of their turns
 }
 
-// line is a sender at a Gate.
+// line is the state of one sender at a Gate: what it holds, and its waiting calls.
 type line struct {
 	own     int64
 	waiters list.List // of *gateWaiter
@@ -83,7 +83,7 @@ func (g *Gate) add(s Sender, n int64) {
 	g.changed(s, l)
 }
 
-// promoteLast makes the last waiter of the last sender the next.
+// promoteLast gives the next turn to the newest waiter of the sender at the end of the queue.
 func (g *Gate) promoteLast() {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -3,7 +3,7 @@ package fair
 import "sync/atomic"
 
 const (
-	// shareFactor is how many times as much a sender may hold as it leaves for all others.
+	// shareFactor limits a sender to this many times the amount that remains free.
 	shareFactor = 3
 	// Busy is the number of small requests in progress from which a sender counts as bulk traffic.
 	Busy = 128
@@ -39,9 +39,9 @@ func (u *Usage) Halve() {
 	}
 }
 
-// Pool bounds the bytes or slots that are in use. By default, a sender may hold three times what
-// remains free, so one that floods is refused while the others still have room, and large requests
-// are refused before small ones. All methods may be called from any goroutine.
+// Pool bounds the bytes or slots that are in use. By default, a sender may hold three times what remains free. So a sender that
+// floods the pool is refused while the others still have room, and large requests are refused before small ones. All methods may
+// be called from any goroutine.
 type Pool struct {
 	size   int64
 	factor int64 // how many times as much a sender may hold as remains free
@@ -49,14 +49,14 @@ type Pool struct {
 	by     Usage
 }
 
-// NewPool returns a pool of which a single sender can take share. Its size is a third more.
+// NewPool returns a pool of which a single sender can take up to share. The pool is a third larger than share.
 func NewPool(share int64) *Pool { return NewPoolOfSize(share + (share+shareFactor-1)/shareFactor) }
 
 // NewPoolOfSize returns a pool for all of a bounded resource. A single sender can take three quarters of it.
 func NewPoolOfSize(size int64) *Pool { return &Pool{size: size, factor: shareFactor} }
 
-// NewPoolWithReserve returns a pool of which a single sender can take share, and leaves at most reserve,
-// which must be positive, for the others.
+// NewPoolWithReserve returns a pool of which a single sender can take up to share. At most reserve, which must be positive, then
+// remains for the others.
 func NewPoolWithReserve(share, reserve int64) *Pool {
 	factor := (share + reserve - 1) / reserve
 	return &Pool{size: share + (share+factor-1)/factor, factor: factor}
@@ -73,8 +73,8 @@ func (p *Pool) Take(s Sender, n int64) (own int64, ok bool) {
 	return own - n, false
 }
 
-// Add adds n to what a sender holds, whatever its share, and reports whether it is within that.
-// A negative n releases.
+// Add adds n to what a sender holds, even beyond its share, and reports whether the sender is still within its share. A negative
+// n releases.
 func (p *Pool) Add(s Sender, n int64) bool {
 	return p.by.Add(s, n) <= p.factor*(p.size-p.used.Add(n))
 }

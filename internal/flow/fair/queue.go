@@ -41,7 +41,7 @@ func (q *Queue[T]) Pop() T { return q.PopOf(Sender{ID: q.order[0]}) }
 // Peek returns the next item. The queue must not be empty.
 func (q *Queue[T]) Peek() T { return q.items[q.order[0]][0] }
 
-// PopOf uses the next turn, whosever it is, to remove the first item of a sender that has one.
+// PopOf removes the first item of a sender, which must have one. That uses up the next turn, even if it is another sender's.
 func (q *Queue[T]) PopOf(s Sender) T {
 	items, turn := q.items[s.ID], q.order[0]
 	item := items[0]

@@ -1,4 +1,4 @@
-// Package fair divides what clients share among their senders. A sender is a user while
+// Package fair divides shared resources, such as memory and workers, among the senders of requests. A sender is a user while
 // authentication is enabled, and otherwise a connection.
 //
 //	Pool       bounds what is in use, and refuses a sender's excess
@@ -7,8 +7,7 @@
 //	Gate       does the same by a rule that depends on what each sender holds
 //	Uploads    is the Gate at which large requests wait before they are read
 //
-// It protects against faulty clients. While authentication is disabled, a client that wants to
-// can pose as many senders.
+// It protects against faulty clients, not malicious ones: while authentication is disabled, a client can pose as many senders.
 package fair
 
 import (
@@ -30,7 +29,7 @@ const (
 	newID = 1
 )
 
-// Sender is who a request counts for.
+// Sender identifies the user or connection whose share a request uses.
 type Sender struct {
 	// Name is a user's principal or the name of a connection.
 	Name string
@@ -79,8 +78,8 @@ func Inbox(reply string) string {
 	return reply[:min(len(reply), last+1+inboxProcessChars)]
 }
 
-// seenOnce and seenAgain are direct-mapped caches of IDs. Names that are used once only ever enter
-// the first, so they cannot evict connections that are in use.
+// seenOnce and seenAgain are direct-mapped caches of IDs. A name that is used only once enters only seenOnce, so it cannot evict
+// a connection that is in use.
 var seenOnce, seenAgain [seenSlots]atomic.Uint32
 
 func seenBefore(id uint64) bool {

@@ -13,12 +13,13 @@ const SlowUpload = time.Second
 // promptUpload replaces SlowUpload while there is spare memory for the request.
 const promptUpload = 50 * time.Millisecond
 
-// Uploads bounds the bytes of large requests from before they are read until they are answered. The
-// others wait in their clients. No single sender can fill it.
+// Uploads bounds the bytes of large requests, from before they are read from the socket until they are answered. A request that
+// has been admitted "has its turn". Further requests are not read, so they wait in their clients. No single sender can use up the
+// limit.
 type Uploads struct {
 	gate  *Gate
 	bytes int64
-	spare atomic.Int64 // the bytes left for requests that arrive without a turn
+	spare atomic.Int64 // the bytes left for slow requests that have given up their turn
 	slow  atomic.Int64 // how many requests have reached SlowUpload
 }
 
@@ -28,13 +29,14 @@ func NewUploads(bytes int64) *Uploads {
 	return &Uploads{gate: NewGate(fits), bytes: bytes}
 }
 
-// WithSpare lets so many bytes of slow requests give up their turns early. They can all arrive at once.
+// WithSpare lets slow requests give up their turns after promptUpload, up to a total of bytes. There must be memory for that
+// total, because those requests can all arrive at once.
 func (u *Uploads) WithSpare(bytes int64) *Uploads {
 	u.spare.Store(bytes)
 	return u
 }
 
-// weight is what a request counts. Even the largest leaves room for others.
+// weight returns the bytes that a request is charged. It is capped, so that even the largest request leaves room for others.
 func (u *Uploads) weight(size int) int64 { return min(int64(size), u.bytes/2) }
 
 // Upload is a request that has its turn.
@@ -62,7 +64,7 @@ func (u *Uploads) Begin(ctx context.Context, s Sender, size int) *Upload {
 	return p
 }
 
-// unlessArrived calls f after d. p.mu is locked, also during f.
+// unlessArrived calls f after d, unless the request has arrived by then. The caller must hold p.mu, and f runs with p.mu held.
 func (p *Upload) unlessArrived(d time.Duration, f func()) {
 	p.slow = time.AfterFunc(d, func() {
 		p.mu.Lock()
@@ -73,7 +75,8 @@ func (p *Upload) unlessArrived(d time.Duration, f func()) {
 	})
 }
 
-// useSpare exchanges the turn for spare memory, or keeps it until SlowUpload.
+// useSpare gives up the request's turn in exchange for spare memory. If there is not enough, the request keeps its turn until
+// SlowUpload.
 func (p *Upload) useSpare(size int64) {
 	if p.uploads.spare.Add(-size) < 0 {
 		p.uploads.spare.Add(size)
@@ -84,8 +87,8 @@ func (p *Upload) useSpare(size int64) {
 	p.hold(0)
 }
 
-// expire takes the turn from a slow request. Those behind it may have stalled too, so every other
-// such turn goes to the end of the queue.
+// expire takes the turn away from a slow request. The requests that have waited longest may have stalled too, so every second
+// such turn goes to the request at the end of the queue.
 func (p *Upload) expire() {
 	if p.uploads.slow.Add(1)%2 == 1 {
 		p.uploads.gate.promoteLast()
@@ -100,7 +103,7 @@ func (u *Uploads) TryBegin(s Sender, size int) *Upload {
 	return u.Begin(ended, s, size)
 }
 
-// Arrived makes a request that has been read count with this size until End.
+// Arrived records that the request has been read. From now until End, it is charged for size.
 func (p *Upload) Arrived(size int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -22,7 +22,7 @@ func (b *Backoff) Next() time.Duration {
 // Sleep makes the next pause, and reports whether it passed before ctx ended.
 func (b *Backoff) Sleep(ctx context.Context) bool { return Sleep(ctx, b.Next()) }
 
-// AtLeast has the next pause be no shorter than d, within Max.
+// AtLeast makes the next pause at least d, but no longer than Max.
 func (b *Backoff) AtLeast(d time.Duration) { b.next = max(b.next, d) }
 
 // Reset starts again from First, after a success.
@@ -31,10 +31,11 @@ func (b *Backoff) Reset() { b.next = 0 }
 const (
 	// PauseMin is the shortest pause that is worth a timer.
 	PauseMin = time.Millisecond
-	// PauseMax bounds a pause in work that requests wait for. A step that would deserve more has
-	// usually included a stall of the process.
+	// PauseMax bounds a pause in work that requests wait for. A longer pause would usually come from a step that only seemed slow
+	// because the process had stalled.
 	PauseMax = 500 * time.Millisecond
 )
 
-// Cooldown is how long to wait before an expensive operation is repeated, so that it takes a quarter of the time.
+// Cooldown returns how long to wait before an expensive operation is repeated, so that it uses a quarter of the time. The result
+// is at most PauseMax.
 func Cooldown(took time.Duration) time.Duration { return min(3*took, PauseMax) }

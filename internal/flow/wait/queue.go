@@ -5,8 +5,8 @@ import (
 	"sync"
 )
 
-// Queue hands items from any goroutine to one, all that wait at once. What it
-// holds is bounded by those who fill it.
+// Queue passes items from any goroutine to one consumer, which takes all waiting items at once. It has no limit, so its producers
+// must bound it.
 type Queue[T any] struct {
 	mu    sync.Mutex
 	items []T
@@ -16,7 +16,7 @@ type Queue[T any] struct {
 // NewQueue returns an empty queue.
 func NewQueue[T any]() *Queue[T] { return &Queue[T]{wake: NewSignal()} }
 
-// Put never blocks.
+// Put appends an item. It never blocks.
 func (q *Queue[T]) Put(it T) {
 	q.mu.Lock()
 	q.items = append(q.items, it)
@@ -24,7 +24,7 @@ func (q *Queue[T]) Put(it T) {
 	q.wake.Notify()
 }
 
-// Take waits for items; nil when ctx has ended.
+// Take waits for items, and returns all of them. It returns nil when ctx ends.
 func (q *Queue[T]) Take(ctx context.Context) []T {
 	for {
 		q.mu.Lock()

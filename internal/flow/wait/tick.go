@@ -10,7 +10,7 @@ import (
 // whose period is a multiple of Tick run at the same moments.
 const Tick = 250 * time.Millisecond
 
-// epoch is the first of those moments. It is a round time, so that ticks are the same in every test with a virtual clock.
+// epoch is the time of the first tick. It is a round time, so that ticks are the same in every test with a virtual clock.
 var epoch = func() time.Time {
 	now := time.Now()
 	return now.Add(-time.Duration(now.Nanosecond()) % Tick) // unlike Truncate, Add keeps the monotonic clock
@@ -27,7 +27,7 @@ func aligned(now, period time.Duration) time.Duration {
 	return period - (now%Tick+Tick)%Tick // a virtual clock can be before epoch
 }
 
-// Idle is Sleep between two routine checks: see Aligned.
+// Idle is like Sleep, but for the pause between two routine checks: see Aligned.
 func Idle(ctx context.Context, period time.Duration) bool { return Sleep(ctx, Aligned(period)) }
 
 // Every yields once per period until ctx ends. The periods are Aligned.

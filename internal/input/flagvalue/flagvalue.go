@@ -30,7 +30,7 @@ func Parse(fs *pflag.FlagSet, args []string) error {
 	})
 }
 
-// Normalize returns the plain form of a value. Values that have it already are unchanged.
+// Normalize returns a flag's value in the plain form that pflag parses. A value that is already in that form is unchanged.
 func Normalize(f *pflag.Flag, value string) (string, error) {
 	switch {
 	case f.Value.Type() == "duration", strings.HasSuffix(f.Name, "-retention"):
@@ -50,8 +50,8 @@ var otherPaths = []string{"config", "audit-log", "dir", "file", "restore"}
 // ParseDuration reads a duration as a flag does: like moment.ParseDuration, or with a sign.
 func ParseDuration(text string) (time.Duration, error) { return time.ParseDuration(duration(text)) }
 
-// duration leaves alone what is plain already, and what is no duration: the flag reports that, or
-// has another use for it, such as a number of revisions.
+// duration converts a duration such as 30d into Go's syntax. Text that is not a duration is returned unchanged: the flag either
+// reports it, or has another use for it, such as a number of revisions.
 func duration(text string) string {
 	if _, err := time.ParseDuration(text); err == nil {
 		return text

@@ -104,7 +104,7 @@ func parseDateTime(text string, now time.Time) (Moment, error) {
 	return Moment{}, errNoTime
 }
 
-// local finds the instant at which the clocks of a zone showed wall, which is given in UTC.
+// local returns the instant at which the clocks of a zone showed the date and time of wall. The zone of wall must be UTC.
 func local(wall time.Time, zone *time.Location) (Moment, error) {
 	var found []time.Time
 	for _, days := range []int{-1, 0, 1} {

@@ -75,7 +75,7 @@ func checkTOML(value []byte) *Error {
 
 // yamlDocuments calls visit with the top node of each document, and returns the first error.
 func yamlDocuments(text []byte, visit func(*yaml.Node)) error {
-	// The library omits the line from an error in the first one, so the text starts on the second.
+	// The library omits the line number from an error in the first line, so prepend an empty line.
 	in := yaml.NewDecoder(io.MultiReader(strings.NewReader("\n"), bytes.NewReader(bytes.TrimPrefix(text, []byte("\ufeff")))))
 	for {
 		var document yaml.Node
@@ -145,9 +145,8 @@ func LocateYAML(text []byte) *Error {
 
 var yamlMessage = regexp.MustCompile(`(?s)^(?:yaml: )?(?:line (\d+): )?(.*)$`)
 
-// locateYAML finds the line of an error of parseYAML. The library names the line at which the
-// enclosing map or list begins, which can be far from the mistake. That line serves only for
-// large texts.
+// locateYAML finds the line of an error of parseYAML. The library reports the line at which the enclosing map or list begins,
+// which can be far from the mistake. So that line is used only for texts that are too large to search.
 func locateYAML(text []byte, err error) *Error {
 	parts := yamlMessage.FindStringSubmatch(err.Error())
 	e := &Error{Format: YAML, Reason: fmt.Sprintf("%.200s", parts[2])}
@@ -169,8 +168,9 @@ func firstFailingLine(lines [][]byte, whole error) int {
 	})
 }
 
-// invisibleCause names what may have caused an error in the last of some lines, but looks like
-// a space. A key that is followed by a no-break space is plain text, so only the next line fails.
+// invisibleCause returns a hint if one of the last two lines has a tab or a no-break space, which look like spaces. The last line
+// has the error. The line before it matters because a key that is followed by a no-break space is parsed as plain text, and only
+// the next line fails.
 func invisibleCause(lines [][]byte) string {
 	for i := max(len(lines)-2, 0); i < len(lines); i++ {
 		switch {

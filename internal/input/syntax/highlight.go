@@ -38,7 +38,7 @@ const (
 	doubleQuoted = `"(?:[^"\\]|\\.)*"`
 	quoted       = doubleQuoted + `|'[^']*'`
 	number       = `[-+]?\d[\w.:+-]*`
-	// comment ends before CR. In HTML, a tag between CR and LF makes two line ends of them.
+	// comment ends before a CR, because an HTML tag between CR and LF would turn them into two line ends.
 	comment = `#[^\r\n]*`
 	// maxLineBytes bounds the lines that are highlighted. A rule may read to the end of the line
 	// for every token, so the time is quadratic in its length.
@@ -87,7 +87,7 @@ func Highlight(f Format, text string) (lines [][]Token) {
 	return lines
 }
 
-// highlighter remembers the string of several lines that it is in.
+// highlighter tracks whether the current line is inside a multi-line string.
 type highlighter struct {
 	format Format
 	indent int    // YAML: lines with at least this indentation continue a block scalar; 0: none is open
@@ -112,7 +112,7 @@ func (h *highlighter) yamlLine(line string) []Token {
 	h.indent = 0
 	if start := yamlBlockStart.FindStringSubmatch(line); start != nil {
 		h.indent = len(start[1])
-		if h.indent == 0 || strings.Contains(line, ":") { // deeper than its key; in a list, as deep as the indicator
+		if h.indent == 0 || strings.Contains(line, ":") { // a block is indented more than its key; in a list, as much as its indicator
 			h.indent++
 		}
 	}

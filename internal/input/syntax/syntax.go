@@ -60,7 +60,7 @@ var (
 	// compoundJSON matches the start of an object or array. Scalars are left out, because a
 	// number may well be replaced by a word.
 	compoundJSON = regexp.MustCompile(`^\s*[{\[]`)
-	// likeJSON matches the start of values that are hardly meant as anything but JSON.
+	// likeJSON matches the start of values that are almost certainly meant as JSON.
 	likeJSON = regexp.MustCompile(`^[\s\[]*[{\[]\s*"`)
 )
 
@@ -110,9 +110,9 @@ func CheckStored(key string, value []byte) *Error {
 	return checkJSON(value)
 }
 
-// CheckEdit checks the value that is about to replace another, in the format that the key
-// declares or the earlier value had. For a new key, before is empty. The value may be meant as it
-// is, as a template or a dialect with comments, so editors must offer a way to save it.
+// CheckEdit checks the syntax of an edited value, in the format that the key declares or that the earlier value had. For a new
+// key, before is empty. A value with errors may be intended, such as a template or JSON with comments, so editors must offer a
+// way to save it anyway.
 func CheckEdit(key string, before, after []byte) *Error {
 	format := Detect(key, before)
 	wasJSONString := bytes.HasPrefix(bytes.TrimSpace(before), []byte(`"`)) && json.Valid(before)

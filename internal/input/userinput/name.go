@@ -9,8 +9,8 @@ import (
 	"github.com/kvorum/kvorum/libs/api/subject"
 )
 
-// Every name and key that these functions warn of is valid, and may be meant as it is. So callers
-// must not refuse or correct it: the command line prints the warning, and the console asks.
+// Every name and key that these functions warn of is valid, and may be intended. So callers must not refuse or correct it: the
+// command line prints the warning, and the console asks for confirmation.
 
 // NameWarning returns a warning if the name of a user, role or key has characters that a reader
 // does not see. Otherwise it returns "".
@@ -27,7 +27,7 @@ func NameWarning(name string) string {
 	return ""
 }
 
-// KeyWarning is NameWarning for a key. It also warns of a NATS subject in its place.
+// KeyWarning is like NameWarning, for a key. It also warns if the key looks like a NATS subject.
 func KeyWarning(key string) string {
 	if meant := keyOfSubject(key); meant != "" {
 		return fmt.Sprintf("%q looks like a NATS subject, but is used as a key: the key of that subject is %q", key, meant)
@@ -35,7 +35,7 @@ func KeyWarning(key string) string {
 	return NameWarning(key)
 }
 
-// keyOfSubject returns the key that a text with dots and without slashes names as a subject. Otherwise it returns "".
+// keyOfSubject decodes a text that has dots but no slashes as a subject, and returns its key. For any other text it returns "".
 func keyOfSubject(text string) string {
 	if !strings.Contains(text, ".") || strings.Contains(text, "/") {
 		return ""
@@ -50,8 +50,8 @@ func keyOfSubject(text string) string {
 // operation matches what precedes the key in a whole subject.
 var operation = regexp.MustCompile(`^(kvwatch|kv\.(get|put|delete|list))\.`)
 
-// SelectionWarning is KeyWarning for a key or prefix that selects keys. It also warns of the
-// wildcards of shells and NATS, which select only keys that contain those very characters.
+// SelectionWarning is like KeyWarning, for a key or prefix that selects keys. It also warns of the wildcards of shells and NATS,
+// which have no special meaning in a key.
 func SelectionWarning(key string) string {
 	if i := strings.IndexAny(key, "*>"); i > 0 && key[i-1] == '.' {
 		// The token of an empty segment, in place of the wildcard, makes the key end with a slash.

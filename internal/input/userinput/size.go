@@ -63,7 +63,7 @@ func ParseSize(text string) (uint64, error) {
 	}
 	whole, fraction, unit := ungrouped(parts[1]), parts[2], parts[4]
 	if unit == "" {
-		// Bytes are whole, and 1.000 may be meant as a thousand.
+		// A number of bytes has no fraction. Also refuse 1.000, which may be meant as a thousand.
 		n, err := strconv.ParseUint(whole, 10, 64)
 		if err != nil || strings.Trim(fraction, ".0") != "" || fraction == ".000" {
 			return 0, invalid

@@ -1,7 +1,7 @@
-// Package keyspace has the logic of key ranges. Messages give a range as a key and an end: an empty
-// end means the key alone, one zero byte every key from it on, and anything else [key, end).
+// Package keyspace has the logic of key ranges. As in etcd, the protocol's messages give a range as a key and an end. An empty
+// end selects only the key, an end of one zero byte selects every key from it on, and any other end selects [key, end).
 //
-// libs/check has its own copy, so that it shares no code with what it judges.
+// libs/check has its own copy of this logic, so that it shares no code with the system that it checks.
 package keyspace
 
 import "bytes"
@@ -22,7 +22,7 @@ func Contains[K string | []byte](key, end K, k []byte) bool {
 	return string(k) >= string(key) && (Unbounded(end) || string(k) < string(end))
 }
 
-// Watched is Contains for watches and their history, where no key and no end mean every key.
+// Watched is like Contains, for watches and their history: there, an empty key with an empty end selects every key.
 func Watched(key, end, k []byte) bool {
 	return (len(key) == 0 && len(end) == 0) || Contains(key, end, k)
 }

@@ -8,7 +8,7 @@ import (
 // Range is the keys in [Lower, Upper). A nil Upper means no bound.
 type Range struct{ Lower, Upper []byte }
 
-// Of converts the range of a message.
+// Of converts a key and an end, as messages have them, into a Range.
 func Of(key, end []byte) Range {
 	switch {
 	case len(end) == 0:
@@ -19,7 +19,7 @@ func Of(key, end []byte) Range {
 	return Range{key, end}
 }
 
-// Accessed is Of for permissions: an empty range counts as its first key.
+// Accessed is like Of, but for permission checks: an empty range counts as an access to its first key.
 func Accessed(key, end []byte) Range {
 	if Empty(key, end) {
 		end = nil
@@ -44,7 +44,7 @@ func (r Range) Contains(key []byte) bool {
 	return bytes.Compare(key, r.Lower) >= 0 && (r.Upper == nil || bytes.Compare(key, r.Upper) < 0)
 }
 
-// End returns the upper bound as a message has it.
+// End returns the upper bound in the form of a message's range end.
 func (r Range) End() []byte {
 	if r.Upper == nil {
 		return []byte{0}

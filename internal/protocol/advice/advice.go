@@ -1,5 +1,5 @@
-// Package advice tells the user of a stock NATS client which subject they meant, when a request on another fails.
-// It changes only the texts of errors, and none that the state machine returns.
+// Package advice helps users of stock NATS clients who have sent a request to a wrong subject: its errors name the subject that
+// they probably meant. It changes only the texts of errors, and none that the state machine returns.
 package advice
 
 import (
@@ -12,7 +12,8 @@ import (
 	"github.com/kvorum/kvorum/libs/api/subject"
 )
 
-// Key is subject.Decode for the tokens that follow an operation, such as "kv.get.".
+// Key decodes the tokens that follow an operation's subject, such as "kv.get.". It is like subject.Decode, but its errors have
+// advice.
 func Key(operation, tokens string) ([]byte, error) {
 	key, err := subject.Decode(tokens)
 	if err == nil {
@@ -36,7 +37,8 @@ func Key(operation, tokens string) ([]byte, error) {
 	return nil, err
 }
 
-// Prefix is subject.DecodePrefix for the tokens that follow an operation, such as "kv.list".
+// Prefix decodes the tokens that follow an operation's subject, such as "kv.list". It is like subject.DecodePrefix, but its
+// errors have advice.
 func Prefix(operation, tokens string) (key, rangeEnd []byte, err error) {
 	key, rangeEnd, err = subject.DecodePrefix(tokens)
 	if err == nil {
@@ -63,8 +65,8 @@ func beforeWildcard(tokens string) (parent string, ok bool) {
 	return tokens[:strings.LastIndex(tokens[:i], separator)+1], true
 }
 
-// pastedKey returns the key that somebody meant who has put it on a subject with its slashes, plain or URL-encoded.
-// Dots before the first slash separate segments, as on any subject; later ones belong to the key, as in a host name, escaped or not.
+// pastedKey returns the key that a user meant who has pasted it into a subject with its slashes, plain or URL-encoded. Dots
+// before the first slash separate segments, as in any subject. Later dots, escaped or not, belong to the key, as in a host name.
 func pastedKey(tokens string) (key string, ok bool) {
 	segments, rest, ok := strings.Cut(strings.NewReplacer("%2F", "/", "%2f", "/").Replace(tokens), "/")
 	rest = strings.NewReplacer("%2E", ".", "%2e", ".").Replace(rest)
@@ -78,12 +80,13 @@ func pastedKey(tokens string) (key string, ok bool) {
 // prefixSubject returns the subject of an operation for a prefix, which is given as tokens or as a pasted key.
 func prefixSubject(operation, tokens string) string {
 	if pasted, ok := pastedKey(tokens); ok {
-		tokens, _ = subject.Encode([]byte(strings.TrimSuffix(pasted, "/"))) // without a form, the whole store has it
+		// If the prefix has no subject form, tokens is empty and the subject selects the whole store.
+		tokens, _ = subject.Encode([]byte(strings.TrimSuffix(pasted, "/")))
 	}
 	return strings.TrimSuffix(operation+"."+tokens, ".")
 }
 
-// synonyms are the verbs of command lines and of other stores, with the name of the operation that does their job.
+// synonyms maps the verbs of command lines and of other stores to the name of the corresponding operation.
 var synonyms = map[string]string{
 	"set": "put", "write": "put", "read": "get", "del": "delete", "rm": "delete", "remove": "delete",
 	"ls": "list", "keys": "list", "health": "status", "members": "member-list", "member.list": "member-list",

@@ -1,9 +1,9 @@
-// Package deleterun packs consecutive deletes of one revision into a single event of a backup. A page
-// has whole revisions, so without that, a million deletes would take hundreds of megabytes of memory in
-// whoever writes or reads it.
+// Package deleterun packs consecutive deletes of one revision into a single event of a backup, called a run. A page of a backup
+// has whole revisions, so without runs, a million deletes would take hundreds of megabytes of memory in the program that writes
+// or reads the page.
 //
-// A run is a delete without a key, which earlier releases refuse. Its sub is that of its first delete, its
-// version the number of deletes, and its value has their keys, each as
+// A run is encoded as a delete event without a key, which earlier releases refuse. Its Sub is that of its first delete, and its
+// Version is the number of deletes. Its Value has their keys, each as
 //
 //	bytes shared with the key before (uvarint) | length of the rest (uvarint) | rest
 package deleterun
@@ -38,12 +38,12 @@ func Count(events []*kvpb.Event) (n int64) {
 
 // Packer makes runs. The zero value is ready to use.
 type Packer struct {
-	run  *kvpb.Event // the last one
-	last []byte      // its last key
+	run  *kvpb.Event // the most recent run
+	last []byte      // the last key in that run
 }
 
-// Append appends the event that follows the last one of events. It packs a delete that is neither an
-// expiry nor a purge.
+// Append appends e, which must follow the last event of events. It packs e into a run if e is a delete that is neither an expiry
+// nor a purge.
 func (p *Packer) Append(events []*kvpb.Event, e *kvpb.Event) []*kvpb.Event {
 	if e.Type != kvpb.Event_DELETE || e.Expired || e.Purged {
 		return append(events, e)
@@ -60,7 +60,7 @@ func (p *Packer) Append(events []*kvpb.Event, e *kvpb.Event) []*kvpb.Event {
 	return events
 }
 
-// deletion returns a delete in the revision of another event.
+// deletion returns a delete event with the revision, time, author and note of the event like.
 func deletion(like *kvpb.Event, key []byte, sub int64) *kvpb.Event {
 	kv := like.Kv
 	return &kvpb.Event{Type: kvpb.Event_DELETE, Sub: sub, Kv: &kvpb.KeyValue{
@@ -88,7 +88,7 @@ func Keys(run *kvpb.Event) (keys [][]byte, err error) {
 	return keys, nil
 }
 
-// Each calls fn with each event, and with each delete of a run, until it fails.
+// Each calls fn with each event, and unpacks runs into their deletes. It stops at the first error.
 func Each(events []*kvpb.Event, fn func(*kvpb.Event) error) error {
 	for _, e := range events {
 		if !Is(e) {

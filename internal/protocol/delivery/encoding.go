@@ -56,7 +56,8 @@ func appendField[T string | []byte](dst []byte, field T) []byte {
 
 var errMalformed = errors.New("a batch of events is malformed")
 
-// ParseBatch decodes a batch and its messages, which refer to data. It accepts only the subjects of events, tails and progress.
+// ParseBatch decodes a batch and its messages, whose headers and bodies point into data. It accepts only the subjects of events,
+// tails and progress messages.
 func ParseBatch(data []byte) (*Batch, []Message, error) {
 	d := decoder{rest: data}
 	b := &Batch{Compacted: d.number()&flagCompacted != 0, Stream: uint64(d.number()), Offset: d.number(), Size: d.number(), Following: d.number(), After: d.position(), Through: d.position()}

@@ -1,5 +1,5 @@
-// Package elements bounds the lists of a protobuf request before it is decoded. An element of two
-// bytes can take a hundred in memory, so checking the decoded request would be too late.
+// Package elements limits the number of list elements in a protobuf request before it is decoded. An element of two bytes can
+// take a hundred bytes in memory, so checking the decoded request would be too late.
 package elements
 
 import (
@@ -68,7 +68,8 @@ func within(b []byte, d protoreflect.MessageDescriptor, left *int, depth int) bo
 
 // count returns the elements in one occurrence of a repeated field.
 func count(field protoreflect.FieldDescriptor, content []byte) (n int) {
-	if !field.IsPacked() || field.Enum() != nil { // enums take four bytes each, and etcd limits none
+	// Packed enums count as one element: each takes only four bytes of memory, and etcd does not limit them.
+	if !field.IsPacked() || field.Enum() != nil {
 		return 1
 	}
 	for _, c := range content { // all packed fields of requests are varints

@@ -16,7 +16,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// A chunk is full with chunkEvents, or with one chunkShare-th of the window's bytes.
+// A chunk is full when it has chunkEvents events, or 1/chunkShare of the window's limit of bytes.
 const (
 	chunkEvents = 256
 	chunkShare  = 16
@@ -33,7 +33,8 @@ func positionOf[E Event](e E) api.Position {
 	return api.Position{Revision: e.GetKv().GetModRevision(), Sub: e.GetSub()}
 }
 
-// Reached returns the position of a reader that has got an event: after the last one of a revision, its end.
+// Reached returns the position of a reader that has received an event. For the last event of a revision, that is the end of the
+// revision.
 func Reached[E Event](e E) api.Position {
 	if e.GetLast() {
 		return api.End(e.GetKv().GetModRevision())
@@ -44,10 +45,10 @@ func Reached[E Event](e E) api.Position {
 // Limits bound a window. Its newest chunk stays even if that alone exceeds them.
 type Limits struct {
 	Bytes  int
-	Events int // 0: any number
+	Events int // 0 for no limit
 }
 
-// Window has events in chunks, which it drops whole, the oldest first. It belongs to one goroutine.
+// Window stores events in chunks, and drops whole chunks, the oldest first. It belongs to one goroutine.
 type Window[E Event] struct {
 	View[E]
 	limits        Limits
@@ -57,7 +58,7 @@ type Window[E Event] struct {
 // View is the content of a window. A copy never changes, and any goroutine may read it.
 type View[E Event] struct {
 	from   api.Position
-	full   []*chunk[E] // not empty, and never changed
+	full   []*chunk[E] // each chunk has events, and is never changed
 	newest []E         // only appended to
 	// newestBytes is the size of newest.
 	newestBytes int
@@ -84,7 +85,7 @@ func (w *Window[E]) Resize(bytes int) { w.limits.Bytes = bytes }
 // Len returns the number of events.
 func (w *Window[E]) Len() int { return w.events }
 
-// Bytes returns the size of the events, plus what was charged.
+// Bytes returns the size of the events, plus the bytes that were passed to Charge.
 func (w *Window[E]) Bytes() int { return w.bytes }
 
 // Charge counts other memory toward the limit. A negative size releases it.

@@ -10,13 +10,13 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// Receiver is the fan-out's side. One goroutine sends polls through it, which may differ only in
-// their positions.
+// Receiver is the fan-out's side of a stream. One goroutine sends polls through it, and those polls may differ only in their
+// positions.
 type Receiver struct {
 	Conn *nats.Conn
 
 	inbox *nats.Subscription
-	next  string // the position that the open stream continues; empty without one
+	next  string // the position after which the open stream's next page begins; empty without a stream
 	reset atomic.Bool
 }
 
@@ -31,7 +31,8 @@ func (r *Receiver) Close() {
 	r.inbox, r.next = nil, ""
 }
 
-// Poll returns the reply to a poll: from the open stream if that has it, else from a new one.
+// Poll returns the reply to a poll. It takes the next page of the open stream if that continues the poll's position, and
+// otherwise opens a new stream.
 func (r *Receiver) Poll(ctx context.Context, m *nats.Msg) (*nats.Msg, error) {
 	var poll kvpb.FeedRequest
 	if err := proto.Unmarshal(m.Data, &poll); err != nil {
@@ -49,7 +50,7 @@ func (r *Receiver) Poll(ctx context.Context, m *nats.Msg) (*nats.Msg, error) {
 			r.Close()
 			return nil, err
 		}
-		// Errors name no position.
+		// An error reply has no position, and is accepted only from a stream that was just opened.
 		if got := reply.Header.Get(headerAfter); got == after || (first && got == "") {
 			r.next = reply.Header.Get(headerNext)
 			return reply, nil

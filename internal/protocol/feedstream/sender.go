@@ -23,7 +23,7 @@ const (
 	headerAfter = "Kv-Stream-After"
 	// headerNext is the headerAfter of the next page, if there will be one.
 	headerNext = "Kv-Stream-Next"
-	// pageOverhead counts toward a stream's bytes for each page, which also bounds their number.
+	// pageOverhead is added to a stream's bytes for each page, so that MaxBytes also bounds the number of pages.
 	pageOverhead = 256
 )
 

@@ -1,6 +1,6 @@
-// Package identity says which servers may share a bus. A restored cluster can have the secret, the token and the node
-// names of its origin, so only the UID tells them apart. Every server announces an Identity on each route, and closes
-// those of other clusters before it takes a message from them. Decision 48 explains the design.
+// Package identity decides which servers may share a bus. A restored cluster can have the same secret, token and node names as
+// the original, so only the cluster UID tells them apart. Every server announces an Identity on each route, and closes the routes
+// of other clusters before it accepts a message from them. See docs/internals/decisions/0048-routes-name-their-cluster.md.
 package identity
 
 import (
@@ -14,7 +14,7 @@ type Kind string
 
 // The kinds of servers.
 const (
-	Unannounced Kind = "" // of release 0.6.0 or earlier, which is always refused
+	Unannounced Kind = "" // a server of release 0.6.0 or earlier, which is always refused
 	Node        Kind = "node"
 	FanOut      Kind = "fanout"
 	Local       Kind = "local" // a route inside a node's process
@@ -55,7 +55,7 @@ func Parse(subjects []string) Identity {
 	return Identity{}
 }
 
-// Differs reports whether both servers know their cluster, and those are not the same.
+// Differs reports whether both servers know their cluster's UID, and the UIDs differ.
 func (i Identity) Differs(other Identity) bool {
 	return i.UID != "" && other.UID != "" && i.UID != other.UID
 }
@@ -73,11 +73,12 @@ type Source interface {
 	// Announced returns the server's identity. A change takes effect at once, and other servers learn of it with the
 	// next change of the routes.
 	Announced() Identity
-	// Met is told of another server before its route is checked, so that a server without a cluster can adopt one.
+	// Met is called with another server's identity before its route is checked, so that a server without a cluster can adopt that
+	// one.
 	Met(other Identity)
 }
 
-// Contact is a server of another cluster, or one that is too old, that has a valid secret, and whose route was closed.
+// Contact is a server that has a valid secret, but whose route was closed because it belongs to another cluster or is too old.
 type Contact struct {
 	Identity
 	Name string

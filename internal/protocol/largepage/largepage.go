@@ -1,5 +1,5 @@
-// Package largepage lets a follower of the feed decline the leader's large pages. A gateway then takes them from its own
-// node, to which the log has carried the values already. A fan-out without subscribers skips them.
+// Package largepage lets a reader of the feed decline the leader's large pages. A gateway then reads those events from its own
+// node, which has already received the values through the Raft log. A fan-out without subscribers skips them.
 package largepage
 
 import (
@@ -13,7 +13,7 @@ import (
 // begin with "Kv-", so nodes of earlier releases ignore it.
 const Header = "Kvorum-Small-Pages"
 
-// bytesMin of values make a page large.
+// bytesMin is the total size of values from which a page is large.
 const bytesMin = 128 << 10
 
 // Is reports whether a page is large.

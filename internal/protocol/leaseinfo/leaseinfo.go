@@ -1,5 +1,5 @@
-// Package leaseinfo reads a lease with all its keys, also if they are too many for one answer. The Go client,
-// the command line and the etcd gateway share it.
+// Package leaseinfo reads a lease with all its keys, even if they are too many for one answer. The Go client, the command line
+// and the etcd gateway share it.
 package leaseinfo
 
 import (
@@ -7,14 +7,14 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// attemptsMax bounds how often a listing starts, if compactions overtake it.
+// attemptsMax bounds how often a paged listing is started, if its revision is compacted before it ends.
 const attemptsMax = 3
 
 // Call sends one request on api.SubjectLeaseInfo.
 type Call func(*kvpb.LeaseInfoRequest, *kvpb.LeaseInfoResponse) error
 
-// Read returns a lease, and if asked the keys that it had at the revision of the response. It fails with
-// too_large if they have more than maxBytes.
+// Read returns a lease. If keys is set, it includes the keys that the lease had at the revision of the response. If they need
+// several pages and have more than maxBytes, it fails with too_large.
 func Read(call Call, id int64, keys bool, maxBytes int) (*kvpb.LeaseInfoResponse, error) {
 	// The first request is one that nodes of all releases understand.
 	resp := &kvpb.LeaseInfoResponse{}
@@ -25,7 +25,7 @@ func Read(call Call, id int64, keys bool, maxBytes int) (*kvpb.LeaseInfoResponse
 	for attempt := 1; ; attempt++ {
 		resp, err := readPages(call, id, maxBytes)
 		switch kind := api.KindOf(err); {
-		case kind == api.KindBadRequest: // the leader's release has no pages
+		case kind == api.KindBadRequest: // the leader's release does not support pages
 			return nil, unpaged
 		case kind != api.KindCompacted || attempt == attemptsMax:
 			return resp, err

@@ -13,7 +13,7 @@ import (
 type Op struct {
 	Name    string        // in metrics, logs and service discovery
 	Subject string        // followed by a key or a name if it ends in a dot
-	Request proto.Message // an empty one, which must not be changed
+	Request proto.Message // an empty message of the request's type; must not be changed
 	Traits
 }
 
@@ -29,8 +29,8 @@ const (
 	Waits                        // it may wait, so nodes refuse it in a batch
 	Write                        // it may change the store, so clients repeat it only with a message id
 	Once                         // it has an effect but no message id, so clients do not repeat it
-	Quick                        // its reply is small and prompt, so clients repeat it early
-	Batched                      // clients send concurrent ones in one message
+	Quick                        // its reply is small and normally fast, so clients repeat it early
+	Batched                      // clients combine concurrent requests into one message
 	EmptyBody                    // an empty body is an empty request in JSON
 	Reserved                     // nodes keep capacity for it that bulk traffic cannot take
 	Ordered                      // a connection's requests of all such operations take effect in the order of their arrival
@@ -39,7 +39,7 @@ const (
 // Has reports whether t contains any of the given traits.
 func (t Traits) Has(traits Traits) bool { return t&traits != 0 }
 
-// Patterns returns the subjects of the operation, as subscriptions have them.
+// Patterns returns the subjects to subscribe to for the operation, with their wildcards.
 func (op Op) Patterns() []string {
 	switch {
 	case strings.HasSuffix(op.Subject, "."):

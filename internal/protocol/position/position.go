@@ -19,12 +19,12 @@ func From(p *kvpb.Position) api.Position {
 	return api.Position{Revision: p.GetRevision(), Sub: p.GetSub()}
 }
 
-// Clamped is From, but at most the end of the revision.
+// Clamped is like From, but limits Sub to the value that marks the end of a revision.
 func Clamped(p *kvpb.Position) api.Position {
 	return api.Position{Revision: p.GetRevision(), Sub: min(p.GetSub(), api.End(0).Sub)}
 }
 
-// End returns the position up to which a store at a revision has everything.
+// End returns the position after all events of a revision, or the zero position for revision 0.
 func End(revision int64) api.Position {
 	if revision == 0 {
 		return api.Position{}

@@ -1,6 +1,6 @@
-// Package retry has the decisions of libs/api/RETRIES.md: when a client repeats a request, leaves a
-// silent connection, and how large its pages are. It does no I/O and reads no clock, and its
-// randomness comes from a seed. The Go client's package transport carries the decisions out.
+// Package retry implements the rules of libs/api/RETRIES.md: when a client repeats a request, when it leaves a silent connection,
+// and how large its pages are. It does no I/O and reads no clock, and its randomness comes from a seed. The Go client's package
+// transport carries out its decisions.
 package retry
 
 import (
@@ -13,26 +13,27 @@ import (
 )
 
 const (
-	// Quick is the least repeat interval, so a request that died with its leader costs a fraction of
-	// a second. Slow is longer than a node holds a request for a leader.
+	// Quick is the shortest interval between attempts, so that a request which was lost with its leader costs only a fraction of
+	// a second. Slow is longer than the time for which a node holds a request while it waits for a leader.
 	Quick = 200 * time.Millisecond
 	Slow  = 2500 * time.Millisecond
 	// MinTimeout is the least time that a node gets for an attempt, unless the call ends sooner.
 	MinTimeout = 5 * time.Second
-	// Window is how long a write is repeated after an attempt that may have taken effect. It leaves
-	// a repeat 3 s to reach the log while its message id is certainly remembered.
+	// Window is how long a write may be repeated after an attempt that may have taken effect. It leaves the last attempt 3 s to
+	// reach the log while its message id is certainly still remembered.
 	Window = api.DedupMinMillis*time.Millisecond - 3*time.Second
-	// Never is later than any deadline, and can still be added to.
+	// Never is later than any deadline, but small enough that adding to it does not overflow.
 	Never time.Duration = math.MaxInt64 / 2
 
-	// Pauses after refusals double from FirstPause. A new leader is there within a fraction of a
-	// second, whereas a full queue needs longer.
+	// The pauses after refusals double, starting at FirstPause. They are limited to NoLeaderPause while there is no leader,
+	// because an election takes a fraction of a second, and otherwise to BusyPause, because a full queue needs longer.
 	FirstPause      = 5 * time.Millisecond
 	NoLeaderPause   = 80 * time.Millisecond
 	BusyPause       = time.Second
 	overloadedPause = 100 * time.Millisecond
 
-	// answerTime is what must be left of a call for a repeat that could make its outcome unknown.
+	// answerTime is the least time that a call must have left for another attempt. An attempt without an answer would make the
+	// call's outcome unknown.
 	answerTime = 50 * time.Millisecond
 )
 
@@ -40,17 +41,17 @@ const (
 type Policy struct {
 	// The repeat interval doubles from Interval to Longest.
 	Interval, Longest time.Duration
-	// Wait is how long the server may keep the request on purpose.
+	// Wait is how long the server may hold the request on purpose, as for a lock or a long poll.
 	Wait time.Duration
 	// Write limits repeats to the Window.
 	Write bool
 	// Once forbids a repeat after an attempt that may have taken effect.
 	Once bool
-	// Attempts, unless it is 0, limits the attempts, and lets any failure end the call.
+	// Attempts, unless it is 0, limits the number of attempts. It also ends the repeats at the first refusal.
 	Attempts int
 }
 
-// FirstPing is how long the first attempt needs no attention.
+// FirstPing returns how long the client waits for the first attempt's answer before it pings the server.
 func (p Policy) FirstPing() time.Duration { return p.Wait + beforePing(p.Interval) }
 
 // Timeout is the Request-Timeout of the first attempt.
@@ -76,22 +77,23 @@ type Action int
 
 // The actions of a call.
 const (
-	Wait   Action = iota // for an answer or a pong, at most until Step.Until
-	Ping                 // and call Pong afterwards
-	Send                 // another attempt
-	GiveUp               // before the deadline
+	Wait   Action = iota // wait for an answer or a pong, at most until Step.Until
+	Ping                 // ping the server, and call Pong when it answers
+	Send                 // send another attempt
+	GiveUp               // end the call before its deadline
 )
 
 // Step is an Action with its arguments.
 type Step struct {
 	Action  Action
-	Until   time.Duration // of Wait
-	Attempt int           // of Send: its number
-	Timeout time.Duration // of Send: its Request-Timeout
+	Until   time.Duration // for Wait
+	Attempt int           // for Send: the attempt's number
+	Timeout time.Duration // for Send: the attempt's Request-Timeout
 	Lost    bool          // the newest attempt is overdue, although the connection works
 }
 
-// phase is the state of the newest attempt. Without an answer, it goes from sent to overdue.
+// phase is the state of the newest attempt. Without an answer, it advances through the phases from sent to overdue. Two pings
+// tell a slow connection from a lost request.
 type phase int
 
 const (
@@ -103,8 +105,8 @@ const (
 	refused
 )
 
-// Call decides about the attempts of one request. Times count from the first attempt, which has the
-// number 1. The owner ends the call at its deadline, and with the first definite answer.
+// Call decides when the attempts of one request are sent. All times are measured from the first attempt, which has the number 1.
+// The owner ends the call at its deadline, or at the first definite answer.
 type Call struct {
 	policy   Policy
 	random   *rand.Rand
@@ -113,7 +115,7 @@ type Call struct {
 	timeout  time.Duration // of the next attempt
 	phase    phase
 	due      time.Duration // when the phase ends; Never while a ping is in flight
-	pinged   time.Duration // when the last ping was asked for
+	pinged   time.Duration // when the last Ping was returned
 	newest   int
 	expires  time.Duration         // when the node stops working on the newest attempt
 	open     map[int]time.Duration // when each unanswered attempt was sent
@@ -180,9 +182,8 @@ func (c *Call) outlived(now time.Duration) bool {
 	return c.policy.Write && now-oldest > Window
 }
 
-// tooLate reports whether the refusal of another attempt could miss the deadline. A node without a
-// leader holds an attempt for most of its time. A call that is known to have had no effect would
-// then end with an unknown outcome.
+// tooLate reports whether the answer to another attempt could miss the deadline. A node without a leader holds an attempt for
+// most of its timeout. A call that is known to have had no effect would then end with an unknown outcome.
 func (c *Call) tooLate(now, deadline time.Duration) bool {
 	if c.last.Kind == api.KindNoLeader && c.unknown == Never {
 		return deadline-now < min(2*Quick, now/4)
@@ -190,22 +191,22 @@ func (c *Call) tooLate(now, deadline time.Duration) bool {
 	return deadline-now < min(answerTime, now/4)
 }
 
-// Pong takes the answer to the last Ping.
+// Pong records the answer to the last Ping.
 func (c *Call) Pong(now time.Duration) {
 	switch c.phase {
 	case uploading:
-		c.expires += now - c.pinged // the node counts from the arrival
+		c.expires += now - c.pinged // the node's timeout starts when the request arrives
 		c.phase, c.due = arrived, now+c.interval-beforePing(c.interval)
 	case downloading:
 		c.phase, c.due = overdue, now+AfterPong(now-c.pinged)
 	}
 }
 
-// AfterPong is how long to wait for a reply that was ahead of a pong, given how long that took. NATS
-// libraries hand over pongs sooner than messages.
+// AfterPong returns how long to keep waiting for a reply after a pong, given the pong's round-trip time. A reply that arrived
+// first may still be queued, because NATS libraries deliver pongs sooner than messages.
 func AfterPong(took time.Duration) time.Duration { return min(took, time.Second) }
 
-// Failed takes the failure of an open attempt. Only that of the newest one leads to a repeat.
+// Failed records the failure of an open attempt. Only a failure of the newest attempt leads to a repeat.
 func (c *Call) Failed(now time.Duration, attempt int, f Failure) {
 	if f.Unknown {
 		c.unknown = min(c.unknown, c.open[attempt])
@@ -236,19 +237,20 @@ func (c *Call) upTo(d time.Duration) time.Duration {
 	return time.Duration(c.random.Int64N(int64(max(d, 0)) + 1))
 }
 
-// Inconclusive takes a reply that ends the repeats, but that another open attempt may improve on: a
-// success without its results, or a refusal that says nothing of other attempts. The call sends no more,
-// and gives up when no reply is on its way.
+// Inconclusive records a reply that ends the repeats, although another open attempt may still bring a better one. Such a reply is
+// a success without its results, or a refusal that says nothing about the other attempts. The call sends no more attempts, and
+// gives up when no more replies can be expected.
 func (c *Call) Inconclusive(now time.Duration, attempt int) {
 	delete(c.open, attempt)
-	c.newest++ // no failure starts a pause any more
+	c.newest++ // no open attempt is the newest now, so no failure leads to a repeat
 	c.policy.Attempts, c.phase, c.due = 1, arrived, now+Slow
 }
 
 // MayHaveTakenEffect reports whether an attempt is open, or has ended with an unknown outcome.
 func (c *Call) MayHaveTakenEffect() bool { return len(c.open) > 0 || c.unknown != Never }
 
-// UncertainSince returns when the oldest attempt before the newest one was sent that may have taken effect, or Never.
+// UncertainSince returns the time of the oldest attempt that may have taken effect, or Never. It ignores the newest attempt while
+// that is open.
 func (c *Call) UncertainSince() time.Duration {
 	oldest := c.unknown
 	for attempt, at := range c.open {

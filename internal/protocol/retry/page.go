@@ -11,26 +11,27 @@ const (
 	// FirstPage is the size of pages, in bytes, on a connection whose speed is unknown.
 	FirstPage = 512 << 10
 	minPage   = 32 << 10
-	// pageTime is how long a page should occupy a connection without delay.
+	// pageTime is how long the transfer of a page should take on a connection without latency.
 	pageTime = 2 * time.Second
 )
 
-// FirstSize returns the size of the first page. Far from the server, TCP needs more bytes to find its speed.
+// FirstSize returns the size of the first page. It is larger for a distant server, because TCP then needs more bytes to reach
+// full speed.
 func FirstSize(roundTrip time.Duration) int {
 	return int(min(FirstPage*(pageTime+8*roundTrip)/pageTime, 3*FirstPage))
 }
 
-// AfterTimeout returns the size of pages after one was still on the line when its call ended.
+// AfterTimeout returns the new page size after a call has timed out while its page was still being transferred.
 func AfterTimeout(size int) int { return max(size/4, minPage) }
 
-// Page is a page that has arrived.
+// Page describes the transfer of a page that has arrived.
 type Page struct {
 	Bytes           int
 	Took, RoundTrip time.Duration
 	Busy            bool // the connection was busy meanwhile; otherwise the server took the time
 }
 
-// NextSize returns the size of the following pages, given the present one.
+// NextSize returns the size of the following pages, given the current size.
 func (p Page) NextSize(size int) int {
 	if p.Bytes < size/4 {
 		return size
@@ -43,12 +44,12 @@ func (p Page) NextSize(size int) int {
 	return max(next, size)
 }
 
-// Poll describes a long poll for a page. It lets package feed use the attempts and pages of the Go
-// client through the client's RequestMsgWithContext.
+// Poll describes a long poll for a page. Package feed passes it in the context of the Go client's RequestMsgWithContext, so that
+// its polls get the client's retries and page sizes.
 type Poll struct {
 	Wait     time.Duration // how long the server may keep the request
-	Interval time.Duration // after which it then counts as lost
-	Second   bool          // another node has been asked the same, and its page may be on the line
+	Interval time.Duration // how long after Wait the request counts as lost
+	Second   bool          // the same poll was sent to another node, whose page may be in transit
 }
 
 type pollKey struct{}

@@ -3,7 +3,7 @@ package retry
 import "time"
 
 const (
-	// minSilence is the silence that a connection without delay is allowed.
+	// minSilence is how long a connection without latency may be silent before the client leaves it.
 	minSilence = 900 * time.Millisecond
 	// longSilence bounds the wait for the only server, and for an upload that shows no progress.
 	longSilence = 30 * time.Second
@@ -12,7 +12,7 @@ const (
 	maxDoublings  = 5
 )
 
-// Greeting says who answered a new connection to the address of a silent one.
+// Greeting is the result of a probe: a second connection to the address of a silent connection. It says which server answered.
 type Greeting int
 
 // The results of a probe.
@@ -24,25 +24,25 @@ const (
 
 // Silence is what is known about a connection whose ping is unanswered.
 type Silence struct {
-	For         time.Duration // since a byte has moved
+	For         time.Duration // the time since a byte was last transferred
 	RoundTrip   time.Duration
 	Uploading   int64 // bytes of large requests that are unanswered
-	Interrupted int   // connections that were left during uploads, since one has succeeded
-	OnlyAddress bool  // the client knows no other
+	Interrupted int   // connections abandoned during an upload since an upload last succeeded
+	OnlyAddress bool  // the client knows no other address
 	Greeting    Greeting
-	GreetedAt   time.Duration // the value of For then
+	GreetedAt   time.Duration // the value of For when the probe was answered
 }
 
 func (s Silence) scaled(d time.Duration) time.Duration { return d << min(s.Interrupted, maxDoublings) }
 
 func (s Silence) allowed() time.Duration { return s.scaled(minSilence + 4*s.RoundTrip) }
 
-// Probe reports whether a Greeting is needed. It is asked for early, so that it delays no failover.
+// Probe reports whether the client should now probe the address. That happens early, so that the probe does not delay a failover.
 func (s Silence) Probe() bool {
 	return s.Greeting == Nobody && (s.Uploading > 0 || s.OnlyAddress) && s.For >= s.allowed()/3
 }
 
-// Leave reports whether the connection is to be given up.
+// Leave reports whether the client should abandon the connection.
 func (s Silence) Leave() bool {
 	switch {
 	case s.Greeting == SameServer:

@@ -9,7 +9,7 @@ import (
 // Queue returns the name of the queue in which the contenders of a semaphore wait.
 func Queue(name string) string { return name + "/slots" }
 
-// Value returns the value of a contender's key. holder is for people, and may be empty.
+// Value returns the value of a contender's key. holder describes the contender for humans, and may be empty.
 func Value(limit int, holder string) []byte {
 	return []byte(strings.TrimSuffix("limit="+strconv.Itoa(limit)+" "+holder, " "))
 }
@@ -24,7 +24,7 @@ func Parse(value []byte) (limit int, holder string) {
 	return 0, string(value)
 }
 
-// Limit returns how many may hold a queue, according to a contender's value. It is 1 for a lock.
+// Limit returns how many contenders of a queue may be holders at once, according to a contender's value. It is 1 for a lock.
 func Limit(queue string, value []byte) int {
 	if limit, _ := Parse(value); strings.HasSuffix(queue, Queue("")) {
 		return max(limit, 1)

@@ -57,7 +57,7 @@ type sample struct {
 	value uint64
 }
 
-// add appends a value, and drops those that a look back by span does not need.
+// add appends a value, and drops the samples that at no longer needs for times from now-span on.
 func (h *history) add(now time.Duration, value uint64, span time.Duration) {
 	*h = append(*h, sample{now, value})
 	for len(*h) > 1 && (*h)[1].time <= now-span {

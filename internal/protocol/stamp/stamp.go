@@ -1,5 +1,5 @@
-// Package stamp records what was known when a request was sent, so that a copy which arrives late can be refused.
-// It has no I/O and reads no clock. Decision 47 explains the design.
+// Package stamp records what was known when a request was sent, so that a copy which arrives late can be refused. It has no I/O
+// and reads no clock. See docs/internals/decisions/0047-stamps.md.
 //
 // The store numbers its message ids from 1, and remembers those from its oldest one on. A floor is a number that no
 // earlier copy of a write can be below. If the oldest remembered id is above a write's floor, and the write's own id
@@ -61,8 +61,8 @@ func ForClient(uid string, floor uint64) string {
 	return uid[:min(len(uid), uidLength)] + "." + strconv.FormatUint(floor, 10)
 }
 
-// FromClient reads the floor of a client's request. Another cluster's is above all ids, so it is refused.
-// Text that is no floor, such as api.NoIDFloor, stands for the first id of the store.
+// FromClient parses the floor in a client's request. For the floor of another cluster it returns a number above all ids, so that
+// the request is refused. Text that is not a floor, such as api.NoIDFloor, stands for the first id of the store.
 func FromClient(uid, text string) uint64 {
 	cluster, floor, found := strings.Cut(text, ".")
 	switch {

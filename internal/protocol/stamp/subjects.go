@@ -7,6 +7,7 @@ const (
 	SubjectFloor = "leader.floor"
 	// SubjectUsers asks for the users and roles.
 	SubjectUsers = "leader.users"
-	// ViaFanOut before one of them asks a fan-out to relay the question, for a node without a route to the leader.
+	// ViaFanOut is a prefix for those subjects that asks a fan-out to relay the request, for a node without a route to the
+	// leader.
 	ViaFanOut = "relay."
 )

@@ -1,4 +1,4 @@
-// Package timing derives every timer that judges a peer or a disk from one setting, the election timeout.
+// Package timing derives all timeouts for peers and disks from one setting, the election timeout.
 //
 // Only availability depends on these timers. Nodes with different election timeouts remain consistent.
 package timing
@@ -37,14 +37,15 @@ func (s Scale) Request() time.Duration { return 5*time.Second + 2*s.Election() }
 // before further reads go to other nodes.
 func (s Scale) Lag() time.Duration { return s.Election() * 3 / 10 }
 
-// patient is the unit of the timers below. They do not delay a failover, so a short election timeout does not shorten them.
+// patient is the unit of the timeouts below: the election timeout, but at least its default. These timeouts do not delay a
+// failover, so they need not shrink with it.
 func (s Scale) patient() time.Duration { return max(s.Election(), DefaultElection) }
 
-// Reply is how long a request may take whose client has not said how long it waits.
+// Reply is how long a request may take if its client has not sent a timeout.
 func (s Scale) Reply() time.Duration { return 4 * s.patient() }
 
-// SlowReply extends Reply, up to Request, while a quorum needs that latency for a sync and a round trip.
-// A write can take three times as long.
+// SlowReply is Reply for a slow quorum, which needs latency for a sync and a round trip. A write can take three times that
+// latency. The result is at most Request, unless Reply is longer.
 func (s Scale) SlowReply(latency time.Duration) time.Duration {
 	return max(s.Reply(), min(4*latency, s.Request()))
 }
@@ -58,15 +59,15 @@ func (s Scale) PeerCall() time.Duration { return s.patient() }
 // Handshake bounds the TLS handshake of a connection, and again its login.
 func (s Scale) Handshake() time.Duration { return 10 * s.patient() }
 
-// RoutePing is how long the answer to a route's ping or to a probe may take.
-// Most broken routes show at once. The others must be replaced before TCP's retransmissions are far apart.
+// RoutePing is how long the answer to a route's ping or to a probe may take. Most broken routes fail at once. The others must be
+// replaced before TCP's retransmissions have backed off to long intervals.
 func (s Scale) RoutePing() time.Duration { return 4 * s.patient() }
 
-// RouteWrite is how long a route's socket may accept nothing.
+// RouteWrite is how long a write to a route's socket may block.
 func (s Scale) RouteWrite() time.Duration { return 5 * s.patient() }
 
-// RouteQueue is how much of a link's time the log entries or the snapshot in flight may take. It must
-// be above the round trip to use the bandwidth, and below RoutePing, because pings wait behind them.
+// RouteQueue bounds the log entries or snapshot data in flight on a link, as the time that their transfer takes. It must be above
+// the round-trip time to use the full bandwidth, and below RoutePing, because pings wait behind that data.
 func (s Scale) RouteQueue() time.Duration { return s.patient() * 3 / 2 }
 
 // SnapshotIdle is how long the other side of a snapshot transfer may be silent.
@@ -82,7 +83,8 @@ func (s Scale) PartitionTick() time.Duration { return s.patient() / 4 }
 // AuthBarrier is how long an unreachable member delays events after authentication is enabled.
 func (s Scale) AuthBarrier() time.Duration { return 3 * s.patient() }
 
-// Pause is how long a node must have stood still to distrust the requests in its sockets, and how long it then does.
+// Pause is how long a node must have been suspended before it distrusts the requests in its sockets. It then distrusts them for
+// the same time.
 func (s Scale) Pause() time.Duration { return 3 * s.patient() }
 
 // Survey is how long a gateway waits for the status of one node.

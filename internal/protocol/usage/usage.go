@@ -1,5 +1,5 @@
-// Package usage has what nodes, fan-outs and etcd gateways share about the cost of clients: the order by cost,
-// the bounds of reports, token buckets, and the refusal of a user who is over a limit.
+// Package usage has the code for accounting clients that nodes, fan-outs and etcd gateways share: the ranking by cost, the limits
+// of reports, token buckets, and the error for a user who is over a limit.
 package usage
 
 import (
@@ -38,11 +38,11 @@ const (
 	KindLeaf    = "leaf"
 	KindEtcd    = "etcd"
 	KindGateway = "gateway"
-	// KindConsumer is no connection, but a durable consumer of the KeyValue API that has none.
+	// KindConsumer is not a connection, but a durable consumer of the KeyValue API that has no client.
 	KindConsumer = "consumer"
 )
 
-// cost counts a request per second like 4 KiB per second, and like ten watches or leases.
+// cost ranks a user or connection. One request per second weighs as much as 4 KiB per second, or as ten watches or leases.
 func cost(u *kvpb.Usage) float64 {
 	return float64(u.GetRequests()) + float64(u.GetReceivedBytes()+u.GetSentBytes())/4096 + float64(u.GetWatches()+u.GetLeases())/10
 }
@@ -57,11 +57,11 @@ func Costliest[T interface{ GetUsage() *kvpb.Usage }](all []T, n int) []T {
 // Add adds u, which may be nil, to sum.
 func Add(sum, u *kvpb.Usage) { combine(sum, u, func(a, b int64) int64 { return a + b }) }
 
-// Raise raises each figure of to to that of u. It combines two counts that each miss some requests.
+// Raise sets each field of to to the maximum of its own value and that in u. It combines two counts that each miss some requests.
 func Raise(to, u *kvpb.Usage) { combine(to, u, func(a, b int64) int64 { return max(a, b) }) }
 
-// Rates returns the rates between two counts that are a period apart, and the watches and leases
-// of now. before may be nil. Only a difference of 0 has the rate 0.
+// Rates returns the rates per second between two counts that are a period apart. Watches and leases are copied from now. before
+// may be nil. A positive difference is never rounded down to 0.
 func Rates(now, before *kvpb.Usage, period time.Duration) *kvpb.Usage {
 	u := proto.CloneOf(now)
 	combine(u, before, func(a, b int64) int64 { return a - b })
@@ -97,7 +97,7 @@ func SplitID(id string) (host string, number uint64, err error) {
 	return id[:i], number, nil
 }
 
-// Exceeded refuses a user who is over a limit. unit follows the limit in the message.
+// Exceeded returns the error for a user who is over a limit. unit follows the limit in the message.
 func Exceeded(user string, limit int64, unit string, retryAfter time.Duration) *api.Error {
 	e := api.Errorf(api.KindOverloaded, "the user %q is limited to %d %s: try again later, or have the limit raised with `kvorum user limit`", user, limit, unit)
 	e.RetryAfter = retryAfter

@@ -39,9 +39,9 @@ func (e *FormatError) Error() string {
 	return fmt.Sprintf("the file is %s: unpack it first with `%s`", e.format.name, e.format.unpack)
 }
 
-// Open returns the contents of r, decompressed if it is gzip. For other compression formats
-// and for archives, the error is a *FormatError. Contents for which own returns true, given
-// their first bytes, are never taken for an archive.
+// Open returns the contents of r, decompressed if it is gzip. For other compression formats and for archives, the error is a
+// *FormatError. own is given the first bytes of the contents. If it recognizes them as the caller's own format, they are never
+// treated as an archive.
 func Open(r io.Reader, own func(header []byte) bool) (contents io.Reader, compressed bool, err error) {
 	b := bufio.NewReader(r)
 	header, _ := b.Peek(headerBytes) // a read error recurs when the contents are read

@@ -12,10 +12,10 @@ import (
 // File is a temporary file beside its target, readable only by its owner.
 type File struct {
 	*os.File
-	Path string // of the target; it may change within its directory before Commit
+	Path string // the target's path; the caller may change its base name before Commit
 }
 
-// Create starts a file for path. Call Abandon in the end.
+// Create creates a temporary file for the target path. Always call Abandon afterwards, even after Commit.
 func Create(path string) (*File, error) {
 	f, err := os.CreateTemp(filepath.Dir(path), fmt.Sprintf(".%.60s-*", filepath.Base(path)))
 	if err != nil {
@@ -48,7 +48,7 @@ func (f *File) Commit(replace bool) error {
 
 func (f *File) rename(replace bool) error {
 	if !replace {
-		// A link never replaces a file, but some file systems have no links.
+		// Prefer a hard link, which never replaces a file. Some file systems do not support links.
 		if os.Link(f.Name(), f.Path) == nil {
 			return os.Remove(f.Name())
 		}
@@ -81,8 +81,8 @@ func WriteNew(path string, data []byte) error {
 	return f.Commit(false)
 }
 
-// Replace writes a file that has only one writer. The temporary name is fixed, so crashes leave
-// at most one such file behind.
+// Replace atomically replaces a file, which must have only one writer. The temporary name is fixed, so crashes leave at most one
+// temporary file behind.
 func Replace(path string, data []byte) error {
 	temp, err := os.OpenFile(path+".new", os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
 	if err != nil {

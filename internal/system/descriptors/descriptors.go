@@ -1,9 +1,9 @@
 // Package descriptors keeps client connections from taking the file descriptors that a node's store needs.
 //
-// The store has an open file for each table, so no fixed number is enough for it, and a node has
-// several listeners. But a new file always gets the lowest free descriptor. So the number of a
-// connection's descriptor says how many can still be free, and if high ones are refused, the highest
-// remain for the store.
+// The store has an open file for each table, so no fixed number of descriptors is enough for it. A node also has several
+// listeners, so none of them can count all connections. But a new file always gets the lowest free descriptor, so the number of a
+// connection's descriptor bounds how many are still free. Refusing connections with high numbers leaves the highest descriptors
+// to the store.
 package descriptors
 
 import (
@@ -20,9 +20,9 @@ const (
 	keptMax  = 4096
 )
 
-// Free returns at most how many descriptors were left for clients once a connection had been accepted,
-// which is negative if it took one of the store's. The last of them, reserve, are for clients that have
-// few connections. A connection without a descriptor leaves math.MaxInt32.
+// Free returns an upper bound for the descriptors that were left for clients after conn was accepted. It is negative if conn took
+// one of the store's descriptors. The last reserve of the clients' descriptors are for clients that have few connections. For a
+// connection without a descriptor, free is math.MaxInt32.
 func Free(conn net.Conn) (free, reserve int) {
 	var limit syscall.Rlimit
 	fd, ok := number(conn)

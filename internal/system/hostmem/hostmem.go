@@ -19,9 +19,8 @@ var hierarchies = []hierarchy{
 	{"memory", "cgroup", "memory.limit_in_bytes"},
 }
 
-// ContainerBytes is how much memory the control groups of this process leave
-// it: the least limit of its own group and of those around it, 0 where none has one
-// or none can be read. root is the file system from / on.
+// ContainerBytes returns the memory limit of this process's control groups: the lowest limit of its own group and its ancestors.
+// It returns 0 if none has a limit, or none can be read. root is the root of the file system.
 func ContainerBytes(root fs.FS) uint64 {
 	groups, _ := fs.ReadFile(root, "proc/self/cgroup")
 	mounts, _ := fs.ReadFile(root, "proc/self/mountinfo")
@@ -29,7 +28,7 @@ func ContainerBytes(root fs.FS) uint64 {
 	for _, h := range hierarchies {
 		for _, folder := range h.folders(string(groups), string(mounts)) {
 			text, _ := fs.ReadFile(root, strings.TrimPrefix(path.Join(folder, h.file), "/"))
-			if n, err := strconv.ParseUint(strings.TrimSpace(string(text)), 10, 64); err == nil { // else "max", or no file
+			if n, err := strconv.ParseUint(strings.TrimSpace(string(text)), 10, 64); err == nil { // fails for "max", or if the file is missing
 				least = min(least, n)
 			}
 		}
@@ -37,7 +36,7 @@ func ContainerBytes(root fs.FS) uint64 {
 	return least % noLimitBytes
 }
 
-// MachineBytes is what /proc/meminfo says, 0 where there is none.
+// MachineBytes returns the machine's memory according to /proc/meminfo, or 0 if that cannot be read.
 func MachineBytes(root fs.FS) uint64 {
 	text, _ := fs.ReadFile(root, "proc/meminfo")
 	var kilobytes uint64
@@ -47,12 +46,11 @@ func MachineBytes(root fs.FS) uint64 {
 	return kilobytes << 10
 }
 
-// noLimitBytes is below the number that version 1 has for no limit, the largest
-// multiple of the page size.
+// noLimitBytes is the value from which a limit counts as none. Version 1 of control groups reports no limit as an even larger
+// number.
 const noLimitBytes = 1 << 60
 
-// folders are those of the process's group and of the groups around it, as far as
-// they are mounted.
+// folders returns the directories of the process's control group and of its ancestors, as far as they are mounted.
 func (h hierarchy) folders(groups, mounts string) (folders []string) {
 	group, found := h.group(groups)
 	if !found {
@@ -63,8 +61,8 @@ func (h hierarchy) folders(groups, mounts string) (folders []string) {
 		if !found {
 			continue
 		}
-		// The mount shows the groups from top on; a container's own may be named
-		// as the host sees it, and is then the top.
+		// The mount shows the groups below top. A container's group may have the path by which the host knows it, which is not
+		// below top. That group is then the mount point itself.
 		inside, below := strings.CutPrefix(group, strings.TrimSuffix(top, "/"))
 		if !below {
 			inside = ""
@@ -78,7 +76,7 @@ func (h hierarchy) folders(groups, mounts string) (folders []string) {
 	return folders
 }
 
-// group finds the process's group in /proc/self/cgroup, of lines ID:CONTROLLERS:PATH.
+// group finds the process's control group in the text of /proc/self/cgroup, whose lines are ID:CONTROLLERS:PATH.
 func (h hierarchy) group(text string) (group string, found bool) {
 	for line := range strings.Lines(text) {
 		parts := strings.SplitN(strings.TrimSpace(line), ":", 3)
@@ -89,8 +87,8 @@ func (h hierarchy) group(text string) (group string, found bool) {
 	return "", false
 }
 
-// mount reads a line of /proc/self/mountinfo: which group the mount shows at which
-// point, if it is one of this hierarchy.
+// mount parses a line of /proc/self/mountinfo. If the line mounts this hierarchy, it returns the group at the root of the mount,
+// and the mount point.
 func (h hierarchy) mount(line string) (top, point string, found bool) {
 	place, kind, _ := strings.Cut(line, " - ")
 	places, kinds := strings.Fields(place), strings.Fields(kind)

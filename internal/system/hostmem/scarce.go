@@ -9,5 +9,5 @@ const scarceBytes = 256 << 20
 // throughput for smaller buffers.
 func Scarce() bool { return debug.SetMemoryLimit(-1) < scarceBytes }
 
-// SurplusBytes returns by how much the soft memory limit exceeds a scarce one.
+// SurplusBytes returns by how much the soft memory limit exceeds the threshold of Scarce.
 func SurplusBytes() int64 { return max(debug.SetMemoryLimit(-1)-scarceBytes, 0) }

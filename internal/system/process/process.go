@@ -82,7 +82,7 @@ func (p *Process) Pid() int {
 	return 0
 }
 
-// State returns how the last run ended. It is nil before that.
+// State returns how the last run ended. It is nil if the process is running or was never started.
 func (p *Process) State() *os.ProcessState { return p.last.Load().state() }
 
 func (r *run) state() *os.ProcessState {

@@ -35,7 +35,7 @@ func New(log *slog.Logger, listener string) *Log {
 }
 
 var (
-	// digits are the ports and times by which repetitions of a cause differ.
+	// digits matches the ports and times by which repetitions of a cause differ.
 	digits = regexp.MustCompile(`[0-9]+`)
 	// httpLine is how net/http reports a failed handshake.
 	httpLine = regexp.MustCompile(`(?s)TLS handshake error from (\S+): (.*)`)
@@ -77,8 +77,7 @@ func (l *Log) admit(key string) (suppressed int, ok bool) {
 	return suppressed, true
 }
 
-// Write takes a line of an http.Server's ErrorLog. Other errors than handshakes are logged at
-// debug level.
+// Write logs a line of an http.Server's ErrorLog. Errors other than failed handshakes are logged at debug level.
 func (l *Log) Write(line []byte) (int, error) {
 	text := strings.TrimSpace(string(line))
 	if m := httpLine.FindStringSubmatch(text); m != nil {

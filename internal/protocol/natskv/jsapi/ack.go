@@ -12,8 +12,8 @@ import (
 	"github.com/kvorum/kvorum/internal/protocol/natskv/keymap"
 )
 
-// AckPrefix starts the reply subjects of deliveries that await an acknowledgement. It has the domain,
-// so they differ from those of a JetStream at the other end of a link.
+// AckPrefix returns the prefix of the reply subjects of deliveries that await an acknowledgement. It includes the domain, so that
+// those subjects differ from the subjects of a real JetStream at the other end of a leaf link.
 func AckPrefix(domain string) string { return "$JS.ACK." + cmp.Or(domain, "_") + "." }
 
 // AckWildcards follows AckPrefix in a subscription to all acknowledgements.
@@ -26,8 +26,8 @@ type Delivery struct {
 	First            int64  // the consumer sequence of the entry's first delivery
 }
 
-// Append appends what follows AckPrefix in JetStream's longer form of a reply subject. Clients
-// ignore its account hash and its last token, which here are Incarnation and First.
+// Append appends the part of a reply subject that follows AckPrefix, in JetStream's longer form. That form has an account hash
+// and a last token which clients ignore. Here they carry Incarnation and First.
 func (d Delivery) Append(b []byte, e *Entry, deliveries, sequence, pending int64) []byte {
 	return fmt.Appendf(b, "%s.%s%s.%s.%d.%d.%d.%d.%d.%d",
 		d.Incarnation, keymap.StreamPrefix, d.Bucket, d.Consumer, deliveries, e.Position.Revision, sequence, e.Nanos, pending, d.First)
@@ -50,7 +50,7 @@ type Ack struct {
 	Delivery
 	Kind  AckKind
 	Delay time.Duration // of AckNegative
-	Pull  []byte        // of AckNext; a part of the body
+	Pull  []byte        // the pull request of AckNext; points into the body
 }
 
 // ParseAck reads a message whose subject is given without AckPrefix.

@@ -11,7 +11,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 )
 
-// Where a consumer starts.
+// The deliver policies, which say where a consumer starts.
 const (
 	DeliverAll            = "all"
 	DeliverNew            = "new"
@@ -19,25 +19,26 @@ const (
 	DeliverFromSequence   = "by_start_sequence"
 )
 
-// What a client acknowledges.
+// The ack policies.
 const (
 	AckNone     = "none"
-	AckAll      = "all" // an entry, and all before it
+	AckAll      = "all" // an acknowledgement also covers all earlier entries
 	AckExplicit = "explicit"
 )
 
 const (
 	minHeartbeat = 100 * time.Millisecond
-	// defaultInactive is how long a consumer without a client stays, as in JetStream, and maxInactive
-	// bounds what a client may ask for. It also bounds the wait of a pull.
+	// defaultInactive is how long a consumer without a client is kept, as in JetStream. maxInactive bounds the time that a client
+	// may ask for instead, and also the wait of a pull.
 	defaultInactive = 5 * time.Second
 	maxInactive     = 10 * time.Minute
-	// maxDurableInactive is both for a durable consumer, which JetStream would keep for ever.
+	// maxDurableInactive is both the default and the maximum of that time for a durable consumer, which JetStream would keep for
+	// ever.
 	maxDurableInactive = 24 * time.Hour
 	defaultAckWait     = 30 * time.Second
 	minAckWait         = 10 * time.Millisecond
-	// maxAckPending is also the default, which is 1,000 in JetStream. PHP's client acknowledges no
-	// markers, and ends a listing when it gets no more entries.
+	// maxAckPending is both the maximum and the default of max_ack_pending. JetStream's default of 1,000 would be too low: PHP's
+	// client does not acknowledge delete markers, and ends a listing as soon as it gets no more entries.
 	maxAckPending = 20_000
 	// maxWaiting bounds the pulls that wait at one consumer.
 	maxWaiting = 512
@@ -70,7 +71,7 @@ type ConsumerConfig struct {
 	Metadata       map[string]string `json:"metadata,omitempty"`
 }
 
-// ParseConsumer reads a request to create a consumer. name is that in the subject, if any.
+// ParseConsumer parses a request to create a consumer. name is the consumer's name in the subject, or "".
 func ParseConsumer(bucket, name string, body []byte) (c ConsumerConfig, filters []keymap.Filter, err error) {
 	var request struct {
 		Stream   string          `json:"stream_name"`
@@ -206,7 +207,7 @@ type ConsumerInfo struct {
 	Now         time.Time       `json:"ts"`
 }
 
-// Sequences are how many entries a consumer has sent, and the revision of the last one.
+// Sequences has a consumer sequence, which counts deliveries, and the stream sequence of that delivery, which is its revision.
 type Sequences struct {
 	Consumer int64 `json:"consumer_seq"`
 	Stream   int64 `json:"stream_seq"`
@@ -219,8 +220,8 @@ type Pull struct {
 	Expires   time.Duration `json:"expires"`
 	NoWait    bool          `json:"no_wait"`
 	Heartbeat time.Duration `json:"idle_heartbeat"`
-	// OneShot replaces NoWait in a pull that has expires too. It waits for the first entry, and
-	// ends once it has got the entries that exist.
+	// OneShot replaces NoWait in a pull that also has expires. Such a pull waits for the first entry, and ends once it has
+	// received the entries that exist.
 	OneShot bool `json:"-"`
 }
 

@@ -16,20 +16,20 @@ const (
 
 	markerDelete = "KV-Operation: DEL\r\n"
 	markerPurge  = "KV-Operation: PURGE\r\nNats-Rollup: sub\r\n"
-	// Older clients take a marker without KV-Operation for a put.
+	// Older clients treat a marker without KV-Operation as a put.
 	markerExpiry = "Nats-Marker-Reason: MaxAge\r\n" + markerPurge
 	// Elixir's client lists a key whose last entry is a purge, with an empty value.
 	markerExpiryAsDelete = "Nats-Marker-Reason: MaxAge\r\n" + markerDelete
 )
 
-// Entry is a put or a marker, as KeyValue clients see it.
+// Entry is a put, or the marker of a delete, purge or expiry, as KeyValue clients see it.
 type Entry struct {
 	Position   api.Position
 	Subject    string
 	Value      []byte
-	ValueBytes int64 // also where Value was not read
+	ValueBytes int64 // the size of the value, even if Value was not read
 	Nanos      int64
-	marker     string // header lines
+	marker     string // the marker's header lines; empty for a put
 }
 
 // EntryOf converts an event of a bucket's key.
@@ -83,7 +83,7 @@ func (e *Entry) AppendDirectHeader(b []byte, bucket string) []byte {
 	return append(b, lineEnd+lineEnd...)
 }
 
-// Stored is the response to STREAM.MSG.GET.
+// Stored returns the entry as a response to STREAM.MSG.GET.
 func (e *Entry) Stored() any {
 	type message struct {
 		Subject  string    `json:"subject"`

@@ -109,7 +109,7 @@ func ErrorOf(err error) *Error {
 	return StreamFailed.Errorf("%v", e)
 }
 
-// Body is the error as a response of a type, or of none for a write.
+// Body encodes the error as a JSON response of the given type. The response to a write has no type.
 func (e *Error) Body(responseType string) []byte {
 	b, _ := json.Marshal(struct { // strings and numbers always encode
 		Type  string `json:"type,omitempty"`
@@ -118,7 +118,7 @@ func (e *Error) Body(responseType string) []byte {
 	return b
 }
 
-// Header is the error as a status message, with which direct gets and pulls fail.
+// Header encodes the error as a NATS status message, which is how direct gets and pulls fail.
 func (e *Error) Header() []byte {
 	switch {
 	case e.Has(MessageNotFound):

@@ -39,7 +39,7 @@ type StreamConfig struct {
 	AllowMsgTTL     bool              `json:"allow_msg_ttl"`
 	MarkerTTL       time.Duration     `json:"subject_delete_marker_ttl,omitempty"`
 	Metadata        map[string]string `json:"metadata,omitempty"`
-	Pedantic        bool              `json:"pedantic,omitempty"` // of the request; never stored
+	Pedantic        bool              `json:"pedantic,omitempty"` // an option of the request; never stored
 }
 
 // ParseSettings reads a request to create or update a bucket.
@@ -91,8 +91,8 @@ func (c *StreamConfig) check(bucket string) error {
 	return nil
 }
 
-// Subjects returns those of a bucket's stream: the wanted ones if they are $KV.BUCKET.*, as from
-// PHP's client, and otherwise $KV.BUCKET.>. Both accept every key.
+// Subjects returns the subjects of a bucket's stream. That is $KV.BUCKET.* if the client has asked for it, as PHP's client does,
+// and otherwise $KV.BUCKET.>. With either, the bucket accepts every key.
 func Subjects(bucket string, wanted []string) []string {
 	if len(wanted) == 1 && wanted[0] == keymap.SubjectPrefix+bucket+".*" {
 		return wanted
@@ -157,11 +157,11 @@ type StreamState struct {
 	LastTime      time.Time        `json:"last_ts"`
 	Subjects      int64            `json:"num_subjects,omitempty"`
 	Consumers     int              `json:"consumer_count"`
-	Counts        map[string]int64 `json:"subjects,omitempty"` // of entries, for a subjects_filter
+	Counts        map[string]int64 `json:"subjects,omitempty"` // entries per subject, for a subjects_filter
 }
 
-// StoredConfig returns the config that ParseSettings gave a bucket. ok is false for one that was set
-// through the native API, where it can be anything.
+// StoredConfig returns the stream config that ParseSettings stored in a bucket. ok is false if the config was set through the
+// native API, where it can be any bytes.
 func StoredConfig(b *kvpb.Bucket) (c StreamConfig, ok bool) {
 	err := json.Unmarshal(b.GetSettings().GetConfig(), &c)
 	return c, err == nil && c.Name == keymap.StreamPrefix+b.GetName()
@@ -198,7 +198,7 @@ func timeOf(nanos int64) time.Time {
 type InfoRequest struct {
 	Offset         int64  `json:"offset"`
 	SubjectsFilter string `json:"subjects_filter"`
-	DeletedDetails bool   `json:"deleted_details"` // there are none to report
+	DeletedDetails bool   `json:"deleted_details"` // accepted, but there are never details to report
 }
 
 // ListRequest is the body of STREAM.NAMES and STREAM.LIST.
@@ -207,7 +207,7 @@ type ListRequest struct {
 	Subject string `json:"subject"`
 }
 
-// Page is the common part of responses that list.
+// Page is the common part of the responses to list requests.
 type Page struct {
 	Type   string `json:"type"`
 	Total  int64  `json:"total"`

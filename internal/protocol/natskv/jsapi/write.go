@@ -21,7 +21,7 @@ type Write struct {
 	Rollup bool
 }
 
-// Parse reads a message. The request keeps data.
+// Parse parses a message. w.Request keeps a reference to data.
 func (w *Write) Parse(subject string, header, data []byte) error {
 	bucket, key, ok := keymap.Split(subject)
 	if ok {

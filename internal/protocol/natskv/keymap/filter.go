@@ -14,7 +14,7 @@ type Filter struct {
 	Prefix string
 }
 
-// ParseFilter translates a subject with wildcards. It fails if that selects nothing in the bucket.
+// ParseFilter translates a subject with wildcards into a Filter. It fails if the subject can match no key of the bucket.
 func ParseFilter(bucket, subject string) (Filter, bool) {
 	tokens := strings.Split(subject, ".")
 	for i, want := range []string{"$KV", bucket} {
@@ -74,7 +74,7 @@ func Patterns(filters ...Filter) *keypattern.Set {
 	return keypattern.NewSet(patterns)
 }
 
-// Enclosing returns a filter whose range contains those of filters, which are of one bucket.
+// Enclosing returns a filter whose range contains the ranges of all filters, which must belong to one bucket.
 func Enclosing(filters []Filter) Filter {
 	if len(filters) == 1 {
 		return filters[0]
@@ -88,8 +88,8 @@ func Enclosing(filters []Filter) Filter {
 	return Filter{Pattern: prefix + ">", Prefix: prefix}
 }
 
-// BucketsOf tells which buckets have keys that match a subject with wildcards: none, all, or only
-// one. An empty subject matches all.
+// BucketsOf reports which buckets can have keys that match a subject with wildcards. If none can, some is false. Otherwise only
+// names the one bucket that can, or is empty for all buckets. An empty subject matches all.
 func BucketsOf(subject string) (only string, some bool) {
 	tokens := strings.Split(subject, ".")
 	switch {

@@ -1,9 +1,11 @@
 // Package keymap translates between the keys of the NATS KeyValue API and those of the store.
 //
-// Dots and slashes change places: the key web-1/2.port of the bucket db is /db/web-1.2/port.
-// A byte that most KeyValue clients reject is written =xHH, and an empty segment =x2F. Text in a
-// stored key that would read as such an escape gets a 3D after the x. A token that has such a byte
-// without an escape is stored with a suffix: see rawMark. So the mapping is one to one.
+// Dots and slashes are swapped: the key web-1/2.port of the bucket db is stored as /db/web-1.2/port. Three more rules make the
+// mapping one to one:
+//
+//   - A byte of a stored key that most KeyValue clients reject is written as =xHH, and an empty segment as =x2F.
+//   - Text in a stored key that looks like such an escape gets 3D inserted after the x.
+//   - A subject token that has such a byte without an escape is stored with a suffix: see rawMark.
 package keymap
 
 import (
@@ -32,7 +34,7 @@ func nameByte(c byte) bool {
 // plain reports whether a byte of a stored key needs no escape.
 func plain(c byte) bool { return nameByte(c) || c == '=' || c == '.' || c == '/' }
 
-// ValidName reports whether a bucket or a consumer can have a name.
+// ValidName reports whether a name is valid for a bucket or a consumer.
 func ValidName(name string) bool {
 	for i := range len(name) {
 		if !nameByte(name[i]) {
@@ -55,7 +57,7 @@ func Split(subject string) (bucket, key string, ok bool) {
 	return bucket, key, ok && ValidName(bucket) && key != ""
 }
 
-// Key returns the stored key of a bucket's key, unless no subject can have that key.
+// Key returns the stored key for a KeyValue key in a bucket. ok is false if the key is not valid in a subject.
 func Key(bucket, key string) (stored []byte, ok bool) {
 	stored = append(append(make([]byte, 0, len(bucket)+len(key)+2), '/'), bucket...)
 	for token := range strings.SplitSeq(key, ".") {
@@ -76,7 +78,8 @@ func Subject(bucket string, stored []byte) string {
 	return string(b)
 }
 
-// escapeAt reads =x, any number of 3D, and a code at text[at:]. length is 0 if there is none.
+// escapeAt parses an escape at text[at:]: "=x", any number of "3D", and a two-digit hex code. quoted reports that it has a "3D".
+// length is 0 if there is no escape.
 func escapeAt(text string, at int) (length int, code byte, quoted bool) {
 	rest, ok := strings.CutPrefix(text[at:], escape)
 	if !ok {

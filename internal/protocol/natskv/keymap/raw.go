@@ -2,14 +2,15 @@ package keymap
 
 import "strings"
 
-// rawMark ends the segment of a raw token: one with a byte that some clients send, but others reject.
+// rawMark ends the stored segment of a raw token, which is a token with an unescaped byte that some clients send but others
+// reject.
 //
-// user:1 and user=x3A1 are different keys, and the segment user:1 belongs to the second. So the
-// first is stored as user:1=xRAW. To keep the mapping one to one, marks that a token ends in itself
-// are doubled, if the text before them could be raw. An odd number then means a raw token.
+// For example, user:1 and user=x3A1 are different KeyValue keys, and the stored segment user:1 belongs to the second. So the
+// first is stored as user:1=xRAW. A token may itself end in marks. To keep the mapping one to one, those are doubled if the text
+// before them could be raw. An odd number of marks then means a raw token.
 const rawMark = "=xRAW"
 
-// cutMarks removes the marks from the end of a segment that could be that of a raw token.
+// cutMarks removes the marks from the end of a segment and counts them, if the text before them could be a raw token.
 func cutMarks(segment string) (text string, marks int) {
 	text = segment
 	for strings.HasSuffix(text, rawMark) {
@@ -31,7 +32,7 @@ func raw(text string) bool {
 	return false
 }
 
-// appendSegment appends the stored form of a token, unless no subject can have that token.
+// appendSegment appends the stored form of a token. It returns false if the token is not valid in a subject.
 func appendSegment(b []byte, token string) ([]byte, bool) {
 	start, marks := len(b), 0
 	if raw(token) {
