@@ -13,9 +13,9 @@ type Range struct {
 	Bytes int64 `json:"bytes,string"`
 	// Encrypted says that a restore needs a private key.
 	Encrypted bool `json:"encrypted,omitempty"`
-	// Gap is the revisions between the previous range and this one, if there are any.
+	// Gap is the range of revisions between the previous Range and this one, if there are any.
 	Gap *Gap `json:"gap_before,omitempty"`
-	// Damage says why later moments, which were written, cannot be restored.
+	// Damage says why moments after LastRevision cannot be restored, although they were written.
 	Damage string `json:"damage,omitempty"`
 	// Unreadable says why an object cannot be read now, although it exists. It may be archived.
 	Unreadable string `json:"unreadable,omitempty"`
@@ -27,8 +27,8 @@ type Gap struct {
 	LastRevision int64 `json:"last_revision,string"`
 }
 
-// List returns what can be restored, the oldest first. Of segments it reads only some headers, which
-// takes no private key; other backups are read completely.
+// List returns the ranges that can be restored, the oldest first. For a backup in segments, it reads only some headers, which
+// needs no private key. Other backups are read completely.
 func (s *Source) List() (all []Range, err error) {
 	if s.catalog != nil {
 		if err := s.catalog.ScanAll(s.ctx); err != nil {

@@ -1,6 +1,6 @@
-// Package backups opens the backup at a location: a local path or s3://BUCKET/KEY, which is a
-// single file, a directory of libs/backup, or segments; encrypted or not. Commands use it instead of
-// those formats and stores.
+// Package backups opens the backup at a location, which is a local path or s3://BUCKET/KEY. The backup can be a single file, a
+// directory of libs/backup, or a set of segments, and may be encrypted. Commands use this package, so they need not know those
+// formats and stores.
 package backups
 
 import (
@@ -23,7 +23,7 @@ import (
 	"github.com/kvorum/kvorum/libs/backup"
 )
 
-// Source is a backup to read, once.
+// Source is an open backup, which can be read once.
 type Source struct {
 	location string
 	ids      encryption.Identities
@@ -37,7 +37,7 @@ type Source struct {
 	cancel context.CancelFunc
 }
 
-// Open finds out what is at a location. Close the source in the end.
+// Open finds out which kind of backup is at a location. The caller must close the Source.
 func Open(ctx context.Context, location string, identityFiles []string) (s *Source, err error) {
 	s = &Source{location: location}
 	if s.ids, err = encryption.ReadIdentities(identityFiles); err != nil {
@@ -63,13 +63,13 @@ func (s *Source) openLocal() error {
 		return err
 	case info.IsDir():
 		_, err = s.scan(objstore.Dir(s.location))
-	case filepath.Ext(s.location) != ".events": // those may end without a trailer
+	case filepath.Ext(s.location) != ".events": // libs/backup opens those, because they may end without a trailer
 		s.file, err = os.Open(s.location)
 	}
 	return err
 }
 
-// openS3 takes the key for an object if there is one, and otherwise for a prefix.
+// openS3 treats the URL's key as an object if that exists, and otherwise as a prefix.
 func (s *Source) openS3() error {
 	u, err := s3.ParseURL(s.location)
 	if err != nil {
@@ -80,7 +80,7 @@ func (s *Source) openS3() error {
 		if err != nil {
 			return err
 		}
-		// A policy for the prefix alone denies access to the object.
+		// An access policy that covers only the prefix denies access to the object, so a denial is treated like a missing object.
 		s.file, err = openUnlessEmpty(s.ctx, parent, name)
 		if err == nil {
 			return refuseContinuous(s.ctx, u, fmt.Errorf("%s is both an object and the prefix of a continuous backup: add a slash to read the continuous backup, or rename the object", s.location))
@@ -103,8 +103,8 @@ func (s *Source) openS3() error {
 	}
 }
 
-// openUnlessEmpty takes an empty object for a missing one. No backup is empty, but SeaweedFS
-// answers with an empty object for the name of a prefix.
+// openUnlessEmpty opens an object, and treats an empty object as missing. No backup is empty, but SeaweedFS answers with an empty
+// object for the name of a prefix.
 func openUnlessEmpty(ctx context.Context, store objstore.Store, name string) (io.ReadCloser, error) {
 	object, err := store.Open(ctx, name)
 	if err != nil {
@@ -125,8 +125,8 @@ func openUnlessEmpty(ctx context.Context, store objstore.Store, name string) (io
 	return nil, err
 }
 
-// refuseContinuous returns refusal if the key of an object is also a prefix with segments, which S3
-// allows. Credentials for single objects may not be allowed to find out.
+// refuseContinuous returns refusal if the key of an object is also a prefix with segments, which S3 allows. It returns nil if the
+// credentials may not list that prefix.
 func refuseContinuous(ctx context.Context, u s3.URL, refusal error) error {
 	store, err := s3.New(ctx, u)
 	if err != nil {
@@ -169,7 +169,7 @@ func (s *Source) Close() {
 // InSegments reports whether the backup consists of segments.
 func (s *Source) InSegments() bool { return s.catalog != nil }
 
-// Pages returns the pages up to a moment. Of segments, it reads no chain before the one with that moment.
+// Pages returns the pages up to a moment. In a backup in segments, it reads no chain before the one with that moment.
 func (s *Source) Pages(until backup.Until) (*backup.Pages, error) {
 	switch {
 	case s.catalog != nil:

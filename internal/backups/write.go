@@ -22,7 +22,7 @@ import (
 
 const (
 	writeBufferBytes = 64 << 10
-	// abandonedAfter is the age at which an unfinished upload is taken for that of a killed save.
+	// abandonedAfter is the age at which an unfinished upload is assumed to belong to a save that was killed.
 	abandonedAfter = 24 * time.Hour
 )
 
@@ -49,7 +49,7 @@ func (u *countedUpload) Write(p []byte) (int, error) {
 // Size returns the size of a finished file.
 func (f *File) Size() int64 { return f.upload.bytes }
 
-// Create begins a file at a location where there is none. Call Abandon in the end.
+// Create starts a backup file at a location, which must not exist. Always call Abandon afterwards, even after Finish.
 func Create(ctx context.Context, location string, to encryption.Recipients) (*File, error) {
 	upload, err := createObject(ctx, location)
 	if err != nil {
@@ -82,8 +82,8 @@ func createObject(ctx context.Context, location string) (objstore.Upload, error)
 	}
 	upload, err := store.Create(ctx, name)
 	if err == nil {
-		// A listing does not show who began an upload, so those of other programs are told apart by
-		// their extension. Credentials may not allow this.
+		// Clean up abandoned uploads. A listing does not show who began an upload, so only those with this name or extension are
+		// aborted. The credentials may not allow this, so errors are ignored.
 		_ = store.AbortUploads(ctx, func(other string, begun time.Time) bool {
 			return time.Since(begun) > abandonedAfter && (other == name || (path.Ext(name) != "" && path.Ext(other) == path.Ext(name)))
 		})
@@ -130,7 +130,7 @@ func (f *File) Finish() error {
 	return f.upload.Commit()
 }
 
-// Abandon leaves nothing behind, unless the file is finished.
+// Abandon removes the unfinished upload. It has no effect after a successful Finish.
 func (f *File) Abandon() { f.upload.Abandon() }
 
 // ScratchDir returns a local directory for the temporary files that go into a new backup.
@@ -141,8 +141,8 @@ func ScratchDir(location string) string {
 	return filepath.Dir(location)
 }
 
-// OpenSegments opens a continuous backup for writing if it consists of segments, or has to: in S3,
-// or with encryption. For the directories of backup.OpenDir it returns nil.
+// OpenSegments opens a continuous backup in segments for writing. A backup uses segments if it already has some, is in S3, or is
+// to be encrypted. Otherwise OpenSegments returns nil, and the caller uses backup.OpenDir.
 func OpenSegments(ctx context.Context, location string, o segments.Options) (*segments.Writer, error) {
 	if s3.IsURL(location) {
 		u, err := s3.ParseURL(location)

@@ -16,30 +16,29 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// fileBytesMax is when what follows goes on in a new file: each can be copied elsewhere
-// once it is complete.
+// fileBytesMax is the size at which a new .events file is started, so that each complete file can be copied elsewhere.
 const fileBytesMax = 64 << 20
 
-// writeBufferBytes is the size of the buffer before a file.
+// writeBufferBytes is the size of a file's write buffer.
 const writeBufferBytes = 64 << 10
 
-// Dir is the directory of a followed backup that goes on. One process has it.
+// Dir is the directory of a continuous backup that is open for writing. Only one process can have it open.
 type Dir struct {
 	path       string
 	lock       *os.File
-	last       *kvpb.BackupPage // without its contents; nil before the first base
+	last       *kvpb.BackupPage // the last page, without its contents; nil before the first base
 	baseMillis int64            // the time of the newest base
-	// The .events file that is written to, nil for none; it begins after a revision.
+	// f is the .events file that is being written, or nil. Its events follow the revision in the field after.
 	f     *os.File
 	w     *Writer
 	buf   *bufio.Writer // between w and f
-	size  int64         // up to the last trailer
-	added int64         // about so many bytes follow that
+	size  int64         // the file's size up to the last trailer
+	added int64         // about how many bytes were added after that trailer
 	after int64
 }
 
-// OpenDir opens a directory to go on where it ended, or makes a new one. What a crash has
-// left of its last write is removed.
+// OpenDir opens the directory of a continuous backup to continue it, or creates the directory. It removes the incomplete last
+// write that a crash may have left.
 func OpenDir(path string) (*Dir, error) {
 	if err := os.MkdirAll(path, 0o700); err != nil {
 		return nil, err
@@ -97,7 +96,7 @@ func (d *Dir) resume() error {
 	return d.reopen(files[len(files)-1])
 }
 
-// reopen goes on in the last file.
+// reopen opens the last .events file for appending, and first cuts off an incomplete write.
 func (d *Dir) reopen(path string) error {
 	pages := &Pages{files: []string{path}}
 	defer pages.Close()
@@ -112,7 +111,7 @@ func (d *Dir) reopen(path string) error {
 				whole = pages.r.whole
 			}
 			pages.Close()
-			if whole == 0 { // and then it has nothing
+			if whole == 0 { // the file has no complete write
 				return errors.Join(os.Remove(path), d.resume())
 			}
 			return errors.Join(os.Truncate(path, whole), d.resume())
@@ -123,7 +122,7 @@ func (d *Dir) reopen(path string) error {
 	}
 }
 
-// append goes on in a file that r has read to its end.
+// append opens a file for appending after r has read it to its end.
 func (d *Dir) append(path string, r *Reader) (err error) {
 	if _, err := fmt.Sscanf(filepath.Base(path), "%d", &d.after); err != nil {
 		return fmt.Errorf("%s: its name does not begin with a revision", path)
@@ -136,17 +135,17 @@ func (d *Dir) append(path string, r *Reader) (err error) {
 	return nil
 }
 
-// Last is the revision, time, term and cluster with which the backup ends; nil: it has no
-// base.
+// Last returns a page without contents that has the revision, time, term and cluster with which the backup ends. It returns nil
+// if the backup has no base.
 func (d *Dir) Last() *kvpb.BackupPage { return d.last }
 
-// newBase begins the names of files that are to become a base.
+// newBase is the prefix of the names of temporary files that will become a base.
 const newBase = "new-base"
 
-// NewBase begins a store as of another revision. Give it to Begin when it has all pages.
+// NewBase creates the file for a new base. Pass it to Begin when all its pages have been added.
 func (d *Dir) NewBase() (*File, error) { return Create(filepath.Join(d.path, newBase)) }
 
-// Begin has the backup begin anew with a base.
+// Begin finishes the file of a new base, which the Summary describes, and starts a new chain of files with it.
 func (d *Dir) Begin(f *File, is *Summary) error {
 	f.f.Path = filepath.Join(d.path, fmt.Sprintf("%020d%s", is.Revision, baseFile))
 	if err := d.makeRoom(f, is.Revision); err != nil {
@@ -163,8 +162,8 @@ func (d *Dir) Begin(f *File, is *Summary) error {
 	return d.end()
 }
 
-// makeRoom lets a new base replace the files of its own revision, which have no events: it
-// would sort before them.
+// makeRoom lets a new base replace the existing files with the same revision. Such an .events file has no events yet, but it
+// would sort after the new base, and so count as part of its chain.
 func (d *Dir) makeRoom(f *File, revision int64) error {
 	if d.last.GetRevision() != revision {
 		return nil
@@ -176,7 +175,7 @@ func (d *Dir) makeRoom(f *File, revision int64) error {
 	return errors.Join(os.Remove(d.f.Name()), d.end(), atomicfile.SyncDir(d.path))
 }
 
-// Add goes on with a page, which is on the disk when it returns.
+// Add appends a page, and returns when it is durable.
 func (d *Dir) Add(p *kvpb.BackupPage) error {
 	if err := d.Append(p); err != nil {
 		return err
@@ -184,8 +183,8 @@ func (d *Dir) Add(p *kvpb.BackupPage) error {
 	return d.Sync()
 }
 
-// Append is Add for a page that is on the disk only after the next Sync. After an error of
-// either, close the directory and open it again.
+// Append is like Add, but the page is durable only after the next Sync. After an error of Append or Sync, close the directory and
+// open it again.
 func (d *Dir) Append(p *kvpb.BackupPage) error {
 	if d.f != nil && d.size+d.added > fileBytesMax && d.last.Revision > d.after {
 		if err := d.end(); err != nil {
@@ -205,7 +204,7 @@ func (d *Dir) Append(p *kvpb.BackupPage) error {
 	return nil
 }
 
-// Sync puts the pages that were appended on the disk.
+// Sync makes the appended pages durable.
 func (d *Dir) Sync() error {
 	if d.added == 0 {
 		return nil
@@ -218,13 +217,13 @@ func (d *Dir) Sync() error {
 	return err
 }
 
-// undo removes what follows the last trailer after a write has failed: the disk may be full.
+// undo truncates the file to its last trailer after a write has failed, for example because the disk is full.
 func (d *Dir) undo(err error) error {
 	d.added = 0
 	return errors.Join(err, d.f.Truncate(d.size))
 }
 
-// create begins a file of what follows.
+// create starts a new .events file.
 func (d *Dir) create() (err error) {
 	d.after = d.last.Revision
 	path := filepath.Join(d.path, fmt.Sprintf("%020d%s", d.after, eventsFile))
@@ -238,7 +237,7 @@ func (d *Dir) create() (err error) {
 	return atomicfile.SyncDir(d.path)
 }
 
-// end ends the file that is written to.
+// end syncs and closes the current .events file.
 func (d *Dir) end() error {
 	if d.f == nil {
 		return nil
@@ -248,5 +247,5 @@ func (d *Dir) end() error {
 	return err
 }
 
-// Close ends the writing.
+// Close syncs the appended pages, and unlocks the directory.
 func (d *Dir) Close() error { return errors.Join(d.end(), d.lock.Close()) }

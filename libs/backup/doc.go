@@ -1,5 +1,5 @@
-// Package backup reads and writes backups: everything that a store held as of one
-// revision, and, if somebody went on following it, what happened after that.
+// Package backup reads and writes backups. A backup has everything that a store held at one revision. A continuous ("followed")
+// backup also has the changes after that revision.
 //
 // # The file
 //
@@ -19,12 +19,13 @@
 //	REVISION.base      the store as of that revision
 //	REVISION.events    what happened after it, up to where the next file begins
 //
-// The revisions have 20 digits, so that the names sort as the files follow one another.
-// The pages of .events files have events of whole revisions, the leases that these are the
-// first to name, and the entries of the cluster's journal: changes of users, retention rules,
-// buckets and leases. Without a journal they have users and roles as of their writing. Each write to such
-// a file ends with a trailer, and the next one goes on behind it. So only a crash leaves one
-// without: the file counts as far as its pages are whole.
+// The revisions have 20 digits, so that the names sort in the order of the files. The pages of .events files have the events of
+// whole revisions, the leases that those events refer to for the first time, and the entries of the cluster's journal: changes of
+// users, retention rules, buckets and leases. Pages without a journal have the users and roles as of the time when they were
+// written.
+//
+// Each write to an .events file ends with a trailer, and the next write continues after it. So only a crash leaves such a file
+// without a final trailer, and it is then read up to its last complete page.
 //
 // A later .base starts a new chain of files: on a schedule, so that older chains can be
 // pruned, or because the events since the one before were compacted.

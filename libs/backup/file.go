@@ -7,16 +7,16 @@ import (
 	"github.com/kvorum/kvorum/internal/system/atomicfile"
 )
 
-// File is a new backup that appears under its name once it is whole and on the disk.
+// File is a new backup file. It appears under its name only once it is complete and durable.
 type File struct {
 	*Writer
 	f   *atomicfile.File
 	buf *bufio.Writer
-	// replaces: a file of that name may exist.
+	// replaces allows Finish to replace an existing file.
 	replaces bool
 }
 
-// Create begins a file, which must not exist. Call Abandon in the end.
+// Create starts a backup file, which must not exist. Always call Abandon afterwards, even after Finish.
 func Create(path string) (*File, error) {
 	if err := atomicfile.CheckNew(path); err != nil {
 		return nil, err
@@ -41,5 +41,5 @@ func (b *File) Finish() error {
 	return b.f.Commit(b.replaces)
 }
 
-// Abandon leaves nothing behind, unless the file is finished.
+// Abandon removes the temporary file. It has no effect after a successful Finish.
 func (b *File) Abandon() { b.f.Abandon() }

@@ -22,7 +22,7 @@ const (
 	eventsFile = ".events"
 )
 
-// Until is the moment as of which a backup is read: a revision or a time. Zero is its end.
+// Until is the moment up to which a backup is read: a revision or a time. The zero value means the backup's end.
 type Until struct {
 	Revision int64
 	Time     time.Time
@@ -30,26 +30,25 @@ type Until struct {
 	Approximate bool
 }
 
-// passed tells whether a page is of a later moment.
+// passed reports whether a page ends after the moment.
 func (u Until) passed(p *kvpb.BackupPage) bool {
 	return (u.Revision > 0 && p.Revision > u.Revision) || (!u.Time.IsZero() && p.TimeMillis > u.Time.UnixMilli())
 }
 
-// Pages are the pages of a backup in their order, verified: those of one file, or of the
-// directory of a followed backup. The first ones are a store as of one revision. Each one
-// that has events goes on where the one before ended; its leases come before them, and its
-// journal entry after them.
+// Pages reads and verifies the pages of a backup in their order, from one file or from the directory of a continuous backup. The
+// first pages are the base: the store at one revision. Each page with events continues where the previous page ended. Within a
+// page, the leases apply before the events, and the journal entry after them.
 type Pages struct {
 	until truncator
-	files []string // that are not read yet
+	files []string // the files that have not been read completely
 	parts []Part   // all files, if they are from OpenParts
 	file  io.ReadCloser
 	r     *Reader
-	last  *kvpb.BackupPage // that was read, without its contents
+	last  *kvpb.BackupPage // the last page that was read, without its contents
 	bytes int64            // of the files that were read
-	// passed: these are not the last files of their directory.
+	// passed says that the directory has a later chain of files than this one.
 	passed bool
-	// newer: a page so far was from cluster version 3. See LacksJournal for lacking.
+	// newer says that a page so far was from cluster version 3 or later. For lacking, see LacksJournal.
 	newer, lacking bool
 }
 
@@ -73,8 +72,8 @@ func Open(path string, until Until) (*Pages, error) {
 	return b, nil
 }
 
-// chain lists the files of a directory that lead to a moment: the last ones that begin
-// before it, or else the first ones. passed: they are not the last ones.
+// chain returns the chain of files that leads to a moment: the newest chain that does not begin after it, or else the oldest
+// chain. passed reports that the directory has a later chain.
 func chain(dir string, until Until) (files []string, passed bool, err error) {
 	all, err := chains(dir)
 	if err != nil {
@@ -93,7 +92,7 @@ func chain(dir string, until Until) (files []string, passed bool, err error) {
 	return all[n], n < len(all)-1, nil
 }
 
-// chains lists the files of a directory, each base together with what follows it.
+// chains lists the files of a directory in chains. Each chain is a base, followed by its .events files.
 func chains(dir string) (all [][]string, err error) {
 	entries, err := os.ReadDir(dir) // in the order of their names
 	if err != nil {
@@ -147,8 +146,7 @@ func (b *Pages) Close() {
 	}
 }
 
-// Next returns the next page, and io.EOF once there were all up to the moment that was
-// asked for.
+// Next returns the next page. It returns io.EOF after the last page up to the requested moment.
 func (b *Pages) Next() (*kvpb.BackupPage, error) {
 	for len(b.files) > 0 {
 		p, err := b.read()
@@ -176,7 +174,7 @@ func (b *Pages) read() (p *kvpb.BackupPage, err error) {
 		}
 		b.file = file
 		var contents io.Reader = b.file
-		if !b.inEvents() { // those are appended to and truncated
+		if !b.inEvents() { // .events files are never compressed, since they are appended to
 			if contents, _, err = archive.Open(b.file, func(header []byte) bool { return bytes.HasPrefix(header, []byte(magic)) }); err != nil {
 				return nil, err
 			}
@@ -209,10 +207,10 @@ func (b *Pages) read() (p *kvpb.BackupPage, err error) {
 	return p, nil
 }
 
-// take returns what a page has up to the moment that was asked for.
+// take returns the part of a page up to the requested moment.
 func (b *Pages) take(p *kvpb.BackupPage) (_ *kvpb.BackupPage, err error) {
 	inBase := b.last == nil || (!b.inEvents() && len(p.Events) == 0 && p.Revision == b.last.Revision)
-	read := head(p, b.last) // before it is cut
+	read := head(p, b.last) // taken before the page is cut
 	if b.last == nil && b.until.passed(p) {
 		return nil, fmt.Errorf("the backup begins after that point, with %s", moment(p))
 	} else if !inBase {
@@ -233,7 +231,7 @@ func (b *Pages) take(p *kvpb.BackupPage) (_ *kvpb.BackupPage, err error) {
 	return p, nil
 }
 
-// head is a page without its contents. Older programs write no UID: then it is that of the
+// head returns a copy of a page without its contents. Older programs write no cluster UID; the result then has the UID of the
 // page before, which may be nil.
 func head(p, before *kvpb.BackupPage) *kvpb.BackupPage {
 	uid := cmp.Or(p.ClusterUid, before.GetClusterUid())
@@ -247,8 +245,8 @@ func moment(p *kvpb.BackupPage) string {
 	return fmt.Sprintf("revision %d of %s", p.Revision, timeText(p.TimeMillis))
 }
 
-// mayBeCut: a crash has ended the last file of a directory early. If it ends with a
-// trailer, it was whole.
+// mayBeCut reports whether the current file may have been cut off by a crash. That is possible only for the last .events file of
+// a directory, and only if it does not end with a trailer.
 func (b *Pages) mayBeCut() bool {
 	file, local := b.file.(*os.File)
 	if !local || b.parts != nil || b.passed || len(b.files) > 1 || !b.inEvents() {

@@ -12,9 +12,8 @@ type Part struct {
 	Open func() (io.ReadCloser, error)
 }
 
-// OpenParts is Open for a base and the files with the changes after it. There must be at least one
-// part, and each must be complete. They are opened one at a time, in their order. The caller
-// guarantees that none is missing.
+// OpenParts is like Open, for a base and the files with the changes after it. There must be at least one part, and each must be
+// complete. They are opened one at a time, in their order. The caller guarantees that none is missing.
 func OpenParts(parts []Part, until Until) *Pages {
 	b := &Pages{until: truncator{Until: until}, parts: parts}
 	for _, p := range parts {

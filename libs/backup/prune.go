@@ -8,9 +8,8 @@ import (
 	"github.com/kvorum/kvorum/internal/system/atomicfile"
 )
 
-// BaseDue reports whether the backup extends at least every beyond its newest base, and a
-// new base can be written at its last revision. That takes a revision after the newest file
-// began, because files are named by revision.
+// BaseDue reports whether a new base should be written: the backup's last page is at least the duration every later than its
+// newest base. The current .events file must also have a revision, because files are named by revision.
 func (d *Dir) BaseDue(every time.Duration) bool {
 	return d.f != nil && d.last.Revision > d.after && d.last.TimeMillis-d.baseMillis >= every.Milliseconds()
 }

@@ -19,13 +19,13 @@ import (
 )
 
 var (
-	// ErrDamaged: the bytes are not what was written.
+	// ErrDamaged means that the bytes differ from those that were written.
 	ErrDamaged = errors.New("the backup is corrupt")
-	// ErrCut: the bytes end before the backup does.
+	// ErrCut means that the file ends before the backup does.
 	ErrCut = errors.New("the backup is incomplete: it is truncated, or is still being written")
-	// ErrForeign: the file is something else.
+	// ErrForeign means that the file is not a backup.
 	ErrForeign = errors.New("not a Kvorum backup")
-	// ErrNewer: a newer program wrote it.
+	// ErrNewer means that the file has a newer format than this program can read.
 	ErrNewer = errors.New("the backup was written by a newer version: use that version to read it")
 )
 
@@ -35,7 +35,7 @@ const (
 	// cluster version 3, of which readers of format 1 would silently drop parts.
 	version = 2
 
-	// sealed begins a trailer: the length that no page has, and a word.
+	// sealed is the start of a trailer: a frame length of 0, which no page has, and a marker.
 	sealed       = "\x00\x00\x00\x00COMPLETE"
 	trailerBytes = len(sealed) + sha256.Size
 
@@ -99,7 +99,7 @@ func (b *Writer) Add(p *kvpb.BackupPage) error {
 	return b.AddEncoded(page)
 }
 
-// AddEncoded writes a page as protobuf has it.
+// AddEncoded writes a page that is already encoded in protobuf.
 func (b *Writer) AddEncoded(page []byte) error {
 	if len(page) == 0 || len(page) > maxPageBytes {
 		return fmt.Errorf("backup: invalid page size of %d bytes: must be 1 to %d", len(page), maxPageBytes)
@@ -146,9 +146,9 @@ type Reader struct {
 	r    *bufio.Reader
 	sum  hash.Hash
 	read int64 // bytes
-	// whole is up to where the bytes are a backup: the end of the last trailer.
+	// whole is the offset of the end of the last trailer. The bytes up to there are a complete backup.
 	whole int64
-	page  []byte // the last one
+	page  []byte // the last page that was read, encoded
 }
 
 // NewReader reads the header.
@@ -166,7 +166,7 @@ func NewReader(r io.Reader) (*Reader, error) {
 	return b, nil
 }
 
-// take fills p, and returns what there was.
+// take fills p and adds it to the checksum. It returns the bytes that were read, and ErrCut if those are too few.
 func (b *Reader) take(p []byte) ([]byte, error) {
 	n, err := io.ReadFull(b.r, p)
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
@@ -177,8 +177,8 @@ func (b *Reader) take(p []byte) ([]byte, error) {
 	return p[:n], err
 }
 
-// Next returns the next page, and io.EOF at the end of a backup that is whole. Pages from
-// before an error are as they were written, but not the whole backup.
+// Next returns the next page, or io.EOF at the end of a complete backup. The pages before an error are intact, but they are not
+// the whole backup.
 func (b *Reader) Next() (*kvpb.BackupPage, error) {
 	frame, err := b.next()
 	if err != nil {
@@ -191,7 +191,7 @@ func (b *Reader) Next() (*kvpb.BackupPage, error) {
 	return p, nil
 }
 
-// next returns the next page as protobuf has it, until it is called again.
+// next returns the next page, encoded in protobuf. The result is valid until the next call.
 func (b *Reader) next() ([]byte, error) {
 	for b.page = b.page[:0]; ; {
 		length, err := b.take(make([]byte, 4))
@@ -226,7 +226,7 @@ func (b *Reader) next() ([]byte, error) {
 	}
 }
 
-// end verifies a trailer behind its first four bytes. nil: pages follow.
+// end verifies a trailer whose first four bytes have been read. It returns nil if more pages follow, and io.EOF if none do.
 func (b *Reader) end() error {
 	word, err := b.take(make([]byte, len(sealed)-4))
 	if err != nil {

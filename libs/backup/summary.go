@@ -15,9 +15,9 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// Summary tells what a backup has.
+// Summary describes the contents of a backup.
 type Summary struct {
-	// Of the store with which it begins.
+	// These fields describe the base: the store with which the backup begins.
 	Revision  int64     `json:"revision,string"`
 	Time      time.Time `json:"time"`
 	Keys      int64     `json:"keys,string"`
@@ -26,20 +26,20 @@ type Summary struct {
 	ClusterID string    `json:"cluster_id"`
 	// ClusterUID is empty for backups of etcd, and of clusters below cluster version 2.
 	ClusterUID string `json:"cluster_uid,omitempty"`
-	// What followed that.
+	// These fields describe the changes after the base, and the size of the whole.
 	Events       int64     `json:"events,string"`
 	LastRevision int64     `json:"last_revision,string"`
 	LastTime     time.Time `json:"last_time"`
 
 	Bytes int64 `json:"bytes,string"`
-	// Count is how many keys there must be; 0: it does not say.
+	// Count is the number of keys that the base says it has, or 0 if it does not say.
 	Count int64 `json:"-"`
-	// NextEntry is the first entry of the cluster's journal that it lacks; 0: it has no journal.
+	// NextEntry is the number of the first entry of the cluster's journal that the backup lacks, or 0 if it has no journal.
 	NextEntry uint64 `json:"-"`
 }
 
-// Summaries verifies a file or a directory, and tells what is in it: in a directory, of
-// each base and what follows it.
+// Summaries verifies a file or a directory, and describes its contents. For a directory, there is one Summary for each base with
+// the changes after it.
 func Summaries(path string) ([]Summary, error) { return Verify(path, nil) }
 
 // Verifier checks the contents of one base and the pages that follow it.
@@ -48,8 +48,8 @@ type Verifier interface {
 	Complete() error
 }
 
-// Verify is Summaries, and also gives the pages of each base to a new Verifier, unless
-// newVerifier is nil.
+// Verify is like Summaries. Unless newVerifier is nil, it also passes the pages of each base, and those after it, to a new
+// Verifier.
 func Verify(path string, newVerifier func() Verifier) ([]Summary, error) {
 	info, err := os.Stat(path)
 	if err != nil {
@@ -72,8 +72,8 @@ func Verify(path string, newVerifier func() Verifier) ([]Summary, error) {
 	return all, nil
 }
 
-// Verify is the function Verify for pages that were opened without a moment, and are not read yet.
-// It closes them.
+// Verify is like the function Verify. The pages must have been opened with the zero Until, and none may have been read yet.
+// Verify closes them.
 func (b *Pages) Verify(newVerifier func() Verifier) (s Summary, err error) {
 	var v Verifier = anyContents{}
 	if newVerifier != nil {
@@ -120,7 +120,7 @@ func unrestorable(file string, err error) error {
 	return nil
 }
 
-// Whole refuses a backup that lacks keys, if it says how many there are.
+// Whole fails if the backup states its number of keys, and has a different number.
 func (s *Summary) Whole() error {
 	if s.Keys != s.Count && s.Count != 0 {
 		return fmt.Errorf("%w: it has %d keys, expected %d", ErrDamaged, s.Keys, s.Count)

@@ -13,27 +13,26 @@ import (
 // ErrInexact means that the backup cannot tell the state at the moment that was asked for.
 var ErrInexact = errors.New("the backup cannot restore that moment exactly")
 
-// catchUpMillis bounds how long a follower without a journal is assumed to have recorded
-// events that are older than the users and roles that it wrote before them.
+// catchUpMillis applies to backups without a journal. For this long after writing users and roles, the backup program is assumed
+// to be catching up, so the events that it records may be older than those users.
 const catchUpMillis = 60_000
 
 // truncator ends the pages that follow a base at a moment.
 //
-// Pages with a journal (NextEntry) give every change its exact place and time. Others, from
-// older programs or clusters, have users and roles as of when the page was written, which can
-// be long after its revision, and may have events without times. Then the cutter refuses any
-// moment whose state it cannot tell.
+// Pages with a journal (NextEntry) give every change its exact place and time. Other pages, from older programs or clusters, have
+// the users and roles as of when the page was written, which can be long after its revision. They may also have events without
+// times. The truncator then refuses any moment whose state it cannot determine.
 type truncator struct {
 	Until
-	auth    uint64 // revision of the users and roles so far
+	auth    uint64 // the auth revision of the pages so far
 	reached bool   // no later page is needed
-	// Without a journal:
-	recorded    bool             // the time is that of the page before, which has events
-	doubtMillis int64            // events written up to then may be older than the users; 0: none
-	final       *kvpb.BackupPage // the page that reached the revision, while the next may concern it
+	// These fields are for pages without a journal.
+	recorded    bool             // the previous page has events, and exactly the requested time
+	doubtMillis int64            // events written up to this time may be older than the users; 0 if none
+	final       *kvpb.BackupPage // the page that reached the revision; the next page may have its users
 }
 
-// cut returns what a page has up to the moment, or io.EOF. last is the page before.
+// cut returns the part of a page up to the moment, or io.EOF. last is the previous page.
 func (c *truncator) cut(p, last *kvpb.BackupPage) (*kvpb.BackupPage, error) {
 	switch {
 	case c.final != nil && c.changesAuth(p) && p.TimeMillis == c.final.TimeMillis:
@@ -137,7 +136,7 @@ func dropEntries(p *kvpb.BackupPage, late func(*kvpb.JournalEntry) bool) bool {
 	return true
 }
 
-// end refuses a moment that the backup, whose last page this is, does not cover.
+// end is called after the backup's last page. It returns an error if the backup does not cover the moment, and otherwise io.EOF.
 func (c *truncator) end(last *kvpb.BackupPage) error {
 	switch millis := c.Time.UnixMilli(); {
 	case c.reached || last == nil:

@@ -63,7 +63,7 @@ func (l *loaded) hasCA(ca *x509.Certificate) bool {
 	})
 }
 
-// hasCAsOf reports whether no CA was removed since earlier.
+// hasCAsOf reports whether l still trusts every CA that earlier trusted.
 func (l *loaded) hasCAsOf(earlier *loaded) bool {
 	return !slices.ContainsFunc(earlier.cas, func(ca *x509.Certificate) bool { return !l.hasCA(ca) })
 }

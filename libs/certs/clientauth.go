@@ -29,7 +29,7 @@ func (f Files) CheckListener(clientCertAuth, allowPlain bool) error {
 	return nil
 }
 
-// MutualConfig is ServerConfig for a listener that requires a client certificate from the CA.
+// MutualConfig is like ServerConfig, for a listener that requires a client certificate from the CA.
 //
 // The requirement also holds for a server that ignores GetConfigForClient, as NATS does for
 // WebSocket. There, UserOf finds no user, and Watch closes every connection that was opened
@@ -43,7 +43,7 @@ func (s *Source) MutualConfig(protocols ...string) (*tls.Config, error) {
 		MinVersion: options.minVersion, CipherSuites: options.suites, NextProtos: protocols,
 		GetConfigForClient: s.perHandshake(tls.RequireAndVerifyClientCert, protocols),
 
-		ClientAuth: tls.RequireAnyClientCert, // ClientCAs could not follow the file
+		ClientAuth: tls.RequireAnyClientCert, // verified below, because ClientCAs could not follow changes of the file
 		VerifyConnection: func(state tls.ConnectionState) error {
 			l := s.current()
 			return cmp.Or(l.verify(state.PeerCertificates, x509.ExtKeyUsageClientAuth), l.checkRevoked(state.PeerCertificates))

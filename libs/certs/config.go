@@ -7,14 +7,13 @@ import (
 	"fmt"
 )
 
-// ServerConfig is for servers to clients. A client may show a certificate, which
-// must then come from the CA; without a --ca-file, it is not asked for one. UserOf
-// tells whose it is. The protocols are those of ALPN.
+// ServerConfig returns the configuration of a listener for clients. A client may present a certificate, which must then come from
+// the CA; without a --ca-file, clients are not asked for one. UserOf returns the certificate's user. protocols are the ALPN
+// protocols.
 //
-// Each handshake gets a configuration of its own from GetConfigForClient, so what
-// is changed in the returned one has no effect. Who replaces GetConfigForClient, as
-// NATS does for websockets, still has the newest certificate, and asks clients for
-// none.
+// With a CA, each handshake gets its own configuration from GetConfigForClient, so changes to the returned configuration have no
+// effect. A server that replaces GetConfigForClient, as NATS does for WebSocket, still presents the newest certificate, but does
+// not ask clients for one.
 func (s *Source) ServerConfig(protocols ...string) (*tls.Config, error) {
 	l := s.newest.Load()
 	if l.pair == nil {
@@ -28,9 +27,8 @@ func (s *Source) ServerConfig(protocols ...string) (*tls.Config, error) {
 	return c, nil
 }
 
-// NodeConfig is for connections among nodes, for those who dial and those who
-// listen. Both must show a node's certificate of the CA. Hosts are not compared,
-// because nodes reach each other under any address.
+// NodeConfig returns the configuration for connections between nodes, for both the dialing and the listening side. Each side must
+// present a node certificate from the CA. Host names are not verified, because nodes may reach each other at any address.
 //
 // VerifyConnection may be called again with the state of an established connection. It then
 // fails only if the peer's CA was removed, or its certificate revoked.
@@ -48,7 +46,7 @@ func (s *Source) NodeConfig() (*tls.Config, error) {
 		GetCertificate:       s.certificate,
 		GetClientCertificate: s.clientCertificate,
 		ClientAuth:           tls.RequireAnyClientCert,
-		InsecureSkipVerify:   true, // VerifyConnection does it
+		InsecureSkipVerify:   true, // VerifyConnection verifies the peer
 		VerifyConnection: func(state tls.ConnectionState) error {
 			if len(state.PeerCertificates) == 0 {
 				return errors.New("the peer presented no certificate")
@@ -67,13 +65,11 @@ func (s *Source) NodeConfig() (*tls.Config, error) {
 	}, nil
 }
 
-// ClientConfig is for clients of a server, which must have a certificate for the
-// name or address that is dialled, from the CA or, without a --ca-file, from one
-// that the system trusts. The client's own certificate is shown if there is one.
+// ClientConfig returns the configuration for a client. The server must have a certificate for the dialed name or address, from
+// the CA or, without a --ca-file, from a CA that the system trusts. The client presents its own certificate if it has one.
 //
-// The CA is that of the call: Go takes no other for the servers' names. Whoever
-// dials again and again asks for a configuration each time, or gives Roots to
-// those who take it, as nats.go does.
+// The result keeps the CAs that were current at the call, because Go has no callback for them. A client that reconnects should
+// call ClientConfig for each connection, or pass Roots to a library that accepts such a callback, as nats.go does.
 func (s *Source) ClientConfig() *tls.Config {
 	c := &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: s.current().roots}
 	if s.files.Cert != "" {
@@ -82,7 +78,7 @@ func (s *Source) ClientConfig() *tls.Config {
 	return c
 }
 
-// Roots are the CAs for a client, nil for those that the system trusts. It fits
+// Roots returns the current CAs for a client, or nil for the CAs that the system trusts. It can be passed to
 // nats.ClientTLSConfig.
 func (s *Source) Roots() (*x509.CertPool, error) { return s.current().roots, nil }
 

@@ -12,13 +12,14 @@ import (
 	"github.com/kvorum/kvorum/internal/input/textfile"
 )
 
-// revocation identifies a certificate. CAs can share a name, so it has the issuer's key.
+// revocation identifies a revoked certificate. It has the issuer's key instead of its name, because CAs can share a name.
 type revocation struct{ issuerKey, serial string }
 
 // maxCRLBytes limits a file of revocation lists. In PEM, that is about a million certificates.
 const maxCRLBytes = 64 << 20
 
-// maxSavedBytes limits the file of SaveRevocations, which also has kept lists, and is a third larger than DER.
+// maxSavedBytes limits the file of SaveRevocations. That file also has the earlier lists that stay in effect, and is in PEM,
+// which is a third larger than DER.
 const maxSavedBytes = 2 * maxCRLBytes
 
 // loadCRL applies the revocation lists. A CA that is revoked itself is no longer trusted.
@@ -49,8 +50,8 @@ func (l *loaded) verifyCRL(raw []byte, earlier []*signedList) (*verifiedCRL, err
 	return v, nil
 }
 
-// signed returns the lists that a CA in the CA file has signed, and the issuers of the others. That CA may be
-// outside its validity period: its list must not keep the others from being loaded, and still applies.
+// signed returns the lists that a CA in the CA file has signed, and the issuer names of the other lists. It accepts a CA outside
+// its validity period: the list of such a CA still applies, and must not prevent the other lists from loading.
 func (l *loaded) signed(parsed []*x509.RevocationList) (lists []*signedList, foreign []string) {
 	signers := slices.Concat(l.cas, l.inactive)
 	for _, list := range parsed {
@@ -87,7 +88,7 @@ func ReadCRL(path string) ([]*x509.RevocationList, error) {
 	return lists, nil
 }
 
-// parseCRLs reads one list in DER, or any number in PEM. It skips nothing.
+// parseCRLs parses one list in DER, or any number in PEM. Any invalid block is an error.
 func parseCRLs(raw []byte) (lists []*x509.RevocationList, err error) {
 	if list, err := x509.ParseRevocationList(raw); err == nil && len(list.Raw) == len(raw) {
 		return []*x509.RevocationList{list}, nil

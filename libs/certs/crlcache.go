@@ -22,7 +22,7 @@ type crlCache struct {
 	// inEffect has the lists whose revocations a changed file must not undo.
 	inEffect []*signedList
 
-	// What verifyCRL returned for that content and those CAs.
+	// crl and err are the result of verifyCRL for that content and those CAs.
 	crl *verifiedCRL
 	err error
 }
@@ -30,7 +30,7 @@ type crlCache struct {
 // load returns the lists in l's file, verified with l's CAs.
 func (c *crlCache) load(l *loaded, now time.Time) (*verifiedCRL, error) {
 	sameCAs := slices.EqualFunc(c.cas, l.cas, (*x509.Certificate).Equal) && slices.EqualFunc(c.inactive, l.inactive, (*x509.Certificate).Equal)
-	info, _ := os.Stat(l.files.CRL) // if it fails, so does reading
+	info, _ := os.Stat(l.files.CRL) // if this fails, so does the read below
 	if sameCAs && c.recentlyRead(info, now) {
 		return c.crl, c.err
 	}
@@ -46,8 +46,8 @@ func (c *crlCache) load(l *loaded, now time.Time) (*verifiedCRL, error) {
 	return c.crl, c.err
 }
 
-// recentlyRead reports whether reading the file can be skipped. Its size and modification time do
-// not prove that it is unchanged, so it is still read again, after one reload for each MiB.
+// recentlyRead reports whether reading the file can be skipped. An unchanged size and modification time do not prove that the
+// content is unchanged, so the file is skipped only for a limited time: one reloadEvery for each MiB of its size.
 func (c *crlCache) recentlyRead(info os.FileInfo, now time.Time) bool {
 	return info != nil && c.info != nil && os.SameFile(info, c.info) && info.Size() == c.info.Size() && info.ModTime().Equal(c.info.ModTime()) &&
 		now.Sub(c.readAt) < time.Duration(info.Size()>>20)*reloadEvery

@@ -20,7 +20,8 @@ func (v *verifiedCRL) encode() (text []byte) {
 	return text
 }
 
-// Revocations returns the revocation lists that are in effect in PEM, and a digest of that text. Do not change it.
+// Revocations returns the revocation lists that are in effect, in PEM, and a digest of that text. The caller must not change the
+// text.
 func (s *Source) Revocations() (text []byte, digest string) {
 	crl := s.current().crl
 	if crl == nil {
@@ -45,10 +46,10 @@ func (s *Source) MergeRevocations(text []byte) error {
 	return nil
 }
 
-// keep applies earlier lists, as combine does. s.reloading is locked.
+// keep adds earlier lists to those in effect, by the rules of combine. s.reloading must be locked.
 func (s *Source) keep(parsed []*x509.RevocationList) {
 	before := s.newest.Load()
-	earlier, _ := before.signed(parsed) // the others are of CAs that are not trusted here
+	earlier, _ := before.signed(parsed) // ignore the lists of CAs that are not trusted here
 	l := *before
 	l.crl = l.crl.keeping(earlier, l.cas)
 	if slices.Equal(l.crl.lists, before.crl.lists) {
@@ -90,9 +91,9 @@ func (s *Source) SaveRevocations(path string) error {
 	return nil
 }
 
-// RestoreRevocations treats the lists that SaveRevocations has written as if they had been in effect until
-// now, so that a restart with an older list readmits nobody. Call it before the first handshake. It does
-// nothing without that file. Without Files.CRL, it only sets Trust.Unapplied.
+// RestoreRevocations loads the lists that SaveRevocations has written, and treats them as if they had been in effect until now.
+// So a restart with an older list does not make a revoked certificate valid again. Call it before the first handshake. It does
+// nothing if the file does not exist. Without Files.CRL, it only sets Trust.Unapplied.
 func (s *Source) RestoreRevocations(path string) error {
 	err := s.restore(path)
 	if err != nil {

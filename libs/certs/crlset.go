@@ -15,7 +15,7 @@ import (
 	"time"
 )
 
-// ownCAName begins the names of the CAs that package authority makes.
+// ownCAName is the prefix of the names of the CAs that package authority creates.
 const ownCAName = "Kvorum CA "
 
 // deltaIndicator is the extension of a list that has only the changes since a full one (RFC 5280, 5.2.4).
@@ -24,7 +24,7 @@ var deltaIndicator = asn1.ObjectIdentifier{2, 5, 29, 27}
 // distributionPoint is the extension of a list that covers only some of its CA's certificates (RFC 5280, 5.2.5).
 var distributionPoint = asn1.ObjectIdentifier{2, 5, 29, 28}
 
-// The reasons of entries that are not final (RFC 5280, 5.3.1).
+// The reason codes of entries that are not permanent revocations (RFC 5280, 5.3.1).
 const (
 	certificateHold = 6
 	removeFromCRL   = 8
@@ -38,7 +38,7 @@ type signedList struct {
 	number       *big.Int // 0 if it has none
 	issued, next time.Time
 	base         *big.Int // the lowest number of a full list that this delta list extends; nil in a full list
-	serials      []string // revoked for good
+	serials      []string // permanently revoked
 	holds        []string // revoked until a later list releases them
 	releases     map[string]bool
 	der          []byte
@@ -88,7 +88,7 @@ func (s *signedList) lacksBase(lists []*signedList) bool {
 	})
 }
 
-// revokes returns the serial numbers of s, except for the holds that one of the other lists has released since.
+// revokes returns the serial numbers that s revokes, except for holds that a newer list among others has released.
 func (s *signedList) revokes(others []*signedList) []string {
 	held := slices.DeleteFunc(slices.Clone(s.holds), func(serial string) bool {
 		return slices.ContainsFunc(others, func(other *signedList) bool {
@@ -102,10 +102,11 @@ func (s *signedList) newerThan(other *signedList) bool {
 	return cmp.Or(s.number.Cmp(other.number), s.issued.Compare(other.issued)) > 0
 }
 
-// mayUndo reports whether a list may omit the entries of another, as CAs do for expired certificates.
+// mayUndo reports whether s may replace old even if it omits entries of old, as CAs do for expired certificates.
 //
-// Package authority never omits any, so there a higher number proves nothing: the list was made in an
-// old copy of the CA's directory. Its lists are those that need no update while their CA is valid.
+// Package authority never omits an entry. If one of its lists does, it was made in an old copy of the CA's directory, even if it
+// has a higher number. Those lists are recognized by their CA's name, and because their next update is not due while the CA is
+// valid.
 func (s *signedList) mayUndo(old *signedList) bool {
 	cumulative := strings.HasPrefix(s.signer.Subject.CommonName, ownCAName) && !s.next.Before(s.signer.NotAfter)
 	deltaAfterFull := s.base != nil && old.base == nil
@@ -113,8 +114,8 @@ func (s *signedList) mayUndo(old *signedList) bool {
 	return s.sameScope(old) && s.newerThan(old) && !cumulative && !deltaAfterFull && !releasesFinal
 }
 
-// covers reports whether s is a newer full list that revokes for good everything that old names.
-// A list with a distribution point can take over from one without, but not from another partition.
+// covers reports whether s is a newer full list that permanently revokes every certificate in old. A list with a distribution
+// point can replace a list without one, but not a list with another distribution point.
 func (s *signedList) covers(old *signedList) bool {
 	succeeds := s.sameScope(old) || (s.signerKey == old.signerKey && old.partition == "")
 	if !succeeds || s.base != nil || !s.newerThan(old) || len(old.releases) > 0 {
@@ -129,9 +130,9 @@ func (s *signedList) covers(old *signedList) bool {
 
 // verifiedCRL has the revocations that are in effect. It never changes.
 type verifiedCRL struct {
-	lists       []*signedList // those in the file, and then the kept ones
-	kept        int           // earlier lists that stay in effect
-	missing     int           // revocations that only they have
+	lists       []*signedList // the lists in the file, followed by the kept lists
+	kept        int           // the number of earlier lists that stay in effect
+	missing     int           // the number of revocations that only the kept lists have
 	revoked     map[revocation]bool
 	byCA        map[string]*revokedByCA // by the CA's key
 	due         time.Time               // the earliest next update of a list in the file
@@ -143,13 +144,14 @@ type verifiedCRL struct {
 
 // revokedByCA summarises the lists of one CA.
 type revokedByCA struct {
-	newest *signedList // in the file, unless that has none
+	newest *signedList // the newest list in the file, or a kept list if the file has none
 	count  int
 	digest [sha256.Size]byte // of the serial numbers, in any order
 }
 
-// combine puts the lists of a file into effect. An earlier list of a CA among cas stays, unless a list in the file may
-// undo it, or another list covers it. A delta list without its base only revokes.
+// combine computes the revocations in effect from the lists in a file and the lists that were in effect earlier. An earlier list
+// of a CA among cas is kept, unless a list in the file may undo it, or another list covers it. A delta list without its base list
+// can revoke certificates, but cannot release any.
 func combine(file, earlier []*signedList, cas []*x509.Certificate) *verifiedCRL {
 	v := &verifiedCRL{revoked: map[revocation]bool{}, byCA: map[string]*revokedByCA{}}
 	v.shared = sync.OnceValues(func() ([]byte, string) {
@@ -181,7 +183,7 @@ func combine(file, earlier []*signedList, cas []*x509.Certificate) *verifiedCRL 
 		if trusted(list) && list.lacksBase(file) {
 			v.missingBase = list.base
 		}
-		// Nobody updates the list of an expired CA, so that is not warned of.
+		// Nobody updates the list of an expired CA, so it never counts as overdue.
 		if trusted(list) && !list.next.IsZero() && (v.due.IsZero() || list.next.Before(v.due)) {
 			v.due = list.next
 		}
@@ -208,7 +210,7 @@ func (v *verifiedCRL) add(list *signedList, serials []string) *revokedByCA {
 	return ca
 }
 
-// keeping returns the result of combine with further earlier lists.
+// keeping returns the result of combining v with additional earlier lists.
 func (v *verifiedCRL) keeping(earlier []*signedList, cas []*x509.Certificate) *verifiedCRL {
 	n := len(v.lists) - v.kept
 	more := combine(v.lists[:n], slices.Concat(v.lists[n:], earlier), cas)

@@ -2,7 +2,7 @@ package certs
 
 import "time"
 
-// Ends is when the certificate does; zero without one.
+// Ends returns when the certificate expires, or the zero time if there is none.
 //
 // Deprecated: use FirstExpiry, which also covers the CAs.
 func (s *Source) Ends() (end time.Time) {

@@ -14,9 +14,9 @@ type Expiry struct {
 	CA   bool
 }
 
-// FirstExpiry returns the first expiry that makes handshakes fail: that of the certificate, of a CA in
-// its chain, or of the last CA that verifies peers. A CA that others outlast counts only while it is
-// in the chain. The result is zero without certificates.
+// FirstExpiry returns the first expiry that will make handshakes fail: that of the certificate, of a CA in its chain, or of the
+// longest-lived CA that verifies peers. So a CA that expires before other trusted CAs counts only if it is in the chain. The
+// result is zero without certificates.
 func (s *Source) FirstExpiry() Expiry {
 	l := s.current()
 	first := l.issuerExpiry()
@@ -43,7 +43,7 @@ func (l *loaded) issuerExpiry() (first Expiry) {
 	trusted := slices.Concat(l.cas, l.inactive)
 	candidates := slices.Concat(trusted, l.chain[1:])
 	child := l.pair.Leaf
-	for range candidates { // CAs may have signed each other
+	for range candidates { // bounded, because CAs may have signed each other
 		var issuer *x509.Certificate
 		for _, ca := range candidates {
 			if bytes.Equal(ca.RawSubject, child.RawIssuer) && (issuer == nil || ca.NotAfter.After(issuer.NotAfter)) && signedBy(child, ca) {

@@ -9,13 +9,13 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// Files are the paths of PEM files, and the TLS options of a listener; "" for those that are not given.
+// Files has the paths of the PEM files, and the TLS options of a listener. A field that is not set is "".
 type Files struct {
 	Cert string // a certificate, and the rest of its chain
 	Key  string // the certificate's key; "" if it is in Cert
 	CA   string // the CA certificates that verify peers
 	CRL  string // revocation lists of those CAs
-	// GatewaysCRL is used instead of an empty CRL. Its lists of other CAs are skipped with a warning.
+	// GatewaysCRL is used if CRL is empty. Lists in it that no CA in the CA file has signed are skipped with a warning.
 	GatewaysCRL string
 
 	MinVersion   string // TLS1.2, the default, or TLS1.3
@@ -41,7 +41,7 @@ func (f *Files) GatewaysCRLFlag(fs *pflag.FlagSet) {
 	fs.StringVar(&f.GatewaysCRL, "gateways-crl-file", "", "`file` with the gateways' revocation lists, used without --crl-file; lists that no CA in --ca-file has signed are skipped with a warning")
 }
 
-// resolved has the file of revocation lists that applies in CRL, and keeps GatewaysCRL only if it is that one.
+// resolved returns a copy whose CRL is the file of revocation lists that applies. GatewaysCRL stays set only if it is that file.
 func (f Files) resolved() Files {
 	if f.CRL == "" {
 		f.CRL = f.GatewaysCRL
@@ -54,8 +54,8 @@ func (f Files) resolved() Files {
 // Given reports whether any file or option is set.
 func (f Files) Given() bool { return f != Files{} }
 
-// Check loads the files and refuses what cannot work. The warning, "" if there is
-// none, is about a certificate that ends soon.
+// Check loads the files, and fails if they cannot work. warning describes a certificate that expires soon, or a problem with a
+// revocation list, and is otherwise "".
 func (f Files) Check() (warning string, err error) {
 	l, err := f.resolved().load(new(crlCache), nil, time.Now())
 	if err != nil {
@@ -70,7 +70,7 @@ func isPipe(path string) bool {
 	return err == nil && !info.Mode().IsRegular() && !info.IsDir()
 }
 
-// load reads and checks everything at once. At a reload, the content of pipes is taken from before, which is otherwise nil.
+// load reads and checks all files. At a reload, before is the previous content, which is reused for pipes. Otherwise it is nil.
 func (f Files) load(crl *crlCache, before *loaded, now time.Time) (*loaded, error) {
 	l := &loaded{files: f}
 	if f.Cert == "" && f.Key != "" {
@@ -117,12 +117,12 @@ func (l *loaded) loadTrust(crl *crlCache, before *loaded, now time.Time) error {
 	return nil
 }
 
-// warnBefore is how long before its end a certificate is warned of.
+// warnBefore is how long before its expiry a certificate gets a warning.
 const warnBefore = 14 * 24 * time.Hour
 
 const day = "2006-01-02"
 
-// warning describes the certificate that expires soon.
+// warning describes a certificate that expires soon, or a revocation list that is overdue or incomplete. Otherwise it returns "".
 func (l *loaded) warning(now time.Time) string {
 	issuerEnds := l.issuerExpiry().Time
 	switch {

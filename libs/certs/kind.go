@@ -24,7 +24,7 @@ const (
 	User    Kind = "user"
 )
 
-// KindOf is the kind of a certificate.
+// KindOf returns the kind of a certificate.
 func KindOf(c *x509.Certificate) Kind {
 	switch {
 	case c.IsCA:
@@ -37,9 +37,8 @@ func KindOf(c *x509.Certificate) Kind {
 	return User
 }
 
-// UserOf is the user whose certificate a client has shown to a server with a
-// ServerConfig. It is "" without one, and for nodes and gateways, whose common
-// names are no users'.
+// UserOf returns the user whose certificate a client has presented to a server with a ServerConfig. It returns "" without a
+// certificate, and for the certificates of nodes and gateways, whose common names are not user names.
 func UserOf(state tls.ConnectionState) string {
 	if len(state.VerifiedChains) == 0 || KindOf(state.VerifiedChains[0][0]) != User {
 		return ""

@@ -12,26 +12,25 @@ import (
 // loaded is the content of all files at one time. It never changes.
 type loaded struct {
 	files  Files
-	pair   *tls.Certificate // nil without
+	pair   *tls.Certificate // nil without a certificate
 	chain  []*x509.Certificate
-	roots  *x509.CertPool      // nil without
-	caEnds time.Time           // of the CA that ends last
+	roots  *x509.CertPool      // nil without a CA file
+	caEnds time.Time           // the expiry of the CA that expires last
 	cas    []*x509.Certificate // those in roots
 	// inactive has the other CAs of the file, which have expired or are not yet valid.
 	inactive []*x509.Certificate
-	// inCAFile has all certificates of that file, for the reloads that cannot read it again.
+	// inCAFile has all certificates of the CA file, for reloads when that file is a pipe and cannot be read again.
 	inCAFile []*x509.Certificate
 	// removals counts the reloads up to this one that removed a CA or revoked a certificate.
 	removals int
 
-	crl *verifiedCRL // nil without
+	crl *verifiedCRL // nil without a file of revocation lists
 
 	minVersion uint16
 	suites     []uint16 // nil: the defaults
 }
 
-// loadCert finds a key and its certificate. The rest of the file is the chain, in
-// whatever order it is.
+// loadCert loads the private key and the certificate that matches it. The file's other certificates, in any order, are the chain.
 func (l *loaded) loadCert(now time.Time) error {
 	certs, err := ReadPEM(l.files.Cert)
 	if err != nil {
@@ -91,8 +90,8 @@ func valid(c *x509.Certificate, now time.Time) error {
 	return nil
 }
 
-// loadCA takes the CAs of a file, in which there may be other certificates, too.
-// One that signed itself may stand for itself.
+// loadCA loads the CAs of the CA file, and ignores other certificates in it. A self-signed certificate is trusted even if it is
+// not a CA.
 func (l *loaded) loadCA(now time.Time) error {
 	p, err := ReadPEM(l.files.CA)
 	if err != nil {
@@ -136,13 +135,14 @@ func (l *loaded) same(other *loaded) bool {
 		l.crl == other.crl
 }
 
-// verifiesLike reports whether verifying the own certificate would only repeat what was done for earlier contents.
+// verifiesLike reports whether the program's own certificate need not be verified again, because the contents are the same as
+// earlier and the chain has not expired.
 func (l *loaded) verifiesLike(earlier *loaded, now time.Time) bool {
 	return l.same(earlier) && !slices.ContainsFunc(l.chain, func(c *x509.Certificate) bool { return valid(c, now) != nil })
 }
 
-// verify checks the other side's certificates. Roots are never the system's: a
-// public CA signs for everybody.
+// verify checks the peer's certificate chain. It never uses the system's roots, because a public CA issues certificates to
+// anybody.
 func (l *loaded) verify(chain []*x509.Certificate, usages ...x509.ExtKeyUsage) error {
 	if l.roots == nil {
 		return errors.New("cannot verify the certificate without --ca-file")
@@ -160,9 +160,9 @@ func (l *loaded) verify(chain []*x509.Certificate, usages ...x509.ExtKeyUsage) e
 	return nil
 }
 
-// verifyNode checks that a certificate is a node's. Each node is both, server and client.
+// verifyNode checks that a certificate is a node's. It must be valid for both servers and clients, since each node is both.
 func (l *loaded) verifyNode(chain []*x509.Certificate) error {
-	if !slices.Contains(chain[0].DNSNames, NodeName) { // exactly: a wildcard is no node
+	if !slices.Contains(chain[0].DNSNames, NodeName) { // an exact match: a wildcard name does not count
 		return fmt.Errorf("the certificate of %q is not a node certificate, which has the DNS name %s: create one with kvorum cert node", chain[0].Subject.CommonName, NodeName)
 	}
 	return l.verify(chain, x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth)

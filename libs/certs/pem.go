@@ -12,7 +12,7 @@ import (
 	"github.com/kvorum/kvorum/internal/input/textfile"
 )
 
-// PEM is what a file holds, in its order.
+// PEM has the certificates and keys of a file, in the file's order.
 type PEM struct {
 	Certs []*x509.Certificate
 	Keys  []crypto.Signer
@@ -21,8 +21,8 @@ type PEM struct {
 
 const encrypted = "encrypted key"
 
-// ReadPEM reads a file as people save them: with comments, a byte order mark,
-// line ends of any system, certificates and keys in one file or several.
+// ReadPEM reads the certificates and keys of a PEM file. It tolerates comments, byte order marks, UTF-16, and the line ends of
+// any system.
 func ReadPEM(path string) (PEM, error) {
 	raw, err := textfile.ReadRaw(path)
 	if err != nil {
@@ -80,7 +80,7 @@ func plain(raw []byte) []byte {
 	return bytes.ReplaceAll(raw, []byte("\ufeff"), nil)
 }
 
-// parseKey reads PKCS#8, PKCS#1 and SEC 1, whatever the block calls itself.
+// parseKey parses a key in PKCS#8, PKCS#1 or SEC 1, regardless of the type of its PEM block.
 func parseKey(der []byte) (crypto.Signer, error) {
 	key, err := x509.ParsePKCS8PrivateKey(der)
 	if err != nil {
@@ -105,7 +105,7 @@ func Matches(cert *x509.Certificate, key crypto.Signer) bool {
 	return ok && public.Equal(cert.PublicKey)
 }
 
-// holds says in a message what a file has instead of what is looked for.
+// holds describes the file's content, for an error about something that is missing from it.
 func (p PEM) holds() string {
 	found := p.other
 	if len(p.Certs) > 0 {

@@ -6,12 +6,12 @@ import (
 	"sync"
 )
 
-// signaturesMax bounds the remembered signatures, of 64 bytes each. Beyond it, all are forgotten.
+// signaturesMax bounds the cached signatures, which take 64 bytes each. A full cache is cleared.
 const signaturesMax = 256
 
-// signatures has the digests of a certificate and its issuer, for each signature that was found valid.
-// That depends on nothing but the two certificates. Routes are verified again every second, and
-// repeating the arithmetic would be much of an idle node's work.
+// signatures caches the signatures that were found valid, by the digests of the certificate and its issuer. The result depends
+// only on those two certificates. Routes are verified again every second, and repeating the cryptography would be much of an idle
+// node's work.
 var signatures = struct {
 	sync.Mutex
 	valid map[[2][sha256.Size]byte]bool

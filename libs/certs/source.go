@@ -9,15 +9,15 @@ import (
 	"time"
 )
 
-// reloadEvery is how often files are looked at, at most.
+// reloadEvery is the shortest interval between two checks of the files.
 const reloadEvery = time.Second
 
-// Source has the newest good content of files. It may be used by many goroutines.
+// Source has the newest valid content of a set of Files. It is safe for concurrent use.
 type Source struct {
 	files     Files
 	log       *slog.Logger
 	newest    atomic.Pointer[loaded]
-	node      atomic.Bool                 // only a node's certificate is good
+	node      atomic.Bool                 // only a node's certificate is accepted at a reload
 	service   bool                        // a user's certificate is refused
 	accepted  *sync.Map                   // keys are *accepted
 	failure   atomic.Pointer[error]       // the result of the last reload
@@ -25,14 +25,14 @@ type Source struct {
 	unapplied atomic.Pointer[string]      // see Trust.Unapplied
 	unread    atomic.Pointer[error]       // why RestoreRevocations has failed, until its file is deleted
 
-	reloading sync.Mutex // of these:
+	reloading sync.Mutex // guards the following fields
 	every     time.Duration
 	checkedAt time.Time
 	warned    string // the last warning
 	crl       *crlCache
 }
 
-// Load reads the files, which must be good, and follows their changes.
+// Load reads the files, and fails if they are not valid. The Source then follows their changes.
 func (f Files) Load(log *slog.Logger) (*Source, error) {
 	f = f.resolved()
 	now, crl := time.Now(), new(crlCache)
@@ -47,8 +47,8 @@ func (f Files) Load(log *slog.Logger) (*Source, error) {
 	return s, nil
 }
 
-// current is what a handshake uses. While one handshake looks at the files, others
-// do not wait for the disk.
+// current returns the content for a handshake, and first reloads the files if that is due. While one handshake reloads them, the
+// others use the previous content instead of waiting for the disk.
 func (s *Source) current() *loaded {
 	if s.reloading.TryLock() {
 		defer s.reloading.Unlock()
@@ -60,9 +60,8 @@ func (s *Source) current() *loaded {
 	return s.newest.Load()
 }
 
-// look reads everything again: sizes and times of files can stay the same when
-// their content changes, and it is done in less time than a handshake. For a large
-// revocation list, see crlCache.
+// look reloads all files. It does not rely on their sizes and times, which can stay the same when the content changes, and
+// reading them takes less time than a handshake. For a large revocation list, see crlCache.
 func (s *Source) look(now time.Time) {
 	s.crl.inEffect = s.newest.Load().crl.inEffect()
 	l, err := s.files.load(s.crl, s.newest.Load(), now)
@@ -95,9 +94,9 @@ func (s *Source) look(now time.Time) {
 	s.warn(l.warning(now))
 }
 
-// reloadRevocations applies new revocations while the other files cannot be reloaded, for example
-// because the program's own certificate has expired. Its established connections outlive that, and
-// a client may not check it. The certificate and the CAs stay, except for CAs that are revoked.
+// reloadRevocations applies new revocations while the other files cannot be reloaded, for example because the program's own
+// certificate has expired. That is necessary because established connections outlive the expiry, and some clients do not check
+// it. The certificate and the CAs stay the same, except that revoked CAs are dropped.
 func (s *Source) reloadRevocations(now time.Time) {
 	before, fresh := s.newest.Load(), &loaded{files: s.files}
 	if s.files.CRL == "" || fresh.loadTrust(s.crl, before, now) != nil || !fresh.revokesMoreThan(before) {
@@ -111,7 +110,8 @@ func (s *Source) reloadRevocations(now time.Time) {
 	s.log.Info("applied new revocations", "crl", s.files.CRL)
 }
 
-// warnOfSkipped is apart from warn, where it would hide, or be hidden by, the warning of an expiry.
+// warnOfSkipped logs the lists that do not apply. It does not use warn, which remembers only one warning, and is needed for
+// expiries.
 func (s *Source) warnOfSkipped(l *loaded) {
 	if l.crl != nil && len(l.crl.skipped) > 0 {
 		s.log.Warn("a revocation list of the gateways does not apply to this program, because no CA in its --ca-file has signed it: "+
@@ -127,7 +127,7 @@ func (s *Source) warnOfKept(l *loaded) {
 
 func (s *Source) warn(text string) { s.tell(slog.LevelWarn, text) }
 
-// tell says what is wrong once, until it is something else.
+// tell logs a problem, unless it is the same as the last one.
 func (s *Source) tell(level slog.Level, text string) {
 	if text != "" && text != s.warned {
 		s.log.Log(context.Background(), level, text)

@@ -15,7 +15,8 @@ type Trust struct {
 	Failure error
 	// Kept counts the revocations that stay in effect although Files.CRL has lost them.
 	Kept int
-	// Unapplied is the file with saved revocations that have no effect because Files.CRL is empty, while it exists.
+	// Unapplied is the path of a file with saved revocations that have no effect because Files.CRL is empty. It is "" once that
+	// file is gone.
 	Unapplied string
 	// MissingBase is the number of the full list that a delta list in Files.CRL needs, if that file lacks it.
 	MissingBase *big.Int

@@ -8,7 +8,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// Subjects of the broadcast.
+// The subjects with which fan-outs of earlier releases broadcast events.
 //
 // Deprecated: no node answers them. Use SubjectLeader.
 const (
@@ -16,7 +16,7 @@ const (
 	SubjectGrant  = "feed.grant"
 )
 
-// Heeded was for an idle fan-out.
+// Heeded was the pair of subjects that an idle fan-out polled.
 //
 // Deprecated: no node answers it. Use Internal.
 var Heeded = Subjects{First: SubjectHeeded, Second: SubjectHeeded}
@@ -29,8 +29,7 @@ func AskGrant(ctx context.Context, nc Conn, r *kvpb.GrantRequest) (*kvpb.GrantRe
 	return answer, request(ctx, nc, SubjectGrant, r, answer)
 }
 
-// Newest is the end of what is committed now, as the node that answers knows, to
-// follow from there on.
+// Newest returns the position after the newest committed revision that the answering node knows. A follower can start there.
 //
 // Deprecated: use Ask with a position in the future, whose page has the newest revision.
 func Newest(ctx context.Context, nc Conn, at Subjects) (api.Position, error) {
@@ -38,8 +37,8 @@ func Newest(ctx context.Context, nc Conn, at Subjects) (api.Position, error) {
 	return End(page.GetRevision()), err
 }
 
-// Latest is a page of a store that is not compacted faster than one can ask: it tells the
-// newest revision, and that of the users.
+// Latest returns a small page of the feed, which has the store's newest revision and its auth revision. It fails if three
+// compactions in a row overtake its requests.
 //
 // Deprecated: use Ask with a position in the future.
 func Latest(ctx context.Context, nc Conn, at Subjects) (*kvpb.FeedResponse, error) {

@@ -6,11 +6,12 @@ import (
 	"github.com/nats-io/nats.go"
 )
 
-// HeaderFollower names the follower that sends a poll. It does not begin with "Kv-", because nodes
-// of earlier releases refuse the headers of that kind that they do not know.
+// HeaderFollower names the follower that sends a poll. It does not begin with "Kv-", because nodes of earlier releases refuse
+// unknown headers with that prefix.
 const HeaderFollower = "Kvorum-Follower"
 
-// ContinuousBackup begins the name of a follower that kvorum status misses when it stops.
+// ContinuousBackup is the prefix of the follower names of continuous backups. kvorum status warns when such a follower stops
+// polling.
 const ContinuousBackup = "continuous backup "
 
 // Named returns a connection whose polls name their follower. For a limited time, the nodes then keep

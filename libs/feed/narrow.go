@@ -8,15 +8,15 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// narrowFor is how long the link to the leader counts as narrow after the second node was faster with a large page.
+// narrowFor is how long the link to the leader counts as slow ("narrow") after the second node delivered a large page sooner.
 const narrowFor = 10 * time.Minute
 
-// skipFor is how long a follower catches up from the second node alone. The leader must still
-// hear of its position, to keep the events after it across a compaction.
+// skipFor is how long a follower catches up from the second node alone. It is short because the leader must still learn the
+// follower's position, to keep the events after it across a compaction.
 const skipFor = 2 * time.Second
 
-// skipsFirst reports whether the second node has the next page already. Asking the first, only to
-// have the page withheld, would halve the rate at which the follower catches up.
+// skipsFirst reports whether to poll only the second node, because that node already has the next page. Polling the first node as
+// well, only to have the page withheld, would halve the rate at which the follower catches up.
 func (f *Follower) skipsFirst() bool {
 	if !f.behind {
 		f.skipUntil = time.Time{}
@@ -24,7 +24,7 @@ func (f *Follower) skipsFirst() bool {
 	return time.Now().Before(f.skipUntil)
 }
 
-// askFirst asks the first subject. While the link to it is narrow, large pages come from the second.
+// askFirst polls the first subject. While the link to that node is slow, it fetches large pages from the second subject instead.
 func (f *Follower) askFirst(ctx context.Context, r *kvpb.FeedRequest) (*kvpb.FeedResponse, error) {
 	if !time.Now().Before(f.narrowUntil) {
 		return askAt(ctx, f.nc, f.at.First, r)

@@ -133,5 +133,5 @@ func (c *Cluster) Connect(opts ...client.Option) *client.Client {
 	return cl
 }
 
-// As is the option of Connect that logs in as a user.
+// As returns the option for Connect that logs in as a user.
 func As(user, password string) client.Option { return client.NATS(nats.UserInfo(user, password)) }

@@ -9,7 +9,7 @@ import (
 // logBytes is how much of the end of the log a failed test prints.
 const logBytes = 16 << 10
 
-// logTail keeps the end of a log. Unlike the test's own log, it can be written after the test.
+// logTail keeps the end of a log. Unlike the test's own log, it may be written to after the test has ended.
 type logTail struct {
 	mu   sync.Mutex
 	text []byte

@@ -45,7 +45,7 @@ func (s *service) failed() bool {
 	}
 }
 
-// stop returns the error with which the service ended, once.
+// stop stops the service, and returns its error. Further calls return nil.
 func (s *service) stop() error {
 	if !s.running() {
 		return nil

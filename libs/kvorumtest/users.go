@@ -16,8 +16,8 @@ const RootPassword = "root"
 
 const root = "root"
 
-// User enables authentication, and adds a user who may read and write the keys below some prefixes.
-// It gets a role of the same name; Client().ChangeUsers changes that. The user root always exists.
+// User enables authentication, and adds a user who may read and write the keys below the given prefixes. The user gets a role of
+// the same name, which Client().ChangeUsers can change. The user root always exists.
 func User(name, password string, prefixes ...string) Option {
 	return func(c *Cluster) {
 		c.users = append(c.users, c.addUser(name, password), client.AddRole(name), client.GrantRole(name, name))
@@ -27,8 +27,8 @@ func User(name, password string, prefixes ...string) Option {
 	}
 }
 
-// addUser hashes the password at the lowest cost. At the nodes' own, a login on a busy machine can
-// take longer than a NATS client waits.
+// addUser returns the change that adds a user. It hashes the password at bcrypt's lowest cost: at the nodes' default cost, a
+// login on a busy machine can take longer than a NATS client waits.
 func (c *Cluster) addUser(name, password string) *client.AuthChange {
 	login := &client.Login{Name: name}
 	if password != "" {
@@ -40,7 +40,7 @@ func (c *Cluster) addUser(name, password string) *client.AuthChange {
 	return client.AddUser(login)
 }
 
-// login is root's. While authentication is disabled, nodes ignore it.
+// login returns the option that logs in as root. While authentication is disabled, nodes ignore it.
 func (c *Cluster) login() client.Option { return As(root, RootPassword) }
 
 // enableUsers returns when every node requires a login.

@@ -2,7 +2,7 @@ package monitor
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// Family is a metric that is read off S, a service's state at one time.
+// Family is a metric whose values are read from S, a sample of a service's state.
 type Family[S any] struct {
 	kind prometheus.ValueType
 	desc *prometheus.Desc
@@ -21,12 +21,12 @@ func Counter[S any](name, help string, read func(S) float64) Family[S] {
 	return Counters(name, help, nil, one(read))
 }
 
-// Gauges is Gauge with labels: read adds a value for each set of theirs.
+// Gauges is like Gauge, with labels. read calls add once for each combination of label values.
 func Gauges[S any](name, help string, labels []string, read func(s S, add func(value float64, labels ...string))) Family[S] {
 	return Family[S]{kind: prometheus.GaugeValue, desc: prometheus.NewDesc(name, help, labels, nil), read: read}
 }
 
-// Counters is Counter with labels, as Gauges.
+// Counters is like Counter, with labels: see Gauges.
 func Counters[S any](name, help string, labels []string, read func(s S, add func(value float64, labels ...string))) Family[S] {
 	return Family[S]{kind: prometheus.CounterValue, desc: prometheus.NewDesc(name, help, labels, nil), read: read}
 }
@@ -35,8 +35,8 @@ func one[S any](read func(S) float64) func(S, func(float64, ...string)) {
 	return func(s S, add func(float64, ...string)) { add(read(s)) }
 }
 
-// Collect reads families off one state at each scrape. take calls read with it, or does
-// not if there is none.
+// Collect returns a collector that reads all families from one sample at each scrape. take calls read with that sample. If there
+// is none, it does not call read, and the metrics are omitted.
 func Collect[S any](take func(read func(S)), families ...Family[S]) prometheus.Collector {
 	return &collector[S]{take, families}
 }
@@ -75,7 +75,7 @@ type Histogram struct {
 	AtMost map[float64]uint64 // cumulative counts, by upper bound
 }
 
-// Histograms is Gauges for histograms.
+// Histograms is like Gauges, for histograms.
 func Histograms[S any](name, help string, labels []string, read func(s S, add func(h Histogram, labels ...string))) Family[S] {
 	return Family[S]{desc: prometheus.NewDesc(name, help, labels, nil), histograms: read}
 }

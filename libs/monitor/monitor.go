@@ -17,11 +17,11 @@ import (
 )
 
 const (
-	// scrapesMax are served at the same time; more are refused.
+	// scrapesMax is the number of scrapes that are served at the same time. Further scrapes are refused.
 	scrapesMax = 4
 )
 
-// Monitor is what can be seen of one service.
+// Monitor has the metrics and probes of one service.
 type Monitor struct {
 	registry *prometheus.Registry
 	ready    readiness
@@ -51,10 +51,11 @@ func (m *Monitor) Remove(all ...prometheus.Collector) {
 	}
 }
 
-// ServeHealth adds etcd's /health to the paths of Serve, and must precede it.
+// ServeHealth adds etcd's /health to the paths of Serve. It must be called before Serve.
 func (m *Monitor) ServeHealth(h Health) { m.health = h }
 
-// Certificate adds the time at which the first of the service's certificates and CAs expires; zero if it has none.
+// Certificate adds a metric for the first expiry among the service's certificates and CAs. ends returns that time, or the zero
+// time if the service has no certificate.
 func (m *Monitor) Certificate(ends func() time.Time) {
 	m.Add(Collect(func(read func(time.Time)) {
 		if end := ends(); !end.IsZero() {
@@ -76,7 +77,7 @@ func Flag(fs *pflag.FlagSet, address *string) {
 	fs.StringVar(address, "metrics-listen", "", "host:port for /metrics, /livez and /readyz, without TLS or authentication; empty: disabled")
 }
 
-// Serve listens at an address, until stop is called; at an empty one, it does nothing.
+// Serve serves the metrics and probes at an address until stop is called. It does nothing if the address is empty.
 func (m *Monitor) Serve(address string, log *slog.Logger) (stop func(), err error) {
 	if address == "" {
 		return func() {}, nil
@@ -86,13 +87,13 @@ func (m *Monitor) Serve(address string, log *slog.Logger) (stop func(), err erro
 		return nil, fmt.Errorf("--metrics-listen: %w", err)
 	}
 	server := &http.Server{Handler: m.handler(), ReadTimeout: 5 * time.Second, ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug)}
-	go func() { _ = server.Serve(l) }() // it ends with stop
+	go func() { _ = server.Serve(l) }() // returns when stop is called
 	log.Info("serving metrics and probes", "metrics", "http://"+l.Addr().String()+"/metrics")
-	return func() { _ = server.Close() }, nil // nobody is promised an answer
+	return func() { _ = server.Close() }, nil // scrapes in progress may be cut off
 }
 
-// handler answers all paths. That a process answers is all that makes it live: a restart
-// would not bring back a quorum or a disk, and what it would cure ends the process anyway.
+// handler serves all paths. A process counts as live whenever it answers: a restart would not bring back a quorum or a disk, and
+// the faults that a restart does cure end the process anyway.
 func (m *Monitor) handler() http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", m.Metrics())

@@ -12,14 +12,15 @@ const (
 	probeWithin = 900 * time.Millisecond
 	// checkWithin bounds a check, which may outlast the probe that started it.
 	checkWithin = 10 * time.Second
-	// slowFor is how long a slow check that succeeded answers the probes whose own check is late.
+	// slowFor is how long a service stays ready after a slow check has succeeded, even if later checks do not finish within
+	// probeWithin.
 	slowFor = time.Minute
 )
 
 var errCheckLate = errors.New("a test read has not finished within " + probeWithin.String())
 
-// readiness answers probes in time, even if the check takes longer. A service that is known to be slow
-// stays ready until a check fails. One that was fast until now is not ready, because it may hang.
+// readiness answers probes in time, even if the check takes longer. A service that is known to be slow stays ready until a check
+// fails. A service that was fast until now is reported as not ready, because it may hang.
 type readiness struct {
 	check func(context.Context) error
 

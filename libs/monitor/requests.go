@@ -18,8 +18,8 @@ type Requests struct {
 	operations map[string]*operation // never changed
 }
 
-// operation has the metrics of one operation, once there was a request: otherwise each
-// scrape would carry hundreds of zeros.
+// operation has the metrics of one operation. They are created at its first request, because each scrape would otherwise carry
+// hundreds of zeros.
 type operation struct {
 	once    sync.Once
 	ok      prometheus.Counter
@@ -59,7 +59,7 @@ func (r *Requests) Observe(name string, took time.Duration, err error) {
 	r.total.WithLabelValues(name, string(cmp.Or(api.KindOf(err), api.KindInternal))).Inc()
 }
 
-// Describe and Collect are prometheus.Collector's.
+// Describe and Collect implement prometheus.Collector.
 func (r *Requests) Describe(to chan<- *prometheus.Desc) {
 	r.total.Describe(to)
 	r.seconds.Describe(to)
@@ -70,8 +70,8 @@ func (r *Requests) Collect(to chan<- prometheus.Metric) {
 	r.seconds.Collect(to)
 }
 
-// Seconds are a histogram of durations, from half a millisecond to ten seconds, and a
-// native one for a Prometheus that asks for those.
+// Seconds returns the options for a histogram of durations, with buckets from half a millisecond to ten seconds. It is also a
+// native histogram, for a Prometheus that supports those.
 func Seconds(name, help string) prometheus.HistogramOpts {
 	return prometheus.HistogramOpts{
 		Name: name, Help: help, Buckets: []float64{.0005, .001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10},

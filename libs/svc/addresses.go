@@ -79,7 +79,7 @@ func checkPeer(peer string) error {
 	return nil
 }
 
-// checkServerURL does not quote the address, which may contain a password.
+// checkServerURL validates the URL of a NATS server. Its error does not quote the address, which may contain a password.
 func checkServerURL(address string) error {
 	if !strings.Contains(address, "://") {
 		address = "nats://" + address

@@ -22,7 +22,7 @@ var plainAddress = regexp.MustCompile(`listen$|advertise|^routes$|^peers$|origin
 // memberName matches the names in --peers, which may contain "@".
 var memberName = regexp.MustCompile(`(^|,)[^,=:]*=`)
 
-// checkAddresses rejects credentials in flags that take none, before other code quotes them.
+// checkAddresses rejects credentials in the address flags that accept none, before other code can quote them in a message.
 func checkAddresses(fs *pflag.FlagSet) (err error) {
 	fs.VisitAll(func(f *pflag.Flag) {
 		value := f.Value.String()

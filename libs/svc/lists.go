@@ -2,9 +2,8 @@ package svc
 
 import "strings"
 
-// List reads the values of a flag that is a list: items separated by commas, with
-// white space around them as people and YAML put it. Empty items do not count. Every
-// list in every flag is read by it, so that what works in one works in all.
+// List splits the values of a list flag into items. Items are separated by commas, white space around them is removed, and empty
+// items are dropped. All list flags use this function, so they all accept the same syntax.
 func List(values ...string) []string {
 	var items []string
 	for _, v := range values {

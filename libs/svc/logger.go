@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// NewLogger logs as text to w from a level on: debug, info, warn or error.
-// Another level is a usage error.
+// NewLogger returns a logger that writes text to w. level is the lowest level that is logged: debug, info, warn or error. Any
+// other level is a usage error.
 func NewLogger(w io.Writer, level string) (*slog.Logger, error) { return newLogger(w, level, "text") }
 
 func newLogger(w io.Writer, level, format string) (*slog.Logger, error) {
@@ -35,8 +35,7 @@ func newLogger(w io.Writer, level, format string) (*slog.Logger, error) {
 	return nil, Usagef("--log-format %q: want text or json", format)
 }
 
-// say prints what people are to read even if nothing is logged: as plain text, or, where
-// the log is JSON, as one more line of it.
+// say prints a message regardless of the log level. It is plain text, unless the log is in JSON; then it is one more JSON line.
 func say(w io.Writer, name, text string) {
 	if _, ok := slog.Default().Handler().(*slog.JSONHandler); ok {
 		slog.New(slog.NewJSONHandler(w, nil)).Error(text, "program", name)

@@ -12,22 +12,20 @@ import (
 )
 
 const (
-	// readyEvery is how often a service that starts is asked whether it serves.
+	// readyEvery is how often a starting service is checked for readiness.
 	readyEvery = 250 * time.Millisecond
-	// extendEvery is how often the service manager hears of one that still starts, and
-	// extendBy how long it then waits on: several times as long, for busy machines.
+	// extendEvery is how often a starting service asks the service manager for more time, and extendBy is how much it asks for.
+	// extendBy is several times as long, to allow for busy machines.
 	extendEvery = 10 * time.Second
 	extendBy    = 90 * time.Second
 )
 
-// TellReady tells the service manager that started this process, if one did, when the
-// service serves its clients, which is when ready returns nil. Until then it says what the
-// service waits for, and keeps the manager from giving up: a node may wait for others, or
-// copy their data, for as long as it takes.
+// TellReady notifies the service manager that started this process, if there is one, as soon as ready returns nil. Until then, it
+// reports what the service waits for, and keeps extending the manager's start timeout: a node may need any amount of time to wait
+// for other nodes, or to copy their data.
 //
-// It speaks the protocol of systemd (sd_notify), which supervisors of containers know too.
-// github.com/coreos/go-systemd has it in one small package, without C and without other
-// dependencies.
+// It uses systemd's sd_notify protocol, which some container supervisors support too. github.com/coreos/go-systemd implements
+// that in one small package, without C and without other dependencies.
 func TellReady(ctx context.Context, ready func(context.Context) error) {
 	if os.Getenv("NOTIFY_SOCKET") == "" {
 		return
@@ -55,7 +53,7 @@ func TellReady(ctx context.Context, ready func(context.Context) error) {
 	}
 }
 
-// stopping notes the first signal to stop.
+// stopping logs the first stop signal, and reports it to the service manager.
 func stopping(s os.Signal) {
 	slog.Info("stopping", "signal", s.String())
 	notify(daemon.SdNotifyStopping, "stopping: "+s.String())

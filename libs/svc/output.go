@@ -12,22 +12,22 @@ import (
 // readerPatience is how long a log line waits for the log's reader.
 const readerPatience = 100 * time.Millisecond
 
-// output writes lines to a reader that may stall, such as a pager or a log driver whose disk hangs. After
-// readerPatience a line counts as written, and further lines are dropped until it is. So a service never waits
-// for its log, and with a working reader a line has been written when Write returns.
+// output writes log lines to a reader that may stall, such as a pager or a log driver whose disk hangs. Write waits for at most
+// readerPatience, and further lines are dropped until the stalled line has been written. So a service never blocks on its log.
+// With a working reader, a line has been written when Write returns.
 type output struct {
 	mu      sync.Mutex
 	lines   chan []byte
 	written chan struct{}
 	stuck   bool // the last line is not written yet
-	lost    int  // lines since
+	lost    int  // lines dropped since then
 }
 
 func newOutput(w io.Writer) *output {
 	o := &output{lines: make(chan []byte), written: make(chan struct{}, 1)}
 	go func() {
 		for line := range o.lines {
-			_, _ = w.Write(line) // there is nowhere to say that it failed
+			_, _ = w.Write(line) // there is nowhere to report an error
 			o.written <- struct{}{}
 		}
 	}()

@@ -7,9 +7,8 @@ import (
 	"syscall"
 )
 
-// StopSignals are the signals that ask a process to stop: SIGINT, SIGTERM, and SIGHUP,
-// by which a closed terminal ends what runs in it, unless it is ignored from the start,
-// as under nohup.
+// StopSignals returns the signals that ask a process to stop: SIGINT, SIGTERM and SIGHUP, which a closing terminal sends. SIGHUP
+// is left out if the process was started with it ignored, as under nohup.
 func StopSignals() []os.Signal {
 	list := []os.Signal{os.Interrupt, syscall.SIGTERM}
 	if !signal.Ignored(syscall.SIGHUP) {
@@ -18,14 +17,13 @@ func StopSignals() []os.Signal {
 	return list
 }
 
-// UntilSignal returns a context that ends with the first of StopSignals, after a call
-// of notify. A second SIGINT or SIGTERM ends the process with ExitFailure; a second
-// SIGHUP does not, since a shell and the kernel each send one when a terminal closes.
-// Nor does SIGPIPE: who reads the log may go away.
+// UntilSignal returns a context that ends at the first of StopSignals, after a call of notify. A second SIGINT or SIGTERM ends
+// the process with ExitFailure. A second SIGHUP does not, since a shell and the kernel each send one when a terminal closes.
+// SIGPIPE does not end the process either, because the reader of the log may go away.
 //
-// stop gives the signals back. The context then ends with its parent only.
+// stop restores the default handling of the stop signals. The context then ends only with its parent.
 func UntilSignal(parent context.Context, name string, notify func(os.Signal)) (ctx context.Context, stop func()) {
-	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // a write then fails, and the log goes on without
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // writes then fail, and the process continues
 	signals := make(chan os.Signal, 4)
 	signal.Notify(signals, StopSignals()...)
 	ctx, cancel := context.WithCancel(parent)

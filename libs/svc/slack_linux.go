@@ -9,18 +9,16 @@ import (
 )
 
 const (
-	// slackNanos is how much later than asked for a thread may wake. Go's own monitor
-	// thread asks for 20 µs again and again, which costs a loaded node much CPU time where
-	// timers are expensive, as on many virtual machines.
+	// slackNanos is the timer slack: how much later than requested the kernel may wake a thread. Go's monitor thread (sysmon)
+	// keeps sleeping for 20 µs, which costs a loaded node much CPU time where timers are expensive, as on many virtual machines.
 	slackNanos      = 300_000
 	usualSlackNanos = 50_000
-	slackTried      = "_KVORUM_TIMER_SLACK" // in the environment of the second start
+	slackTried      = "_KVORUM_TIMER_SLACK" // set in the environment of the re-executed program
 )
 
-// allowSlack starts the program again, as the same process, with threads that may wake
-// later: the monitor thread is there before any of our code, and has what the process
-// began with. It does nothing where somebody has chosen another slack, such as systemd's
-// TimerSlackNSec=.
+// allowSlack raises the timer slack, and re-executes the program in the same process. That is necessary because Go's monitor
+// thread starts before any of our code, and keeps the slack that it started with. It does nothing if somebody has chosen another
+// slack, such as with systemd's TimerSlackNSec=.
 func allowSlack() {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
@@ -33,5 +31,5 @@ func allowSlack() {
 	if err != nil || unix.Prctl(unix.PR_SET_TIMERSLACK, slackNanos, 0, 0, 0) != nil {
 		return
 	}
-	_ = syscall.Exec(program, os.Args, append(os.Environ(), slackTried+"=1")) // returns where that failed
+	_ = syscall.Exec(program, os.Args, append(os.Environ(), slackTried+"=1")) // returns only if it fails
 }

@@ -23,7 +23,7 @@ func usage(program, fs *pflag.FlagSet, what string) string {
 		strings.TrimSpace(fs.Name()+" "+what), flaghelp.Format(fs), example)
 }
 
-// fitted wraps help for a terminal. Elsewhere each flag keeps one line, which completion scripts parse.
+// fitted wraps help to the width of a terminal. For other outputs, each flag stays on one line, which completion scripts parse.
 func fitted(help string, out io.Writer) string {
 	if f, ok := out.(*os.File); ok {
 		if size, err := unix.IoctlGetWinsize(int(f.Fd()), unix.TIOCGWINSZ); err == nil && size.Col > 0 {
@@ -33,7 +33,7 @@ func fitted(help string, out io.Writer) string {
 	return help
 }
 
-// parseError is what is wrong with a command line, with the flag that was meant.
+// parseError turns an error of the flag parser into a usage error. For an unknown flag, it suggests the nearest known one.
 func parseError(fs *pflag.FlagSet, err error) error {
 	var unknown *pflag.NotExistError
 	switch {
@@ -52,16 +52,16 @@ func parseError(fs *pflag.FlagSet, err error) error {
 	return Usagef("%v", err)
 }
 
-// describe are arguments that no shell can give.
+// describe is the argument list with which FlagsOf asks Parse for the flags. No shell can pass it, because it has a NUL byte.
 var describe = []string{"\x00describe"}
 
-// described is how Parse returns the flags to FlagsOf.
+// described is the error in which Parse returns the flags to FlagsOf.
 type described struct{ flags *pflag.FlagSet }
 
 func (*described) Error() string { return "the flags were asked for" }
 
-// FlagsOf returns the flags of a program or of one of its commands, for its manual. main is
-// what Main runs; it has to come to Parse before it does anything.
+// FlagsOf returns the flags of a program or of one of its commands, for its manual. main is the function that Main runs. It must
+// call Parse before it does anything else.
 func FlagsOf(main func(ctx context.Context, args []string) error, command ...string) *pflag.FlagSet {
 	var d *described
 	if err := main(context.Background(), append(command, describe...)); !errors.As(err, &d) {

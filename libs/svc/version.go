@@ -11,7 +11,7 @@ const release = "0.9.0"
 // Programs print ProgramVersion.
 var Version = "dev"
 
-// ProgramVersion is the version of this program: what its build said, or else the release's number.
+// ProgramVersion returns the version of this program: the Version that its build has set, or else the release's number.
 func ProgramVersion() string {
 	if Version == "dev" {
 		return release

@@ -51,7 +51,7 @@ func ParseRecipients(keys, files []string) (all Recipients, err error) {
 			return nil, err
 		}
 	}
-	if _, err := all.Encrypt(io.Discard); err != nil { // such as for keys of both kinds
+	if _, err := all.Encrypt(io.Discard); err != nil { // fails, for example, for a mix of X25519 and post-quantum keys
 		return nil, err
 	}
 	return all, nil
@@ -138,7 +138,7 @@ func IsEncrypted(r *bufio.Reader) (bool, error) {
 func (ids Identities) Decrypt(r io.Reader) (io.Reader, error) {
 	source := &errorReader{r: r}
 	buffered := bufio.NewReader(source)
-	header, _ := buffered.Peek(len(armor.Header)) // source repeats its error
+	header, _ := buffered.Peek(len(armor.Header)) // source repeats a read error at the next read
 	var encrypted io.Reader = buffered
 	switch {
 	case string(header) == armor.Header:
@@ -171,7 +171,7 @@ func (e *errorReader) Read(p []byte) (n int, err error) {
 	return n, e.err
 }
 
-// explain tells a failure to read from a failure to decrypt.
+// explain returns the underlying reader's error if reading has failed. Otherwise it reports err as ErrCorrupt.
 func (e *errorReader) explain(err error) error {
 	if e.err != nil && e.err != io.EOF {
 		return e.err

@@ -10,7 +10,7 @@ import (
 )
 
 var (
-	// ErrRemote is matched by failures that may pass: outages, throttling and refused credentials.
+	// ErrRemote is matched by failures that may be temporary: outages, throttling and refused credentials.
 	ErrRemote = errors.New("the object store failed")
 	// ErrUnreadable is matched, beside ErrRemote, if an object exists and cannot be read: it is
 	// archived, or the permission or the key for it is missing.
@@ -48,7 +48,7 @@ type Upload interface {
 	io.Writer
 	// Commit makes the object durable and visible, unless its name is taken.
 	Commit() error
-	// Abandon leaves nothing behind, unless the object is committed. Call it in the end.
+	// Abandon removes the upload, unless it has been committed. Always call it last.
 	Abandon()
 }
 

@@ -22,7 +22,7 @@ import (
 // Its pages flow from pages through encrypter and buffer into both upload and stored, so stored has the size
 // and the hash of the object. The first page says where the chain begins.
 type Base struct {
-	// w waits for this base. It is nil for a base in the background, which must not touch the writer.
+	// w is the writer that waits for this base. It is nil for a base in the background, which must not touch the writer.
 	w         *Writer
 	name      string
 	upload    objstore.Upload

@@ -264,8 +264,8 @@ func (c *Catalog) header(ctx context.Context, number int64) (*header, error) {
 	return h, nil
 }
 
-// Find returns the chain that leads to a moment, which is the newest chain that does not begin after it.
-// While that one is catching up, it may be the chain before: see overlap.go. The catalog must not be empty.
+// Find returns the chain from which a moment can be restored: the newest chain that does not begin after it. While that chain is
+// still catching up, the result may be the chain before it: see overlap.go. The catalog must not be empty.
 //
 // If no readable chain has the moment, Find returns the chain whose pages give the best error: an archived
 // one that may have the moment, or otherwise one that begins too late or ends too early.

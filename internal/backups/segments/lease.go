@@ -99,7 +99,9 @@ func (w *Writer) keepLease() {
 			pause = leasePollEvery
 			held := w.lease.Load()
 			if held.number == 1 {
-				continue // a backup without segments stays empty: of two first writers, the faster one wins
+				// Create no lease object before the first segment. Of two writers that start an empty backup, the faster one
+				// wins.
+				continue
 			}
 			dueIn := time.Until(time.UnixMilli(held.endMillis)) - o.leaseGrace()/2
 			if dueIn > 0 {
@@ -111,7 +113,7 @@ func (w *Writer) keepLease() {
 			if err == nil {
 				w.lease.CompareAndSwap(held, extended)
 			} else if ctx.Err() == nil {
-				o.Log.Debug("cannot extend the lease", "error", err) // the uploads that matter fail loudly
+				o.Log.Debug("cannot extend the lease", "error", err) // the uploads of segments report their own errors
 			}
 		}
 	})
@@ -156,9 +158,9 @@ func (w *Writer) awaitLease() (*Catalog, error) {
 	return c, err
 }
 
-// watchSegments waits for the segments after one whose lease has some time left, and reports whether their
-// writer has released the lease. A writer that stops first saves its last changes with a lease. So it
-// counts as running only if it has not released that within closeTimeout.
+// watchSegments watches for segments after the segment leased, whose lease has the time left remaining. It reports whether their
+// writer has released the lease, and fails if that writer is still running. A writer that is stopping first saves its last
+// changes with a lease, so it counts as running only if it has not released the lease within closeTimeout.
 func (w *Writer) watchSegments(c *Catalog, leased int64, left time.Duration) (released bool, err error) {
 	newest, deadline := leased, time.Now().Add(left)
 	for {

@@ -25,7 +25,8 @@ import (
 )
 
 const (
-	// A base leaves between spareMin and spareMax numbers to the old chain: twice what the last one needed.
+	// A background base leaves between spareMin and spareMax segment numbers to the old chain: twice as many as the last base
+	// needed.
 	spareMin = 16
 	spareMax = 1024
 	// assumedBytesPerSecond estimates the upload time of a base that an earlier writer has saved.
@@ -36,7 +37,8 @@ const (
 
 // overlap is the state of a writer between two chains.
 type overlap struct {
-	// base is in the background, or nil. The old chain may use the numbers from first to before reserved.
+	// base is the base in the background, or nil. The old chain may use the segment numbers from first up to, but not including,
+	// reserved.
 	base            *Base
 	first, reserved int64
 	began           time.Time
@@ -75,7 +77,8 @@ func (w *Writer) spareInterval() time.Duration {
 	return w.sealedAt.Sub(w.overlap.began) / time.Duration(w.overlap.reserved-w.next)
 }
 
-// Pad uses up spare numbers. It returns after a short time, so that the caller can append new changes.
+// Pad uses up the spare segment numbers by saving segments early. It returns after a short time, so that the caller can append
+// new changes.
 func (w *Writer) Pad() error {
 	if o := &w.overlap; !o.padding {
 		o.padding, o.needed = true, max(w.next-o.first, int64(time.Since(o.began)/w.Every))
@@ -91,7 +94,7 @@ func (w *Writer) Pad() error {
 	return nil
 }
 
-// SwitchChain begins the chain of the finished base in the background. Last goes back to that base.
+// SwitchChain begins the chain of the background base, which must be finished. Last then goes back to that base's revision.
 func (w *Writer) SwitchChain() error {
 	for full := false; !full; full = w.Full() {
 		if err := w.Pad(); err != nil {
@@ -140,7 +143,7 @@ func (c *Catalog) earlierEnd(ctx context.Context, chain *Chain) (*header, error)
 	return h, nil
 }
 
-// furthest returns a chain, or the one before it if that gets closer to a moment.
+// furthest returns chain, or the chain before it if that one reaches further toward the moment.
 func (c *Catalog) furthest(ctx context.Context, chain *Chain, until backup.Until) (*Chain, error) {
 	_, end := chain.Range()
 	if (until.Revision != 0 && until.Revision <= end.Revision) || (!until.Time.IsZero() && !until.Time.After(end.Time)) {

@@ -15,7 +15,7 @@ import (
 const (
 	// removeAtOnce is how many segments are deleted at a time.
 	removeAtOnce = 16
-	// abandonedAfter is the age at which an unfinished upload is taken for that of a killed writer.
+	// abandonedAfter is the age at which an unfinished upload is assumed to belong to a writer that was killed.
 	abandonedAfter = 24 * time.Hour
 )
 

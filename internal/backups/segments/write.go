@@ -20,13 +20,13 @@ import (
 )
 
 const (
-	// segmentBytes is the size at which a segment is written before its time. A page is never
-	// split, so the largest revision adds to that.
+	// segmentBytes is the size at which a segment is written even if it is not due yet. A page is never split, so a segment can
+	// exceed this size by its largest revision.
 	segmentBytes = 8 << 20
 	// idleEvery is how often a segment is written whose pages only say that nothing has changed.
 	idleEvery = time.Minute
-	// checkEvery is how often the writer looks whether its base can still be read. Lifecycle rules and
-	// recursive deletions affect that first.
+	// checkEvery is how often the writer checks that its base can still be read. Lifecycle rules and recursive deletions affect
+	// the base first, because it is the chain's oldest object.
 	checkEvery = 5 * time.Minute
 	// retryEvery is the pause after a failed upload, which the store's client has already retried.
 	retryEvery = time.Second
@@ -39,7 +39,8 @@ type Options struct {
 	Recipients encryption.Recipients
 	Every      time.Duration // the interval between segments while there are changes
 	Log        *slog.Logger
-	// Progress may be nil. Any goroutine calls it while an upload advances, or another writer's lease runs out.
+	// Progress may be nil. It is called from any goroutine while an upload advances, or while the writer waits for another
+	// writer's lease.
 	Progress func()
 }
 
@@ -281,7 +282,7 @@ func (w *Writer) checkBase() {
 // interval returns how long after the previous segment the open one is due.
 func (w *Writer) interval() time.Duration {
 	if w.open.changes {
-		return w.Every - min(w.Every/10, 100*time.Millisecond) // so that jitter does not skip a call
+		return w.Every - min(w.Every/10, 100*time.Millisecond) // slightly early, so that jitter does not postpone it to the next Sync
 	}
 	return max(w.Every, idleEvery)
 }

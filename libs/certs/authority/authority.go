@@ -1,12 +1,9 @@
-// Package authority is a small certificate authority: a folder with the CA's
-// certificate and key (ca.crt, ca.key), and with those that it has made
-// (NAME.crt, NAME.key). "kvorum cert" is its command line.
+// Package authority is a small certificate authority. It lives in a directory with the CA's certificate and key (ca.crt, ca.key),
+// and with the certificates and keys that it has issued (NAME.crt, NAME.key). "kvorum cert" is its command line.
 //
-// It makes what package certs asks for: certificates of nodes, gateways and users.
-// Existing files are never replaced unless that is asked for, and each file is
-// written whole or not at all. It keeps the certificates that it has replaced
-// (replaced.pem), so that they can be revoked (crl.pem), and it does not renew what a
-// revocation list names.
+// It issues the certificates that package certs expects for nodes, gateways and users. Existing files are replaced only on
+// request, and each file is written atomically. Replaced certificates are kept (replaced.pem), so that they can still be revoked
+// (crl.pem). A certificate in a revocation list is never renewed.
 package authority
 
 import (
@@ -28,20 +25,19 @@ import (
 	"github.com/kvorum/kvorum/libs/certs"
 )
 
-// How long certificates are good.
+// The lifetimes of the CA and, by default, of the certificates that it issues.
 const (
 	CALife = 3652 * 24 * time.Hour // ten years
 	Life   = 365 * 24 * time.Hour
 )
 
-// caName begins the names of all CAs that are made here.
+// caName is the prefix of the names of all CAs that this package creates.
 const caName = "Kvorum CA "
 
-// backdate is how long before its making a certificate begins, for machines whose
-// clocks are late.
+// backdate is how long before its creation a certificate becomes valid, for machines whose clocks are behind.
 const backdate = time.Hour
 
-// Authority signs with the CA of a folder.
+// Authority issues certificates with the CA in a directory.
 type Authority struct {
 	dir  string
 	all  []*x509.Certificate // of ca.crt, which may hold further CAs to trust
@@ -51,7 +47,7 @@ type Authority struct {
 	revocations []*x509.RevocationList // see ReadRevocations
 }
 
-// Create makes a CA in a folder, and the folder.
+// Create creates a CA in a directory, and the directory if necessary. With force, it replaces an existing CA.
 func Create(dir string, force bool) (*Authority, error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, err
@@ -64,7 +60,7 @@ func Create(dir string, force bool) (*Authority, error) {
 	rand.Read(id)
 	now := time.Now()
 	template := &x509.Certificate{
-		// Programs that look for a CA by its name must not find another one.
+		// The name is unique, so that programs which look up a CA by name cannot find a different one.
 		Subject:               pkix.Name{CommonName: caName + hex.EncodeToString(id)},
 		NotBefore:             now.Add(-backdate),
 		NotAfter:              now.Add(CALife),
@@ -108,12 +104,12 @@ func Open(dir string) (*Authority, error) {
 	return nil, fmt.Errorf("the key in %s does not match the CA in %s", a.Files().Key, a.Files().Cert)
 }
 
-// Files are the CA's own.
+// Files returns the paths of the CA's own certificate and key.
 func (a *Authority) Files() certs.Files {
 	return certs.Files{Cert: filepath.Join(a.dir, "ca.crt"), Key: filepath.Join(a.dir, "ca.key"), CA: filepath.Join(a.dir, "ca.crt")}
 }
 
-// Ends is when the CA does, and with it all that it has signed.
+// Ends returns when the CA expires. No certificate that it has signed is valid after that.
 func (a *Authority) Ends() time.Time { return a.cert.NotAfter }
 
 func sign(template, parent *x509.Certificate, public crypto.PublicKey, key crypto.Signer) (*x509.Certificate, error) {

@@ -7,8 +7,7 @@ import (
 	"os"
 )
 
-// Ensure is Issue where there is no such certificate, and returns its file; otherwise it
-// returns "".
+// Ensure issues a certificate unless its file exists. It returns the path of the new file, or "" if the file existed.
 func (a *Authority) Ensure(r Request) (made string, err error) {
 	if err := checkName(r.Name); err != nil {
 		return "", err
@@ -20,7 +19,7 @@ func (a *Authority) Ensure(r Request) (made string, err error) {
 	return files.Cert, err
 }
 
-// EnsureSecret makes a file NAME.secret with a random line where there is none.
+// EnsureSecret creates the file NAME.secret with a random line, unless it exists. It returns the path of the new file, or "".
 func (a *Authority) EnsureSecret(name string) (made string, err error) {
 	if err := checkName(name); err != nil {
 		return "", err

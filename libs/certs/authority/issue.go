@@ -20,15 +20,15 @@ import (
 	"github.com/kvorum/kvorum/libs/certs"
 )
 
-// Request is what a certificate is to say.
+// Request describes a certificate to issue.
 type Request struct {
 	Kind  certs.Kind
-	Name  string        // its common name, and that of its files
-	Hosts []string      // names and addresses at which it is reached; users have none
-	Life  time.Duration // 0: a year. It ends with the CA at the latest
+	Name  string        // the common name, which also names the files
+	Hosts []string      // host names and addresses; users have none
+	Life  time.Duration // 0 for a year; limited to the CA's expiry
 }
 
-// Issue makes a key and its certificate, and returns their files.
+// Issue creates a key and its certificate, and returns their files. With force, it replaces existing files.
 func (a *Authority) Issue(r Request, force bool) (certs.Files, error) {
 	template := &x509.Certificate{
 		Subject:     pkix.Name{CommonName: r.Name},
@@ -64,7 +64,7 @@ func (a *Authority) Issue(r Request, force bool) (certs.Files, error) {
 	return files, writePair(files, key, []*x509.Certificate{cert}, force)
 }
 
-// path is a file's. Users may be called a/b.
+// path returns the path of a file for a name. It escapes the name, because a user name may contain a slash.
 func (a *Authority) path(name, ending string) string {
 	return filepath.Join(a.dir, url.PathEscape(name)+ending)
 }
@@ -95,8 +95,8 @@ func checkName(name string) error {
 
 var hostName = regexp.MustCompile(`^(\*\.)?[a-zA-Z0-9_]([a-zA-Z0-9_-]*\.?[a-zA-Z0-9_-])*$`)
 
-// addHost adds a name or an address, once. The names of kinds are not for hosts:
-// otherwise a gateway could become a node.
+// addHost adds a host name or an IP address, unless the certificate has it. It refuses NodeName and GatewayName: otherwise a
+// gateway could get a node's certificate.
 func addHost(c *x509.Certificate, host string) error {
 	if ip := net.ParseIP(strings.Trim(host, "[]")); ip != nil {
 		if !slices.ContainsFunc(c.IPAddresses, ip.Equal) {

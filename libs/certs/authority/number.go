@@ -14,8 +14,8 @@ import (
 	"github.com/kvorum/kvorum/internal/input/textfile"
 )
 
-// numberName is the file that reveals a lost list. Its line has the number of the last list that
-// Revoke has written, and a digest of the CA's key.
+// numberName is the file by which Revoke notices that a revocation list was lost. It has one line: the number of the last list
+// that Revoke has written, and a digest of the CA's key.
 const numberName = "crl.number"
 
 func (a *Authority) keyDigest() string {
@@ -41,7 +41,8 @@ func (a *Authority) highestNumber(lists []*x509.RevocationList) (highest *big.In
 	return highest, found
 }
 
-// nextNumber returns the number of the list that follows these. It fails if a later one is lost.
+// nextNumber returns the number for the list that follows lists. It fails if Revoke has written a later list that is not among
+// them.
 func (a *Authority) nextNumber(lists []*x509.RevocationList) (*big.Int, error) {
 	highest, _ := a.highestNumber(lists)
 	next, path := new(big.Int).Add(highest, big.NewInt(1)), filepath.Join(a.dir, numberName)

@@ -13,16 +13,16 @@ import (
 	"github.com/kvorum/kvorum/libs/certs"
 )
 
-// RenewBefore is how long before its end a certificate is renewed.
+// RenewBefore is how long before its expiry a certificate is renewed.
 const RenewBefore = 30 * 24 * time.Hour
 
-// Renew reissues the certificates that expire soon, or all, and returns their files, also with an error. Names
-// and keys stay, so keys may be kept elsewhere and each renewal changes one file. The CA is renewed first, and
-// only if it expires soon; the certificates that it has signed remain valid.
+// Renew reissues the certificates that expire soon or, if all is set, every certificate. It returns the renewed files, even if it
+// also returns an error. Names and keys stay the same, so keys may be kept elsewhere, and each renewal changes one file. The CA
+// is renewed first, and only if it expires soon; the certificates that it has signed remain valid.
 //
-// A renewed certificate has a new serial number, so renewing a revoked one would let its key in again. Renew
-// skips those that the folder's revocation lists (*.crl and crl.pem) or those of ReadRevocations name, and
-// renews nothing if a list cannot be read.
+// A renewed certificate has a new serial number, so renewing a revoked certificate would make its key valid again. Renew
+// therefore skips the certificates in the directory's revocation lists (*.crl and crl.pem) and in the lists of ReadRevocations.
+// It renews nothing if a list cannot be read.
 func (a *Authority) Renew(all bool, life time.Duration) (renewed []string, err error) {
 	revoked, err := a.Revoked()
 	if err != nil {
@@ -74,7 +74,7 @@ func (a *Authority) renew(path string, all bool, soon time.Time, life time.Durat
 		return false, err
 	}
 	if len(p.Certs) == 0 || p.Certs[0].IsCA || !strings.HasPrefix(p.Certs[0].Issuer.CommonName, caName) {
-		return false, nil // somebody else's
+		return false, nil // not a certificate that this package has issued
 	}
 	if len(p.Certs) != 1 || len(p.Keys) > 0 {
 		return false, fmt.Errorf("%s contains more than one certificate and cannot be renewed: issue a new one", path)

@@ -22,8 +22,8 @@ const replacedName = "replaced.pem"
 // replacedBytesMax limits that file to about 100,000 certificates.
 const replacedBytesMax = 64 << 20
 
-// keepReplaced adds the certificate in a file that is about to be overwritten, if there is one, to
-// the replaced ones. It drops those that have expired.
+// keepReplaced appends the certificate in a file that is about to be overwritten, if there is one, to replaced.pem. It also drops
+// expired certificates from replaced.pem.
 func (a *Authority) keepReplaced(path string) error {
 	old, _ := certs.ReadPEM(path) // --force also replaces a file that is corrupt
 	if len(old.Certs) == 0 {

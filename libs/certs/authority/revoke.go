@@ -28,8 +28,8 @@ const crlName = "crl.pem"
 // one, and those that were renewed or reissued. Or it is a file that ends in .crt or .pem, and selects
 // that certificate and all others with the same key.
 //
-// The list also gets the entries of the CA's other lists in the folder. Lists of other CAs in crl.pem stay.
-// Revoke fails if the last list that it has written is not among them, nor a later one.
+// The new list also gets the entries of the CA's other lists in the folder. Lists of other CAs in crl.pem are kept. Revoke fails
+// if it finds neither the last list that it has written nor a later one, because the new list would then lack entries.
 func (a *Authority) Revoke(targets ...string) (path string, revoked []*x509.Certificate, err error) {
 	unlock, err := a.lock()
 	if err != nil {
@@ -127,7 +127,7 @@ func (a *Authority) signList(number *big.Int, earlier []*x509.RevocationList, re
 	list := &x509.RevocationList{Number: number, ThisUpdate: now, NextUpdate: a.cert.NotAfter}
 	listed := map[string]bool{}
 	add := func(e x509.RevocationListEntry) {
-		if e.RevocationTime.After(now) { // by another machine's clock
+		if e.RevocationTime.After(now) { // the entry was made on a machine whose clock is ahead
 			e.RevocationTime = now
 		}
 		if serial := e.SerialNumber.String(); !listed[serial] {

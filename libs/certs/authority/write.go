@@ -14,8 +14,7 @@ import (
 	"github.com/kvorum/kvorum/libs/certs"
 )
 
-// writePair writes a key and its certificate. Without force, it writes both or,
-// if one of the files exists, none.
+// writePair writes a key and its certificate. Without force, it writes neither if one of the files exists.
 func writePair(files certs.Files, key crypto.Signer, chain []*x509.Certificate, force bool) error {
 	der, err := x509.MarshalPKCS8PrivateKey(key)
 	if err != nil {
@@ -38,7 +37,7 @@ func writePair(files certs.Files, key crypto.Signer, chain []*x509.Certificate, 
 func encode(chain []*x509.Certificate) []byte {
 	var text bytes.Buffer
 	for _, c := range chain {
-		_ = pem.Encode(&text, &pem.Block{Type: "CERTIFICATE", Bytes: c.Raw}) // a buffer takes all
+		_ = pem.Encode(&text, &pem.Block{Type: "CERTIFICATE", Bytes: c.Raw}) // writing to a buffer cannot fail
 	}
 	return text.Bytes()
 }

@@ -1,16 +1,13 @@
-// Package settings reads the flags of a program from a file and from the environment
-// as well. The command line counts before the environment, that before the file, and the
-// file before the defaults.
+// Package settings reads the values of a program's flags from a file and from the environment too. The command line overrides the
+// environment, which overrides the file, which overrides the defaults.
 //
-// A file has one setting a line, NAME = VALUE, with the names of the flags. There is
-// nothing to quote: a value is the text up to the end of its line, without the white space
-// around it. What another format would read otherwise is refused: a value in quotation
-// marks, and one with a comment after it. We know of no library that reads so little; those
-// for other formats bring types, sections and quoting, which the flags do not have.
+// A file has one setting per line, NAME = VALUE, with the names of the flags. There is no quoting: a value is the text up to the
+// end of its line, without surrounding white space. A value that other formats would read differently is refused: one in
+// quotation marks, or one that is followed by a comment. We use no library, because those for other formats bring types, sections
+// and quoting, which flags do not have.
 //
-// In the environment, --data-dir of kvorum-node is KVORUM_NODE_DATA_DIR. Other variables do
-// not count, whatever they are called: Kubernetes makes some that begin with the names of
-// services.
+// In the environment, --data-dir of kvorum-node is KVORUM_NODE_DATA_DIR. Variables that match no flag are ignored, even if they
+// have that prefix, because Kubernetes sets variables that begin with the names of services.
 //
-// Messages never contain a line that is no setting: it may be of a secret.
+// Error messages never quote a line that is not a setting, because it may be part of a secret.
 package settings

@@ -14,7 +14,7 @@ type setting struct {
 	from        source
 }
 
-// readFile reads the settings of a file. It does not know which there are.
+// readFile parses the settings of a file. It does not check their names.
 func readFile(path string) ([]setting, error) {
 	text, err := textfile.Read(path)
 	if err != nil {
@@ -44,7 +44,7 @@ func readFile(path string) ([]setting, error) {
 	return all, nil
 }
 
-// checkText refuses a value that a file cannot have, or that others would read otherwise.
+// checkText refuses a value that cannot be written in a file, or that other formats would read differently.
 func checkText(v string) error {
 	switch {
 	case strings.TrimSpace(v) != v || strings.ContainsAny(v, "\r\n\x00"):

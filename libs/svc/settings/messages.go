@@ -12,7 +12,7 @@ import (
 	"github.com/kvorum/kvorum/libs/svc/spelling"
 )
 
-// settingName matches what is not a part of a secret.
+// settingName matches text that looks like a setting's name. Other text may be part of a secret, and is never quoted.
 var settingName = regexp.MustCompile(`^[a-z]+([-_][a-z]+)*$`)
 
 func (s *Settings) unknown(name string) error {
@@ -34,8 +34,8 @@ func (s *Settings) unknown(name string) error {
 
 var flagInText = regexp.MustCompile(`--[a-z]+(-[a-z]+)*`)
 
-// Explain says where the flags in a message have their values from, unless that is the
-// command line: people then know what to change.
+// Explain appends to a message where each flag that it mentions was set, unless that is the command line. The user then knows
+// what to change.
 func (s *Settings) Explain(message string) string {
 	if s == nil {
 		return message

@@ -11,8 +11,8 @@ import (
 	"github.com/kvorum/kvorum/libs/svc/internal/redact"
 )
 
-// Print writes all settings as a file that Read takes, grouped by where they are from.
-// Secrets are in files, which it only names, and logins in URLs are left out.
+// Print writes all settings in the format of a settings file, grouped by their source. It prints no secrets: flags have only the
+// paths of secret files, and credentials in URLs are left out.
 func (s *Settings) Print(w io.Writer) error {
 	lines := map[string]string{}
 	s.program.VisitAll(func(f *pflag.Flag) {
@@ -34,7 +34,7 @@ func (s *Settings) Print(w io.Writer) error {
 	return err
 }
 
-// addresses are the flags that name NATS servers, where a login needs no scheme before it.
+// addresses are the flags that name NATS servers. Their values can have credentials without a preceding scheme.
 var addresses = []string{"join", "nats", "routes"}
 
 func withoutLogin(f *pflag.Flag) string {

@@ -12,35 +12,34 @@ import (
 	"github.com/kvorum/kvorum/internal/input/flagvalue"
 )
 
-// once are the flags that make no sense in a file: they say where it is, or what the
-// program does instead of serving.
+// once are the flags that work only on the command line. They name the settings file, or make the program do something other than
+// serve.
 var once = []string{"config", "print-config", "version", "help", "check"}
 
-// source is where a value is from.
+// source says where a value was set.
 type source struct {
-	kind  string // for a reader of all settings
-	exact string // for who must change it; empty: the command line
+	kind  string // the heading under which Print lists the value
+	exact string // the file and line, or the variable; empty for the command line
 }
 
-// Settings are the values of a program's flags, and where each is from.
+// Settings are the values of a program's flags, and the source of each value.
 type Settings struct {
 	program, command *pflag.FlagSet
 	file             string            // "" if there is none
-	from             map[string]source // by flag; without those that have their default
+	from             map[string]source // by flag name; flags with their default have no entry
 }
 
-// Kinds of sources, beside a file's path and "" for defaults.
+// The kinds of sources. The other kinds are a file's path, and "" for defaults.
 const (
 	commandLine = "the command line"
 	environment = "the environment"
 )
 
-// Read gives command, whose command line is parsed already, the values from the file in
-// its flag config and from the environment.
+// Read sets the flags of command, whose command line has been parsed, from the file that its flag --config names and from the
+// environment.
 //
-// program has the flags of the whole program, and is command itself if that is all the
-// program does. Otherwise they share a file and the environment, and command takes what
-// it has flags for.
+// program has the flags of the whole program. For a program without subcommands, it is the same as command. Otherwise both share
+// the file and the environment, and command takes only the settings for which it has flags.
 func Read(program, command *pflag.FlagSet) (*Settings, error) {
 	s := &Settings{program: program, command: command, from: map[string]source{}}
 	var given []setting
@@ -70,13 +69,13 @@ func Read(program, command *pflag.FlagSet) (*Settings, error) {
 	return s, errors.Join(errs...)
 }
 
-// Variable is the name that a flag of a program has in the environment.
+// Variable returns the name of the environment variable for a program's flag.
 func Variable(program *pflag.FlagSet, flag string) string {
 	return strings.ToUpper(strings.ReplaceAll(program.Name()+"_"+flag, "-", "_"))
 }
 
-// variable is a flag's value in the environment, without white space around it, as in a
-// file: manifests in YAML end with a line feed easily.
+// variable returns the name and the value of a flag's environment variable. It trims white space, as for a file, because values
+// in YAML manifests often end with a line feed.
 func variable(program *pflag.FlagSet, flag string) (name, value string) {
 	name = Variable(program, flag)
 	return name, strings.TrimSpace(os.Getenv(name))
@@ -105,7 +104,7 @@ func (s *Settings) readFile() error {
 	return nil
 }
 
-// put gives a flag a value, in place of the one that it has.
+// put replaces the value of a flag.
 func (s *Settings) put(v setting) error {
 	for _, fs := range []*pflag.FlagSet{s.program, s.command} {
 		f := fs.Lookup(v.name)
@@ -131,7 +130,7 @@ func replace(f *pflag.Flag, value string) error {
 	return f.Value.Set(value)
 }
 
-// text is a flag's value, as put takes it.
+// text returns a flag's value in the form that put accepts.
 func text(f *pflag.Flag) string {
 	if list, ok := f.Value.(pflag.SliceValue); ok {
 		return strings.Join(list.GetSlice(), ",")

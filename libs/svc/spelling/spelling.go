@@ -4,9 +4,9 @@ package spelling
 
 import "strings"
 
-// Nearest is the name that a typing mistake leads to: one edit, or one for every four bytes, not
-// counting leading dashes. Failing that, it is the only name that begins with what was typed, or that
-// what was typed begins with. Otherwise it is "": a different word is no misspelling.
+// Nearest returns the element of names of which name is most likely a misspelling, or "". It allows one edit, or one for every
+// four bytes, and ignores leading dashes. If no element is that close, it returns the one element that begins with name or with
+// which name begins, provided that there is only one.
 func Nearest(name string, names []string) string {
 	typed := strings.TrimLeft(name, "-")
 	best, found := max(1, len(typed)/4), ""
@@ -26,8 +26,7 @@ func Nearest(name string, names []string) string {
 	return found
 }
 
-// distance counts the bytes to insert, delete, replace or swap with their
-// neighbour.
+// distance returns the edit distance of two strings: the number of bytes to insert, delete, replace or swap with their neighbour.
 func distance(a, b string) int {
 	before, row := []int(nil), make([]int, len(b)+1)
 	for j := range row {

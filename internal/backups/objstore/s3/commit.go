@@ -51,8 +51,8 @@ func (u *upload) Commit() error {
 	return nil
 }
 
-// create asks the server to create the object. It also succeeds if that happened in spite of an
-// error: the client repeats a request whose response was lost, and the repetition is refused.
+// create asks the server to create the object. It also succeeds if the object was created in spite of an error: the SDK repeats a
+// request whose response was lost, and the server refuses the repetition.
 func (u *upload) create(body *payload) error {
 	s := u.store
 	conditional := !s.unconditional.Load()
@@ -68,7 +68,7 @@ func (u *upload) create(body *payload) error {
 		return nil
 	}
 	ctx := u.ctx
-	if isOutage(err) { // the caller does the waiting
+	if isOutage(err) { // keep the check short, because the caller waits out the outage
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, cleanupTimeout)
 		defer cancel()
@@ -83,7 +83,7 @@ func (u *upload) create(body *payload) error {
 	return err
 }
 
-// confirm looks for the created object, which a store that is only eventually consistent shows late.
+// confirm checks that the created object exists. It retries, because an eventually consistent store shows new objects late.
 func (u *upload) confirm() error {
 	for attempt := 1; ; attempt++ {
 		err := u.find()

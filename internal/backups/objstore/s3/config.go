@@ -18,7 +18,7 @@ import (
 	"github.com/aws/smithy-go/logging"
 )
 
-// These variables choose what the SDK's configuration has no setting for.
+// These environment variables control options for which the SDK's configuration has no setting.
 const (
 	addressingVariable = "AWS_S3_ADDRESSING_STYLE"
 	encryptionVariable = "AWS_S3_SERVER_SIDE_ENCRYPTION"

@@ -25,8 +25,8 @@ const (
 	rereadAfter = time.Second
 )
 
-// credentialsError says why there are no credentials. It does not wrap the cause, whose status code
-// or error code would pass for an answer of S3.
+// credentialsError says why there are no credentials. It does not wrap the cause, whose status code or error code could be
+// mistaken for an answer of S3.
 type credentialsError struct{ cause string }
 
 func (e credentialsError) Error() string {
@@ -80,7 +80,7 @@ func (p *provider) expire() {
 // loadSource returns the first source of credentials that is configured.
 func loadSource(ctx context.Context) (aws.CredentialsProvider, error) {
 	hasID, hasSecret := keyVariables()
-	if hasID != hasSecret { // the SDK would go on to another identity
+	if hasID != hasSecret { // otherwise the SDK would fall back to another identity
 		return nil, errors.New("only one of the two variables is set")
 	}
 	cfg, err := loadConfig(ctx, config.WithCredentialsProvider(aws.AnonymousCredentials{}))
@@ -121,7 +121,7 @@ func loadSource(ctx context.Context) (aws.CredentialsProvider, error) {
 // newSTSClient returns the client that exchanges web identities.
 func newSTSClient(cfg aws.Config) *sts.Client {
 	return sts.NewFromConfig(cfg, func(o *sts.Options) {
-		// Unlike MinIO and Ceph, Amazon S3 is no token service, although AWS_ENDPOINT_URL may name it.
+		// Unlike MinIO and Ceph, Amazon S3 does not serve STS at its own endpoint, which AWS_ENDPOINT_URL may name.
 		if isAmazonS3(aws.ToString(o.BaseEndpoint)) {
 			o.BaseEndpoint = nil
 		}

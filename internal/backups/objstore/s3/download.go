@@ -32,7 +32,7 @@ func (s *Store) open(ctx context.Context, name string) (*download, error) {
 	return &download{ctx: ctx, store: s, name: name, etag: object.ETag, modified: object.LastModified, body: object.Body}, nil
 }
 
-// openFailed tells a missing object, and one that cannot be read, from a failure of the whole store.
+// openFailed classifies an error of Open: the object is missing, the object cannot be read, or the whole store has failed.
 func (s *Store) openFailed(ctx context.Context, name string, err error) error {
 	code := refusalOf(err).code
 	unreadable := code == "InvalidObjectState" || strings.HasPrefix(code, "KMS.")

@@ -62,7 +62,7 @@ func (s *Store) failed(ctx context.Context, name string, err error) error {
 	case r.code != "":
 		return fmt.Errorf("%s: %w: %s: %s", s.Path(name), objstore.ErrRemote, r.code, r.message)
 	}
-	// Not wrapped: an unexpected EOF of a connection must not pass for the end of an object.
+	// The error is not wrapped: a connection's unexpected EOF must not be mistaken for the end of an object.
 	return fmt.Errorf("%s: %w: %s", s.Path(name), objstore.ErrRemote, err.Error())
 }
 

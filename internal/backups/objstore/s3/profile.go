@@ -1,6 +1,6 @@
 package s3
 
-// This file keeps settings working that release 0.4.0 accepted, and the SDK refuses or ignores.
+// This file supports settings that release 0.4.0 accepted, but that the SDK refuses or ignores.
 
 import (
 	"bytes"
@@ -17,7 +17,7 @@ import (
 
 // adaptEnvironment rewrites variables of this process, because the SDK has no options for them.
 func adaptEnvironment() (err error) {
-	// The SDK lets an empty variable hide the endpoint of a profile's services, and then turns to AWS.
+	// Unset empty variables. The SDK would let them override the endpoint in a profile's services section, and connect to AWS.
 	for _, name := range []string{"AWS_ENDPOINT_URL", "AWS_ENDPOINT_URL_S3"} {
 		if os.Getenv(name) == "" {
 			err = errors.Join(err, os.Unsetenv(name))

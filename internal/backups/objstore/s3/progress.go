@@ -35,7 +35,7 @@ func (o trafficObserver) Do(r *http.Request) (*http.Response, error) {
 	return response, err
 }
 
-// sentBody is the body of one attempt. Bytes that are sent again are no progress, or an upload that
+// sentBody is the request body of one attempt, and reports progress. Bytes that are sent again do not count, or an upload that
 // always fails at its end would never count as stalled.
 type sentBody struct {
 	io.ReadCloser

@@ -23,9 +23,10 @@ const (
 	attemptsMax = 10
 	backoffMin  = 100 * time.Millisecond
 	backoffMax  = time.Second
-	// outageMax is how long after those attempts a request that the caller depends on is still repeated.
+	// outageMax is how long an essential request is still repeated after the SDK's attempts have failed.
 	outageMax = 10 * time.Minute
-	// commitsWithoutOutage objects that were created since a request first failed show that the store is available.
+	// commitsWithoutOutage is how many other objects must be created while a request keeps failing to show that the store is
+	// available.
 	commitsWithoutOutage = 2
 	// A wait is logged after attemptsQuiet attempts or a timeout, and then every noticeEvery.
 	attemptsQuiet = 4
@@ -89,7 +90,7 @@ func isOutage(err error) bool {
 // operation is a method of the SDK's client.
 type operation[In, Out any] = func(context.Context, *In, ...func(*awss3.Options)) (*Out, error)
 
-// call is send for a request that must outlast an outage.
+// call is like send, but keeps repeating the request during an outage.
 func call[In, Out any](ctx context.Context, s *Store, op operation[In, Out], in *In, body *payload) (out *Out, err error) {
 	err = s.outlastOutage(ctx, func() (err error) {
 		out, err = send(ctx, s, op, in, body)

@@ -118,7 +118,7 @@ func (s *Store) List(ctx context.Context) (all []objstore.Object, err error) {
 		if !aws.ToBool(page.IsTruncated) {
 			break
 		}
-		// A partial listing would pass for a backup that ends earlier.
+		// A partial listing would be mistaken for a backup that ends earlier.
 		next := aws.ToString(page.NextContinuationToken)
 		if next == "" || next == aws.ToString(in.ContinuationToken) {
 			return nil, fmt.Errorf("%s: %w: the listing is truncated, and has no next page", s.Path(""), objstore.ErrRemote)
@@ -184,7 +184,7 @@ func (s *Store) abort(ctx context.Context, name string, id *string) error {
 	return err
 }
 
-// cleanupContext outlasts ctx for a short time.
+// cleanupContext returns a context that lasts for cleanupTimeout, even if ctx has ended.
 func cleanupContext(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
 }

@@ -146,7 +146,7 @@ func (u *upload) Abandon() {
 	if u.id != nil {
 		ctx, cancel := cleanupContext(u.ctx)
 		defer cancel()
-		_ = u.store.abort(ctx, u.name, u.id) // or else by a later AbortUploads
+		_ = u.store.abort(ctx, u.name, u.id) // if this fails, a later AbortUploads removes it
 		u.id = nil
 	}
 }

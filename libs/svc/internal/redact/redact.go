@@ -22,8 +22,7 @@ var (
 	userinfo  = regexp.MustCompile(`(?s)://.*@`)
 )
 
-// URLs returns a comma-separated list of addresses, with or without schemes, without user
-// names, passwords and tokens.
+// URLs removes user names, passwords and tokens from a comma-separated list of addresses, which may or may not have schemes.
 func URLs(list string) string {
 	var shown []string
 	pieces, start := strings.Split(list, ","), 0
