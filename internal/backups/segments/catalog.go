@@ -19,7 +19,7 @@ import (
 // objects may be archived. With the chains 1-3, 4-8 and 9-12, a search for a revision in the second
 // chain leaves Chains = [4-8, 9-12] and unscanned = [1, 2, 3].
 type Catalog struct {
-	// Chains has the chains that were scanned so far, the oldest first. They are the newest ones.
+	// Chains has the chains that were scanned so far, sorted from oldest to newest. All chains that are not in it are older.
 	Chains []*Chain
 
 	store objstore.Store

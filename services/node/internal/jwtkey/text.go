@@ -12,7 +12,7 @@ var (
 	unescape = strings.NewReplacer(`\n`, "\n", `\r`, "\n", `\t`, " ", `\"`, `"`)
 )
 
-// plainText undoes what editors, shells and JSON strings do to ASCII text.
+// plainText turns UTF-16 or UTF-32 into plain ASCII, and removes byte order marks and the backslash escapes of shells and JSON.
 func plainText(data []byte) string { return unescape.Replace(narrow.Replace(string(data))) }
 
 // base64Digits keeps the digits of standard and URL-safe base64, in the standard alphabet.
