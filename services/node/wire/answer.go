@@ -27,8 +27,8 @@ type Answer struct {
 }
 
 // Answer encodes a response in the form of the request. revision is the store's revision for the reply's headers. If a page of
-// results does not fit into a message, Answer shortens it; JSON can be several times as large as the data in it. Any other
-// response that does not fit fails with too_large.
+// results does not fit into a message, Answer shortens it; JSON can be several times as large as the data in it. A response that
+// cannot be shortened enough fails with too_large, unless AllowLargeReply permits it.
 func (r *Request) Answer(resp proto.Message, revision int64) (Answer, error) {
 	a, err := r.write(resp, revision)
 	for err == nil && !r.Fits(a) {

@@ -18,9 +18,11 @@
 // and the disk space between these steps. Reads and polls are charged for the memory of their replies while they run, because
 // their size is not known in advance.
 //
-// Waiting must not reorder writes: when a write is queued or delayed, the later writes from the same connection wait behind it
-// (burst.go and order.go). Only reserved operations may overtake them. A Control is safe for concurrent use, but a Ticket belongs
-// to one goroutine at a time.
+// Waiting must not reorder puts, deletes, transactions and the other ordered operations (wire.Operation.Ordered). When such a
+// write is queued or delayed, the later ordered writes from the same connection wait behind it (burst.go and order.go). Only the
+// release of a lock may overtake them. Operations that are not ordered never wait behind them.
+//
+// A Control is safe for concurrent use, but a Ticket belongs to one goroutine at a time.
 package admission
 
 import (
