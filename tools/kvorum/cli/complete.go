@@ -25,9 +25,9 @@ const (
 	completeTimeout = 2 * time.Second
 )
 
-// complete prints the candidates for the last word of the command line args[0], one per line, with a
-// description after a tab. Bash adds the part of that word which it will replace, and gets escaped
-// replacements. ExitNo means that the shell should offer files.
+// complete prints the completions for the last word of the command line in args[0], one per line, with a description after a tab.
+// The bash script also passes args[1], the part of that word which bash will replace, and gets escaped replacements without
+// descriptions. ExitNo tells the shell to offer file names.
 func complete(ctx context.Context, out io.Writer, args []string) error {
 	words, quote := shell.Split(args[0])
 	if len(words) < 2 {
@@ -73,7 +73,8 @@ const (
 	roleArgument
 )
 
-// argumentKinds has the placeholders of usage lines and flags, also after the name of their command or flag.
+// argumentKinds maps the placeholders in usage lines and flags to their kinds. An entry can be limited to one command or flag by
+// putting its name before the placeholder.
 var argumentKinds = map[string]argumentKind{
 	"KEY": keyArgument, "PREFIX": keyArgument, "TARGET": keyArgument, "lock NAME": keyArgument, "elect NAME": keyArgument, "to key": keyArgument,
 	"NODE": nodeArgument, "member NAME": nodeArgument, "node NAME": nodeArgument, "user NAME": userArgument, "ROLE": roleArgument,
@@ -87,14 +88,14 @@ func kindOf(owner, placeholder string) argumentKind {
 	return max(argumentKinds[placeholder], argumentKinds[owner+" "+placeholder])
 }
 
-// analyseLine parses the words before the one that is being typed, and sets the session's connection flags.
-// It returns the candidates that need no cluster, and the kind of the others. flag is the "--name="
+// analyseLine parses the words before the one that is being typed, and sets the session's connection flags from them. It returns
+// the candidates that are known without a cluster, and the kind of name to look up for further candidates. flag is the "--name="
 // with which typed begins, if any.
 func analyseLine(s *command.Session, before []string, typed string) (candidates []string, kind argumentKind, flag string) {
 	root := s.GlobalFlags("")
 	root.SetInterspersed(false)
 	root.Usage = func() {}
-	_ = root.Parse(before) // the line is unfinished
+	_ = root.Parse(before) // errors are expected, because the line is unfinished
 	fs, c := s.GlobalFlags(""), commandNamed(root.Arg(0))
 	fs.Usage = root.Usage
 	if c != nil {
@@ -146,7 +147,7 @@ func analyseLine(s *command.Session, before []string, typed string) (candidates 
 	return candidates, otherArgument, ""
 }
 
-// nextArgument is analyseLine for the positional argument that follows args.
+// nextArgument returns the candidates and the kind of the positional argument that follows args.
 func nextArgument(c *command.Command, args []string) (candidates []string, kind argumentKind) {
 	usage := c.Args
 	if i := slices.IndexFunc(c.Verbs, func(v command.Verb) bool { return len(args) > 0 && v.Name == args[0] }); i >= 0 {
@@ -171,7 +172,7 @@ func nextArgument(c *command.Command, args []string) (candidates []string, kind 
 	return nil, otherArgument
 }
 
-// namesOf asks the cluster for candidates. Errors leave none: a shell has nowhere to show them.
+// namesOf asks the cluster for candidates. After an error it returns none, because a shell has nowhere to show the error.
 func namesOf(ctx context.Context, s *command.Session, kind argumentKind, typed string) (names []string) {
 	if kind == otherArgument {
 		return nil

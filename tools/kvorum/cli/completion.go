@@ -27,7 +27,7 @@ func completionCommand() *command.Command {
 // services are the other programs. The scripts take their flags from their help.
 const services = "kvorum-node kvorum-watch kvorum-etcd kvorum-console"
 
-// The scripts ask the program: see complete. eval expands the alias or the ~ in the program's name.
+// The scripts get their candidates from "kvorum __complete": see complete. eval expands an alias or a ~ in the program's name.
 const bashScript = `_kvorum() {
   local out
   COMPREPLY=()
@@ -47,7 +47,8 @@ _kvorum_service() {
 }
 complete -o default -F _kvorum_service ` + services + "\n"
 
-// As a file in $fpath, all of zshScript is read at the first completion, as its function.
+// If zshScript is installed as a file in $fpath, zsh runs all of it as the completion function at the first completion. Its last
+// lines handle that case.
 const zshScript = "#compdef kvorum " + services + `
 _kvorum() {
   local out line typed="${words[1,CURRENT-1]} $QIPREFIX$PREFIX"

@@ -53,7 +53,8 @@ func commandHelp(s *command.Session, c *command.Command) {
 	fmt.Fprint(s.Out, flaghelp.Wrap(text+"\n"+globalFlagNames(s), helpWidth(s)))
 }
 
-// globalFlagNames ends the help of each command. The descriptions would push the command's own flags off the screen.
+// globalFlagNames returns the last line of each command's help, which lists only the names of the global flags. Their
+// descriptions would push the command's own flags off the screen.
 func globalFlagNames(s *command.Session) string {
 	var names []string
 	s.GlobalFlags("").VisitAll(func(f *pflag.Flag) {

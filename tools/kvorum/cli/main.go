@@ -70,7 +70,7 @@ func Main(ctx context.Context, args []string, streams Streams) int {
 	return exitCodeOf(s, err)
 }
 
-// negativeAnswers are the errors that are the answer "no".
+// negativeAnswers are the errors for which the exit code is ExitNo.
 var negativeAnswers = []error{client.ErrNotFound, client.ErrLeaseNotFound, client.ErrCompareFailed, client.ErrUserNotFound, client.ErrRoleNotFound}
 
 func exitCodeOf(s *command.Session, err error) int {

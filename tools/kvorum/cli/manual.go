@@ -12,10 +12,10 @@ import (
 // Command is the help of one command.
 type Command struct {
 	Usage, Summary, Details string
-	Flags                   *pflag.FlagSet // its own; nil for none
+	Flags                   *pflag.FlagSet // the command's own flags, or nil
 }
 
-// Manual returns all commands and the flags that they share, whatever the environment says.
+// Manual returns the help of all commands, and the global flags. Their defaults do not depend on the environment.
 func Manual() (list []Command, global *pflag.FlagSet) {
 	for _, c := range commands() {
 		usage := strings.TrimSpace("kvorum " + c.Names() + " [flags] " + c.Args)

@@ -9,23 +9,23 @@ import (
 	"github.com/kvorum/kvorum/tools/kvorum/internal/shell"
 )
 
-// programIndex returns the argument with which the COMMAND of a line begins, or -1 if it has none.
+// programIndex returns the index in line.Args at which the COMMAND to run begins, or -1 if the line has none.
 func programIndex(c *command.Command, line cmdline.Line) int {
 	at := c.ProgramAt
 	switch {
 	case at == 0:
 		return -1
-	case c.Name == "exec" && line.Dash > at && !process.IsProgram(line.Args[at]): // more prefixes
+	case c.Name == "exec" && line.Dash > at && !process.IsProgram(line.Args[at]): // the arguments before "--" are further prefixes
 		at = line.Dash
 	}
-	if at >= len(line.Args) || (c.Name == "exec" && strings.HasSuffix(line.Args[at], "/")) { // a prefix
+	if at >= len(line.Args) || (c.Name == "exec" && strings.HasSuffix(line.Args[at], "/")) { // an argument that ends with a slash is a prefix
 		return -1
 	}
 	return at
 }
 
-// checkSeparator refuses a line on which kvorum would take flags from its COMMAND. register refuses any
-// COMMAND without "--" itself: the word may as well be a part of an unquoted VALUE.
+// checkSeparator refuses a line on which kvorum would parse flags that are meant for its COMMAND. It skips register, which itself
+// refuses any COMMAND without "--", because the word could also be part of an unquoted VALUE.
 func checkSeparator(c *command.Command, line cmdline.Line) error {
 	at := programIndex(c, line)
 	if at < 0 || c.Name == "register" || line.FlagAfter(at) == "" {
@@ -42,7 +42,7 @@ func separatorWarning(c *command.Command, line cmdline.Line) string {
 	case line.Dash < min(c.ProgramAt, len(line.Args)) && !strings.HasPrefix(line.Args[line.Dash], "-"):
 		name := strings.TrimSuffix(strings.Fields(c.Args)[line.Dash], "...")
 		return name + " is missing before --: using " + shell.Join(line.Args[line.Dash])
-	case at >= 0 && line.Dash > at && c.Name != "register": // which refuses it
+	case at >= 0 && line.Dash > at && c.Name != "register": // register reports this as an error
 		return "the command " + shell.Join(line.Args[at]) + " does not get its --: put another one before the command"
 	}
 	return ""

@@ -12,11 +12,11 @@ import (
 	"github.com/kvorum/kvorum/tools/kvorum/internal/supervisor"
 )
 
-// emptyArguments are the arguments that are accepted although they are empty, and then mean something else.
+// emptyArguments lists the arguments that may be empty, but then have a special meaning that deserves a warning.
 var emptyArguments = []struct {
-	commands string // separated by commas, each with its verb
-	index    int    // after the verb
-	with     string // a flag without which the argument is refused
+	commands string // command names, each with its verb, separated by commas
+	index    int    // the argument's position after the verb
+	with     string // if set, the warning applies only with this flag
 	warning  string
 }{
 	{"list,du", 0, "", "PREFIX is empty, which selects all keys"},
@@ -35,7 +35,7 @@ var emptyArguments = []struct {
 // warnOfSlips warns of what empty shell variables may have done to a command line. Refusing it would break
 // scripts that earlier releases have accepted.
 func warnOfSlips(s *command.Session, c *command.Command, fs *pflag.FlagSet, line cmdline.Line) {
-	if supervisor.Marked() { // its parent has warned
+	if supervisor.Marked() { // the parent process has already printed the warnings
 		return
 	}
 	warnings := []string{separatorWarning(c, line)}
@@ -58,7 +58,7 @@ func warnOfSlips(s *command.Session, c *command.Command, fs *pflag.FlagSet, line
 	}
 }
 
-// flagWarning is Flag.Warning, except where a command has its own meaning or message for an empty value.
+// flagWarning returns f.Warning, except where a command has its own meaning or message for an empty value.
 func flagWarning(c *command.Command, fs *pflag.FlagSet, f cmdline.Flag) string {
 	if f.Known == nil || !f.HasValue || f.Value != "" {
 		return f.Warning(fs)
@@ -70,11 +70,11 @@ func flagWarning(c *command.Command, fs *pflag.FlagSet, f cmdline.Flag) string {
 		return "--server is empty, which selects 127.0.0.1:4222 whatever $" + command.ServerVariable + " says"
 	case slices.Contains([]string{"password-file", "inbox-prefix", "subject-prefix", "context"}, name) && os.Getenv(command.VariableOf(name)) != "":
 		return "--" + name + " is empty, and overrides $" + command.VariableOf(name)
-	case c.Name == "sync" && (name == "check" || name == "reload") && !f.Separate: // as in the systemd unit
+	case c.Name == "sync" && (name == "check" || name == "reload") && !f.Separate: // the systemd unit passes empty values on purpose
 		return ""
-	case name == "note" || name == "link-account": // there is none
+	case name == "note" || name == "link-account": // an empty value means none
 		return ""
-	case slices.Contains([]string{"at", "author", "since", "for", "to", "confd", "template", "encrypt-to", "recipients-file", "data-dir", "client-host"}, name): // refused
+	case slices.Contains([]string{"at", "author", "since", "for", "to", "confd", "template", "encrypt-to", "recipients-file", "data-dir", "client-host"}, name): // the command refuses an empty value
 		return ""
 	}
 	return f.Warning(fs)

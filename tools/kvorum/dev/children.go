@@ -7,7 +7,7 @@ import (
 	"github.com/kvorum/kvorum/internal/system/process"
 )
 
-// settings are those of the first n nodes.
+// settings returns the settings of the first n nodes.
 func (l *layout) settings(n int) (nodes []process.Node) {
 	for i, p := range l.ports[:n] {
 		nodes = append(nodes, process.Node{Name: name(i), DataDir: l.folder(i), SecretFile: l.secret(), Listen: l.listen(p.client), PeerListen: address(p.Peer), RouteListen: address(p.Route)})
@@ -15,13 +15,14 @@ func (l *layout) settings(n int) (nodes []process.Node) {
 	return nodes
 }
 
-// founders are told to each node: whoever is not one of them joins their cluster.
+// founders returns the nodes that bootstrap the cluster. Every node gets them in --peers, and a node that is not among them joins
+// their cluster.
 func (l *layout) founders() []process.Node { return l.settings(len(l.ports) - l.joined) }
 
-// identity are the flags that say who a node is.
+// identity returns the flags that identify node i: its name, its data directory and the founders.
 func (l *layout) identity(i int) []string { return l.settings(i + 1)[i].Identity(l.founders()) }
 
-// nodeChildren are the storage nodes as processes, with those that are still to leave.
+// nodeChildren returns the processes of the storage nodes, including nodes that have not left the cluster yet.
 func (l *layout) nodeChildren(program, logLevel string) []*child {
 	var children []*child
 	for i, p := range l.ports {
@@ -37,7 +38,7 @@ func (l *layout) nodeChildren(program, logLevel string) []*child {
 	return children
 }
 
-// etcdFlags have a node speak etcd's API, unless nobody is to.
+// etcdFlags returns the flags that make a node serve etcd's API, or nil if that API is disabled.
 func (l *layout) etcdFlags(p nodePorts) []string {
 	if l.etcd == 0 {
 		return nil
@@ -45,7 +46,7 @@ func (l *layout) etcdFlags(p nodePorts) []string {
 	return []string{"--etcd-listen", l.listen(p.Etcd)}
 }
 
-// fanoutChildren are the fan-out replicas as processes.
+// fanoutChildren returns the processes of the fan-out replicas.
 func (l *layout) fanoutChildren(program, logLevel string) []*child {
 	var children []*child
 	for i := range l.fanouts {
@@ -62,7 +63,7 @@ func (l *layout) fanoutChildren(program, logLevel string) []*child {
 // gatewayName is the name of the gateway with etcd's API.
 const gatewayName = "etcd"
 
-// gatewayChildren are the gateway as a process, if there is to be one.
+// gatewayChildren returns the process of the etcd gateway, or nil if etcd's API is disabled.
 func (l *layout) gatewayChildren(program, logLevel string) []*child {
 	if l.etcd == 0 {
 		return nil

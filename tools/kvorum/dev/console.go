@@ -7,8 +7,8 @@ const (
 	consolePort = 4280
 )
 
-// consoleChildren are the web page as a process, if there is to be one. Whatever the address
-// for clients is, only this machine reaches it.
+// consoleChildren returns the process of the web console, or nil if it is disabled. The console always listens on loopback, even
+// if the nodes accept clients from other machines.
 func (l *layout) consoleChildren(program, logLevel string) []*child {
 	if l.console == 0 {
 		return nil
@@ -20,10 +20,11 @@ func (l *layout) consoleChildren(program, logLevel string) []*child {
 	return []*child{{name: consoleName, dir: l.dir, argv: argv}}
 }
 
-// page is the address of the console.
+// page returns the URL of the console.
 func (l *layout) page() string { return "http://" + address(l.console) }
 
-// chooseConsolePort takes another port if the one that nobody has asked for is taken.
+// chooseConsolePort opens the console's port. If the default port is in use and the user has not specified one, it chooses a free
+// port.
 func (l *layout) chooseConsolePort(opts options, listen func(int) (int, error)) (err error) {
 	if l.console == 0 {
 		return nil

@@ -16,7 +16,7 @@ import (
 	"github.com/kvorum/kvorum/internal/system/freeport"
 )
 
-// savedLayout is dev.json: see layout.
+// savedLayout is the content of dev.json. For its fields, see layout.
 type savedLayout struct {
 	Nodes  []nodePorts `json:"nodes"`
 	Former int         `json:"former,omitempty"`
@@ -30,7 +30,7 @@ const (
 	secretFile = "secret"
 )
 
-// openLayout makes or reuses the data folder, and keeps it and its ports until unlock.
+// openLayout creates or reuses the data directory. It locks the directory and reserves the ports until unlock is called.
 func openLayout(opts options) (l *layout, unlock func(), err error) {
 	dir, err := filepath.Abs(opts.dataDir)
 	if err != nil {
@@ -55,7 +55,7 @@ func openLayout(opts options) (l *layout, unlock func(), err error) {
 	}()
 	l = &layout{dir: dir, host: opts.clientHost, fanouts: opts.fanouts, etcd: opts.etcdPort, console: opts.consolePort, secure: opts.secure, reserved: ports}
 	if r, err := readRequest(dir); opts.nodes == 0 && err == nil && !r.Done {
-		opts.nodes = r.Nodes // the dev before this one ended first
+		opts.nodes = r.Nodes // finish a resize that the previous kvorum dev did not complete
 	}
 	if err := l.load(opts.nodes); err != nil {
 		return nil, nil, err
@@ -75,10 +75,10 @@ func openLayout(opts options) (l *layout, unlock func(), err error) {
 	return l, release, request{Done: true}.write(dir)
 }
 
-// errInUse: another dev has locked the data folder.
+// errInUse means that another kvorum dev has locked the data directory.
 var errInUse = errors.New("another kvorum dev is using")
 
-// lock keeps other devs from the data folder until unlock.
+// lock keeps any other kvorum dev from using the data directory until unlock is called.
 func lock(dir string) (unlock func(), err error) {
 	f, err := os.OpenFile(filepath.Join(dir, lockFile), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
@@ -91,7 +91,7 @@ func lock(dir string) (unlock func(), err error) {
 	return func() { f.Close() }, nil
 }
 
-// load reads dev.json, or begins a new cluster where there is none.
+// load reads dev.json, or sets up a new cluster if that file does not exist. It then resizes the cluster, unless nodes is 0.
 func (l *layout) load(nodes int) error {
 	path := filepath.Join(l.dir, savedFile)
 	raw, err := os.ReadFile(path)
@@ -117,7 +117,7 @@ func (l *layout) load(nodes int) error {
 	return l.resize(nodes)
 }
 
-// save writes dev.json, and makes the nodes' folders and the secret where there are none.
+// save writes dev.json, and creates the nodes' directories and the cluster secret unless they exist.
 func (l *layout) save() error {
 	if err := write(filepath.Join(l.dir, savedFile), savedLayout{l.ports, l.former, l.joined, l.secure}); err != nil {
 		return err
@@ -132,7 +132,7 @@ func (l *layout) save() error {
 	return writeOnce(l.secret(), hex.EncodeToString(random))
 }
 
-// writeOnce writes a line that only this user can read, where there is no file yet.
+// writeOnce creates a file with one line, readable only by its owner. It does nothing if the file exists.
 func writeOnce(path, line string) error {
 	if err := atomicfile.WriteNew(path, []byte(line+"\n")); !errors.Is(err, fs.ErrExist) {
 		return err
@@ -140,7 +140,7 @@ func writeOnce(path, line string) error {
 	return nil
 }
 
-// write replaces a file in one step.
+// write atomically replaces a file with content in JSON.
 func write(path string, content any) error {
 	raw, err := json.MarshalIndent(content, "", "  ")
 	if err != nil {

@@ -8,8 +8,8 @@ import (
 	"github.com/kvorum/kvorum/internal/system/freeport"
 )
 
-// choosePorts checks the client ports of the nodes from number from on, which do not run,
-// and replaces their other ports that are missing or taken.
+// choosePorts assigns the ports of the nodes from index from on, which must not be running. It fails if a requested client port
+// is in use. Their other ports are replaced with free ones if they are unset or cannot be reserved.
 func (l *layout) choosePorts(opts options, from int) error {
 	var open []net.Listener // kept until all are chosen, so that none is chosen twice
 	defer func() {
@@ -71,10 +71,10 @@ func (l *layout) choosePorts(opts options, from int) error {
 
 func address(port int) string { return freeport.Address(port) }
 
-// listen is where a process listens for clients on a port.
+// listen returns the address on which a process listens for clients at a port.
 func (l *layout) listen(port int) string { return net.JoinHostPort(l.host, strconv.Itoa(port)) }
 
-// reach is where clients on this machine reach that.
+// reach returns the address at which clients on this machine reach such a listener.
 func (l *layout) reach(port int) string {
 	if ip := net.ParseIP(l.host); ip != nil && ip.IsUnspecified() {
 		return address(port)

@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// request is dev.request: how many nodes one kvorum dev asks the running one for. That one
-// adds what it has to say. Until it is done, nobody may ask for another number.
+// request is the content of the file dev.request, through which a second kvorum dev asks the running one to resize the cluster.
+// The running process adds its output and the result. Until Done is set, requests for another number of nodes are refused.
 type request struct {
 	Nodes  int    `json:"nodes"`
 	Done   bool   `json:"done"`
@@ -33,8 +33,7 @@ func readRequest(dir string) (r request, err error) {
 
 func (r request) write(dir string) error { return write(filepath.Join(dir, requestFile), r) }
 
-// ask has the dev that runs in the data folder change the number of its nodes, and returns
-// when it has.
+// ask requests a resize from the kvorum dev that is running in the data directory, and waits until it has finished.
 func ask(ctx context.Context, opts options, stdout, stderr io.Writer) error {
 	r, err := readRequest(opts.dataDir)
 	if err != nil {
@@ -81,7 +80,8 @@ func ask(ctx context.Context, opts options, stdout, stderr io.Writer) error {
 	}
 }
 
-// activeRequest is a request that is carried out. What is written to it is told at once.
+// activeRequest is a request that is being carried out. Write saves output in the file at once, so that the requesting process
+// can print it.
 type activeRequest struct {
 	request
 	dir string
@@ -92,7 +92,7 @@ func (a *activeRequest) Write(text []byte) (int, error) {
 	return len(text), a.write(a.dir)
 }
 
-// answer does what another dev asks for, if one does.
+// answer carries out the pending resize request of another kvorum dev, if there is one.
 func (l *layout) answer(ctx context.Context, stdout, stderr io.Writer, change func(nodes int, stderr io.Writer) error) {
 	r, err := readRequest(l.dir)
 	if err != nil || r.Done {
@@ -101,7 +101,7 @@ func (l *layout) answer(ctx context.Context, stdout, stderr io.Writer, change fu
 	a := &activeRequest{r, l.dir}
 	err = change(r.Nodes, io.MultiWriter(stderr, a))
 	if ctx.Err() != nil {
-		return // whoever asks sees that this dev ends
+		return // the requesting process notices that this one has exited
 	}
 	a.Done = true
 	if err != nil {

@@ -16,14 +16,14 @@ import (
 	"github.com/kvorum/kvorum/libs/client"
 )
 
-// founded: the folder holds a cluster.
+// founded reports whether a data directory holds a cluster.
 func founded(dir string) bool {
 	_, err := os.Stat(filepath.Join(dir, savedFile))
 	return err == nil
 }
 
-// resize has n nodes belong to the cluster, the first ones. New ones join it by themselves
-// when they are started; settle removes the others.
+// resize changes the layout so that the first n nodes belong to the cluster. New nodes join by themselves when they are started,
+// and settle removes the surplus nodes.
 func (l *layout) resize(n int) error {
 	for i := len(l.nodes()); i < min(n, len(l.ports)); i++ {
 		if l.leaves(i) {
@@ -37,7 +37,7 @@ func (l *layout) resize(n int) error {
 	return nil
 }
 
-// change is resize while the nodes run. After an error, nothing has changed.
+// change resizes the layout of a running cluster, and prepares the ports and files of new nodes. After an error, l is unchanged.
 func (l *layout) change(opts options, n int) error {
 	before := *l
 	err := l.resize(n)
@@ -56,9 +56,8 @@ func (l *layout) change(opts options, n int) error {
 	return err
 }
 
-// settle removes the nodes that are to leave, the last one first, from the cluster and from
-// the data folder. Whom the cluster does not let go stays. It passes on what the cluster
-// says about an even number.
+// settle removes the surplus nodes, the last one first, from the cluster and from the data directory. A node whose removal the
+// cluster refuses stays a member. If the number of nodes is even, settle prints the cluster's warning about that.
 func (l *layout) settle(ctx context.Context, stderr io.Writer) error {
 	c, err := l.connect(ctx, strings.Join(l.urls(), ","))
 	if err != nil {
@@ -82,8 +81,8 @@ func (l *layout) settle(ctx context.Context, stderr io.Writer) error {
 	return err
 }
 
-// remove returns when node i has ended. One that was about to join may do so in between,
-// and is removed then.
+// remove removes node i from the cluster, waits until its process has exited, and deletes its data. It repeats the request
+// meanwhile, because a node that was about to join may still do so.
 func (l *layout) remove(ctx context.Context, c *client.Client, i int) error {
 	for there := true; there; there = l.hasProcess(name(i)) {
 		err := c.Call(ctx, api.SubjectMemberRemove, &kvpb.MemberRemoveRequest{Name: name(i)}, new(kvpb.MembersResponse))
@@ -92,22 +91,22 @@ func (l *layout) remove(ctx context.Context, c *client.Client, i int) error {
 		}
 		switch {
 		case ctx.Err() != nil:
-			return ctx.Err() // the next start goes on
+			return ctx.Err() // the next start continues the removal
 		case err != nil && !errors.Is(err, client.ErrNotFound):
 			l.former = len(l.ports) - i - 1
 			return errors.Join(fmt.Errorf("cannot remove %s: %w", name(i), err), l.save())
 		}
 		time.Sleep(readyPoll)
 	}
-	// In one step: half a folder would be a damaged node at the next start.
+	// Rename the directory first, because a partly deleted directory would be a damaged node at the next start.
 	gone := l.folder(i) + ".removed"
 	return errors.Join(os.RemoveAll(gone), os.Rename(l.folder(i), gone), os.RemoveAll(gone))
 }
 
-// lateEffect is how long a request to remove a node may take effect without an answer.
+// lateEffect is how long to wait for a removal to take effect after its request has timed out.
 const lateEffect = 2 * time.Second
 
-// isMember tells whether a node is still one after that.
+// isMember waits up to lateEffect for a node to leave the cluster, and reports whether it is still a member.
 func isMember(ctx context.Context, c *client.Client, name string) bool {
 	for began := time.Now(); time.Since(began) < lateEffect; time.Sleep(readyPoll) {
 		now, err := c.Members(ctx)
@@ -118,7 +117,7 @@ func isMember(ctx context.Context, c *client.Client, name string) bool {
 	return true
 }
 
-// hasProcess: a node runs, whoever has started it.
+// hasProcess reports whether a node is running, whether this kvorum dev or the user has started it.
 func (l *layout) hasProcess(name string) bool {
 	_, err := os.Stat(filepath.Join(l.dir, name+".pid"))
 	return err == nil || named(l.strays(processes()), name)

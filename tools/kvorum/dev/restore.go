@@ -8,8 +8,7 @@ import (
 	"strings"
 )
 
-// restore fills the folder of the first node from a backup, before any node starts. The
-// others join it.
+// restore restores a backup into the directory of the first node, before any node starts. The other nodes then join that node.
 func (l *layout) restore(ctx context.Context, program, backup string, identities []string, stdout, stderr io.Writer) error {
 	args := append([]string{"restore", backup}, l.identity(0)...)
 	for _, file := range identities {
@@ -21,7 +20,7 @@ func (l *layout) restore(ctx context.Context, program, backup string, identities
 	if err != nil {
 		return fmt.Errorf("%s was not restored: %w", backup, err)
 	}
-	// What follows tells how to start the nodes.
+	// Drop the rest of the output, which explains how to start the nodes.
 	done, _, _ := strings.Cut(string(out), "\nStart ")
 	_, err = fmt.Fprintln(stdout, done)
 	return err

@@ -9,8 +9,7 @@ import (
 	"github.com/kvorum/kvorum/tools/kvorum/internal/program"
 )
 
-// run prepares the data folder, checks all that can be checked before a child
-// runs, and runs the cluster.
+// run prepares the data directory, checks everything that can be checked before a process starts, and runs the cluster.
 func run(ctx context.Context, opts options, stdout, stderr io.Writer) error {
 	nodeProgram, err := program.Find("kvorum-node")
 	if err != nil {
@@ -32,7 +31,7 @@ func run(ctx context.Context, opts options, stdout, stderr io.Writer) error {
 		if err != nil && opts.consoleGiven {
 			return err
 		}
-		if err != nil { // a cluster works without it
+		if err != nil { // the cluster works without a console
 			opts.consolePort = 0
 		}
 	}
@@ -78,7 +77,7 @@ func run(ctx context.Context, opts options, stdout, stderr io.Writer) error {
 			if err := l.change(opts, n); err != nil {
 				return err
 			}
-			c.renew(serving()) // a fan-out that has ended as well: ready waits for one
+			c.renew(serving()) // this also restarts a fan-out that has exited, because ready waits for one
 			return c.begin(ctx, ready(stderr))
 		})
 	}

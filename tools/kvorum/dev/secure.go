@@ -34,13 +34,13 @@ const (
 
 func (l *layout) password() string { return filepath.Join(l.dir, passwordFile) }
 
-// tls are the files of a process. Their CA is that of all.
+// tls returns the TLS files of a process. All processes share one CA.
 func (l *layout) tls(process string) certs.Files {
 	dir := filepath.Join(l.dir, certsFolder)
 	return certs.Files{Cert: filepath.Join(dir, process+".crt"), Key: filepath.Join(dir, process+".key"), CA: filepath.Join(dir, "ca.crt")}
 }
 
-// tlsFlags are what a process is told about them.
+// tlsFlags returns the flags that give a process its TLS files, or nil without --secure.
 func (l *layout) tlsFlags(process string) []string {
 	if !l.secure {
 		return nil
@@ -49,9 +49,9 @@ func (l *layout) tlsFlags(process string) []string {
 	return []string{"--cert-file", f.Cert, "--key-file", f.Key, "--ca-file", f.CA}
 }
 
-// saveSecrets makes the CA, the certificates of all processes and the password of root,
-// where there are none. Whoever starts gets a certificate of its own: fresh is from which
-// node on. So they never end, and have the addresses of today.
+// saveSecrets creates the CA and root's password unless they exist. It issues a new certificate for each process that is about to
+// start: the nodes from index fresh on and, if fresh is 0, the fan-outs and the gateway. So each start renews the certificates,
+// with the machine's current addresses.
 func (l *layout) saveSecrets(fresh int) error {
 	if !l.secure {
 		return nil
@@ -84,7 +84,7 @@ func (l *layout) saveSecrets(fresh int) error {
 	return writeOnce(l.password(), rand.Text())
 }
 
-// hosts are where clients reach this machine.
+// hosts returns the names and addresses at which clients reach this machine.
 func (l *layout) hosts() []string {
 	hosts := []string{"localhost", "127.0.0.1", "::1"}
 	if ip := net.ParseIP(l.host); ip != nil && !ip.IsUnspecified() {
@@ -93,7 +93,7 @@ func (l *layout) hosts() []string {
 	if name, err := os.Hostname(); err == nil {
 		hosts = append(hosts, name)
 	}
-	addresses, _ := net.InterfaceAddrs() // those above are enough for this machine
+	addresses, _ := net.InterfaceAddrs() // after an error, the hosts above are enough for local clients
 	for _, a := range addresses {
 		if n, ok := a.(*net.IPNet); ok {
 			hosts = append(hosts, n.IP.String())
@@ -102,7 +102,7 @@ func (l *layout) hosts() []string {
 	return hosts
 }
 
-// connect connects as somebody who may do everything, whether there are users or not.
+// connect connects with the cluster secret, which grants full access whether or not authentication is enabled.
 func (l *layout) connect(ctx context.Context, urls string) (*client.Client, error) {
 	secret, err := svc.ReadSecret(l.secret())
 	if err != nil {
@@ -130,7 +130,7 @@ func (l *layout) clientTLS() (*tls.Config, error) {
 // directClient ignores HTTP_PROXY: it only talks to this machine.
 var directClient = &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 
-// web is a client for the gateway's health.
+// web returns an HTTP client for the gateway's health check.
 func (l *layout) web() (*http.Client, error) {
 	if !l.secure {
 		return directClient, nil
@@ -139,7 +139,7 @@ func (l *layout) web() (*http.Client, error) {
 	return &http.Client{Transport: &http.Transport{TLSClientConfig: config, DisableKeepAlives: true}}, err
 }
 
-// enableUsers has everybody log in, and makes the user root where there is none.
+// enableUsers enables authentication, and creates the user root unless it exists. It does nothing without --secure.
 func (l *layout) enableUsers(ctx context.Context, stderr io.Writer) error {
 	if !l.secure {
 		return nil
@@ -190,7 +190,7 @@ func (l *layout) checkPassword(ctx context.Context) error {
 	return err
 }
 
-// examples are what to type where users and TLS are on.
+// examples returns example commands for a cluster with authentication and TLS, or "" without --secure.
 func (l *layout) examples() string {
 	if !l.secure {
 		return ""

@@ -9,8 +9,7 @@ import (
 	"time"
 )
 
-// stopGrace is how long the children have to stop in order before they are
-// killed.
+// stopGrace is how long the child processes have to shut down gracefully before they are killed.
 const stopGrace = 10 * time.Second
 
 // nodesLeft reports whether a storage node runs, whoever has started it.
@@ -27,14 +26,14 @@ func (c *cluster) started(pid int) bool {
 	return slices.ContainsFunc(c.children, func(ch *child) bool { return ch.running() && ch.process.Pid() == pid })
 }
 
-// ended takes note of a child's end.
+// ended records that a child process has exited.
 func (c *cluster) ended(ch *child) {
 	ch.ended = true
 	os.Remove(ch.pidFile())
 }
 
-// stop ends all children that run, in order, and after the grace by force. It leaves
-// alone what the user has started, and says so.
+// stop sends SIGTERM to all running children, and kills those that are still running after the grace period. It does not stop
+// processes that the user has started, but lists them.
 func (c *cluster) stop() {
 	if strays := c.strays(); len(strays) > 0 {
 		defer fmt.Fprintf(c.stderr, "kvorum dev: %s\n", describe(strays))
@@ -52,7 +51,7 @@ func (c *cluster) stop() {
 	for left > 0 {
 		select {
 		case ch := <-c.exits:
-			ch.log.Copy(c.stderr, slog.LevelError) // children that stop together warn of each other
+			ch.log.Copy(c.stderr, slog.LevelError) // errors only: children that stop together warn about each other
 			c.ended(ch)
 			left--
 		case <-force.C:

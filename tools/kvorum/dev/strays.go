@@ -9,14 +9,13 @@ import (
 	"strings"
 )
 
-// stray is a process of the cluster that this dev has not started: the user has,
-// after it had ended.
+// stray is a process of the cluster that this kvorum dev has not started. The user has restarted it by hand after it exited.
 type stray struct {
 	name string
 	pid  int
 }
 
-// strays finds them among processes, by their command lines.
+// strays returns the strays among processes, which has the command line of each process id.
 func (l *layout) strays(processes map[int][]string) (found []stray) {
 	var names []string
 	for i := range l.ports {
@@ -36,9 +35,9 @@ func (l *layout) strays(processes map[int][]string) (found []stray) {
 		case flag("--secret-file") == l.secret() && slices.Contains(names, flag("--name")):
 			found = append(found, stray{flag("--name"), pid})
 		case l.etcd != 0 && filepath.Base(argv[0]) == "kvorum-etcd" && flag("--listen") == l.listen(l.etcd) &&
-			cmp.Or(flag("--secret-file"), l.secret()) == l.secret(): // else it is that of another cluster
+			cmp.Or(flag("--secret-file"), l.secret()) == l.secret(): // a gateway with another secret belongs to another cluster
 			found = append(found, stray{gatewayName, pid})
-		case filepath.Base(argv[0]) == "kvorum-console" && flag("--nats") == strings.Join(l.urls(), ","): // others may have its port
+		case filepath.Base(argv[0]) == "kvorum-console" && flag("--nats") == strings.Join(l.urls(), ","): // compare --nats, because another console may have the same port
 			found = append(found, stray{consoleName, pid})
 		}
 	}
@@ -46,7 +45,7 @@ func (l *layout) strays(processes map[int][]string) (found []stray) {
 	return found
 }
 
-// named tells whether one of them is called so.
+// named reports whether one of the strays has the given name.
 func named(strays []stray, name string) bool {
 	return slices.ContainsFunc(strays, func(s stray) bool { return s.name == name })
 }

@@ -9,9 +9,10 @@ import (
 	"github.com/kvorum/kvorum/tools/kvorum/internal/keydir"
 )
 
-// NotFiles returns an error for each key that a plan creates and that keeps its prefix from being a directory of files.
+// NotFiles returns an error for each key that the plan creates and that would prevent kvorum sync from writing the prefix as a
+// directory of files.
 func NotFiles(p *changeset.Plan, current *client.Snapshot) (problems []error) {
-	created := map[string]bool{} // has all names after the plan
+	created := map[string]bool{} // all key names after the plan; true for those that it creates
 	for kv := range current.List(p.Prefix) {
 		created[kv.Key[len(p.Prefix):]] = false
 	}

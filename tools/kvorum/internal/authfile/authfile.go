@@ -29,13 +29,13 @@ type File struct {
 	Warnings []string
 }
 
-// User has an empty Password only if the file says no_password.
+// User is a user in the file. Password is empty only if the file says no_password.
 type User struct {
 	Name, Place, Password string
 	Roles                 []keyfile.Node
 }
 
-// Role has one permission for each range.
+// Role is a role in the file. It has at most one permission for each key range.
 type Role struct {
 	Name, Place string
 	Permissions []*kvpb.Permission
@@ -108,7 +108,7 @@ func (f *File) addRole(n keyfile.Node) error {
 	return err
 }
 
-// addPermission takes a key, a prefix that ends with a slash, or {prefix: PREFIX}.
+// addPermission adds the permission for a list item, which is a key, a prefix that ends with a slash, or {prefix: PREFIX}.
 func (f *File) addPermission(r *Role, access client.Access, n keyfile.Node) error {
 	scalar, prefix := n, strings.HasSuffix(n.Text, "/")
 	if len(n.Children) == 1 && n.Children[0].Name == "prefix" && n.Children[0].Kind == yaml.ScalarNode {

@@ -1,5 +1,5 @@
-// Package cmdline splits a command line into flags and arguments as pflag does, but keeps their order. That shows
-// the slips of scripts which pflag accepts: a missing "--", and shell variables that were empty.
+// Package cmdline splits a command line into flags and arguments as pflag does, but keeps their order. That reveals mistakes in
+// scripts which pflag accepts: a missing "--", and shell variables that were empty.
 package cmdline
 
 import (
@@ -62,7 +62,7 @@ func lookup(fs *pflag.FlagSet, word string) *pflag.Flag {
 	return nil
 }
 
-// FlagAfter returns the first flag that follows the argument with an index, or "".
+// FlagAfter returns the first flag that follows Args[arg], or "".
 func (l Line) FlagAfter(arg int) string {
 	for _, f := range l.Flags {
 		if f.After > arg {
@@ -77,8 +77,8 @@ func (l Line) Has(name string) bool {
 	return slices.ContainsFunc(l.Flags, func(f Flag) bool { return f.Known != nil && f.Known.Name == name })
 }
 
-// Warning describes what an empty variable may have done to a flag of a flag set, or returns "". In
-// quotes, it leaves an empty value. Without them, the flag takes the next word.
+// Warning returns a warning if a flag looks as if its value came from an empty shell variable, and otherwise "". A quoted empty
+// variable gives an empty value. An unquoted one makes the flag take the next word as its value.
 func (f Flag) Warning(fs *pflag.FlagSet) string {
 	if f.Known == nil || !f.HasValue {
 		return ""

@@ -19,7 +19,7 @@ import (
 // ErrInterrupted ends a command that a signal has stopped.
 var ErrInterrupted = errors.New("interrupted")
 
-// Argument is an argument, or for "-" what stdin has, up to a number of bytes.
+// Argument returns arg or, if arg is "-", the content of stdin. It fails if stdin has more than limit bytes.
 func (s *Session) Argument(ctx context.Context, arg string, limit int64) ([]byte, error) {
 	if arg != "-" {
 		return []byte(arg), nil
@@ -30,7 +30,7 @@ func (s *Session) Argument(ctx context.Context, arg string, limit int64) ([]byte
 	var data []byte
 	var err error
 	read := make(chan struct{})
-	go func() { // nothing else ends a read of a terminal or a pipe
+	go func() { // read in a goroutine, because a read of a terminal or pipe cannot be canceled
 		defer close(read)
 		data, err = io.ReadAll(io.LimitReader(s.In, limit+1))
 	}()
@@ -66,7 +66,8 @@ func WriteOptions(conditional bool, ifRevision int64, prev bool, id string) ([]c
 	return opts, nil
 }
 
-// SpanOf is the key, prefix or everything that arguments name.
+// SpanOf returns the keys that the arguments select: all keys without an argument, and otherwise a key or a prefix. An argument
+// that ends with a slash is always a prefix.
 func SpanOf(args []string, prefix bool) client.Span {
 	switch {
 	case len(args) == 0:
@@ -135,7 +136,7 @@ func (r *ReadFlags) Options() ([]client.ReadOption, error) {
 	return opts, nil
 }
 
-// Moment is what --at names; zero without the flag.
+// Moment returns the revision or time of --at, or the zero Moment without that flag.
 func (r *ReadFlags) Moment(s *Session, fs *pflag.FlagSet) (client.Moment, error) {
 	if !fs.Changed("at") {
 		return client.Moment{}, nil

@@ -16,7 +16,7 @@ import (
 // TimeHelp is the sentence of a help text about the forms of a time.
 const TimeHelp = "A time is " + moment.Forms + "."
 
-// MomentOf parses a revision or a time. It echoes a local or relative time with its zone.
+// MomentOf parses a revision or a time. It prints a local or relative time to stderr as an absolute time with its zone.
 func (s *Session) MomentOf(name, arg string) (client.Moment, error) {
 	m, err := moment.Parse(arg, time.Now())
 	if err != nil {
@@ -28,7 +28,7 @@ func (s *Session) MomentOf(name, arg string) (client.Moment, error) {
 	return client.Moment{Revision: m.Revision, Time: m.Time}, nil
 }
 
-// ExplainCompacted points from --revision to --at.
+// ExplainCompacted adds a hint about --at to the error for a compacted --revision.
 func ExplainCompacted(fs *pflag.FlagSet, err error) error {
 	if fs.Changed("revision") && errors.Is(err, client.ErrCompacted) {
 		return fmt.Errorf("%w; --at also reads the versions that kvorum retain keeps", err)
@@ -44,7 +44,7 @@ func ListAt(ctx context.Context, c *client.Client, span client.Span, at client.M
 	return c.ListAt(ctx, span, at, opts...)
 }
 
-// KeyAt is ListAt for one key.
+// KeyAt is like ListAt, for a single key.
 func KeyAt(ctx context.Context, c *client.Client, key string, at client.Moment, opts []client.ReadOption) (*client.RangeResult, error) {
 	if at == (client.Moment{}) {
 		return c.Range(ctx, client.Key(key), opts...)
@@ -56,7 +56,7 @@ func KeyAt(ctx context.Context, c *client.Client, key string, at client.Moment, 
 	return &client.RangeResult{KVs: []client.KeyValue{kv}}, err
 }
 
-// CountAt is ListAt for the number of keys.
+// CountAt is like ListAt, but returns only the number of keys.
 func CountAt(ctx context.Context, c *client.Client, span client.Span, at client.Moment, opts []client.ReadOption) (n int64, err error) {
 	if at != (client.Moment{}) {
 		err = Each(c.ListAt(ctx, span, at, client.KeysOnly()), 0, func(client.KeyValue) error { n++; return nil })

@@ -31,17 +31,17 @@ const (
 	ExitNo = 3
 )
 
-// Where the cluster is, unless --server is given.
+// The sources of the cluster's address if --server is not given.
 const (
 	ServerVariable = "KVORUM_SERVER"
-	natsVariable   = "NATS_URL" // as the nats command line has it
+	natsVariable   = "NATS_URL" // the variable of the nats command line
 	DefaultServers = "nats://127.0.0.1:4222,nats://127.0.0.1:4223,nats://127.0.0.1:4224"
 )
 
-// ErrNo ends a command with ExitNo that has printed its answer.
+// ErrNo makes a command exit with ExitNo, without an error message. The command has already printed its answer.
 var ErrNo = errors.New("no")
 
-// Streams are what a process has.
+// Streams are the standard input, output and error of a command.
 type Streams struct {
 	In       io.Reader
 	Out, Err io.Writer
@@ -50,20 +50,20 @@ type Streams struct {
 // Session is one run of one command.
 type Session struct {
 	Streams
-	Args           []string // all of the command line
-	ConnectionArgs []string // its flags that select the cluster and the user
+	Args           []string // the whole command line
+	ConnectionArgs []string // the given flags that select the cluster and the user
 	Server         string
 	Timeout        time.Duration
-	timeoutGiven   bool // it is exact: see client.Timeout
+	timeoutGiven   bool // --timeout was given, so it is never extended: see client.Timeout
 	Transfers      bool // the command shows its progress: see showProgress
 	Output         string
 	Login          login
-	Width          int // of the terminal that Out is, 0 where it is none
-	// ErrTerminal: Err is a terminal.
+	Width          int // the width of the terminal, or 0 if Out is not a terminal
+	// ErrTerminal says that Err is a terminal.
 	ErrTerminal bool
 	Client      *client.Client // nil until Connect
-	Certs       *certs.Source  // of that client; nil without TLS files
-	Token       *token.Source  // nil unless it logs in with a token
+	Certs       *certs.Source  // the certificates of Client; nil without TLS files
+	Token       *token.Source  // nil unless the session logs in with a token
 	Passwords   passwords
 	Alone       bool // the command reads what one node has, without a quorum
 }
@@ -72,16 +72,16 @@ type Session struct {
 type Command struct {
 	Name, Args, Summary string
 	Alias               string // another name, "" for none
-	Details             string // for its help
+	Details             string // further text for the command's help
 	Example             string // command lines; the first one also appears in the list of commands
-	Least, Most         int    // positional arguments
-	ProgramAt           int    // the argument with which its COMMAND begins; 0 if it runs none, or the position varies
+	Least, Most         int    // the minimum and maximum number of positional arguments
+	ProgramAt           int    // the index of the argument at which COMMAND begins; 0 if there is none, or its position varies
 	Flags               *pflag.FlagSet
 	Local               bool // takes no global flags
-	Signals             bool // sees to signals itself; the context of all others ends with the first
-	ReadsAll            bool // reads all keys unless it is given some
-	Lenient             bool // a flag of another verb is only a warning, because a release accepted it
-	LenientDefaults     bool // likewise, but only if it is given its default value
+	Signals             bool // handles signals itself; otherwise the first signal cancels the context
+	ReadsAll            bool // reads all keys unless its arguments select some
+	Lenient             bool // a flag of another verb causes only a warning, because a release accepted it
+	LenientDefaults     bool // like Lenient, but only if the flag is given its default value
 	Verbs               []Verb
 	Run                 RunFunc
 }
@@ -104,8 +104,8 @@ func Interruptible(ctx context.Context) (context.Context, context.CancelFunc) {
 	return ctx, stop
 }
 
-// GlobalFlags is a flag set with the flags of all commands; those given before
-// the command are its defaults.
+// GlobalFlags returns a flag set with the flags that all commands share. Its defaults are the session's current values, so flags
+// that were given before the command's name carry over.
 func (s *Session) GlobalFlags(name string) *pflag.FlagSet {
 	fs := pflag.NewFlagSet(name, pflag.ContinueOnError)
 	fs.SortFlags = false
@@ -115,7 +115,7 @@ func (s *Session) GlobalFlags(name string) *pflag.FlagSet {
 		s.Server = cmp.Or(os.Getenv(ServerVariable), os.Getenv(natsVariable), s.Server)
 	}
 	fs.StringVar(&s.Server, "server", s.Server, "NATS `URLs` of the cluster, separated by commas; also $"+ServerVariable+" or $"+natsVariable)
-	fs.Lookup("server").DefValue = svc.RedactURLs(s.Server) // it is shown
+	fs.Lookup("server").DefValue = svc.RedactURLs(s.Server) // the help prints the default
 	fs.DurationVar(&s.Timeout, "timeout", s.Timeout, "timeout of each request, including retries; the default is extended while data moves")
 	fs.StringVarP(&s.Output, "output", "o", s.Output, "output `format`: json or table")
 	s.Login.flags(fs)
@@ -127,7 +127,7 @@ func (s *Session) GlobalFlags(name string) *pflag.FlagSet {
 // Names returns the name and the alias of a command, separated by |.
 func (c *Command) Names() string { return strings.TrimSuffix(c.Name+"|"+c.Alias, "|") }
 
-// Group is the commands for one task.
+// Group is a set of related commands, which the help lists under one title.
 type Group struct {
 	Title    string
 	Commands []*Command

@@ -32,12 +32,12 @@ func ConnectionArgs(root, command *pflag.FlagSet) (args []string) {
 	return args
 }
 
-// Line returns a command for a hint. It reaches the same cluster as the session.
+// Line returns a command line to print in a hint. It has the session's connection flags, so it reaches the same cluster.
 func Line(s *Session, name string, args ...string) string {
 	return shell.Join(slices.Concat([]string{"kvorum", name}, s.ConnectionArgs, args)...)
 }
 
-// KeyArgs returns the last arguments of a command that selects a key or prefix as SpanOf does.
+// KeyArgs returns the final arguments with which a command selects a key or a prefix. It is the inverse of SpanOf.
 func KeyArgs(key string, prefix bool) (args []string) {
 	if prefix && !strings.HasSuffix(key, "/") {
 		args = append(args, "--prefix")

@@ -30,7 +30,8 @@ func (s *Session) Connect(ctx context.Context, opts ...client.Option) (*client.C
 	return c, err
 }
 
-// Await connects, and calls first. It repeats either until a cluster that starts later can answer.
+// Await connects and then calls first. It retries both while the cluster is unavailable, so a command can start before its
+// cluster does.
 func (s *Session) Await(ctx context.Context, first func(*client.Client) error, opts ...client.Option) error {
 	for logged := ""; ; {
 		var err error
@@ -81,7 +82,7 @@ func (s *Session) Call(ctx context.Context, subject string, req, resp proto.Mess
 	return c.Call(ctx, subject, req, resp)
 }
 
-// Connected returns a command's function that connects first.
+// Connected returns a RunFunc that connects to the cluster and then calls run.
 func Connected(run func(ctx context.Context, s *Session, c *client.Client, args []string) error) RunFunc {
 	return func(ctx context.Context, s *Session, args []string) error {
 		c, err := s.Connect(ctx)
@@ -92,8 +93,8 @@ func Connected(run func(ctx context.Context, s *Session, c *client.Client, args 
 	}
 }
 
-// ConnectionOptions are those of the flags, which override those of a context. It may ask for a
-// password.
+// ConnectionOptions returns the client options for the connection flags, which override the settings of a nats CLI context. It
+// may prompt for a password.
 func (s *Session) ConnectionOptions(ctx context.Context) ([]client.Option, error) {
 	l := &s.Login
 	l.applyEnvironment(s.Server)
@@ -131,9 +132,10 @@ func (s *Session) ConnectionOptions(ctx context.Context) ([]client.Option, error
 		opts = append(opts, how)
 	}
 	if l.credentialCount() > 0 {
-		s.Server = credentials.ReplaceAllString(s.Server, "$1") // they would take precedence
+		s.Server = credentials.ReplaceAllString(s.Server, "$1") // credentials in the URLs would override the flags
 	}
-	// With a name of its own, it does not count for a program that has leaked connections from this host.
+	// Give the connection its own name, so that nodes do not attribute it to another program on this host that has leaked
+	// connections.
 	opts = append([]nats.Option{nats.Name("kvorum cli " + api.SelfFailover)}, opts...)
 	return append([]client.Option{client.NATS(opts...)}, l.Hub.Client()...), nil
 }
@@ -159,7 +161,7 @@ func tokenLogin(ctx context.Context, s *Session) (_ nats.Option, err error) {
 	case s.Token != nil:
 	case s.Login.tokenFile != "":
 		s.Token, err = token.FromFile(s.Login.tokenFile, s.Logf)
-	default: // a command that calls kvorum must not run itself again
+	default: // clear the variable, so that a token command which calls kvorum does not run itself again
 		s.Token, err = token.FromCommand(ctx, s.Login.tokenCommand, append(os.Environ(), tokenCommandVariable+"="), s.Logf)
 	}
 	return nats.TokenHandler(s.Token.Next), err
@@ -174,12 +176,12 @@ func passwordLogin(ctx context.Context, s *Session, user string) (nats.Option, e
 		}
 		s.Passwords.follow(s.Login.PasswordFile, password)
 	}
-	s.Login.User = name + ":" + password // asked once for all connections
+	s.Login.User = name + ":" + password // prompt only once for all connections
 	s.Passwords.Set(password)
 	return nats.UserInfoHandler(func() (string, string) { return name, s.Passwords.next() }), nil
 }
 
-// explainLogin says which flags help where the cluster asks who somebody is.
+// explainLogin rewrites authentication and TLS errors, so that they name the flags to use.
 func explainLogin(err error, caFile string) error {
 	if errors.Is(err, client.ErrUnauthenticated) {
 		return api.Errorf(api.KindUnauthenticated, "the server requires authentication: log in with --user NAME, $%s, --nkey-file, --creds or a certificate", UserVariable)

@@ -29,13 +29,13 @@ func reloading[T any](path string, read func(string) (T, error)) (func() T, erro
 	}, err
 }
 
-// secretLogin reads the secret again for a new connection.
+// secretLogin returns the option that logs in with the cluster secret. A changed file is read again for each new connection.
 func secretLogin(path string) (nats.Option, error) {
 	secret, err := reloading(path, svc.ReadSecret)
 	return nats.TokenHandler(func() string { return api.SecretToken("system", secret()) }), err
 }
 
-// NkeyLogin reads the key again for a new connection.
+// NkeyLogin returns the option that logs in with an nkey. A changed file is read again for each new connection.
 //
 // nats.go has no callback for the public key. So the key is replaced in the connection's options from
 // ReconnectToServerCB, which runs before each attempt to reconnect, under the lock that guards them.

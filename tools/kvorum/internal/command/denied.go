@@ -14,13 +14,14 @@ import (
 // readableMax bounds the permissions that ExplainDenied names.
 const readableMax = 5
 
-// ExplainDenied adds to the refusal of a command that reads all keys by default what the user may read, and a
-// command that does so. Reading only that instead would pass a part off as the whole.
+// ExplainDenied extends the permission error of a command that reads all keys by default. It lists the keys that the user may
+// read, and suggests a command for them. The command does not simply read those keys instead, because a partial result would look
+// like the whole store.
 func ExplainDenied(ctx context.Context, s *Session, name string, args []string, err error) error {
 	if !errors.Is(err, client.ErrPermissionDenied) || s.Client == nil {
 		return err
 	}
-	if strings.Contains(err.Error(), `" may not write `) { // as for undo; reading other keys would not help
+	if strings.Contains(err.Error(), `" may not write `) { // undo was denied a write, so reading other keys would not help
 		return err
 	}
 	var readable []string
@@ -50,7 +51,7 @@ func ExplainDenied(ctx context.Context, s *Session, name string, args []string, 
 	return errors.New(message)
 }
 
-// readHint suggests a command for a selection, as the end of a message; "" if the command cannot select it.
+// readHint returns the end of a message that suggests a command for a selection, or "" if the command cannot select those keys.
 func readHint(s *Session, name string, args []string, what suggest.Selection) string {
 	words, folder := KeyArgs(what.Key, false), strings.HasSuffix(what.Key, "/")
 	switch {

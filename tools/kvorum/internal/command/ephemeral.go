@@ -6,7 +6,7 @@ import (
 	"github.com/kvorum/kvorum/libs/client"
 )
 
-// EphemeralFilter keeps the keys of running programs out of commands that handle configuration.
+// EphemeralFilter makes commands that handle configuration skip keys with a lease or TTL, which belong to running programs.
 type EphemeralFilter struct {
 	Include bool
 	Skipped int
@@ -19,7 +19,8 @@ func NewEphemeralFilter(fs *pflag.FlagSet) *EphemeralFilter {
 	return f
 }
 
-// Skip reports whether to leave out a key that has these versions, of which any may be nil.
+// Skip reports whether to leave out a key because one of the given versions has a lease or TTL, and counts it. A version may be
+// nil.
 func (f *EphemeralFilter) Skip(versions ...*client.KeyValue) bool {
 	for _, kv := range versions {
 		if !f.Include && kv != nil && kv.Ephemeral() {

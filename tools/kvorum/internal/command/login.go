@@ -26,7 +26,7 @@ type login struct {
 	secretFile   string
 	TLS          certs.Files
 	Hub          hubflags.Options
-	context      string // of the nats command line
+	context      string // the name of a nats CLI context
 	serverGiven  bool   // --server is on the command line, and overrides the context's URLs
 	// LegacyPassword is how earlier releases read the password file: see textfile.Password.
 	LegacyPassword string
@@ -44,7 +44,7 @@ func (l *login) flags(fs *pflag.FlagSet) {
 	l.Hub.Flags(fs)
 }
 
-// credentials are those in addresses.
+// credentials matches the user names, passwords and tokens in a list of URLs.
 var credentials = regexp.MustCompile(`(^|,|//)[^/,]*@`)
 
 // credentialCount counts the credentials that are given, other than a certificate.
@@ -82,13 +82,13 @@ func (l *login) useLegacyPassword() bool {
 	return true
 }
 
-// passwords are those of the user who is logged in. A change of the own password ends the
-// connection: until it is known to be made, both are tried in turn.
+// passwords has the passwords with which the session reconnects. Changing one's own password closes the connection, and the
+// client cannot know yet whether the change was applied. So it then tries the old and the new password in turn.
 type passwords struct {
 	mu    sync.Mutex
 	all   []string
 	tries int
-	// file is read for each connection. Once it has another password than initial, that one is used.
+	// file is the password file, which is read for each connection. If its password differs from initial, that password is used.
 	file, initial string
 }
 

@@ -8,8 +8,9 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// Defaults for the flags of the same names. KVORUM_SECRET_FILE would not do: it is a variable of
-// the compose file, and exporting it must not authenticate every command as the cluster.
+// These environment variables are the defaults for the flags of the same names. The prefix is not just KVORUM_, because
+// KVORUM_SECRET_FILE is a variable of the compose file, and exporting it must not make every command log in with the cluster
+// secret.
 const (
 	variablePrefix       = "KVORUM_CLI_"
 	caFileVariable       = variablePrefix + "CA_FILE"
@@ -36,7 +37,7 @@ func ApplyVariables(s *Session, root, fs *pflag.FlagSet) error {
 	given := func(name string) bool { return root.Changed(name) || fs.Changed(name) }
 	s.Login.serverGiven = given("server")
 	names := []string{"timeout", "password-file", "inbox-prefix", "subject-prefix"}
-	// The variable's context is for its own servers: its credentials must not go to others.
+	// Use the context from the environment only with its own servers, so that its credentials are not sent to other servers.
 	if !s.Login.serverGiven && os.Getenv(ServerVariable) == "" {
 		names = append(names, "context")
 	}
@@ -52,12 +53,11 @@ func ApplyVariables(s *Session, root, fs *pflag.FlagSet) error {
 	return nil
 }
 
-// applyEnvironment fills in the credentials and TLS files that the command line has left open. The
-// secret gives full access, so it applies only if there are no other credentials, including those
-// in the server's URL, and never on a hub.
+// applyEnvironment takes the credentials and TLS files that the command line has not set from the environment. The secret gives
+// full access, so it applies only if there are no other credentials, including those in the server's URL, and never on a hub.
 func (l *login) applyEnvironment(server string) {
 	if l.context != "" {
-		return // it has its own
+		return // a context has its own credentials and TLS files
 	}
 	l.TLS.CA = cmp.Or(l.TLS.CA, os.Getenv(caFileVariable))
 	if l.TLS.Cert != "" || l.TLS.Key != "" {

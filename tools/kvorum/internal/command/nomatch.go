@@ -10,23 +10,23 @@ import (
 	"github.com/kvorum/kvorum/tools/kvorum/internal/suggest"
 )
 
-// Selection is a KEY or PREFIX argument, for the message that it matches nothing.
+// Selection is a KEY or PREFIX argument. Its methods build the message for an argument that matches no key.
 type Selection struct {
 	suggest.Selection
 	needsFlag bool // the command takes a prefix only with --prefix
 }
 
-// SelectionOf is for commands where a KEY that ends with / is a prefix, as in SpanOf.
+// SelectionOf returns the Selection for a command in which a KEY that ends with a slash is a prefix, as in SpanOf.
 func SelectionOf(key string, prefix bool) Selection {
 	return Selection{Selection: suggest.Selection{Key: key, Prefix: prefix || strings.HasSuffix(key, "/")}}
 }
 
-// FlagSelection is for commands where only --prefix makes KEY a prefix.
+// FlagSelection returns the Selection for a command in which only --prefix makes KEY a prefix.
 func FlagSelection(key string, prefix bool) Selection {
 	return Selection{suggest.Selection{Key: key, Prefix: prefix}, true}
 }
 
-// LocalKeys matches without a quorum, for commands that only read.
+// LocalKeys returns a Matcher that uses serializable reads, which need no quorum. It is for commands that only read.
 func LocalKeys(c *client.Client) suggest.Matcher { return suggest.Keys(c, client.Serializable()) }
 
 // NoMatch returns the message for a selection without keys.
@@ -37,7 +37,7 @@ func (s Selection) NoMatch() string {
 	return "nothing matches the key " + KeyText(s.Key)
 }
 
-// Hint names a similar argument that matches, as the end of a message; "" if there is none.
+// Hint returns the end of a message that suggests a similar argument which does match, or "" if there is none.
 func (s Selection) Hint(ctx context.Context, matches suggest.Matcher) string {
 	other, found := suggest.Alternative(ctx, s.Selection, matches)
 	form := shell.Join(other.Key)
@@ -65,19 +65,19 @@ func (s Selection) IsEmpty(ctx context.Context, matches suggest.Matcher) bool {
 	return !found && err == nil
 }
 
-// ReportIfEmpty is report for a command that cannot tell from its result what has matched.
+// ReportIfEmpty calls Report if the selection matches nothing. It is for commands whose result does not show what has matched.
 func (s Selection) ReportIfEmpty(ctx context.Context, to *Session, matches suggest.Matcher) (similar bool) {
 	return s.IsEmpty(ctx, matches) && s.Report(ctx, to, matches)
 }
 
-// ReportNoKeys is for commands that list a prefix.
+// ReportNoKeys prints that a prefix matches no key, unless the prefix is empty.
 func ReportNoKeys(ctx context.Context, s *Session, prefix string) {
 	if prefix != "" {
 		SelectionOf(prefix, true).Report(ctx, s, LocalKeys(s.Client))
 	}
 }
 
-// ReportingNone calls ReportNoKeys if the list of a prefix is empty.
+// ReportingNone passes on a list of the keys under a prefix, and calls ReportNoKeys if it is empty.
 func ReportingNone(ctx context.Context, s *Session, prefix string, list iter.Seq2[client.KeyValue, error]) iter.Seq2[client.KeyValue, error] {
 	return func(yield func(client.KeyValue, error) bool) {
 		empty := true

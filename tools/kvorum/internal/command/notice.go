@@ -11,10 +11,10 @@ import (
 	"github.com/kvorum/kvorum/tools/kvorum/internal/term"
 )
 
-// stderrIsTerminal also works for commands that do not call DetectTerminals.
+// stderrIsTerminal reports whether stderr is a terminal, even for a command that has not called DetectTerminals.
 func stderrIsTerminal(s *Session) bool { return s.ErrTerminal || term.Width(s.Err) > 0 }
 
-// warnIfNoResponse prints that no server answers, unless it is stopped first.
+// warnIfNoResponse prints to a terminal after NoticeAfter that no server has answered, unless stop is called first.
 func (s *Session) warnIfNoResponse() (stop func() bool) {
 	if !stderrIsTerminal(s) {
 		return func() bool { return false }
@@ -25,7 +25,7 @@ func (s *Session) warnIfNoResponse() (stop func() bool) {
 	}).Stop
 }
 
-// warnIfNoLeader prints that the cluster has no leader, if the command still runs then and needs one.
+// warnIfNoLeader prints a notice to a terminal if the command is still running after NoticeAfter, and the cluster has no leader.
 func (s *Session) warnIfNoLeader(c *client.Client) {
 	if s.Alone || !stderrIsTerminal(s) {
 		return
@@ -38,7 +38,7 @@ func (s *Session) warnIfNoLeader(c *client.Client) {
 	})
 }
 
-// HintPrefix points to --prefix after a grant took a key that ends in "/" as a single key.
+// HintPrefix suggests --prefix after a permission was granted for a single key that ends with a slash.
 func (s *Session) HintPrefix(key string) {
 	if strings.HasSuffix(key, "/") {
 		fmt.Fprintf(s.Err, "kvorum: %s is a single key here: add --prefix to grant access to all keys that begin with it\n", KeyText(key))
@@ -52,7 +52,7 @@ func (s *Session) Warn(warning string) {
 	}
 }
 
-// NoticeAfter is how long a command waits before it says why.
+// NoticeAfter is how long a command waits silently before it prints what it is waiting for.
 const NoticeAfter = time.Second
 
 // SilentAfter is how long the fan-out may be silent before a warning.

@@ -31,7 +31,7 @@ func (s *Session) JSON(m proto.Message) error {
 	return err
 }
 
-// Print prints a message as JSON, or else lines.
+// Print prints m if the output format is JSON, and otherwise the lines.
 func (s *Session) Print(m proto.Message, lines ...string) error {
 	if s.Output == "json" && m != nil {
 		return s.JSON(m)
@@ -65,18 +65,17 @@ func (s *Session) KVRow(kv client.KeyValue) string {
 	return fmt.Sprintf("%s\t%s\t%d\t%d\t%d", KeyText(kv.Key), s.Cell(kv.Value), kv.ModRevision, kv.CreateRevision, kv.Version)
 }
 
-// PrintValue prints a value as it is, and ends the line on the way.
+// PrintValue prints a value unchanged, followed by a line feed.
 func (s *Session) PrintValue(value []byte) error {
 	_, err := s.Out.Write(append(value[:len(value):len(value)], '\n'))
 	return err
 }
 
-// tableRows is how many rows a table holds to align them; longer ones come in
-// parts, so that memory does not grow with the store.
+// tableRows is how many rows are buffered to align a table. A longer table is printed in parts, so that memory does not grow with
+// the store.
 const tableRows = 1000
 
-// PrintList prints up to limit keys, or all for 0, as a table or an object a
-// line.
+// PrintList prints up to limit keys, or all if limit is 0, as a table or as one JSON object per line.
 func (s *Session) PrintList(list iter.Seq2[client.KeyValue, error], limit int64) error {
 	var rows []string
 	err := Each(list, limit, func(kv client.KeyValue) error {
@@ -121,7 +120,7 @@ func (s *Session) PrintEvent(e client.Event) error {
 	return s.Print(nil, EventLine(s, fmt.Sprint(e.Position.Revision), e))
 }
 
-// EventLine formats an event after a lead-in.
+// EventLine formats an event as one line that begins with lead.
 func EventLine(s *Session, lead string, e client.Event) string {
 	head := lead + " " + changelog.Kind(e) + " " + KeyText(e.KV.Key)
 	if e.Delete {

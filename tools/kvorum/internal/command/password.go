@@ -28,7 +28,7 @@ func (s *Session) Password(ctx context.Context, question, file, flag string) (st
 	return readHidden(ctx, s, question)
 }
 
-// NewPassword is password for one that is not known yet: it is asked for twice.
+// NewPassword is like Password, for a password that is being set. It prompts twice, to catch typing mistakes.
 func (s *Session) NewPassword(ctx context.Context, question, file, flag string) (string, error) {
 	if file != "" {
 		p, err := textfile.ReadPassword(file)
@@ -50,7 +50,7 @@ func (s *Session) NewPassword(ctx context.Context, question, file, flag string) 
 
 // readHidden prompts for a line without echo.
 func readHidden(ctx context.Context, s *Session, question string) (string, error) {
-	fd := int(s.In.(*os.File).Fd()) // s.interactive
+	fd := int(s.In.(*os.File).Fd()) // the caller has checked s.Interactive
 	before, err := term.GetState(fd)
 	if err != nil {
 		return "", fmt.Errorf("read the password: %w", err)

@@ -8,10 +8,11 @@ import (
 	"github.com/nats-io/nats.go"
 )
 
-// TransferCommands may move much data, and then end. kvorum snapshot has its own progress line.
+// TransferCommands are the commands that show their progress, because they may transfer much data. kvorum snapshot has its own
+// progress line.
 var TransferCommands = []string{"get", "put", "list", "txn", "history", "log", "dump", "export", "import", "apply", "diff", "revert", "undo", "mv", "cp"}
 
-// Progress is printed after every progressSeconds in a row that each moved at least progressBytes.
+// Progress is printed after every progressSeconds consecutive seconds in each of which at least progressBytes were transferred.
 const (
 	progressSeconds = 3
 	progressBytes   = 4 << 10

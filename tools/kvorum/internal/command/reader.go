@@ -21,7 +21,7 @@ func WhileRead(ctx context.Context, out io.Writer) (context.Context, context.Can
 		return ctx, cancel
 	}
 	go func() {
-		_ = raw.Control(func(fd uintptr) { // it fails only if out is closed, as the next write then does
+		_ = raw.Control(func(fd uintptr) { // fails only if out is closed, which the next write reports
 			for pipe := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLHUP}}; ctx.Err() == nil; {
 				n, err := unix.Poll(pipe, readerPollMillis)
 				if pipe[0].Revents&(unix.POLLERR|unix.POLLHUP) != 0 {

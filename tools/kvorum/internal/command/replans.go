@@ -1,18 +1,18 @@
 package command
 
-// stalledReplansMax bounds the new plans that are no smaller than an earlier one.
+// stalledReplansMax bounds the retries whose plan is no smaller than an earlier plan.
 const stalledReplansMax = 10
 
 // Replans bounds how often a command plans again because another client has changed what it was about to change.
 //
-// Equal runs of the command do each other's work, so their plans shrink. With --parts, one run can
-// lose the race for every part, so a smaller plan does not count against the limit.
+// Concurrent runs of the same command do each other's work, so their plans shrink. With --parts, one run can lose the race for
+// every part. So a plan that is smaller than all earlier ones does not count against the limit.
 type Replans struct {
 	smallest int // the fewest changes of any plan so far, or 0
 	stalled  int
 }
 
-// Allow reports whether to plan again, after a plan with so many changes has failed.
+// Allow reports whether to plan again after a plan with the given number of changes has failed.
 func (r *Replans) Allow(changes int) bool {
 	if changes > 0 && (r.smallest == 0 || changes < r.smallest) {
 		r.smallest = changes

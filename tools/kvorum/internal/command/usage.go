@@ -11,7 +11,7 @@ import (
 	"github.com/kvorum/kvorum/libs/svc/spelling"
 )
 
-// UsageError is a command line that makes no sense; nothing was done.
+// UsageError reports an invalid command line. The command has done nothing.
 type UsageError struct{ message string }
 
 func (e *UsageError) Error() string { return e.message }
@@ -19,7 +19,7 @@ func (e *UsageError) Error() string { return e.message }
 // Usagef returns a UsageError.
 func Usagef(format string, args ...any) error { return &UsageError{fmt.Sprintf(format, args...)} }
 
-// Given says how many arguments there are.
+// Given returns the phrase "got N arguments" for an error message.
 func Given(n int) string {
 	if n == 1 {
 		return "got 1 argument"
@@ -27,8 +27,7 @@ func Given(n int) string {
 	return fmt.Sprintf("got %d arguments", n)
 }
 
-// ParseError is what is wrong with flags, with the nearest one for a typing
-// mistake.
+// ParseError turns an error of the flag parser into a usage error. For an unknown flag, it suggests the nearest known one.
 func ParseError(command string, fs *pflag.FlagSet, err error) error {
 	var notExist *pflag.NotExistError
 	help := strings.TrimSpace("kvorum " + command + " --help")
@@ -46,8 +45,8 @@ func ParseError(command string, fs *pflag.FlagSet, err error) error {
 	return Usagef("%v: see %s", err, help)
 }
 
-// fromEtcd has what etcdctl or other tools call otherwise: the first that there is, or else a command line
-// that does it.
+// fromEtcd maps the flags and commands of etcdctl and other tools to their equivalents here. Unknown suggests the first
+// equivalent that the command has, or that is a phrase such as a whole command line.
 var fromEtcd = map[string][]string{
 	"--cacert":          {"--ca-file"},
 	"--cert":            {"--cert-file"},
@@ -70,7 +69,7 @@ var fromEtcd = map[string][]string{
 	"timetolive":        {"info"},
 }
 
-// Unknown is the error for a name that is not among names.
+// Unknown returns the usage error for a name that is not among names, with a suggestion if there is one.
 func Unknown(what, name string, names []string, help string) error {
 	for _, here := range fromEtcd[name] {
 		if slices.Contains(names, here) || strings.Contains(here, " ") {
@@ -83,7 +82,8 @@ func Unknown(what, name string, names []string, help string) error {
 	return Usagef("unknown %s %s: see %s", what, name, help)
 }
 
-// NumbersLast puts arguments such as -5 behind all flags: no flag is called that.
+// NumbersLast moves the positional arguments behind a "--" if one of them is a negative number such as -5, which pflag would
+// parse as a flag.
 func NumbersLast(fs *pflag.FlagSet, args []string) []string {
 	var flags, rest []string
 	numbers := false
@@ -110,7 +110,7 @@ func NumbersLast(fs *pflag.FlagSet, args []string) []string {
 	return append(append(flags, "--"), rest...)
 }
 
-// TakesNext tells whether the argument after a flag is its value.
+// TakesNext reports whether the flag arg takes the next word as its value.
 func TakesNext(fs *pflag.FlagSet, arg string) bool {
 	f := fs.Lookup(strings.TrimPrefix(arg, "--"))
 	if len(arg) == 2 {
@@ -119,7 +119,7 @@ func TakesNext(fs *pflag.FlagSet, arg string) bool {
 	return f != nil && f.NoOptDefVal == ""
 }
 
-// FlagSet is the flag set of a command's own flags.
+// FlagSet returns an empty flag set for a command's own flags.
 func FlagSet() *pflag.FlagSet {
 	fs := pflag.NewFlagSet("", pflag.ContinueOnError)
 	fs.SortFlags = false

@@ -16,12 +16,12 @@ const repeatsMax = 1000
 type Verb struct {
 	Name    string
 	Args    string // as in the help: [X] is optional, and X... may be repeated
-	Flags   string // names of its own flags; those that no verb names are for all
+	Flags   string // the names of its own flags; a flag that no verb names applies to all verbs
 	Summary string
 	Run     RunFunc
 }
 
-// arity returns the least and the most arguments.
+// arity returns the minimum and maximum number of arguments.
 func (v Verb) arity() (least, most int) {
 	most = len(strings.Fields(v.Args))
 	least = most - strings.Count(v.Args, "[")
@@ -31,7 +31,7 @@ func (v Verb) arity() (least, most int) {
 	return least, most
 }
 
-// WithVerbs makes a command dispatch to subcommands. Its details are a line for each, and then more.
+// WithVerbs makes a command dispatch to subcommands. It sets c.Details to one line for each verb, followed by the text more.
 func WithVerbs(c *Command, more string, list ...Verb) *Command {
 	var names, lines []string
 	width := 0
@@ -66,7 +66,8 @@ func WithVerbs(c *Command, more string, list ...Verb) *Command {
 	return c
 }
 
-// WarnIgnored warns of those of the flags that were given, which have no effect on this use of a command.
+// WarnIgnored prints a warning for each of the named flags that was given. use describes the form of the command in which they
+// have no effect.
 func WarnIgnored(s *Session, fs *pflag.FlagSet, use string, flags ...string) {
 	for _, name := range flags {
 		if fs.Changed(name) {

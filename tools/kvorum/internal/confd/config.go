@@ -32,14 +32,14 @@ const defaultInterval = 10 * time.Minute
 type Config struct {
 	Dir         string
 	Prefix      string         // replaces the prefix of every resource
-	Interval    *time.Duration // between readings of conf.d, and renderings while no key changes; 0: none
+	Interval    *time.Duration // between scans of conf.d, and renderings while no key changes; 0 for never
 	SyncOnly    *bool          // no commands are run
 	Debounce    filesync.Debounce
 	HookTimeout time.Duration
 	AllowEmpty  bool
 	Logf        func(format string, args ...any)
 
-	ReloadOutput *os.File // as hook.Command.Output
+	ReloadOutput *os.File // see hook.Command.Output
 }
 
 // Resources are the template resources of a directory, in the order of their paths.
@@ -47,7 +47,7 @@ type Resources struct {
 	config  Config
 	valid   []*resource
 	invalid int
-	notices []string // of the last scan
+	notices []string // the notices of the last scan
 }
 
 // Load reads a directory. It logs and skips invalid resources, and fails if all are invalid.
@@ -66,8 +66,8 @@ func Load(c Config) (*Resources, error) {
 	return rs, nil
 }
 
-// scan reads conf.d. A resource whose definition is unchanged stays the same *resource, with what
-// it knows of the store. If the directory cannot be read, all resources stay.
+// scan reads conf.d. It keeps the existing *resource for an unchanged definition, so that its state survives. If the directory
+// cannot be read, all resources stay as they are.
 func (rs *Resources) scan() error {
 	dir := filepath.Join(rs.config.Dir, "conf.d")
 	names, err := resourceNames(dir)
@@ -99,7 +99,7 @@ func (rs *Resources) scan() error {
 	return nil
 }
 
-// unchangedOr returns the resource of the last scan that is defined like r, or else r.
+// unchangedOr returns the resource of the last scan that has the same name and definition as r, or else r.
 func (rs *Resources) unchangedOr(r *resource) *resource {
 	for _, old := range rs.valid {
 		if old.name == r.name && reflect.DeepEqual(old.definition, r.definition) {
@@ -119,7 +119,7 @@ func (rs *Resources) report(notices ...string) {
 	rs.notices = notices
 }
 
-// readSettings takes from confd.toml what does not concern the backend.
+// readSettings reads confd.toml, and ignores its settings for confd's backends.
 func (c *Config) readSettings() error {
 	var settings struct {
 		Prefix      string
@@ -150,7 +150,7 @@ func resourceNames(dir string) (names []string, err error) {
 		case err != nil:
 			return err
 		case e.IsDir() && strings.HasPrefix(e.Name(), ".."):
-			return fs.SkipDir // a mounted ConfigMap has every file there again
+			return fs.SkipDir // a mounted ConfigMap has a second copy of every file there
 		case !e.IsDir() && strings.HasSuffix(name, ".toml"):
 			names = append(names, name)
 		}

@@ -10,7 +10,8 @@ import (
 	"text/template"
 )
 
-// dnsFunctions sort their results, so that a server that shuffles its answers causes no reload.
+// dnsFunctions returns confd's template functions for DNS. They sort their results, so that a server that shuffles its answers
+// causes no reload.
 func dnsFunctions(ctx context.Context, resolver *net.Resolver) template.FuncMap {
 	addresses := func(network string) func(string) ([]string, error) {
 		return func(host string) (texts []string, err error) {
@@ -33,14 +34,14 @@ func dnsFunctions(ctx context.Context, resolver *net.Resolver) template.FuncMap 
 	}
 }
 
-// unlessNotFound accepts a name without records. Other failures keep the file as it is: an
-// outage of DNS must not empty it.
+// unlessNotFound returns nil if err only means that a name has no records. Other errors fail the rendering, so that a DNS outage
+// cannot empty the file.
 func unlessNotFound(err error) error {
 	if e, ok := errors.AsType[*net.DNSError](err); ok && e.IsNotFound {
 		return nil
 	}
 	if _, ok := errors.AsType[*net.AddrError](err); ok {
-		return nil // it has only addresses of the other family
+		return nil // the name has only addresses of the other IP version
 	}
 	return err
 }

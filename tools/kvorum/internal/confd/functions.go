@@ -75,7 +75,7 @@ func makeMap(args ...any) (map[string]any, error) {
 	return m, nil
 }
 
-// seq includes both ends.
+// seq returns the numbers from first to last, inclusive.
 func seq(first, last int) ([]int, error) {
 	if last < first {
 		return nil, nil
@@ -89,7 +89,8 @@ func seq(first, last int) ([]int, error) {
 	return numbers, nil
 }
 
-// reverse and the sorts change their argument, as confd's do. It reverses only these two types.
+// reverse and the sort functions change their argument in place, as confd's do. Like confd, reverse ignores all types but these
+// two.
 func reverse(list any) any {
 	switch list := list.(type) {
 	case []string:

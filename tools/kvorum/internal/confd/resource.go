@@ -28,23 +28,22 @@ const emptyStoreRevision = 1
 
 var errNewStore = errors.New("the store is new, and has none of the resource's keys yet (--allow-empty accepts that)")
 
-// staleReloadError is the failure of a reload that was due from an earlier update. The file was
-// up to date.
+// staleReloadError is the failure of a reload that was still due from an earlier update. The file itself was up to date.
 type staleReloadError struct{ error }
 
 // resource is a template with its keys and its file.
 type resource struct {
-	name              string // of its file, below conf.d
+	name              string // the path of its definition, relative to conf.d
 	definition        definition
 	source            string   // the path of the template
 	root              string   // the prefix that the template does not see, without a final slash
-	prefixes          []string // that are read; they include root
+	prefixes          []string // the prefixes to read, each beginning with root
 	file              filesync.Single
 	allowEmpty        bool
 	syncOnly          bool
 	logf              func(format string, args ...any)
-	updated           bool  // at least once
-	warnedOfNeighbour bool  // see visible
+	updated           bool  // at least one update has succeeded or written the file
+	warnedOfNeighbour bool  // see selects
 	populated         int64 // the last revision at which it had keys
 	newStore          bool  // its keys are missing because the store is new, not because they were deleted
 }
@@ -58,7 +57,7 @@ type definition struct {
 	Reload                  string `toml:"reload_cmd"`
 }
 
-// readResource also returns the settings that it does not know.
+// readResource reads the definition of a resource. It also returns the names of unknown settings in it.
 func readResource(c Config, name string) (r *resource, unknown []string, err error) {
 	var content struct{ Template definition }
 	unknown, err = decode(filepath.Join(c.Dir, "conf.d", name), &content)
@@ -141,7 +140,7 @@ func (r *resource) update(ctx context.Context, keys keyset.Set) error {
 	if err != nil {
 		return err
 	}
-	if !r.syncOnly { // a reload that is due stays due, for a process that runs commands
+	if !r.syncOnly { // with --sync-only, a due reload is left to a later run
 		err = r.file.ReloadIfDue(ctx)
 	}
 	var at string

@@ -20,17 +20,17 @@ const (
 	// turnTimeout is how long a resource waits for another. Resources are updated one at a time,
 	// because they often reload the same program, but one that hangs must not block the others.
 	turnTimeout = 5 * time.Second
-	// reopenPause is the pause before a resource whose keys cannot be read tries again.
+	// reopenPause is the pause before another attempt to read a resource's keys.
 	reopenPause = time.Second
 )
 
 var errDisconnected = api.Errorf(api.KindUnavailable, "the connection is closed")
 
-// Once updates each resource, in order, also after another has failed.
+// Once updates each resource once, in order. It continues after a resource has failed, unless the cluster is unavailable.
 //
-// A reload that an earlier run left due is tried again, but its failure does not count. confd
-// succeeds once the files are up to date, and containers rely on that: they repeat it until it
-// succeeds, and only then start the server that the reload needs.
+// A reload that is still due from an earlier run is retried, but its failure does not fail Once. confd succeeds once the files
+// are up to date, and containers rely on that: they repeat the command until it succeeds, and only then start the server that the
+// reload needs.
 func (rs *Resources) Once(ctx context.Context, c *client.Client) error {
 	failed := rs.invalid
 	for _, r := range rs.valid {
@@ -54,7 +54,8 @@ func (rs *Resources) Once(ctx context.Context, c *client.Client) error {
 	return nil
 }
 
-// once reads the keys under the lock, so that it never replaces a newer version of the file.
+// once updates one resource. It reads the keys while it holds the file's lock, so that it never replaces a newer version of the
+// file.
 func (r *resource) once(ctx context.Context, c *client.Client) error {
 	prefixes, err := r.permitted(ctx, c)
 	if err != nil {
@@ -103,8 +104,8 @@ type workers struct {
 	running sync.WaitGroup
 }
 
-// adjust stops the workers of resources that are gone, and starts those of new ones in order. It
-// does not wait for a worker to stop: the lock of its file keeps a successor out until then.
+// adjust stops the workers of resources that are gone, and starts workers for new resources, in order. It does not wait for a
+// worker to stop, because the file's lock keeps that worker's successor waiting.
 func (p *workers) adjust(ctx context.Context, resources []*resource) {
 	for r, stop := range p.stops {
 		if !slices.Contains(resources, r) {
@@ -120,7 +121,7 @@ func (p *workers) adjust(ctx context.Context, resources []*resource) {
 	}
 }
 
-// start returns after the worker's first update, or after turnTimeout.
+// start starts a worker, and returns after its first update or after turnTimeout.
 func (p *workers) start(ctx context.Context, r *resource) {
 	ctx, p.stops[r] = context.WithCancel(ctx)
 	attempted := make(chan struct{})
@@ -140,7 +141,7 @@ func (p *workers) start(ctx context.Context, r *resource) {
 type worker struct {
 	*resource
 	config    Config
-	turn      chan struct{} // full while a worker updates its resource
+	turn      chan struct{} // a semaphore that all workers share, held during an update
 	attempted func()        // reports that an update has succeeded or failed
 }
 
@@ -161,7 +162,7 @@ func (w *worker) run(ctx context.Context, c *client.Client) error {
 	}
 }
 
-// follow returns when the keys cannot be followed.
+// follow updates the resource whenever its keys change. It returns when the keys can no longer be watched, or ctx ends.
 func (w *worker) follow(ctx context.Context, c *client.Client) error {
 	prefixes, err := w.permitted(ctx, c)
 	if err != nil {
@@ -189,14 +190,14 @@ func (w *worker) updateInTurn(ctx context.Context, keys keyset.Set) error {
 	case <-time.After(turnTimeout):
 	case <-ctx.Done():
 	}
-	if ctx.Err() != nil { // the resource may have been replaced, and its successor have written the file
+	if ctx.Err() != nil { // the resource may have been replaced by one that has already written the file
 		return ctx.Err()
 	}
 	return w.update(ctx, keys)
 }
 
-// permitted returns the prefixes to read. The entry /app reads all keys that begin with it. A role
-// usually grants only /app/, and then that is read instead.
+// permitted returns the prefixes to read. In a resource's keys, the entry /app selects all keys that begin with /app. But a role
+// usually grants only /app/, so after a denial that prefix is read instead.
 func (r *resource) permitted(ctx context.Context, c *client.Client) ([]string, error) {
 	prefixes := slices.Clone(r.prefixes)
 	for i, prefix := range prefixes {

@@ -14,7 +14,7 @@ import (
 // store has the template functions that read keys.
 type store struct {
 	keys keyset.Set
-	// asWritten has the keys whose names were cleaned, so that a template can also ask for
+	// asWritten has the keys whose names cleanName has changed, by their original names. So a template can also get
 	// /urls/http://a by that name.
 	asWritten map[string]client.KeyValue
 }
@@ -29,7 +29,7 @@ func (s store) lookup(key string) (client.KeyValue, bool) {
 
 type pair struct{ Key, Value string }
 
-// matches is the result of gets. It is a type of its own because confd's reverse leaves it as it is.
+// matches is the result of gets. It is a separate type so that reverse ignores it, as confd's reverse does.
 type matches []pair
 
 func (s store) functions() template.FuncMap {

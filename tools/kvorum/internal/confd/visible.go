@@ -9,8 +9,8 @@ import (
 	"github.com/kvorum/kvorum/tools/kvorum/internal/keyset"
 )
 
-// visible returns the keys as the template sees them: without the root, and with clean names.
-// Where several keys have the same clean name, the one that is spelled so wins.
+// visible returns the keys as the template sees them: without the root, and with names cleaned by cleanName. If several keys have
+// the same clean name, the key that already had that name wins.
 func (r *resource) visible(keys keyset.Set) store {
 	var clean, cleaned []client.KeyValue
 	asWritten := map[string]client.KeyValue{}
@@ -29,8 +29,8 @@ func (r *resource) visible(keys keyset.Set) store {
 	return store{keys: keyset.New(keys.Revision(), append(clean, cleaned...)), asWritten: asWritten}
 }
 
-// cleanName drops empty and "." segments, as confd does. Unlike confd it does not resolve "..",
-// with which a key could take the place of one that its writer may not write.
+// cleanName drops empty and "." segments, as confd does. Unlike confd, it does not resolve "..": a user could otherwise override
+// a key that they may not write.
 func cleanName(name string) string {
 	segments := slices.DeleteFunc(strings.Split(name, "/"), func(s string) bool { return s == "" || s == "." })
 	return "/" + strings.Join(segments, "/")

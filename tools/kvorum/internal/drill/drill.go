@@ -1,8 +1,8 @@
 // Package drill proves that a backup restores: it runs `kvorum-node restore --dry-run` in a
 // temporary directory.
 //
-// That directory holds plaintext, so it is removed however the command ends: by the node if this
-// process is killed, by this process if the node is, and by the next drill if both are.
+// That directory holds the decrypted data, so it is removed however the command ends. kvorum-node removes it if this process is
+// killed, this process does if kvorum-node is killed, and the next drill does if both are.
 package drill
 
 import (
@@ -24,7 +24,7 @@ const dirPrefix = "kvorum-verify-"
 // Drill is one trial restore.
 type Drill struct {
 	Backup     string
-	Identities []string // files
+	Identities []string // files with private keys
 	Until      string   // empty: the end of the backup
 
 	Stdin          io.Reader
@@ -57,7 +57,7 @@ func (d Drill) Run(ctx context.Context) (err error) {
 	if err := cmd.Run(); ctx.Err() != nil {
 		return errors.New("interrupted: the backup was not verified")
 	} else if err != nil {
-		return fmt.Errorf("the trial restore failed: %s", err.Error()) // the node has said why
+		return fmt.Errorf("the trial restore failed: %s", err.Error()) // kvorum-node has printed the reason
 	}
 	return nil
 }
@@ -73,10 +73,10 @@ func lockDir(path string, flags int) (*os.File, error) {
 	return f, nil
 }
 
-// removeAbandoned removes the directories of this user's drills that no longer run. An empty one
-// may be about to be locked.
+// removeAbandoned removes the directories of this user's drills that are no longer running. It skips empty directories, because a
+// new drill may be about to lock them.
 func removeAbandoned(temp string) {
-	entries, _ := os.ReadDir(temp) // if that matters, the drill fails too
+	entries, _ := os.ReadDir(temp) // if temp is unusable, the drill itself reports that
 	for _, e := range entries {
 		if !e.IsDir() || !strings.HasPrefix(e.Name(), dirPrefix) {
 			continue

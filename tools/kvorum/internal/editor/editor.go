@@ -26,7 +26,8 @@ type File struct {
 
 var unsafeInName = regexp.MustCompile(`^[.-]|[^\w.-]`)
 
-// NewFile names the file after the key, so that the editor can choose its syntax.
+// NewFile writes a value to a temporary file. The file is named after the key, so that the editor can choose its syntax
+// highlighting.
 func NewFile(key string, value []byte) (*File, error) {
 	dir, err := os.MkdirTemp("", "kvorum-edit-")
 	if err != nil {
@@ -45,8 +46,8 @@ func NewFile(key string, value []byte) (*File, error) {
 	return f, nil
 }
 
-// Edit runs the editor, and returns the file's content even if the editor has failed. It drops a final
-// newline that the value did not have, unless the value is new and has several lines.
+// Edit runs the editor, and returns the file's content even if the editor has failed. It drops a final newline that the original
+// value did not have, unless that value was empty and the new one has several lines.
 func (f *File) Edit(in io.Reader, out, errOut io.Writer) ([]byte, error) {
 	editor := cmp.Or(os.Getenv("VISUAL"), os.Getenv("EDITOR"), "vi")
 	cmd := exec.Command("sh", "-c", "exec "+editor+` "$1"`, "sh", f.Path) // as in git, the variable may have arguments

@@ -20,14 +20,14 @@ func (e *EmptyError) Error() string {
 type Environment struct {
 	Rules
 	Prefixes   []string // later ones override earlier ones
-	Command    []string // shares the system's limit with the variables
+	Command    []string // its arguments count toward the system's size limit, with the variables
 	AllowEmpty bool
 	Logf       func(format string, args ...any)
-	skipped    []string // last logged
+	skipped    []string // the protected variables in the last warning
 }
 
-// Of returns the variables for a set of keys, sorted. It fails unless the command can be
-// started with them.
+// Of returns the sorted NAME=VALUE pairs for a set of keys. It fails if a key cannot be a variable, if a prefix is empty without
+// AllowEmpty, or if the environment is too large for the system.
 func (e *Environment) Of(keys keyset.Set) (env []string, err error) {
 	var skipped []string
 	var empty error

@@ -18,8 +18,8 @@ type Rules struct {
 	Allowed  []string // protected variables that keys may set
 }
 
-// Name is the variable of a key without its prefix: ASCII letters in upper case, digits, and
-// an underscore for every other character.
+// Name returns the variable name for a key, which is given without its prefix. ASCII letters are converted to upper case, digits
+// stay, and every other character becomes an underscore.
 func Name(key string) string { return Rules{}.name(key) }
 
 func (r Rules) name(key string) string {
@@ -35,9 +35,9 @@ func (r Rules) name(key string) string {
 	return strings.ToUpper(name)
 }
 
-// Names maps the keys below prefix, which are given without it, to their variables. Protected
-// variables that are not allowed are left out, and returned in order. It fails if a key has no
-// valid name, or if two keys have the same.
+// Names maps the keys below prefix, which are given without it, to their variable names. It leaves out protected variables that
+// are not allowed, and returns their sorted names in skipped. It fails if a key has no valid name, or if two keys have the same
+// name.
 func (r Rules) Names(prefix string, keys []string) (names map[string]string, skipped []string, err error) {
 	names, owners := map[string]string{}, map[string]string{}
 	for _, key := range keys {

@@ -8,8 +8,8 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 )
 
-// What execve(2) accepts for arguments and variables together. Linux allows a quarter of the
-// stack limit, within bounds.
+// The limits of execve(2) on the total size of arguments and variables. Linux allows a quarter of the stack limit, within these
+// bounds.
 const (
 	minLinuxBytes, maxLinuxBytes = 128 << 10, 6 << 20
 	darwinBytes                  = 1 << 20

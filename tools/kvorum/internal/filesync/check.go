@@ -13,7 +13,8 @@ import (
 	"github.com/kvorum/kvorum/tools/kvorum/internal/hook"
 )
 
-// stage brings the staged copy of the output up to date. It need not survive a crash.
+// stage applies files to the staged copy of the output, which the check command inspects. If complete is set, it first empties
+// that copy. Nothing is synced, because the copy need not survive a crash.
 func (d *dir) stage(files []file, complete bool) error {
 	if complete {
 		if err := d.reset(stagedPath); err != nil {
@@ -35,9 +36,8 @@ func (d *dir) stage(files []file, complete bool) error {
 	return nil
 }
 
-// check runs a command on the staged copy. While it runs, the copy has symbolic links to the
-// directory's other files, and so looks like the directory after the plan. They are removed
-// afterwards, so that stage never writes through one.
+// check runs a command on the staged copy. Meanwhile, the copy has symbolic links to the directory's other files, so it looks as
+// the directory will after the plan. The links are removed afterwards, so that stage never writes through one.
 func (d *dir) check(ctx context.Context, command hook.Command, p *plan) error {
 	if command.Line == "" {
 		return nil

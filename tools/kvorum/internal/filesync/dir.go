@@ -25,7 +25,7 @@ type dir struct {
 	path       string // absolute
 	root       *os.Root
 	lock       *os.File
-	device     uint64 // of statePath
+	device     uint64 // the device that holds statePath
 	attributes keydir.Attributes
 	journal    *journal
 	// beforeStep is called before each change that is visible in the directory. Tests fail there.
@@ -84,7 +84,7 @@ func (d *dir) checkLock() error {
 	return nil
 }
 
-// isAt reports whether an open file still has a path.
+// isAt reports whether path still refers to the open file f.
 func isAt(f *os.File, path string) bool {
 	open, openErr := f.Stat()
 	now, err := os.Stat(path)

@@ -1,13 +1,12 @@
 // Package filesync keeps the files of a directory at one revision of a prefix: a file for each
 // key, or rendered templates.
 //
-// An update is planned and checked, written to temporary files, committed to a journal, installed
-// by renames, and followed by one reload. A failure before the commit changes nothing. After
-// the commit, the update and its reload are completed even if the process is killed, and without
-// the cluster. The journal also records which files had the value of their key: sync deletes
-// no others.
+// An update is planned and checked, written to temporary files, committed to a journal, installed by renames, and followed by one
+// reload. A failure before the commit changes nothing. If the process is killed after the commit, the next start completes the
+// update and its reload, even without the cluster. The journal also records the files whose content came from their key, and sync
+// deletes no other files.
 //
-// Single updates one file without a journal, and Schedule decides when either kind is updated.
+// Syncer does all that for a directory. Single updates one file without a journal, and Schedule decides when either of them runs.
 package filesync
 
 import (
@@ -25,7 +24,7 @@ import (
 type Config struct {
 	Prefix, Dir   string
 	Others        []string   // further prefixes that templates read
-	Templates     []Template // none: a file for each key
+	Templates     []Template // if empty, there is one file for each key
 	Attributes    keydir.Attributes
 	Check, Reload hook.Command
 	AllowEmpty    bool
@@ -45,7 +44,7 @@ type Template struct {
 type Syncer struct {
 	Config
 	dir       *dir
-	installed keyset.Set // nil at the start and after a failure: everything is compared
+	installed keyset.Set // the keys of the last update; nil at the start and after a failure, to compare all files
 }
 
 // Open locks the directory.
@@ -130,7 +129,7 @@ func (s *Syncer) update(ctx context.Context, next keyset.Set) error {
 	return nil
 }
 
-// reload is not interrupted by ctx: a program must not be left half reloaded.
+// reload runs the reload command if it is due. ctx does not interrupt it, because a program must not be left half reloaded.
 func (s *Syncer) reload(ctx context.Context) error {
 	if j := s.dir.journal; !j.reloadDue || j.pending != nil {
 		return nil

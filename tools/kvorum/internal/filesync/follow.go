@@ -17,7 +17,7 @@ const (
 	lastRetry  = 30 * time.Second
 )
 
-// Source is a *keyset.View.
+// Source provides the keys and waits for their changes. *keyset.View implements it.
 type Source interface {
 	Keys(ctx context.Context) (keyset.Set, error)
 	Wait(ctx context.Context) error
@@ -93,7 +93,7 @@ func (s Schedule) waitForUpdate(ctx context.Context, source Source, pause time.D
 	return err
 }
 
-// waitForChange waits without a limit if timeout is 0.
+// waitForChange waits until the keys change or the timeout passes. A timeout of 0 means no limit.
 func waitForChange(ctx context.Context, source Source, timeout time.Duration) (changed bool, err error) {
 	waiting, cancel := ctx, func() {}
 	if timeout > 0 {

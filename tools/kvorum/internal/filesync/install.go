@@ -20,7 +20,7 @@ func tempName(sequence uint64, i int) string { return fmt.Sprintf("%s/%d.%d", te
 // repair completes an update that was interrupted after its commit, and discards one that was
 // interrupted before.
 func (d *dir) repair() error {
-	// A commit whose append failed must leave the journal before its files are removed.
+	// Rewrite the journal first. After a failed append it may contain a commit, whose temporary files are removed below.
 	if err := d.journal.compact(); err != nil {
 		return err
 	}
@@ -32,7 +32,7 @@ func (d *dir) repair() error {
 	return d.reset(tempPath)
 }
 
-// reset makes an empty directory.
+// reset replaces name with an empty directory.
 func (d *dir) reset(name string) error {
 	if err := d.root.RemoveAll(name); err != nil {
 		return err
@@ -106,7 +106,7 @@ func (d *dir) step(do func() error) error {
 
 func (d *dir) rename(temp, target string) error {
 	if _, err := d.root.Lstat(temp); errors.Is(err, fs.ErrNotExist) {
-		return nil // before a crash
+		return nil // it was already renamed before a crash
 	}
 	if err := d.root.MkdirAll(path.Dir(target), 0o755); err != nil {
 		return err
@@ -121,7 +121,7 @@ func (d *dir) removeEmptyDirs(c *commit) (removed []name) {
 	for _, f := range c.Write {
 		candidates[f.Name] = true
 		if d.journal.dirs[f.Name] {
-			_ = keydir.Walk(d.root, string(f.Name), func(below string, _ fs.DirEntry) error { // rename reports what is left
+			_ = keydir.Walk(d.root, string(f.Name), func(below string, _ fs.DirEntry) error { // if this fails, the rename reports what is in its way
 				candidates[name(below)] = true
 				return nil
 			})

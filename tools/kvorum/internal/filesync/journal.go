@@ -32,14 +32,14 @@ func (n *name) UnmarshalText(text []byte) error {
 	return err
 }
 
-// owned is a file with the SHA-256 of what sync wrote to it. Without a sum, sync never deletes it.
+// owned is a file that sync manages, with the SHA-256 of the content that sync wrote. sync never deletes a file without a Sum.
 type owned struct {
 	Name name   `json:"name"`
 	Sum  string `json:"sum,omitempty"`
 }
 
-// commit is an update of the directory. Once it is in the journal, it will be completed:
-// the content of Write[i] is in the temporary file of Sequence and i until it is renamed.
+// commit is an update of the directory. Once it is in the journal, it will be completed. Until Write[i] is renamed into place,
+// its content is in the file tempName(Sequence, i).
 type commit struct {
 	Sequence uint64  `json:"sequence"`
 	Write    []owned `json:"write,omitempty"`
@@ -58,17 +58,16 @@ type record struct {
 	ReloadDue *bool   `json:"reload_due,omitempty"` // a commit that changes files sets it too
 }
 
-// journal is the durable state of a directory. It is appended to, so that an update costs the
-// same however many files there are.
+// journal is the durable state of a directory. Updates only append to it, so their cost does not depend on the number of files.
 type journal struct {
 	root    *os.Root
-	file    *os.File // nil: it must be rewritten before the next record
+	file    *os.File // nil if the journal must be rewritten before the next record
 	records int
 
 	sequence  uint64
 	files     map[name]string // the sums of the files that sync may delete
-	dirs      map[name]bool   // that sync created
-	pending   *commit         // not completely installed
+	dirs      map[name]bool   // the directories that sync created
+	pending   *commit         // the last commit, unless it is completely installed
 	reloadDue bool
 }
 
@@ -81,7 +80,7 @@ func readJournal(root *os.Root) (*journal, error) {
 	return j, j.replay(data)
 }
 
-// replay ignores a last line that a crash left incomplete.
+// replay applies the journal's records. It ignores a last line that a crash left incomplete.
 func (j *journal) replay(data []byte) error {
 	for line := range bytes.Lines(data[:bytes.LastIndexByte(data, '\n')+1]) {
 		var r record
@@ -127,7 +126,8 @@ func (j *journal) apply(r record) {
 	}
 }
 
-// append syncs only commits. If another record is lost, its step is repeated, which is harmless.
+// append writes a record and applies it. Only commits are synced: if a crash loses another record, its step is repeated, which is
+// harmless.
 func (j *journal) append(r record) error {
 	if err := j.compact(); err != nil {
 		return err
@@ -137,14 +137,14 @@ func (j *journal) append(r record) error {
 		err = j.file.Sync()
 	}
 	if err != nil {
-		j.close() // it may end with any part of the record
+		j.close() // the file may end with a partial record
 		return err
 	}
 	j.apply(r)
 	return nil
 }
 
-// compact replaces the journal with the state in memory, if it is long or its end is uncertain.
+// compact rewrites the journal from the state in memory, if it has grown long or may end with a partial record.
 func (j *journal) compact() error {
 	if j.file != nil && j.records < journalSlack+len(j.files) {
 		return nil

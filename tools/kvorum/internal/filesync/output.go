@@ -9,8 +9,8 @@ import (
 	"github.com/kvorum/kvorum/tools/kvorum/internal/keyset"
 )
 
-// output returns the files that differ between the installed snapshot and the next. Without
-// an installed one, it returns all files.
+// output returns the files to write or delete for the keys next. It renders all templates. Without templates, it returns only the
+// changes since s.installed, or all files if that is nil.
 func (s *Syncer) output(next keyset.Set) ([]file, error) {
 	for _, prefix := range s.Prefixes() {
 		if !keyset.Has(next, prefix) && !s.AllowEmpty {

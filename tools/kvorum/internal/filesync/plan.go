@@ -23,8 +23,8 @@ type file struct {
 // plan is a commit that was checked against the directory.
 type plan struct {
 	commit
-	data     [][]byte      // of Write
-	replaced []fs.FileInfo // by Write; nil for a new file
+	data     [][]byte      // the content of each file in Write
+	replaced []fs.FileInfo // the file that each Write replaces; nil for a new file
 	kept     []keptFile
 	deleted  map[string]bool
 	mkdir    map[name]bool
@@ -36,7 +36,8 @@ type keptFile struct{ name, reason string }
 
 func sumOf(data []byte) string { return fmt.Sprintf("%x", sha256.Sum256(data)) }
 
-// plan finds what differs from the directory, and fails for anything that would stop a commit halfway.
+// plan compares files with the directory, and returns the commit that makes them match. It fails for anything that would stop
+// that commit halfway.
 func (d *dir) plan(files []file) (*plan, error) {
 	p := &plan{commit: commit{Sequence: d.journal.sequence + 1}, deleted: map[string]bool{}, mkdir: map[name]bool{}, writable: map[string]bool{}}
 	for _, f := range files {

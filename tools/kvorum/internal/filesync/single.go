@@ -19,9 +19,8 @@ import (
 // lockPause is the pause between attempts to lock a file that another process is updating.
 const lockPause = 100 * time.Millisecond
 
-// Single is a file that is updated on its own, in a directory that sync does not own. One rename
-// needs no journal: its state is in hidden files beside it, which exist during an update and
-// while a reload is due.
+// Single is a file that is updated on its own, in a directory that sync does not own. A single rename needs no journal. The state
+// is in hidden files beside the file, which exist only during an update and while a reload is due.
 type Single struct {
 	Path       string // absolute
 	Attributes keydir.Attributes
@@ -34,8 +33,8 @@ func (s *Single) sibling(suffix string) string {
 	return keydir.StateName + "." + filepath.Base(s.Path) + "." + suffix
 }
 
-// Lock waits until no other process is updating the file, and creates its directory. It calls
-// waiting if there is one.
+// Lock creates the file's directory, and waits until no other process is updating the file. It calls waiting once if it has to
+// wait.
 func (s *Single) Lock(ctx context.Context, waiting func()) (unlock func(), err error) {
 	dir := filepath.Dir(s.Path)
 	if err := os.MkdirAll(dir, 0o755); err != nil {
@@ -47,9 +46,10 @@ func (s *Single) Lock(ctx context.Context, waiting func()) (unlock func(), err e
 		if err != nil {
 			return nil, fmt.Errorf("cannot write %s: %w", s.Path, err)
 		}
-		// Its holder removes the lock file, possibly after it was opened here.
+		// The previous holder removes the lock file, possibly after it was opened here. So check that the path still refers to
+		// it.
 		if err = syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err == nil && isAt(f, path) {
-			_ = os.Remove(filepath.Join(dir, s.sibling("new"))) // of a killed process
+			_ = os.Remove(filepath.Join(dir, s.sibling("new"))) // left behind by a killed process
 			return func() { _, _ = os.Remove(path), f.Close() }, nil
 		}
 		f.Close()
@@ -63,8 +63,8 @@ func (s *Single) Lock(ctx context.Context, waiting func()) (unlock func(), err e
 	}
 }
 
-// Write installs data unless the file has it, and records that a reload is due. A symbolic link
-// at Path is replaced, not written through. The caller holds the lock.
+// Write installs data unless the file already has it, and records that a reload is due. A symbolic link at Path is replaced, not
+// written through. The caller must hold the lock.
 func (s *Single) Write(ctx context.Context, data []byte) (written bool, err error) {
 	root, err := os.OpenRoot(filepath.Dir(s.Path))
 	if err != nil {

@@ -14,8 +14,8 @@ import (
 // errBaseOutdated rejects a base whose chain could not be continued. The old chain has no gap, and goes on.
 var errBaseOutdated error = api.Errorf(api.KindUnavailable, "the cluster no longer has the history since the new base: keep it for longer than an upload takes")
 
-// upload is a base that a goroutine saves while the recorder continues the old chain. It outlasts
-// attempts. Afterwards, the recorder reads the changes since the base again, for the new chain.
+// upload is a base that a goroutine saves in the background, while the recorder continues the old chain. It survives failed
+// attempts of the recorder. Once it is saved, the recorder reads the changes since the base again, for the new chain.
 type upload struct {
 	writer *segments.Writer
 	cancel context.CancelFunc
@@ -46,8 +46,8 @@ func (r *recorder) startUpload(ctx context.Context, w *segments.Writer) error {
 	return nil
 }
 
-// advanceUpload brings the old chain closer to its end if the base is saved. It returns errBaseDue if
-// the base has failed.
+// advanceUpload checks on the background base. Once that is saved, each call uses up some of the old chain's spare segment
+// numbers (see segments.Writer.Pad). It returns errBaseDue if the base has failed.
 func (r *recorder) advanceUpload(ctx context.Context) error {
 	u := r.upload
 	select {

@@ -36,9 +36,9 @@ var ErrInterrupted = errors.New("interrupted: nothing was saved")
 // errBaseDue ends an attempt, so that the next one starts a base, or completes the one in the background.
 var errBaseDue = errors.New("a new base is due")
 
-// wantsBase reports whether a backup that is up to date, and ends with a page, should begin a new chain.
-// Besides the schedule, an upgrade of the cluster is a reason: only a new chain can record more of the
-// journal than its base did.
+// wantsBase reports whether an up-to-date backup, whose last page is last, should begin a new chain. That is the case when the
+// schedule says so, and after an upgrade of the cluster, because a chain can record only those parts of the journal that its base
+// did.
 func (r *recorder) wantsBase(last *kvpb.BackupPage) bool {
 	if r.upload != nil {
 		return false
@@ -84,7 +84,8 @@ func (r *recorder) writeBase(ctx context.Context) error {
 	return r.baseEnded(ctx, saved, optional, err)
 }
 
-// baseEnded records the result of a base. An optional one is only due, so the old chain goes on if it fails.
+// baseEnded records the result of a base. optional says that the base was only scheduled, so the old chain can continue if it
+// fails.
 func (r *recorder) baseEnded(ctx context.Context, saved backup.Summary, optional bool, err error) error {
 	if ctx.Err() == nil && r.health.recordBase(err) {
 		r.log.Error("new bases keep failing: a restore takes ever longer, and nothing is pruned", "error", err)
@@ -104,7 +105,7 @@ func (r *recorder) baseEnded(ctx context.Context, saved backup.Summary, optional
 	return nil
 }
 
-// datedDraft sets the time of each page, because nodes do not know that of a past revision.
+// datedDraft is a Draft that sets the time of each page, because the nodes do not know the time of a past revision.
 type datedDraft struct {
 	Draft
 	timeOf    func(first []byte) (*kvpb.BackupPage, error)
@@ -124,8 +125,8 @@ func (d *datedDraft) AddEncoded(page []byte) error {
 	return d.Draft.AddEncoded(append(slices.Clip(page), d.timestamp...))
 }
 
-// dated gives a base the time of the page at, unless that is nil. A base of the same revision can include
-// later journal entries, such as the grant of a lease. It then gets the time of the last one.
+// dated wraps draft so that the base gets the time of the page at. It returns draft unchanged if at is nil. A base of the same
+// revision can include later journal entries, such as the grant of a lease. It then gets the time of the last such entry.
 func (r *recorder) dated(ctx context.Context, draft Draft, at *kvpb.BackupPage) Draft {
 	if at == nil {
 		return draft

@@ -53,7 +53,7 @@ func (d inSegments) newBase() (Draft, error) { return d.NewBase() }
 
 func (d inSegments) prune(keep int) (int, error) { return d.Prune(keep), nil }
 
-// inFiles is a local backup without encryption. Its files are appended to, and every Sync saves all.
+// inFiles is a local backup without encryption. Its files are appended to, and every Sync makes all pages durable.
 type inFiles struct{ *backup.Dir }
 
 func (d inFiles) Saved() *kvpb.BackupPage { return d.Last() }

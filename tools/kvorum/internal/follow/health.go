@@ -30,7 +30,7 @@ type health struct {
 	savedUntil    time.Time
 }
 
-// recordSaved takes the end of the saved pages, which is nil without a base, and a confirmation or zero.
+// recordSaved records how far the backup is saved. saved is the last saved page, or nil without a base. c may be zero.
 func (h *health) recordSaved(saved *kvpb.BackupPage, c confirmation) {
 	if saved == nil {
 		return
@@ -42,12 +42,12 @@ func (h *health) recordSaved(saved *kvpb.BackupPage, c confirmation) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.savedRevision = saved.Revision
-	if until.After(h.savedUntil) && !until.After(time.Now()) { // a base has the time of a node's clock
+	if until.After(h.savedUntil) && !until.After(time.Now()) { // ignore a future time from a node's clock
 		h.savedUntil = until
 	}
 }
 
-// saved returns the revision of a restore, and for how long changes may be missing from it.
+// saved returns the revision at which a restore would end, and the length of the period whose changes it may lack.
 func (h *health) saved() (revision int64, lag time.Duration) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -83,8 +83,8 @@ func (h *health) basesFail() bool {
 	return failures >= baseFailuresMax
 }
 
-// ready says why the backup does not do its job. The probe has no authentication, so the causes,
-// which name buckets and identities, are only in the log.
+// ready returns an error if the backup is not working. The probe has no authentication, so the error leaves out the causes, which
+// name buckets and identities. Those are in the log.
 func (h *health) ready(context.Context) error {
 	advanced, failures := h.state()
 	switch {

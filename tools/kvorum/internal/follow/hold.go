@@ -1,7 +1,7 @@
 package follow
 
-// The nodes keep compacted history only for a follower that keeps polling. A backup that waits for its
-// destination reads no events, so it polls in the background, just to say which history it needs.
+// The nodes keep compacted history only for a follower that keeps polling. A backup reads no events while it waits for its
+// destination. So it polls in the background, only to tell the nodes which history it needs.
 
 import (
 	"context"
@@ -23,7 +23,7 @@ const (
 	farFuture = math.MaxInt64 / 2
 )
 
-// newFollower returns a connection whose polls have a new name.
+// newFollower returns a connection whose polls carry a new, unique follower name.
 func newFollower(c feed.Conn, prefix string) feed.Conn { return feed.Named(c, prefix+rand.Text()) }
 
 // hold tells the nodes that a follower needs the history after a revision, and reports whether that is gone.
@@ -53,23 +53,24 @@ func HoldHistory(ctx context.Context, c feed.Conn, revision int64) (release func
 	stop := repeat(ctx, func(ctx context.Context) { hold(ctx, follower, revision) })
 	return func() {
 		stop()
-		hold(ctx, follower, farFuture) // or a defragmentation would wait until the nodes forget the follower
+		// Release the history now. Otherwise a defragmentation would wait until the nodes forget the follower.
+		hold(ctx, follower, farFuture)
 	}
 }
 
-// need is the revision after which a continuous backup lacks the events, and when it last polled for them.
+// need has the revision after which a continuous backup still needs the events, and the time of its last poll for them.
 type need struct {
 	revision int64
 	polledAt time.Time
 }
 
-// holdFrom is hold for the recorder's own follower. holdWhileBlocked repeats it.
+// holdFrom calls hold for the recorder's own follower, and records the revision so that holdWhileBlocked can repeat the call.
 func (r *recorder) holdFrom(ctx context.Context, revision int64) (compacted bool) {
 	r.needs.Store(&need{revision, time.Now()})
 	return hold(ctx, r.feed, revision)
 }
 
-// holdWhileBlocked polls unless the feed does. It runs in its own goroutine.
+// holdWhileBlocked repeats the last hold, unless the feed has been polled recently. It runs in its own goroutine.
 func (r *recorder) holdWhileBlocked(ctx context.Context) {
 	n := r.needs.Load()
 	if n != nil && time.Since(n.polledAt) >= holdEvery {

@@ -25,7 +25,7 @@ type pendingEntries struct {
 // hasJournal reports whether the chain that ends with a page records the journal.
 func hasJournal(last *kvpb.BackupPage) bool { return last.GetNextEntry() != 0 }
 
-// learnEnd takes the NextEntry of a reply, which may come from a node that lags.
+// learnEnd raises end to the NextEntry of a reply. It never lowers end, because the reply may come from a node that lags.
 func (j *pendingEntries) learnEnd(nextEntry uint64) { j.end = max(j.end, nextEntry) }
 
 // due returns the entries for the next page, given the newest revision whose events have all arrived.
@@ -60,7 +60,7 @@ func (r *recorder) fetchEntries(ctx context.Context) error {
 		return err
 	}
 	entries := answer.Entries
-	if answer.Entry != nil { // a single entry has its users and roles beside it
+	if answer.Entry != nil { // for a single entry, the reply has the users and roles in a separate field
 		answer.Entry.Auth = answer.Auth
 		entries = append(entries, answer.Entry)
 	}

@@ -14,8 +14,8 @@ import (
 const (
 	// metadataEvery is how often the metadata is written while nothing else calls for it.
 	metadataEvery = time.Hour
-	// ttlUnknown stands in recorder.leaseTTLs for a lease that ended before the backup could ask for
-	// its time to live. It is not written: a restore chooses a time to live for such a lease.
+	// ttlUnknown is the value in recorder.leaseTTLs for a lease that ended before the backup could ask for its time to live. It
+	// is never written to the backup: a restore chooses a time to live for such a lease.
 	ttlUnknown = -1
 	// pastLastEntry is a journal entry that never exists. The answer to a request for it has the
 	// cluster's position and members, and no keys, leases or users.

@@ -116,8 +116,8 @@ func (r *recorder) stallCause() error {
 	return cmp.Or(r.dest.Failure(), r.failure, r.cluster.Conn().LastError(), errors.New("no quorum is reachable"))
 }
 
-// reportIfSaved tells the cluster that the backup is good, once everything up to r.unreported is saved.
-// It does not while bases fail, so that the cluster's alert fires even if nobody scrapes this process.
+// reportIfSaved tells the cluster that the backup is good, once everything up to r.unreported is saved. It sends no report while
+// bases keep failing or are overdue, so that the cluster's alert fires even if nobody scrapes this process.
 func (r *recorder) reportIfSaved(ctx context.Context) {
 	if r.unreported.reachedBy(r.dest.Saved()) && !r.health.basesFail() && !r.baseOverdue() {
 		r.unreported, r.reportedAt = confirmation{}, time.Now()
@@ -125,8 +125,8 @@ func (r *recorder) reportIfSaved(ctx context.Context) {
 	}
 }
 
-// baseOverdue reports whether the scheduled base is more than baseLateMax late. A base that stalls or
-// fills the disk ends the process, and the count of failures with it. This check survives a restart.
+// baseOverdue reports whether the scheduled base is more than baseLateMax late. A base that stalls or fills the disk ends the
+// process, which resets the count of failures. Unlike that count, this check works across restarts.
 func (r *recorder) baseOverdue() bool {
 	return r.BaseEvery > 0 && r.dest.BaseDue(r.BaseEvery+baseLateMax)
 }

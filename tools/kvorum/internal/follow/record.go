@@ -18,7 +18,7 @@ const (
 	markEvery = 10 * time.Second
 	// pendingMax is the size of pending events, in bytes, above which they are written at once.
 	pendingMax = 4 << 20
-	// packFrom is the place in a revision from which on its deletes are packed: see package deleterun.
+	// packFrom is the index within a revision from which its deletes are packed into runs: see package deleterun.
 	packFrom = 10_000
 	// packVersion is the first cluster version whose releases all read packed deletes.
 	packVersion = 6

@@ -90,9 +90,9 @@ type recorder struct {
 	advancedAt time.Time
 	// failure is the last retryable error since the backup was last up to date, or nil.
 	failure error
-	// A confirmation is in unreached until dest.Last() has everything that it confirms. If a report is
-	// due then, it moves to unreported, until dest.Saved() has that too. Each field is zero while it
-	// has no confirmation, and a newer one never replaces it: a busy backup would never reach that.
+	// unreached holds a confirmation until dest.Last() has everything that it confirms. If a report is due then, the confirmation
+	// moves to unreported until dest.Saved() has that too. Each field is zero while it holds none. A newer confirmation never
+	// replaces a waiting one, because a busy backup might then never reach any.
 	unreached, unreported confirmation
 	// reportedAt is when the cluster was last told that the backup is good.
 	reportedAt time.Time
@@ -110,7 +110,7 @@ func (r *recorder) ask(ctx context.Context, request *kvpb.BackupRequest) (*kvpb.
 	return answer, r.checkUID(answer.ClusterUid)
 }
 
-// askAnyCluster is ask without the check of the cluster's UID.
+// askAnyCluster is like ask, but does not check the cluster's UID.
 func (r *recorder) askAnyCluster(ctx context.Context, request *kvpb.BackupRequest) (*kvpb.BackupPage, error) {
 	all := &kvpb.BackupPage{}
 	err := r.cluster.Backup(ctx, request, func(page []byte) error {

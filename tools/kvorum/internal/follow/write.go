@@ -88,7 +88,7 @@ func (r *recorder) nextPage() *kvpb.BackupPage {
 		Revision: last.Revision, TimeMillis: last.TimeMillis, ClusterId: last.ClusterId, ClusterUid: r.uid, Term: r.term,
 		NextEntry: last.NextEntry, LeasesJournaled: last.LeasesJournaled,
 	}
-	if !hasJournal(p) { // the changes of such a cluster have no times, so their arrival stands in
+	if !hasJournal(p) { // such a cluster's changes have no times, so use their arrival time
 		p.TimeMillis = max(p.TimeMillis, r.heardAt.UnixMilli())
 	}
 	return p

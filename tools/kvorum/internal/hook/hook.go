@@ -17,8 +17,8 @@ import (
 // maxOutputBytes bounds the output that an error quotes.
 const maxOutputBytes = 2048
 
-// wrapper reports the exit code through a pipe, because a supervised job reaps all children
-// of this process and so may take the result of wait(2).
+// wrapper is a shell script that runs the command and reports its exit code through a pipe. wait(2) is not reliable for that,
+// because a supervised job reaps all children of this process.
 const wrapper = `/bin/sh -c "$1" 3>&-; echo $? >&3`
 
 // Command is a line for /bin/sh. An empty line succeeds without running anything.
@@ -30,7 +30,7 @@ type Command struct {
 	// inherits it, and can write to it after this process has ended. Otherwise the output is
 	// captured in a temporary file, to be quoted in an error.
 	Output *os.File
-	// Logf, if set, keeps that temporary file if a daemon still has it open, and reports its name.
+	// If Logf is set, that temporary file is kept while a daemon still has it open, and Logf reports its name.
 	Logf func(format string, args ...any)
 }
 
@@ -84,7 +84,7 @@ func (c Command) capture() (*os.File, error) {
 	switch {
 	case err != nil:
 	case c.Logf == nil:
-		_ = os.Remove(f.Name()) // it stays readable
+		_ = os.Remove(f.Name()) // the open file stays readable
 	default:
 		// Every process that inherits the file shares this lock, so it lasts until the last one closes it.
 		_ = tryLock(f) // without locks, release removes the file
@@ -112,7 +112,7 @@ func (c Command) release(captured *os.File) {
 
 func tryLock(f *os.File) error { return syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB) }
 
-// tail returns nothing if f is nil or cannot be read.
+// tail returns the last maxOutputBytes of f, or nil if f is nil or cannot be read.
 func tail(f *os.File) []byte {
 	info, err := f.Stat()
 	if err != nil {

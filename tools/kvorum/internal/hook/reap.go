@@ -7,9 +7,8 @@ import (
 	"syscall"
 )
 
-// ReapOrphans makes the first process of a container collect the exit status of all its children,
-// until ctx ends. It inherits the daemons that commands start, which would remain as zombies.
-// Meanwhile, the process must start children only with Command.Run.
+// ReapOrphans reaps all children of this process until ctx ends, if it is PID 1, as in a container. PID 1 inherits the daemons
+// that commands start, which would otherwise remain as zombies. Meanwhile, the process must start children only with Command.Run.
 func ReapOrphans(ctx context.Context) {
 	if os.Getpid() != 1 {
 		return

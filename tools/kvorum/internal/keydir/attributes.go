@@ -10,8 +10,8 @@ import (
 	"syscall"
 )
 
-// Attributes are the mode and owner of written files. What is nil is taken from the file that
-// is replaced; a new file then has mode 0644 less the umask, and belongs to this process.
+// Attributes are the mode and owner of written files. A nil field is taken from the file that is replaced. If there is none, the
+// file has mode 0644 less the umask, and belongs to this process's user.
 type Attributes struct {
 	Mode     *fs.FileMode
 	UID, GID *int
@@ -57,8 +57,8 @@ func (a Attributes) Match(info fs.FileInfo) bool {
 		(a.UID == nil || *a.UID == int(stat.Uid)) && (a.GID == nil || *a.GID == int(stat.Gid))
 }
 
-// Create writes a new file that will replace old, or nothing if old is nil. The file has its
-// attributes before it has content. The caller syncs and closes it.
+// Create writes a new file that is to replace the file old, which is nil if there is none. It sets the attributes before it
+// writes the content. The caller must sync and close the file.
 func (a Attributes) Create(root *os.Root, name string, data []byte, old fs.FileInfo) (f *os.File, err error) {
 	uid, gid, mode := -1, -1, fs.FileMode(0o644)
 	if old != nil {

@@ -20,8 +20,8 @@ const StateName = ".kvorum-sync"
 // maxSegmentBytes is NAME_MAX of the usual file systems.
 const maxSegmentBytes = 255
 
-// reserved reports whether a file is neither read nor written. A key that could write to .git
-// could run code, through a hook.
+// reserved reports whether a path segment must be neither read nor written. A key that could write to .git could run code through
+// a Git hook.
 func reserved(segment string) bool {
 	segment = strings.ToLower(segment)
 	return segment == ".git" || strings.HasPrefix(segment, StateName)
@@ -48,7 +48,7 @@ func CheckName(prefix, name string) error {
 	return nil
 }
 
-// Below returns the name of a path inside dir, and whether that is a valid name.
+// Below returns path relative to dir, and whether that is a valid name inside dir.
 func Below(dir, path string) (name string, ok bool) {
 	dir, dirErr := filepath.Abs(dir)
 	path, pathErr := filepath.Abs(path)
@@ -72,9 +72,8 @@ func Parents(name string) iter.Seq[string] {
 	}
 }
 
-// Inspect follows the path to name, and stops at the first part that is missing or no
-// directory. It returns that part or name, with nil if it is missing. Anything but
-// directories and regular files is an error.
+// Inspect walks the path to name, and stops at the first component that is missing or is not a directory. It returns the path up
+// to that component, or else name. info is nil if that path is missing. A symbolic link or a special file on the way is an error.
 func Inspect(root *os.Root, name string) (at string, info fs.FileInfo, err error) {
 	for at = range Parents(name + "/") {
 		switch info, err = root.Lstat(at); {

@@ -19,9 +19,9 @@ import (
 // directory with its next version. The names of those directories begin with two dots too.
 const volumeLink = "..data"
 
-// Read returns the files of a directory byte for byte, sorted by name, without .git, a volume's
-// lost+found and the state of kvorum sync. It follows symbolic links only to files inside the
-// directory. Of a mounted ConfigMap or Secret, it reads one version.
+// Read returns the files of a directory byte for byte, sorted by name. It skips .git, a volume's lost+found and the state of
+// kvorum sync. It follows symbolic links only to files inside the directory. For a mounted ConfigMap or Secret, all files come
+// from the same version.
 func Read(dir string) ([]keyfile.Entry, error) {
 	root, err := os.OpenRoot(dir)
 	if err != nil {
@@ -40,7 +40,7 @@ type reader struct {
 	bytes   int
 }
 
-// directory reads the files below dir as the keys below another path.
+// directory reads the files below dir. Their keys begin with the path keys instead of dir.
 func (r *reader) directory(dir, keys string) error {
 	version, _ := r.root.Readlink(path.Join(dir, volumeLink)) // empty in an ordinary directory
 	if !strings.HasPrefix(version, "..") || version == ".." || strings.Contains(version, "/") {

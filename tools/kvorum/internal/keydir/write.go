@@ -37,7 +37,7 @@ func Write(dir, prefix string, entries []keyfile.Entry, a Attributes) error {
 		}
 		existing[i] = info
 	}
-	changed := map[string]bool{} // directories, of which any may be new
+	changed := map[string]bool{} // the directories to sync, including all parents, which may be new
 	for i, e := range entries {
 		if Holds(root, e.Key, existing[i], e.Value) && a.Match(existing[i]) {
 			continue
@@ -57,7 +57,7 @@ func Write(dir, prefix string, entries []keyfile.Entry, a Attributes) error {
 	return nil
 }
 
-// checkNames requires sorted entries.
+// checkNames fails if an entry cannot be a file. The entries must be sorted.
 func checkNames(prefix string, entries []keyfile.Entry) error {
 	files := map[string]bool{}
 	for _, e := range entries {
@@ -83,7 +83,8 @@ func Holds(root *os.Root, name string, info fs.FileInfo, data []byte) bool {
 	return err == nil && bytes.Equal(content, data)
 }
 
-// replace does not use atomicfile.File, which is not confined to a root and has a fixed mode.
+// replace atomically replaces the file of an entry. It does not use atomicfile.File, which is not confined to a root and has a
+// fixed mode.
 func replace(root *os.Root, e keyfile.Entry, old fs.FileInfo, a Attributes) error {
 	if err := root.MkdirAll(path.Dir(e.Key), 0o755); err != nil {
 		return err

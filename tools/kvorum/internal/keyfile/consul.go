@@ -13,8 +13,9 @@ type consulItem struct {
 	LockIndex, CreateIndex, ModifyIndex uint64
 }
 
-// consul reads an export of Consul. Its flags have no equivalent, and its folders are no keys.
-// Other lists of keys and values must not pass for one: "true" is valid base64.
+// consul parses the output of consul kv export. It drops Consul's flags, which have no equivalent, and its folder entries. The
+// fields are checked strictly, because another list of keys and values must not be mistaken for an export: a plain value such as
+// "true" is also valid base64.
 func (j *jsonParser) consul() error {
 	j.in.DisallowUnknownFields()
 	if _, err := j.in.Token(); err != nil {

@@ -10,18 +10,18 @@ import (
 	"github.com/kvorum/kvorum/tools/kvorum/internal/shell"
 )
 
-// The .env libraries for Go either expand $NAME or cut a value at any #, and all keep the last
-// of two equal names. Each of those would store a wrong value without an error.
+// This file has its own .env parser. The libraries for Go either expand $NAME or cut a value at any #, and all of them keep the
+// last of two equal names. Each of those behaviours would store a wrong value without an error.
 //
-// The dialects are those of shells, Node, Python, Ruby and Compose. Syntax that only some of
-// them have is read as they do, unless that means running or splitting a command, or others give
-// it another meaning: then it is refused. Values that they expand or unescape differently get a notice.
+// The parser accepts the dialects of shells, Node, Python, Ruby and Compose. Syntax that only some dialects have is read as those
+// dialects read it. It is refused if it would run or split a command, or if other dialects give it another meaning. A value that
+// the dialects expand or unescape differently gets a notice.
 
 var (
 	envName = regexp.MustCompile(`^(export[ \t]+)?([A-Za-z_][\w./-]*)(?:[ \t]*(=)|(:)[ \t]|[ \t]*(?:[ \t]#.*)?$)`)
-	// shellSyntax is an escaped space, a continued line, or a second command.
+	// shellSyntax matches an escaped space, a continued line, or a second command.
 	shellSyntax = regexp.MustCompile(`\\[ \t]|[ \t]\\$|;[ \t]*export[ \t]`)
-	// exportSyntax is what a shell does not take literally in a line that is written for one.
+	// exportSyntax matches what a shell does not take literally. It applies only to lines that begin with "export".
 	exportSyntax = regexp.MustCompile("['\"`\\\\;]|[ \t]\\w+=")
 	expansion    = regexp.MustCompile(`\$[\w{($]`)
 )

@@ -66,7 +66,7 @@ func (v *envValue) singleQuoted(s string) (string, error) {
 	return rest, nil
 }
 
-// doubleQuoted keeps a backslash that begins no escape.
+// doubleQuoted reads a part in double quotes, and returns the text after it. A backslash that begins no known escape is kept.
 func (v *envValue) doubleQuoted(s string) (string, error) {
 	for i := 0; i < len(s); i++ {
 		c := s[i]

@@ -19,7 +19,7 @@ var (
 	iniMarker = regexp.MustCompile(`(^|\s)[;#]|[;#]\s|^("[^"]*"|'[^']*')[;#]`)
 )
 
-// The notices name every line to which they apply, because each may be the one that lost something.
+// Each of these notices lists every line to which it applies, because any of those lines may have lost something.
 const (
 	iniCommentNotice   = "text from a ; or # on is removed as a comment"
 	iniKeptNotice      = "a ; or # is kept in the value, although some dialects begin a comment there"
@@ -47,7 +47,8 @@ func (p *iniParser) noteLine(notice, name string, line int) {
 	p.noteAlways(notice, fmt.Sprintf("%.80q on line %d", name, line))
 }
 
-// invalidLine also names an unclosed quote, because the line may be meant as the rest of that value.
+// invalidLine returns the error for an invalid line. It also mentions an earlier unclosed quote, because the line may be meant as
+// the rest of that value.
 func (p *iniParser) invalidLine(line int) error {
 	if p.unclosed > 0 {
 		return p.errorf(line, "want [SECTION] or NAME = VALUE; the quote on line %d is not closed, and quotes cannot span lines", p.unclosed)
@@ -61,21 +62,22 @@ type iniHeader struct {
 	line      int
 }
 
-// iniValues are those of one key, and the line of the first.
+// iniValues has all values of one key, and the line of the first value.
 type iniValues struct {
 	line   int
 	values []string
 }
 
-// parse reads sections as folders.
+// parse reads the file. Each section becomes a folder of keys.
 //
-// The library gets one entry at a time. It reports no lines, merges the section DEFAULT with the entries before the
-// first section, and cannot read both indented entries, as in smb.conf, and indented values, as in setup.cfg.
+// The INI library is given one entry at a time, because it has three problems with whole files. It reports no line numbers. It
+// merges the section DEFAULT with the entries before the first section. And it cannot read both indented entries, as in smb.conf,
+// and indented values, as in setup.cfg.
 func (p *iniParser) parse() error {
 	found := map[string]iniValues{}
 	var keys []string
 	var sections []iniHeader
-	filled := map[string]bool{} // has each section so far, by its folder
+	filled := map[string]bool{} // for the folder of each section so far, whether it has an entry
 	dir, lines := "", strings.Split(p.unixLines(), "\n")
 	for i := 0; i < len(lines); i++ {
 		text := strings.TrimSpace(lines[i])
@@ -191,7 +193,7 @@ func (p *iniParser) assignment(text string, line int) (name, value string, assig
 	}
 	entry := file.Section("").Keys()[0]
 	name, value = entry.Name(), entry.Value()
-	if strings.TrimSpace(before) == "-" { // the library numbers these
+	if strings.TrimSpace(before) == "-" { // the library replaces the name "-" with a number
 		name = "-"
 	}
 	if !assigned {

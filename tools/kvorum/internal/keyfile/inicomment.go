@@ -9,8 +9,8 @@ import (
 // findINIComment returns the comment at the end of the text after an entry's delimiter, or "". It also
 // reports whether a quote before the comment is not closed.
 //
-// A comment begins with ; or # after white space, outside balanced quotes. In place of the value,
-// white space must follow too, so that a colour such as #fff is a value.
+// A comment begins with ; or # after white space, outside balanced quotes. At the start of the value, white space must also
+// follow that character, so that a colour such as #fff is a value.
 func findINIComment(text string) (comment string, unclosed bool) {
 	start := len(text) - len(strings.TrimLeft(text, " \t"))
 	for i := start; i < len(text); i++ {

@@ -22,8 +22,8 @@ const base64Name = "$base64"
 type jsonParser struct {
 	*parser
 	in           *json.Decoder
-	offset, line int // line is that of offset
-	read         int // bytes that in has read
+	offset, line int // an offset in the text, and the number of its line
+	read         int // the bytes that the decoder has read
 	tooLong      bool
 }
 
@@ -59,7 +59,7 @@ func (p *parser) parseJSON() error {
 	return err
 }
 
-// ignoredJSON has json.Unmarshal check the syntax without copying the text.
+// ignoredJSON makes json.Unmarshal check the syntax without copying the text.
 type ignoredJSON struct{}
 
 func (*ignoredJSON) UnmarshalJSON([]byte) error { return nil }
@@ -98,7 +98,7 @@ func (j *jsonParser) lineAt(offset int) int {
 	return j.line
 }
 
-// peek returns the first byte of the next token, and moves line there. The text is valid JSON.
+// peek returns the first byte of the next token, and advances j.line to that token. The text must be valid JSON.
 func (j *jsonParser) peek() byte {
 	rest := bytes.TrimLeft(j.text[j.in.InputOffset():], " \t\r\n:,")
 	j.lineAt(len(j.text) - len(rest))

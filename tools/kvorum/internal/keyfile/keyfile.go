@@ -2,8 +2,8 @@
 // from the output of "consul kv export", and writes them as JSON, YAML and .env. Parsing what
 // Encode wrote gives the same keys and values.
 //
-// Nested maps are path segments. Scalars keep their text, a list is one value in JSON, and
-// null is no key. Every error names its place in the file.
+// Nested maps become path segments. A scalar keeps its text, a list is stored as one JSON value, and null means that there is no
+// key. Every error names its place in the file.
 package keyfile
 
 import (
@@ -78,16 +78,18 @@ type Entry struct {
 
 // File is a file to parse.
 type File struct {
-	Name     string // for messages
-	Format   Format
-	Data     []byte // UTF-8 or UTF-16
-	Document int    // of a YAML or properties file, from 1; 0: YAML must have only one, and properties are merged
+	Name   string // for messages
+	Format Format
+	Data   []byte // UTF-8 or UTF-16
+	// Document selects a document of a YAML or properties file, from 1. With 0, a YAML file must have only one document, and the
+	// documents of a properties file are merged.
+	Document int
 	// EscapeSlashes makes each name one path segment, whatever it contains.
 	EscapeSlashes bool
 }
 
-// Parse returns the entries sorted by key, and a notice of one line for each way in which they
-// may differ from what the file's author expects. It limits the memory of the process meanwhile.
+// Parse returns the entries of a file, sorted by key. It also returns a one-line notice for each way in which they may differ
+// from what the file's author expects. While it runs, it sets the process's soft memory limit: see memory.go.
 func Parse(f File) (entries []Entry, notices []string, err error) {
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(softMemoryLimit))
 	return parse(f)

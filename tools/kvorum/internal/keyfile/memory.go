@@ -6,12 +6,12 @@ import (
 	"runtime/metrics"
 )
 
-// The YAML library builds a whole document before its nodes can be counted, and a node takes
-// up to 170 times the memory of its text. So its input ends when the heap is full.
+// The YAML library builds a whole document before its nodes can be counted, and a node takes up to 170 times the memory of its
+// text. So the library reads through a heapBoundReader, which fails when the heap has grown too large.
 const (
 	// maxHeapBytes bounds the live heap while a YAML file is read.
 	maxHeapBytes = 195 << 20
-	// softMemoryLimit makes the garbage collector run, and so measure the live heap, when that is near maxHeapBytes.
+	// softMemoryLimit forces a garbage collection, which measures the live heap, soon after the heap reaches maxHeapBytes.
 	softMemoryLimit = 210 << 20
 )
 
@@ -20,13 +20,13 @@ var errHeapFull = errors.New("the heap is full")
 // heapBoundReader fails once the live heap exceeds maxHeapBytes.
 type heapBoundReader struct {
 	in     io.Reader
-	cycles uint64 // of the garbage collector, at the start; its measurements until then are of other work
+	cycles uint64 // the last garbage collection whose measurement predates this reader
 	full   bool
 }
 
 func newHeapBoundReader(in io.Reader) *heapBoundReader {
 	cycles, _ := lastCollection()
-	return &heapBoundReader{in: in, cycles: cycles + 1} // one may be running
+	return &heapBoundReader{in: in, cycles: cycles + 1} // a collection may already be running
 }
 
 func (r *heapBoundReader) Read(b []byte) (int, error) {

@@ -7,8 +7,8 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 )
 
-// A slash in a name is escaped as %2F. A name's own %2F becomes %252F, its %252F becomes %25252F, and so on. Other
-// percent signs stay, so each name has exactly one path segment, and each segment one name.
+// A slash in a name is escaped as %2F. A %2F that the name already has becomes %252F, a %252F becomes %25252F, and so on. Other
+// percent signs are unchanged. So names and path segments correspond one to one.
 var (
 	ownEscape     = regexp.MustCompile(`%((?:25)*2F)`)
 	escapedEscape = regexp.MustCompile(`%25((?:25)*2F)`)

@@ -11,11 +11,11 @@ import (
 type member struct {
 	name    string
 	value   []byte
-	members []member // nil: it has a value
+	members []member // nil if the member has a value
 }
 
-// nest turns path segments into nested maps. Where that is impossible, names keep their
-// slashes: below a key that has a value itself, and at the nesting limit.
+// nest turns the path segments of keys into nested maps. Names keep their slashes where that is impossible: below a key that has
+// a value itself, and at the nesting limit.
 func nest(prefix string, entries []Entry) ([]member, error) {
 	for _, e := range entries {
 		if !utf8.ValidString(e.Key) {

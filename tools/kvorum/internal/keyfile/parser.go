@@ -16,7 +16,7 @@ import (
 // maxExamples bounds the keys or values that a notice names, unless it reports a loss.
 const maxExamples = 3
 
-// examples are the first keys or values that a notice applies to, and the number of the others.
+// examples has the first keys or values to which a notice applies, and the number of further ones.
 type examples struct {
 	first []string
 	more  int
@@ -27,7 +27,7 @@ type parser struct {
 	name        string
 	text        []byte // UTF-8
 	entries     []Entry
-	lines       map[string]int      // of the entries so far
+	lines       map[string]int      // the line of each key so far
 	noted       map[string]examples // by notice
 	keys, bytes int
 
@@ -54,7 +54,7 @@ func (p *parser) decode(f File) (err error) {
 	return nil
 }
 
-// place omits a line that is 0.
+// place returns "NAME:LINE" for messages, or only the file's name if line is 0.
 func (p *parser) place(line int) string {
 	if line == 0 {
 		return p.name
@@ -154,7 +154,7 @@ func (p *parser) notices() (lines []string) {
 	return lines
 }
 
-// checkMap checks a map that is nested at a depth, with dir before each of its keys.
+// checkMap fails if a map is nested too deeply, or if dir, the prefix of its keys, is too long.
 func (p *parser) checkMap(line int, dir string, depth int) error {
 	switch {
 	case depth > maxDepth:

@@ -50,9 +50,9 @@ func (p *parser) parseProperties(number int) error {
 	return p.addProperties(slices.Concat(documents...))
 }
 
-// addProperties keeps the dots in names, and the last of two equal names.
+// addProperties adds the entries of logical lines. Dots in names are kept, and of two equal names the last one wins.
 //
-// The library gets one logical line at a time. It reports no lines of entries, and differs from
+// The properties library is given one logical line at a time. With a whole file, it reports no line numbers, and differs from
 // Java for continued names, CRLF after a backslash, and surrogate pairs.
 func (p *parser) addProperties(all []property) error {
 	loader := properties.Loader{Encoding: properties.UTF8, DisableExpansion: true}

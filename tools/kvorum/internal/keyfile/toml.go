@@ -15,7 +15,8 @@ import (
 	"github.com/kvorum/kvorum/internal/input/syntax"
 )
 
-// parseTOML stores numbers in decimal, 1_000 as 1000: TOML defines the value of each spelling.
+// parseTOML parses a TOML file. Unlike for YAML, numbers are stored in decimal, so 1_000 becomes 1000, because TOML defines the
+// value of each spelling.
 func (p *parser) parseTOML() error {
 	if syntax.TOMLItems(p.text) > syntax.MaxTOMLItems {
 		return p.tooLarge(0, syntax.MaxTOMLItems, "keys, tables and arrays in a TOML file")

@@ -10,7 +10,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 )
 
-// Node is a map, a list or a scalar of a YAML document. Null is none of them.
+// Node is a map, a list or a scalar of a YAML document. For null, Kind is 0.
 type Node struct {
 	Name     string // in its map
 	Place    string // where it was read, for messages

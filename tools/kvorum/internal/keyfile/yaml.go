@@ -13,14 +13,15 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 )
 
-// yamlParser walks nodes, which keep the text of scalars. It expands aliases itself, within limits.
+// yamlParser walks the library's nodes, which keep the original text of scalars. It expands aliases itself, so that it can limit
+// the expansion.
 type yamlParser struct {
 	*parser
 	nodes int
 }
 
-// document returns the document with a number, or for 0 the only one; nil if the file has none.
-// Documents with nothing but comments are not counted.
+// document returns the YAML document with the given number, from 1. For 0, it returns the only document, or nil if the file has
+// none. Documents that have only comments are not counted.
 func (p *parser) document(number int) (top *yaml.Node, err error) {
 	text := newHeapBoundReader(bytes.NewReader(p.text))
 	count := 0

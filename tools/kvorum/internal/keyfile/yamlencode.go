@@ -13,8 +13,8 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// encodeYAML prefers literal blocks for values of several lines. The encoder writes some of
-// them incorrectly, such as those that begin with a tab, so the result is read back.
+// encodeYAML writes multi-line values as literal blocks. The encoder writes some of those incorrectly, such as values that begin
+// with a tab. So encodeYAML parses its own output, and uses double quotes instead if the result differs.
 func encodeYAML(tree []member, entries []Entry, style Style) ([]byte, error) {
 	text, err := marshalYAML(yamlMap(tree, yaml.LiteralStyle, style.Typed, 1))
 	if err != nil {
@@ -37,7 +37,8 @@ func marshalYAML(n *yaml.Node) ([]byte, error) {
 func sameEntry(a, b Entry) bool { return a.Key == b.Key && bytes.Equal(a.Value, b.Value) }
 
 var (
-	// plainName matches no name that begins with a digit: readers differ in what they take for a number or a date.
+	// plainName matches the names that may need no quotes. It excludes names that begin with a digit, because YAML readers differ
+	// in what they treat as a number or a date.
 	plainName = regexp.MustCompile(`^[A-Za-z_][\w./-]*$`)
 	// portableNumber matches the numbers of JSON that YAML 1.1 reads as numbers too.
 	portableNumber = regexp.MustCompile(`^-?\d+(\.\d+([eE][-+]\d+)?)?$`)

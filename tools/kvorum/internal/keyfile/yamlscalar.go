@@ -19,9 +19,9 @@ var booleans = map[string]bool{"true": true, "yes": true, "y": true, "on": true,
 // base60 matches the sexagesimal numbers of YAML 1.1, in which 22:22 is 1342.
 var base60 = regexp.MustCompile(`^[-+]?[1-9][\d_]*(:[0-5]?\d)+(\.[\d_]*)?$`)
 
-// scalarJSON converts a scalar inside a list. Null and booleans keep their meaning in every
-// spelling, and so do the numbers that JSON spells the same. Everything else keeps its text as a
-// string: readers disagree on whether 007 is 7 and no is false, and the text loses nothing.
+// scalarJSON converts a scalar inside a list to JSON. Null and booleans keep their type in every spelling, and numbers keep it if
+// they are valid JSON as written. Everything else becomes a string with its original text, which loses nothing: YAML readers
+// disagree on whether 007 is 7, and whether no is false.
 func (y *yamlParser) scalarJSON(n *yaml.Node) string {
 	tag := n.ShortTag()
 	truth, boolean := booleans[strings.ToLower(n.Value)]

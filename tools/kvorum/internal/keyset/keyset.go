@@ -12,7 +12,7 @@ import (
 	"github.com/kvorum/kvorum/libs/client"
 )
 
-// Set is an immutable set of keys at one revision. That of a single prefix is a *client.Snapshot.
+// Set is an immutable set of keys at one revision. For a single prefix, it is a *client.Snapshot.
 type Set interface {
 	Revision() int64
 	Get(key string) (client.KeyValue, bool)
@@ -60,7 +60,7 @@ type sorted struct {
 	kvs      []client.KeyValue
 }
 
-// New makes a set of kvs, which it owns from then on. Of equal keys it keeps the first.
+// New returns a Set that takes ownership of kvs. If several elements have the same key, it keeps the first.
 func New(revision int64, kvs []client.KeyValue) Set {
 	slices.SortStableFunc(kvs, func(a, b client.KeyValue) int { return strings.Compare(a.Key, b.Key) })
 	return &sorted{revision, slices.CompactFunc(kvs, func(a, b client.KeyValue) bool { return a.Key == b.Key })}

@@ -11,10 +11,10 @@ type View struct {
 	client   *client.Client
 	prefixes []string
 	views    []*client.View     // one for each prefix
-	seen     []*client.Snapshot // of views, when Keys or Wait last looked
+	seen     []*client.Snapshot // the snapshot of each view at the last call of Keys or Wait
 }
 
-// Follow follows the prefixes until ctx ends. It logs when one falls behind.
+// Follow watches the prefixes until ctx ends. It logs when a watch fails, and when it resumes.
 func Follow(ctx context.Context, c *client.Client, prefixes []string, logf func(format string, args ...any)) (*View, error) {
 	v := &View{client: c, prefixes: disjoint(prefixes)}
 	for _, prefix := range v.prefixes {
@@ -44,8 +44,8 @@ func (v *View) Close() {
 	}
 }
 
-// Keys returns the newest keys. Several prefixes are read again: their watches advance
-// independently, so one may have delivered its part of a transaction and another not yet.
+// Keys returns the newest keys. With several prefixes, it reads them again at one revision. Their watches advance independently,
+// so their snapshots could show only part of a transaction.
 func (v *View) Keys(ctx context.Context) (Set, error) {
 	v.look()
 	if len(v.views) == 1 {

@@ -24,7 +24,7 @@ const (
 	pageBytes   = 512 << 10
 )
 
-// shortLine is a protocol line that any server accepts, because a login is as long.
+// shortLine is a length of NATS protocol line that every server accepts, because the CONNECT line is at least as long.
 const shortLine = 128
 
 // export is the copy of one bucket.
@@ -33,12 +33,12 @@ type export struct {
 	c      *client.Client
 	js     jetstream.JetStream
 	config jsapi.StreamConfig
-	// lifetimes has the keys that end at another time than the bucket's TTL says. Their history is not
-	// copied, because JetStream would show an older entry once the last one has expired.
+	// lifetimes has the keys whose expiry differs from the bucket's TTL. Their history is not copied, because JetStream would
+	// show an older entry once the last entry has expired.
 	lifetimes   map[string]lifetime
 	permanent   map[int64]bool // the revisions of current values that were put with Nats-TTL: never
 	timeout     time.Duration
-	longestLine int // that the target has accepted
+	longestLine int // the longest protocol line that the target has accepted
 }
 
 // lifetime says how the last entry of a key is copied.
@@ -47,7 +47,8 @@ type lifetime struct {
 	ttl  string // for Nats-TTL; empty: the key is skipped
 }
 
-// findLifetimes also proves that the user may read the whole bucket, before the target is changed.
+// findLifetimes fills e.lifetimes and e.permanent. It also proves that the user may read the whole bucket, before the target is
+// changed.
 func (e *export) findLifetimes(ctx context.Context) error {
 	e.lifetimes, e.permanent = map[string]lifetime{}, map[int64]bool{}
 	if err := e.findPermanent(ctx); err != nil {
@@ -79,7 +80,8 @@ func (e *export) findLifetimes(ctx context.Context) error {
 	})
 }
 
-// findPermanent is for a bucket without a TTL, whose entries do not show which keys must outlive a later one.
+// findPermanent records the values that were put with "Nats-TTL: never" in a bucket without a TTL. The entries of such a bucket
+// do not show that setting, which matters if the bucket gets a TTL later.
 func (e *export) findPermanent(ctx context.Context) error {
 	if e.config.MaxAge > 0 || !e.config.AllowMsgTTL {
 		return nil
@@ -104,8 +106,8 @@ func (e *export) findPermanent(ctx context.Context) error {
 	}
 }
 
-// copy publishes the entries in their order. Each must get the next sequence number, so none
-// is lost or overtaken unnoticed.
+// copy publishes the entries in order. It checks that each entry gets the next sequence number, so a lost or reordered entry is
+// detected.
 func (e *export) copy(ctx context.Context) error {
 	ask := &kvpb.BucketEntriesRequest{Bucket: e.Bucket, Revision: e.Revision, Limit: pageEntries, MaxBytes: pageBytes}
 	return eachPage(ctx, e.c, ask, func(entries []*kvpb.BucketEntry) error {
@@ -133,12 +135,12 @@ func (e *export) copy(ctx context.Context) error {
 	})
 }
 
-// checkLine waits until the target has read a message whose protocol line is the longest so far. A server
-// does not announce its limit on lines, and enforces it by closing the connection.
+// checkLine waits until the target has read a message whose protocol line is the longest so far. A server does not announce its
+// max_control_line, and closes the connection if a line exceeds it.
 func (e *export) checkLine(m *nats.Msg) error {
 	line := len(m.Subject) + len(strconv.Itoa(m.Size()-len(m.Subject)-len(m.Reply)))
 	if len(m.Header) > 0 {
-		line += len(" 99") // their size
+		line += len(" 99") // the size of the headers
 	}
 	if line <= max(e.longestLine, shortLine) {
 		return nil
@@ -164,7 +166,7 @@ func (e *export) await(ctx context.Context, f jetstream.PubAckFuture) error {
 	}
 }
 
-// message returns nil for an entry that is not copied.
+// message converts an event into a JetStream message. It returns nil for an entry that is not copied.
 func (e *export) message(event *kvpb.Event) *nats.Msg {
 	m := nats.NewMsg(keymap.Subject(e.Bucket, event.Kv.Key))
 	if own, ok := e.lifetimes[string(event.Kv.Key)]; ok {

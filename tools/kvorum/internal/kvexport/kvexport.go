@@ -1,8 +1,7 @@
 // Package kvexport copies a bucket of Kvorum into a new bucket of JetStream's KeyValue store.
 //
-// The copy has the settings, history and markers as of one revision. Its revisions begin above that
-// one, so a watch that resumes at JetStream with a revision of Kvorum misses no entry, and an update
-// that expects such a revision fails.
+// The copy has the settings, history and markers as of one revision. Its own revisions begin above that revision. So a watch that
+// resumes at JetStream from a revision of Kvorum misses no entry, and an update that expects such a revision fails.
 package kvexport
 
 import (
@@ -25,7 +24,7 @@ import (
 // Target is an account in JetStream.
 type Target struct {
 	js      jetstream.JetStream
-	prefix  string // of requests
+	prefix  string // the subject prefix of JetStream's API
 	timeout time.Duration
 }
 
@@ -99,7 +98,8 @@ func (t *Target) Run(ctx context.Context, c *client.Client, bucket string) (Resu
 	if err != nil {
 		return Result{}, t.failure(err)
 	}
-	// Unlike first_seq, a purge leaves no setting behind, which programs that create the bucket at every start would not expect.
+	// Set the first sequence number with a purge. The setting first_seq would stay in the stream's configuration, which programs
+	// that create the bucket at every start do not expect.
 	if err = stream.Purge(ctx, jetstream.WithPurgeSequence(uint64(e.Revision)+1)); err == nil {
 		err = e.copy(ctx)
 	}
@@ -151,7 +151,8 @@ func (t *Target) discard(ctx context.Context, stream string, cause error) error 
 	return fmt.Errorf("%w. The incomplete bucket at the target was deleted", cause)
 }
 
-// failure adds a missing permission, which NATS reports apart from the request that timed out.
+// failure explains an error of the target. It adds a permission violation, which NATS reports asynchronously while the request
+// itself times out.
 func (t *Target) failure(err error) error {
 	switch last := t.js.Conn().LastError(); {
 	case errors.Is(err, nats.ErrNoResponders):

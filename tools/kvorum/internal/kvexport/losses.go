@@ -5,7 +5,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// countLosses adds what the copy of an entry lacks.
+// countLosses records the information that is lost when an entry is copied.
 func (e *export) countLosses(event *kvpb.Event) {
 	kv, put := event.Kv, event.Type == kvpb.Event_PUT
 	e.Lost.Add("entries that got a new revision and time", 1, kv.Key)
@@ -15,7 +15,7 @@ func (e *export) countLosses(event *kvpb.Event) {
 	e.Lost.If(event.Expired || (event.Purged && !e.config.AllowRollup), "markers whose reason was omitted", kv.Key)
 }
 
-// countSettings adds the settings that only the native API has.
+// countSettings records the loss of the bucket's settings that only the native API has.
 func (e *export) countSettings(b *kvpb.Bucket) {
 	const what = "settings that were omitted"
 	_, converted := jsapi.StoredConfig(b)

@@ -15,7 +15,7 @@ import (
 	"github.com/kvorum/kvorum/libs/client"
 )
 
-// Account is the buckets of an account in JetStream.
+// Account is a JetStream account whose buckets are imported.
 type Account struct {
 	Conn    *nats.Conn
 	Domain  string        // may be empty
@@ -34,7 +34,7 @@ type Outcome struct {
 // Kvorum or the source is unreachable. Then it checks all of them for changes. With Options.UntilIdle it
 // imports changed and new buckets again, until none has had a write for that long.
 //
-// options returns those of a bucket; for the name "", those of the whole run.
+// options returns the Options for a bucket or, for the name "", for the whole run.
 func (a Account) RunAll(ctx context.Context, c *client.Client, options func(bucket string) Options) ([]*Outcome, error) {
 	due, others, err := a.list(ctx)
 	switch {
@@ -152,7 +152,7 @@ func (a Account) list(ctx context.Context) (buckets []string, others int, err er
 	}
 	ctx, cancel := context.WithTimeout(ctx, a.Timeout)
 	defer cancel()
-	names := s.js.StreamNames(ctx) // unlike a list of their infos, it has those that are offline
+	names := s.js.StreamNames(ctx) // unlike ListStreams, this includes offline streams
 	for stream := range names.Name() {
 		if bucket, ok := keymap.BucketOfStream(stream); ok {
 			buckets = append(buckets, bucket)

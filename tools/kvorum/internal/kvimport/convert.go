@@ -77,7 +77,8 @@ func (e *entry) operation() kvpb.BucketWriteRequest_Operation {
 	return kvpb.BucketWriteRequest_PUT
 }
 
-// ttlMillis is the time to live that the entry has left, in the form of a write to a bucket.
+// ttlMillis returns the time to live that the entry has left, as a value for BucketWriteRequest.TtlMillis: -1 for never, and 0
+// for the bucket's default.
 func (e *entry) ttlMillis(settings *kvpb.BucketSettings, now time.Time) (int64, error) {
 	header, life := e.header.Get(jetstream.MsgTTLHeader), time.Duration(settings.GetTtlMillis())*time.Millisecond
 	own, err := time.ParseDuration(header)
@@ -102,14 +103,15 @@ func (e *entry) ttlMillis(settings *kvpb.BucketSettings, now time.Time) (int64, 
 	return max(min(life-now.Sub(e.time), life), time.Second).Milliseconds(), nil
 }
 
-// noteFormat has the revision in the source, the entry's time, and the source's origin.
+// noteFormat is the note of an imported entry. It has the entry's revision and time in the source, and Source.origin.
 const noteFormat = "imported: revision %d of %s from the JetStream bucket created %s"
 
 func (e *entry) note(origin string) string {
 	return fmt.Sprintf(noteFormat, e.revision, e.time.UTC().Format(time.RFC3339), origin)
 }
 
-// importedAs returns the source's revision and time in a note, or zeros if it is not of this origin.
+// importedAs parses a note of noteFormat, and returns the entry's revision and time in the source. It returns zeros if the entry
+// was not imported from this origin.
 func importedAs(note, origin string) (revision uint64, at time.Time) {
 	var written, from string
 	if _, err := fmt.Sscanf(note, noteFormat, &revision, &written, &from); err != nil || from != origin {

@@ -80,7 +80,7 @@ func (t *target) copy(ctx context.Context, src *Source, o Options) (Result, erro
 	return r, context.Cause(ctx)
 }
 
-// dispatch queues the deletes of vanished keys, and then all entries of the source.
+// dispatch queues the deletes of the keys that have vanished from the source, and then all entries of the source.
 func (c *copier) dispatch(ctx context.Context, src *Source, o Options, newest *uint64) error {
 	for key, k := range c.keys {
 		if !k.vanished {

@@ -15,8 +15,8 @@ import (
 	"github.com/kvorum/kvorum/libs/client"
 )
 
-// Policy says what happens to a key whose state in Kvorum is not the result of an import, and
-// differs from the source's.
+// Policy says how a conflict is resolved: a key that somebody has written in Kvorum and that differs from the source, or an
+// imported key that the source no longer has.
 type Policy string
 
 // The policies.
@@ -46,9 +46,9 @@ type Result struct {
 	Kept    int64  `json:"kept"`    // conflicting keys that were left alone
 	Deleted int64  `json:"deleted"` // imported keys that the source no longer has
 	Skipped int64  `json:"skipped"` // keys that were left alone because of their lease or TTL
-	// SourceRevision is the newest one that was read.
+	// SourceRevision is the newest revision that was read from the source.
 	SourceRevision uint64 `json:"source_revision"`
-	// Changed: the source was written to during the import.
+	// Changed says that the source was written to during the import.
 	Changed bool `json:"source_changed"`
 }
 

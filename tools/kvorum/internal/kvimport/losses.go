@@ -17,8 +17,8 @@ import (
 	"github.com/kvorum/kvorum/tools/kvorum/internal/losses"
 )
 
-// warnOfSettings names the settings in which the bucket differs from the source. It compares all that
-// the NATS client knows, so a new one is not missed.
+// warnOfSettings names the settings in which the bucket differs from the source. It compares all settings that the NATS client
+// knows, so that a newly added setting is not missed.
 func (t *target) warnOfSettings(from jetstream.StreamConfig, warn func(string)) error {
 	from.Metadata = maps.Clone(from.Metadata)
 	maps.DeleteFunc(from.Metadata, func(name, _ string) bool { return strings.HasPrefix(name, "_nats.") })
@@ -66,7 +66,7 @@ func (t *target) check(key []byte, e *entry) error {
 	return err
 }
 
-// countLosses adds what the copy of an entry lacks.
+// countLosses records the information that is lost when an entry is copied.
 func (t *target) countLosses(lost *losses.Tally, key []byte, e *entry) {
 	put := e.operation() == kvpb.BucketWriteRequest_PUT
 	for name := range e.header {

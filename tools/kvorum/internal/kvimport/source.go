@@ -16,12 +16,12 @@ import (
 )
 
 const (
-	// fetchEntries and fetchBytes bound what is read ahead; the latter by the average size of the bucket's entries.
+	// fetchEntries and fetchBytes bound one fetch. fetchBytes is converted into a number of entries by their average size.
 	fetchEntries = 256
 	fetchBytes   = 512 << 10
 	// pollEvery is the pause after a fetch without entries.
 	pollEvery = 100 * time.Millisecond
-	// consumerIdle is when the source removes the consumer of an import that was killed.
+	// consumerIdle is the idle time after which the source removes the consumer of an import that was killed.
 	consumerIdle = 30 * time.Second
 )
 
@@ -75,7 +75,8 @@ func (s *Source) describe(ctx context.Context) (*jetstream.StreamInfo, error) {
 	return stream.CachedInfo(), nil
 }
 
-// failure adds a missing permission, which NATS reports apart from the request that timed out.
+// failure wraps an error of the source. It prefers a permission violation, which NATS reports asynchronously while the request
+// itself times out.
 func (s *Source) failure(err error) error {
 	if last := s.js.Conn().LastError(); errors.Is(last, nats.ErrPermissionViolation) {
 		err = last
@@ -83,10 +84,10 @@ func (s *Source) failure(err error) error {
 	return fmt.Errorf("reading the source: %w", err)
 }
 
-// origin tells the bucket from others of its name.
+// origin returns the bucket's creation time, which distinguishes it from other buckets with the same name.
 func (s *Source) origin() string { return s.info.Created.UTC().Format(time.RFC3339Nano) }
 
-// now is the time by the source's clock, if it has told it.
+// now returns the current time by the source's clock, or by the local clock if the source has not reported its time.
 func (s *Source) now() time.Time {
 	if s.info.TimeStamp.IsZero() {
 		return time.Now()
@@ -106,8 +107,8 @@ func (s *Source) changed(ctx context.Context) (bool, error) {
 	return info.State.LastSeq != s.info.State.LastSeq, nil
 }
 
-// scan visits the entries in order until it has caught up, and none has come for idle. Stopping
-// at the revision of the start would lose keys that are overwritten before they are read.
+// scan visits the entries in order until it has caught up, and no new entry has arrived for idle. It does not stop at the
+// revision that was the newest at the start, because it would then miss keys that are overwritten before they are read.
 func (s *Source) scan(ctx context.Context, idle time.Duration, visit func(e *entry, pending uint64) error) error {
 	r := &reader{Source: s}
 	defer r.close()
@@ -148,7 +149,7 @@ func (s *Source) scan(ctx context.Context, idle time.Duration, visit func(e *ent
 type reader struct {
 	*Source
 	consumer  jetstream.Consumer // nil: the next fetch creates one
-	delivered uint64             // by that consumer
+	delivered uint64             // the number of messages from that consumer
 	revision  uint64             // of the last entry
 	pending   uint64             // the entries after it, as the consumer has last reported
 }
@@ -183,8 +184,8 @@ func (r *reader) fetch(ctx context.Context) (entries []*entry, pending uint64, e
 	return entries, pending, batch.Error()
 }
 
-// request asks for the next entries. A fetch that does not wait ends after a second without a message, which is too
-// early on a slow link. So entries that are known to exist are waited for.
+// request fetches the next entries. FetchNoWait ends after a second without a message, which is too early on a slow link. So
+// request uses a waiting fetch for entries that are known to exist.
 func (r *reader) request() (jetstream.MessageBatch, error) {
 	state := r.info.State
 	n := min(max(fetchBytes*(state.Msgs+1)/(state.Bytes+1), 1), fetchEntries)

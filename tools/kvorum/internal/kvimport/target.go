@@ -36,14 +36,14 @@ type target struct {
 // keyState is what is known of a key in Kvorum. While entries are copied, it belongs to the
 // key's writer.
 type keyState struct {
-	revision  int64             // that the next write expects
+	revision  int64             // the revision that the next write expects
 	through   uint64            // the source's entries up to this revision need no copy
 	digest    [sha256.Size]byte // of the value; zero for a marker
-	foreign   bool              // its last entry is not from this source
+	foreign   bool              // its last entry was not imported from this source
 	expiry    time.Time         // when its entry expires at the source; zero for never
-	kept      bool              // a conflict was resolved in its favor
+	kept      bool              // it has a conflict, and the policy keeps Kvorum's state
 	protected bool              // it is foreign and has a lease or TTL, so it must not be written
-	skipped   bool              // an entry was not written for that reason
+	skipped   bool              // an entry was not written because the key is protected
 	vanished  bool              // it was imported, and the source has no entry for it now
 
 	sourceRevision uint64 // of the source's last entry, during compare
@@ -58,8 +58,8 @@ func (t *target) stateOf(e *kvpb.Event) keyState {
 	}
 	through, started := importedAs(kv.Note, t.origin)
 	k := keyState{revision: kv.ModRevision, through: through}
-	if t.settings.GetExpiryMarkerMillis() != 0 { // the copy got only the time that was left
-		started = time.Unix(0, kv.TimeNanos).Add(-time.Second) // which is rounded up to a second
+	if t.settings.GetExpiryMarkerMillis() != 0 { // the copy was written with only the remaining time to live
+		started = time.Unix(0, kv.TimeNanos).Add(-time.Second) // that time was raised to at least a second
 	}
 	if kv.TtlMillis != 0 {
 		k.expiry = started.Add(time.Duration(kv.TtlMillis) * time.Millisecond)
@@ -72,7 +72,7 @@ func (t *target) stateOf(e *kvpb.Event) keyState {
 	return k
 }
 
-// needs reports whether an entry is copied whatever the policy is.
+// needs reports whether the entry must be copied regardless of the conflict policy.
 func (k *keyState) needs(e *entry) bool { return !k.foreign && e.revision > k.through }
 
 func (k *keyState) live() bool { return k.digest != [sha256.Size]byte{} }
@@ -118,7 +118,7 @@ func (t *target) readEntries(ctx context.Context) error {
 	}
 }
 
-// readKeys reads the keys that the bucket will adopt.
+// readKeys reads the existing keys under the prefix of a bucket that does not exist yet. The new bucket will contain them.
 func (t *target) readKeys(ctx context.Context) error {
 	req := &kvpb.RangeRequest{Key: []byte(api.BucketPrefix(t.bucket)), RangeEnd: []byte("/" + t.bucket + "0")}
 	for {
@@ -189,7 +189,7 @@ func (k *keyState) resolve(policy Policy, now time.Time) (conflict bool) {
 	case k.sourceRevision == 0 && !k.expiry.IsZero() && !now.Before(k.expiry):
 		k.vanished = !k.foreign && k.live() && policy != Keep // the copy has outlived the original
 	case k.sourceRevision == 0:
-		// Its delete marker may have been removed, or the whole source emptied after a migration.
+		// The source has no entry for the key. Its delete marker may have been removed, or the source emptied after a migration.
 		conflict = !k.foreign && k.live()
 		k.vanished = conflict && policy == Overwrite
 	case k.foreign && k.equal:
@@ -211,8 +211,8 @@ func (t *target) create(ctx context.Context) error {
 	return err
 }
 
-// unreplaced fails if the bucket is no longer the one that the import began with, and so lacks
-// the entries that were copied first.
+// unreplaced fails if the bucket was deleted during the import, even if it was created again, because it then lacks the entries
+// that were copied first.
 func (t *target) unreplaced(ctx context.Context) error {
 	var info kvpb.BucketResponse
 	err := t.c.Call(ctx, api.SubjectBucketInfo, &kvpb.BucketInfoRequest{Name: t.bucket}, &info)

@@ -22,9 +22,9 @@ type Relay struct {
 	offset     int64
 }
 
-// Copy writes the new, complete lines of at least a level to w, each after the relay's name. A line
-// without a level counts as an error: it is a panic, or says why the program has exited. A file that
-// cannot be read has no new lines.
+// Copy writes the new, complete lines whose level is at least minimum to w, each prefixed with the relay's name. A line without a
+// level counts as an error, because it is a panic or says why the program has exited. An unreadable file is treated as having no
+// new lines.
 func (r *Relay) Copy(w io.Writer, minimum slog.Level) {
 	info, err := os.Stat(r.Path)
 	if err != nil || info.Size() == r.offset {

@@ -7,7 +7,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// ToEtcd counts what a page of a backup has, and a snapshot of etcd cannot have.
+// ToEtcd counts the data in a backup page that an etcd snapshot cannot represent.
 func (t *Tally) ToEtcd(p *kvpb.BackupPage) {
 	for _, kv := range p.Kvs {
 		t.keyToEtcd(kv)

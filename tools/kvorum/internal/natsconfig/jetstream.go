@@ -2,10 +2,11 @@ package natsconfig
 
 import "strings"
 
-// jetStreamRisk is why the configuration disables JetStream: its messages are not subject to a client's permissions.
+// jetStreamRisk explains why the configuration disables JetStream: the messages that JetStream publishes for a client bypass that
+// client's permissions.
 const jetStreamRisk = "With JetStream, even a client that is denied the store's subjects can write keys and forge events."
 
-// ownAccounts are the accounts in which the store's subjects exist. A hub without accounts has none.
+// ownAccounts returns the accounts in which the store's subjects exist, or nil for a hub without accounts.
 func (c *Config) ownAccounts() []string {
 	if c.LinkAccount == "" {
 		return nil
@@ -13,7 +14,7 @@ func (c *Config) ownAccounts() []string {
 	return append([]string{c.LinkAccount}, c.Accounts...)
 }
 
-// Notice returns sentences about what the configuration takes away from the hub, if it does.
+// Notice returns sentences which warn that the configuration disables JetStream, or nil with KeepJetStream.
 func (c *Config) Notice() []string {
 	if c.KeepJetStream {
 		return nil

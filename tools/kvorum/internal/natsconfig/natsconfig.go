@@ -25,7 +25,7 @@ type Config struct {
 	Leafs       []string // the nodes' leaf ports: HOST:PORT or a URL, which may have a login
 	LinkAccount string   // the hub's account for the link; empty: the hub has no accounts
 	LinkKey     string   // that account's public key in operator mode; empty in account mode
-	Accounts    []string // those that import the store
+	Accounts    []string // the accounts that import the store
 	Prefix      string   // of the imported subjects; empty: none
 	Domain      string   // of the NATS KeyValue API, if the accounts import that too
 	MaxPayload  uint64
@@ -35,7 +35,7 @@ type Config struct {
 	CA, Cert, Key string
 }
 
-// accountName needs no quoting in shell commands and file names.
+// accountName matches the accepted account names, which need no quoting in shell commands and file names.
 var accountName = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9_-]*$`)
 
 func (c *Config) check() error {

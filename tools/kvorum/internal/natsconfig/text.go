@@ -23,7 +23,7 @@ const discovery = "discovery"
 
 func (c *Config) exports() []export {
 	all := append([]export{{"service", "kv", "kv.>"}}, events...)
-	if c.Prefix != "" { // without one, it would mix with the discovery of the account's own services
+	if c.Prefix != "" { // without a prefix, it would mix with the discovery of the account's own services
 		all = append(all, export{"service", discovery, "$SRV.>"})
 	}
 	if c.Domain != "" {
@@ -34,17 +34,17 @@ func (c *Config) exports() []export {
 	return all
 }
 
-// keyValueAPI is the name of the export of the NATS KeyValue API. The names of its other exports
-// start with it. They get no prefix: the domain tells stores apart.
+// keyValueAPI is the name of the export of the NATS KeyValue API, and the prefix of the names of that API's other exports. Their
+// subjects get no --subject-prefix, because the JetStream domain already identifies the store.
 const keyValueAPI = "keyvalue"
 
 // streamed reports whether a request can get many replies.
 func (e export) streamed() bool { return e.name == discovery || e.name == keyValueAPI }
 
-// threshold is how long after a request, or its last reply, further replies are passed on.
+// threshold returns the export's response_threshold: how long after a request, or its last reply, NATS passes on further replies.
 func (e export) threshold() string {
 	if e.name == keyValueAPI {
-		return "2m" // pulls wait
+		return "2m" // a consumer's pull requests may wait for long
 	}
 	return "10s"
 }
@@ -52,7 +52,7 @@ func (e export) threshold() string {
 // discarded is the first token of subjects that nobody subscribes to.
 const discarded = "kvdiscarded"
 
-// local is an exported subject in an importing account.
+// local returns the subject under which an importing account sees an export.
 func (c *Config) local(e export) string {
 	if c.Prefix == "" || strings.HasPrefix(e.name, keyValueAPI) {
 		return e.subject

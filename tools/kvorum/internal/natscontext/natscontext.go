@@ -9,7 +9,7 @@ import (
 	"github.com/nats-io/nats.go"
 )
 
-// Context is how to connect.
+// Context has the servers and the connection options of a nats CLI context.
 type Context struct {
 	URLs    string
 	Options []nats.Option

@@ -8,8 +8,7 @@ import (
 	"path/filepath"
 )
 
-// Find finds one of the product's binaries: beside the running one,
-// where the build leaves it, or on the PATH.
+// Find returns the path of one of Kvorum's programs. It looks beside the running executable first, and then on the PATH.
 func Find(name string) (string, error) {
 	self, err := os.Executable()
 	if err == nil {

@@ -14,7 +14,7 @@ import (
 	"github.com/kvorum/kvorum/tools/kvorum/internal/hook"
 )
 
-// revokeTimeout bounds revoking the lease; it expires otherwise.
+// revokeTimeout bounds the revocation of the lease. If that fails, the lease expires by itself.
 const revokeTimeout = 3 * time.Second
 
 var errTaken = errors.New("another client has overwritten the key; it is registered again once that value is deleted")
@@ -34,15 +34,15 @@ type registration struct {
 	Config
 	client  *client.Client
 	session *client.Session
-	lease   int64  // with which the key was last seen; 0 before the first registration
-	written int64  // the key's mod revision then
-	state   string // last logged
+	lease   int64  // the lease that the key had when it was last seen; 0 before the first registration
+	written int64  // the key's mod revision at that time
+	state   string // the state that was logged last
 }
 
-// Keep checks and repairs the registration at every interval until ctx ends, and then removes
-// it. The first registration replaces an existing key, which a crashed predecessor may have
-// left. Later ones do not replace a newer value, so that two processes with one key do not keep
-// overwriting it. An older value has come back with a restore, and is replaced.
+// Keep checks and repairs the registration at every interval until ctx ends, and then removes it. The first registration replaces
+// an existing key, which a crashed predecessor may have left. Later registrations do not replace a newer value, so that two
+// processes with the same key do not keep overwriting each other. They do replace an older value, which a restore has brought
+// back.
 //
 // Keep fails only if the first registration is refused, or after LoginTimeout. It logs all other errors and retries.
 func Keep(ctx context.Context, c *client.Client, config Config) error {
@@ -87,7 +87,7 @@ func (r *registration) enter(state, message string) {
 }
 
 func (r *registration) ensure(ctx context.Context) (err error) {
-	if r.session == nil || r.session.Err() != nil { // the lease of a lost session expires
+	if r.session == nil || r.session.Err() != nil { // a lost session is simply replaced, and its lease expires
 		if r.session, err = r.client.NewSession(ctx, client.SessionTTL(r.TTL)); err != nil {
 			return err
 		}
@@ -120,7 +120,7 @@ func (r *registration) release(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), revokeTimeout)
 	defer cancel()
-	if r.lease != 0 && r.lease != r.session.Lease() { // that of a lost session may still hold the key
+	if r.lease != 0 && r.lease != r.session.Lease() { // the lease of a lost session may still hold the key
 		_, _ = r.client.RevokeLease(ctx, r.lease)
 	}
 	_ = r.session.Close(ctx)

@@ -11,7 +11,8 @@ import (
 	"text/template"
 )
 
-// textFunctions take the text last, so that it can come from a pipeline.
+// textFunctions returns the template functions for text. Each takes the text as its last argument, so that it can come from a
+// pipeline.
 func textFunctions() template.FuncMap {
 	return template.FuncMap{
 		"json": parseJSON, "toJSON": toJSON, "default": orDefault, "notNull": notNull, "printf": printf,
@@ -69,7 +70,7 @@ func Replace(text, old, new string, n int) (string, error) {
 	return strings.Replace(text, old, new, n), nil
 }
 
-// parseJSON keeps the text of numbers.
+// parseJSON decodes a JSON value. Numbers keep their original text.
 func parseJSON(text string) (v any, err error) {
 	if err := json.Unmarshal([]byte(text), new(json.RawMessage)); err != nil {
 		return nil, errors.New("the value is not JSON: " + err.Error())

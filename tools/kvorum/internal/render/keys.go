@@ -8,7 +8,7 @@ import (
 	"github.com/kvorum/kvorum/tools/kvorum/internal/keyset"
 )
 
-// keys is what the functions of a template read.
+// keys implements the template functions that read keys.
 type keys struct {
 	prefixes []string // relative keys are below the first
 	set      keyset.Set
@@ -21,7 +21,8 @@ func (k *keys) functions() template.FuncMap {
 	return template.FuncMap{"get": k.get, "lookup": k.lookup, "exists": k.exists, "list": k.list, "dirs": k.dirs, "match": k.match}
 }
 
-// resolve accepts a key that is relative to the first prefix, or that begins with / and any prefix.
+// resolve returns the full key for a template's argument. A relative key is below the first prefix. A key that begins with a
+// slash must be below one of the prefixes.
 func (k *keys) resolve(key string) (string, error) {
 	if !strings.HasPrefix(key, "/") {
 		return k.prefixes[0] + key, nil
@@ -60,8 +61,8 @@ func (k *keys) exists(key string) (bool, error) {
 	return found, err
 }
 
-// listed resolves a directory that is to be listed. Its name may come from a key, so it is never
-// expanded as a pattern; but one that has no keys and looks like a pattern is an error.
+// listed resolves a directory that is to be listed. The name may come from a key, so it is never expanded as a pattern. But if
+// the directory has no keys and its name looks like a pattern, that is an error.
 func (k *keys) listed(arg string) (string, error) {
 	dir, err := k.resolveDir(arg)
 	if err == nil && strings.Contains(arg+"/", "*/") && !keyset.Has(k.set, dir) {
@@ -87,7 +88,8 @@ func (k *keys) dirs(dir string) (names []string, err error) {
 	return names, err
 }
 
-// match lists the directory in which the pattern has its first special character.
+// match returns the keys that match a pattern. Their names are relative to the directory that contains the pattern's first
+// special character.
 func (k *keys) match(pattern string) (entries []entry, err error) {
 	end := strings.LastIndexByte(keyset.Literal(pattern), '/') + 1
 	dir, err := k.resolveDir(pattern[:end])

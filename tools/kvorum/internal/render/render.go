@@ -23,8 +23,8 @@ type Template struct {
 	keys   *keys
 }
 
-// Parse parses a template whose keys are relative to the first prefix, or absolute and below any.
-// The name is for messages.
+// Parse parses a template. Its keys must be relative to the first prefix, or absolute and below one of the prefixes. name appears
+// in error messages.
 func Parse(name, text string, prefixes []string) (*Template, error) {
 	k := &keys{prefixes: prefixes}
 	parsed, err := template.New(name).Option("missingkey=error").Funcs(k.functions()).Funcs(textFunctions()).Parse(text)

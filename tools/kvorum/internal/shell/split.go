@@ -5,9 +5,9 @@ import (
 	"strings"
 )
 
-// Split returns the words of an unfinished command line, without their quotes. The last word is the one
-// being typed, and is empty after a space. open is the quote that it has not closed, or 0. In earlier words
-// without single quotes or backslashes, exported variables and a leading ~/ are expanded. Nothing is run.
+// Split returns the words of an unfinished command line, without their quotes. The last word is the one being typed, and is empty
+// after a space. open is the quote character that is still open in that word, or 0. In earlier words without single quotes or
+// backslashes, exported variables and a leading ~/ are expanded. No command is run.
 func Split(line string) (words []string, open byte) {
 	var word []byte
 	started, literal := false, false
@@ -47,7 +47,8 @@ func expand(word string, literal bool) string {
 	return os.ExpandEnv(word)
 }
 
-// Continue returns printable text as it must be typed in bash inside the quote open, or for 0 outside quotes.
+// Continue escapes printable text so that it can be typed in bash inside the quote character open, or outside quotes if open is
+// 0.
 func Continue(text string, open byte) string {
 	switch open {
 	case '\'':

@@ -17,9 +17,9 @@ const (
 	childrenPage = 50
 )
 
-// Children returns the keys that begin with prefix and that the user may read, each cut after its next
-// slash. It skips what is below that. If there are more than it returns, prefix itself is among them, so
-// that a shell does not take their common beginning for that of all.
+// Children returns the completions of prefix: the readable keys that begin with it, each cut off after its next slash. If the
+// list is incomplete, it includes prefix itself. Otherwise a shell would insert the common beginning of the listed keys, which
+// the remaining keys may not share.
 func Children(ctx context.Context, c *client.Client, prefix string) []string {
 	from, to := prefix, string(keyspace.PrefixEnd([]byte(prefix)))
 	found, err := childrenIn(ctx, c, prefix, from, to)

@@ -26,7 +26,7 @@ func (s Selection) Span() client.Span {
 // Matcher reports whether a selection matches anything.
 type Matcher func(context.Context, Selection) (bool, error)
 
-// Keys matches the keys that exist.
+// Keys returns a Matcher for the keys that currently exist.
 func Keys(c *client.Client, opts ...client.ReadOption) Matcher {
 	return func(ctx context.Context, s Selection) (bool, error) {
 		res, err := c.Range(ctx, s.Span(), append([]client.ReadOption{client.CountOnly()}, opts...)...)
@@ -34,7 +34,7 @@ func Keys(c *client.Client, opts ...client.ReadOption) Matcher {
 	}
 }
 
-// Versions also matches deleted keys whose changes are stored.
+// Versions returns a Matcher that also matches deleted keys whose changes are still stored.
 func Versions(c *client.Client) Matcher {
 	return func(ctx context.Context, s Selection) (bool, error) {
 		if exists, err := Keys(c)(ctx, s); exists || err != nil {
@@ -45,9 +45,9 @@ func Versions(c *client.Client) Matcher {
 	}
 }
 
-// Alternative returns the first similar selection that matches and that the user may read: a
-// prefix for a key or the reverse, without a trailing *, or with or without a leading slash.
-// It gives up after any other error, since a suggestion is optional.
+// Alternative returns the first similar selection that matches and that the user may read. It tries a prefix instead of a key and
+// the reverse, the name without a trailing *, and the name with or without a leading slash. It gives up after any error other
+// than a denied permission, since a suggestion is optional.
 func Alternative(ctx context.Context, given Selection, matches Matcher) (Selection, bool) {
 	for _, s := range similar(given) {
 		if s == given {

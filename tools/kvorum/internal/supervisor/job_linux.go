@@ -15,7 +15,8 @@ import (
 // by starting its own process group or session.
 func becomeSubreaper() { _ = unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) }
 
-// processAttributes sends the command SIGTERM if both parent and supervisor are killed.
+// processAttributes returns the command's attributes. With Pdeathsig, the kernel sends it SIGTERM if the supervisor is killed,
+// even if the parent is killed too.
 func processAttributes(group bool) *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Setpgid: group, Pdeathsig: syscall.SIGTERM}
 }
@@ -31,8 +32,8 @@ func (j *Job) finished() bool {
 	}
 }
 
-// terminate sends SIGTERM once to each process. Children that a process starts afterwards
-// to clean up are spared until they are orphaned.
+// terminate sends SIGTERM once to each process. If a process then starts children to clean up, they get no SIGTERM until they are
+// orphaned.
 func (j *Job) terminate() {
 	children := j.processes()
 	for next := children[os.Getpid()]; len(next) > 0; next = next[1:] {

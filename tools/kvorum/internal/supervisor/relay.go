@@ -16,8 +16,8 @@ import (
 // The real-time signals that Linux's C libraries leave to programs. Other systems have none.
 const firstRealTimeSignal, lastRealTimeSignal = 35, 64
 
-// relayedSignals are the signals that a Relay passes on. On a terminal, those of job control
-// keep their effect on kvorum, so that the shell sees it stop.
+// relayedSignals returns the signals that a Relay passes on. On a terminal, it leaves out the job-control signals, so that they
+// still suspend kvorum and the shell notices.
 func relayedSignals() []os.Signal {
 	signals := append(svc.StopSignals(), syscall.SIGQUIT, syscall.SIGUSR1, syscall.SIGUSR2, syscall.SIGWINCH, syscall.SIGALRM, syscall.SIGABRT)
 	if !HasTerminal() {
@@ -29,9 +29,9 @@ func relayedSignals() []os.Signal {
 	return signals
 }
 
-// Relay handles signals in a supervisor whose command should not notice it. Where Listen stops
-// the job for any signal, a Relay sends each unchanged to the command alone. Only the first
-// SIGTERM is left to Job.Stop, so that the supervisor can release something before.
+// Relay handles signals in a supervisor that should be invisible to its command. Whereas Listen stops the job at a signal, a
+// Relay sends each signal unchanged, and only to the command. The exception is the first SIGTERM, which is left to Job.Stop, so
+// that the supervisor can first release what it holds.
 type Relay struct {
 	stopTimeout time.Duration
 	stopping    context.Context
@@ -43,9 +43,8 @@ type Relay struct {
 	interrupted bool // job has received SIGINT or SIGQUIT
 }
 
-// NewRelay starts handling signals. The context is canceled when the job must be stopped and
-// no other started: after SIGTERM, when the parent is gone, and after SIGINT or SIGQUIT while
-// there is no command to decide about them.
+// NewRelay starts handling signals. The returned context is canceled when the job must be stopped and no other may be started:
+// after SIGTERM, when the parent is gone, and after SIGINT or SIGQUIT while no command is running that could handle them.
 func NewRelay(ctx context.Context, stopTimeout time.Duration) (*Relay, context.Context) {
 	r := &Relay{stopTimeout: stopTimeout}
 	r.stopping, r.stop = context.WithCancel(ctx)
@@ -69,7 +68,7 @@ func (r *Relay) run(own <-chan os.Signal, forwarded <-chan syscall.Signal) {
 			case !ok:
 				r.stop()
 				return
-			case sig == syscall.SIGPIPE: // the parent's own
+			case sig == syscall.SIGPIPE: // it concerns the parent's own output
 			case sig == syscall.SIGTERM && !terminated:
 				terminated = true
 			default:
@@ -83,7 +82,8 @@ func (r *Relay) run(own <-chan os.Signal, forwarded <-chan syscall.Signal) {
 	}
 }
 
-// deliver sends a signal to the command, unless that has received it with its process group.
+// deliver sends a signal to the command. received says that the command already got it through its process group, so it is not
+// sent again.
 func (r *Relay) deliver(sig syscall.Signal, received bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -97,8 +97,8 @@ func (r *Relay) deliver(sig syscall.Signal, received bool) {
 	}
 }
 
-// Start starts the job that gets the signals from now on. Its Stop lets the command stop its
-// descendants itself.
+// Start starts the job that gets the signals from now on. That job's Stop first signals only the command, so that the command can
+// stop its descendants itself.
 func (r *Relay) Start(cmd *exec.Cmd, log io.Writer) (*Job, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

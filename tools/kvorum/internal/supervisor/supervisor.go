@@ -1,11 +1,10 @@
-// Package supervisor runs a command so that none of its processes outlives kvorum,
-// even if kvorum is killed (decision 20).
+// Package supervisor runs a command so that all its processes are stopped when kvorum is terminated or killed. See
+// docs/internals/decisions/0020-a-lock-has-a-supervisor.md.
 //
-// The process that the user started, the parent, calls Spawn, which runs the same command
-// line again as the supervisor. That one calls Listen, acquires what the command needs,
-// and starts the command as a Job. The parent forwards its signals through a pipe. When
-// the pipe closes, the parent is gone, and the supervisor stops the job before it
-// releases anything.
+// The process that the user started is the parent. It calls Spawn, which runs the same command line again in a second process,
+// the supervisor. The supervisor calls Listen, acquires what the command needs, such as a lock, and starts the command as a Job.
+// The parent forwards its signals through a pipe. When the pipe closes, the parent is gone, and the supervisor stops the job
+// before it releases anything.
 package supervisor
 
 import (
@@ -23,8 +22,8 @@ import (
 )
 
 const (
-	// variable marks the supervisor. The executable can be upgraded between the start
-	// of the parent and that of the supervisor, so the name must not change.
+	// variable is the environment variable that marks the supervisor. The executable can be upgraded between the starts of the
+	// parent and the supervisor, so this name must never change.
 	variable = "KVORUM_LOCK_KEEPER"
 	// pipeFD is the supervisor's file descriptor of the pipe.
 	pipeFD = 3
@@ -53,7 +52,7 @@ func Spawn(ctx context.Context, args []string, stdin io.Reader, stdout, stderr i
 	return spawn(ctx, args, append(svc.StopSignals(), syscall.SIGQUIT), stdin, stdout, stderr)
 }
 
-// SpawnRelay is Spawn for a supervisor that calls NewRelay instead of Listen.
+// SpawnRelay is like Spawn, for a supervisor that calls NewRelay instead of Listen.
 func SpawnRelay(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) error {
 	return spawn(ctx, args, relayedSignals(), stdin, stdout, stderr)
 }
@@ -128,10 +127,13 @@ func exitError(status syscall.WaitStatus, waitErr error) error {
 	return nil
 }
 
-// Listen handles signals in the supervisor. Any signal cancels waiting; if the parent
-// forwarded it, the cause is its ExitCode. Use it until the command starts. running is
-// canceled when the job must be stopped. Keyboard signals such as Ctrl-C do not cancel it:
-// the command receives them itself, and may continue.
+// Listen starts handling signals in the supervisor, and returns two contexts.
+//
+// Use waiting until the command starts. Any stop signal cancels it, and if the parent forwarded the signal, the cause is that
+// signal's ExitCode.
+//
+// running is canceled when the job must be stopped. Keyboard signals such as Ctrl-C do not cancel it, because the command
+// receives them itself, and may continue.
 func Listen(ctx context.Context) (waiting, running context.Context) {
 	waiting, stopWaiting := context.WithCancelCause(ctx)
 	running, stopRunning := context.WithCancel(ctx)

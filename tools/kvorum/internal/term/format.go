@@ -8,7 +8,7 @@ import (
 	"unicode/utf8"
 )
 
-// QuoteKey is Quote for a field that is followed by a space.
+// QuoteKey is like Quote, but also quotes text with spaces. It is for a field that a space separates from the next.
 func QuoteKey(key string) string {
 	if strings.Contains(key, " ") {
 		return strconv.Quote(key)

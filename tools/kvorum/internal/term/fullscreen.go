@@ -32,7 +32,7 @@ type FullScreen struct {
 
 	out   *os.File
 	in    int
-	saved *term.State // of in; nil if it is not a terminal
+	saved *term.State // the previous state of in; nil if in is not a terminal
 
 	mu     sync.Mutex
 	closed bool
@@ -43,7 +43,7 @@ const (
 	leaveFullScreen = "\x1b[?7h\x1b[?25h\x1b[?1049l"
 )
 
-// OpenFullScreen takes over the terminal out, a Writer around a file, until Close.
+// OpenFullScreen takes over the terminal until Close. out must be a Writer that wraps an *os.File.
 func OpenFullScreen(in io.Reader, out io.Writer) (*FullScreen, error) {
 	t := &FullScreen{out: out.(Writer).Writer.(*os.File), Quit: make(chan struct{}), Resized: make(chan os.Signal, 1)}
 	if f, ok := in.(*os.File); ok && term.IsTerminal(int(f.Fd())) {
@@ -88,7 +88,7 @@ func (t *FullScreen) Draw(render func(width, height int) []Line) error {
 	}
 	frame := "\x1b[H"
 	lines := render(width, height)
-	for i, l := range lines { // erase first: after a full line, that would remove its last character
+	for i, l := range lines { // erase each line first: erasing after a full line would remove its last character
 		if i > 0 {
 			frame += "\r\n"
 		}

@@ -40,8 +40,8 @@ func Transpose(cells [][]string) [][]string {
 // to fit.
 func Align(cells [][]string, width int) []string { return align(cells, width) }
 
-// Table is Align that never truncates what identifies a row: the first column, and the column KEY. A key, or
-// without one a first cell, that would leave too little room for the others gets a line of its own.
+// Table is like Align, but never truncates what identifies a row: the first column, and the column KEY. If a key would leave too
+// little room for the other cells, it gets a line of its own. Without a column KEY, that applies to the first column.
 func Table(cells [][]string, width int) (lines []string) {
 	if width == 0 {
 		return Align(cells, 0)
@@ -65,7 +65,7 @@ func Table(cells [][]string, width int) (lines []string) {
 	return lines
 }
 
-// align does not narrow the columns that whole lists.
+// align implements Align. It never narrows the columns whose indexes are in whole.
 func align(cells [][]string, width int, whole ...int) []string {
 	measure, longest := TextWidth, width
 	if width == 0 {

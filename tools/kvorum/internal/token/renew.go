@@ -14,12 +14,12 @@ const (
 	pauseMin = time.Second
 	// pauseMax bounds the backoff while the command gives no valid token.
 	pauseMax = 15 * time.Second
-	// freshFor is how long after a run a login causes no further one.
+	// freshFor is how long after a run of the command a login does not trigger another run.
 	freshFor = 2 * time.Second
 )
 
-// FromCommand runs a shell command that prints a token, and returns when it has the first or ctx ends.
-// Until Close, it runs the command again in the background.
+// FromCommand runs a shell command that prints a token, and returns once it has the first token. Until Close, it reruns the
+// command in the background to renew the token.
 func FromCommand(ctx context.Context, command string, env []string, logf Logf) (*Source, error) {
 	return renewing(ctx, func(ctx context.Context) ([]byte, error) { return run(ctx, command, env) }, logf)
 }
@@ -72,8 +72,8 @@ func (s *Source) keepFresh(ctx context.Context, renew func(context.Context) erro
 	}
 }
 
-// awaitNeed waits until a renewal is due, or the client logs in again. The server may then have refused the
-// token: its expiry may be unknown, a clock wrong, or its key withdrawn.
+// awaitNeed waits until a renewal is due, or the client logs in again. A new login can mean that the server has refused the token
+// early, because its expiry is unknown here, a clock is wrong, or its signing key was withdrawn.
 func awaitNeed(ctx context.Context, due <-chan time.Time, login wait.Signal) {
 	for began := time.Now(); ; {
 		select {

@@ -26,8 +26,8 @@ const (
 	errorBytesMax = 1 << 10
 )
 
-// wrapper runs the command, and writes its exit code to descriptor 3. Waiting for the process does not tell
-// that reliably: under kvorum lock, a supervisor.Job reaps all children.
+// wrapper is a shell script that runs the command, and writes its exit code to descriptor 3. Waiting for the process is not
+// reliable for that, because under kvorum lock a supervisor.Job reaps all children.
 const wrapper = `/bin/sh -c "$1" 3>&-; printf %d $? >&3`
 
 // run returns the output of a shell command, which gets no input.
@@ -42,7 +42,8 @@ func run(ctx context.Context, command string, env []string) ([]byte, error) {
 	stdout, stderr := &head{max: 2 * api.MaxTokenBytes}, &head{max: errorBytesMax}
 	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", wrapper, "sh", command)
 	cmd.Env, cmd.Stdout, cmd.Stderr, cmd.ExtraFiles, cmd.WaitDelay = env, stdout, stderr, []*os.File{w}, outputDelay
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // a prompt fails, instead of waiting for a terminal that the job has
+	// Without a terminal, a prompt fails instead of waiting for the terminal that the job uses.
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	failure := cmd.Run()
 	_ = w.Close()
@@ -50,7 +51,7 @@ func run(ctx context.Context, command string, env []string) ([]byte, error) {
 	switch {
 	case string(code) == "0" && len(bytes.TrimSpace(stdout.text)) > 0:
 		return textfile.Decode(stdout.text)
-	case string(code) == "0": // as does a pipeline whose first part has failed
+	case string(code) == "0": // a pipeline also exits with 0 if only its first part has failed
 		err = errors.New("the command has printed no token")
 	case len(code) > 0:
 		err = fmt.Errorf("the command has exited with code %s", code)

@@ -55,8 +55,8 @@ func parse(raw []byte) (token, error) {
 	return t, nil
 }
 
-// FromFile reads a file now and for each login, whatever the file's time says. It uses the last token
-// while the file is missing or invalid, and for a pipe.
+// FromFile returns a Source that reads a file now and again for each login, regardless of its modification time. It keeps the
+// last token while the file is missing or invalid, and if the file is a pipe.
 func FromFile(path string, logf Logf) (*Source, error) {
 	s := &Source{origin: "--token-file " + path, advice: "replace the file before that, or use --token-command", logf: logf, stop: func() {}}
 	read := func() error {
@@ -96,7 +96,7 @@ func (s *Source) get() token {
 
 func (t token) expired() bool { return !t.expiry.IsZero() && !time.Now().Before(t.expiry) }
 
-// Next returns the token for a login. If that has expired, it says so once, because servers give no reason.
+// Next returns the token for a login. It logs once if that token has expired, because servers give no reason for a refusal.
 func (s *Source) Next() string {
 	s.refresh()
 	s.mu.Lock()

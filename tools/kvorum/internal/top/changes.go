@@ -16,8 +16,8 @@ import (
 	"github.com/kvorum/kvorum/tools/kvorum/internal/term"
 )
 
-// Each sample reads one page of recent changes, whatever the write rate. It starts at most
-// maxRevisions back and holds pageBytes, or one change. The last maxPages are kept.
+// Each sample reads one page of recent changes, whatever the write rate. The page starts at most maxRevisions back, and has up to
+// pageBytes, but at least one change. The last maxPages pages are kept.
 const (
 	maxRevisions = 500
 	pageBytes    = 64 << 10
@@ -90,7 +90,7 @@ func (s *changeSampler) add(p changePage) {
 	s.pages = s.pages[max(len(s.pages)-maxPages, 0):]
 }
 
-// busiest divides the changes among the longest prefixes that have enough of them.
+// busiest attributes each sampled change to its longest prefix that has at least minShare of all changes, and returns the rates.
 func (s *changeSampler) busiest() []changeRate {
 	counts, total, seconds := map[string]float64{}, 0.0, 0.0
 	for _, p := range s.pages {

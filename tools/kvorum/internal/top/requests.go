@@ -60,8 +60,8 @@ type operation struct {
 	Mean float64 `json:"mean_seconds,omitempty"`
 }
 
-// longPolls block until something happens. The requests in batches are also counted
-// individually.
+// longPolls are the operations that block until something happens, so their latency is not shown. batches are left out entirely,
+// because their parts are also counted individually.
 var (
 	longPolls = []string{"feed", "feed-leader", "feed-fanout", "lock", "campaign", "observe"}
 	batches   = []string{"batch", "batch-leader"}

@@ -8,14 +8,14 @@ import (
 	"github.com/kvorum/kvorum/libs/client"
 )
 
-// verdictKept is how long reports share a verdict. Its requests are part of the load that they show.
+// verdictKept is how long a verdict is reused. A new verdict needs requests, which would add to the load that the reports show.
 const verdictKept = 10 * time.Second
 
 // Judge returns the verdict of kvorum status on the members' statuses.
 type Judge func(context.Context, []client.NodeStatus) diagnosis.Verdict
 
-// addFindings adds the findings of kvorum status to the last report, which would otherwise call the
-// cluster healthy. A report with problems needs none, and does not wait for them.
+// addFindings adds the findings of kvorum status to the last report, which would otherwise call the cluster healthy. It skips a
+// report that already has problems, so that the report is not delayed.
 func (m *meter) addFindings(ctx context.Context) {
 	if len(m.last.Problems) > 0 {
 		m.judged = time.Time{}

@@ -14,7 +14,7 @@ import (
 	"github.com/kvorum/kvorum/tools/kvorum/internal/term"
 )
 
-// rootName is the user, and the role, who may do everything.
+// rootName is the name of both the user and the role that have all permissions.
 const rootName = "root"
 
 // AuthCommand returns kvorum auth.
@@ -54,8 +54,9 @@ func authStatus(ctx context.Context, s *command.Session, c *client.Client, _ []s
 	return s.Print(st, append(lines, ownLimitLines(st)...)...)
 }
 
-// enableUsers does what is missing: the user root, its role, the switch. It logs in as root
-// while that means nothing yet, because the change ends every connection that is nobody's.
+// enableUsers creates the user root if necessary, grants it the role root, and enables authentication. Enabling closes all
+// anonymous connections. So unless the flags give another credential, it first reconnects as root, which the nodes accept
+// unchecked until then.
 func enableUsers(ctx context.Context, s *command.Session, c *client.Client, _ []string) error {
 	all, err := c.Users(ctx)
 	if err != nil {
@@ -80,14 +81,14 @@ func enableUsers(ctx context.Context, s *command.Session, c *client.Client, _ []
 		}
 	}
 	if legacy := s.Login.LegacyPassword; there && legacy != "" {
-		s.Passwords.Set(password, legacy) // any login succeeds until the change is applied
+		s.Passwords.Set(password, legacy) // try both, since any login succeeds until the change is applied
 	}
 	changes := []*client.AuthChange{client.GrantRole(rootName, rootName), client.EnableUsers()}
 	var resp *kvpb.AuthChangeResponse
 	if !there {
 		resp, err = c.ChangeUsers(ctx, append([]*client.AuthChange{client.AddUser(&client.Login{Name: rootName, Password: password})}, changes...)...)
 	}
-	if there || errors.Is(err, client.ErrUserExists) { // it is made, and the answer was lost with the connection
+	if there || errors.Is(err, client.ErrUserExists) { // ErrUserExists: the request was applied, but its reply was lost with the connection
 		resp, err = c.ChangeUsers(ctx, changes...)
 	}
 	if errors.Is(err, client.ErrUnauthenticated) {
@@ -100,8 +101,8 @@ func enableUsers(ctx context.Context, s *command.Session, c *client.Client, _ []
 	return printChange(s, resp)
 }
 
-// revokeTokens relies on enable choosing a new key. Both changes are applied as one, so
-// authentication stays enabled throughout.
+// revokeTokens disables and enables authentication, which makes the cluster choose a new signing key for tokens. Both changes are
+// applied atomically, so authentication stays enabled throughout.
 func revokeTokens(ctx context.Context, s *command.Session, c *client.Client, _ []string) error {
 	status, err := c.AuthStatus(ctx)
 	if err != nil {
@@ -113,7 +114,7 @@ func revokeTokens(ctx context.Context, s *command.Session, c *client.Client, _ [
 	return changeUsers(ctx, s, c, client.DisableUsers(), client.EnableUsers())
 }
 
-// authChange returns a verb's function that makes one change.
+// authChange returns a RunFunc that makes the one change that it builds from the arguments.
 func authChange(change func(args []string) *client.AuthChange) command.RunFunc {
 	return command.Connected(func(ctx context.Context, s *command.Session, c *client.Client, args []string) error {
 		return changeUsers(ctx, s, c, change(args))

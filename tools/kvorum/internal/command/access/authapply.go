@@ -19,7 +19,7 @@ import (
 	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
 )
 
-// applyVerb adds the flags of auth apply.
+// applyVerb returns the verb auth apply, and adds its flags to flags.
 func applyVerb(flags *pflag.FlagSet) command.Verb {
 	prune := flags.Bool("prune", false, "apply: delete the users and roles that are not in FILE")
 	dry := flags.Bool("dry-run", false, "apply: only print what would change")
@@ -46,7 +46,7 @@ func applyVerb(flags *pflag.FlagSet) command.Verb {
 type authRun struct {
 	s          *command.Session
 	file       *authfile.File
-	plan       authPlan // without steps: each attempt fills a copy
+	plan       authPlan // has no steps; each attempt fills a copy
 	dry, parts bool
 	done       int // the changes that were made so far
 }
@@ -57,7 +57,7 @@ var outdatedPlan = []api.Kind{
 	api.KindUserExists, api.KindRoleExists, api.KindUserNotFound, api.KindRoleNotFound, api.KindRoleNotGranted, api.KindRangeNotGranted,
 }
 
-// apply plans the changes and makes them. It plans again if another client was first.
+// apply plans the changes and makes them. It plans again if a concurrent change by another client has made the plan fail.
 func (r *authRun) apply(ctx context.Context) error {
 	var replans command.Replans
 	for {
@@ -144,7 +144,8 @@ func planSteps(ctx context.Context, s *command.Session, file *authfile.File, p *
 	return slices.Concat(p.revocations, p.grants), err
 }
 
-// applySteps sends one request. It hashes the passwords itself: for a node, so many would take longer than a request may.
+// applySteps sends the steps in one request. It hashes the passwords itself, because a node could not hash so many within the
+// request's timeout.
 func applySteps(ctx context.Context, s *command.Session, steps []step) (err error) {
 	var changes []*client.AuthChange
 	for _, st := range steps {
@@ -169,7 +170,8 @@ func applySteps(ctx context.Context, s *command.Session, steps []step) (err erro
 	return printSteps(s, steps)
 }
 
-// refreshNkeys lets new passwords keep the current nkeys. Hashing takes long, and an nkey that was replaced meanwhile must not return.
+// refreshNkeys copies each user's current nkeys into the changes that set a password. Hashing takes long, and such a change must
+// not restore an nkey that was replaced in the meantime.
 func refreshNkeys(ctx context.Context, c *client.Client, changes []*client.AuthChange) error {
 	current, err := c.Users(ctx)
 	if err != nil {

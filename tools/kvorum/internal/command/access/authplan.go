@@ -11,7 +11,8 @@ import (
 	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
 )
 
-// step is a change of users and roles. Its password is separate, so that change and line can be printed.
+// step is one change of users or roles, with the line that describes it. The password is kept outside change, so that change can
+// be printed.
 type step struct {
 	change         *client.AuthChange
 	line, password string
@@ -42,7 +43,7 @@ func (p *authPlan) compare(file *authfile.File, current *kvpb.AuthListResponse) 
 		remains[r.GetName()] = !p.prune || r.GetName() == rootName
 	}
 	for _, name := range p.protected {
-		for _, role := range users[name].GetRoles() { // deleting it would change the user
+		for _, role := range users[name].GetRoles() { // deleting one of these roles would change a protected user
 			remains[role] = true
 		}
 	}
@@ -88,11 +89,11 @@ func (p *authPlan) compareRole(want authfile.Role, have *kvpb.Role) {
 		i := authfile.IndexRange(others, wanted)
 		switch {
 		case i >= 0 && others[i].GetAccess() == wanted.GetAccess():
-		case i >= 0 && others[i].GetAccess() == client.MayReadWrite: // it only takes access away
+		case i >= 0 && others[i].GetAccess() == client.MayReadWrite: // this grant only reduces access
 			p.revocations = append(p.revocations, grant)
 		case i >= 0 && wanted.GetAccess() == client.MayReadWrite:
 			p.grants = append(p.grants, grant)
-		default: // between read and write, the old permission is revoked below
+		default: // a new range, or a switch between read and write, whose old permission is revoked below
 			p.grants = append(p.grants, grant)
 			continue
 		}

@@ -14,7 +14,7 @@ import (
 // defaultCertDir is the default of --dir.
 const defaultCertDir = "certs"
 
-// maxDays is a hundred years: what Go can add to a time without overflow, and nobody needs more.
+// maxDays bounds --days to a hundred years, so that the duration cannot overflow.
 const maxDays = 36500
 
 // CertCommand returns kvorum cert.

@@ -13,8 +13,8 @@ import (
 	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
 )
 
-// certEnsure makes what is missing and prints its files. It may be run again and again,
-// but not twice at once.
+// certEnsure creates the missing certificates and secrets, renews those that expire soon, and prints their paths. It is
+// idempotent, but must not run concurrently with itself.
 func certEnsure(s *command.Session, f certFlags, args []string) error {
 	for _, arg := range args {
 		if kind, name, _ := strings.Cut(arg, "="); name == "" || !slices.Contains([]string{"node", "gateway", "user", "secret"}, kind) {

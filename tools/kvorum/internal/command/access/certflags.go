@@ -11,7 +11,7 @@ import (
 	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
 )
 
-// certFlags are those of kvorum cert.
+// certFlags are the flags of kvorum cert.
 type certFlags struct {
 	dir, name  string
 	hosts      []string
@@ -23,7 +23,7 @@ type certFlags struct {
 
 func (f certFlags) life() time.Duration { return time.Duration(f.days) * 24 * time.Hour }
 
-// readLists gives the CA the lists of --crl-file.
+// readLists loads the revocation lists of --crl-file into the CA.
 func (f certFlags) readLists(a *authority.Authority) error {
 	for _, path := range f.crlFiles {
 		if err := a.ReadRevocations(path); err != nil {
@@ -33,7 +33,7 @@ func (f certFlags) readLists(a *authority.Authority) error {
 	return nil
 }
 
-// renew renews the certificates that are not revoked, and names the others on stderr.
+// renew renews the certificates that are due and not revoked, and lists the revoked certificates on stderr.
 func (f certFlags) renew(s *command.Session, a *authority.Authority) (renewed []string, err error) {
 	if err := f.readLists(a); err != nil {
 		return nil, err

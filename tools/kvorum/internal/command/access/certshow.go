@@ -22,7 +22,7 @@ type shownCert struct {
 	Ends    time.Time  `json:"ends"`
 }
 
-// certShow prints all files that it can read, whatever is wrong with others.
+// certShow describes the certificates in the files. An unreadable file is reported at the end, and does not stop the others.
 func certShow(s *command.Session, _ certFlags, args []string) error {
 	var failed []error
 	for _, path := range args {

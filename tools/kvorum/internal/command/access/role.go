@@ -91,7 +91,7 @@ func roleRows(roles ...*kvpb.Role) (rows []string) {
 	return rows
 }
 
-// keysOf tells the keys of a permission as the flags of grant and revoke give them.
+// keysOf formats the key range of a permission as the arguments of role grant and role revoke.
 func keysOf(p *kvpb.Permission) string {
 	key, end := command.KeyText(string(p.GetKey())), p.GetRangeEnd()
 	all := string(p.GetKey()) == "\x00"

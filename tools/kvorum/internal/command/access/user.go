@@ -60,7 +60,7 @@ func UserCommand() *command.Command {
 func newLogin(ctx context.Context, s *command.Session, name string, how loginFlags) (*client.Client, *client.Login, error) {
 	for _, k := range how.nkeys {
 		if !nkeys.IsValidPublicUserKey(k) {
-			return nil, nil, command.Usagef("invalid --nkey: want a user's public key, which starts with U; kvorum user key generates one") // not quoted: it may be the seed
+			return nil, nil, command.Usagef("invalid --nkey: want a user's public key, which starts with U; kvorum user key generates one") // do not quote the value, which may be the private seed
 		}
 	}
 	if how.none && how.file != "" {
@@ -107,8 +107,8 @@ func setPassword(ctx context.Context, s *command.Session, name string, how login
 	return changeUsers(ctx, s, c, client.SetLogin(l))
 }
 
-// currentPassword returns the password if u needs it to change it. Otherwise it is left out,
-// because earlier releases refuse the field.
+// currentPassword returns password if u must present it to change its own password: with authentication enabled, and without the
+// role root. Otherwise it returns "", because earlier releases refuse the field.
 func currentPassword(ctx context.Context, c *client.Client, u *kvpb.User, password string) (string, error) {
 	status, err := c.AuthStatus(ctx)
 	if err != nil || !status.GetEnabled() || slices.Contains(u.GetRoles(), rootName) {
@@ -130,7 +130,7 @@ func userRow(u *kvpb.User) string {
 	return fmt.Sprintf("%s\t%s\t%s", command.KeyText(u.GetName()), names(u.GetRoles()), cmp.Or(strings.Join(with, ", "), "certificate"))
 }
 
-// names are those of users or roles in a cell.
+// names formats a list of users or roles for a table cell.
 func names(all []string) string {
 	var list []string
 	for _, n := range all {
@@ -160,7 +160,7 @@ func showUser(ctx context.Context, s *command.Session, c *client.Client, args []
 	for _, name := range u.GetRoles() {
 		r, err := c.Role(ctx, name)
 		if name == rootName && errors.Is(err, client.ErrRoleNotFound) {
-			continue // it may do everything without being a role that somebody made
+			continue // the role root is built in, and need not have been created
 		}
 		if err != nil {
 			return err

@@ -20,7 +20,7 @@ func limitFlags(l *client.Limits) map[string]*int64 {
 	return map[string]*int64{"connections": &l.Connections, "watches": &l.Watches, "leases": &l.Leases, "rate": &l.Rate, "write-rate": &l.WriteRate}
 }
 
-// limitVerb adds the flags of user limit.
+// limitVerb returns the verb user limit, and adds its flags to flags.
 func limitVerb(flags *pflag.FlagSet) command.Verb {
 	given := new(client.Limits)
 	flags.Int64Var(&given.Connections, "connections", 0, "limit: `N` connections to each node and each etcd gateway")

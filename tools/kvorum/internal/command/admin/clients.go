@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// clientsShown is the default of --limit, and clientsWidth that of the tables in a pipe.
+	// clientsShown is the default of --limit, and clientsWidth is the width of the tables if the output is not a terminal.
 	clientsShown = 10
 	clientsWidth = 80
 
@@ -72,7 +72,7 @@ func listClients(ctx context.Context, s *command.Session, ask *kvpb.ClientsReque
 	return nil
 }
 
-// clientLines formats a table of users, and one of connections with a second line that says who each is.
+// clientLines formats a table of users and a table of connections. Each connection has a second line that identifies its client.
 func clientLines(resp *kvpb.ClientsResponse, width int) []string {
 	var users, connections []string
 	total := int64(0)

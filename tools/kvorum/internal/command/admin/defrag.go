@@ -37,7 +37,7 @@ func DefragCommand() *command.Command {
 					return err
 				}
 				for _, m := range status.GetMembers() {
-					if m.GetName() != "" { // else its place is kept for a node
+					if m.GetName() != "" { // a member without a name is reserved for a node that has not started
 						nodes = append(nodes, m.GetName())
 					}
 				}
@@ -48,7 +48,7 @@ func DefragCommand() *command.Command {
 				switch {
 				case ctx.Err() != nil:
 					return command.ErrInterrupted
-				case err != nil: // it may be down, which does not concern the others
+				case err != nil: // the node may be down, so continue with the others
 					fmt.Fprintf(s.Err, "kvorum: %s: %s\n", node, command.OneLine(noAnswer(node, err)))
 					failed = command.ExitCode(command.ExitError)
 					continue
@@ -66,7 +66,8 @@ func DefragCommand() *command.Command {
 	}
 }
 
-// compactAll compacts to a new revision: a purge or the removal of a rule creates none.
+// compactAll creates a new revision and compacts up to it. The new revision is needed because a purge, or the removal of a
+// retention rule, does not create one.
 func compactAll(ctx context.Context, c *client.Client) error {
 	if _, err := c.Put(ctx, api.CompactionKey, nil); err != nil {
 		return err

@@ -48,11 +48,11 @@ func listMembers(ctx context.Context, s *command.Session, c *client.Client, _ []
 	return printMembers(s, resp, err)
 }
 
-// resolveMember selects the unnamed member with that id, or else the member of that name.
+// resolveMember sets m to the unnamed member whose id is text, or else to the member whose name is text.
 func resolveMember(ctx context.Context, c *client.Client, m *client.Member, text string) error {
 	m.Name = text
 	if len(text) != 16 {
-		return nil // no id, as they are printed
+		return nil // member ids are printed with 16 digits
 	}
 	now, err := c.Members(ctx)
 	for _, a := range now.GetMembers() {
@@ -94,6 +94,6 @@ func printMembers(s *command.Session, resp *kvpb.MembersResponse, err error) err
 		rows = append(rows, fmt.Sprintf("%s\t%s\t%v\t%s\t%s\t%s", cmp.Or(m.GetName(), fmt.Sprintf("%016x", m.GetId())), role, m.GetReachable(),
 			cmp.Or(m.GetPeerAddress(), "-"), cmp.Or(m.GetRouteAddress(), "-"), cmp.Or(m.GetClientAddress(), "-")))
 	}
-	// Names and addresses are to be used: they are not cut where they do not fit.
+	// Never truncate the names and addresses, because users copy them.
 	return s.Print(nil, term.Align(term.Cells("NAME\tROLE\tREACHABLE\tPEER ADDRESS\tROUTE ADDRESS\tCLIENT ADDRESS", rows), 0)...)
 }

@@ -74,8 +74,8 @@ func StatusCommand() *command.Command {
 	}
 }
 
-// noAnswer is the error of a request to one node, which may not exist or not run. The request
-// ends with a timeout if its deadline passes during the last attempt, so only the cause counts.
+// noAnswer explains the error of a request to a single node, which may not exist or may be down. It matches the message instead
+// of the kind, because the kind is timeout if the deadline passes during the last attempt.
 func noAnswer(node string, err error) error {
 	if strings.Contains(err.Error(), "nothing answers") {
 		return api.Errorf(api.KindUnavailable, "no response from a node named %q: `kvorum status` shows all members", node)
@@ -83,7 +83,7 @@ func noAnswer(node string, err error) error {
 	return err
 }
 
-// checkNode is the health check of a container.
+// checkNode fails unless a node is ready. It implements --check, the health check for containers.
 func checkNode(ctx context.Context, c *client.Client, node string) error {
 	node = cmp.Or(node, c.Conn().ConnectedServerName())
 	status, err := c.StatusOf(ctx, node)
@@ -96,8 +96,7 @@ func checkNode(ctx context.Context, c *client.Client, node string) error {
 	return nil
 }
 
-// printStatus prints the verdict and all members; in JSON an object a line, of those that
-// answer.
+// printStatus prints the verdict and all members. In JSON, it prints one line for each member that has answered.
 func printStatus(s *command.Session, all []client.NodeStatus, verdict diagnosis.Verdict, wide bool) error {
 	var silent []string
 	printVerdict(s, verdict)
@@ -144,12 +143,12 @@ func statusTable(s *command.Session, all []client.NodeStatus, wide bool) error {
 	if !wide {
 		columns = slices.DeleteFunc(columns, func(column []string) bool { return slices.Contains(wideColumns, column[0]) })
 	}
-	// Numbers cannot be cut: what is too wide for a terminal gets a column for each node.
+	// Numbers must not be truncated. If the table is too wide for the terminal, transpose it, with one column for each node.
 	lines := term.Align(term.Transpose(columns), 0)
 	if s.Width > 0 && slices.ContainsFunc(lines, func(l string) bool { return term.TextWidth(l) > s.Width }) {
 		lines = term.Align(columns, s.Width)
 	}
-	if wide && s.Width > 0 { // scripts take every line for a member
+	if wide && s.Width > 0 { // only on a terminal, because scripts treat every line as a member
 		reasons = append(reasons, latencyLines(all, s.Width)...)
 	}
 	if err := s.Print(nil, append(lines, reasons...)...); err != nil {

@@ -17,7 +17,7 @@ import (
 	"github.com/kvorum/kvorum/tools/kvorum/internal/term"
 )
 
-// printVerdict prints the verdict above a terminal's table. Otherwise it prints only findings, on stderr.
+// printVerdict prints the whole verdict on a terminal. In a pipe or with JSON output, it prints only the findings, to stderr.
 func printVerdict(s *command.Session, v diagnosis.Verdict) {
 	if s.Width > 0 && s.Output != "json" {
 		fmt.Fprintln(s.Out, verdictText(v, s.Width))
@@ -35,7 +35,8 @@ type findingJSON struct {
 	Runbook string `json:"runbook,omitempty"`
 }
 
-// printWithVerdict prints a member's line of JSON. The verdict has no line of its own, because programs take each line for a member.
+// printWithVerdict prints a member's status as a line of JSON that includes the verdict. The verdict has no line of its own,
+// because programs treat each line as a member.
 func printWithVerdict(s *command.Session, member *kvpb.StatusResponse, v diagnosis.Verdict) error {
 	findings := []findingJSON{}
 	for _, f := range v.Findings {
@@ -64,7 +65,7 @@ func gatherEvidence(s *command.Session, ctx context.Context, c *client.Client, a
 	return e
 }
 
-// verdictText is the headline, and a paragraph for each finding. A link is never broken.
+// verdictText formats the headline, and a paragraph for each finding. Links are not wrapped.
 func verdictText(v diagnosis.Verdict, width int) string {
 	wrap := func(indent, text string) string {
 		lines := strings.TrimSpace(flaghelp.Wrap(strings.Join(strings.Fields(text), " "), max(width-len(indent), 1)))
@@ -72,7 +73,7 @@ func verdictText(v diagnosis.Verdict, width int) string {
 	}
 	text := wrap("", v.Headline()+" "+v.Note)
 	for i, f := range v.Findings {
-		if i > 0 || (len(v.Findings) > 1 && v.Findings[1].Level == v.Level) { // else it is the headline
+		if i > 0 || (len(v.Findings) > 1 && v.Findings[1].Level == v.Level) { // otherwise the headline already has this summary
 			text += "\n" + wrap("", f.Summary+":")
 		}
 		text += wrap("  ", f.Detail)

@@ -35,10 +35,10 @@ func importFile(ctx context.Context, s *command.Session, source, file string) er
 	return err
 }
 
-// imported is a new backup of an etcd.
+// imported is a new backup file into which etcd's data is written.
 type imported struct {
 	*backups.File
-	ctx      context.Context // its end interrupts the import
+	ctx      context.Context // canceling it interrupts the import
 	keys     int
 	revision int64
 	verifier mvcc.Verifier
@@ -48,7 +48,7 @@ type imported struct {
 }
 
 func createImported(ctx context.Context, path string, warnings io.Writer) (*imported, error) {
-	// A live import is finished after it was interrupted.
+	// The file must outlive ctx, because Ctrl-C tells a live import to finish it.
 	f, err := backups.Create(context.WithoutCancel(ctx), path, nil)
 	return &imported{File: f, ctx: ctx, warnings: warnings}, err
 }
@@ -58,7 +58,7 @@ const compactionNotice = "Unlike etcd by default, Kvorum compacts history after 
 
 const etcdProgressEvery = 10 * time.Second
 
-// convert shows the progress of reading a snapshot, and then what was lost.
+// convert calls read and prints its progress at the given interval. Afterwards it lists the data that could not be converted.
 func (b *imported) convert(every time.Duration, read func() error) error {
 	ctx, stop := context.WithCancel(b.ctx)
 	var progress sync.WaitGroup
@@ -112,7 +112,7 @@ func unrestorable(err error) error {
 	return nil
 }
 
-// interrupted is what an error is called that comes from the end of a command's context.
+// interrupted replaces err with a message about the interruption if ctx has ended.
 func interrupted(ctx context.Context, err error) error {
 	if err != nil && ctx.Err() != nil {
 		return errors.New("interrupted: no file was written")

@@ -18,7 +18,7 @@ import (
 	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
 )
 
-// etcdLogin is what etcdctl has as flags, too.
+// etcdLogin has etcdctl's TLS flags, and --until-idle.
 type etcdLogin struct {
 	files certs.Files
 	idle  time.Duration
@@ -31,7 +31,7 @@ func (l *etcdLogin) flags(fs *pflag.FlagSet) {
 	fs.StringVar(&l.files.Key, "key", "", "etcdctl's name for --key-file")
 }
 
-// importLive copies an etcd that runs.
+// importLive copies a running etcd: first a snapshot, and then the later changes.
 func importLive(ctx context.Context, s *command.Session, l etcdLogin, source, file string) error {
 	if l.idle < 0 {
 		return command.Usagef("--until-idle %v: want 0 or more", l.idle)
@@ -71,7 +71,7 @@ func importLive(ctx context.Context, s *command.Session, l etcdLogin, source, fi
 	if err != nil {
 		return interrupted(ctx, err)
 	}
-	if err := b.verify(); err != nil { // before the outage begins
+	if err := b.verify(); err != nil { // fail before the user stops etcd's clients
 		return err
 	}
 	end := "press Ctrl-C"
@@ -79,7 +79,7 @@ func importLive(ctx context.Context, s *command.Session, l etcdLogin, source, fi
 		end = fmt.Sprintf("wait until there have been no writes for %v", l.idle)
 	}
 	fmt.Fprintf(s.Err, "%d keys as of revision %d are copied and verified; recording further changes.\nStop all clients that write to etcd, then %s.\n", b.keys, revision, end)
-	b.ctx = context.WithoutCancel(ctx) // Ctrl-C is the sign to finish
+	b.ctx = context.WithoutCancel(ctx) // from here on, Ctrl-C finishes the import instead of aborting it
 	revision, err = etcd.Follow(ctx, l.idle, func(revision int64, key string, deleted bool) {
 		if deleted {
 			fmt.Fprintf(s.Err, "revision %d deletes %s: a client is still writing, or the key's lease has expired\n", revision, command.Text(key))
@@ -97,7 +97,7 @@ func importLive(ctx context.Context, s *command.Session, l etcdLogin, source, fi
 	return err
 }
 
-// etcdTLS is nil for URLs without TLS.
+// etcdTLS returns the TLS configuration for etcd, or nil if none of its URLs uses https.
 func etcdTLS(s *command.Session, l etcdLogin, source string) (*tls.Config, error) {
 	if !strings.Contains(source, "https://") {
 		return nil, nil

@@ -43,7 +43,7 @@ func (b *bucketImport) check(l etcdLogin, bucket []string) error {
 	return b.source.check(bucket)
 }
 
-// options are those of an import whose messages begin with prefix.
+// options returns the options for importing a bucket. Its messages begin with prefix.
 func (b *bucketImport) options(s *command.Session, idle time.Duration, prefix string) kvimport.Options {
 	return kvimport.Options{
 		OnConflict: kvimport.Policy(b.onConflict), IncludeEphemeral: b.ephemeral.Include, UntilIdle: idle,
@@ -125,7 +125,7 @@ func importAll(ctx context.Context, s *command.Session, b *bucketImport, source 
 	return nil
 }
 
-// importFailure adds what to do.
+// importFailure adds advice on how to continue to an import's error.
 func importFailure(ctx context.Context, copied int64, err error) error {
 	switch {
 	case ctx.Err() != nil:

@@ -18,10 +18,10 @@ import (
 	"github.com/kvorum/kvorum/tools/kvorum/internal/natscontext"
 )
 
-// jetStreamLogin has the flags for the JetStream of an import or export. That has its own credentials: those
-// of the global flags and of the environment are Kvorum's, and must not reach another server.
+// jetStreamLogin has the flags for the JetStream server of an import or export. That server has its own credentials. The
+// credentials in the global flags and in the environment are for Kvorum, and must not be sent to another server.
 type jetStreamLogin struct {
-	role                                string // source or target, with which the flags begin
+	role                                string // "source" or "target", the prefix of the flags' names
 	user, passwordFile, nkeyFile, creds string
 	tls                                 certs.Files
 	context, domain                     string
@@ -47,7 +47,7 @@ func (j *jetStreamLogin) flags(fs *pflag.FlagSet, role string) string {
 	return strings.Join(names, " ")
 }
 
-// check also checks the name of the bucket, if there is one.
+// check validates the flags, and the name of the bucket if there is one.
 func (j *jetStreamLogin) check(bucket []string) error {
 	logins := slices.DeleteFunc([]string{j.user, j.nkeyFile, j.creds, j.context}, func(s string) bool { return s == "" })
 	switch {
@@ -92,7 +92,7 @@ func (j *jetStreamLogin) connect(ctx context.Context, s *command.Session, url, c
 	case j.user != "":
 		if !given {
 			var err error
-			prompt := &command.Session{Streams: s.Streams, ErrTerminal: s.ErrTerminal} // s would remember the password for Kvorum
+			prompt := &command.Session{Streams: s.Streams, ErrTerminal: s.ErrTerminal} // a new session, because s would keep the password for Kvorum
 			if password, err = prompt.Password(ctx, "Password for "+name+" at the "+j.role+": ", j.passwordFile, "--"+j.role+"-password-file"); err != nil {
 				return nil, err
 			}

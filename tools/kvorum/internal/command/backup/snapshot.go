@@ -18,7 +18,7 @@ import (
 	"github.com/kvorum/kvorum/tools/kvorum/internal/term"
 )
 
-// savesMax is how often a save begins anew because its revision was compacted meanwhile.
+// savesMax bounds the attempts of a save or export whose revision is compacted before it ends.
 const savesMax = 5
 
 const progressEvery = 200 * time.Millisecond
@@ -77,13 +77,13 @@ func restrictToOwner(out io.Writer) error {
 // save says how a backup is taken. The zero value takes the newest revision.
 type save struct {
 	revision int64                       // 0 for the newest
-	hold     bool                        // have the nodes keep that revision, however slow the destination is
+	hold     bool                        // make the nodes keep that revision's history, however slow the destination is
 	progress func()                      // called for each page, if not nil
 	check    func(*backup.Summary) error // called before the file is finished, if not nil
 }
 
-// saveNew writes a new file with all that the store holds. Where its revision is compacted
-// meanwhile, it begins anew with a newer one.
+// saveNew writes a full backup to a new file. If its revision is compacted before it ends, it starts again at a newer revision,
+// unless how.revision is set.
 func saveNew(s *command.Session, ctx context.Context, c *client.Client, how save, create func() (follow.Draft, error)) (done backup.Summary, err error) {
 	for n := 1; ; n++ {
 		f, err := create()
@@ -104,7 +104,7 @@ func saveNew(s *command.Session, ctx context.Context, c *client.Client, how save
 	}
 }
 
-// writeSnapshot writes to stdout, where a backup cannot begin anew.
+// writeSnapshot writes a backup to stdout. Unlike saveNew, it cannot start again after a compaction.
 func writeSnapshot(s *command.Session, ctx context.Context, c *client.Client, to encryption.Recipients) error {
 	f, err := backups.Stream(s.Out, to)
 	if err != nil {
@@ -116,7 +116,7 @@ func writeSnapshot(s *command.Session, ctx context.Context, c *client.Client, to
 	return f.Finish()
 }
 
-// writePages writes all that the store holds, and shows on a terminal how far it is.
+// writePages writes all pages of a backup, and shows the progress on a terminal.
 func writePages(s *command.Session, ctx context.Context, c *client.Client, how save, w follow.Draft) (done backup.Summary, err error) {
 	var shown time.Time
 	if on, ok := s.Err.(term.Writer); ok {

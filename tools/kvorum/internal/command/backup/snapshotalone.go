@@ -10,8 +10,8 @@ import (
 	"github.com/kvorum/kvorum/libs/client"
 )
 
-// backupOfOne asks for what the node that is connected to has. Nobody can tell whether the
-// others had more; but of those that are left, none may.
+// backupOfOne returns the request for a backup of the connected node's data, without a quorum. It fails if another reachable node
+// has newer data. Unreachable nodes may have had newer data too, which cannot be checked.
 func backupOfOne(ctx context.Context, c *client.Client) (*kvpb.BackupRequest, error) {
 	all, err := c.StatusAll(ctx)
 	if err != nil {
@@ -38,7 +38,7 @@ func backupOfOne(ctx context.Context, c *client.Client) (*kvpb.BackupRequest, er
 	return &kvpb.BackupRequest{Revision: here.GetRevision()}, nil
 }
 
-// explainSave tells those who have lost a quorum how to save what there is.
+// explainSave adds a hint about --serializable to an error that may mean a lost quorum.
 func explainSave(err error) error {
 	if k := api.KindOf(err); k != api.KindNoLeader && k != api.KindTimeout {
 		return err

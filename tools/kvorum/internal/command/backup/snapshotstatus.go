@@ -13,7 +13,7 @@ import (
 	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
 )
 
-// snapshotStatus tells of a backup; of a followed one, a line for each new beginning.
+// snapshotStatus verifies a backup and prints its summary. For a continuous backup, it prints one line for each base.
 func snapshotStatus(ctx context.Context, s *command.Session, location string, identities []string) error {
 	source, err := backups.Open(ctx, location, identities)
 	if err != nil {

@@ -69,7 +69,7 @@ func DelCommand() *command.Command {
 				if err != nil && !*dry && (len(args) > 1 || d.total.Deleted > 0) {
 					err = fmt.Errorf("%s, after %d keys were deleted: %w", command.KeyText(key), d.total.Deleted, err)
 				}
-				if err != nil && *prefix && !*dry && !api.KindOf(err).Retryable() { // or it would time out again
+				if err != nil && *prefix && !*dry && !api.KindOf(err).Retryable() { // after a retryable error, the hint's own read would time out too
 					d.hintIfEmptied(ctx, args[:i])
 				}
 				if err != nil && len(d.total.Prev) > 0 {
@@ -122,7 +122,8 @@ func (d *deletion) add(ctx context.Context, span client.Span, res *client.Delete
 	return err
 }
 
-// hintIfEmptied must precede the result: a closed pipe ends the process.
+// hintIfEmptied prints how to read the old data if the whole store was deleted. Call it before printing the result, because a
+// write to a closed pipe ends the process.
 func (d *deletion) hintIfEmptied(ctx context.Context, deleted []string) {
 	if d.total.Deleted > 0 && (slices.Contains(deleted, "") || d.emptiedStore(ctx)) {
 		fmt.Fprintf(d.s.Err, "kvorum: everything in the store was deleted; until it is compacted, %s still reads it\n", command.Line(d.s, "list", "--revision", fmt.Sprint(d.before)))
@@ -142,7 +143,8 @@ func (d *deletion) deleteKey(ctx context.Context, key string) error {
 	return d.add(ctx, client.Key(key), res)
 }
 
-// deletePrefix asks on a terminal, and warns elsewhere, before it deletes more than may be meant.
+// deletePrefix deletes the keys under a prefix. If that may be more than the user meant, it asks on a terminal, and otherwise
+// warns.
 func (d *deletion) deletePrefix(ctx context.Context, prefix string, parts bool) error {
 	s, span := d.s, client.Prefix(prefix)
 	if s.Interactive() {
@@ -171,16 +173,17 @@ func (d *deletion) deletePrefix(ctx context.Context, prefix string, parts bool) 
 	return d.deleteParts(ctx, span)
 }
 
-// One step of --parts deletes partKeys keys, or fewer of partBytes. Even a full disk has room for that.
+// One step of --parts deletes partKeys keys, or fewer if their size reaches partBytes. Even a full disk has room for such a step.
 const (
 	partKeys  = 10_000
 	partBytes = 512 << 10
 )
 
-// longDeleteKeys in one revision can hold other writes for a second.
+// longDeleteKeys is the number of keys from which a delete in one revision can block other writes for a second.
 const longDeleteKeys = 5 * partKeys
 
-// deleteParts deletes the keys that a span has now, in steps. After each, the writes that waited for it get as much time as it took.
+// deleteParts deletes the current keys of a span in several revisions. After each step, it pauses for as long as that step took,
+// so that other writes can proceed.
 func (d *deletion) deleteParts(ctx context.Context, span client.Span) error {
 	ctx = client.OneStore(ctx)
 	now, err := d.c.Range(ctx, span, client.CountOnly())

@@ -10,8 +10,8 @@ import (
 	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
 )
 
-// previewDelete prints and counts the keys that del would delete. It fails if the cluster would
-// refuse that for their number or for a missing permission.
+// previewDelete prints and counts the keys that del would delete. It fails if the cluster would refuse the deletion, because
+// there are too many keys or a permission is missing.
 func previewDelete(ctx context.Context, s *command.Session, what command.Selection, parts bool) (*client.DeleteResult, error) {
 	res, first, keyBytes := &client.DeleteResult{}, "", 0
 	err := command.Each(s.Client.List(ctx, what.Span(), client.KeysOnly()), 0, func(kv client.KeyValue) error {
@@ -32,7 +32,7 @@ func previewDelete(ctx context.Context, s *command.Session, what command.Selecti
 	return res, err
 }
 
-// largeDeleteVersion is the cluster version that raised the limit.
+// largeDeleteVersion is the first cluster version that can delete more than api.MaxDeleteKeys keys in one revision.
 const largeDeleteVersion = 6
 
 // hasOldLimit reports whether the cluster is known to refuse more than api.MaxDeleteKeys.

@@ -12,8 +12,8 @@ import (
 	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
 )
 
-// nameSeparators are the characters with which a prefix ends at the end of a word. Whoever types
-// /tmp- means /tmp-1, but whoever types /app may not have thought of /application.
+// nameSeparators are the characters that separate the words of a key. A prefix that ends with one is probably deliberate: /tmp-
+// is meant to match /tmp-1. But a user who types /app may not have thought of /application.
 const nameSeparators = "/-_.:"
 
 // siblingsTimeout bounds how long the warning about other keys can delay a deletion.
@@ -42,8 +42,8 @@ func warnOfSiblings(ctx context.Context, s *command.Session, c *client.Client, p
 	}
 }
 
-// deleteQuestion returns what to ask before a prefix is deleted; "" for nothing. A user need not
-// be allowed to read the prefix, or any other key.
+// deleteQuestion returns the question to ask before a prefix is deleted, or "" if no confirmation is needed. It also works for a
+// user who may not read the prefix, or any other key.
 func deleteQuestion(ctx context.Context, c *client.Client, prefix string) (string, error) {
 	root := prefix == "" || prefix == "/"
 	in, err := c.Range(ctx, client.Prefix(prefix), client.CountOnly())

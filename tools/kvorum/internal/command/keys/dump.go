@@ -69,7 +69,7 @@ func DumpCommand() *command.Command {
 	}
 }
 
-// readEntries returns the keys of a prefix, which must have some.
+// readEntries returns the keys under a prefix, and fails if there are none.
 func readEntries(ctx context.Context, s *command.Session, prefix string, ephemeral *command.EphemeralFilter) (entries []keyfile.Entry, err error) {
 	snapshot, err := s.ReadPrefix(ctx, prefix)
 	if err != nil {

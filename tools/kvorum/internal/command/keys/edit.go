@@ -62,7 +62,7 @@ func EditCommand() *command.Command {
 	}
 }
 
-// readForEdit returns a key with ModRevision 0 if it does not exist.
+// readForEdit reads the key to edit. If the key does not exist, the result has ModRevision 0.
 func readForEdit(ctx context.Context, s *command.Session, key string, binary bool) (client.KeyValue, error) {
 	ctx, stop := command.Interruptible(ctx)
 	defer stop()
@@ -87,8 +87,9 @@ func readForEdit(ctx context.Context, s *command.Session, key string, binary boo
 	return kv, command.ExplainInterruption(ctx, err)
 }
 
-// editUntilValid runs the editor. After a syntax error, it offers on a terminal to run it again or
-// to save anyway. A script cannot be asked, so it gets a warning, unless it has broken valid JSON.
+// editUntilValid runs the editor, and checks the syntax of the result. After a syntax error on a terminal, it offers to edit
+// again or to save anyway. Without a terminal it only warns, but refuses to replace a valid JSON object or array with invalid
+// JSON.
 func editUntilValid(ctx context.Context, s *command.Session, terminal command.Streams, file *editor.File, kv client.KeyValue, force bool) ([]byte, error) {
 	for {
 		value, err := file.Edit(terminal.In, terminal.Out, terminal.Err)

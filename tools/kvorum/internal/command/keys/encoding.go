@@ -8,8 +8,8 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 )
 
-// utf8Text is text that a person saved, in UTF-8: some editors begin it with a byte-order
-// mark, or write UTF-16. It begins with an ASCII character, as JSON does.
+// utf8Text converts a text file to UTF-8, because some editors write a byte-order mark or UTF-16. The text must begin with an
+// ASCII character, as JSON does.
 func utf8Text(data []byte) ([]byte, error) {
 	text, err := textfile.Decode(data)
 	if err != nil {

@@ -39,7 +39,7 @@ func IncrCommand() *command.Command {
 				return add(key, value, amount)
 			}, client.KeepLease())
 			if err != nil {
-				return err // it says so if the write may have taken effect
+				return err // the error says whether the write may have taken effect
 			}
 			return s.Print(&kvpb.KeyValue{Key: []byte(key), Value: sum}, string(sum))
 		},

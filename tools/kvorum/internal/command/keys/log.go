@@ -116,7 +116,7 @@ func (q logQuery) print(ctx context.Context, s *command.Session) (last *client.V
 	}
 }
 
-// selectFrom returns the events of a page that the query selects, after so many have been printed.
+// selectFrom returns the events of a page that the query selects. printed events already count toward its limit.
 func (q logQuery) selectFrom(page []client.Event, printed int64) (events []client.Event) {
 	for _, e := range page {
 		if q.isOlder(e) || (q.limit > 0 && printed+int64(len(events)) == q.limit) {
@@ -152,7 +152,7 @@ func parseSince(s *command.Session, since string, given bool) (client.Moment, er
 	return s.MomentOf("--since", since)
 }
 
-// addReplaced sets the previous state of the deletes whose keys the same revision created.
+// addReplaced fills in Prev for each delete of a key that was created in the same revision.
 func addReplaced(ctx context.Context, c *client.Client, events []client.Event) (err error) {
 	for i, e := range events {
 		if events[i].Prev, err = changeset.Replaced(ctx, c, e); err != nil {
@@ -162,7 +162,7 @@ func addReplaced(ctx context.Context, c *client.Client, events []client.Event) (
 	return nil
 }
 
-// printLog prints a page. shown is the revision with which the page before ended.
+// printLog prints a page of events. shown is the last revision of the previous page, whose title is not repeated.
 func printLog(s *command.Session, events []client.Event, patch bool, shown int64) (err error) {
 	var rows []string
 	for _, e := range events {
@@ -190,7 +190,7 @@ func printLog(s *command.Session, events []client.Event, patch bool, shown int64
 	return s.Table(changelog.Heading, rows)
 }
 
-// warnIfCompacted warns if the log has reached compacted history, unless it was to begin after that.
+// warnIfCompacted warns if the log has reached compacted history, unless --since excludes that part anyway.
 func warnIfCompacted(ctx context.Context, s *command.Session, last *client.VersionsPage, from client.Moment, reached bool) {
 	if reached && !from.Time.IsZero() {
 		_, err := s.Client.RevisionAt(ctx, from.Time.Add(-time.Nanosecond))

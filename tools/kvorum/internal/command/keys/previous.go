@@ -7,7 +7,8 @@ import (
 	"github.com/kvorum/kvorum/libs/client"
 )
 
-// readPrevious returns the keys of a span before a write whose reply had no room for them.
+// readPrevious reads the keys of a span as they were just before the write at revision. It is for a reply that was too large to
+// include them.
 func readPrevious(ctx context.Context, c *client.Client, span client.Span, revision int64) (kvs []client.KeyValue, err error) {
 	for kv, err := range c.List(ctx, span, client.AtRevision(revision-1)) {
 		if err != nil {

@@ -72,7 +72,7 @@ func PutCommand() *command.Command {
 	}
 }
 
-// readValue is what a put writes.
+// readValue returns the value to put: the argument VALUE, or else the content of stdin.
 func readValue(s *command.Session, ctx context.Context, args []string) ([]byte, error) {
 	if len(args) > 1 {
 		return s.Argument(ctx, args[1], api.RequestBytesCeiling)
@@ -86,7 +86,7 @@ func readValue(s *command.Session, ctx context.Context, args []string) ([]byte, 
 	case err != nil:
 		return nil, errNoValue
 	case info.Mode().IsRegular():
-		// In the body of a loop that reads a file, what is left of it is not meant.
+		// Inside a shell loop that reads from a file, stdin is the rest of that file, which is not meant as the value.
 		if at, err := stdin.Seek(0, io.SeekCurrent); err != nil || at > 0 {
 			return nil, command.Usagef("VALUE is missing, and stdin has been partly read: pass VALUE, or - for the rest of stdin")
 		}

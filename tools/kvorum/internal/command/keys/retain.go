@@ -83,7 +83,7 @@ func maxAgeOf(text string, given bool) (time.Duration, error) {
 	return d, nil
 }
 
-// removeRule names the rule of a similar prefix if this one has none.
+// removeRule removes the retention rule of a prefix. If there is no such rule, its error suggests a similar prefix that has one.
 func removeRule(ctx context.Context, c *client.Client, prefix string) error {
 	err := c.RemoveRetention(ctx, prefix)
 	if !errors.Is(err, client.ErrNotFound) {
@@ -131,7 +131,7 @@ func purgeVersions(ctx context.Context, s *command.Session, c *client.Client, wh
 	}
 	var mistaken error
 	if res.Purged == 0 && what.ReportIfEmpty(ctx, s, suggest.Versions(c)) {
-		mistaken, res.CompactTo = command.ErrNo, 0 // a mistake must not cost the history of all keys
+		mistaken, res.CompactTo = command.ErrNo, 0 // a mistyped key must not compact the history of all keys
 	}
 	if res.CompactTo != 0 && compact {
 		if _, err := c.Compact(ctx, res.CompactTo, true); err != nil && !errors.Is(err, client.ErrCompacted) {

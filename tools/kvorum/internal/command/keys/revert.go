@@ -72,16 +72,16 @@ func RevertCommand() *command.Command {
 	}
 }
 
-// revert restores keys, one transaction at a time.
+// revert collects the changes of kvorum revert or undo, and writes them one transaction at a time.
 type revert struct {
 	*command.Session
 	c            *client.Client
 	dry, inParts bool
-	pending      []changeset.Change // from now to then; at most one transaction
-	bytes        int                // of pending
-	keys, done   int                // that differ; that were changed
+	pending      []changeset.Change // the changes for the next transaction
+	bytes        int                // the size of pending
+	keys, done   int                // the number of keys that differ, and of keys that were changed
 	revision     int64              // of the last transaction
-	undoBytes    int                // of the transaction that would undo all changes
+	undoBytes    int                // the size of a transaction that would undo all changes
 }
 
 // undoCommand returns the command line that restores a revision.
@@ -108,7 +108,7 @@ func (r *revert) add(ctx context.Context, d changeset.Change) error {
 	}
 	if len(r.pending) == api.TxnOpsCeiling || (r.bytes+d.Size() > api.MaxRequestBytes && r.bytes > 0) {
 		if !r.inParts {
-			return nil // it is counted, and refused in the end
+			return nil // only count the change; finish then reports that there are too many
 		}
 		if err := r.commit(ctx); err != nil {
 			return err

@@ -35,7 +35,7 @@ func CopyCommand() *command.Command {
 	return c
 }
 
-// transferCommand returns what mv and cp share.
+// transferCommand returns the part of the definition that mv and cp share.
 func transferCommand(move bool) *command.Command {
 	fs := command.FlagSet()
 	dry := fs.Bool("dry-run", false, "print what would change, and check permissions, request limits and quotas")

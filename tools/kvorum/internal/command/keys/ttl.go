@@ -36,7 +36,8 @@ func TTLCommand() *command.Command {
 	}
 }
 
-// printNever has null for the time left: the reply's 0s would mean that the key is about to expire.
+// printNever prints the result for a key that never expires. In JSON, it replaces the reply's "0s" with null, because "0s" would
+// mean that the key is about to expire.
 func printNever(s *command.Session, timer *kvpb.LeaseInfoResponse) error {
 	if s.Output != "json" {
 		return s.Print(nil, "never")

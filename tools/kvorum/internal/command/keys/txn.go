@@ -63,7 +63,7 @@ Prints the response as JSON. Exit code 3 if the conditions failed and the "else"
 	}
 }
 
-// warnOfNoValue tells of puts that name no value: they write an empty one.
+// warnOfNoValue warns about each put without a "value" field, because it writes an empty value.
 func warnOfNoValue(s *command.Session, req *kvpb.TxnRequest) {
 	for _, op := range slices.Concat(req.GetSuccess(), req.GetFailure()) {
 		if put := op.GetPut(); put != nil && put.Value == nil && !put.GetIgnoreValue() {

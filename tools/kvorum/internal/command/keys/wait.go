@@ -38,13 +38,15 @@ func WaitCommand() *command.Command {
 	}
 }
 
-// rereadAfter is how often a wait reads its key without an event. So it needs no watch fan-out, and notices outages.
+// rereadAfter is how often kvorum wait reads its key even without an event. So it works without a watch fan-out, and notices
+// outages.
 const rereadAfter = 2 * time.Second
 
-// awaitKey decides by linearizable reads, the last of which follows the timeout. Events only say when to read.
+// awaitKey waits until holds returns true for the key. Only linearizable reads decide that, and watch events merely trigger the
+// next read. After the timeout, it reads one last time.
 func awaitKey(ctx context.Context, s *command.Session, key string, holds func(kv client.KeyValue, exists bool) bool) error {
 	limit, waiting := s.Timeout, ctx
-	// A timeout from the environment is meant for requests.
+	// Only --timeout on the command line limits the wait. A timeout from the environment applies to single requests.
 	if slices.ContainsFunc(s.Args, func(arg string) bool { return strings.HasPrefix(arg+"=", "--timeout=") }) {
 		var cancel context.CancelFunc
 		waiting, cancel = context.WithTimeout(ctx, limit)
@@ -68,7 +70,7 @@ func awaitKey(ctx context.Context, s *command.Session, key string, holds func(kv
 		case answered && warned:
 			s.Logf("the cluster answers again")
 		case answered:
-		case !api.KindOf(err).Retryable(), w.c == nil && !errors.Is(err, context.DeadlineExceeded): // such as an unknown CA
+		case !api.KindOf(err).Retryable(), w.c == nil && !errors.Is(err, context.DeadlineExceeded): // a permanent error, such as an unknown CA
 			return err
 		case waiting.Err() != nil:
 			return fmt.Errorf("timed out after %v, and cannot read the key: %w", limit, err)
@@ -79,13 +81,13 @@ func awaitKey(ctx context.Context, s *command.Session, key string, holds func(kv
 	}
 }
 
-// keyWaiter connects and follows its key as soon as the cluster allows.
+// keyWaiter reads and watches one key. It connects and opens its view on first use, and retries at the next read if that fails.
 type keyWaiter struct {
 	s    *command.Session
 	key  string
 	c    *client.Client
 	view *client.View
-	seen *client.Snapshot // of view, before the last read
+	seen *client.Snapshot // the view's snapshot just before the last read
 }
 
 func (w *keyWaiter) read(ctx context.Context) (kv client.KeyValue, err error) {
@@ -111,7 +113,7 @@ func (w *keyWaiter) pause(ctx context.Context) {
 		if _, err := w.view.Next(ctx, w.seen); err == nil || ctx.Err() != nil {
 			return
 		}
-		w.closeView() // the next read reports the cause, if that lasts
+		w.closeView() // if the error persists, the next read reports it
 	}
 	<-ctx.Done()
 }

@@ -64,7 +64,7 @@ func WatchCommand() *command.Command {
 			}, client.OnWatchSilence(command.SilentAfter, s.LogWatchSilence))
 			switch {
 			case err != nil && ctx.Err() != nil:
-				return command.ErrInterrupted // before it was in place
+				return command.ErrInterrupted // interrupted before the watch was established
 			case err != nil:
 				return err
 			}
@@ -76,7 +76,7 @@ func WatchCommand() *command.Command {
 			}
 			err = command.Each(events(current, w), *limit, handle)
 			if errors.Is(err, context.Canceled) {
-				return nil // interrupted, as it is meant to be
+				return nil // an interruption is the normal end
 			}
 			return err
 		},

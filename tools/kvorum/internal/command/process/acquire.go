@@ -12,11 +12,11 @@ import (
 	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
 )
 
-// releasePatience bounds giving a name back; it runs out otherwise.
+// releasePatience bounds the time spent releasing a lock or closing a session. If that fails, the lease expires by itself.
 const releasePatience = 3 * time.Second
 
-// acquire calls take with a new session until it succeeds, and returns that session, which the caller closes. After
-// an outage, an expired lease or a restore it starts over, until limited ends. Only ctx bounds the first attempt.
+// acquire calls take with a new session until it succeeds, and returns that session, which the caller must close. After an
+// outage, an expired lease or a restore, it starts over until limited ends. The first attempt is bounded only by ctx.
 func acquire(ctx, limited context.Context, s *command.Session, ttl time.Duration, take func(context.Context, *client.Session) error) (*client.Session, error) {
 	w := waiter{s: s, ttl: ttl, take: take}
 	for attempt, logged := ctx, ""; ; attempt = limited {
@@ -31,7 +31,7 @@ func acquire(ctx, limited context.Context, s *command.Session, ttl time.Duration
 			return nil, err
 		}
 		if w.removed != nil && held != nil {
-			continue // the next session tells whether the wait is over
+			continue // contend decides with the next session whether the wait was cancelled
 		}
 		if line := command.OneLine(err); line != logged {
 			logged = line
@@ -43,7 +43,7 @@ func acquire(ctx, limited context.Context, s *command.Session, ttl time.Duration
 	}
 }
 
-// errCancelled ends a wait whose key somebody has deleted, or whose lease somebody has revoked.
+// errCancelled ends a wait after somebody has deleted the waiter's key or revoked its lease.
 var errCancelled = errors.New("the wait was cancelled")
 
 // waiter is what acquire remembers from one session to the next. The client may be replaced in between.
@@ -52,7 +52,7 @@ type waiter struct {
 	ttl  time.Duration
 	take func(context.Context, *client.Session) error
 
-	// clusterUID identifies the store in which the waiter has queued. It is empty until a server has told it.
+	// clusterUID identifies the store in which the waiter has queued. It is empty until a server has reported it.
 	clusterUID string
 	// removed is the error with which the waiter lost its place although its lease cannot have expired. Either
 	// somebody has cancelled the wait, or the store was restored. The next session's UID tells which.
@@ -108,15 +108,15 @@ func newSession(ctx context.Context, s *command.Session, ttl time.Duration) (*cl
 	return s.Client.NewSession(ctx, client.SessionTTL(ttl))
 }
 
-// closeSession also works after ctx has ended.
+// closeSession closes a session and so revokes its lease, even if ctx has ended.
 func closeSession(ctx context.Context, held *client.Session) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releasePatience)
 	defer cancel()
-	_ = held.Close(ctx) // the lease expires otherwise
+	_ = held.Close(ctx) // if this fails, the lease expires
 }
 
-// awaitRenewal returns once the session of a new holder has a third of its time left. After an outage or a pause it may
-// have less, and whatever the holder started would be stopped at once.
+// awaitRenewal waits until a new holder's session has at least a third of its TTL left. After an outage or a suspension it may
+// have less, and a command that started now would be stopped at once.
 func awaitRenewal(ctx context.Context, lock claim, held *client.Session, ttl time.Duration) error {
 	for lock.Err() == nil && held.Left() < ttl/3 {
 		if !wait.Sleep(ctx, min(lookAtLease, ttl/killAt)) {

@@ -56,7 +56,7 @@ func ElectCommand() *command.Command {
 	}
 }
 
-// lead leads until ctx ends or the leadership does.
+// lead campaigns in an election, and stays the leader until ctx ends or the leadership is lost.
 func lead(s *command.Session, ctx context.Context, name string, value []byte, ttl time.Duration) error {
 	var e lockClaim
 	held, err := acquire(ctx, ctx, s, ttl, func(ctx context.Context, held *client.Session) error {
@@ -68,7 +68,7 @@ func lead(s *command.Session, ctx context.Context, name string, value []byte, tt
 	})
 	switch {
 	case err != nil && ctx.Err() != nil:
-		return nil // interrupted, as it is meant to be
+		return nil // an interruption is the normal end
 	case err != nil:
 		return err
 	}
@@ -84,7 +84,7 @@ func lead(s *command.Session, ctx context.Context, name string, value []byte, tt
 	}
 	release, cancel := context.WithTimeout(context.WithoutCancel(ctx), releasePatience)
 	defer cancel()
-	_ = e.Resign(release) // closing the session does it otherwise
+	_ = e.Resign(release) // if this fails, closing the session resigns
 	return nil
 }
 
@@ -94,7 +94,7 @@ func observe(s *command.Session, ctx context.Context, name string) error {
 	return s.Await(ctx, func(c *client.Client) error {
 		for l, err := range c.Observe(ctx, name) {
 			if errors.Is(err, context.Canceled) {
-				return nil // interrupted, as it is meant to be
+				return nil // an interruption is the normal end
 			}
 			if err != nil {
 				return err
@@ -107,7 +107,7 @@ func observe(s *command.Session, ctx context.Context, name string) error {
 	})
 }
 
-// printLeader prints a leader on a line; nobody has the fence 0.
+// printLeader prints a leader on one line. A fencing token of 0 means that there is no leader.
 func printLeader(s *command.Session, l client.Leader) error {
 	m := &kvpb.KeyValue{Key: []byte(l.Key), Value: l.Value, CreateRevision: l.Fence, ModRevision: l.Revision, Lease: l.Lease}
 	switch {

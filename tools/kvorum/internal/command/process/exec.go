@@ -64,8 +64,8 @@ func ExecCommand() *command.Command {
 	}
 }
 
-// setArguments separates the prefixes from the command. That may follow a single prefix without
-// "--", and then have one among its own arguments.
+// setArguments splits the arguments into prefixes and the command. After a single prefix, "--" is optional, and a later "--" then
+// belongs to the command's own arguments.
 func (e *execution) setArguments(args []string) error {
 	prefixes, _ := e.session.SplitCommand(args)
 	if n := len(prefixes); n == 0 || !slices.Contains(e.session.Args, "--") || (n > 1 && IsProgram(prefixes[1])) {
@@ -91,7 +91,8 @@ func IsProgram(name string) bool {
 	return err == nil
 }
 
-// first returns the variables with which the command starts.
+// first returns the variables with which the command starts. It retries for up to --wait while the cluster is unavailable or a
+// prefix is empty.
 func (e *execution) first(ctx context.Context) ([]string, error) {
 	s := e.session
 	for deadline, logged := time.Now().Add(e.wait), ""; ; {

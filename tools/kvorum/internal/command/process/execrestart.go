@@ -10,7 +10,8 @@ import (
 	"github.com/kvorum/kvorum/tools/kvorum/internal/supervisor"
 )
 
-// restarting runs in the supervisor process.
+// restarting implements --restart: it runs the command, and restarts it whenever its variables change. It runs in the supervisor
+// process.
 func (e *execution) restarting(ctx context.Context) error {
 	relay, ctx := supervisor.NewRelay(ctx, e.stopTimeout)
 	env, err := e.first(ctx)
@@ -38,14 +39,14 @@ func (e *execution) restarting(ctx context.Context) error {
 			return relay.Finish()
 		}
 		select {
-		case env = <-updates: // while the command was stopping
+		case env = <-updates: // the variables changed again while the command was stopping
 		default:
 		}
 	}
 }
 
-// awaitChange returns other variables than env, unless the command or ctx ends first. It
-// also waits for a program that is missing, as during an upgrade.
+// awaitChange waits for variables that differ from env, and returns them. changed is false if the command exits or ctx ends
+// first. If the command's program is missing, as during an upgrade, it also waits until that is back.
 func (e *execution) awaitChange(ctx context.Context, job *supervisor.Job, env []string, updates <-chan []string) (next []string, changed bool) {
 	for missing := false; ; {
 		var retry <-chan time.Time

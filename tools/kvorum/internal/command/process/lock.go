@@ -13,15 +13,14 @@ import (
 	"github.com/kvorum/kvorum/tools/kvorum/internal/supervisor"
 )
 
-// tryOnce is the wait of --no-wait.
+// tryOnce is the value of the wait that stands for --no-wait.
 const tryOnce time.Duration = -1
 
-// lookAtLease is how often is looked how much time the lock has left.
+// lookAtLease is the longest interval between two checks of the time that the lock's lease has left.
 const lookAtLease = 250 * time.Millisecond
 
-// The command under a lock is asked to end when the session has only this part of its
-// time left without a renewal, and killed when it has that one: the next holder begins
-// after everything has ended.
+// If the session cannot be renewed, the command under a lock gets SIGTERM when 1/askAt of the TTL is left, and SIGKILL when
+// 1/killAt is left. So it has ended before the next holder begins.
 const (
 	askAt  = 5
 	killAt = 10
@@ -82,10 +81,10 @@ func LockCommand() *command.Command {
 	}
 }
 
-// errHeld is the answer to trying a lock that is held.
+// errHeld means that the lock is held by somebody else, and there is no time left to wait for it.
 var errHeld = errors.New("the lock is held")
 
-// superviseLock runs in the supervisor process.
+// superviseLock acquires the lock, runs the command and releases the lock. It runs in the supervisor process.
 func superviseLock(s *command.Session, ctx context.Context, ttl, wait time.Duration, limit int, args []string) error {
 	waiting, holding := supervisor.Listen(ctx)
 	limited, cancel := waiting, context.CancelFunc(func() {})
@@ -108,11 +107,11 @@ func superviseLock(s *command.Session, ctx context.Context, ttl, wait time.Durat
 	err = runUnder(s, waiting, holding, lock, held, ttl, args)
 	release, cancel := context.WithTimeout(context.WithoutCancel(ctx), releasePatience)
 	defer cancel()
-	_ = lock.Unlock(release) // closing the session does it otherwise
+	_ = lock.Unlock(release) // if this fails, closing the session releases the lock
 	return err
 }
 
-// lockWithin waits for a lock until limited ends, and tells why it takes long.
+// lockWithin waits for a lock until limited ends. After command.NoticeAfter, it prints who holds the lock.
 func lockWithin(s *command.Session, ctx, limited context.Context, lock claim, name string, wait time.Duration) error {
 	notice := time.AfterFunc(command.NoticeAfter, func() {
 		if who, _ := lock.blocker(limited); who != "" {
@@ -120,7 +119,7 @@ func lockWithin(s *command.Session, ctx, limited context.Context, lock claim, na
 		}
 	})
 	defer notice.Stop()
-	if wait != 0 { // the limit does not apply to a free lock
+	if wait != 0 { // take a free lock even if the wait has already ended
 		if _, held, err := lock.TryLock(ctx); held || err != nil {
 			return err
 		}
@@ -132,8 +131,8 @@ func lockWithin(s *command.Session, ctx, limited context.Context, lock claim, na
 	return err
 }
 
-// notAcquired reports why the command was not run. The result is the answer "no" only if the cluster
-// answers. lock is the last claim, or nil if there was no session.
+// notAcquired reports why the command was not run. It returns command.ErrNo only if the lock was held, or the wait has timed out
+// and the cluster still answers. lock is the last claim, or nil if there was no session.
 func notAcquired(s *command.Session, ctx context.Context, lock claim, name string, wait time.Duration, cause error) error {
 	if ctx.Err() != nil {
 		fmt.Fprintln(s.Err, "kvorum: interrupted while waiting: the command was not run")
@@ -144,7 +143,7 @@ func notAcquired(s *command.Session, ctx context.Context, lock claim, name strin
 	}
 	refused, timedOut := errors.Is(cause, errHeld), wait > 0 && temporary(s, cause)
 	if lock == nil || (!refused && !timedOut) {
-		// Other commands answer "no" with ErrLeaseNotFound.
+		// Do not wrap the cause, because ErrLeaseNotFound would give the exit code ExitNo.
 		if errors.Is(cause, client.ErrLeaseNotFound) || errors.Is(cause, errCancelled) {
 			return errors.New("the command was not run: " + command.OneLine(cause))
 		}
@@ -168,7 +167,7 @@ func notAcquired(s *command.Session, ctx context.Context, lock claim, name strin
 	return command.ErrNo
 }
 
-// holder names who holds a lock or waits for it.
+// holder describes a holder or waiter by the value of its key, or else by its lease.
 func holder(value []byte, lease int64) string {
 	switch {
 	case len(value) > 0:
@@ -179,15 +178,15 @@ func holder(value []byte, lease int64) string {
 	return fmt.Sprintf("the lease %016x", uint64(lease))
 }
 
-// runUnder runs a command while a lock is held, and returns when all that it started
-// has ended. It is ended when ctx does; typed has ended when somebody interrupted it.
+// runUnder runs a command while a lock is held. If the lock is lost or ctx ends, it stops the command and waits for its
+// descendants too. The context typed ends when the user interrupts the command, for example with Ctrl-C.
 func runUnder(s *command.Session, typed, ctx context.Context, lock claim, held *client.Session, ttl time.Duration, args []string) error {
 	j, err := startJob(s, supervisor.Start, args[1:], append(lock.variables(), fmt.Sprintf("KVORUM_LEASE=%016x", uint64(held.Lease()))))
 	if err != nil {
 		return err
 	}
 	j.Urgent = func() bool { return held.Left() < ttl/killAt }
-	signal.Ignore(syscall.SIGTTOU) // what is said from here on must not stop this process
+	signal.Ignore(syscall.SIGTTOU) // printing from the background must not suspend this process
 	lost := false
 	for running := true; running; {
 		select {
@@ -213,7 +212,7 @@ func runUnder(s *command.Session, typed, ctx context.Context, lock claim, held *
 		}
 	}
 	background, err := j.Finish(typed.Err() != nil)
-	if background && s.Token != nil { // a token command that is running is a descendant too
+	if background && s.Token != nil { // a running token command also counts as a descendant
 		s.Token.Close()
 		background, err = j.Finish(false)
 	}

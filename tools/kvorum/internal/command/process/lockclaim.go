@@ -17,9 +17,9 @@ type claim interface {
 	Unlock(ctx context.Context) error
 	Done() <-chan struct{}
 	Err() error
-	// variables are for the command, once the claim is held.
+	// variables returns the environment variables for the command, once the claim is held.
 	variables() []string
-	// blocker names who is in the way, if anybody is.
+	// blocker describes the holder for which this claim waits, or returns "" if there is none.
 	blocker(ctx context.Context) (who string, err error)
 }
 
@@ -34,7 +34,7 @@ func newClaim(ctx context.Context, s *command.Session, held *client.Session, nam
 	return slotClaim{client.NewSemaphore(held, name, limit, client.SemaphoreHolder(who)), s.Client, name, held.Lease(), limit}
 }
 
-// lockClaim is an election, which is a lock whose holder says who it is.
+// lockClaim is the claim of a plain lock. It uses an election, because that is a lock with a value, which identifies the holder.
 type lockClaim struct {
 	*client.Election
 	name  string
@@ -70,7 +70,8 @@ type slotClaim struct {
 	limit  int
 }
 
-// variables has no fence: several slots are valid at once, so nobody may refuse the lower ones.
+// variables sets no KVORUM_FENCE. Several slots are valid at once, so a resource must not reject a lower number as it would a
+// stale fencing token.
 func (l slotClaim) variables() []string {
 	return []string{fmt.Sprintf("KVORUM_SLOT_REVISION=%d", l.Fence()), "KVORUM_LOCK_KEY=" + l.Key()}
 }
@@ -93,7 +94,8 @@ func (l slotClaim) blocker(ctx context.Context) (string, error) {
 	return who, nil
 }
 
-// warnOfOtherLimits is silent if the queue cannot be read: joining it reports that.
+// warnOfOtherLimits warns if another contender uses the semaphore with a different limit. It ignores an error of the read,
+// because joining the queue then reports it.
 func warnOfOtherLimits(ctx context.Context, s *command.Session, name string, limit int) {
 	queue, _ := readQueue(ctx, s.Client, slots.Queue(name))
 	for _, kv := range queue {

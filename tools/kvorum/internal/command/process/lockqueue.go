@@ -55,7 +55,7 @@ func printQueue(s *command.Session, ctx context.Context, name string) error {
 	})
 }
 
-// printContenders prints nothing for an empty queue. describe returns a contender's limit and its last cells.
+// printContenders prints a queue, unless it is empty. describe returns a contender's limit and the last cells of its row.
 func printContenders(s *command.Session, queue []client.KeyValue, heading string, describe func(client.KeyValue) (limit int, cells string)) error {
 	if len(queue) == 0 {
 		return nil

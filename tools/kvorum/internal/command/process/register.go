@@ -52,8 +52,9 @@ func RegisterCommand() *command.Command {
 	}
 }
 
-// loginTimeout leaves time to update the password file after a rotation. Then register exits, so that
-// its supervisor notices, unless that would stop a command.
+// loginTimeout is how long register retries a refused login, which leaves time to update the password file after a rotation. It
+// then exits, so that its service manager notices. The timeout does not apply if register runs a command, which an exit would
+// stop.
 const loginTimeout = 30 * time.Second
 
 // keepRegistered connects, however long that takes, and keeps the key until ctx ends.
@@ -71,10 +72,10 @@ func keepRegistered(ctx context.Context, s *command.Session, config register.Con
 	return err
 }
 
-// superviseRegistered runs in the supervisor process.
+// superviseRegistered runs a command, and keeps the key registered until it exits. It runs in the supervisor process.
 func superviseRegistered(ctx context.Context, s *command.Session, config register.Config, stopTimeout time.Duration, command []string) error {
 	relay, running := supervisor.NewRelay(ctx, stopTimeout)
-	if _, err := s.ConnectionOptions(running); err != nil { // asks for a password before the command has the terminal
+	if _, err := s.ConnectionOptions(running); err != nil { // prompt for a password before the command gets the terminal
 		return err
 	}
 	job, err := startJob(s, relay.Start, command, nil)

@@ -68,7 +68,7 @@ func (o *syncOptions) run(ctx context.Context, s *command.Session, args []string
 	if err != nil {
 		return command.Usagef("%v", err)
 	}
-	hook.ReapOrphans(context.WithoutCancel(ctx)) // a reload outlasts ctx
+	hook.ReapOrphans(context.WithoutCancel(ctx)) // a reload continues after ctx ends
 	if o.flags.Changed("confd") {
 		return o.runConfd(ctx, s, args, debounce)
 	}
