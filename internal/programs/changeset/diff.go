@@ -11,7 +11,7 @@ import (
 	"github.com/kvorum/kvorum/libs/client"
 )
 
-// Filter reports whether to leave out a key that has these versions, of which any may be nil.
+// Filter reports whether to leave out a key, given its versions at both moments. A version is nil if the key did not exist.
 type Filter func(versions ...*client.KeyValue) bool
 
 // SkipEphemeral returns a filter that leaves out and counts the keys with a lease or TTL, unless include is set.
@@ -44,8 +44,8 @@ func (w Warn) printf(format string, args ...any) {
 	}
 }
 
-// restoringDiff is Diff for a caller that will write the changes. A key that differs only in "Nats-TTL: never" is not
-// a change, because a transaction cannot set that. It gets a warning instead.
+// restoringDiff is like Diff, for a caller that will write the changes. A key that differs only in "Nats-TTL: never" is not a
+// change, because a transaction cannot set that. It gets a warning instead.
 func restoringDiff(ctx context.Context, c *client.Client, span client.Span, from, to client.Moment, skip Filter, warn Warn) iter.Seq2[Change, error] {
 	return func(yield func(Change, error) bool) {
 		old, stop := iter.Pull2(c.ListAt(ctx, span, from))
@@ -87,7 +87,7 @@ func restoringDiff(ctx context.Context, c *client.Client, span client.Span, from
 // warnOfNeverExpiry warns if two versions with the same value differ in "Nats-TTL: never".
 func warnOfNeverExpiry(d Change, warn Warn) {
 	switch {
-	case d.From.ModRevision == d.To.ModRevision: // one version, whose retained copy does not have the setting
+	case d.From.ModRevision == d.To.ModRevision: // the same version, whose retained copy lacks the setting
 	case d.To.NeverExpires && !d.From.NeverExpires:
 		warn.printf(`%q has its earlier value, but does not get "Nats-TTL: never" back. %s`, d.Key(), NeverExpiryAdvice)
 	case d.From.NeverExpires && !d.To.NeverExpires:
@@ -108,8 +108,8 @@ func same(d Change) bool {
 	return d.From != nil && d.To != nil && bytes.Equal(d.From.Value, d.To.Value) && d.From.Lease == d.To.Lease && d.From.TTL == d.To.TTL
 }
 
-// Revert yields the changes that restore a span from a revision to an earlier moment. A key
-// whose lease has ended since then is not restored, and is deleted if it exists.
+// Revert yields the changes that take a span from the revision now back to the moment then. If a key's earlier version has a
+// lease that has ended since, the key is not restored, and is deleted if it exists.
 func Revert(ctx context.Context, c *client.Client, span client.Span, now int64, then client.Moment, skip Filter, warn Warn) iter.Seq2[Change, error] {
 	return func(yield func(Change, error) bool) {
 		leases := leaseCache{}

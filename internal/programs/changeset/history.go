@@ -10,8 +10,8 @@ import (
 	"github.com/kvorum/kvorum/libs/client"
 )
 
-// spansOfRevision returns sorted parts of a span that contain all keys that a revision changed in it. Few keys get
-// a span each, because the rest of the store may lie between them.
+// spansOfRevision returns sorted spans that together contain all keys which a revision changed within span. Up to api.MaxTxnOps
+// keys get a span each, because the rest of the store may lie between them. More keys share one span.
 func spansOfRevision(ctx context.Context, c *client.Client, span client.Span, revision int64) ([]client.Span, error) {
 	keys := map[string]bool{} // stops growing above api.MaxTxnOps
 	var first, last string
@@ -63,8 +63,8 @@ func spanFromTo(first, last string) client.Span {
 	return client.Interval(first, last+"\x00")
 }
 
-// laterChanges returns the newest event of each key that was changed after a revision. The changes name the
-// keys, and are sorted and not empty.
+// laterChanges returns the newest event after revision for each key in changes that has one. changes must be sorted and not
+// empty. At the first event that does not restore its key, it returns only that event.
 func laterChanges(ctx context.Context, c *client.Client, changes []Change, revision int64) (map[string]client.Event, error) {
 	span, later := spanFromTo(changes[0].Key(), changes[len(changes)-1].Key()), map[string]client.Event{}
 	var q client.VersionsQuery

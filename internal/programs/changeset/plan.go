@@ -21,7 +21,7 @@ const attemptsMax = 100
 // version7 is the cluster version that has dry runs, and puts that return a key to its bucket.
 const version7 = 7
 
-// Never is a revision that no key has.
+// Never is a revision that no key has, so a comparison with it for equality always fails.
 const Never = math.MaxInt64
 
 // Options of a plan.
@@ -57,9 +57,9 @@ func (c Change) Key() string { return cmp.Or(c.From, c.To).Key }
 // restoresBucketKey reports whether the change recreates a key that had been created through a bucket.
 func (c Change) restoresBucketKey() bool { return c.From == nil && c.To.BucketOwned }
 
-// LosesNeverExpiry reports whether the change puts a key that has, or should get back, "Nats-TTL: never". Only a write
-// through the KeyValue API can set that, and a transaction drops it. The current version counts too, because the
-// versions before the compacted revision do not tell.
+// LosesNeverExpiry reports whether the change puts a key that has, or should get back, "Nats-TTL: never". Only a write through
+// the KeyValue API can set that, and a transaction drops it. The current version is checked too, because retained versions before
+// the compacted revision do not record the setting.
 func (c Change) LosesNeverExpiry() bool {
 	if c.To == nil {
 		return false
@@ -82,28 +82,28 @@ func (c Change) Size() int {
 	return size
 }
 
-// Plan is the difference between a snapshot of a prefix and a source. One with only Changes
-// set makes those changes.
+// Plan has the changes that make the keys under a prefix match a source, such as a file. A Plan with only Changes set simply
+// makes those changes.
 type Plan struct {
 	Changes []Change // sorted by key
 	Skipped int      // ephemeral keys that would have changed
-	// DryRun has the cluster check the limits, permissions and quotas of the transactions, and write nothing.
-	// Below cluster version 7, they have a condition that never holds, which does not check quotas.
+	// DryRun makes the cluster check the limits, permissions and quotas of the transactions, without writing anything. Below
+	// cluster version 7, the transactions get a condition that never holds instead, so quotas are not checked.
 	DryRun   bool
 	Prefix   string
 	Options  Options
-	Revision int64 // up to which other clients' changes have been checked
+	Revision int64 // the revision up to which other clients' changes have been checked
 	// WithoutOldValues says that the changes lack the values that they replace. Then a dry run in parts
 	// checks the quotas for each part alone, because it cannot add them up.
 	WithoutOldValues bool
 
-	version7 bool // the cluster has that version; Commit finds that out only where it matters
+	version7 bool // the cluster has version 7 or later; set by Commit, only if it matters
 }
 
 // Skips reports whether the plan leaves a key alone because it is ephemeral.
 func (p *Plan) Skips(kv client.KeyValue) bool { return kv.Ephemeral() && !p.Options.IncludeEphemeral }
 
-// Fit returns how many of the changes fit in a transaction of so many operations.
+// Fit returns how many of the changes fit in a transaction of at most ops operations and api.MaxRequestBytes.
 func (p *Plan) Fit(changes []Change, ops int) int {
 	size := 0
 	if p.Options.Prune {
@@ -122,8 +122,8 @@ func (p *Plan) Fit(changes []Change, ops int) int {
 	return len(changes)
 }
 
-// Commit writes the changes as one revision. If they exceed the cluster's limits, it writes
-// nothing, or with parts several revisions. It calls committed after each of them.
+// Commit writes the changes as one revision. If they exceed the cluster's limits, it writes them as several revisions if parts is
+// set, and otherwise writes nothing. It calls committed after each revision.
 func (p *Plan) Commit(ctx context.Context, c *client.Client, parts bool, committed func(revision int64, changes []Change) error) error {
 	if len(p.Changes) == 0 {
 		return nil
@@ -162,7 +162,7 @@ func (p *Plan) commitParts(ctx context.Context, c *client.Client, committed func
 		n := max(1, p.Fit(rest, api.MaxTxnOps))
 		err := p.commit(ctx, c, rest[:n], committed)
 		for ; n > 1 && errors.Is(err, client.ErrTooLarge); err = p.commit(ctx, c, rest[:n], committed) {
-			n /= 2 // a NATS hub may carry less than the nodes take
+			n /= 2 // a NATS hub may have a lower message limit than the nodes
 		}
 		if err == nil {
 			err = usage.add(Writes(rest[:n]))
@@ -202,8 +202,8 @@ func (p *Plan) commit(ctx context.Context, c *client.Client, changes []Change, c
 	return api.Errorf(api.KindCompareFailed, "keys were modified concurrently, so the transaction wrote nothing: try again")
 }
 
-// onlySkippedChanged reports whether a transaction failed because of writes to keys that the plan
-// ignores, such as a heartbeat. A comparison of a range cannot exclude them.
+// onlySkippedChanged reports whether a transaction failed only because of writes to keys that the plan ignores, such as a
+// heartbeat with a TTL. The comparison over the whole prefix cannot exclude those keys.
 func (p *Plan) onlySkippedChanged(res *client.TxnResult, changes []Change) bool {
 	if len(res.Results) == 0 {
 		return false
@@ -215,15 +215,16 @@ func (p *Plan) onlySkippedChanged(res *client.TxnResult, changes []Change) bool 
 	})
 }
 
-// txn makes the changes if their keys are unmodified. That also protects a key that has become ephemeral.
+// txn returns the transaction that makes the changes if their keys are unmodified. That also protects a key that has become
+// ephemeral since it was read.
 func (p *Plan) txn(c *client.Client, changes []Change) *client.Txn {
 	txn := c.Txn()
 	if p.DryRun && p.version7 {
 		txn.DryRun()
 	}
-	if p.Options.Prune { // no key was added or changed, not even one that this plan leaves alone
+	if p.Options.Prune { // require that no key under the prefix was added or changed
 		bound := p.Revision + 1
-		if p.DryRun { // a heartbeat below the prefix must not keep it from reaching the quotas
+		if p.DryRun { // a concurrent write must not fail the dry run before it checks the quotas
 			bound = Never
 		}
 		txn.If(client.ModRevision(p.Prefix).Every().Less(bound))
@@ -250,7 +251,7 @@ func (p *Plan) txn(c *client.Client, changes []Change) *client.Txn {
 	return txn
 }
 
-// unmodified is the condition that a key still has a version, or does not exist if that is nil.
+// unmodified returns the condition that a key still has the given version, or does not exist if version is nil.
 func (p *Plan) unmodified(key string, version *client.KeyValue) client.Compare {
 	var seen int64
 	if p.DryRun && !p.version7 {

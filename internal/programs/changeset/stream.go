@@ -8,8 +8,8 @@ import (
 	"github.com/kvorum/kvorum/libs/client"
 )
 
-// CommitInParts writes any number of changes with the memory of one transaction, and returns how many it has
-// written. Each change is conditional on the version that it replaces, so no later write is overwritten.
+// CommitInParts writes any number of changes in several transactions, and holds only one transaction in memory. It returns how
+// many changes it has written. Each change is conditional on the version that it replaces, so no later write is overwritten.
 func CommitInParts(ctx context.Context, c *client.Client, changes iter.Seq2[Change, error]) (done int, err error) {
 	small := func(yield func(Change, error) bool) {
 		changes(func(change Change, err error) bool { return yield(change.WithoutOldValue(), err) })
@@ -37,7 +37,7 @@ func (c Change) WithoutOldValue() Change {
 	return c
 }
 
-// chunks groups changes into slices of at most so many changes and bytes. A larger change gets a slice of its own.
+// chunks groups changes into slices of at most changesMax changes and bytesMax bytes. A larger change gets a slice of its own.
 func chunks(changes iter.Seq2[Change, error], changesMax, bytesMax int, size func(Change) int) iter.Seq2[[]Change, error] {
 	return func(yield func([]Change, error) bool) {
 		var chunk []Change

@@ -9,8 +9,8 @@ import (
 	"github.com/kvorum/kvorum/libs/client"
 )
 
-// Transfer copies or moves a key, or all keys of a prefix. Keys with a lease or TTL belong to running programs,
-// so it neither transfers nor overwrites them: a moved contender, for example, could take another lock.
+// Transfer copies or moves a key, or all keys of a prefix. Keys with a lease or TTL belong to running programs, so it neither
+// transfers nor overwrites them. For example, moving the key of a lock's waiter could make it the holder of another lock.
 type Transfer struct {
 	Source, Target string
 	Prefix         bool // Source and Target are prefixes

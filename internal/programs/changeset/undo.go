@@ -31,7 +31,7 @@ type Undo struct {
 	leases leaseCache
 }
 
-// ErrAlreadyRestored is part of the conflict of an undo that Undo.Resume would accept.
+// ErrAlreadyRestored is wrapped by the error for a conflict that Undo.Resume would accept.
 var ErrAlreadyRestored = errors.New("that key already has its earlier state")
 
 // Changes yields the changes that undo the revision, in the order of their keys. It checks all keys before it
@@ -50,7 +50,7 @@ func (u *Undo) Changes(ctx context.Context, c *client.Client) iter.Seq2[Change, 
 	}
 }
 
-// each checks all changes, and then passes them to yield. It reads them again if they were too many to keep.
+// each checks all changes, and then passes them to yield. If they were too many to keep in memory, it reads them a second time.
 func (u *Undo) each(ctx context.Context, c *client.Client, yield func(Change) bool) error {
 	spans, err := spansOfRevision(ctx, c, u.Span, u.Revision)
 	if err != nil {
@@ -96,7 +96,7 @@ func (u *Undo) check(ctx context.Context, c *client.Client, spans []client.Span)
 	return kept, complete, nil
 }
 
-// An undo keeps at most so many changes in memory, with about so many bytes of keys and values.
+// An undo keeps at most undoBatchKeys changes in memory, with about undoBatchBytes of keys and values.
 const (
 	undoBatchKeys  = 1000
 	undoBatchBytes = 4 << 20

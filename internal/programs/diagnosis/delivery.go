@@ -10,10 +10,11 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// fanoutMissedFor is how long a fan-out is missed if nobody needs it, as in the alert KvorumServiceAbsent.
+// fanoutMissedFor is how long after a fan-out was last seen its absence is reported even without watchers, as in the alert
+// KvorumServiceAbsent.
 const fanoutMissedFor = 24 * time.Hour
 
-// delivery checks that events reach native watches. Those of the other APIs do not use the fan-out.
+// delivery checks that events reach native watches. The watches of the other APIs do not use the fan-out.
 func delivery(e *Evidence) []Finding {
 	if !e.available() { // no fan-out can publish then
 		return nil
@@ -71,7 +72,8 @@ func deliveryAtNodes(e *Evidence) (found []Finding) {
 	return found
 }
 
-// withoutFanout says how much it matters that no fan-out is connected.
+// withoutFanout returns the level of the finding that no fan-out is connected. It is Healthy if only other APIs seem to be in
+// use.
 func (e *Evidence) withoutFanout() Level {
 	var older, watchers, otherAPIs bool
 	for _, st := range e.answering() {

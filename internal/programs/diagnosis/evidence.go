@@ -13,7 +13,7 @@ import (
 type Evidence struct {
 	Time    time.Time
 	Members []client.NodeStatus
-	// Read is the error of a linearizable read. Neither it nor Events is tried unless a member is ready.
+	// Read is the error of a linearizable read. That read and the request for Events are made only if a member is ready.
 	Read   error
 	Events Events
 	// OwnCertificate is the first of the observer's certificate and CAs to expire. It may be nil.
@@ -73,8 +73,8 @@ func SpareVoters(all []client.NodeStatus) int {
 	return ready - (voters/2 + 1)
 }
 
-// electionTimeout is the longest of the members'. Operators raise it for slow links and disks, so the
-// thresholds grow with it.
+// electionTimeout returns the longest election timeout of the members, but at least the default. Operators raise it for slow
+// links and disks, so the thresholds of the checks grow with it.
 func (e *Evidence) electionTimeout() time.Duration {
 	longest := timing.DefaultElection
 	for _, st := range e.answering() {
@@ -83,7 +83,7 @@ func (e *Evidence) electionTimeout() time.Duration {
 	return longest
 }
 
-// newest returns the shortest of the nodes' ages of an event, or 0 if none has seen it.
+// newest returns how long ago any node last saw something, such as a backup, or 0 if none has. ageMillis selects the field.
 func (e *Evidence) newest(ageMillis func(*kvpb.Diagnostics) uint64) (age time.Duration) {
 	for _, st := range e.answering() {
 		if a := millis(ageMillis(st.GetDiagnostics())); a > 0 && (age == 0 || a < age) {

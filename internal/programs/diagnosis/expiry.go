@@ -11,9 +11,10 @@ const (
 	// These are the thresholds of the alerts KvorumCertificateEnds and KvorumBackupTooOld.
 	certificateNotice = 14 * 24 * time.Hour
 	backupAgeMax      = 26 * time.Hour
-	// backupSilenceMax is how long a continuous backup may not ask for changes. It does so every few seconds.
+	// backupSilenceMax is how long a continuous backup may go without polling for changes. It normally polls every few seconds.
 	backupSilenceMax = time.Minute
-	// lastReportDelay is how long after its last request for changes a continuous backup may still report.
+	// lastReportDelay is how long after its last poll a continuous backup may still report a success. A later report comes from
+	// another backup.
 	lastReportDelay = 30 * time.Second
 )
 
@@ -50,11 +51,11 @@ func expiringCertificate(e *Evidence) []Finding {
 	}}
 }
 
-// staleBackup reports backups that have stopped. Nodes forget backups when they restart, so the
-// lack of any is no finding.
+// staleBackup reports backups that have stopped. Nodes forget backups when they restart, so it is not a finding if no backup is
+// known.
 func staleBackup(e *Evidence) []Finding {
 	saved, silence := e.newest((*kvpb.Diagnostics).GetBackupAgeMillis), e.newest((*kvpb.Diagnostics).GetContinuousBackupAgeMillis)
-	// Only one node hears of each backup.
+	// Each backup reports to only one node, so the age of the last backup is certain only if all nodes answer.
 	complete := len(e.answering()) == len(e.Members)
 	replaced := saved > 0 && saved < silence-lastReportDelay
 	switch {

@@ -5,7 +5,8 @@ import (
 	"slices"
 )
 
-// refused lists the servers of other clusters, or else those that are too old to name their cluster.
+// refused lists the servers whose routes the nodes refuse. With tooOld, those are the servers that are too old to name their
+// cluster, and otherwise the servers of other clusters.
 func (e *Evidence) refused(tooOld bool) string {
 	var servers []string
 	for _, st := range e.answering() {

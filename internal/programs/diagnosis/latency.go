@@ -14,7 +14,7 @@ const (
 	// From 25 ms, a disk is also slow if it takes outlierFactor times as long as the fastest.
 	outlierDivisor = 40
 	outlierFactor  = 5
-	// syncAgeMax is how long the last writes say something about an idle disk.
+	// syncAgeMax is how long the sync time of an idle disk's last writes stays meaningful.
 	syncAgeMax = time.Minute
 )
 
@@ -59,7 +59,8 @@ type link struct {
 	roundTrip time.Duration
 }
 
-// slowLinks judges the shortest round trip of the last seconds, so that a burst of load is no finding.
+// slowLinks reports slow links between voters. It uses the shortest round-trip time of the last seconds, so that a burst of load
+// causes no finding.
 func slowLinks(e *Evidence) []Finding {
 	var slow []link
 	for _, st := range e.answering() {

@@ -14,8 +14,8 @@ const lagMax = 10_000
 // rollingFromVersion is the cluster version of the release from which rolling upgrades start.
 const rollingFromVersion = 8
 
-// mixedClusters finds the nodes of a restored cluster and those of its predecessor on one client bus.
-// A node without data may know no UID.
+// mixedClusters reports nodes with different cluster UIDs on one client bus, as when a restored cluster is connected to its
+// predecessor. It ignores nodes that know no UID, which a node without data may not.
 func mixedClusters(e *Evidence) []Finding {
 	known := slices.DeleteFunc(e.answering(), func(st *kvpb.StatusResponse) bool { return st.GetClusterUid() == "" })
 	for _, st := range known {
@@ -111,7 +111,7 @@ func unreadyMembers(e *Evidence) (all []Finding) {
 			f.Runbook = "troubleshooting.md#lost-or-corrupt-data"
 		case !slices.Contains(st.GetAlarms(), string(api.KindNoLeader)):
 			f.Detail = "It is starting or catching up. Run `kvorum status` again to see its progress."
-		case len(e.ready()) == 0: // availability has said it
+		case len(e.ready()) == 0: // availability reports this
 			continue
 		default:
 			f.Detail = "It knows no leader, although other members do. If that lasts, check the network between their peer ports."

@@ -8,11 +8,11 @@ import (
 	"github.com/kvorum/kvorum/libs/client"
 )
 
-// Trouble is what some nodes report of a member.
+// Trouble is a problem that some nodes report about their connection to a member.
 type Trouble struct {
 	Member, Cause string
 	Observers     []string
-	Reachable     bool // from the observers; then the trouble is with the clocks
+	Reachable     bool // the observers reach the member, so the problem is a clock difference
 }
 
 // Troubles returns each member's troubles once, however many nodes report them.
@@ -32,7 +32,7 @@ func Troubles(all []client.NodeStatus) (troubles []Trouble) {
 	return troubles
 }
 
-// brokenLinks reports the troubles of members that answer. Those of the others are part of silentMembers.
+// brokenLinks reports the troubles of the members that answer. silentMembers reports those of the other members.
 func brokenLinks(e *Evidence) (all []Finding) {
 	for _, t := range Troubles(e.Members) {
 		f := Finding{Detail: fmt.Sprintf("As seen from %s: %s.", list(t.Observers), t.Cause)}
@@ -52,8 +52,8 @@ func brokenLinks(e *Evidence) (all []Finding) {
 	return all
 }
 
-// deadAddresses reports the addresses to which no node can connect. A cluster can run with such an
-// address for long: connections between nodes open in either direction.
+// deadAddresses reports the addresses to which no node can connect. Such an address can go unnoticed for a long time, because
+// either of two nodes can open the connection between them.
 func deadAddresses(e *Evidence) (all []Finding) {
 	for _, n := range e.Members {
 		name := n.Member.GetName()
@@ -82,8 +82,8 @@ func deadAddresses(e *Evidence) (all []Finding) {
 
 // failedProbe returns a failed attempt to connect to a member's address, unless another one succeeded.
 //
-// A firewall may close the client port to other nodes, so the member's own attempt must have failed too.
-// The other ports are for the other nodes, so there only theirs count.
+// A firewall may close the client port to other nodes, so for that port the member's own attempt must have failed too. The peer
+// and route ports exist for the other nodes, so for those only the other nodes' attempts count.
 func (e *Evidence) failedProbe(member, kind string) (failed *kvpb.AddressProbe) {
 	ownFailed := false
 	for _, st := range e.answering() {

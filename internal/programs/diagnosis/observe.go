@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	// patienceTimeouts election timeouts, plus a few of the longest round trips, bound each probe.
-	// That outlasts an election, and a node's connection attempts.
+	// Each probe may take patienceTimeouts election timeouts, plus four round trips to the NATS server. That is longer than an
+	// election, and than a node's connection attempts.
 	patienceTimeouts = 4
 	// rangeAtVersion is a cluster version whose releases all answer kv.range-at.
 	rangeAtVersion = 6
@@ -71,7 +71,7 @@ func Observe(ctx context.Context, c *client.Client, all []client.NodeStatus) *Ev
 	return e
 }
 
-// timeRoundTrip measures the way to the NATS server.
+// timeRoundTrip measures the round-trip time to the NATS server.
 func timeRoundTrip(ctx context.Context, c *client.Client, limit time.Duration) (time.Duration, error) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
@@ -80,8 +80,8 @@ func timeRoundTrip(ctx context.Context, c *client.Client, limit time.Duration) (
 	return time.Since(began), err
 }
 
-// diagnose returns a node's status with diagnostics, or nil. Older nodes refuse that request, and are
-// asked for their plain status if that is missing.
+// diagnose returns a node's status with diagnostics, or nil. Older nodes refuse that request. If missing says that the caller has
+// no status of the node yet, it then asks for the plain status.
 func diagnose(ctx context.Context, c *client.Client, node string, missing bool) *kvpb.StatusResponse {
 	if api.CheckNodeName(node) != nil {
 		return nil
@@ -97,8 +97,8 @@ func diagnose(ctx context.Context, c *client.Client, node string, missing bool) 
 	return st
 }
 
-// read makes a linearizable read. A read without keys needs no permission. Older nodes have none, but
-// they refuse a key only after the same quorum round.
+// read makes a linearizable read that works without permissions. It uses kv.range-at without keys. For older nodes it counts a
+// probe key instead, and accepts a denial, which comes only after the same quorum round.
 func read(ctx context.Context, c *client.Client, ready *kvpb.StatusResponse) error {
 	var err error
 	if ready.GetClusterVersion() >= rangeAtVersion {
@@ -114,8 +114,8 @@ func read(ctx context.Context, c *client.Client, ready *kvpb.StatusResponse) err
 
 // askFanout asks how far events are published.
 func askFanout(ctx context.Context, c *client.Client, committed int64) Events {
-	// The client would retry until the deadline, which a cluster without fan-outs should not cost.
-	// A hub need not import service discovery, so both subjects must be without a subscriber.
+	// First check whether a fan-out exists, because Sync would otherwise retry until the deadline. A hub need not import service
+	// discovery, so the fan-out counts as absent only if both subjects have no responder.
 	unserved := func(subject string) bool {
 		_, err := c.RequestMsgWithContext(ctx, nats.NewMsg(subject))
 		return errors.Is(err, nats.ErrNoResponders)

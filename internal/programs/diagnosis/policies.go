@@ -26,8 +26,8 @@ func (e *Evidence) policies() (all []*kvpb.Policy) {
 	return all
 }
 
-// unequalRules names the programs that admit more or offer less than the others, or than their files
-// say. Those with the same fault share a finding.
+// unequalRules reports the programs whose settings are less strict or offer less than those of the others, or whose files are not
+// in effect. Programs with the same problem share a finding.
 func unequalRules(e *Evidence) (all []Finding) {
 	var programs [][]string
 	for _, found := range policy.Compare(e.policies()) {

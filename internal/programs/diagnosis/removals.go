@@ -7,8 +7,8 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// IsStalledRemoval reports whether a task of a node's status is no work in progress, but says that the deletion
-// or purge of a bucket has stalled.
+// IsStalledRemoval reports whether a task in a node's status is the marker for a stalled deletion or purge of a bucket, instead
+// of work in progress.
 func IsStalledRemoval(t *kvpb.Task) bool { return t.GetKind() == "stalled_removal" }
 
 func stalledRemoval(e *Evidence) []Finding {

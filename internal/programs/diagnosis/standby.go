@@ -10,7 +10,8 @@ import (
 	"github.com/kvorum/kvorum/libs/client"
 )
 
-// silenceTimeouts election timeouts without a leader's message outlast an election.
+// silenceTimeouts is the number of election timeouts without a message from a leader after which a standby is reported. That is
+// longer than an election.
 const silenceTimeouts = 5
 
 // IsStandby reports whether a status is that of a standby.
@@ -54,7 +55,7 @@ func StandbyLine(all []client.NodeStatus, st *kvpb.StatusResponse) string {
 	return line + "no message from a leader for " + span(silence)
 }
 
-// impairedStandby is only a warning, because the cluster does all its work without the standby.
+// impairedStandby reports the problems of a standby. They are only warnings, because the cluster works fully without it.
 func impairedStandby(e *Evidence) (all []Finding) {
 	for _, n := range e.Members {
 		if !n.Member.GetStandby() {

@@ -74,7 +74,7 @@ var checks = []func(*Evidence) []Finding{
 type Verdict struct {
 	Level    Level
 	Findings []Finding // the most serious first
-	// Note says what a healthy cluster does without. It is usually empty.
+	// Note mentions a component that a healthy cluster runs without, such as the fan-out. It is usually empty.
 	Note string
 }
 

@@ -7,7 +7,8 @@ import (
 	"github.com/kvorum/kvorum/libs/monitor"
 )
 
-// emptyBytes is the disk block of an empty state's directory. Alerts divide by sizes and quotas.
+// emptyBytes is the smallest size that is reported: one disk block. Sizes and quotas must not be 0, because alerts divide by
+// them.
 const emptyBytes = 4096
 
 // Size is the disk space of a node's state.
@@ -28,11 +29,12 @@ func Quota(n *kvpb.StatusResponse) int64 {
 	return int64(quota)
 }
 
-// proposals is the number of log entries up to an index. The log of a restored cluster starts at 1<<32, which
-// would show as billions of proposals. A log that grows so far looks like a counter that was reset.
+// proposals returns the number of log entries up to an index. It ignores the high 32 bits, because the log of a restored cluster
+// starts at 1<<32, which would show as billions of proposals. If a log really grows that far, the result looks like a counter
+// that was reset.
 func proposals(index uint64) int64 { return int64(index % (1 << 32)) }
 
-// Gauges are the metrics of a member that its status has. They are missing while status returns nil.
+// Gauges returns etcd's metrics that can be read from a member's status. They are omitted while status returns nil.
 func Gauges[S any](status func(S) *kvpb.StatusResponse) []monitor.Family[S] {
 	gauge := func(name, help string, read func(*kvpb.StatusResponse) int64) monitor.Family[S] {
 		return monitor.Gauges(name, help, nil, func(s S, add func(float64, ...string)) {

@@ -55,7 +55,7 @@ func (o Options) Check() error {
 // literalSubject matches tokens of printable ASCII with dots between them.
 var literalSubject = regexp.MustCompile(`^[!--/-~]+(\.[!--/-~]+)*$`)
 
-// Client converts options that have passed Check.
+// Client returns the options for the Go client. o must have passed Check.
 func (o Options) Client() []client.Option {
 	opts := []client.Option{client.SubjectPrefix(o.SubjectPrefix)}
 	if o.InboxPrefix != "" {
@@ -67,7 +67,7 @@ func (o Options) Client() []client.Option {
 	return opts
 }
 
-// userCredentials is nats.UserCredentials for a file in any encoding that textfile reads.
+// userCredentials is like nats.UserCredentials, but accepts a file in any encoding that textfile reads.
 func userCredentials(path string) nats.Option {
 	return nats.UserJWT(func() (string, error) {
 		jwt, _, err := readCreds(path)

@@ -25,6 +25,6 @@ func Publish(nc *nats.Conn, p *kvpb.Policy) error {
 // Announce publishes a program's current policy periodically, until ctx ends.
 func Announce(ctx context.Context, nc *nats.Conn, current func() *kvpb.Policy) {
 	for more := true; more; more = wait.Idle(ctx, Interval) {
-		_ = Publish(nc, current()) // the next one makes up for a failure
+		_ = Publish(nc, current()) // if this fails, the next announcement replaces it
 	}
 }

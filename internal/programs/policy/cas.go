@@ -35,8 +35,9 @@ func someOf(names []string) string {
 	return strings.Join(names, ", ")
 }
 
-// sameCAs expects the CAs of most programs of a kind. Gateways and fan-outs may have fewer than the nodes,
-// and gateways entirely different ones. But they must not add to those of the nodes.
+// sameCAs checks that a program trusts the same CAs as most nodes. Gateways and fan-outs may trust a subset of the nodes' CAs, or
+// entirely different CAs, but not a mix of the nodes' CAs and others. A gateway with such a set is compared with the other
+// gateways instead.
 func sameCAs(setting string, p *kvpb.Policy, all []*kvpb.Policy) *difference {
 	model := typical(ofKind(all, Node), setting)
 	further := len(furtherCAs(p, model))
@@ -65,12 +66,13 @@ func sameCAs(setting string, p *kvpb.Policy, all []*kvpb.Policy) *difference {
 	return &difference{"the trusted CAs differ", detail}
 }
 
-// newerList compares two lists of one CA. Numbers can have 160 bits.
+// newerList reports whether a has a newer revocation list of a CA than b. List numbers can have 160 bits, so they are compared as
+// decimal text.
 func newerList(a, b *kvpb.TrustedCA) bool {
 	return cmp.Or(len(a.CrlNumber)-len(b.CrlNumber), cmp.Compare(a.CrlNumber, b.CrlNumber), cmp.Compare(a.CrlTimeMillis, b.CrlTimeMillis), cmp.Compare(a.Revoked, b.Revoked)) > 0
 }
 
-// sameRevocations expects, for each CA that a program trusts, the entries of the newest list that anybody has.
+// sameRevocations checks that, for each CA that p trusts, p has the same revocations as the newest list that any program has.
 func sameRevocations(_ string, p *kvpb.Policy, all []*kvpb.Policy) *difference {
 	lists, holders := map[string]*kvpb.TrustedCA{}, map[string]string{} // by the CA's id
 	for _, other := range all {

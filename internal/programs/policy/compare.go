@@ -15,7 +15,7 @@ type Finding struct {
 	Summary string
 	// Detail has the evidence and the next step, in sentences.
 	Detail string
-	// Differs is set if it comes from a comparison. Otherwise the program has reported it.
+	// Differs is set if the finding comes from a comparison with other programs. Otherwise the program has reported it itself.
 	Differs bool
 }
 
@@ -64,8 +64,8 @@ func find(p *kvpb.Policy, setting string) *kvpb.PolicySetting {
 
 func valueOf(p *kvpb.Policy, setting string) string { return find(p, setting).GetValue() }
 
-// typical returns a program with the most common value of a setting, or nil if there is no program. In a
-// tie, any value wins over none, a voter over a standby, and then the program that has run longest.
+// typical returns a program that has the most common value of a setting, or nil if all is empty. In a tie, a set value wins over
+// an unset one, then a voter over a standby, and then the program that has run longest.
 func typical(all []*kvpb.Policy, setting string) *kvpb.Policy {
 	if len(all) == 0 {
 		return nil

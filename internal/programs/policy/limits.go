@@ -5,7 +5,7 @@ import "time"
 const (
 	// Interval is the time between two announcements of a program.
 	Interval = 2 * time.Second
-	// Lifetime is how long an announcement counts.
+	// Lifetime is how long an announcement stays valid.
 	Lifetime = 5 * Interval
 )
 

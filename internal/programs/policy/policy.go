@@ -44,7 +44,7 @@ func Set(p *kvpb.Policy, setting, value string) {
 	p.Settings = append(p.Settings, &kvpb.PolicySetting{Name: setting, Value: value})
 }
 
-// SetIf reports a setting of which it only matters whether it is set.
+// SetIf reports only whether a setting is set, and not its value.
 func SetIf(p *kvpb.Policy, setting string, set bool) {
 	value := ""
 	if set {

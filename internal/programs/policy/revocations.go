@@ -26,13 +26,14 @@ func RevocationsPage(source *certs.Source, ask *kvpb.RevocationsPage, replyBytes
 	return page
 }
 
-// FetchRevocations merges a node's revocation lists with those of source, so that a restart with an older list readmits
-// nobody. Only lists that a CA of source has signed count. It asks nothing if source is nil or has no list of its own.
+// FetchRevocations merges a node's revocation lists with those of source, so that a restart with an older list does not make a
+// revoked certificate valid again. Only lists that a CA of source has signed are merged. It sends no request if source is nil or
+// has no revocation list of its own.
 func FetchRevocations(source *certs.Source, ask func(*kvpb.RevocationsPage) (*kvpb.RevocationsPage, error)) error {
 	if source == nil || source.Trust().Files.CRL == "" {
 		return nil
 	}
-	// It starts at the end of its own text, so a node with the same lists sends nothing.
+	// Start at the end of the program's own text, so that a node with the same lists sends no data.
 	text, own := source.Revocations()
 	for digest := own; len(text) <= revocationsBytesMax; {
 		page, err := ask(&kvpb.RevocationsPage{Digest: digest, Offset: uint64(len(text))})

@@ -74,7 +74,7 @@ func Flag(fs *pflag.FlagSet, mayDiffer *[]string) {
 	fs.StringSliceVar(mayDiffer, "may-differ", nil, "`settings` in which this program differs from the others on purpose, such as client-cert-auth; kvorum status does not compare them")
 }
 
-// CheckFlag refuses a value of --may-differ that is not compared anyway.
+// CheckFlag fails if a value of --may-differ is not one of the compared settings.
 func CheckFlag(mayDiffer []string) error {
 	var known []string
 	for _, r := range rules {

@@ -8,7 +8,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// scope reports whether other sets the standard for p. Gateways never set it for nodes.
+// scope reports whether p must be as strict as other. A node never has to be as strict as a gateway.
 type scope func(p, other *kvpb.Policy) bool
 
 func ownKind(p, other *kvpb.Policy) bool         { return other.Kind == p.Kind }
@@ -18,7 +18,7 @@ func unlessIntended(setting string) string {
 	return fmt.Sprintf(" If the difference is intended, set `--may-differ %s`.", setting)
 }
 
-// strictest expects a value of all programs once one has it.
+// strictest returns a check that requires the value want of a program as soon as another program in its scope has that value.
 func strictest(want string, counts scope, summary, remedy string) check {
 	return func(setting string, p *kvpb.Policy, all []*kvpb.Policy) *difference {
 		i := slices.IndexFunc(all, func(other *kvpb.Policy) bool { return counts(p, other) && valueOf(other, setting) == want })
@@ -29,7 +29,7 @@ func strictest(want string, counts scope, summary, remedy string) check {
 	}
 }
 
-// sameValue expects the value that most nodes have.
+// sameValue checks that a program has the value that most nodes have.
 func sameValue(setting string, p *kvpb.Policy, all []*kvpb.Policy) *difference {
 	model := cmp.Or(typical(ofKind(all, Node), setting), p)
 	got, want := valueOf(p, setting), valueOf(model, setting)
@@ -45,7 +45,8 @@ func sameValue(setting string, p *kvpb.Policy, all []*kvpb.Policy) *difference {
 	return &difference{"--" + setting + " differs", fmt.Sprintf("It is %s. %s, as on %s, and restart.", cmp.Or(got, "not set"), remedy, Label(model)) + unlessIntended(setting)}
 }
 
-// sameFile expects the digest that most nodes have. Which version is the intended one is unknown.
+// sameFile returns a check that a program has the same digest of a file as most nodes. The check cannot know which version is the
+// intended one.
 func sameFile(summary, file string) check {
 	return func(setting string, p *kvpb.Policy, all []*kvpb.Policy) *difference {
 		model := cmp.Or(typical(ofKind(all, Node), setting), p)
@@ -58,7 +59,7 @@ func sameFile(summary, file string) check {
 	}
 }
 
-// neededAfterFailover expects a listener of a standby if all other nodes have it. Those may differ freely.
+// neededAfterFailover checks that a standby has a listener if all other nodes have it. Voters may differ in their listeners.
 func neededAfterFailover(setting string, p *kvpb.Policy, all []*kvpb.Policy) *difference {
 	if !p.Standby || len(all) == 1 || slices.ContainsFunc(all, func(other *kvpb.Policy) bool { return (valueOf(other, setting) == "") != (other == p) }) {
 		return nil

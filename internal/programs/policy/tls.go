@@ -40,7 +40,7 @@ func SetTrust(p *kvpb.Policy, t certs.Trust) {
 			ids, p.Cas = append(ids, ca.Id), append(p.Cas, ca)
 		}
 	}
-	// Those with a list come first, so that the limit does not hide them.
+	// CAs with a revocation list come first, so that withinLimits does not drop them.
 	slices.SortFunc(p.Cas, func(a, b *kvpb.TrustedCA) int {
 		return cmp.Or(len(b.RevokedDigest)-len(a.RevokedDigest), strings.Compare(a.Id, b.Id))
 	})
@@ -66,7 +66,8 @@ func SetTrust(p *kvpb.Policy, t certs.Trust) {
 	}
 }
 
-// withinLimits drops names before it drops CAs: a missing list is noticed only for a CA that is reported.
+// withinLimits shortens a list of CAs to the limits of a policy. It drops names before it drops whole CAs, because a missing
+// revocation list is noticed only for a CA that is reported.
 func withinLimits(cas []*kvpb.TrustedCA) []*kvpb.TrustedCA {
 	size := 0
 	for i, ca := range cas {

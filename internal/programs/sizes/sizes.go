@@ -1,5 +1,5 @@
-// Package sizes reads what the folders and keys under a prefix take, for the command line and the console. Its
-// memory does not grow with the store. The result is not a snapshot: each page is read at the newest revision.
+// Package sizes reads the sizes of the folders and keys under a prefix, for the command line and the console. Its memory does not
+// grow with the store. The result is not a snapshot: each page is read at the newest revision.
 package sizes
 
 import (
@@ -16,8 +16,8 @@ import (
 	"github.com/kvorum/kvorum/libs/client"
 )
 
-// Scan iterates over the entries of a request in the order of their names, each complete. It ends after
-// the first error, which comes with the incomplete entry that was being read, or with nil.
+// Scan iterates over the entries of a request in the order of their names. It adds up the parts of an entry that spans several
+// pages. It ends after the first error, which comes with the incomplete entry that was being read, or with nil.
 func Scan(ctx context.Context, c *client.Client, first *kvpb.SizesRequest) iter.Seq2[*kvpb.Size, error] {
 	return func(yield func(*kvpb.Size, error) bool) {
 		ctx := client.OneStore(ctx)
