@@ -29,32 +29,34 @@ const (
 	// the sender's share of a node, which would refuse the excess.
 	windowBytes = 16 << 20
 
-	// bytesShare is what a single sender can take of each pool. For keys, it can be more: see sharesOf.
+	// bytesShare is the number of bytes that a single sender can take from each pool. The share of the keys pool can be larger:
+	// see sharesOf.
 	bytesShare = 64 << 20
 
-	// uploadBytesMax keeps the leader's queue short, because the gateway repeats the writes whose replies are late.
-	// The writes of three gateways fit into what a leader has in progress, where a repeat joins its first copy.
+	// uploadBytesMax bounds the large writes in progress. It keeps the leader's queue short, which matters because the gateway
+	// retries a write whose reply is late. The writes of three gateways fit into the leader's limit for writes in progress, where
+	// a retry waits for the result of its first copy.
 	uploadBytesMax = 4 << 20
 
-	// nodeBytes is what a node that stores large values needs of a container that it shares with the gateway.
+	// nodeBytes is the memory that a node with large values needs when it shares a container with the gateway.
 	nodeBytes = 80 << 20
 )
 
 // admission bounds the unary calls in progress, in bytes.
 //
-// Calls of keys beyond their sender's window wait, as they would in etcd's queue of proposals. They
-// have been read by then, so waiting takes memory. Only a sender that would
-// take more than its share of that is refused.
+// Reads and writes of keys that exceed their sender's window wait, as they would in etcd's proposal queue. The gateway has
+// already received these requests, so waiting takes memory. A call is refused only if its sender would exceed its share of that
+// memory.
 type admission struct {
 	keys   *fair.Pool // reads and writes of keys, including those that wait for the window
-	waits  *fair.Pool // for a lock or a leadership
+	waits  *fair.Pool // calls that wait for a lock or to win an election
 	other  *fair.Pool // releases of locks, leases, health checks, logins and administration
 	window *fair.Gate
 
 	responses *budget.Budget
 }
 
-// newAdmission returns the admission of a process with so much memory.
+// newAdmission returns the admission control for a process with the given memory, in bytes.
 func newAdmission(memory int64) admission {
 	return admission{
 		keys: fair.NewPool(sharesOf(memory, false).keys), waits: fair.NewPool(bytesShare), other: fair.NewPool(bytesShare),
@@ -65,13 +67,13 @@ func newAdmission(memory int64) admission {
 
 // shares are the bytes that a gateway's calls may take.
 type shares struct {
-	keys     int64 // one sender's calls that have been read
-	waiting  int64 // one sender's large writes that wait unread
-	reserve  int64 // what those leave for other senders
-	perWrite int   // the most that one of them takes: a stream window
+	keys     int64 // for one sender's calls whose requests have been received
+	waiting  int64 // for one sender's large writes that wait before they are received
+	reserve  int64 // kept free of one sender's waiting writes, for other senders
+	perWrite int   // the most that one waiting write takes: the flow control window of a stream
 }
 
-// sharesOf returns the shares in a process with so much memory.
+// sharesOf returns the shares for a process with the given memory, in bytes. inNode says that the process also runs a node.
 func sharesOf(memory int64, inNode bool) shares {
 	heap := min(memory/4*3, debug.SetMemoryLimit(-1))
 	keys := max(heap/3, bytesShare)
@@ -93,8 +95,8 @@ func sharesOf(memory int64, inNode bool) shares {
 	return s
 }
 
-// newTurns returns turns for so many bytes. Slow uploads can exceed that, because admission still bounds
-// what reaches the nodes.
+// newTurns returns a queue that lets large writes with the given total size proceed at a time. Slow uploads can exceed that size,
+// which is safe because admission still bounds what reaches the nodes.
 func newTurns(bytes int64) *fair.Uploads {
 	return fair.NewUploads(bytes).WithSpare(min(fair.BurstBytes(), hostmem.SurplusBytes()))
 }
@@ -141,7 +143,7 @@ func (a *admission) poolOf(req any) *fair.Pool {
 	case *pb.RangeRequest, *pb.PutRequest, *pb.TxnRequest:
 		return a.keys
 	case *pb.DeleteRangeRequest:
-		if len(r.RangeEnd) > 0 { // else it may release a lock
+		if len(r.RangeEnd) > 0 { // a delete of a single key may release a lock
 			return a.keys
 		}
 	case *v3lockpb.LockRequest, *v3electionpb.CampaignRequest:

@@ -23,10 +23,11 @@ import (
 	"github.com/kvorum/kvorum/services/etcd/internal/store"
 )
 
-// clientsTimeout bounds a request about clients. The next second brings another attempt.
+// clientsTimeout bounds a request that identifies a client or reports usage. A failed request is retried a second later.
 const clientsTimeout = 2 * time.Second
 
-// newClients returns the registry of a gateway. One with a process of its own gets a random id.
+// newClients returns the client registry of a gateway. A gateway inside a node is named after the node, and any other gets a
+// random id.
 func newClients(st *store.Store) *clients.Registry {
 	return clients.New(cmp.Or(st.Node, strings.ToLower(rand.Text()[:6]))+usage.GatewaySuffix, clientStore{st})
 }
@@ -59,7 +60,8 @@ func connectionOf(ctx context.Context) string {
 	return ""
 }
 
-// countUnary follows interceptor.unary, which has found out who calls.
+// countUnary counts a call for its connection, and enforces the user's connection limit. It runs after interceptor.unary, which
+// identifies the caller.
 func (i *interceptor) countUnary(ctx context.Context, req any, _ *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (resp any, err error) {
 	c, err := i.clients.Call(ctx, connectionOf(ctx), client.TokenOf(ctx))
 	if err = convert.Error(ctx, err); err == nil {
@@ -69,7 +71,7 @@ func (i *interceptor) countUnary(ctx context.Context, req any, _ *grpc.UnaryServ
 	return resp, err
 }
 
-// countStream follows interceptor.stream.
+// countStream is the equivalent of countUnary for streams. It runs after interceptor.stream.
 func (i *interceptor) countStream(srv any, ss grpc.ServerStream, _ *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
 	ctx := ss.Context()
 	c, err := i.clients.Call(ctx, connectionOf(ctx), client.TokenOf(ctx))
@@ -86,8 +88,8 @@ func countRefusal(c *clients.Conn, err error) {
 	}
 }
 
-// mayStill is may for an existing watch after users have changed. Its client has not asked for
-// that, so it does not count for a rate limit.
+// mayStill checks the permission of an existing watch again after users or roles have changed. The client did not ask for this
+// check, so it does not count toward a rate limit.
 func (w *watchStream) mayStill(ctx context.Context, key, end string) (refusal string, err error) {
 	if client.TokenOf(ctx) != "" {
 		ctx = fair.NewCall(ctx, usage.Reauthorization)

@@ -11,8 +11,8 @@ import (
 	"github.com/kvorum/kvorum/services/etcd/internal/store"
 )
 
-// exposedAt returns the address of a listener beyond loopback that requires no certificate, and
-// otherwise "". A node reports the gateway in its process itself.
+// exposedAt returns the listener's address if it is not a loopback address and requires no client certificate, and otherwise "".
+// It also returns "" for a gateway inside a node, because the node reports that listener itself.
 func (c *Config) exposedAt(address net.Addr) string {
 	if tcp, ok := address.(*net.TCPAddr); !ok || tcp.IP.IsLoopback() || c.ClientCertAuth || c.Node != nil {
 		return ""

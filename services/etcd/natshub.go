@@ -10,7 +10,7 @@ import (
 // ignores tokens. So the gateway cannot tell its clients apart, and its listener must keep
 // strangers out.
 
-// checkHub rejects settings that would give the link's rights, or the gateway's key, to others.
+// checkHub rejects settings that would give strangers the permissions of the hub's link, or send the gateway's key to the hub.
 func (c *Config) checkHub() error {
 	if err := c.Hub.Check(); err != nil {
 		return svc.Usagef("%v", err)

@@ -13,15 +13,15 @@ import (
 	"github.com/kvorum/kvorum/internal/flow/wait"
 )
 
-// A gateway inside a partitioned node cannot move to another node, so its clients must. etcd's member
-// answers with a context error after seven seconds, which clientv3 repeats at the next endpoint even if
-// the write was applied. The gateway makes the client repeat only what has certainly had no effect.
+// A gateway inside a partitioned node cannot move to another node, so its clients must move. A partitioned etcd member answers
+// with a context error after seven seconds, and clientv3 then retries at the next endpoint even if the write was applied. The
+// gateway makes the client retry only requests that have certainly had no effect.
 
 // errTryElsewhere has the code and the exact text that clientv3 takes for a write that was never sent.
 var errTryElsewhere = status.Error(codes.Unavailable, "there is no connection available")
 
-// redirectPause precedes a refusal. clientv3 makes 100 attempts, 25 ms apart if it has a single
-// endpoint. Such a client then waits for the partition to heal for as long as it would wait for a leader.
+// redirectPause is the delay before a call is refused. clientv3 makes 100 attempts, 25 ms apart if it has a single endpoint. With
+// this delay, such a client waits for the partition to heal for as long as it would wait for a leader.
 const redirectPause = 50 * time.Millisecond
 
 // redirect sends the calls that a partitioned node cannot serve to the client's other endpoints.
@@ -46,8 +46,9 @@ func isLinearizableRange(req any) bool {
 
 func (l *leadership) isPartitioned() bool { return l.partitioned != nil && l.partitioned() }
 
-// cutOff reports whether a late keep-alive should end its stream, so that the client opens one at another
-// endpoint. A partial partition takes too long to detect for that, so a lasting lack of a leader counts too.
+// cutOff reports whether a late keep-alive should end its stream, so that the client opens a new stream at another endpoint.
+// Detecting a partial partition takes too long to save the lease, so a node that has had no leader for a while also counts as cut
+// off.
 func (l *leadership) cutOff() bool {
 	switch {
 	case l.partitioned == nil:

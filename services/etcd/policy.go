@@ -21,8 +21,8 @@ import (
 	"github.com/kvorum/kvorum/services/etcd/internal/store"
 )
 
-// refusedPolicyPause is between reports to a node that refuses them, unless the gateway reconnects: a node of
-// an earlier release, or any node if authentication is enabled and the gateway has no key.
+// refusedPolicyPause is the interval between policy reports while the node refuses them and the gateway has not reconnected.
+// Nodes of earlier releases refuse them, and so does every node if authentication is enabled and the gateway has no key.
 const refusedPolicyPause = 10 * time.Minute
 
 // policy returns what the gateway enforces now.
@@ -38,7 +38,7 @@ func (c *Config) policy(name string) *kvpb.Policy {
 
 // reportPolicy sends the policy of a gateway with a process of its own to a node, until ctx ends.
 func reportPolicy(ctx context.Context, cfg Config, st *store.Store, id string, address net.Addr) {
-	host, _ := os.Hostname() // the address alone may do
+	host, _ := os.Hostname() // if this fails, the address alone names the gateway
 	var refused time.Time
 	var refusedOn uint64
 	for range wait.Every(ctx, policy.Interval) {
@@ -94,7 +94,8 @@ func awaitRevocations(ctx context.Context, st *store.Store, ask *kvpb.Revocation
 	}
 }
 
-// deniesGatewaySubject recognises a hub's refusal, which is an error of the connection. The request only times out.
+// deniesGatewaySubject reports whether err is a NATS hub's permission violation for api.SubjectGateway. NATS reports the
+// violation as an error of the connection, while the request itself only times out.
 func deniesGatewaySubject(err error) bool {
 	return errors.Is(err, nats.ErrPermissionViolation) && strings.Contains(err.Error(), api.SubjectGateway)
 }

@@ -10,9 +10,8 @@ import (
 	"github.com/kvorum/kvorum/libs/certs"
 )
 
-// probeTLS returns the TLS configuration of --check, nil for a gateway without TLS. The probe
-// sends no secret, so it does not verify the gateway's certificate. With --client-cert-auth it
-// presents the one in files.
+// probeTLS returns the TLS configuration for --check, or nil for a gateway without TLS. The probe sends no secret, so it does not
+// verify the gateway's certificate. With --client-cert-auth, it presents the certificate in files as its client certificate.
 func probeTLS(files certs.Files, clientCertAuth bool) (*tls.Config, error) {
 	if files.Cert == "" {
 		return nil, nil

@@ -8,7 +8,7 @@ import (
 	"github.com/kvorum/kvorum/services/etcd/internal/convert"
 )
 
-// proposes reports whether a request of a key or a lease needs an entry in the log.
+// proposes reports whether a request of the KV or Lease service needs an entry in the Raft log.
 func proposes(req any) bool {
 	switch r := req.(type) {
 	case *pb.PutRequest, *pb.DeleteRangeRequest, *pb.CompactionRequest, *pb.LeaseGrantRequest, *pb.LeaseRevokeRequest:
@@ -19,8 +19,8 @@ func proposes(req any) bool {
 	return false
 }
 
-// proposed counts the end of a request that proposes. It has failed if it is not known to
-// be in the log; what the store refuses is.
+// proposed updates the proposal metrics when a write ends. A proposal counts as failed if it is not known to be in the log. A
+// write that the state machine refused is in the log, so it does not count as failed.
 func (m *metrics) proposed(err error) {
 	m.pending.Dec()
 	switch status.Code(err) {

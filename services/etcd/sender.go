@@ -33,20 +33,20 @@ func newCall(ctx context.Context) *fair.Call {
 	return fair.NewCall(ctx, name)
 }
 
-// identify makes a call count for the user of its session token, if it has one.
+// identify attributes a call to the user of its session token, if it has a token.
 func identify(ctx context.Context, call *fair.Call) {
 	if user := userOf(client.TokenOf(ctx)); user != "" {
 		call.Sender = fair.Named(user)
 	}
 }
 
-// uploader returns the sender of a call that has not been read, and whose token is not verified yet.
+// uploader returns the sender of a call whose request has not been received yet. The call's token is not verified at this point.
 func uploader(ctx context.Context) fair.Sender {
 	return fair.Named(cmp.Or(userOf(authn.TokenFrom(ctx)), newCall(ctx).Sender.Name))
 }
 
-// userOf names the user of a token, if there is one. The nodes' own tokens start with the user's id; a
-// JWT stands for itself.
+// userOf returns a string that identifies the user of a token, or "" if there is no token. Tokens that the nodes issue start with
+// the user's id. For a JWT, the result is the whole token.
 func userOf(token string) string {
 	if token == authn.NoToken {
 		return ""

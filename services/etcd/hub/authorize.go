@@ -6,16 +6,15 @@ import (
 	"github.com/kvorum/kvorum/internal/flow/fair"
 )
 
-// Users is the newest revision of the store's users that the hub has heard of, 0 while
-// everybody may read everything.
+// Users returns the latest auth revision that the hub has seen, or 0 while authentication is disabled.
 func (h *Hub) Users() uint64 {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.users
 }
 
-// revised takes another revision of the users: all watches are late until it is known that
-// their clients may read on. So each stream asks for its own, and nobody waits for others.
+// revised records a new auth revision. Live watches that were authorized at another revision become late until their permissions
+// have been checked again. Each stream checks its own watches, so no stream waits for another.
 func (h *Hub) revised(users uint64) {
 	// A lower auth revision may come from a lagging node, whose old permissions must not apply to newer events. So the hub
 	// drops the events that it keeps. Late watches then read the history, where each page has its own auth revision.
@@ -24,7 +23,7 @@ func (h *Hub) revised(users uint64) {
 	}
 	h.users = users
 	for _, t := range h.index.topics {
-		for i := len(t.watches) - 1; i >= 0; i-- { // from the last on: each takes its place out
+		for i := len(t.watches) - 1; i >= 0; i-- { // backwards, because fallBehind removes the watch from the slice
 			if w := t.watches[i]; !w.authorized(users) {
 				w.fallBehind(max(w.next, h.at+1))
 			}
@@ -32,8 +31,8 @@ func (h *Hub) revised(users uint64) {
 	}
 }
 
-// authorized reports whether the watch was authorized at this auth revision. A lower one is checked
-// too: it may come from a lagging node, but also from restored volumes that lack a grant.
+// authorized reports whether the watch was authorized at this auth revision. A lower revision needs a new check too: it may come
+// from a lagging node, but also from restored volumes that lack a grant.
 func (w *watch) authorized(users uint64) bool {
 	return users == 0 || users == w.users || w.stream.May == nil
 }
@@ -61,7 +60,7 @@ func (w *watch) authorize(ctx context.Context, users uint64) Message {
 	return Message{}
 }
 
-// cancel ends a late watch, unless its client has done so.
+// cancel ends a late watch, unless its client has already canceled it.
 func (w *watch) cancel(reason string) Message {
 	h := w.stream.hub
 	h.mu.Lock()

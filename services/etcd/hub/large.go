@@ -18,19 +18,19 @@ import (
 
 // large bounds the memory of revisions that take more than one page of a late watch.
 //
-// A client resumes after the last revision of which it has an event, so a revision must be one response.
-// A client that accepts fragments gets it page by page. For others it is encoded whole, for one watch at
-// a time. gRPC keeps such a response until its client has read it, and its memory counts until then.
+// A client resumes after the last revision for which it has an event, so a revision must be sent as one response. A client that
+// accepts fragments gets the revision page by page. For other clients the whole revision is encoded, for one watch at a time.
+// gRPC keeps such a response until the client has read it, and its memory counts against the limit until then.
 type large struct {
 	revisionBytes, bytesMax int
 	patience                time.Duration
 	garbage                 budget.Garbage
 
-	gathers  chan struct{} // one for each watch that gathers events
-	encoding chan struct{} // holds one while a watch encodes; guards the rest
+	gathers  chan struct{} // a semaphore for the watches that gather events
+	encoding chan struct{} // a lock that a watch holds while it encodes; guards the fields below
 
 	held []heldPart
-	last struct { // for other watches of the same scope
+	last struct { // the last result of encode, for other watches of the same scope
 		of      largeKey
 		batch   weak.Pointer[Batch]
 		tooMany bool
@@ -40,7 +40,7 @@ type large struct {
 type heldPart struct {
 	memory weak.Pointer[byte]
 	bytes  int
-	unsent *atomic.Int32 // of its batch
+	unsent *atomic.Int32 // the number of unsent responses that use the part's batch
 }
 
 type largeKey struct {
@@ -62,7 +62,7 @@ type revision struct {
 	number     int64
 	generation uint64
 	compacted  bool          // its previous values are compacted, so an earlier encoding must not be used
-	events     []*kvpb.Event // read and not passed on; never empty
+	events     []*kvpb.Event // read, but not yet passed to the watch; never empty
 	after      api.Position
 }
 
@@ -80,7 +80,7 @@ func (r *revision) next(ctx context.Context) ([]*kvpb.Event, error) {
 	return slices.DeleteFunc(page.Events, func(e *kvpb.Event) bool { return e.Kv.ModRevision > r.number }), nil
 }
 
-// gather reads until the revision is whole or large.
+// gather reads pages until the revision is complete, or its events exceed revisionBytes.
 func (r *revision) gather(ctx context.Context) error {
 	l := &r.watch.stream.hub.large
 	select {
@@ -114,10 +114,10 @@ func (r *revision) each(ctx context.Context, fn func(part *Batch, more bool) err
 	return fn(newBatch(r.events, r.watch.prev), false)
 }
 
-// readRevision gives a late watch a revision of which it has read the first page.
+// readRevision reads the rest of a revision whose first page a late watch has read, and returns the message for the watch.
 func (w *watch) readRevision(ctx context.Context, r *revision) Message {
 	var b *Batch
-	first := *r // all that it keeps while it waits for others
+	first := *r // only the first page is kept while the watch waits for its turn to encode
 	err := r.gather(ctx)
 	switch {
 	case err != nil:
@@ -131,7 +131,7 @@ func (w *watch) readRevision(ctx context.Context, r *revision) Message {
 		b, err = w.stream.hub.large.encode(ctx, r)
 	}
 	switch {
-	case errors.Is(err, errNoMemory): // as if it were compacted, so the client lists the range again
+	case errors.Is(err, errNoMemory): // cancel the watch as compacted, so that the client lists the range again
 		m := w.cancel(fmt.Sprintf("kvorum: the events of revision %d do not fit into the %d MiB for large responses: list the range again, or watch with fragment", r.number, largeBytes>>20))
 		m.Compacted = r.number + 1
 		return m
@@ -165,7 +165,7 @@ func (l *large) encode(ctx context.Context, r *revision) (*Batch, error) {
 		if size > l.bytesMax || !l.garbage.Await(ctx, l.patience, func() bool { return l.fits(len(wire)) }, nil) {
 			return errNoMemory
 		}
-		wire = bytes.Clone(wire) // without its spare capacity
+		wire = bytes.Clone(wire) // drops the spare capacity
 		b.parts, l.held = append(b.parts, wire), append(l.held, heldPart{weak.Make(&wire[0]), len(wire), b.unsent})
 		return nil
 	})

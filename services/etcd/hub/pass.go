@@ -10,15 +10,15 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// Passer is a Source that tells the hub's own reads of the history from those of its late watches.
+// Passer is a Source that distinguishes the hub's own reads of the history from the reads of its late watches.
 type Passer interface {
-	// FollowPage is Page for the position that the hub has followed to. Like Follow, it may return
-	// events that have been compacted meanwhile.
+	// FollowPage reads a page like Page, but at the hub's own position in the feed. Like Follow, it may return events that have
+	// been compacted meanwhile.
 	FollowPage(ctx context.Context, r *kvpb.FeedRequest) (*kvpb.FeedResponse, error)
 }
 
-// releaseHistory tells the nodes that the hub has stopped following, by a poll beyond every revision.
-// They would otherwise keep compacted history for it, and delay a defragmentation, until they notice.
+// releaseHistory tells the nodes that the hub has stopped following, by polling for a position beyond every revision. Otherwise
+// they would keep compacted history for the hub, and delay a defragmentation, until they noticed that it had gone.
 func (h *Hub) releaseHistory(ctx context.Context) {
 	const beyond = 1 << 62
 	source, ok := h.source.(Passer)
@@ -34,8 +34,8 @@ func (h *Hub) releaseHistory(ctx context.Context) {
 // errLarge interrupts the feed inside a revision that is too large to keep.
 var errLarge = errors.New("the revision is large")
 
-// pass reads the rest of the revision in h.partial without previous values, and keeps none of it.
-// The watches that it concerns become late, and read it themselves. It returns the revision.
+// pass moves the hub past the large revision that h.partial begins. It reads the remaining events without previous values, and
+// keeps none of them. The watches that match an event become late, and read the revision themselves. pass returns the revision.
 func (h *Hub) pass(ctx context.Context) (int64, error) {
 	events := h.partial
 	h.partial = nil
@@ -44,7 +44,8 @@ func (h *Hub) pass(ctx context.Context) (int64, error) {
 	if err := h.passed(after.Revision, events, false); err != nil {
 		return 0, err
 	}
-	// Most large revisions delete a range, whose watches are late by now. Nodes skip events much faster than they send them.
+	// Most large revisions delete a range, and the watches on that range are late by now. So read only the ranges that are still
+	// watched: nodes skip events much faster than they send them.
 	h.mu.Lock()
 	watched := h.index.cover(string(last.Kv.Key))
 	h.mu.Unlock()
@@ -56,7 +57,7 @@ func (h *Hub) pass(ctx context.Context) (int64, error) {
 	return after.Revision, h.passed(after.Revision, nil, true)
 }
 
-// passRange passes the events of a range, from a position to the end of its revision.
+// passRange reads the events of a key range from a position to the end of its revision, and gives them to passed.
 func (h *Hub) passRange(ctx context.Context, after api.Position, keys scope) error {
 	read := h.source.Page
 	if source, ok := h.source.(Passer); ok {
@@ -84,14 +85,15 @@ func (h *Hub) passRange(ctx context.Context, after api.Position, keys scope) err
 	return nil
 }
 
-// passed takes some events of a revision that is being passed; whole says that they are the last.
+// passed makes the watches late that match the given events of a large revision. whole says that no more events follow, and
+// advances the hub to the revision.
 func (h *Hub) passed(revision int64, events []*kvpb.Event, whole bool) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.followed != h.Generation() {
 		return errReset
 	}
-	h.window = newWindow(revision) // no watch that needs it becomes live from now on
+	h.window = newWindow(revision) // from now on, no watch that needs this revision becomes live
 	var touched []*topic
 	for _, e := range events {
 		if e.Kv.ModRevision == revision {
@@ -100,7 +102,7 @@ func (h *Hub) passed(revision int64, events []*kvpb.Event, whole bool) error {
 	}
 	for _, t := range touched {
 		t.events = nil
-		for i := len(t.watches) - 1; i >= 0; i-- { // from the last on: each takes its place out
+		for i := len(t.watches) - 1; i >= 0; i-- { // backwards, because fallBehind removes the watch from the slice
 			if w := t.watches[i]; w.next <= revision {
 				w.fallBehind(revision)
 			}

@@ -5,22 +5,22 @@ import "errors"
 // refusedReplaced is why watches end when their store is replaced.
 const refusedReplaced = "kvorum: the store was set up anew or restored"
 
-// errReset ends the following of a store that was replaced.
+// errReset stops the hub from following a store that was replaced.
 var errReset = errors.New("the store was replaced")
 
 // Generation counts the calls of Reset. Revisions of different generations are unrelated.
 func (h *Hub) Generation() uint64 { return h.generation.Load() }
 
-// Revision returns the one up to which the hub has followed the store.
+// Revision returns the revision up to which the hub has followed the store.
 func (h *Hub) Revision() int64 {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.at
 }
 
-// Reset forgets a store that has been replaced by one at a revision. All watches are canceled as
-// compacted, so their clients list again; their streams stay open. forget resets what Source.Seen
-// returns. A Source calls Reset before it returns anything of the new store.
+// Reset discards the hub's state after the store has been replaced. revision is the current revision of the new store. All
+// watches are canceled as compacted, so their clients list again; their streams stay open. forget must reset the values that
+// Source.Seen returns. A Source calls Reset before it returns any data of the new store.
 func (h *Hub) Reset(revision int64, forget func()) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -14,8 +14,8 @@ type Resumer interface {
 	Resumable(ctx context.Context, key, end string, from, compacted int64) (bool, error)
 }
 
-// overtaken handles a late watch whose next revision is compacted. It skips ahead if the watch
-// has missed nothing, and cancels it otherwise. Like etcd's, that message has no revision.
+// overtaken handles a late watch whose next revision is compacted. It advances the watch to the compacted revision if the watch
+// has missed no event, and cancels it otherwise. As in etcd, the cancellation has no header revision.
 func (w *watch) overtaken(ctx context.Context, compacted int64) Message {
 	resumable, err := w.resumable(ctx, compacted)
 	if err != nil {

@@ -7,15 +7,15 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// summaries have the keys of the events that have left the window. A client resumes after its last event,
-// which may be old. They show that it has missed none of those since, so the history need not be read.
+// summaries hold the keys of the events that have been dropped from the window. A client resumes a watch after its last event,
+// which may be old. If the summaries show that no dropped event since then matches the watch, the history need not be read.
 type summaries struct {
 	list  []summary // the oldest first
-	floor int64     // they cover the dropped events of all later revisions
+	floor int64     // the summaries cover the dropped events of all revisions after this one
 	bytes int
 }
 
-// summary stands for consecutive events.
+// summary holds the keys of a run of consecutive events.
 type summary struct {
 	keys    *keyblock.Set
 	changed []int64 // the last revision of each key, by its rank
@@ -41,7 +41,7 @@ func (all *summaries) add(events []*kvpb.Event) {
 	}
 }
 
-// unchanged reports whether it is certain that no event of a range was dropped from a revision on.
+// unchanged reports whether it is certain that no event in a key range, at or after revision, was dropped from the window.
 func (all *summaries) unchanged(revision int64, key, end []byte) bool {
 	if revision <= all.floor {
 		return false

@@ -20,8 +20,8 @@ import (
 	"github.com/kvorum/kvorum/services/etcd/internal/store"
 )
 
-// Server is the Auth service, except for roles: see roles.go. What etcd finds wrong
-// with a request by itself, it only tells those who may make it.
+// Server implements the Auth service. The methods for roles are in roles.go. As in etcd, a caller who lacks the permission for a
+// request gets a permission error, even if the request is also invalid.
 type Server struct {
 	store *store.Store
 	log   *slog.Logger
@@ -40,7 +40,7 @@ var (
 	errHash  = status.Error(codes.InvalidArgument, "kvorum: hashedPassword is not the base64 form of a bcrypt hash")
 )
 
-// change changes users and roles.
+// change applies changes of users and roles, and logs a warning if some nodes have not applied them yet.
 func (s *Server) change(ctx context.Context, changes ...*kvpb.AuthChange) (*pb.ResponseHeader, error) {
 	resp := new(kvpb.AuthChangeResponse)
 	h, err := s.store.Call(ctx, api.SubjectAuthChange, &kvpb.AuthChangeRequest{Changes: changes}, resp)
@@ -65,9 +65,9 @@ func (s *Server) AuthStatus(ctx context.Context, _ *pb.AuthStatusRequest) (*pb.A
 	return &pb.AuthStatusResponse{Header: s.store.Header(from, from.Revision), Enabled: resp.Enabled, AuthRevision: resp.AuthRevision}, nil
 }
 
-// AuthEnable has the nodes end all connections, also this gateway's. What it asks again
-// then is refused, since nobody has logged in yet. It is done when the nodes know the
-// gateway again.
+// AuthEnable enables authentication, which makes the nodes close all connections, including this gateway's. If the request is
+// retried after that, the nodes refuse it because it has no token, so AuthEnable checks whether it has taken effect. Before it
+// returns, it waits until the nodes recognize the gateway again.
 func (s *Server) AuthEnable(ctx context.Context, _ *pb.AuthEnableRequest) (*pb.AuthEnableResponse, error) {
 	if !s.keyed {
 		return nil, ErrNoKey
@@ -79,7 +79,7 @@ func (s *Server) AuthEnable(ctx context.Context, _ *pb.AuthEnableRequest) (*pb.A
 	h, err := s.change(ctx, client.EnableUsers())
 	if err == nil || err == convert.ErrNoToken {
 		s.store.Guarded.Store(true)                        // new watches are authorized at once
-		_, _ = loginByCertificate(ctx, s.store, "gateway") // whether there is such a user or not, they listen
+		_, _ = loginByCertificate(ctx, s.store, "gateway") // waits until the nodes recognize the gateway; the user need not exist
 	}
 	if err == convert.ErrNoToken && !before.Enabled {
 		now, err := s.AuthStatus(ctx, nil)
@@ -91,8 +91,8 @@ func (s *Server) AuthEnable(ctx context.Context, _ *pb.AuthEnableRequest) (*pb.A
 	return &pb.AuthEnableResponse{Header: h}, err
 }
 
-// AuthDisable changes nothing where nothing was ever changed: the nodes may be too old for
-// users, or still find out that all are new enough.
+// AuthDisable disables authentication. It sends no change if users and roles have never been changed, because the nodes may run a
+// release without users, or may not have raised the cluster version yet.
 func (s *Server) AuthDisable(ctx context.Context, _ *pb.AuthDisableRequest) (*pb.AuthDisableResponse, error) {
 	if now, err := s.AuthStatus(ctx, nil); err == nil && now.AuthRevision <= 1 {
 		return &pb.AuthDisableResponse{Header: now.Header}, nil
@@ -101,7 +101,7 @@ func (s *Server) AuthDisable(ctx context.Context, _ *pb.AuthDisableRequest) (*pb
 	return &pb.AuthDisableResponse{Header: h}, err
 }
 
-// Authenticate looks at no token.
+// Authenticate logs a user in by password. It ignores any token that the call presents.
 func (s *Server) Authenticate(ctx context.Context, r *pb.AuthenticateRequest) (*pb.AuthenticateResponse, error) {
 	resp := new(kvpb.LoginResponse)
 	from, err := s.store.Exchange(client.Acting(ctx, ""), api.SubjectLogin, &kvpb.LoginRequest{Name: r.Name, Password: r.Password}, resp)
@@ -128,7 +128,7 @@ func (s *Server) UserAdd(ctx context.Context, r *pb.AuthUserAddRequest) (*pb.Aut
 	return &pb.AuthUserAddResponse{Header: h}, err
 }
 
-// setPassword has the nodes hash a password, unless the client has done that.
+// setPassword puts a password into l, for the nodes to hash. If password is empty, it uses the hash that the client has sent.
 func setPassword(l *client.Login, password, hashed string) (err error) {
 	l.Password = password
 	if password == "" {
@@ -145,7 +145,7 @@ func (s *Server) UserDelete(ctx context.Context, r *pb.AuthUserDeleteRequest) (*
 	return &pb.AuthUserDeleteResponse{Header: h}, err
 }
 
-// UserChangePassword keeps the user's other ways to log in, of which etcd knows nothing.
+// UserChangePassword changes a user's password. It keeps the user's NKeys, which etcd's API does not know.
 func (s *Server) UserChangePassword(ctx context.Context, r *pb.AuthUserChangePasswordRequest) (*pb.AuthUserChangePasswordResponse, error) {
 	u, _, err := s.user(ctx, r.Name)
 	if err != nil {
@@ -160,7 +160,7 @@ func (s *Server) UserChangePassword(ctx context.Context, r *pb.AuthUserChangePas
 }
 
 func (s *Server) user(ctx context.Context, name string) (*kvpb.User, *pb.ResponseHeader, error) {
-	if name == "" { // which would mean all
+	if name == "" { // an empty name would list all users
 		return nil, nil, cmp.Or(s.store.NeedRoot(ctx), rpctypes.ErrGRPCUserNotFound)
 	}
 	resp, h, err := s.list(ctx, name, "")
@@ -174,7 +174,7 @@ func (s *Server) user(ctx context.Context, name string) (*kvpb.User, *pb.Respons
 }
 
 func (s *Server) UserGet(ctx context.Context, r *pb.AuthUserGetRequest) (*pb.AuthUserGetResponse, error) {
-	if r.Name == "" && client.TokenOf(ctx) == "" { // everybody may see himself
+	if r.Name == "" && client.TokenOf(ctx) == "" { // as in etcd: users may get themselves, and an anonymous caller has the empty name
 		return nil, rpctypes.ErrGRPCUserNotFound
 	}
 	u, h, err := s.user(ctx, r.Name)
@@ -200,11 +200,11 @@ func (s *Server) UserRevokeRole(ctx context.Context, r *pb.AuthUserRevokeRoleReq
 	return &pb.AuthUserRevokeRoleResponse{Header: h}, err
 }
 
-// isRange reports whether a permission can be for a range: for one key, for those from a
-// key to a later one, or for all from a key on.
+// isRange reports whether key and end are a valid range for a permission: a single key, the keys from key up to a later end, or
+// all keys from key on.
 func isRange(key, end []byte) bool {
 	return len(key) > 0 && !keyspace.Empty(key, end)
 }
 
-// everything is what etcd says that the role root may do.
+// everything is the permission that etcd reports for the root role.
 var everything = &authpb.Permission{PermType: authpb.Permission_READWRITE, RangeEnd: []byte{0}}

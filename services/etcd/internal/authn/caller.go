@@ -25,8 +25,8 @@ import (
 // authorize each request by the token in its context (client.TokenOf).
 
 const (
-	// longToken stands for a token above api.MaxTokenBytes. Like any other, it is ignored while
-	// authentication is disabled.
+	// longToken replaces a token that is longer than api.MaxTokenBytes. Like any other token, it is ignored while authentication
+	// is disabled.
 	longToken = "--"
 	// NoToken stands for an empty or refused token. The nodes refuse it, whereas they would
 	// take "" for an anonymous call.
@@ -71,15 +71,15 @@ func certified(ctx context.Context) string {
 	return certs.UserOf(t.State)
 }
 
-// CallUnary runs a handler as the caller. A certificate's user is logged in only after the nodes have refused
-// a request for lack of a token, so never while authentication is disabled. A refused request has no effect,
-// and is repeated.
+// CallUnary runs a handler with the caller's identity in its context. The user of a client certificate is logged in only after
+// the nodes have refused a request for lack of a token, which never happens while authentication is disabled. A refused request
+// has had no effect, so the handler is then run again.
 func (l *Logins) CallUnary(ctx context.Context, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
 	switch login := info.FullMethod == pb.Auth_Authenticate_FullMethodName; {
 	case login && l.store.OnHub:
 		return nil, errLoginOnHub
 	case login, l.store.OnHub:
-		return handler(ctx, req) // clients send their expired token along
+		return handler(ctx, req) // clients send their expired token with Authenticate, so it is ignored
 	}
 	session, err := l.sessionOf(ctx, callsItself(info.FullMethod))
 	if err != nil {
@@ -114,13 +114,13 @@ func (l *Logins) CallUnary(ctx context.Context, req any, info *grpc.UnaryServerI
 	return handler(ctx, req)
 }
 
-// callExpiring runs a handler for a workload token. A lock or campaign stops waiting when that expires.
-// Other calls are repeated if the nodes refuse the cached session token: new credentials of the
-// user revoke it, but not the workload token.
+// callExpiring runs a handler for a caller with a workload token. A lock or campaign stops waiting when the token expires. Other
+// calls are retried with a new session token if the nodes refuse the cached one: a change of the user's credentials revokes the
+// session token, but not the workload token.
 func (l *Logins) callExpiring(ctx context.Context, session sessions.Session, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
 	if info.FullMethod == pb.Auth_UserChangePassword_FullMethodName {
-		// The token must not become a password that outlives it. A leader that does not list the
-		// issuer, or no longer does, would take its session token for that of a login with the password.
+		// The holder of a workload token must not set a password, which would outlive the token. The gateway checks this because
+		// a leader that does not list the token's issuer would mistake the session token for that of a password login.
 		handler = l.forRoot(handler)
 	}
 	if callsItself(info.FullMethod) {
@@ -152,9 +152,8 @@ func (l *Logins) forRoot(handler grpc.UnaryHandler) grpc.UnaryHandler {
 	}
 }
 
-// callsItself reports whether a method belongs to the Lock or Election service. The gateway serves
-// those as a client of itself, and they report a refused token as another error. So such a call
-// cannot be repeated with a new token.
+// callsItself reports whether a method belongs to the Lock or Election service. The gateway implements these services as a client
+// of itself, and they report a refused token as a different error. So such a call cannot be retried with a new token.
 func callsItself(method string) bool { return !strings.HasPrefix(method, "/etcdserverpb.") }
 
 // StreamContext returns the context in which a stream acts for its caller. It ends when a workload

@@ -12,8 +12,9 @@ import (
 // open their streams again, which succeeds if they have a new token by then.
 var errExpired = status.Error(codes.Unavailable, "kvorum: the token has expired: call again with a new one")
 
-// endAt returns a context that is cancelled with errExpired at expiry, unless that is zero. It has
-// no deadline, which would replace the timeouts of the requests that are made with it. FollowIssuers may cancel it earlier.
+// endAt returns a context that is canceled with errExpired at expiry. A zero expiry returns ctx unchanged. The context has no
+// deadline, because a deadline would replace the timeouts of the requests that are made with it. FollowIssuers may cancel it
+// earlier.
 func (l *Logins) endAt(ctx context.Context, expiry time.Time) (_ context.Context, release func()) {
 	if expiry.IsZero() {
 		return ctx, func() {}

@@ -19,7 +19,7 @@ const (
 	checksPerChange = 2
 )
 
-// errWithdrawn is errExpired for a token that has become invalid before its expiry.
+// errWithdrawn is like errExpired, for a token that has become invalid before its expiry.
 var errWithdrawn = status.Error(codes.Unavailable, "kvorum: the nodes no longer accept the token")
 
 type workloadCall struct {
@@ -27,13 +27,13 @@ type workloadCall struct {
 	cancel context.CancelCauseFunc
 }
 
-// FollowIssuers has workload tokens verified again whenever the nodes' issuers change, until ctx ends. A
-// session token does not name its issuer, so the nodes would accept it until it expires.
+// FollowIssuers verifies the workload tokens in use again whenever the nodes' list of issuers changes, until ctx ends. This is
+// needed because a session token does not name its issuer, so the nodes would accept it until it expires.
 func (l *Logins) FollowIssuers(ctx context.Context, digest func(context.Context) (string, error)) {
 	known, due := "", checksPerChange
 	for range wait.Every(ctx, issuersEvery) {
 		if !l.sessions.AnyExpiring(time.Now()) {
-			due = checksPerChange // changes go unnoticed meanwhile
+			due = checksPerChange // the issuers are not polled now, so assume that they change
 			continue
 		}
 		current, err := digest(ctx)
@@ -49,7 +49,8 @@ func (l *Logins) FollowIssuers(ctx context.Context, digest func(context.Context)
 	}
 }
 
-// verifyAgain ends the calls whose workload tokens the nodes refuse. It reports whether they have judged all.
+// verifyAgain cancels the calls whose workload tokens the nodes now refuse. It reports whether the nodes have accepted or refused
+// every token, so that no check needs a retry.
 func (l *Logins) verifyAgain(ctx context.Context) (complete bool) {
 	l.sessions.DropExpiring()
 	complete = true

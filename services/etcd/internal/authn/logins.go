@@ -37,7 +37,7 @@ func NewLogins(st *store.Store) *Logins {
 	return &Logins{store: st, byUser: map[string]*login{}}
 }
 
-// login is a user's token. Its lock is held while one is requested, so concurrent calls share the request.
+// login holds the token of a certificate's user. mu is held while a token is requested, so concurrent calls share the request.
 type login struct {
 	mu    sync.Mutex
 	token string
@@ -136,8 +136,8 @@ func (l *Logins) enter(ctx context.Context, user string) (context.Context, error
 	return client.Acting(ctx, session.Token), nil
 }
 
-// enterVerified is enter for calls that cannot be repeated with a new token. A password change
-// revokes the cached token, but not the certificate.
+// enterVerified is like enter, but first checks that the nodes still accept the cached token. It is for calls that cannot be
+// retried with a new token. A password change revokes the cached token, although the certificate stays valid.
 func (l *Logins) enterVerified(ctx context.Context, user string) (context.Context, error) {
 	if token := l.known(user); token != "" {
 		acting := client.Acting(ctx, token)

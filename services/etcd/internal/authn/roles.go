@@ -27,7 +27,7 @@ func (s *Server) RoleDelete(ctx context.Context, r *pb.AuthRoleDeleteRequest) (*
 }
 
 func (s *Server) role(ctx context.Context, name string) (*kvpb.Role, *pb.ResponseHeader, error) {
-	if name == "" { // which would mean all
+	if name == "" { // an empty name would list all roles
 		return nil, nil, cmp.Or(s.store.NeedRoot(ctx), rpctypes.ErrGRPCRoleNotFound)
 	}
 	resp, h, err := s.list(ctx, "", name)
@@ -75,7 +75,7 @@ func (s *Server) RoleGrantPermission(ctx context.Context, r *pb.AuthRoleGrantPer
 }
 
 func (s *Server) RoleRevokePermission(ctx context.Context, r *pb.AuthRoleRevokePermissionRequest) (*pb.AuthRoleRevokePermissionResponse, error) {
-	if !isRange(r.Key, r.RangeEnd) { // no role has that
+	if !isRange(r.Key, r.RangeEnd) { // no role can have a permission for an invalid range
 		if err := s.store.NeedRoot(ctx); err != nil {
 			return nil, err
 		}

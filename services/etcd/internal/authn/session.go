@@ -20,11 +20,11 @@ import (
 // token, which the nodes issue for a valid token, and which can be revoked but does not expire.
 // The exception is a workload token: its session token expires with it, and its calls end then.
 
-// sessionRetry is how long a token is sent as it is after the nodes gave no session token.
+// sessionRetry is how long the gateway forwards a client's own token after the nodes have issued no session token for it.
 const sessionRetry = time.Second
 
-// MetadataSession carries the session token when the gateway calls itself. The name is random
-// so that clients cannot set it: those of the JSON API use the same in-memory connection.
+// MetadataSession carries the session token when the gateway calls itself. The name is random so that clients cannot set it:
+// requests to the JSON API arrive through the same in-memory connection.
 var MetadataSession = "kvorum-session-" + strings.ToLower(rand.Text())
 
 // sessionOf returns the session for the token that a call presents; its Token is "" if there is none.
@@ -54,7 +54,7 @@ func (l *Logins) sessionOf(ctx context.Context, renew bool) (sessions.Session, e
 	return s, nil
 }
 
-// session exchanges a token for a session token. As in etcd, use does not extend a JWT.
+// session exchanges a token for a session token. As in etcd, each use extends the lifetime of a token, unless it is a JWT.
 func (l *Logins) session(ctx context.Context, token string) (sessions.Session, error) {
 	jwt := strings.HasPrefix(token, "ey") || strings.HasPrefix(token, "ew") // a JSON object in base64
 	ctx, asked := client.Acting(ctx, token), time.Now()
@@ -64,7 +64,7 @@ func (l *Logins) session(ctx context.Context, token string) (sessions.Session, e
 	}
 	s := sessions.Session{Token: resp.Token, TTL: time.Duration(resp.LeftMillis) * time.Millisecond, Sliding: !jwt}
 	if resp.Expiring {
-		s.Expiry = asked.Add(s.TTL) // never later than by the node's clock
+		s.Expiry = asked.Add(s.TTL) // counted from the request, so never later than the expiry on the node
 	}
 	return s, err
 }

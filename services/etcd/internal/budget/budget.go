@@ -28,12 +28,12 @@ import (
 const (
 	// keyOverheadBytes is a decoded mvccpb.KeyValue and the pointers to it.
 	keyOverheadBytes = 144
-	// A response is in memory as pages and in marshaled form. The JSON API also receives,
-	// decodes and encodes it.
+	// These are the numbers of copies of a response in memory. For gRPC, there are the pages and the marshaled form. The JSON API
+	// also receives, decodes and encodes the response.
 	grpcCopies, jsonCopies = 2, 6
 	// metadataJSON identifies the HTTP request that a call serves.
 	metadataJSON = "kvorum-json-request"
-	// A sender whose unread responses exceed 1/unreadShare of the budget waits for its next one.
+	// A sender whose unread responses exceed 1/unreadShare of the budget must wait before it gets another response.
 	unreadShare = 8
 )
 
@@ -46,7 +46,7 @@ var errNoRoom = rpctypes.ErrGRPCRequestTooManyRequests
 type Budget struct {
 	memory   int64 // the hard limit of the process, which may also run a node
 	limit    int64
-	patience time.Duration // for clients to read earlier responses
+	patience time.Duration // how long a call waits for clients to read earlier responses
 	used     atomic.Int64
 	unread   fair.Usage // the part of used whose calls have returned
 	turn     *fair.Semaphore
@@ -54,7 +54,7 @@ type Budget struct {
 	garbage  Garbage
 }
 
-// New returns the budget of a process with so much memory. A call waits for room for up to patience.
+// New returns the budget for a process with the given memory, in bytes. A call waits at most patience for free memory.
 func New(memory int64, patience time.Duration) *Budget {
 	return &Budget{memory: memory, limit: memory / 4 * 3, patience: patience, turn: fair.NewSemaphore(1)}
 }
@@ -70,9 +70,9 @@ func MemoryBytes() int64 {
 	return int64(least)
 }
 
-// Serve runs a handler with a claim. If the handler uses it, the response is marshaled here and
-// stays charged until gRPC has sent it. gRPC does not report that for all responses of canceled
-// streams and closed connections; those stay charged until they are garbage collected.
+// Serve runs a handler with a Claim as its context. If the handler charges memory to the claim, the response is marshaled here
+// and stays charged until gRPC has sent it. gRPC does not always report the end of a response on a canceled stream or closed
+// connection; such a response stays charged until it is garbage collected.
 func (b *Budget) Serve(ctx context.Context, req any, handler grpc.UnaryHandler) (any, error) {
 	c := &Claim{Context: ctx, budget: b}
 	defer c.end()
@@ -146,8 +146,8 @@ func claimOf(ctx context.Context) *Claim {
 	return &Claim{Context: ctx}
 }
 
-// Gather calls read, which charges its pages to the call's claim. If there is no room, it drops
-// them and starts over when the call has the turn. Outside Serve there is no limit.
+// Gather calls read, which charges its pages to the call's claim. If the budget is exhausted, Gather drops the pages, waits for
+// the turn, and calls read again. There is no limit for a context that does not come from Serve.
 func Gather[T any](ctx context.Context, read func(*Claim) (*T, error)) (*T, error) {
 	c := claimOf(ctx)
 	for before := c.held; ; {
@@ -162,8 +162,8 @@ func Gather[T any](ctx context.Context, read func(*Claim) (*T, error)) (*T, erro
 	}
 }
 
-// Take charges a page. An error must be returned to Gather. Pages that are a whole range
-// are exempt until they add up to a full page.
+// Take charges a page to the claim. The caller must return any error to Gather. whole says that the page holds a complete range;
+// such pages are not charged until they add up to api.MaxAnswerBytes.
 func (c *Claim) Take(bytes, keys int, whole bool) error {
 	b, copies := c.budget, grpcCopies
 	if b == nil || (whole && c.exempt < api.MaxAnswerBytes) {
@@ -206,8 +206,8 @@ func (c *Claim) withinShare() bool {
 	return c.budget.unread.Of(fair.SenderOf(c)) <= c.budget.limit/unreadShare
 }
 
-// awaitTurn reports whether a call that found no room should try again. It does not hold the turn
-// while it waits for its own sender to read.
+// awaitTurn waits for the turn after a call has found the budget exhausted, and reports whether the call should try again. It
+// does not hold the turn while it waits for the call's sender to read earlier responses.
 func (c *Claim) awaitTurn() bool {
 	if c.hasTurn || c.held > 0 {
 		return false

@@ -9,13 +9,13 @@ import (
 	"github.com/kvorum/kvorum/internal/flow/wait"
 )
 
-// Garbage is the gateway's policy for a response that has to wait for the memory of others. Those
-// count until gRPC has sent them. gRPC does not report all responses of canceled calls, which only a
-// garbage collection finds. The zero value is ready for use.
+// Garbage lets a response wait until other responses have released their memory. A response counts until gRPC has sent it. For
+// canceled calls gRPC does not always report that, and only a garbage collection releases the memory, so Garbage forces
+// collections at a limited rate. The zero value is ready for use.
 type Garbage struct {
 	mu    sync.Mutex
-	began time.Time // of the last forced collection
-	next  time.Time // no other may begin before it
+	began time.Time // when the last forced collection began
+	next  time.Time // the earliest time for the next forced collection
 }
 
 // Await reports whether fits is true, or becomes so within patience. It forces at most two collections:

@@ -26,7 +26,7 @@ type Registry struct {
 	store Store
 
 	byAddress sync.Map      // of *Conn
-	revision  atomic.Uint64 // of the users, as last reported
+	revision  atomic.Uint64 // the auth revision in the response to the last report
 	opened    wait.Signal
 
 	mu      sync.Mutex
@@ -37,7 +37,7 @@ type Registry struct {
 	tokens  map[string]*user
 }
 
-// New returns the registry of the gateway with an id.
+// New returns an empty registry for the gateway with the given id.
 func New(id string, store Store) *Registry {
 	return &Registry{
 		id: id, store: store, opened: wait.NewSignal(),
@@ -54,13 +54,13 @@ type Conn struct {
 	opened   time.Time
 
 	requests, refusals, received, sent atomic.Int64
-	login                              atomic.Pointer[login] // of its last call
+	login                              atomic.Pointer[login] // the token that its last call presented
 
 	// Guarded by registry.mu.
 	user     *user  // nil before a call with a login, and for a proxy
 	name     string // its user agent
-	proxy    bool   // it has had several users, and counts for none
-	refused  bool   // its user had no room for it
+	proxy    bool   // several users have used it, so it counts toward no user's limit
+	refused  bool   // it exceeded its user's connection limit
 	reported *kvpb.Usage
 }
 
@@ -110,7 +110,7 @@ func (c *Conn) Write(p []byte) (int, error) {
 	return n, err
 }
 
-// Close closes the connection and frees its place.
+// Close closes the connection, which then no longer counts toward its user's limit.
 func (c *Conn) Close() error {
 	r := c.registry
 	r.mu.Lock()
@@ -121,7 +121,7 @@ func (c *Conn) Close() error {
 	return c.Conn.Close()
 }
 
-// assign makes the connection count for a user, or for none. registry.mu is locked.
+// assign counts the connection toward the limit of u, or of no user if u is nil. The caller holds registry.mu.
 func (c *Conn) assign(u *user) {
 	if c.user != nil {
 		c.user.connections--
@@ -132,7 +132,7 @@ func (c *Conn) assign(u *user) {
 	}
 }
 
-// Refused counts a call that failed for a limit, a quota or a missing right. c may be nil.
+// Refused counts a call that failed because of a limit, a quota or a missing permission. c may be nil.
 func (c *Conn) Refused() {
 	if c != nil {
 		c.refusals.Add(1)

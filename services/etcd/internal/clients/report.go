@@ -44,7 +44,7 @@ func (r *Registry) exchange(ctx context.Context, report *kvpb.GatewayRequest) er
 		return nil
 	}
 	for _, id := range resp.Close {
-		_, number, _ := usage.SplitID(id) // no connection has the number 0
+		_, number, _ := usage.SplitID(id) // an invalid id gives 0, which is no connection's number
 		r.mu.Lock()
 		c := r.conns[number]
 		r.mu.Unlock()
@@ -61,7 +61,7 @@ func (r *Registry) exchange(ctx context.Context, report *kvpb.GatewayRequest) er
 	return err
 }
 
-// refresh reads the limits again that are not those of a revision of the users.
+// refresh records the current auth revision, and reloads the limits of each user whose limits were read at another revision.
 func (r *Registry) refresh(ctx context.Context, revision uint64) {
 	stale := map[*user]string{}
 	r.mu.Lock()
@@ -79,7 +79,7 @@ func (r *Registry) refresh(ctx context.Context, revision uint64) {
 		if api.KindOf(err).Retryable() {
 			return
 		}
-		if found != u { // its token is void, or authentication is disabled
+		if found != u { // the token is no longer valid, or authentication is disabled
 			r.mu.Lock()
 			u.limits, u.revision = nil, revision
 			r.mu.Unlock()
@@ -87,8 +87,8 @@ func (r *Registry) refresh(ctx context.Context, revision uint64) {
 	}
 }
 
-// enforce closes the newest connections above a limit, cancels the excess of watches in the streams
-// that have the most, and drops users that have left.
+// enforce applies the users' limits. It closes a user's newest connections above the limit, and cancels excess watches, starting
+// with the stream that has the most. It also forgets users who have neither connections nor streams.
 func (r *Registry) enforce() {
 	var closing []*Conn
 	r.mu.Lock()
@@ -140,7 +140,7 @@ func (u *user) shedWatches() {
 	}
 }
 
-// report returns what has happened since the last one, a period ago.
+// report returns the usage since the previous report, which was made period ago.
 func (r *Registry) report(period time.Duration) *kvpb.GatewayRequest {
 	r.mu.Lock()
 	defer r.mu.Unlock()

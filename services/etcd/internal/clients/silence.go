@@ -16,8 +16,8 @@ const (
 	silenceMax = 5 * time.Second
 )
 
-// closeDead closes the dead connections of a user who has reached a limit. It returns when all others
-// have shown that they are alive, or ctx ends. Callers at the same time share one check.
+// closeDead closes the dead connections of a user who has reached a limit. It returns when the user's remaining connections have
+// shown that they are alive, or when ctx ends. Concurrent callers share one check.
 //
 // After a network outage, clients reconnect while the gateway still has their old connections. Those
 // must not count against a limit. gRPC cannot ping a chosen connection, so the check asks TCP.
@@ -49,7 +49,7 @@ func (r *Registry) check(u *user, done chan struct{}) {
 		_ = c.Close() // fails if it has just closed
 	}
 	close(done)
-	time.Sleep(probeEvery) // the result holds so long, which bounds the cost of refusals
+	time.Sleep(probeEvery) // the result is reused for this long, which bounds the cost of refusals
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	u.checked = nil
@@ -75,5 +75,5 @@ func unresponsive(conns []*Conn) []*Conn {
 		conns = slices.DeleteFunc(conns, alive)
 		return len(conns) == 0
 	})
-	return slices.DeleteFunc(conns, alive) // this process may have stalled since the last look
+	return slices.DeleteFunc(conns, alive) // check once more, because this process may have stalled since the last poll
 }

@@ -14,29 +14,30 @@ import (
 // tokensMax bounds the tokens whose user is remembered.
 const tokensMax = 8192
 
-// user has connections or watches on this gateway.
+// user is a user who has connections or watches on this gateway.
 type user struct {
 	name     string
-	creating sync.Mutex // held while a limited user creates a watch; before Registry.mu
+	creating sync.Mutex // held while a user with a watch limit creates a watch; locked before Registry.mu
 
 	// Guarded by Registry.mu.
-	token       string // its newest
+	token       string // the user's most recently identified token
 	limits      *kvpb.Limits
-	revision    uint64 // of the users, for limits
+	revision    uint64 // the auth revision at which limits was read
 	connections int64
 	streams     map[*Stream]struct{}
 	throttled   kvpb.Throttled // since the last report
 	checked     chan struct{}  // closed when the current check of its connections has ended; nil without one
 }
 
-// login is what a connection's last call presented, and for how long that needs no further check.
+// login caches the token of a connection's last call. Calls with the same token need no new check until the auth revision changes
+// or the retry time is reached.
 type login struct {
 	token    string
 	revision uint64
 	retry    time.Time // zero unless the nodes could not say whose token it is
 }
 
-// identify returns the user of a token; nil for nobody.
+// identify returns the user of a token, from the cache if possible. It returns nil for an anonymous caller.
 func (r *Registry) identify(ctx context.Context, token string) (*user, error) {
 	r.mu.Lock()
 	u := r.tokens[token]
@@ -47,7 +48,7 @@ func (r *Registry) identify(ctx context.Context, token string) (*user, error) {
 	return r.ask(ctx, token)
 }
 
-// ask has the nodes identify a token, and takes the limits of its user.
+// ask asks the nodes for the user of a token, and records the user and its limits.
 func (r *Registry) ask(ctx context.Context, token string) (*user, error) {
 	status, err := r.store.Identify(ctx, token)
 	if err != nil || status.GetUser() == "" {
@@ -67,8 +68,8 @@ func (r *Registry) ask(ctx context.Context, token string) (*user, error) {
 	return u, nil
 }
 
-// Call counts a call with a token on the connection from an address, and returns that connection
-// if there is one. It fails if the user has no room for the connection.
+// Call counts a call on the connection from the given address, and returns that connection, or nil if there is none. It fails if
+// the connection would exceed the connection limit of the token's user.
 func (r *Registry) Call(ctx context.Context, address, token string) (*Conn, error) {
 	c := r.find(address)
 	if c == nil {
@@ -101,7 +102,8 @@ func (r *Registry) crowded(c *Conn, u *user) bool {
 	return u != nil && c.user == nil && !c.proxy && u.limits.GetConnections() > 0 && u.connections >= u.limits.Connections
 }
 
-// enter makes a connection count for the user of a call.
+// enter counts a connection toward the limit of the calling user, and fails if the limit is reached. A connection that a second
+// user uses is treated as a proxy, and counts for no user.
 func (r *Registry) enter(ctx context.Context, c *Conn, u *user) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -126,7 +128,7 @@ func (r *Registry) enter(ctx context.Context, c *Conn, u *user) error {
 	return nil
 }
 
-// Watches are those of one gRPC stream: see hub.Stream.
+// Watches is the set of watches on one gRPC stream. hub.Stream implements it.
 type Watches interface {
 	Len() int
 	Shed(n int, reason string)
@@ -138,7 +140,7 @@ type Stream struct {
 	watches  Watches
 	conn     *Conn // may be nil
 	token    string
-	user     *user // nil for nobody; guarded by registry.mu
+	user     *user // nil for an anonymous client; guarded by registry.mu
 }
 
 // Watching registers a stream until its Close.
@@ -161,7 +163,8 @@ func (s *Stream) Close() {
 	}
 }
 
-// Create calls create, which adds one watch, unless the user has no room for it. Then it returns the reason.
+// Create calls create, which adds one watch. If the user has reached the watch limit, it returns the reason for the refusal
+// instead.
 func (s *Stream) Create(ctx context.Context, create func()) (refusal string) {
 	if s.conn != nil {
 		s.conn.requests.Add(1)
@@ -202,7 +205,7 @@ func (r *Registry) full(u *user, limit int64) bool {
 	return u.watches() >= limit
 }
 
-// watches counts those of all streams. Registry.mu is locked.
+// watches returns the number of watches on all of the user's streams. The caller holds Registry.mu.
 func (u *user) watches() (n int64) {
 	for s := range u.streams {
 		n += s.count()
@@ -210,8 +213,8 @@ func (u *user) watches() (n int64) {
 	return n
 }
 
-// count returns the number of the stream's watches. Those of a closed connection are about to end, and
-// do not count. Registry.mu is locked.
+// count returns the number of the stream's watches. It returns 0 if the connection is closed, because the watches are about to
+// end. The caller holds Registry.mu.
 func (s *Stream) count() int64 {
 	if s.conn != nil && s.registry.conns[s.conn.number] == nil {
 		return 0

@@ -13,12 +13,12 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// The client URLs of a member are those at which the node speaks etcd's API itself, else those
-// of this gateway: clients that look for endpoints find gateways. A gateway in a process of its
-// own names no nodes: its clients may have no way to them.
+// Clients discover endpoints from the members' client URLs, so these URLs must lead to gateways. A member is listed with the URLs
+// of the gateway inside that node, or else with this gateway's URLs. A gateway that runs in its own process always lists its own
+// URLs, because its clients may be unable to reach the nodes.
 
-// list is the members as etcd has them: by id, and without client URLs where no node has
-// taken its place. A standby has none either: not all clients skip learners.
+// list converts members to etcd's form, sorted by id. A member that was added but has not joined yet has no client URLs. A
+// standby has none either, because not all clients skip learners.
 func (s *Server) list(ctx context.Context, members []*kvpb.Member) (all []*pb.Member) {
 	here := s.clientURLs(ctx)
 	for _, m := range members {
@@ -35,9 +35,8 @@ func (s *Server) list(ctx context.Context, members []*kvpb.Member) (all []*pb.Me
 	return all
 }
 
-// clientURLs are the advertised ones, else the address at which the client has
-// reached the gateway, as the client calls it: between them there may be a port that
-// is forwarded, or a name that stands for several gateways.
+// clientURLs returns the advertised URLs or, without any, the address that the client used to reach the gateway. It prefers the
+// address in the request to the local one, because the client may use a forwarded port, or a name for several gateways.
 func (s *Server) clientURLs(ctx context.Context) []string {
 	if len(s.Advertise) > 0 {
 		return s.Advertise
@@ -48,7 +47,7 @@ func (s *Server) clientURLs(ctx context.Context) []string {
 			at = here.String()
 		}
 	}
-	// The second is that of the JSON form, whose calls come through this process.
+	// x-forwarded-host is set for requests to the JSON API, which this process forwards to itself.
 	for _, name := range [...]string{":authority", "x-forwarded-host"} {
 		for _, called := range metadata.ValueFromIncomingContext(ctx, name) {
 			if host, port, err := net.SplitHostPort(called); err == nil && host != "" && port != "" {

@@ -19,26 +19,25 @@ import (
 	"github.com/kvorum/kvorum/services/etcd/internal/store"
 )
 
-// memberPatience is how long the leader is asked for a change of the members
-// that it refuses for the moment, as while another one is under way. In between, after
-// changeAttempt, the gateway looks at the members again.
+// memberPatience is how long the gateway retries a membership change that the leader refuses temporarily, for example during
+// another change. changeAttempt is the timeout of the first attempt. The gateway reads the member list again between attempts.
 const (
 	memberPatience = 3 * time.Second
 	changeAttempt  = time.Second
 )
 
-// errOldLeader: the leader's program is one that cannot change members.
+// errOldLeader means that the leader runs a release that cannot change the membership.
 var errOldLeader = status.Error(codes.Unavailable, "kvorum: membership changes require a newer version on all nodes: upgrade the others first")
 
-// members are those that the leader knows.
+// members returns the leader's member list, after a linearizable read has confirmed that there is a leader.
 func (s *Server) members(ctx context.Context) ([]*kvpb.Member, *pb.ResponseHeader, error) {
-	if err := s.Store.Confirm(ctx, false); err != nil { // it waits for a leader, and fails as every read does
+	if err := s.Store.Confirm(ctx, false); err != nil { // waits for a leader, and fails with the same errors as a read
 		return nil, nil, err
 	}
 	members, header, err := s.askMembers(ctx, 2*s.Store.Timing.Survey(), api.SubjectMemberList, &kvpb.MemberListRequest{})
 	switch api.KindOf(err) {
 	case api.KindUnknownOperation, api.KindUnavailable:
-		return nil, nil, errOldLeader // it leads, and does not answer this
+		return nil, nil, errOldLeader // there is a leader, but it does not serve this request
 	}
 	return members, header, convert.Error(ctx, err)
 }
@@ -61,24 +60,23 @@ func (s *Server) askMembers(ctx context.Context, patience time.Duration, subject
 	return resp.Members, s.Store.Header(from, 0), nil
 }
 
-// change is a change of the members.
+// change describes a membership change.
 type change struct {
 	subject string
 	request proto.Message
-	// may is what etcd has against it, given the members, and done whether they are as it
-	// wants them.
+	// may runs etcd's checks of the change against a member list. done reports whether the list already shows the change.
 	may  func([]*kvpb.Member) error
 	done func([]*kvpb.Member) bool
-	// leaderless is etcd's error without a quorum, notYet that for what the leader refuses
-	// for now; nil: its own text.
+	// leaderless is the error that etcd returns without a quorum. notYet is the error for a temporary refusal by the leader; if
+	// it is nil, the leader's own message is returned.
 	leaderless, notYet error
 }
 
-// change makes a membership change that etcd would accept, and returns the members after it. If the leader
-// refuses, etcd's checks are repeated; if they pass, the rule is Kvorum's own. A request without a reply may
-// have taken effect, as when the connected node was removed: then the member list decides.
+// change makes a membership change if etcd would accept it, and returns the new member list. If the leader refuses, etcd's checks
+// are repeated, so that the client gets etcd's error where one applies, and otherwise Kvorum's. A request without a reply may
+// have taken effect, for example if it removed the connected node. The member list then shows whether it did.
 func (s *Server) change(ctx context.Context, c change) ([]*kvpb.Member, *pb.ResponseHeader, error) {
-	// A cluster that is slow gets time for the checks and the change. One without a leader does not.
+	// A slow cluster gets extra time for the checks and the change. Without a leader, the call ends after memberPatience.
 	soon, cancel := context.WithTimeout(ctx, memberPatience+2*s.Store.Timing.Request())
 	defer cancel()
 	defer time.AfterFunc(memberPatience, func() {
@@ -87,7 +85,7 @@ func (s *Server) change(ctx context.Context, c change) ([]*kvpb.Member, *pb.Resp
 		}
 	}).Stop()
 	began, attempt := time.Now(), changeAttempt
-	if err := s.Store.NeedRoot(soon); store.IsRefused(err) { // the leader authorizes as well, but etcd does it first
+	if err := s.Store.NeedRoot(soon); store.IsRefused(err) { // the leader checks this too, but etcd reports it before other errors
 		return nil, nil, err
 	}
 	var refusal error
@@ -120,11 +118,11 @@ func (s *Server) change(ctx context.Context, c change) ([]*kvpb.Member, *pb.Resp
 	}
 }
 
-// refused is etcd's error for one of the leader, where the usual one does not fit.
+// refused converts the leader's refusal to etcd's error, in the cases where convert.Error would choose the wrong one.
 func (c change) refused(err error) error {
 	e, _ := errors.AsType[*api.Error](err)
 	switch api.KindOf(err) {
-	case api.KindBadRequest: // the request is right, the members are not such
+	case api.KindBadRequest: // the request is valid, but the current membership does not allow it
 		return status.Error(codes.FailedPrecondition, "kvorum: "+e.Message)
 	case api.KindNotFound:
 		return rpctypes.ErrGRPCMemberNotFound
@@ -142,7 +140,7 @@ func (s *Server) inSync(ctx context.Context, id uint64) error {
 	if err != nil {
 		return err
 	}
-	if m := find(v.Teller().Members, id); m.GetStandby() { // the survey leaves it out
+	if m := find(v.Teller().Members, id); m.GetStandby() { // the survey does not include standbys
 		if n, err := s.Store.Status(ctx, m.Name); err == nil {
 			v.Nodes = append(v.Nodes, n)
 		}

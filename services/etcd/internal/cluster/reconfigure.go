@@ -13,20 +13,21 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// The functions below are etcd's checks of membership changes, in its order, because clients see the first
-// error. They use the leader's member list.
+// The functions below repeat etcd's checks of membership changes, on the leader's member list. They check in etcd's order,
+// because a client sees only the first error.
 
-// errNotEnoughStarted has this code in etcd, and not that of rpctypes.
+// errNotEnoughStarted has the code Unknown, which etcd really returns, instead of the code that rpctypes declares.
 var errNotEnoughStarted = status.Error(codes.Unknown, status.Convert(rpctypes.ErrGRPCMemberNotEnoughStarted).Message())
 
-// mayAdd: the new member counts as one that does not answer, but a cluster of one may grow.
+// mayAdd checks whether a member may be added. The reachable voters must be a quorum of the enlarged cluster, unless the cluster
+// has a single voter.
 func mayAdd(members []*kvpb.Member, urls []string) error {
 	switch voters, answer := countVoters(members); {
 	case voters > 1 && answer < quorum(voters+1):
 		return rpctypes.ErrGRPCUnhealthy
 	case usesAny(members, urls):
 		return rpctypes.ErrGRPCPeerURLExist
-	case len(members) > voters: // etcd says so of learners alone, but here all begin as such
+	case len(members) > voters: // etcd checks this only for a new learner, but here every member joins as one
 		return rpctypes.ErrGRPCTooManyLearners
 	}
 	return nil
@@ -97,7 +98,7 @@ func usesAny(members []*kvpb.Member, urls []string) bool {
 	return slices.ContainsFunc(members, func(m *kvpb.Member) bool { return slices.Contains(urls, peerURL(m)) })
 }
 
-// peerAddress is where a node with these peer URLs is. It has one, without TLS.
+// peerAddress returns the host and port in a member's peer URLs. There must be exactly one URL, with the scheme http.
 func peerAddress(urls types.URLs) (string, error) {
 	if len(urls) == 1 {
 		u := urls[0]

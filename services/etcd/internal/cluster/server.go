@@ -24,13 +24,12 @@ type Server struct {
 	Advertise []string // the client URLs to list; none: where the client has reached the gateway
 	Address   string   // where the gateway listens
 	TLS       bool
-	Inside    bool // it runs in a node
+	Inside    bool // the gateway runs inside a node
 	pb.UnsafeClusterServer
 }
 
-// MemberList asks the leader, who knows the members first. Where it need not be
-// linearizable, it does without one; but while there is a leader, clients see what they
-// have changed.
+// MemberList returns the leader's member list, so that clients see their own changes. If the request is not linearizable and the
+// leader does not answer quickly, it returns the list from a node's status instead.
 func (s *Server) MemberList(ctx context.Context, r *pb.MemberListRequest) (*pb.MemberListResponse, error) {
 	ask := s.latestMembers
 	if r.Linearizable {
@@ -38,7 +37,7 @@ func (s *Server) MemberList(ctx context.Context, r *pb.MemberListRequest) (*pb.M
 	}
 	members, header, err := ask(ctx)
 	if err == nil && s.Inside {
-		_, _ = s.Store.Survey(ctx) // who does not tell its URLs now has those of before
+		_, _ = s.Store.Survey(ctx) // refreshes the nodes' client URLs; a node that does not answer keeps its old ones
 	}
 	if err = convert.Error(ctx, err); err == nil || store.IsRefused(err) || (r.Linearizable && !errors.Is(err, errOldLeader)) {
 		return &pb.MemberListResponse{Header: header, Members: s.list(ctx, members)}, err
@@ -52,7 +51,7 @@ func (s *Server) MemberList(ctx context.Context, r *pb.MemberListRequest) (*pb.M
 	return &pb.MemberListResponse{Header: header, Members: s.list(ctx, n.Members)}, nil
 }
 
-// MemberAdd keeps a place for the node that joins with this peer address.
+// MemberAdd reserves a member for the node that will join with the given peer address.
 func (s *Server) MemberAdd(ctx context.Context, r *pb.MemberAddRequest) (*pb.MemberAddResponse, error) {
 	urls, err := types.NewURLs(r.PeerURLs)
 	if err != nil {
@@ -93,7 +92,7 @@ func (s *Server) MemberUpdate(ctx context.Context, r *pb.MemberUpdateRequest) (*
 	urls, unusable := types.NewURLs(r.PeerURLs)
 	address := ""
 	if unusable != nil {
-		unusable = rpctypes.ErrGRPCMemberBadURLs // etcd's members end by these
+		unusable = rpctypes.ErrGRPCMemberBadURLs // invalid URLs crash an etcd member
 	} else {
 		address, unusable = peerAddress(urls)
 	}

@@ -8,9 +8,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// What is wrong with a request by itself is told here, because of several
-// mistakes etcd's clients hear of the one that etcd finds first. That a
-// transaction writes a key twice is left to the store: etcd looks for it last.
+// The functions in this file validate requests in the same order as etcd, so that a request with several mistakes gets the same
+// error. Duplicate keys in a transaction are left to the store to detect, because etcd checks for them last.
 
 // CheckRange validates a range request.
 func CheckRange(r *pb.RangeRequest) error {
@@ -39,7 +38,7 @@ func CheckRangeStream(r *pb.RangeRequest) error {
 	return nil
 }
 
-// filters tells whether a range leaves keys out by their revisions.
+// filters reports whether a range request filters keys by their create or mod revisions.
 func filters(r *pb.RangeRequest) bool {
 	return r.MinModRevision|r.MaxModRevision|r.MinCreateRevision|r.MaxCreateRevision != 0
 }
@@ -65,8 +64,8 @@ func CheckDeleteRange(r *pb.DeleteRangeRequest) error {
 	return nil
 }
 
-// CheckTxn checks a transaction of so many operations at most. Those inside it
-// share what its own leave.
+// CheckTxn validates a transaction, which may have at most opsMax comparisons, and as many operations in each branch. The limit
+// for a nested transaction is what remains after its parent's longest list.
 func CheckTxn(r *pb.TxnRequest, opsMax int) error {
 	left := opsMax - max(len(r.Compare), len(r.Success), len(r.Failure))
 	if left < 0 {
@@ -76,7 +75,7 @@ func CheckTxn(r *pb.TxnRequest, opsMax int) error {
 		if len(c.Key) == 0 {
 			return rpctypes.ErrGRPCEmptyKey
 		}
-		// The store has targets that etcd has not.
+		// The store supports comparison targets that etcd lacks, so reject values that etcd does not define.
 		if pb.Compare_CompareResult_name[int32(c.Result)] == "" || pb.Compare_CompareTarget_name[int32(c.Target)] == "" {
 			return status.Errorf(codes.InvalidArgument, "kvorum: unknown comparison %d or target %d", c.Result, c.Target)
 		}
@@ -102,11 +101,11 @@ func checkOp(op *pb.RequestOp, opsMax int) error {
 	case *pb.RequestOp_RequestTxn:
 		return CheckTxn(op.RequestTxn, opsMax)
 	}
-	return rpctypes.ErrGRPCKeyNotFound // what etcd says of an operation that is none
+	return rpctypes.ErrGRPCKeyNotFound // etcd's error for an empty operation
 }
 
-// CheckSize refuses writes that are too large for etcd's log. They are larger
-// than their keys and values, which the store bounds.
+// CheckSize refuses a write that would be too large for etcd's log. It measures the encoded request, whereas the store limits
+// only the keys and values.
 func CheckSize(r proto.Message, limit int) error {
 	if proto.Size(r) > limit {
 		return rpctypes.ErrGRPCRequestTooLarge
@@ -114,7 +113,7 @@ func CheckSize(r proto.Message, limit int) error {
 	return nil
 }
 
-// ReadOnly tells whether a transaction has nothing but reads.
+// ReadOnly reports whether a transaction contains only reads.
 func ReadOnly(r *pb.TxnRequest) bool {
 	return !HasWrites(r.Success) && !HasWrites(r.Failure)
 }

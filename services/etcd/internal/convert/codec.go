@@ -16,7 +16,7 @@ type codec struct{ encoding.CodecV2 }
 // NewCodec returns the codec of the gRPC servers.
 func NewCodec() encoding.CodecV2 { return codec{encoding.GetCodecV2(proto.Name)} }
 
-// Encoded is a message in parts, which may be shared.
+// Encoded is an encoded message, split into parts that other messages may share.
 type Encoded [][]byte
 
 // Tracked is an encoded message whose owner wants to know when it has been sent.
@@ -28,7 +28,7 @@ type Tracked struct {
 	Sent func()
 }
 
-// sentHook is a mem.BufferPool to which gRPC only returns a buffer.
+// sentHook is a mem.BufferPool that calls sent when gRPC returns a buffer to it.
 type sentHook struct {
 	mem.NopBufferPool
 	sent func()
@@ -39,7 +39,7 @@ func (h sentHook) Put(*[]byte) { h.sent() }
 func (c codec) Marshal(v any) (mem.BufferSlice, error) {
 	switch m := v.(type) {
 	case *Tracked:
-		for mem.IsBelowBufferPoolingThreshold(cap(m.Data)) { // gRPC does not return such a buffer
+		for mem.IsBelowBufferPoolingThreshold(cap(m.Data)) { // gRPC does not return small buffers to their pool
 			m.Data = append(make([]byte, 0, 2*cap(m.Data)+1), m.Data...)
 		}
 		return append(m.Head.buffers(), mem.NewBuffer(&m.Data, sentHook{sent: m.Sent})), nil

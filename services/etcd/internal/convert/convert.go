@@ -9,17 +9,17 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// Messages of etcd and of the store become one another field by field; keys and
-// values are shared, not copied. Requests have passed their checks.
+// Messages are converted field by field. Keys and values are shared, not copied. Requests must already have been validated (see
+// check.go).
 
 // RangeRequest converts a range request.
 func RangeRequest(r *pb.RangeRequest) *kvpb.RangeRequest {
 	return &kvpb.RangeRequest{
 		Key: r.Key, RangeEnd: r.RangeEnd,
-		Limit: max(r.Limit, 0), Revision: max(r.Revision, 0), // for etcd a negative one is none
+		Limit: max(r.Limit, 0), Revision: max(r.Revision, 0), // etcd treats negative values as unset
 		SortOrder: kvpb.RangeRequest_SortOrder(r.SortOrder), SortTarget: kvpb.RangeRequest_SortTarget(r.SortTarget),
 		Serializable: r.Serializable, KeysOnly: r.KeysOnly,
-		// No key is below a negative maximum, and all are counted.
+		// A negative maximum revision filters out every key, but etcd still returns the count.
 		CountOnly:      r.CountOnly || r.MaxModRevision < 0 || r.MaxCreateRevision < 0,
 		MinModRevision: max(r.MinModRevision, 0), MaxModRevision: max(r.MaxModRevision, 0),
 		MinCreateRevision: max(r.MinCreateRevision, 0), MaxCreateRevision: max(r.MaxCreateRevision, 0),
@@ -48,7 +48,7 @@ func TxnRequest(r *pb.TxnRequest) *kvpb.TxnRequest {
 	return t
 }
 
-// compare takes the operand that belongs to the target; any other is none.
+// compare converts a comparison. An operand that does not match the target is treated as zero.
 func compare(c *pb.Compare) *kvpb.Compare {
 	to := &kvpb.Compare{
 		Result: kvpb.Compare_Result(c.Result), Target: kvpb.Compare_Target(c.Target),

@@ -7,19 +7,17 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 )
 
-// Lists are most of what a gateway gives. So a kvpb.RangeResponse is read from
-// the wire into etcd's key-values at once: they share the answer's memory, and a
-// page takes as many allocations as a key.
+// Range responses are most of a gateway's traffic. So a kvpb.RangeResponse is decoded directly into etcd's key-value type. The
+// keys and values share the memory of the reply, and the number of allocations does not depend on the number of keys.
 
-// Page is a kvpb.RangeResponse, but for the revision, which a header has as well.
+// Page is a decoded kvpb.RangeResponse. It omits the revision, which is also in the reply's header.
 type Page struct {
 	KVs   []*mvccpb.KeyValue
 	More  bool
 	Count int64
 }
 
-// Fields of a kvpb.RangeResponse and of a kvpb.KeyValue, which has a time to live
-// besides.
+// These are the field numbers of kvpb.RangeResponse and kvpb.KeyValue. Other fields, such as a key's time to live, are skipped.
 const (
 	pageKVs, pageMore, pageCount                                        = 2, 3, 4
 	kvKey, kvValue, kvCreateRevision, kvModRevision, kvVersion, kvLease = 1, 2, 3, 4, 5, 6

@@ -67,8 +67,8 @@ func WithTxnLimit(desc *grpc.ServiceDesc) *grpc.ServiceDesc {
 	return &limited
 }
 
-// LimitJSON returns the body of a request to the JSON API, which fails once it has more elements
-// than a request may. Keys and values are in base64, so a comma separates elements or fields.
+// LimitJSON wraps the body of a request to the JSON API, so that reading fails once the request has too many elements. It counts
+// commas: keys and values are in base64, so every comma separates elements or fields.
 func LimitJSON(body io.ReadCloser) io.ReadCloser { return &jsonBody{ReadCloser: body} }
 
 type jsonBody struct {

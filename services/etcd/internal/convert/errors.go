@@ -12,8 +12,8 @@ import (
 	"github.com/kvorum/kvorum/libs/client"
 )
 
-// kindErrors are etcd's errors for the kinds of ours. A kind that is not here
-// has no counterpart: its own message goes out, with a code from kindCodes.
+// kindErrors maps Kvorum's error kinds to etcd's errors. Other kinds have no counterpart in etcd, and are returned with their own
+// message and a code from kindCodes.
 var kindErrors = map[api.Kind]error{
 	api.KindCompacted:      rpctypes.ErrGRPCCompacted,
 	api.KindFutureRevision: rpctypes.ErrGRPCFutureRev,
@@ -43,20 +43,20 @@ var kindErrors = map[api.Kind]error{
 	api.KindRootIsNeeded:     rpctypes.ErrGRPCInvalidAuthMgmt,
 }
 
-// ErrNoToken answers a client that shows no token, where the nodes want one.
+// ErrNoToken is the error for a call without a token while authentication is enabled.
 var ErrNoToken = rpctypes.ErrGRPCUserEmpty
 
-// kindCodes are the codes of what etcd has no text for.
+// kindCodes has the gRPC codes of the error kinds that have no counterpart in etcd.
 var kindCodes = map[api.Kind]codes.Code{
 	api.KindBadRequest:  codes.InvalidArgument,
 	api.KindBadKey:      codes.InvalidArgument,
-	api.KindTooLarge:    codes.InvalidArgument, // CheckSize has refused what etcd calls too large
+	api.KindTooLarge:    codes.InvalidArgument, // CheckSize has already returned etcd's error for requests that exceed etcd's limit
 	api.KindUnavailable: codes.Unavailable,
 	api.KindInternal:    codes.Internal,
 }
 
-// Error is the error that a client of etcd gets for one of the store. The
-// errors of a context that ended are the client's own.
+// Error converts an error of the store to the gRPC error that an etcd client expects. If ctx has ended, it returns the context's
+// error instead.
 func Error(ctx context.Context, err error) error {
 	if err == nil {
 		return nil

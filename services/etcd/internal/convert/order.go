@@ -12,15 +12,14 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// CutsFirst tells whether etcd takes the first keys of a range, one more than its
-// limit, and sorts only these: it does where the request has a target and no
-// order. With an order, or with filters, it sorts all and cuts then, as the store
-// does.
+// CutsFirst reports whether etcd applies a range's limit before it sorts. etcd then reads the first limit+1 keys in key order and
+// sorts only those. It does so if the request has a sort target but no sort order. With a sort order or revision filters, etcd
+// sorts the whole range and then applies the limit, as the store does.
 func CutsFirst(r *pb.RangeRequest) bool {
 	return r.SortTarget != pb.RangeRequest_KEY && r.SortOrder == pb.RangeRequest_NONE && r.Limit > 0 && !filters(r)
 }
 
-// ByKeys asks for what a range needs in the order of keys, for Finish to sort.
+// ByKeys returns a request that reads the keys for r in key order. Finish then sorts them and applies the limit.
 func ByKeys(r *pb.RangeRequest) *kvpb.RangeRequest {
 	ask := RangeRequest(r)
 	ask.SortTarget, ask.SortOrder, ask.Limit = kvpb.RangeRequest_KEY, kvpb.RangeRequest_NONE, 0
@@ -31,8 +30,8 @@ func ByKeys(r *pb.RangeRequest) *kvpb.RangeRequest {
 	return ask
 }
 
-// Finish does what is left to do with an answer, if there is one. One that came
-// ByKeys is to be sorted and cut.
+// Finish completes the response to r, which may be nil. If sorts is true, the response was read with ByKeys, and Finish sorts it
+// and applies the limit. It also removes the values if r asks only for keys.
 func Finish(r *pb.RangeRequest, resp *pb.RangeResponse, sorts bool) *pb.RangeResponse {
 	if resp == nil {
 		return nil
@@ -50,7 +49,7 @@ func Finish(r *pb.RangeRequest, resp *pb.RangeResponse, sorts bool) *pb.RangeRes
 	}
 	if r.KeysOnly {
 		for _, kv := range resp.Kvs {
-			kv.Value = nil // the lease stays, as before etcd 3.7: programs tell locks from data by it
+			kv.Value = nil // the lease stays, as before etcd 3.7: programs use it to distinguish locks from data
 		}
 	}
 	return resp

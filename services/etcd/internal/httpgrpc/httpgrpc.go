@@ -20,7 +20,7 @@ type Server struct {
 	window int64
 }
 
-// frameHeaderBytes precede each gRPC message.
+// frameHeaderBytes is the size of the prefix of each gRPC message.
 const frameHeaderBytes = 5
 
 // New returns a server that accepts messages of up to messageBytesMax, and buffers about that

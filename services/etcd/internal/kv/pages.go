@@ -16,16 +16,15 @@ import (
 	"github.com/kvorum/kvorum/services/etcd/internal/store"
 )
 
-// rangeBytesMax bounds the keys and values of one answer to Range, which etcd
-// gives whole.
+// rangeBytesMax bounds the keys and values in one response to Range. Such a response holds the whole range, without pagination.
 const rangeBytesMax = 512 << 20
 
-// read answers a range. The error is not one for the client yet, as with all
-// that follows.
+// read serves a range request. Like the other functions in this file, it returns the store's errors, which the caller must
+// convert with convert.Error.
 func (s *Server) read(ctx context.Context, r *pb.RangeRequest) (*pb.RangeResponse, error) {
 	keyOrder := r.SortTarget == pb.RangeRequest_KEY
-	// What the store has sorted by anything else comes in one page or not at all.
-	// So it sorts where only the first keys are wanted, and they fit.
+	// The store can continue a range on another page only in key order. So it is asked to sort by another target only if the
+	// request has a limit. If that result does not fit into one page, the gateway reads the range in key order and sorts it.
 	if keyOrder || (r.Limit > 0 && !convert.CutsFirst(r)) {
 		resp, err := s.readAll(ctx, convert.RangeRequest(r))
 		cut := err == nil && resp.More && int64(len(resp.Kvs)) < r.Limit
@@ -37,8 +36,8 @@ func (s *Server) read(ctx context.Context, r *pb.RangeRequest) (*pb.RangeRespons
 	return convert.Finish(r, resp, true), err
 }
 
-// readAll gives the pages of a range in one answer. It begins anew, once, if a
-// compaction takes the revision of which the pages are, unless r names it.
+// readAll reads all pages of a range into one response. If their revision is compacted during the read, it starts over once,
+// unless r asks for a specific revision.
 func (s *Server) readAll(ctx context.Context, r *kvpb.RangeRequest) (*pb.RangeResponse, error) {
 	resp, err := s.gather(ctx, r)
 	if api.KindOf(err) == api.KindCompacted && r.Revision == 0 {
@@ -59,15 +58,14 @@ type Pages struct {
 	left  int64 // how many keys the limit still allows
 
 	// From the first page on:
-	Header *pb.ResponseHeader // with the store's revision as it was then
-	uid    string             // of the store
-	count  int64              // of the whole range
-	more   bool               // keys follow those that were read
-	bytes  int                // of the latest page
+	Header *pb.ResponseHeader // has the store's revision at the time of the first page
+	uid    string             // the cluster UID
+	count  int64              // the number of keys in the whole range
+	more   bool               // the range has more keys than have been read
+	bytes  int                // the encoded size of the latest page
 }
 
-// ReadPages begins a range. The first page has so many keys at most, 0 for no
-// bound of its own.
+// ReadPages returns a reader for a range. If first is positive, the first page has at most that many keys.
 func ReadPages(st *store.Store, r *kvpb.RangeRequest, first int64) *Pages {
 	p := &Pages{store: st, next: r, left: cmp.Or(r.Limit, math.MaxInt64)}
 	if first > 0 {
@@ -76,13 +74,13 @@ func ReadPages(st *store.Store, r *kvpb.RangeRequest, first int64) *Pages {
 	return p
 }
 
-// Over tells that nothing is left to read. What the store sorted by anything
-// but keys has no second page.
+// Over reports whether nothing is left to read. A range that the store has sorted by a target other than the key has only one
+// page.
 func (p *Pages) Over() bool {
 	return p.Header != nil && (!p.more || p.left == 0 || p.next.SortTarget != kvpb.RangeRequest_KEY)
 }
 
-// Read gives the next page. The error is not one for the client yet.
+// Read returns the next page. The caller must convert an error with convert.Error.
 func (p *Pages) Read(ctx context.Context) ([]*mvccpb.KeyValue, error) {
 	reply, from, err := p.store.AskPage(p.store.Bounded(ctx), p.next)
 	if err != nil {
@@ -108,10 +106,10 @@ func (p *Pages) Read(ctx context.Context) ([]*mvccpb.KeyValue, error) {
 	return page.KVs, nil
 }
 
-// turn asks for what follows a key. Any node that has the revision can answer,
-// without a quorum.
+// turn prepares the request for the page that follows the key last. The request is serializable and names the revision of the
+// first page, so any node that has applied that revision can answer without a quorum.
 func (p *Pages) turn(last []byte) {
-	r := proto.CloneOf(p.next) // the first one may be needed again
+	r := proto.CloneOf(p.next) // the caller may reuse the first request
 	p.next = r
 	r.Revision = cmp.Or(r.Revision, p.Header.Revision)
 	r.Serializable, r.MinRevision = true, r.Revision
@@ -126,7 +124,7 @@ func (p *Pages) turn(last []byte) {
 	}
 }
 
-// all reads to the end.
+// all reads the remaining pages into one response, and charges their memory to c.
 func (p *Pages) all(ctx context.Context, c *budget.Claim) (*pb.RangeResponse, error) {
 	resp := &pb.RangeResponse{}
 	for size := 0; !p.Over(); {

@@ -10,8 +10,8 @@ import (
 // firstChunkKeys bounds the first chunk of a stream, so that it comes soon.
 const firstChunkKeys = 10
 
-// RangeStream gives a range as the store's pages come. Only the last chunk tells
-// of the whole: together they are what Range answers.
+// RangeStream sends each page of a range as a chunk. Only the last chunk has the header, the count and the More flag. Merged, the
+// chunks equal the response of Range.
 func (s *Server) RangeStream(r *pb.RangeRequest, stream grpc.ServerStreamingServer[pb.RangeStreamResponse]) error {
 	if err := convert.CheckRangeStream(r); err != nil {
 		return err

@@ -15,13 +15,11 @@ import (
 	"github.com/kvorum/kvorum/services/etcd/internal/convert"
 )
 
-// The store gives up to api.MaxAnswerBytes of results of a transaction, and of
-// one whose first answer was lost perhaps only api.DedupResultBytes. The old
-// revisions have the rest.
+// The store returns at most api.MaxAnswerBytes of results for a transaction. If the first reply was lost and the transaction is
+// retried, it may return only api.DedupResultBytes. The functions in this file read the omitted results from the store's history.
 
-// readTxn answers a transaction of reads that have too much for one answer: the
-// store decides and counts, and the keys are read after that, as of the same
-// revision.
+// readTxn serves a read-only transaction whose results are too large for one reply. The store evaluates the comparisons and only
+// counts the keys of each range. The keys are then read separately, at the same revision.
 func (s *Server) readTxn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, client.Answerer, error) {
 	counts, resp := proto.CloneOf(r), new(kvpb.TxnResponse)
 	countOnly(counts)
@@ -43,7 +41,8 @@ func countOnly(r *pb.TxnRequest) {
 	}
 }
 
-// fill reads what ranges have, as of a revision where they name none.
+// fill reads the ranges in ops, including those of nested transactions, and stores their responses in results. A range without a
+// revision is read at the given revision.
 func (s *Server) fill(ctx context.Context, ops []*pb.RequestOp, results []*pb.ResponseOp, revision int64) error {
 	for i, op := range ops {
 		if t := op.GetRequestTxn(); t != nil {
@@ -62,7 +61,7 @@ func (s *Server) fill(ctx context.Context, ops []*pb.RequestOp, results []*pb.Re
 	return nil
 }
 
-// readAt answers a range of a transaction that was at a revision.
+// readAt serves a range of a transaction that ran at the given revision.
 func (s *Server) readAt(ctx context.Context, r *pb.RangeRequest, revision int64) (*pb.RangeResponse, error) {
 	if r.Revision <= 0 {
 		r = proto.CloneOf(r)
@@ -75,9 +74,9 @@ func (s *Server) readAt(ctx context.Context, r *pb.RangeRequest, revision int64)
 	return resp, err
 }
 
-// recall finds the results that the store left out of its answer to a transaction
-// that may write. It can where the branch that ran has only reads and puts, with
-// no read between two puts, or is a single delete.
+// recall reconstructs the results that the store omitted from its reply to a transaction with writes. That is possible if the
+// executed branch is a single delete, or has only reads and puts with no read between two puts. Otherwise recall returns
+// errOmitted.
 func (s *Server) recall(ctx context.Context, r *pb.TxnRequest, answer *kvpb.TxnResponse) (*pb.TxnResponse, error) {
 	ops := convert.Branch(r, answer.Succeeded)
 	resp := &pb.TxnResponse{Succeeded: answer.Succeeded, Responses: make([]*pb.ResponseOp, len(ops))}
@@ -108,7 +107,7 @@ func (s *Server) recall(ctx context.Context, r *pb.TxnRequest, answer *kvpb.TxnR
 			}
 			resp.Responses[i] = &pb.ResponseOp{Response: &pb.ResponseOp_ResponsePut{ResponsePut: put}}
 		case *pb.RequestOp_RequestDeleteRange:
-			// Alone, it has a large result only if it has deleted keys, and so made the revision.
+			// If a delete is the only operation and its result was too large, it has deleted keys and so created answer.Revision.
 			del := op.RequestDeleteRange
 			if len(ops) > 1 || !del.PrevKv {
 				return nil, errOmitted(answer.Revision)
@@ -127,7 +126,7 @@ func (s *Server) recall(ctx context.Context, r *pb.TxnRequest, answer *kvpb.TxnR
 	return resp, nil
 }
 
-// before is a key as it was before a revision; nil where it did not exist.
+// before returns a key as it was just before a revision, or nil if it did not exist.
 func (s *Server) before(ctx context.Context, key []byte, revision int64) (*mvccpb.KeyValue, error) {
 	resp, err := s.read(ctx, &pb.RangeRequest{Key: key, Revision: revision - 1})
 	if err != nil || len(resp.Kvs) == 0 {
@@ -136,7 +135,8 @@ func (s *Server) before(ctx context.Context, key []byte, revision int64) (*mvccp
 	return resp.Kvs[0], nil
 }
 
-// errOmitted: what was asked for is done, and no error may say otherwise.
+// errOmitted returns the error for a write that has taken effect, but whose results cannot be returned. It replaces any other
+// error, which would suggest that the write had failed.
 func errOmitted(revision int64) error {
 	return status.Errorf(codes.ResourceExhausted,
 		"kvorum: the request took effect at or before revision %d, but its results are too large to return: read the keys that it wrote", revision)

@@ -1,5 +1,20 @@
-// Package kv implements etcd's KV service. It reads ranges of any size from the store's pages, in etcd's order
-// (pages.go), and finds the results that the store leaves out of a transaction's answer (results.go).
+// Package kv implements etcd's KV service: Range, RangeStream, Put, DeleteRange, Txn and Compact.
+//
+// Each handler validates its request as etcd does, converts it to Kvorum's protocol (package convert), and sends it to the nodes
+// through a store.Store. The Store builds the response header, and ensures that no response is older than an earlier one. This
+// package keeps no state between calls, and the nodes authorize every request.
+//
+// # Large responses
+//
+// etcd returns a range or the results of a transaction in one response of any size, whereas a reply of a node is limited to
+// api.MaxAnswerBytes. Most of this package bridges that difference:
+//   - Pages (pages.go) reads a range page by page. The first page fixes the revision, and all later pages are read at that
+//     revision, so together they are one consistent snapshot. Package budget bounds the memory of the gathered pages.
+//   - If the store cannot return a sorted range in one page, the gateway reads the range in key order and sorts it.
+//   - If the results of a transaction do not fit into the reply, the gateway reads them from the history (results.go).
+//
+// A write is never executed again to obtain its results. If they cannot be reconstructed, the error says that the write has taken
+// effect.
 package kv
 
 import (
@@ -36,9 +51,9 @@ func (s *Server) Range(ctx context.Context, r *pb.RangeRequest) (*pb.RangeRespon
 	return resp, nil
 }
 
-// Put sends the value as it is, with the key in the subject, wherever that can
-// say what is asked for: it takes the least work on both sides. Else it is a
-// transaction of one operation.
+// Put sends a plain put if it can, with the key in the subject and the value as the body, because that is cheapest for the
+// gateway and the node. If the key does not fit into a subject, or the request sets PrevKv, IgnoreValue or IgnoreLease, Put sends
+// a transaction with one operation.
 func (s *Server) Put(ctx context.Context, r *pb.PutRequest) (*pb.PutResponse, error) {
 	if err := convert.CheckPut(r); err != nil {
 		return nil, err

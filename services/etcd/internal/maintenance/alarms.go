@@ -49,7 +49,7 @@ func (s *Server) Alarm(ctx context.Context, r *pb.AlarmRequest) (*pb.AlarmRespon
 	return resp, nil
 }
 
-// setNoSpace raises or clears an alarm, and returns it unless there was none to clear.
+// setNoSpace raises or clears the NOSPACE alarm of a member. It returns the alarm, or nothing if there was no alarm to clear.
 func (s *Server) setNoSpace(ctx context.Context, v *store.Survey, id uint64, raise bool) ([]*pb.AlarmMember, error) {
 	alarm := []*pb.AlarmMember{{MemberID: id, Alarm: pb.AlarmType_NOSPACE}}
 	ended := !raise && s.disarmEnded(v, id)
@@ -66,8 +66,8 @@ func (s *Server) setNoSpace(ctx context.Context, v *store.Survey, id uint64, rai
 	return alarm, nil
 }
 
-// disarmEnded reports, once, that a listed alarm has ended by itself. In etcd it would have lasted, so
-// clients expect to get it back when they disarm it.
+// disarmEnded reports whether a node's NOSPACE alarm was listed to a client and has since cleared itself. It reports each alarm
+// only once. In etcd the alarm would have stayed, so clients expect it in the response when they disarm it.
 func (s *Server) disarmEnded(v *store.Survey, id uint64) bool {
 	if !slices.ContainsFunc(v.Nodes, func(n *kvpb.StatusResponse) bool { return n.NodeId == id && !lacksSpace(n) }) {
 		return false

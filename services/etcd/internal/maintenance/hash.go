@@ -14,9 +14,9 @@ import (
 	"github.com/kvorum/kvorum/services/etcd/internal/kv"
 )
 
-// hash sums up all keys as of a revision, 0 for the newest, page by page. The
-// header has the store's revision as it was then. The sum is never 0, which messages leave
-// out, so that an empty store would look like no answer.
+// hash returns a checksum of all keys at a revision, or at the current revision if that is 0. The header has the store's revision
+// at the start of the read. The checksum is never 0: protobuf omits zero values, so the response for an empty store would seem to
+// have no hash.
 func (s *Server) hash(ctx context.Context, revision int64) (uint32, *pb.ResponseHeader, error) {
 	h := crc32.New(crc32.MakeTable(crc32.Castagnoli))
 	p := kv.ReadPages(s.store, &kvpb.RangeRequest{Key: []byte{0}, RangeEnd: []byte{0}, Revision: revision}, 0)
@@ -32,8 +32,8 @@ func (s *Server) hash(ctx context.Context, revision int64) (uint32, *pb.Response
 	return max(h.Sum32(), 1), p.Header, nil
 }
 
-// hashKey adds a key and all that there is to know of it. Lengths keep apart what
-// stands side by side.
+// hashKey adds a key, its value and its metadata to h. The lengths are included so that the boundary between key and value is
+// unambiguous.
 func hashKey(h hash.Hash32, kv *mvccpb.KeyValue) {
 	var b []byte
 	for _, n := range []int64{kv.CreateRevision, kv.ModRevision, kv.Version, kv.Lease, int64(len(kv.Key)), int64(len(kv.Value))} {

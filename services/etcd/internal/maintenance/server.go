@@ -21,17 +21,15 @@ import (
 	"github.com/kvorum/kvorum/services/etcd/internal/store"
 )
 
-// ClusterVersion is the version that a cluster of etcd would have whose members
-// all speak what this gateway speaks.
+// ClusterVersion is the etcd cluster version whose API the gateway implements.
 var ClusterVersion = version.V3_7
 
-// Server is the Maintenance service. Clients take a gateway for a member of
-// etcd: one inside a node reports that node's status, any other the leader's. What etcd
-// has only its leader do works at every gateway.
+// Server implements the Maintenance service. Clients treat a gateway as an etcd member. A gateway inside a node reports that
+// node's status, and any other gateway reports the leader's. Calls that only etcd's leader serves work at every gateway.
 type Server struct {
 	store     *store.Store
 	log       *slog.Logger
-	snapshots chan struct{} // room for those that are written at the same time
+	snapshots chan struct{} // a semaphore that limits the snapshots being written
 	listed    sync.Map      // the ids of nodes whose own NOSPACE alarm was listed, and not disarmed since
 	pb.UnsafeMaintenanceServer
 }
@@ -69,8 +67,7 @@ func (s *Server) Status(ctx context.Context, _ *pb.StatusRequest) (*pb.StatusRes
 	return resp, nil
 }
 
-// Defragment has one node after the other give disk space back, so that the others are quick
-// meanwhile. It leaves out those that cannot be reached.
+// Defragment defragments the nodes one at a time, so that the other nodes stay fast. It skips nodes that cannot be reached.
 func (s *Server) Defragment(ctx context.Context, _ *pb.DefragmentRequest) (*pb.DefragmentResponse, error) {
 	if err := s.store.NeedRoot(ctx); err != nil {
 		return nil, err
@@ -87,8 +84,7 @@ func (s *Server) Defragment(ctx context.Context, _ *pb.DefragmentRequest) (*pb.D
 	return &pb.DefragmentResponse{}, nil
 }
 
-// MoveLeader has any member lead that votes. Without a leader no gateway can speak
-// for it.
+// MoveLeader transfers the leadership to a voting member. It fails with etcd's "not leader" error if there is no leader.
 func (s *Server) MoveLeader(ctx context.Context, r *pb.MoveLeaderRequest) (*pb.MoveLeaderResponse, error) {
 	if err := s.store.NeedRoot(ctx); err != nil {
 		return nil, err
@@ -110,7 +106,7 @@ func (s *Server) MoveLeader(ctx context.Context, r *pb.MoveLeaderRequest) (*pb.M
 	return &pb.MoveLeaderResponse{}, nil
 }
 
-// Downgrade checks what etcd checks. There is no older version to go back to.
+// Downgrade validates the request as etcd does, but never starts a downgrade, because the store has no etcd version.
 func (s *Server) Downgrade(ctx context.Context, r *pb.DowngradeRequest) (*pb.DowngradeResponse, error) {
 	if err := s.store.NeedRoot(ctx); err != nil {
 		return nil, err
@@ -128,7 +124,7 @@ func (s *Server) Downgrade(ctx context.Context, r *pb.DowngradeRequest) (*pb.Dow
 			return nil, rpctypes.ErrGRPCInvalidDowngradeTargetVersion
 		}
 		return nil, status.Errorf(codes.Unimplemented, "kvorum: downgrade is not supported: the store has no etcd version, and the gateway implements the API of %s", version.Cluster(ClusterVersion.String()))
-	case pb.DowngradeRequest_CANCEL: // no downgrade to cancel is no error in etcd
+	case pb.DowngradeRequest_CANCEL: // etcd returns no error if there is no downgrade to cancel
 		h, err := s.store.HeaderNow(ctx)
 		if err != nil {
 			return nil, err
@@ -138,7 +134,7 @@ func (s *Server) Downgrade(ctx context.Context, r *pb.DowngradeRequest) (*pb.Dow
 	return nil, status.Error(codes.Unknown, "etcdserver: unknown method")
 }
 
-// Hash is HashKV of all there is.
+// Hash returns the result of HashKV for the current revision.
 func (s *Server) Hash(ctx context.Context, _ *pb.HashRequest) (*pb.HashResponse, error) {
 	h, err := s.HashKV(ctx, &pb.HashKVRequest{})
 	if err != nil {
@@ -147,8 +143,8 @@ func (s *Server) Hash(ctx context.Context, _ *pb.HashRequest) (*pb.HashResponse,
 	return &pb.HashResponse{Header: h.Header, Hash: h.Hash}, nil
 }
 
-// HashKV hashes what can be read at a revision, unlike etcd not its history as
-// well. It is the same for the same state, whichever gateway and node answer.
+// HashKV hashes the keys that exist at a revision. Unlike in etcd, the hash does not cover their history. The same state has the
+// same hash, whichever gateway and node answer.
 func (s *Server) HashKV(ctx context.Context, r *pb.HashKVRequest) (*pb.HashKVResponse, error) {
 	if err := s.store.NeedRoot(ctx); err != nil {
 		return nil, err
@@ -157,7 +153,7 @@ func (s *Server) HashKV(ctx context.Context, r *pb.HashKVRequest) (*pb.HashKVRes
 	if err != nil {
 		return nil, err
 	}
-	_, compacted := s.store.Seen() // the node may not be so far
+	_, compacted := s.store.Seen() // the node may not have applied the latest compaction yet
 	sum, header, err := s.hash(ctx, max(r.Revision, 0))
 	if err != nil {
 		return nil, err

@@ -18,11 +18,11 @@ import (
 )
 
 const (
-	// snapshotsMax is how many are written at the same time: each needs memory for sorting.
+	// snapshotsMax bounds the snapshots that are written concurrently, because each needs memory for sorting.
 	snapshotsMax = 1
 	// snapshotTries bounds the restarts of a snapshot whose revision was compacted.
 	snapshotTries = 5
-	// snapshotBlob is etcd's own.
+	// snapshotBlob is the size of the chunks in which a snapshot is sent, the same as in etcd.
 	snapshotBlob = 32 << 10
 )
 
@@ -110,7 +110,7 @@ func (s *Server) write(ctx context.Context, ask *kvpb.BackupRequest) (*etcddb.Fi
 	return f, nil
 }
 
-// errSnapshot is no error for nil.
+// errSnapshot converts a failure to write the snapshot file to a gRPC error. It returns nil if err is nil.
 func errSnapshot(err error) error {
 	if err == nil {
 		return nil
@@ -125,7 +125,7 @@ func sendSnapshot(f *etcddb.File, stream pb.Maintenance_SnapshotServer) error {
 		return errSnapshot(err)
 	}
 	for {
-		blob := make([]byte, snapshotBlob) // Send keeps it
+		blob := make([]byte, snapshotBlob) // not reused, because Send retains the buffer
 		if left > 0 {
 			blob = blob[:min(left, snapshotBlob)]
 		}

@@ -23,5 +23,5 @@ func (s *frameScanner) scan(p []byte) {
 	}
 }
 
-// between reports whether any frame may come next.
+// between reports whether another frame may be inserted here: the stream is between two frames, and not inside a header block.
 func (s *frameScanner) between() bool { return s.filled == 0 && s.payload == 0 && !s.inBlock }

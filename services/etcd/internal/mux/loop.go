@@ -15,8 +15,7 @@ import (
 // loopBytes is how much of one direction of an in-memory connection is buffered.
 const loopBytes = 256 << 10
 
-// Loop is the gateway as a client of itself, in memory: for locks and elections,
-// and for the JSON form of the API.
+// Loop is an in-memory connection from the gateway to itself. The Lock and Election services and the JSON API use it.
 type Loop struct {
 	Listener *bufconn.Listener
 	Conn     *grpc.ClientConn
@@ -42,6 +41,6 @@ func NewLoop(receiveBytesMax, sendBytesMax int) (*Loop, error) {
 
 // Close closes the client and its connection.
 func (l *Loop) Close() {
-	_ = l.Client.Close() // both only say that the connection is closed
+	_ = l.Client.Close() // errors only mean that the connection is already closed
 	_ = l.Conn.Close()
 }

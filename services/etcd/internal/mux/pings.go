@@ -6,12 +6,15 @@ import (
 	"time"
 )
 
-// A grpc-go client estimates its flow control window with a PING after each response, unless one is unanswered. That doubles
-// the packets and system calls of small calls. So the gateway delays the answer while the window does not matter.
+// A grpc-go client estimates the best flow control window by sending a PING after each response, unless an earlier PING is still
+// unacknowledged. That doubles the packets and system calls of small calls. So the gateway delays the acknowledgement while the
+// traffic is too low for the window to matter.
 const (
-	// estimateAck is that answer. Keep-alive pings and those of other implementations have other payloads.
+	// estimateAck is the frame that acknowledges such a PING. Keep-alive pings, and the pings of other implementations, have
+	// other payloads.
 	estimateAck = "\x00\x00\x08\x06\x01\x00\x00\x00\x00" + "\x02\x04\x10\x10\x09\x0e\x07\x07"
-	// ackAfterBytes of other frames end the delay. A client enlarges its window only if it gets 42 KiB in one round trip.
+	// The delay ends once ackAfterBytes of other frames have been written. A client enlarges its window only if it receives 42
+	// KiB in one round trip.
 	ackAfterBytes = 16 << 10
 	// ackDelayMax bounds the delay. After half of it, the answer goes out with the next frame.
 	ackDelayMax = time.Second

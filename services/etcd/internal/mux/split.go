@@ -15,25 +15,24 @@ import (
 // HelloTimeout bounds the wait for the first bytes of a connection.
 const HelloTimeout = 20 * time.Second
 
-// hello is how HTTP/2 begins, and with it gRPC; no method of HTTP/1 does.
+// hello is the start of the HTTP/2 connection preface, which gRPC clients send first. No HTTP/1 method starts with it.
 const hello = "PRI"
 
-// Split lets gRPC and HTTP/1 share a port: it tells them apart by their first
-// bytes. gRPC keeps its own transport, which is faster than that of net/http.
-// Only HTTP/2 connections that mix gRPC with other requests go to net/http.
-// ALPN cannot decide: HAProxy's health check negotiates h2 and then speaks HTTP/1.
+// Split lets gRPC and HTTP/1 share a port, and distinguishes connections by their first bytes. gRPC keeps its own transport,
+// which is faster than net/http's. An HTTP/2 connection goes to net/http only if it may mix gRPC with other requests. ALPN alone
+// cannot decide, because HAProxy's health check negotiates h2 and then speaks HTTP/1.
 type Split struct {
 	tls        Terminator
 	GRPC, HTTP *lane
 	bytes      *Traffic
 }
 
-// Traffic is what went over the connections of gRPC clients, in bytes.
+// Traffic counts the bytes received from and sent to gRPC clients.
 type Traffic struct{ Received, Sent atomic.Int64 }
 
 // lane is the listener of one of the two protocols.
 type lane struct {
-	net.Listener // of both
+	net.Listener // shared by both lanes
 	accepted     chan accepted
 	closed       chan struct{}
 	once         sync.Once
@@ -53,8 +52,8 @@ func NewSplit(l net.Listener, tls Terminator, bytes *Traffic) *Split {
 	return s
 }
 
-// Run accepts connections until the listener is closed. The server of gRPC gets
-// the errors: it knows which of them pass, and waits before it accepts again.
+// Run accepts connections until the listener is closed. It passes accept errors to the gRPC server, which recognizes temporary
+// errors and backs off after them.
 func (s *Split) Run() {
 	for {
 		c, err := s.GRPC.Listener.Accept()
@@ -70,7 +69,7 @@ func (s *Split) Run() {
 }
 
 func (s *Split) route(raw net.Conn) {
-	_ = raw.SetDeadline(time.Now().Add(HelloTimeout)) // fails on closed connections, as does what follows
+	_ = raw.SetDeadline(time.Now().Add(HelloTimeout)) // fails only on a closed connection, and then the read below fails too
 	c, err := s.tls.accept(raw)
 	if err != nil {
 		raw.Close()
@@ -108,13 +107,13 @@ func (b *lane) Accept() (net.Conn, error) {
 	}
 }
 
-// Close ends both lanes: neither can go on alone.
+// Close closes this lane and the listener that both lanes share.
 func (b *lane) Close() error {
 	b.once.Do(func() { close(b.closed) })
 	return b.Listener.Close()
 }
 
-// conn is a connection of which the head was read already.
+// conn is a connection whose first bytes have already been read into head. Read returns them again.
 type conn struct {
 	net.Conn
 	head  []byte

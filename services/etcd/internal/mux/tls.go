@@ -41,7 +41,7 @@ func NewTerminator(config *tls.Config, allowPlain bool, log *slog.Logger) Termin
 	return t
 }
 
-// alpnConn is the connection below TLS, with what its client offered.
+// alpnConn is the raw connection under TLS. It records whether the client offered HTTP/1.1 in ALPN.
 type alpnConn struct {
 	net.Conn
 	offersHTTP1 bool

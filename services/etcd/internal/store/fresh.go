@@ -21,8 +21,8 @@ import (
 // client. The node that serves a serializable read may lag, so the request names the revision to wait for, or
 // becomes linearizable. Without a quorum it then fails rather than return stale data.
 
-// CatchUpPatience is how long a serializable read waits for its node to have what
-// this gateway has seen, before it is also sent as a linearizable one. The first answer counts.
+// CatchUpPatience is how long a serializable read waits for its node to reach the newest revision that this gateway has seen.
+// After that, the read is also sent as a linearizable read, and the first reply is used.
 const CatchUpPatience = 500 * time.Millisecond
 
 // Seen returns the newest revision and compaction that were returned to a client.
@@ -35,8 +35,9 @@ func raise(a *atomic.Int64, to int64) {
 	}
 }
 
-// Refused records the compaction in an error for a client, so that it is never taken back. If the nodes reject
-// the gateway itself, that is not the client's fault.
+// Refused processes an error from the nodes before it is returned to a client. It records the compacted revision in the error, so
+// that no later response contradicts it. If the nodes refuse the gateway because it has no key, Refused returns an error that
+// says so, instead of blaming the client's token.
 func (s *Store) Refused(err error) error {
 	if e, ok := errors.AsType[*api.Error](err); ok {
 		raise(&s.compacted, e.Compacted)
@@ -50,7 +51,7 @@ func (s *Store) Refused(err error) error {
 	return err
 }
 
-// ReadError is the error of a read or a renewal. Without a leader, clients expect a timeout.
+// ReadError converts the error of a read or a lease renewal. etcd reports these as timeouts when there is no leader.
 func ReadError(err error) error {
 	if api.KindOf(err) == api.KindNoLeader {
 		return api.Errorf(api.KindTimeout, "%v", err)
@@ -60,14 +61,15 @@ func ReadError(err error) error {
 
 var errKeyless = api.Errorf(api.KindUnavailable, "authentication is enabled, and this gateway is not authenticated: start it with --secret-file")
 
-// AskPage asks for a page of a range.
+// AskPage requests a page of a range. The reply to a serializable request is never older than a revision that the gateway has
+// already returned.
 func (s *Store) AskPage(ctx context.Context, r *kvpb.RangeRequest) (*nats.Msg, client.Answerer, error) {
 	revision, compacted := s.Seen()
-	if !r.Serializable || r.MinRevision != 0 { // that of another page
+	if !r.Serializable || r.MinRevision != 0 { // the request for a later page already names its minimum revision
 		reply, from, err := s.Client.Ask(ctx, api.SubjectRange, r)
 		return reply, from, ReadError(s.Refused(err))
 	}
-	if isGone(r, compacted) { // a node authorizes the caller first, and may be of another store
+	if isGone(r, compacted) { // ask a node first: it must authorize the caller, and the store may have been replaced
 		count := &kvpb.RangeRequest{Key: r.Key, RangeEnd: r.RangeEnd, CountOnly: true, Serializable: true}
 		_, from, err := s.Client.Ask(ctx, api.SubjectRange, count)
 		if err != nil {
@@ -99,8 +101,8 @@ func isGone(r *kvpb.RangeRequest, compacted int64) bool {
 	return r.Revision > 0 && r.Revision < compacted
 }
 
-// ExchangeTxn sends a transaction. One of serializable reads cannot name a revision to wait for, so a stale
-// reply is discarded.
+// ExchangeTxn sends a transaction. A serializable read-only transaction cannot name a minimum revision, so if its reply is stale,
+// it is sent again as a linearizable transaction.
 func (s *Store) ExchangeTxn(ctx context.Context, r *pb.TxnRequest, resp *kvpb.TxnResponse) (client.Answerer, error) {
 	req := convert.TxnRequest(r)
 	revision, compacted := s.Seen()

@@ -17,17 +17,17 @@ import (
 // verifyEvery bounds how often a reply with a lower revision makes the gateway ask whether the store was replaced.
 const verifyEvery = time.Second
 
-// identity is the store that the gateway's revisions belong to. A gateway outlives a store that
-// is set up again or restored, and then forgets them.
+// identity records which store the gateway's revisions belong to. A gateway keeps running when its cluster is recreated or
+// restored, and must then forget those revisions.
 type identity struct {
 	// mu is held for writing while the store changes, and for reading while a revision is raised.
 	mu      sync.RWMutex
-	uid     atomic.Value            // a string, empty until a reply has it
+	uid     atomic.Value            // the cluster UID as a string; empty until a reply has carried it
 	watches atomic.Pointer[hub.Hub] // nil until the gateway serves
 	log     *slog.Logger
 
-	reconnects atomic.Uint64 // of the connection, when the store was last identified
-	verified   atomic.Int64  // Unix nanoseconds
+	reconnects atomic.Uint64 // the connection's reconnect count when the store was last identified
+	verified   atomic.Int64  // when suspect last started a verification, in Unix nanoseconds
 }
 
 func (id *identity) known() string {
@@ -35,7 +35,7 @@ func (id *identity) known() string {
 	return uid
 }
 
-// generation is that of the hub.
+// generation returns the hub's generation, or 0 if there is no hub yet.
 func (id *identity) generation() uint64 {
 	if h := id.watches.Load(); h != nil {
 		return h.Generation()
@@ -43,7 +43,8 @@ func (id *identity) generation() uint64 {
 	return 0
 }
 
-// Observe takes the UID and the revision of a reply, before anything else is done with it.
+// Observe checks the cluster UID and the revision of a reply for signs that the store was replaced. Call it before the reply is
+// used.
 func (s *Store) Observe(uid string, revision int64) {
 	switch {
 	case uid != "" && uid != s.id.known():
@@ -58,7 +59,8 @@ func (s *Store) Observe(uid string, revision int64) {
 	}
 }
 
-// forget drops what is known of the last store. The new one is at a revision. id.mu is locked.
+// forget drops the revisions of the previous store, and cancels all watches. revision is the current revision of the new store.
+// The caller holds id.mu.
 func (s *Store) forget(revision int64) {
 	forget := func() {
 		s.revision.Store(0)
@@ -75,8 +77,8 @@ func (s *Store) forget(revision int64) {
 	go s.Status(context.Background(), "") //nolint:errcheck // for the ids in headers, which any later status updates too
 }
 
-// replaced forgets the store for one whose UID is unknown or the same, unless that has happened since a
-// generation of the hub.
+// replaced forgets the store after a replacement that the cluster UID did not reveal. It does nothing if the hub has been reset
+// since the given generation.
 func (s *Store) replaced(generation uint64, revision int64) {
 	s.id.mu.Lock()
 	defer s.id.mu.Unlock()
@@ -86,7 +88,7 @@ func (s *Store) replaced(generation uint64, revision int64) {
 	}
 }
 
-// raiseFor raises a revision, unless the reply is from an earlier store.
+// raiseFor raises a to the given revision, unless uid shows that the reply came from a previous store.
 func (s *Store) raiseFor(uid string, a *atomic.Int64, to int64) {
 	if to <= a.Load() {
 		return
@@ -98,7 +100,7 @@ func (s *Store) raiseFor(uid string, a *atomic.Int64, to int64) {
 	}
 }
 
-// ObserveHub raises the revision for a message of the hub, unless that is from an earlier store.
+// ObserveHub raises the gateway's newest revision to that of a hub message, unless the message came from a previous store.
 func (s *Store) ObserveHub(m hub.Message) {
 	if m.Revision <= s.revision.Load() {
 		return
@@ -110,7 +112,7 @@ func (s *Store) ObserveHub(m hub.Message) {
 	}
 }
 
-// suspect verifies the store in the background.
+// suspect starts verify in the background, at most once per verifyEvery.
 func (s *Store) suspect() {
 	last, now := s.id.verified.Load(), time.Now().UnixNano()
 	if s.id.watches.Load() != nil && time.Duration(now-last).Abs() >= verifyEvery && s.id.verified.CompareAndSwap(last, now) {
@@ -118,7 +120,7 @@ func (s *Store) suspect() {
 	}
 }
 
-// VerifyAfterReconnect verifies the store if the connection is a new one.
+// VerifyAfterReconnect checks whether the store was replaced, if the NATS connection has reconnected since the last check.
 func (s *Store) VerifyAfterReconnect(ctx context.Context) {
 	n := s.Client.Conn().Stats().Reconnects
 	if n == s.id.reconnects.Load() {
@@ -129,9 +131,10 @@ func (s *Store) VerifyAfterReconnect(ctx context.Context) {
 	}
 }
 
-// verify asks a node for the store's UID and revision, and reports whether that has settled the question. A restore of all volumes
-// keeps the UID. A lower revision may come from a node that lags, or from a deposed leader. So the store was replaced only if a
-// linearizable read lacks a revision that the gateway had before it began.
+// verify checks whether the store was replaced, and reports whether the check was conclusive. The cluster UID is not enough,
+// because a restore of all volumes keeps it. A lower revision is not enough either, because it may come from a lagging node or a
+// deposed leader. So verify concludes that the store was replaced only if a linearizable read lacks a revision that the gateway
+// had seen before the read began.
 func (s *Store) verify(ctx context.Context) (decided bool) {
 	ctx, cancel := context.WithTimeout(client.Acting(ctx, ""), s.Timing.Survey())
 	defer cancel()

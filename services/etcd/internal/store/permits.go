@@ -34,11 +34,11 @@ const (
 // NeedRoot refuses callers without the role root while authentication is enabled.
 func (s *Store) NeedRoot(ctx context.Context) error { return s.needRole(ctx, RootRole) }
 
-// NeedBackup is NeedRoot, but also admits the role for backups. The nodes check the permission to
-// read all keys with each page of the backup.
+// NeedBackup is like NeedRoot, but also admits the backup role. The nodes check the permission to read all keys for each page of
+// the backup.
 func (s *Store) NeedBackup(ctx context.Context) error { return s.needRole(ctx, backupRole) }
 
-// needRole reads a role, which only its holders and root may.
+// needRole checks that the caller has a role, by requesting that role's definition. Only its holders and root may read it.
 func (s *Store) needRole(ctx context.Context, role string) error {
 	_, err := s.Exchange(ctx, api.SubjectAuthList, &kvpb.AuthListRequest{Role: role}, new(kvpb.AuthListResponse))
 	err = convert.Error(ctx, err)

@@ -13,11 +13,12 @@ import (
 	"github.com/kvorum/kvorum/services/etcd/hub"
 )
 
-// source is the store as the watches follow it.
+// source adapts a Store to hub.Source.
 type source struct {
 	*Store
 	log *slog.Logger
-	// following is for the polls of the hub itself, whose events the nodes keep across a compaction.
+	// following is the connection for the hub's own long polls. The nodes keep the events that it still needs across a
+	// compaction.
 	following feed.Conn
 }
 
@@ -31,7 +32,7 @@ func (s *Store) NewHub(log *slog.Logger) *hub.Hub {
 	return watches
 }
 
-// Revision is one that some node has reached.
+// Revision returns the current revision of some node, and the auth revision, which is 0 while authentication is disabled.
 func (s source) Revision(ctx context.Context) (revision int64, users uint64, err error) {
 	n := new(kvpb.StatusResponse)
 	if err := s.Client.Call(ctx, api.SubjectStatus, &kvpb.StatusRequest{}, n); err != nil {
@@ -52,7 +53,7 @@ func (s source) Follow(ctx context.Context, after api.Position, handle func(*kvp
 	f.PrevKV, f.ClusterUID = true, s.id.known()
 	err := f.Follow(ctx, func(p *kvpb.FeedResponse) error {
 		s.Observe(p.ClusterUid, p.Revision)
-		if p.Revision < p.Through.GetRevision() { // the hub can be ahead of all that clients were told
+		if p.Revision < p.Through.GetRevision() { // Observe can miss this: the hub may be ahead of every revision returned to clients
 			s.suspect()
 		}
 		s.answerer.Store(&client.Answerer{Node: p.Node, Term: p.Term})
@@ -64,7 +65,7 @@ func (s source) Follow(ctx context.Context, after api.Position, handle func(*kvp
 	return err
 }
 
-// Page asks for the gateway itself: the hub sees to it that a client may read what it gets.
+// Page reads a page of events with the gateway's own identity. The hub checks that a client may read the events that it receives.
 func (s source) Page(ctx context.Context, r *kvpb.FeedRequest) (*kvpb.FeedResponse, error) {
 	resp := new(kvpb.FeedResponse)
 	if err := s.Client.Call(client.Acting(ctx, ""), api.SubjectFeed, r, resp); err != nil {
@@ -73,7 +74,8 @@ func (s source) Page(ctx context.Context, r *kvpb.FeedRequest) (*kvpb.FeedRespon
 	return s.identified(resp)
 }
 
-// FollowPage implements hub.Passer. The leader knows the gateway's position first.
+// FollowPage implements hub.Passer. It asks the leader first, because the leader is the first node to reach the gateway's
+// position.
 func (s source) FollowPage(ctx context.Context, r *kvpb.FeedRequest) (resp *kvpb.FeedResponse, err error) {
 	for _, subject := range []string{feed.Public.First, feed.Public.Second} {
 		limited, cancel := context.WithTimeout(ctx, s.Timing.Request())
@@ -89,7 +91,7 @@ func (s source) FollowPage(ctx context.Context, r *kvpb.FeedRequest) (resp *kvpb
 	return nil, api.Errorf(api.KindUnavailable, "no node has returned a page of events: %v", err)
 }
 
-// identified passes on a page if it is known to which store it belongs.
+// identified checks the cluster UID of a page. It refuses a page without a UID if the gateway knows its store's UID.
 func (s source) identified(resp *kvpb.FeedResponse) (*kvpb.FeedResponse, error) {
 	s.Observe(resp.ClusterUid, resp.Revision)
 	if resp.ClusterUid == "" && s.id.known() != "" {

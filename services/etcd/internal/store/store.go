@@ -23,8 +23,8 @@ import (
 	"github.com/kvorum/kvorum/services/etcd/internal/convert"
 )
 
-// Store is the gateway's connection to Kvorum. Its status is asked for before
-// anything else: headers need to know the members, and no write may fail for that.
+// Store is the gateway's connection to Kvorum. Status must succeed once before any other method is used: response headers need
+// the member ids, and a completed write must not fail for lack of them.
 type Store struct {
 	Client *client.Client
 	Timing timing.Scale
@@ -33,28 +33,29 @@ type Store struct {
 	Node   string // the name of the node in whose process the gateway runs; "" if it has its own
 	// ExtraBytes is how far --max-request-bytes is above its default.
 	ExtraBytes int
-	// Guarded: users count, as somebody was told last. It only tells whether to ask.
+	// Guarded says that the latest replies showed authentication to be enabled. It is only a hint for whether to ask the nodes
+	// for authorization.
 	Guarded  atomic.Bool
 	id       identity
 	cluster  atomic.Pointer[cluster]
-	learning atomic.Bool                     // the members are being asked for
-	urls     sync.Map                        // of nodes that speak etcd's API themselves, []string by name
-	answerer atomic.Pointer[client.Answerer] // the last one
-	// The newest revision and the newest compaction that a client was told of:
-	// its watches begin after them.
+	learning atomic.Bool                     // a request for the member list is in progress
+	urls     sync.Map                        // by node name, the []string of client URLs of the gateway inside that node
+	answerer atomic.Pointer[client.Answerer] // the node that sent the latest reply
+	// These are the newest revision and the newest compacted revision that were returned to any client. New watches start after
+	// them.
 	revision, compacted atomic.Int64
 	compactedByClient   atomic.Int64 // the newest compaction that was requested through this gateway
 }
 
-// cluster is what headers need to know, which changes with the members only. The first
-// ones after a node has joined may lack its id.
+// cluster holds the ids for response headers, which change only with the membership. The first headers after a node has joined
+// may lack its member id.
 type cluster struct {
 	id      uint64
 	members map[string]uint64 // ids by name
 }
 
-// ReceiveBytesMax bounds a request by default, etcd's bound: what it may write and as
-// much again as it takes around that.
+// ReceiveBytesMax is the default limit on the size of a request. As in etcd, it is the limit for a write plus 512 KiB for gRPC's
+// overhead.
 const ReceiveBytesMax = api.MaxRequestBytes + 512<<10
 
 // RequestBytes bounds a write.
@@ -66,8 +67,8 @@ func (s *Store) ReceiveBytes() int { return ReceiveBytesMax + s.ExtraBytes }
 // physicalCompactionTimeout replaces the request timeout, which in etcd does not limit the wait for the disk.
 const physicalCompactionTimeout = 5 * time.Minute
 
-// Exchange sends a message of the contract. It takes no longer than etcd would,
-// whatever deadline the client has.
+// Exchange sends a protobuf request to the nodes and decodes the reply. As in etcd, it ends after the request timeout, even if
+// the client's deadline is later.
 func (s *Store) Exchange(ctx context.Context, subject string, req, resp proto.Message) (client.Answerer, error) {
 	limited := s.Bounded(ctx)
 	if compact, _ := req.(*kvpb.CompactRequest); compact.GetPhysical() {
@@ -84,8 +85,8 @@ func (s *Store) Exchange(ctx context.Context, subject string, req, resp proto.Me
 	return from, s.Refused(err)
 }
 
-// Bounded has a call of the client end after the request timeout at the latest. The client sees to
-// that for calls without a deadline, and needs no timer for it where the first attempt succeeds.
+// Bounded returns a context in which a request ends after the request timeout at the latest. It hides a later deadline, because
+// client.Client applies that timeout to calls without a deadline, and needs no timer if the first attempt succeeds.
 func (s *Store) Bounded(ctx context.Context) context.Context {
 	if d, ok := ctx.Deadline(); ok && time.Until(d) > s.Timing.Request() {
 		return noDeadline{ctx}
@@ -93,13 +94,12 @@ func (s *Store) Bounded(ctx context.Context) context.Context {
 	return ctx
 }
 
-// noDeadline ends with its context, and does not tell when.
+// noDeadline is a context that ends with its parent, but reports no deadline.
 type noDeadline struct{ context.Context }
 
 func (noDeadline) Deadline() (time.Time, bool) { return time.Time{}, false }
 
-// Call sends a message of the contract and gives the header of the response to
-// it. The error is one for the client.
+// Call is like Exchange, but returns the header for etcd's response, and converts an error for the etcd client.
 func (s *Store) Call(ctx context.Context, subject string, req, resp proto.Message) (*pb.ResponseHeader, error) {
 	from, err := s.Exchange(ctx, subject, req, resp)
 	if err != nil {
@@ -112,8 +112,7 @@ func (s *Store) Call(ctx context.Context, subject string, req, resp proto.Messag
 	return s.Header(from, from.Revision), nil
 }
 
-// Send is call for a request that has its key in the subject and an answer
-// without a body.
+// Send is like Call, for a request that has its key in the subject and whose reply has no body.
 func (s *Store) Send(ctx context.Context, m *nats.Msg) (*pb.ResponseHeader, error) {
 	_, from, err := s.Client.Send(s.Bounded(ctx), m)
 	if err != nil {
@@ -123,7 +122,7 @@ func (s *Store) Send(ctx context.Context, m *nats.Msg) (*pb.ResponseHeader, erro
 	return s.Header(from, from.Revision), nil
 }
 
-// Header is the header of a response that a node gave.
+// Header returns etcd's response header for a reply from a node.
 func (s *Store) Header(from client.Answerer, revision int64) *pb.ResponseHeader {
 	s.raiseFor(from.ClusterUID, &s.revision, revision)
 	if last := s.answerer.Load(); last.Node != from.Node || last.Term != from.Term {
@@ -131,7 +130,7 @@ func (s *Store) Header(from client.Answerer, revision int64) *pb.ResponseHeader 
 	}
 	c := s.cluster.Load()
 	id, known := c.members[from.Node]
-	if !known && s.learning.CompareAndSwap(false, true) { // it has joined since
+	if !known && s.learning.CompareAndSwap(false, true) { // the node has joined since the members were last read
 		go func() {
 			_, _ = s.Status(context.Background(), "") // the next header tries again
 			s.learning.Store(false)
@@ -140,14 +139,14 @@ func (s *Store) Header(from client.Answerer, revision int64) *pb.ResponseHeader 
 	return &pb.ResponseHeader{ClusterId: c.id, MemberId: id, Revision: revision, RaftTerm: from.Term}
 }
 
-// HeaderAt is the header of a response that no node gave just now: the last
-// answer's, with another revision.
+// HeaderAt returns the header for a response that is not based on a new reply. It has the given revision, and the member and term
+// of the latest reply.
 func (s *Store) HeaderAt(revision int64) *pb.ResponseHeader {
 	return s.Header(*s.answerer.Load(), revision)
 }
 
-// Status asks a node for its status. If none is named, it asks the one that the gateway runs in or
-// is connected to, and behind a hub all of them, because a request for any node can go to one that hangs.
+// Status asks a node for its status. If node is "", it asks the node that the gateway runs in or is connected to. Behind a NATS
+// hub it asks all members and takes the first reply, because a request to an arbitrary node could reach one that hangs.
 func (s *Store) Status(ctx context.Context, node string) (*kvpb.StatusResponse, error) {
 	if node = cmp.Or(node, s.Node); node != "" {
 		return s.askStatus(ctx, node)
@@ -189,8 +188,8 @@ func (s *Store) firstStatus(ctx context.Context, nodes []string) *kvpb.StatusRes
 	return nil
 }
 
-// askStatus asks a node, or any if none is named, and learns who the members are. It asks for
-// the gateway itself, whoever calls.
+// askStatus asks a node for its status, or any node if node is "", and records the members. It uses the gateway's own identity,
+// not the caller's.
 func (s *Store) askStatus(ctx context.Context, node string) (*kvpb.StatusResponse, error) {
 	subject := api.SubjectStatus
 	if node != "" {
@@ -200,7 +199,7 @@ func (s *Store) askStatus(ctx context.Context, node string) (*kvpb.StatusRespons
 	if _, err := s.Exchange(client.Acting(ctx, ""), subject, &kvpb.StatusRequest{}, resp); err != nil {
 		return nil, convert.Error(ctx, err)
 	}
-	s.Observe(resp.ClusterUid, resp.Revision) // older nodes have it only here
+	s.Observe(resp.ClusterUid, resp.Revision) // nodes of earlier releases send the UID only in the status
 	s.raiseFor(resp.ClusterUid, &s.revision, resp.Revision)
 	s.learn(resp.ClusterId, resp.Members)
 	s.urls.Store(resp.Node, resp.EtcdUrls)
@@ -208,8 +207,8 @@ func (s *Store) askStatus(ctx context.Context, node string) (*kvpb.StatusRespons
 	return resp, nil
 }
 
-// learn notes who the members are. Those that were some keep their ids: the last answer
-// may be theirs.
+// learn records the ids of the members. It keeps the ids of former members, because the latest reply may have come from one of
+// them.
 func (s *Store) learn(id uint64, members []*kvpb.Member) {
 	c := &cluster{id: id, members: make(map[string]uint64, len(members))}
 	if last := s.cluster.Load(); last != nil {

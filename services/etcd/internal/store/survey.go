@@ -14,10 +14,10 @@ import (
 	"github.com/kvorum/kvorum/services/etcd/internal/convert"
 )
 
-// Survey is what the nodes say of themselves.
+// Survey holds the status that each reachable node has reported.
 type Survey struct {
-	Nodes  []*kvpb.StatusResponse // those that answered, one at least
-	Leader *kvpb.StatusResponse   // of them; nil while there is none, or it does not answer
+	Nodes  []*kvpb.StatusResponse // the nodes that answered; at least one
+	Leader *kvpb.StatusResponse   // one of Nodes; nil if there is no leader or it did not answer
 }
 
 // Survey asks all nodes that can be reached.
@@ -29,8 +29,8 @@ func (s *Store) Survey(ctx context.Context) (*Survey, error) {
 	return newSurvey(first, s.Others(ctx, first)), nil
 }
 
-// SurveyLeader asks only one node and its leader, if that one confirms that it leads. So no
-// follower that hangs can delay it.
+// SurveyLeader is like Survey, but asks only one node and the leader that it names, so a follower that hangs cannot delay it. It
+// asks all nodes if that leader does not confirm its leadership.
 func (s *Store) SurveyLeader(ctx context.Context) (*Survey, error) {
 	first, err := s.Status(ctx, "")
 	if err != nil {
@@ -52,7 +52,7 @@ func (s *Store) SurveyLeader(ctx context.Context) (*Survey, error) {
 func newSurvey(first *kvpb.StatusResponse, others []*kvpb.StatusResponse) *Survey {
 	v := &Survey{Nodes: append([]*kvpb.StatusResponse{first}, others...)}
 	for _, n := range v.Nodes {
-		// One that was cut off may still take itself for the leader.
+		// A partitioned node may still believe that it leads, so the highest term wins.
 		if n.Leader == n.Node && (v.Leader == nil || n.Term > v.Leader.Term) {
 			v.Leader = n
 		}
@@ -60,8 +60,8 @@ func newSurvey(first *kvpb.StatusResponse, others []*kvpb.StatusResponse) *Surve
 	return v
 }
 
-// Others asks all members but first that first can reach, at the same time, and
-// leaves out who does not answer. A standby is not asked: its delay and its alarms do not concern clients.
+// Others concurrently asks the other members that the node first can reach for their status, and omits those that do not answer.
+// Standbys are not asked, because their lag and their alarms do not concern clients.
 func (s *Store) Others(ctx context.Context, first *kvpb.StatusResponse) []*kvpb.StatusResponse {
 	ctx, cancel := context.WithTimeout(ctx, s.Timing.Survey())
 	defer cancel()
@@ -76,7 +76,7 @@ func (s *Store) Others(ctx context.Context, first *kvpb.StatusResponse) []*kvpb.
 	return slices.DeleteFunc(answers, func(n *kvpb.StatusResponse) bool { return n == nil })
 }
 
-// Teller is the node whose word stands for the store's: the leader, if there is one.
+// Teller returns the status that represents the cluster: the leader's if there is one, and otherwise the first node's.
 func (v *Survey) Teller() *kvpb.StatusResponse { return cmp.Or(v.Leader, v.Nodes[0]) }
 
 // Member returns the status of the node that the gateway represents: its own if it runs
@@ -88,14 +88,14 @@ func (s *Store) Member(v *Survey) *kvpb.StatusResponse {
 	return v.Nodes[0]
 }
 
-// StatusHeader is the header of a response that is made of a node's status. The
-// node may be behind what clients were told of, their revision may not.
+// StatusHeader returns the header for a response that is built from a node's status. The node may lag, so the header has the
+// newest revision that the gateway has seen.
 func (s *Store) StatusHeader(n *kvpb.StatusResponse) *pb.ResponseHeader {
 	s.raiseFor(n.ClusterUid, &s.revision, n.Revision)
 	return &pb.ResponseHeader{ClusterId: n.ClusterId, MemberId: n.NodeId, Revision: s.revision.Load(), RaftTerm: n.Term}
 }
 
-// HeaderNow is the header of a response that no node has to give.
+// HeaderNow returns a current header, for a response that needs no other request to the nodes.
 func (s *Store) HeaderNow(ctx context.Context) (*pb.ResponseHeader, error) {
 	n, err := s.Status(ctx, "")
 	if err != nil {
@@ -104,9 +104,9 @@ func (s *Store) HeaderNow(ctx context.Context) (*pb.ResponseHeader, error) {
 	return s.StatusHeader(n), nil
 }
 
-// Confirm reads something, for the gateway itself: it fails where reads do, a linearizable
-// one also without a quorum. While users count, the gateway may read nothing, but a node
-// only says so when it could answer: it judges by the state that the answer would come from.
+// Confirm checks that the cluster can serve a read; a linearizable read needs a quorum. It reads one key with the gateway's own
+// identity. While authentication is enabled, that read is refused, but the refusal counts as success: a node checks permissions
+// against the state that it would read, so it refuses only once it could have answered.
 func (s *Store) Confirm(ctx context.Context, serializable bool) error {
 	req := &kvpb.RangeRequest{Key: []byte{0}, Limit: 1, KeysOnly: true, Serializable: serializable}
 	_, err := s.Call(client.Acting(ctx, ""), api.SubjectRange, req, new(kvpb.RangeResponse))
@@ -116,7 +116,7 @@ func (s *Store) Confirm(ctx context.Context, serializable bool) error {
 	return err
 }
 
-// Alarms are those that some nodes report of themselves, and all that were raised by hand.
+// Alarms returns the alarms that the given nodes report for themselves, and all alarms that were raised manually.
 func (v *Survey) Alarms(of ...*kvpb.StatusResponse) (all []*pb.AlarmMember) {
 	add := func(id uint64, alarm pb.AlarmType) {
 		if !slices.ContainsFunc(all, func(a *pb.AlarmMember) bool { return a.MemberID == id && a.Alarm == alarm }) {

@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// cutoff is the time that a call must have left for its turn to be of use. It is zero until a call fails in its turn.
+// cutoff is the minimum time that must remain before a call's deadline for its turn to be useful. It is zero until a call fails
+// during its turn.
 //
 // If calls wait for about as long as their timeout, each gets its turn just before its deadline. Without
 // the cutoff, nearly all would then fail, while the nodes are busy with writes that nobody awaits.
@@ -15,7 +16,7 @@ type cutoff struct {
 	left time.Duration
 }
 
-// observe takes the time from the arrival of a request to the end of its call.
+// observe adjusts the cutoff to the time that a call took from the arrival of its request to its end.
 func (c *cutoff) observe(took time.Duration, succeeded bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

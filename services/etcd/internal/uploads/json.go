@@ -9,8 +9,8 @@ import (
 	"github.com/kvorum/kvorum/internal/flow/fair"
 )
 
-// LimitJSON makes large puts and transactions of the JSON API wait in their sockets. They become gRPC
-// calls, so turns must not be those of a Limit.
+// LimitJSON makes large puts and transactions of the JSON API wait in their sockets for a turn. Each then becomes a gRPC call
+// that needs a second turn, so turns must not be shared with a Limit.
 //
 // HTTP/2 is exempt: in net/http, unread requests use up the window that their whole connection needs.
 func LimitJSON(turns *fair.Uploads, next http.Handler) http.Handler {

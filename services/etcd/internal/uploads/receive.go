@@ -73,7 +73,7 @@ func (c *call) receive(ctx context.Context, request any) error {
 	if c.turn != nil {
 		c.turn.Arrived(data.Len())
 		c.arrived = time.Now()
-		if len(data) > 1 { // the codec would take a pooled buffer, and above 32 KiB those have at least 1 MiB
+		if len(data) > 1 { // join the parts here: above 32 KiB, the codec would take a pooled buffer of at least 1 MiB
 			data = mem.BufferSlice{mem.SliceBuffer(data.Materialize())}
 		}
 	}
@@ -94,7 +94,8 @@ func (c *call) await(ctx context.Context, size, counted int) (err error) {
 	return err
 }
 
-// decompress returns buffers that need not be freed. A request that turns out to be large starts again in its turn.
+// decompress decompresses a request into buffers that need not be freed. If the request turns out to be large, it waits for a
+// turn and decompresses the request again.
 func (c *call) decompress(ctx context.Context, flag byte, data mem.BufferSlice) (mem.BufferSlice, error) {
 	compressor, bytesMax := encoding.GetCompressor(c.stream.RecvCompress()), c.limit.MessageBytesMax
 	if flag != 1 || compressor == nil {

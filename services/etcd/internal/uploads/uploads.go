@@ -24,7 +24,7 @@ type Limit struct {
 	WaitingBytesMax int
 	// Sender identifies a call that is not authenticated yet.
 	Sender func(context.Context) fair.Sender
-	// Failed is told of a call that gets no turn, and so reaches no interceptor.
+	// Failed is called for a call that gets no turn, because no interceptor sees such a call.
 	Failed func(method string, err error)
 
 	// These equal the options of the server.
@@ -62,7 +62,7 @@ func (l *Limit) apply(desc *grpc.ServiceDesc) *grpc.ServiceDesc {
 	return &limited
 }
 
-// begin waits for the turn of a request, which counts with so many bytes meanwhile.
+// begin waits for the turn of a request of the given size. While it waits, counted bytes are charged to l.Waiting.
 func (l *Limit) begin(ctx context.Context, size, counted int) (*fair.Upload, error) {
 	sender := l.Sender(ctx)
 	if _, ok := l.Waiting.Take(sender, int64(counted)); !ok {
@@ -70,7 +70,7 @@ func (l *Limit) begin(ctx context.Context, size, counted int) (*fair.Upload, err
 	}
 	defer l.Waiting.Add(sender, -int64(counted))
 	turn := l.Turns.Begin(ctx, sender, size)
-	if turn != nil && l.cutoff.missed(ctx) { // it goes behind the calls that wait, if there are any
+	if turn != nil && l.cutoff.missed(ctx) { // too close to its deadline: let any waiting calls go first
 		turn.End()
 		turn = l.Turns.Begin(ctx, sender, size)
 	}
