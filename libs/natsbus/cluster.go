@@ -8,28 +8,30 @@ import (
 	"github.com/kvorum/kvorum/libs/natsbus/internal/embedded"
 )
 
-// Contacts returns the servers of other clusters that were refused in the last seconds.
+// Contacts returns the servers of other clusters whose routes were refused in the last few seconds.
 func (b *ClientBus) Contacts() []identity.Contact { return b.server.Guard.Contacts() }
 
 // Routed returns the identities at the other end of this server's route connections.
 func (b *ClientBus) Routed() []identity.Identity { return b.server.Guard.CheckRoutes() }
 
-// Survey yields the identities of the servers at some route addresses that have this bus's secret and cluster name.
+// Survey asks the servers at the given route addresses for their identities. It yields only servers that have this bus's secret
+// and cluster name.
 func (b *ClientBus) Survey(ctx context.Context, addresses []string) iter.Seq2[string, identity.Identity] {
 	r := embedded.Route{Cluster: b.cfg.ClusterName, Secret: embedded.RoutePassword("client", b.cfg.Secret), TLS: b.cfg.RouteTLS}
 	return r.Survey(ctx, addresses)
 }
 
-// AnnounceCluster tells the other servers of a change of ClientConfig.Cluster, and closes the routes that it excludes.
+// AnnounceCluster tells the other servers that the identity in ClientConfig.Cluster has changed, and closes the routes to servers
+// that now belong to another cluster.
 func (b *ClientBus) AnnounceCluster() error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.setRoutes(b.cfg.Routes)
 }
 
-// MayBeForeign reports whether a write that has arrived on a subject may come from another cluster, which runs an earlier
-// release. Such a node does not close the route from its side.
-// From cluster version 8 on, the members' own writes have a stamp.
+// MayBeForeign reports whether a write that arrived on a subject may come from a node of another cluster that runs an earlier
+// release. Such a node does not close the route from its side. From cluster version 8 on, every write from this cluster's members
+// has a stamp, so only writes without a stamp are in doubt.
 func (b *ClientBus) MayBeForeign(subject string) bool {
 	if stamp, rest := CutStamp(subject); stamp != "" || rest == subject || b.cfg.Cluster == nil || !b.cfg.Cluster.Announced().AllAnnounce() {
 		return false

@@ -5,7 +5,7 @@ import "github.com/kvorum/kvorum/libs/natsbus/internal/connections"
 type (
 	// Connection is a network connection of a client or a leaf node.
 	Connection = connections.Connection
-	// Traffic is what such a connection has caused since it was opened.
+	// Traffic counts the messages and bytes of a connection since it was opened.
 	Traffic = connections.Traffic
 	// SilenceCheck finds the dead connections of a principal that has reached a limit.
 	SilenceCheck = connections.SilenceCheck
@@ -18,7 +18,7 @@ func (b *ClientBus) Connections() []Connection { return b.logins.Connections.Lis
 // reconnects as after a network failure.
 func (b *ClientBus) Disconnect(id uint64) { b.logins.Connections.Disconnect(id) }
 
-// DisconnectSubscribers closes the connections for which HasSubscribers is true, and returns their number.
+// DisconnectSubscribers closes the connections that subscribe to events, tails or progress, and returns their number.
 func (b *ClientBus) DisconnectSubscribers() (closed int) {
 	return b.logins.Connections.DisconnectSubscribers()
 }
@@ -39,13 +39,14 @@ func (b *ClientBus) OpenGateways() []string { return b.logins.Connections.OpenGa
 // HasGateway reports whether an etcd gateway is connected to this server.
 func (b *ClientBus) HasGateway() bool { return b.logins.Connections.HasGateway() }
 
-// Traffic lists all connections, the oldest first. Watches and Inboxes are only set with
-// subscriptions. That takes time in proportion to their number, but does not hold up a connection.
+// Traffic lists all connections, the oldest first. The fields Watches and Inboxes are set only if subscriptions is true. That
+// takes time in proportion to the number of subscriptions, but does not block any connection.
 func (b *ClientBus) Traffic(subscriptions bool) []Traffic {
 	return b.logins.Connections.Traffic("", subscriptions)
 }
 
-// TrafficOf is Traffic for the principals that match, by principal. match must not call the bus.
+// TrafficOf is like Traffic, but lists only the principals for which match is true, grouped by principal. match must not call the
+// bus.
 func (b *ClientBus) TrafficOf(match func(principal string) bool, subscriptions bool) map[string][]Traffic {
 	all := map[string][]Traffic{}
 	for _, name := range b.logins.Accounts() {
@@ -57,14 +58,13 @@ func (b *ClientBus) TrafficOf(match func(principal string) bool, subscriptions b
 	return all
 }
 
-// LimitConnections has the server ask admit about each client of a principal that has logged in.
-// open is how many the principal already has on this server, apart from leaf nodes. If admit refuses,
-// the server checks the principal's connections (see CheckSilence) and asks again, without those that
-// are silent. A client that is refused again gets NATS's error for an account's connection limit.
-// admit must not call the bus.
+// LimitConnections sets the function that decides whether a principal may open another client connection. It is called after each
+// login. open is the number of connections that the principal already has on this server, not counting leaf nodes. If admit
+// refuses, the server pings the principal's connections (see CheckSilence) and calls admit again, without counting the silent
+// ones. A client that is refused again gets NATS's error for an account's connection limit. admit must not call the bus.
 func (b *ClientBus) LimitConnections(admit func(principal string, open int) bool) {
 	b.logins.LimitConnections(admit)
 }
 
-// OnConnectionLimit has the server tell f the principal of each client that it refuses for LimitConnections.
+// OnConnectionLimit sets a function that is called with the principal of each client that LimitConnections refuses.
 func (b *ClientBus) OnConnectionLimit(f func(principal string)) { b.logins.OnConnectionLimit(f) }

@@ -15,17 +15,18 @@ const DefaultLeafMaxPayload = leafs.DefaultMaxPayload
 // LeafLink is one connection of a leaf node.
 type LeafLink = leafs.Link
 
-// OnLeafLink calls login whenever a leaf node has logged in, which waits for it. The result of login, which must not block, gets
-// the link if the handshake succeeds. Both calls precede the link's first subscription.
+// OnLeafLink sets a function that is called whenever a leaf node has logged in; the handshake waits for it. login returns a
+// function, connected, which is called with the link if the handshake succeeds, and must not block. Both calls happen before the
+// link's first subscription.
 func (b *ClientBus) OnLeafLink(login func() (connected func(LeafLink))) {
 	b.logins.Leafs.OnLink(b.interest, login)
 }
 
-// LeafLimitBelow returns the smallest limit of any node's leaf port if a message of this size,
-// headers included, exceeds it. Otherwise it returns 0.
+// LeafLimitBelow checks a message size, including headers, against the smallest payload limit of any node's leaf port. It returns
+// that limit if the size exceeds it, and otherwise 0.
 func (b *ClientBus) LeafLimitBelow(size int) int { return leafs.LimitBelow(b.server.NATS, size) }
 
-// announceLeafMaxPayload tells all servers this one's limit, if it has a leaf port.
+// announceLeafMaxPayload announces the payload limit of this server's leaf port, if it has one, to all servers.
 func (b *ClientBus) announceLeafMaxPayload() error {
 	if b.cfg.Doors.Leaf == "" {
 		return nil
@@ -52,8 +53,8 @@ func (b *ClientBus) ReplyLimit(principal string, h nats.Header) int {
 	return limit
 }
 
-// LargeReplyLimit is ReplyLimit for a reply with values above api.MaxRequestBytes. Leaf links
-// carry no more for them.
+// LargeReplyLimit is like ReplyLimit, for a reply with values above api.MaxRequestBytes. For a request over a leaf link, it
+// equals ReplyLimit.
 func (b *ClientBus) LargeReplyLimit(principal string, h nats.Header) int {
 	if ViaLeaf(principal, h) {
 		return b.ReplyLimit(principal, h)

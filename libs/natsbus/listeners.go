@@ -15,18 +15,16 @@ import (
 // Doors are the optional WebSocket and leaf node listeners of the client bus. Their clients
 // authenticate like all others and have the same rights. If the client port has TLS, they require it.
 type Doors struct {
-	// Websocket is where browsers connect, host:port; empty: nowhere.
+	// Websocket is the host:port at which browsers connect. If it is empty, there is no WebSocket listener.
 	Websocket string
-	// Origins are those of the pages that may do so, such as https://app.example.com. If
-	// there are none, a page must come from the host and port of the websocket itself.
-	// Programs that are no browsers say no origin, and need none.
+	// Origins lists the origins of the web pages that may connect, such as https://app.example.com. If it is empty, a page must
+	// come from the host and port of the WebSocket listener itself. Clients other than browsers send no origin, and need none.
 	Origins []string
-	// Leaf is where NATS servers of other sites connect as leaf nodes, host:port; empty:
-	// nowhere. A leaf node is a client with many subscribers: all of its own clients have the
-	// rights of the user as whom it logs in.
+	// Leaf is the host:port at which the NATS servers of other sites connect as leaf nodes. If it is empty, there is no such
+	// listener. A leaf node logs in like a client, and all of its own clients have the permissions of that user.
 	Leaf string
-	// LeafMaxPayload is the smallest max_payload of the servers behind Leaf; 0 is
-	// DefaultLeafMaxPayload. The smallest of all nodes counts for the whole cluster.
+	// LeafMaxPayload is the smallest max_payload of the servers that connect to Leaf; 0 means DefaultLeafMaxPayload. The smallest
+	// value of all nodes applies to the whole cluster.
 	LeafMaxPayload int
 	// LeafOldServers lets nats-server before 2.15 connect to Leaf. All leaf nodes then log a
 	// harmless error when they connect.
@@ -52,7 +50,7 @@ func (d *Doors) CheckOrigins() error {
 	return nil
 }
 
-// check reports a listener that cannot be opened, which the server would only log.
+// check validates the settings, and fails if a listener cannot be opened. The NATS server would only log that.
 func (d *Doors) check() error {
 	if err := cmp.Or(d.CheckOrigins(), d.CheckLeafMaxPayload()); err != nil {
 		return err
@@ -90,7 +88,7 @@ func (d *Doors) open(opts *server.Options, c *tls.Config) error {
 		}
 		opts.LeafNode = server.LeafNodeOpts{
 			Host: host, Port: port, TLSConfig: c, NoAdvertise: true, IsolateLeafnodeInterest: true,
-			// The server bounds what waits for a leaf node by nothing but this time.
+			// This deadline is the server's only bound on the data that is queued for a leaf node.
 			WriteDeadline: ClientWriteDeadline, WriteTimeout: server.WriteTimeoutPolicyClose,
 		}
 		if d.LeafOldServers {

@@ -2,11 +2,10 @@ package natsbus
 
 import "github.com/kvorum/kvorum/libs/natsbus/internal/embedded"
 
-// Load is how busy a server of a bus is. What it counts, it counts since it started.
+// Load describes how busy a bus's NATS server is. Its counters start when the server starts.
 type Load = embedded.Load
 
-// Load is that of the server that clients connect to. Its connections are those of other
-// processes.
+// Load returns the load of the client bus's server. The count of connections excludes this process's own.
 func (b *ClientBus) Load() Load {
 	l := b.server.Load()
 	l.Routes = b.Routes()

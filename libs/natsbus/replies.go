@@ -15,8 +15,8 @@ func WithValidReply(h nats.MsgHandler) nats.MsgHandler {
 	}
 }
 
-// primeReplies makes one imported request before any client can. At its first one, the server
-// hands out the reply prefix before it subscribes to it, so a concurrent request can lose its reply.
+// primeReplies sends one request through a service import before any client can. On its first imported request, nats-server hands
+// out the reply prefix before it subscribes to that prefix, so a concurrent request could lose its reply.
 func (b *ClientBus) primeReplies() error {
 	const subject = "$SRV.PRIME" // nothing answers it
 	kv, err := b.server.NATS.LookupAccount(accounts.KV)
@@ -41,9 +41,9 @@ func (b *ClientBus) primeReplies() error {
 	return nc.Flush()
 }
 
-// CheckReply returns a bad_request error if nothing may be sent to a subject that a client chose.
-// A request with such a reply subject must be dropped before its subject is looked at: with a
-// reply below $JS.ACK, a leaf node also chooses the subject that subscribers see.
+// CheckReply returns a bad_request error if a client has chosen a reserved subject as its reply subject. Such a request must be
+// dropped before its own subject is examined: with a reply subject below $JS.ACK, a leaf node can also choose the subject that
+// subscribers see.
 func CheckReply(subject string) error { return accounts.CheckReply(subject) }
 
 // CheckInboxPrefix validates an element of ClientConfig.InboxPrefixes.

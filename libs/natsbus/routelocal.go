@@ -24,16 +24,16 @@ type (
 	LocalRoute = localroute.Route
 	// RouteMsg is a message that a client has published.
 	RouteMsg = localroute.Msg
-	// RouteHandler gets what arrives on a local route. Its methods must not block.
+	// RouteHandler receives the messages and changes of interest that arrive on a local route. Its methods must not block.
 	RouteHandler = localroute.Handler
-	// RouteRefuser is a RouteHandler that answers the requests beyond their sender's share.
+	// RouteRefuser is a RouteHandler that answers the requests that exceed their sender's share of the queue.
 	RouteRefuser = localroute.Refuser
 	// Outgoing is a message to an inbox in an account.
 	Outgoing = localroute.Outgoing
 )
 
-// OpenRoute opens the local route, and subscribes to the subjects for all present and future
-// principals. A server has one at a time. start gets the route before h gets anything.
+// OpenRoute opens the local route, and subscribes to the subjects for all present and future principals. A server has only one
+// such route at a time. start is called with the route and returns its handler, before any message is delivered.
 func (b *ClientBus) OpenRoute(ctx context.Context, subjects []string, start func(*LocalRoute) RouteHandler) (*LocalRoute, error) {
 	return b.openRoute(ctx, subjects, start, b.logins.SetRoute)
 }
@@ -63,7 +63,7 @@ func (b *ClientBus) openRoute(ctx context.Context, subjects []string, start func
 }
 
 func (b *ClientBus) routeGreeting(id string) []byte {
-	// The gossip mode keeps the server from telling the others, which would dial this route.
+	// gossip_mode keeps the server from announcing this route to the other servers, which would try to dial it.
 	return fmt.Appendf(nil, `CONNECT {"verbose":false,"user":%q,"pass":%q,"name":%[3]q,"cluster":%[4]q,"headers":true}`+"\r\n"+
 		`INFO {"server_id":%[3]q,"server_name":%[3]q,"host":"127.0.0.1","headers":true,"proto":1,"gossip_mode":1,"export":{"deny":[%[5]q]}}`+"\r\n",
 		embedded.RouteUser, embedded.RoutePassword("client", b.cfg.Secret), id, b.server.NATS.ClusterName(), identity.Identity{Kind: identity.Local}.Subject())
@@ -74,7 +74,7 @@ func (b *ClientBus) dialSelf(ctx context.Context) (net.Conn, error) {
 	if address == nil {
 		return nil, net.ErrClosed
 	}
-	dialer := net.Dialer{Control: localroute.LimitSocketBuffers} // it takes the unspecified address for this machine
+	dialer := net.Dialer{Control: localroute.LimitSocketBuffers} // dialing an unspecified address connects to this machine
 	if b.cfg.RouteTLS == nil {
 		return dialer.DialContext(ctx, "tcp", address.String())
 	}
@@ -91,8 +91,8 @@ func (b *ClientBus) localRoutes() (n int) {
 	return n
 }
 
-// AwaitPlainWrites returns when the KeyValue API has finished the writes without a reply subject that the server has read, or
-// ctx ends. Nobody would repeat those after a stop.
+// AwaitPlainWrites waits until the KeyValue API has finished all plain writes that the server has read, or until ctx ends. A
+// plain write has no reply subject, so its client would not retry it after the node stops.
 func (b *ClientBus) AwaitPlainWrites(ctx context.Context) {
 	route := b.logins.Route()
 	wait.Until(ctx, func() bool { return route == nil || route.Flush(ctx) != nil || localroute.Backlog(route) == 0 })

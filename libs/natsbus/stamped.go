@@ -6,11 +6,11 @@ import (
 	"github.com/kvorum/kvorum/libs/natsbus/internal/accounts"
 )
 
-// anyServer takes the place of a server's token, which is in hex.
+// anyServer replaces the server token in the subject of a request that any server may handle. Real tokens are in hex.
 const anyServer = "any."
 
-// Stamped is what stands before the subject of a request that StampAt sends to a server's process, or to any if
-// server is empty: kvat.SERVER.s.STAMP. Subscribe with the stamp "*".
+// Stamped returns the subject prefix that StampAt adds to requests: kvat.SERVER.s.STAMP. An empty server stands for any server.
+// To subscribe to requests with any stamp, pass the stamp "*".
 func Stamped(server, stamp string) string {
 	at := accounts.SubjectAt + anyServer
 	if server != "" {
@@ -19,7 +19,7 @@ func Stamped(server, stamp string) string {
 	return at + accounts.TokenStamp + stamp + "."
 }
 
-// CutStamp removes what At or Stamped have put before a subject. The stamp is empty if there is none.
+// CutStamp removes the prefix of At or Stamped from a subject. The stamp is empty if the subject has none.
 func CutStamp(arrived string) (stamp, subject string) {
 	subject, found := strings.CutPrefix(arrived, accounts.SubjectAt)
 	if !found {
@@ -32,8 +32,8 @@ func CutStamp(arrived string) (stamp, subject string) {
 	return stamp, subject
 }
 
-// StampAt is AnswerAt with Stamped in the place of At: for the requests of principals, and also for those of anonymous
-// clients if anonymous is set. The server adds the stamp when it reads a request, and no client can choose it.
+// StampAt is like AnswerAt, but adds the prefix of Stamped instead of At. It stamps the requests of principals and, if anonymous
+// is true, those of anonymous clients. The NATS server adds the stamp when it reads a request, so no client can choose it.
 func (b *ClientBus) StampAt(subjects []string, server, stamp string, anonymous bool) error {
 	stamped := Stamped(server, stamp)
 	if anonymous {

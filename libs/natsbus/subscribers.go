@@ -16,17 +16,19 @@ import (
 // before its client's flush returns.
 func (b *ClientBus) Subscribed(subject string) bool { return b.interest.Local(subject) }
 
-// SubscribedAt is Subscribed for another server, as far as this one has heard.
+// SubscribedAt is like Subscribed, for another server. It knows only the subscriptions that have reached this server over the
+// route.
 func (b *ClientBus) SubscribedAt(serverName, subject string) bool {
 	return b.interest.Remote(serverName, subject)
 }
 
-// HasSubscribers reports whether Subscribed is true for any event, tail or progress. It may look at every subscription.
+// HasSubscribers reports whether a client or leaf link of this server subscribes to events, tails or progress. It may scan every
+// subscription.
 func (b *ClientBus) HasSubscribers() bool { return b.interest.AnyLocal(accounts.GetsEvents) }
 
-// OpenEventRoute opens a local route on which events reach the subscribers of this server, and of no other. subscribed, which
-// must not block, is called soon after a subject of events, tails or progress gets its first subscriber, unless that uses a wildcard.
-// While the route is open, the unread messages of the subscribers have a limit.
+// OpenEventRoute opens a local route that delivers events to the subscribers of this server only. subscribed is called soon after
+// an event, tail or progress subject gets its first subscriber, but not for wildcard subscriptions. It must not block. While the
+// route is open, the total size of the subscribers' unread messages is limited.
 func (b *ClientBus) OpenEventRoute(ctx context.Context, subscribed func()) (*LocalRoute, error) {
 	route, err := b.openRoute(ctx, nil, func(*LocalRoute) RouteHandler { return eventInterest(subscribed) }, b.eventRoute.Store)
 	if err == nil {
@@ -35,8 +37,9 @@ func (b *ClientBus) OpenEventRoute(ctx context.Context, subscribed func()) (*Loc
 	return route, err
 }
 
-// SendEvent is Send for the route of OpenEventRoute. While too much waits for the subscribers, it waits for them, and
-// disconnects the slowest once events are two seconds late. Calls must not overlap.
+// SendEvent sends a message on the route from OpenEventRoute, like LocalRoute.Send. If the subscribers' unread messages exceed
+// their limit, it waits for the subscribers to read, and disconnects the slowest ones once events are two seconds late. Calls
+// must not overlap.
 func (b *ClientBus) SendEvent(route *LocalRoute, m *Outgoing) bool {
 	return b.logins.Connections.SendEvent(b.interest, route, m)
 }
@@ -44,9 +47,12 @@ func (b *ClientBus) SendEvent(route *LocalRoute, m *Outgoing) bool {
 // NotifyLargeReply makes the server watch the unread messages of its subscribers closely for some seconds. It does not block.
 func (b *ClientBus) NotifyLargeReply() { b.logins.Connections.LargeReply.Notify() }
 
-// QueueGroups returns Outgoing.QueueGroups for an event that every node delivers. Of the nodes at which a group has members, the one
-// with the highest hash of its name and the event serves it. header is in the form of the NATS protocol, or nil if no other node
-// delivers the event. If the groups do not fit on one protocol line, the clients with most of them are closed.
+// QueueGroups returns the value of Outgoing.QueueGroups for an event: the queue groups that this node serves. Every node delivers
+// each event, but a group must get it only once. So, among the nodes at which a group has members, the node with the highest hash
+// of its name and the event serves the group.
+//
+// header is the event's header in NATS wire format, or nil if no other node delivers the event. If the names of the groups do not
+// fit on one protocol line, the clients with the longest lists of groups are disconnected.
 func (b *ClientBus) QueueGroups(subject string, header []byte) (groups []byte) {
 	b.interest.QueueGroups(subject, func(group []byte, others []string) {
 		_, revision, _ := bytes.Cut(header, []byte("\n"+api.HeaderRevision+":"))

@@ -27,8 +27,7 @@ func SecretToken(principal, secret string) string { return api.SecretToken(princ
 // disabled.
 type Client = accounts.Client
 
-// As is what stands before the subject of a principal's request, where it arrives; empty
-// for an anonymous one.
+// As returns the prefix that the server adds to the subjects of a principal's requests. It is empty for an anonymous client.
 func As(principal string) string { return accounts.As(principal) }
 
 // Anonymous reports whether a principal stands for clients or leaf nodes that connected
@@ -44,32 +43,30 @@ func AccountPrincipal(account string) (principal string, leaf bool) {
 func ViaLeaf(principal string, h nats.Header) bool { return accounts.ViaLeaf(principal, h) }
 
 type (
-	// Credentials are what a client has proved when it connects. Nothing else that it says of itself counts.
+	// Credentials are what a client has presented or proved when it connects. Nothing else in its CONNECT affects its identity.
 	Credentials = logins.Credentials
 	// Refusal is a subscription or a message that a client's permissions did not allow.
 	Refusal = logins.Refusal
 )
 
-// Revise ends the connections of clients that may no longer do what they were allowed when
-// they logged in. It is to be called after every change of users. now is asked once for
-// each principal that is connected, the anonymous one ("") included, and says what Login
-// would give its clients from now on, or false if it may not connect at all. The connections
-// of a principal end if that is false, if Since is another one, or if there is a subject
-// that it could subscribe to and no longer can. After a grant, only those end that have
-// had a subscription refused which is now allowed, and the leaf links that would get further events.
-// They come back by themselves and log in again.
+// Revise closes the connections whose permissions are out of date. Call it after every change of users or roles.
 //
-// Logins wait while now runs, so it must return at once, and it must not call the bus. No
-// login slips through: one that was complete before is in the list of connections, and for
-// one that was under way, Login is asked again.
+// now is called once for each connected principal, including the anonymous one (""). It returns what Login would now return for
+// that principal's clients, or false if the principal may not connect at all. All connections of a principal are closed if now
+// returns false, if Since has changed, or if the principal has lost the permission to subscribe to some subject. After a grant,
+// Revise closes only the clients that were refused a subscription that is now allowed, and the leaf links that would import more
+// events. Closed clients reconnect and log in again by themselves.
 //
-// The bus also learns here whether users count: they do if the anonymous principal may not
-// connect. So it is to be called once at the start as well. From then on clients are told to
-// log in, without which some do not send their credentials.
+// Logins wait while now runs, so it must return at once, and it must not call the bus. No login escapes the check: a completed
+// login is in the list of connections, and for a login in progress, Login is called again.
+//
+// Revise also tells the bus whether authentication is enabled, which is the case if the anonymous principal may not connect. So
+// call it once at startup as well. From then on the server tells clients that they must log in; some clients do not send their
+// credentials otherwise.
 func (b *ClientBus) Revise(now func(principal string) (Client, bool)) {
 	ended, required := b.logins.Revise(now)
 	if required {
-		b.requireLogin() // first, for clients that reconnect
+		b.requireLogin() // before the disconnects, so that reconnecting clients are told to log in
 	}
 	b.logins.Connections.DisconnectAll(ended)
 }
@@ -99,6 +96,6 @@ func (b *ClientBus) ReleaseAccounts(exists func(principal string) bool) {
 	b.logins.ReleaseAccounts(exists)
 }
 
-// OnRefusal has the server report every refusal to f, which must not block. Call it at most
-// once. Leaf nodes enforce permissions on their own side and report nothing.
+// OnRefusal sets a function that is called for every refused subscription or message, and must not block. Call OnRefusal at most
+// once. Leaf nodes enforce permissions on their own side, so their refusals are not reported.
 func (b *ClientBus) OnRefusal(f func(Refusal)) { b.logins.OnRefusal(f) }

@@ -1,9 +1,8 @@
 // Package accounts defines the accounts of the client bus: their names, the subjects that pass
 // between them, and what their users may publish and subscribe to. It keeps no state.
 //
-// Each principal has an account of its own, with its name. What its clients ask on kv.x
-// arrives in the clients' account on kvas.PRINCIPAL.kv.x, and they see nothing of that
-// account but answers to them and events.
+// Each principal has its own account, named after it. A request that its clients send on kv.x arrives in the shared account, KV,
+// on kvas.PRINCIPAL.kv.x. From the shared account, these clients receive only the replies to their requests, and events.
 package accounts
 
 import (
@@ -17,9 +16,8 @@ import (
 	"github.com/nats-io/nats.go"
 )
 
-// The accounts and users of the client bus. Clients without a principal are
-// UserAnonymous, and principals have accounts of their own. The other users can only
-// be had from inside a process that runs a server of the bus.
+// These are the fixed accounts and users of the client bus. Clients without a principal are UserAnonymous. The other users are
+// available only to connections from inside a process that runs a server of the bus.
 const (
 	KV   = "KV"
 	Feed = "FEED"
@@ -30,9 +28,9 @@ const (
 	UserInternal  = "internal"
 )
 
-// PrincipalLeaf is the principal of all leaf nodes while authentication is disabled. In the account of
-// anonymous clients, a leaf node would get the replies to all others, and would forward every reply among its
-// own clients.
+// PrincipalLeaf is the principal of all leaf nodes while authentication is disabled. They must not share the account of anonymous
+// clients: there a leaf node would receive the replies to all other clients, and would forward every reply between its own
+// clients to this server.
 const PrincipalLeaf = "leaf"
 
 // AtLeaf returns the identity of a leaf node that logs in as a client.
@@ -46,18 +44,17 @@ func AtLeaf(client Client) Client {
 // Client is a client's identity. The zero value is anonymous, as all clients are while authentication is
 // disabled.
 type Client struct {
-	// Principal is a token of subjects, and the name of an account.
+	// Principal identifies the client. It is used as a subject token and as the name of an account.
 	Principal string
 	// Since changes when the client must log in again.
 	Since uint64
-	// Allow and Deny are the subjects of events that it may subscribe to, and of those the
-	// ones that it may not.
+	// Allow lists the event subjects that the client may subscribe to, and Deny the exceptions from them.
 	Allow, Deny []string
 	// InboxPrefixes are added to ClientConfig.InboxPrefixes for this client. Invalid ones are ignored.
 	InboxPrefixes []string
-	// Name is the user's, for the log.
+	// Name is the user name, for the log.
 	Name string
-	// Administrator lets the client use connections that are reserved.
+	// Administrator lets the client connect when only reserved connections are left.
 	Administrator bool
 	// Expiry, unless zero, is when the connection is closed. The client may then log in again.
 	Expiry time.Time
@@ -66,9 +63,9 @@ type Client struct {
 	Admitted func(error)
 }
 
-// A user's leaf nodes have an account apart from the user's clients. It imports only the events
-// that the user may see, so the link can be allowed any inbox. Imports cannot be removed, so each
-// set of events has its own account, named PRINCIPAL@HASH.
+// A user's leaf nodes have a separate account from the user's clients. The account imports only the events that the user may see,
+// so the link can be allowed to subscribe to any inbox. Imports cannot be removed, so each set of events has its own account,
+// named PRINCIPAL@HASH.
 const leafAccountSeparator = "@"
 
 // Of returns the name of a client's account and the events that it imports.

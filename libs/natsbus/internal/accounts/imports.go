@@ -11,7 +11,7 @@ import (
 // Export lets the accounts of principals import what they need from the clients' account.
 func Export(kv *server.Account) error {
 	err := kv.AddServiceExport(SubjectAs+"*.kv.>", nil)
-	if err == nil { // several answer
+	if err == nil { // every node answers a discovery request
 		err = kv.AddServiceExportWithResponse(subjectDiscovery, server.Streamed, nil)
 	}
 	for _, subject := range Events {
@@ -36,7 +36,7 @@ func Create(srv *server.Server, client Client, leaf bool) (*server.Account, erro
 	if name == KV || name == Feed || strings.HasPrefix(name, "$") {
 		return nil, api.Errorf(api.KindInternal, "invalid principal %q: the server has an account with that name", principal)
 	}
-	acc, _ := srv.LookupOrRegisterAccount(name) // it exists if it has been released
+	acc, _ := srv.LookupOrRegisterAccount(name) // the account already exists if it was released earlier
 	err = divertReplies(acc)
 	if err == nil {
 		err = importRequests(acc, kv, principal, leaf)
@@ -52,9 +52,9 @@ func Create(srv *server.Server, client Client, leaf bool) (*server.Account, erro
 	return acc, nil
 }
 
-// importRequests passes a principal's requests to the clients' account. A leaf node cannot be denied
-// subscriptions to the subjects that it sends on, so its requests are first mapped to a denied one:
-// otherwise the principal's other leaf nodes could subscribe to them.
+// importRequests imports the request subjects of the shared account into a principal's account. NATS cannot deny a leaf node
+// subscriptions to the subjects that it publishes on, so one leaf node could read the requests of the principal's other leaf
+// nodes. To prevent that, a leaf node's requests are first mapped to a subject that it may not subscribe to.
 func importRequests(acc, kv *server.Account, principal string, leaf bool) error {
 	for _, s := range []struct{ from, to string }{{"kv.>", As(principal) + "kv.>"}, {subjectDiscovery, subjectDiscovery}} {
 		if leaf {

@@ -8,7 +8,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 )
 
-// Permissions returns those of a principal's client or leaf node. inboxPrefixes are allowed to all clients.
+// Permissions returns the NATS permissions of a principal's client or leaf node. inboxPrefixes are allowed to all clients.
 func Permissions(client Client, leaf bool, inboxPrefixes []string) *server.Permissions {
 	return &server.Permissions{
 		Publish:   &server.SubjectPermission{Allow: slices.Clone(requestSubjects)},
@@ -16,14 +16,15 @@ func Permissions(client Client, leaf bool, inboxPrefixes []string) *server.Permi
 	}
 }
 
-// subscribePermission allows a principal its events and its inboxes. NATS cannot express "every
-// subject except the events of other keys", so a client that may see only some events is limited
-// to a list of inbox prefixes. A leaf node is not: its account imports only its events.
+// subscribePermission allows a principal to subscribe to its events and its inboxes. NATS cannot express "every subject except
+// the events of other keys", so a client that may see only some events is limited to a list of inbox prefixes. A leaf node needs
+// no such list, because its account imports only the events that it may see.
 func subscribePermission(client Client, leaf bool, inboxPrefixes []string) *server.SubjectPermission {
 	if leaf || seesAllEvents(client) {
 		deny := slices.Clone(client.Deny)
 		for _, token := range ReservedTokens {
-			// A leaf node would not send on denied subjects either: see importRequests.
+			// A leaf node does not forward messages on subjects that it may not subscribe to, so its request subjects stay
+			// allowed: see importRequests.
 			if subject := token + ".>"; !isEventToken(token) && (!leaf || !slices.Contains(requestSubjects, subject)) {
 				deny = append(deny, subject)
 			}
@@ -43,9 +44,9 @@ func seesAllEvents(client Client) bool {
 	return !slices.ContainsFunc(Events, func(s string) bool { return !Covered(s, client.Allow) })
 }
 
-// AnonymousPermissions keep a client from speaking or answering in the name of
-// the cluster or of a principal. They are coarse on purpose: what NATS denies looks like a
-// timeout to the client.
+// AnonymousPermissions returns the permissions of anonymous clients, which keep them from publishing or replying in the name of
+// the cluster or of a principal. They deny as little as possible, because a request that NATS denies looks like a timeout to the
+// client.
 func AnonymousPermissions() *server.Permissions {
 	return &server.Permissions{
 		Publish: &server.SubjectPermission{Deny: append([]string{
@@ -58,14 +59,14 @@ func AnonymousPermissions() *server.Permissions {
 	}
 }
 
-// Internal is a user that only connections from inside this process can be.
+// Internal returns the account and permissions of an internal user. Only connections from inside this process can log in as one.
 func Internal(srv *server.Server, name string) (*server.User, error) {
 	account, permissions := KV, (*server.Permissions)(nil)
 	switch name {
 	case UserInternal:
 		account = Feed
 	case UserService:
-		// The client chooses the reply subject, which must not be that of a principal's requests.
+		// Clients choose their reply subjects, so a service's reply must not be able to pose as a principal's request.
 		permissions = &server.Permissions{Publish: &server.SubjectPermission{Deny: forPrincipals}}
 	case UserDelegate:
 	default:

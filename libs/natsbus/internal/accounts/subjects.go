@@ -10,20 +10,20 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 )
 
-// The beginnings of subjects.
+// These are the prefixes of the bus's own subjects.
 const (
 	SubjectAs      = "kvas."      // is followed by a principal and the subject of its request
 	SubjectAt      = "kvat."      // is followed by a server's token and the subject of a request that its own process answers
-	TokenStamp     = "s."         // precedes a stamp, after that token
+	TokenStamp     = "s."         // follows the server's token, and is followed by a stamp
 	SubjectUnknown = "kvunknown." // is followed by the subject of a request for no known operation
-	SubjectInbox   = "_INBOX."    // is where answers go
-	SubjectReply   = "_R_."       // is where those to principals go on their way
+	SubjectInbox   = "_INBOX."    // is the default prefix of reply subjects
+	SubjectReply   = "_R_."       // is NATS's prefix for replies that cross into a principal's account
 )
 
-// subjectDiscovery is where services are asked what they are.
+// subjectDiscovery covers the discovery requests of NATS's service API.
 const subjectDiscovery = "$SRV.>"
 
-// Events are what the fan-out publishes.
+// Events are the subjects of watch events, tails and progress messages.
 var Events = []string{api.SubjectWatch + ">", "kvtail.>", api.SubjectProgress}
 
 // requestSubjects are those on which a principal may publish.
@@ -35,15 +35,14 @@ var forPrincipals = []string{SubjectAs + ">", SubjectAt + "*." + SubjectAs + ">"
 // KeyValueSubjects are those of requests to the NATS KeyValue API.
 var KeyValueSubjects = []string{"$JS.>", "$KV.>"}
 
-// ReservedTokens are the first tokens of Kvorum's and NATS's own subjects. Clients choose where
-// replies go, so a reply there would be a message that they may not publish themselves.
+// ReservedTokens are the first tokens of Kvorum's and NATS's own subjects. A reply subject must not start with one of them.
+// Otherwise a client could use the reply to publish a message that it may not publish itself.
 var ReservedTokens = []string{
 	"kv", "kvwatch", "kvtail", "kvprogress", "kvas", "kvat", "kvunknown",
 	"$SRV", "$SYS", "$JS", "$KV", "$O", "$OBJ", "$NRG", "$MQTT",
 }
 
-// As is what stands before the subject of a principal's request, where it arrives; empty
-// for an anonymous one.
+// As returns the prefix that the server adds to the subjects of a principal's requests. It is empty for an anonymous client.
 func As(principal string) string {
 	if principal == "" {
 		return ""
@@ -51,7 +50,7 @@ func As(principal string) string {
 	return SubjectAs + principal + "."
 }
 
-// CheckReply returns a bad_request error if nothing may be sent to a subject that a client chose.
+// CheckReply returns a bad_request error if a reply subject starts with one of ReservedTokens.
 func CheckReply(subject string) error {
 	if first, _, _ := strings.Cut(subject, "."); slices.Contains(ReservedTokens, first) {
 		return api.Errorf(api.KindBadRequest, "subjects that start with %q are reserved, and cannot be inboxes", first)
@@ -81,7 +80,7 @@ func GetsEvents(subject string) bool {
 	return first == ">" || first == "*" || isEventToken(first)
 }
 
-// Covered reports whether one of the subjects contains all of another.
+// Covered reports whether one of the filters in by matches every subject that subject matches.
 func Covered(subject string, by []string) bool {
 	return slices.ContainsFunc(by, func(s string) bool { return server.SubjectMatchesFilter(subject, s) })
 }

@@ -17,15 +17,15 @@ import (
 )
 
 const (
-	// lateMax is how late events may become by waiting for a full backlog.
+	// lateMax bounds how long events are delayed while SendEvent waits for slow subscribers.
 	lateMax = 2 * time.Second
-	// After a measurement or a large reply, WatchBacklog polls every alertPoll for alertFor. Closed subscribers return within that time.
+	// After a measurement or a large reply, WatchBacklog polls every alertPoll for alertFor, while closed subscribers reconnect.
 	alertPoll = 5 * time.Millisecond
 	alertFor  = 5 * time.Second
 )
 
-// SendEvent sends an event on a local route. After each quarter of BacklogMax, it waits until the subscribers' backlog is within that limit.
-// The server cannot wait between the copies of one event, so subscribers are closed at once if those exceed the limit by half.
+// SendEvent sends an event on a local route. After each quarter of BacklogMax, it waits until the subscribers' backlog is within
+// BacklogMax. The copies of one event cannot wait, so if they raise it to 1.5 times BacklogMax, subscribers are closed at once.
 func (t *Table) SendEvent(interest natsx.Interest, route *localroute.Route, m *localroute.Outgoing) bool {
 	copies, step := int64(len(m.Inbox)+len(m.Header)+len(m.Data))*int64(interest.Copies(m.Inbox)), t.BacklogMax/4
 	if t.unmeasured.Add(copies) < step {
@@ -49,8 +49,8 @@ func (t *Table) SendEvent(interest natsx.Interest, route *localroute.Route, m *l
 	return true
 }
 
-// awaitRoom waits until the backlog is within BacklogMax, and closes subscribers when events would become more than lateMax late.
-// Waits add up, and only the idle time between them makes up for that.
+// awaitRoom waits until the backlog is within BacklogMax, and closes subscribers if events would be delayed by more than lateMax.
+// The delays of successive calls add up; idle, the time since the last call ended, is subtracted from their sum.
 func (t *Table) awaitRoom(b *backlog, idle time.Duration) {
 	onTime := time.Now().Add(-max(0, t.late-idle))
 	for time.Since(onTime) < lateMax && b.measure() > t.BacklogMax {
@@ -136,15 +136,15 @@ func (t *Table) newBacklog() *backlog {
 func (b *backlog) measure() (bytes int64) {
 	for _, s := range slices.Concat(b.clients, b.links) {
 		inServer, inSocket := s.unread()
-		// The server counts a write until all of it is in the socket, so the sum grows as a transfer proceeds. The magnitude must not.
+		// A write counts in the server until all of it is in the socket, so the sum grows during a write. The maximum does not.
 		s.bytes, s.magnitude = inServer+inSocket, bits.Len64(uint64(max(inServer, inSocket)))
 		bytes += s.bytes
 	}
 	return bytes
 }
 
-// reduce closes subscribers if the backlog exceeds a limit. Clients and leaf links may each keep half of the limit, so
-// neither lose their connections for the others.
+// reduce closes subscribers if the backlog exceeds a limit. Clients and leaf links may each keep half of the limit, so slow
+// clients cannot get a leaf link closed, nor the reverse.
 func (b *backlog) reduce(limit int64) {
 	if b.measure() <= limit {
 		return
@@ -154,9 +154,9 @@ func (b *backlog) reduce(limit int64) {
 	b.warn("closed %d connections of slow subscribers, because their unread messages exceeded %d MiB in total", before-len(b.clients)-len(b.links), limit>>20)
 }
 
-// closeLargest returns the subscribers with the smallest backlogs that fit into room, and resets the sockets of the others. An orderly
-// close would keep their buffers until they read. Of similar backlogs the oldest connections stay, so that they finish while
-// the others reconnect.
+// closeLargest keeps the subscribers with the smallest backlogs that fit into room, and resets the sockets of the others. An
+// orderly close would keep their buffers until they read. Among similar backlogs the oldest connections are kept, so that they
+// can catch up while the others reconnect.
 func closeLargest(all []*subscriber, room int64) (kept []*subscriber) {
 	slices.SortFunc(all, func(x, y *subscriber) int {
 		return cmp.Or(cmp.Compare(x.magnitude, y.magnitude), cmp.Compare(x.id, y.id))

@@ -1,5 +1,25 @@
-// Package connections lists, measures and closes the connections of clients and leaf nodes to a
-// server of the client bus.
+// Package connections lists, measures and closes the connections of clients and leaf nodes to a server of the client bus.
+//
+// nats-server limits each connection separately. A node must also limit them together, and needs facts about them that the server
+// does not report. There is one Table for each server. The server owns the connections, and the Table queries it when it needs
+// them, through the monitoring API or package natsx.
+//
+// # The backlog of subscribers
+//
+// An event is queued once for each subscriber, so many slow subscribers could exhaust the node's memory even if each stays within
+// its own limit. Table.SendEvent therefore measures the unread bytes of all subscribers, and waits while they exceed
+// Table.BacklogMax. If waiting does not help, it closes the connections with the largest backlogs (backlog.go).
+// Table.WatchBacklog does the same for messages that cannot wait, such as replies.
+//
+// An event is never dropped to reduce the backlog. A subscriber that is too slow loses its connection, so it can tell that it may
+// have missed events. Decision 49 describes the delivery of events, and decision 42 the handling of overload.
+//
+// # Other files
+//
+//   - queues.go handles an event with more queue groups than fit on one protocol line.
+//   - silence.go finds dead connections, so that they do not count against a user's limit.
+//   - traffic.go reports the traffic of each connection.
+//   - gateways.go records which etcd gateways are connected, and which of them serve clients without a login.
 package connections
 
 import (
@@ -30,11 +50,12 @@ type Table struct {
 
 	srv          *server.Server
 	plainBacklog func() int64
-	gateways     gatewaySet // all of them, without their addresses
+	gateways     gatewaySet // every connected gateway; the addresses are empty
 	openGateways gatewaySet
 	silence      sync.Map     // the running checks, by principal
-	unmeasured   atomic.Int64 // the bytes of events for all subscribers since their backlog was measured
-	// late is how late events were at waitEnded, because they had waited for the backlog. Only SendEvent uses both fields.
+	unmeasured   atomic.Int64 // the bytes of events, summed over subscribers, sent since the last measurement
+	// late is the accumulated delay of events at waitEnded, when SendEvent last finished waiting. Only SendEvent uses these two
+	// fields.
 	late      time.Duration
 	waitEnded time.Time
 }
@@ -55,8 +76,8 @@ type Connection struct {
 	ID   uint64
 	Host string // the remote IP address
 	Name string // chosen by the client; the server name of a leaf node
-	// Backlogged says that the server has stopped reading it while writes without a reply subject wait. Closing it would
-	// lose any such writes in its socket, and nobody would know.
+	// Backlogged says that the server has paused reading from the connection while writes without a reply subject are queued.
+	// Closing the connection would silently lose any such writes in its socket.
 	Backlogged bool
 }
 

@@ -48,8 +48,8 @@ func (g *gatewaySet) lock(srv *server.Server) {
 
 // NoteGateway records a client that has logged in as a principal, if its name is that of a gateway.
 //
-// Only the principal auth.Gateway makes etcd clients log in. Enabling or disabling authentication closes
-// the connection, so the principal cannot change afterwards.
+// A gateway requires its etcd clients to log in only if it has itself logged in as auth.Gateway. Enabling or disabling
+// authentication closes the connection, so its principal cannot change after this call.
 func (t *Table) NoteGateway(c server.ClientAuthentication, principal string) {
 	if strings.HasPrefix(c.GetOpts().Name, gatewayName) {
 		t.gateways.add(t.srv, c.GetID(), "")

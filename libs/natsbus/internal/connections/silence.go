@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	// answerWithin is how long a newcomer waits for its user's connections to answer a PING. It is
-	// half of the time for which NATS clients wait for their login.
+	// answerWithin is how long a new connection waits for its user's other connections to answer a PING. It is half of the time
+	// for which NATS clients wait for their login.
 	answerWithin = time.Second
 	// silenceMax is how long a connection has to answer before it is closed.
 	silenceMax = 5 * time.Second
@@ -23,16 +23,15 @@ const (
 
 // SilenceCheck finds the dead connections of a principal that has reached a limit.
 //
-// After a network outage, clients reconnect while the server still has their old connections, which
-// its routine PINGs take up to a minute to detect. Those must not count against a limit. A check sends
-// a PING to each client and leaf node, and closes those that send neither a PONG nor a message within
-// silenceMax. The clients behind a leaf node are for that server to check.
+// After a network outage, clients reconnect while the server still has their old connections, and its routine PINGs take up to a
+// minute to detect that these are dead. Dead connections must not count against a limit. A check sends a PING to each client and
+// leaf node, and closes those that send neither a PONG nor a message within silenceMax. A leaf node checks its own clients.
 type SilenceCheck interface {
 	// Silent returns the ids of the connections that have not answered within a second. It returns
 	// sooner if all have. The result must not be changed.
 	Silent() []uint64
-	// Done reports whether the dead connections are gone, and the services in this process have had
-	// time to release what those held.
+	// Done reports whether the dead connections are closed, and the services in this process have had time to release their
+	// resources.
 	Done() bool
 }
 
@@ -79,7 +78,7 @@ func (t *Table) CheckSilence(principal string) SilenceCheck {
 	return c
 }
 
-// unanswered has a function for each connection that reports whether it has shown a sign of life.
+// unanswered maps the id of each pinged connection to a function that reports whether it has sent anything since the PING.
 type unanswered map[uint64]func() bool
 
 // ping sends a PING to the clients and leaf nodes of a principal. It leaves out clients that have just connected.

@@ -19,7 +19,7 @@ import (
 // inboxesMax bounds Traffic.Inboxes.
 const inboxesMax = 8
 
-// Traffic is what a network connection of a client or a leaf node has caused since it was opened.
+// Traffic counts the messages and bytes of a client's or leaf node's network connection since it was opened.
 type Traffic struct {
 	ID            uint64
 	Principal     string // empty for an anonymous one
@@ -29,7 +29,7 @@ type Traffic struct {
 
 	Messages, ReceivedBytes, SentBytes int64
 
-	// Watches counts its subscriptions to events. Inboxes are some of its other ones, wildcards first.
+	// Watches counts the connection's subscriptions to events. Inboxes lists some of its other subscriptions, wildcards first.
 	Watches int64
 	Inboxes []string
 }

@@ -22,32 +22,31 @@ import (
 // it connects like a route, reads the other server's INFO, and tries to authenticate.
 
 const (
-	// ExamineAfter is how long another server is away before it is examined,
-	// ExamineEvery how often that is repeated.
+	// A server that has been unreachable for ExamineAfter is examined, and then again every ExamineEvery.
 	ExamineAfter = 2 * time.Second
 	ExamineEvery = 10 * time.Second
 	// examineTimeout bounds one examination.
 	examineTimeout = 2 * time.Second
-	// greetingBytesMax bounds what another server may say of itself.
+	// greetingBytesMax bounds the INFO line of another server.
 	greetingBytesMax = 64 << 10
 )
 
 const (
-	// LeadsBack is the trouble with an address that is this server's own.
+	// LeadsBack is the diagnosis for an address that is this server's own.
 	LeadsBack = "its address points to this process"
-	// notThere begins the trouble with a server that does not run, or not yet.
+	// notThere is the prefix of the diagnosis for a server that does not accept connections.
 	notThere = "cannot connect: "
 )
 
-// Route is what a server needs to have a route to another.
+// Route holds the settings with which a server opens a route to another server.
 type Route struct {
 	Address string
-	Server  string // the other's name; empty: any
+	Server  string // the expected name of the other server; empty accepts any
 	Cluster string
-	Secret  string // the password made from the cluster's
-	From    string // id of the server that asks
+	Secret  string // the route password: see RoutePassword
+	From    string // the id of the server that opens the route
 	TLS     *tls.Config
-	// Own is the identity of the server that asks.
+	// Own is the identity of the server that opens the route.
 	Own identity.Identity
 }
 
@@ -61,7 +60,7 @@ type greeting struct {
 	} `json:"export"`
 }
 
-// Examine says what stands in the way of a route, for people; empty: nothing.
+// Examine returns a message for operators that says why the route cannot be opened, or "" if it finds no problem.
 func (r Route) Examine(ctx context.Context) string { return r.greet(ctx, r.judge) }
 
 // greet connects and reads the other server's INFO. It returns what went wrong, or else the result of next.
@@ -146,7 +145,7 @@ func (r Route) speaksTLS(ctx context.Context) bool {
 	return errors.As(err, &certificate)
 }
 
-// forRoute is a configuration to connect to an address with, as the server does it.
+// forRoute returns the TLS configuration with which nats-server would dial the address.
 func forRoute(c *tls.Config, address string) *tls.Config {
 	c = c.Clone()
 	if host, _, err := net.SplitHostPort(address); err == nil && c.ServerName == "" {
@@ -155,8 +154,8 @@ func forRoute(c *tls.Config, address string) *tls.Config {
 	return c
 }
 
-// causeOf strips the connection's addresses from an error: they change with each attempt, which would be
-// logged again.
+// causeOf strips the connection's addresses from an error. The local port changes with each attempt, so the same error would
+// otherwise look new, and be logged again.
 func causeOf(err error) error {
 	if op, ok := errors.AsType[*net.OpError](err); ok {
 		return op.Err
@@ -181,7 +180,7 @@ func (r Route) authenticate(conn net.Conn, in *bufio.Reader) (trouble string, ac
 	}
 }
 
-// Explain logs why something is missing. It is a warning where only people can help.
+// Explain logs a diagnosis of a missing route. It logs a warning, unless the other server is simply not running.
 func (e *Server) Explain(missing, trouble, address string) {
 	level := slog.LevelWarn
 	if strings.HasPrefix(trouble, notThere) {

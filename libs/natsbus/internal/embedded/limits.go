@@ -10,5 +10,5 @@ const (
 	ConnectWithin = 30 * time.Second
 )
 
-// RouteBacklogBytes bounds what a server queues for a route whose pings have no answer.
+// RouteBacklogBytes bounds the data that a server queues for a route while the route's pings are unanswered.
 const RouteBacklogBytes = 32 << 20

@@ -1,13 +1,13 @@
 package embedded
 
-// Load is how busy a server of a bus is. What it counts, it counts since it started.
+// Load describes how busy a bus's NATS server is. Its counters start when the server starts.
 type Load struct {
 	Connections, Routes, Subscriptions int
-	// PendingBytes wait to be sent to other servers.
+	// PendingBytes is the data that is queued for other servers.
 	PendingBytes int
-	// Received and Sent are messages, those of other servers too.
+	// These count messages and their bytes, including the traffic on routes.
 	Received, Sent, ReceivedBytes, SentBytes int64
-	// SlowConsumers is how often a connection did not take its messages in time.
+	// SlowConsumers counts how often a connection did not read its messages in time.
 	SlowConsumers int64
 }
 

@@ -10,14 +10,12 @@ import (
 	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
 )
 
-// Log passes a server's log to slog. It is also the only place where the
-// server tells two things that it has no API for: that it could not listen,
-// and that a route closed.
+// Log passes a NATS server's log to slog. It also detects events that the server reports only in its log: a failure to listen,
+// and the opening and closing of routes.
 type Log struct {
 	log *slog.Logger
-	// routeClosed, where set, is called with the name of the other server, or
-	// "" where the log does not give it. It must return at once: the server
-	// holds locks.
+	// routeClosed, if set, is called with the name of the other server, or "" if the log does not name it. It must return at
+	// once, because the server holds locks.
 	routeClosed func(remote string)
 	// routeRegistered, where set, is called with the id of a new route connection.
 	routeRegistered func(id uint64)
@@ -30,18 +28,18 @@ type Log struct {
 	fatal chan error // the first fatal message
 
 	mu   sync.Mutex
-	told map[string]*repeated // errors and warnings, by what they say
+	told map[string]*repeated // recent errors and warnings, by their text
 }
 
-// repeated is a text that the server says again and again: each account's route
-// is tried every second for as long as another server refuses it.
+// repeated tracks a message that the server logs again and again. For example, it retries each account's route every second for
+// as long as another server refuses it.
 type repeated struct {
 	at    time.Time // when it was last logged
-	since int       // how often it has come since
+	since int       // how often it has occurred since then
 }
 
 const (
-	// repeatAfter is how long a text that was logged is only counted.
+	// repeatAfter is how long the repeats of a logged message are only counted.
 	repeatAfter = 10 * time.Minute
 	// textsMax bounds the texts that are remembered.
 	textsMax = 256
@@ -66,15 +64,15 @@ func (l *Log) Noticef(format string, v ...any) {
 	l.log.Debug(text)
 }
 
-// Fatalf implements server.Logger. The process is not ended: the start fails.
+// Fatalf implements server.Logger. It makes Start fail, instead of ending the process.
 func (l *Log) Fatalf(format string, v ...any) {
 	text := fmt.Sprintf(format, v...)
 	l.log.Error(text)
 	l.once.Do(func() { l.fatal <- fmt.Errorf("%s", text) })
 }
 
-// Errorf implements server.Logger. What the server calls an error is, for the
-// process around it, another server or client that cannot be reached.
+// Errorf implements server.Logger. It logs a warning, because the server's errors concern other servers and clients, not this
+// process.
 func (l *Log) Errorf(format string, v ...any) {
 	if id, ok := natsx.RouteOf(format); ok {
 		if _, explained := l.refused.LoadAndDelete(id); explained {
@@ -89,7 +87,7 @@ func (l *Log) Errorf(format string, v ...any) {
 // Warnf implements server.Logger.
 func (l *Log) Warnf(format string, v ...any) { l.warn(fmt.Sprintf(format, v...)) }
 
-// warn logs a text once in repeatAfter, whichever connection to a machine it is of.
+// warn logs a message at most once per repeatAfter. Messages that differ only in the connection to the same machine count as one.
 func (l *Log) warn(text string) {
 	text = natsx.WithoutInput(text)
 	if l.handshakes.take(text) {
@@ -113,8 +111,8 @@ func (l *Log) warn(text string) {
 	l.log.Warn(text, attrs...)
 }
 
-// again counts a text, and tells whether it is to be logged now and how often it
-// has come since that was done.
+// again counts an occurrence of a message. It reports whether to log the message now, and how often it has occurred since it was
+// last logged.
 func (l *Log) again(text string, now time.Time) (times int, log bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

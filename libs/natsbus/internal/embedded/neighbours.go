@@ -9,20 +9,19 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 )
 
-// nameNeighbours has the server call other processes on this machine by their
-// addresses instead of their names. It takes every address of the machine with its own
-// port for itself, and drops a route whose name stands for one without a word; but
-// where each process listens on an address of its own, they share the port.
+// nameNeighbours replaces host names by IP addresses in the routes to other processes on this machine. Several processes can
+// listen on the same port, each at its own address. But nats-server treats its own port at any of the machine's addresses as
+// itself, and silently drops a route whose host name resolves to such an address.
 func nameNeighbours(opts *server.Options) {
 	ctx, cancel := context.WithTimeout(context.Background(), StartWithin)
 	defer cancel()
 	own := addressesOf(ctx, opts.Cluster.Host)
 	if len(own) != 1 || own[0].IsUnspecified() {
-		return // nobody else has this port here
+		return // no other process on this machine can have the same port
 	}
 	machine, err := net.InterfaceAddrs()
 	if err != nil {
-		return // the server cannot know them either
+		return // then the server cannot list the addresses either
 	}
 	for _, r := range opts.Routes {
 		if r.Port() != strconv.Itoa(opts.Cluster.Port) || net.ParseIP(r.Hostname()) != nil {
@@ -33,7 +32,7 @@ func nameNeighbours(opts *server.Options) {
 				n, ok := a.(*net.IPNet)
 				return ok && n.IP.Equal(ip)
 			})
-			// Of a name for several, only those of the same family can be meant.
+			// If the name has several addresses, only one of the same IP family can be meant.
 			if here && !ip.Equal(own[0]) && (ip.To4() == nil) == (own[0].To4() == nil) {
 				r.Host = net.JoinHostPort(ip.String(), r.Port())
 				break
@@ -42,7 +41,7 @@ func nameNeighbours(opts *server.Options) {
 	}
 }
 
-// addressesOf is what a host stands for now; nothing if that is not known.
+// addressesOf resolves a host name. It returns nil if the lookup fails.
 func addressesOf(ctx context.Context, host string) []net.IP {
 	ips, err := net.DefaultResolver.LookupIP(ctx, "ip", host)
 	if err != nil {

@@ -10,7 +10,7 @@ import (
 const (
 	// Below longRoundTrip, the server's own jitter of 100 ms soon separates colliding attempts.
 	longRoundTrip = 50 * time.Millisecond
-	// No route can be opened at more than maxRoundTrip.
+	// A route cannot be opened if the round trip exceeds maxRoundTrip.
 	maxRoundTrip = time.Second
 )
 
@@ -21,7 +21,7 @@ const (
 // waits for two round trips: one until the dialer's INFO arrives, and one in which its own connection is
 // closed if they have collided. It then accepts the dialer's.
 //
-// An examination is never delayed, because its name sorts after all ids.
+// The connection of Route.Examine is never delayed, because its name sorts after all server ids.
 func collisionDelay(srv *server.Server, remoteID string, rid uint64, roundTrip time.Duration) time.Duration {
 	if roundTrip < longRoundTrip || remoteID >= srv.ID() {
 		return 0

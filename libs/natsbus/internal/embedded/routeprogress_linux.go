@@ -15,9 +15,9 @@ import (
 // progressEvery is how often routes with an unanswered ping are checked for progress.
 const progressEvery = 500 * time.Millisecond
 
-// keepBusyRoutes counts any received data as the answer to a route's pings, until the server stops. Pings
-// and pongs wait behind data: on a long link, one megabyte takes longer than they may. A route with more than
-// RouteBacklogBytes must answer in time, because the server has no other bound for its queue.
+// keepBusyRoutes treats any data received on a route as the answer to its pings, until the server stops. Pings and pongs queue
+// behind data, and on a slow link one megabyte can take longer than the ping timeout. A route with a backlog above
+// RouteBacklogBytes gets no such allowance, because the timeout is the server's only bound on its queue.
 func (e *Server) keepBusyRoutes() {
 	for checked := time.Now(); e.NATS.Running(); time.Sleep(wait.Aligned(progressEvery)) {
 		since := checked
@@ -34,7 +34,7 @@ func receivedSince(conn net.Conn, since time.Time) bool {
 	return info != nil && time.Duration(info.Last_data_recv)*time.Millisecond <= time.Since(since)+clockTick
 }
 
-// ShortestRoundTrip returns what the kernel has measured, or 0.
+// ShortestRoundTrip returns the shortest round-trip time that the kernel has measured on a connection, or 0 if that is unknown.
 func ShortestRoundTrip(conn net.Conn) time.Duration {
 	info := tcpInfo(conn)
 	if info == nil {

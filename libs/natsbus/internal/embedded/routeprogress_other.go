@@ -11,8 +11,8 @@ import (
 // keepBusyRoutes needs Linux's TCP statistics. Elsewhere, only a pong answers a ping.
 func (e *Server) keepBusyRoutes() {}
 
-// ShortestRoundTrip needs them too.
+// ShortestRoundTrip needs Linux's TCP statistics, and returns 0 elsewhere.
 func ShortestRoundTrip(net.Conn) time.Duration { return 0 }
 
-// Unacknowledged needs them too.
+// Unacknowledged needs Linux's TCP statistics, and returns 0 elsewhere.
 func Unacknowledged(syscall.Conn) (int, error) { return 0, nil }

@@ -24,16 +24,14 @@ import (
 // cluster's secret.
 const RouteUser = "route"
 
-// RoutePassword makes a route's password. The two buses get different ones, so
-// that who may join the client bus may not join the peer bus, and the server
-// never takes a secret for the hash of one.
+// RoutePassword derives a route's password from the cluster secret. The two buses get different passwords, so the password of the
+// client bus does not open the peer bus. The result is in hex, so nats-server never mistakes it for a bcrypt hash.
 func RoutePassword(bus, secret string) string {
 	sum := sha256.Sum256([]byte("kvorum " + bus + " route\x00" + secret))
 	return hex.EncodeToString(sum[:])
 }
 
-// SplitListen takes a listen address apart. Port 0 is an ephemeral port, which
-// the server calls -1.
+// SplitListen splits a listen address into host and port. It converts port 0 to nats-server's value for an ephemeral port.
 func SplitListen(listen string) (host string, port int, err error) {
 	host, text, err := net.SplitHostPort(listen)
 	if err == nil {
@@ -45,8 +43,7 @@ func SplitListen(listen string) (host string, port int, err error) {
 	return host, cmp.Or(port, server.RANDOM_PORT), nil
 }
 
-// CheckFree fails when nothing can listen on an address: the server itself
-// tells of it only in its log.
+// CheckFree fails if it cannot listen on an address. nats-server would report that only in its log.
 func CheckFree(what, listen string) error {
 	l, err := net.Listen("tcp", listen)
 	if err != nil {
@@ -55,25 +52,24 @@ func CheckFree(what, listen string) error {
 	return l.Close()
 }
 
-// SetTimeouts sets the timers of routes, and of the handshakes at all listeners. A route closes when
-// that many pings in a row have no answer. The server has no option for
-// the second in which a route's TCP connection must be established.
+// SetTimeouts sets the timeouts of routes, and of the handshakes at all listeners. pings is the number of consecutive unanswered
+// pings after which a route closes. The timeout for establishing a route's TCP connection is fixed at one second in nats-server.
 func SetTimeouts(opts *server.Options, scale timing.Scale, pings int) {
 	seconds := scale.Handshake().Seconds()
 	opts.TLSTimeout, opts.AuthTimeout = seconds, seconds
 	opts.Cluster.TLSTimeout, opts.Cluster.AuthTimeout = seconds, seconds
 	opts.LeafNode.TLSTimeout, opts.LeafNode.AuthTimeout = seconds, seconds
-	opts.DisableShortFirstPing = true // it would overtake the answer to a slow login, which nats.go takes for an error
+	opts.DisableShortFirstPing = true // an early PING would overtake the reply to a slow login, which nats.go treats as an error
 	opts.Websocket.HandshakeTimeout = scale.Handshake()
 	opts.Cluster.PingInterval, opts.Cluster.MaxPingsOut = scale.RoutePing()/time.Duration(pings), pings
 	opts.Cluster.WriteDeadline = scale.RouteWrite()
 }
 
-// Server is a running server and how this process connects to it.
+// Server is a running embedded NATS server.
 type Server struct {
 	NATS     *server.Server
 	Log      *slog.Logger
-	Password string // of the users that only this process may be
+	Password string // of the internal users
 	Guard    *Guard
 	routes   routes
 }
@@ -106,7 +102,7 @@ func Start(opts *server.Options, addresses []string, log *Log, password string, 
 	natsx.SetLogger(srv, log)
 	e.NATS = srv
 	if l, ok := opts.CustomClientAuthentication.(Authenticator); ok {
-		l.SetServer(srv)                   // it is asked as soon as the server listens
+		l.SetServer(srv)                   // the authenticator is called as soon as the server listens
 		for _, warning := range warnings { // they concern only clients
 			e.Log.Warn(warning)
 		}
@@ -155,7 +151,7 @@ func waitListening(srv *server.Server, log *Log, started <-chan struct{}) error 
 	}
 }
 
-// Stop ends the server; after StopWithin it is left to end by itself.
+// Stop shuts the server down. It returns after StopWithin, even if the shutdown is still in progress.
 func (e *Server) Stop() {
 	stopped := Within(StopWithin, func() {
 		e.NATS.Shutdown()
@@ -166,7 +162,7 @@ func (e *Server) Stop() {
 	}
 }
 
-// Within runs f and returns when it has or after d; false means that f still runs.
+// Within runs f and waits at most d for it to return. It returns false if f is still running.
 func Within(d time.Duration, f func()) bool {
 	done := make(chan struct{})
 	go func() {
@@ -207,7 +203,7 @@ func (e *Server) Connect(user, name string) (*nats.Conn, error) {
 	return nc, nil
 }
 
-// InternalUser is a user that only connections from inside this process can be.
+// InternalUser returns a user that only in-process connections can log in as.
 func InternalUser(name, password string, acc *server.Account) *server.User {
 	return &server.User{
 		Username: name, Password: password, Account: acc,
@@ -215,7 +211,7 @@ func InternalUser(name, password string, acc *server.Account) *server.User {
 	}
 }
 
-// NewPassword is one that nobody outside of this process knows.
+// NewPassword returns a random password for the internal users.
 func NewPassword() string { return rand.Text() }
 
 // ErrNoSecret refuses to start a bus without a cluster secret.

@@ -1,6 +1,9 @@
-// Package flowcontrol keeps one client from taking what all clients of a NATS server share: its
-// connections (Owners), the route to the leader (window), and the memory for subscriptions (inboxes.go)
-// and for large messages (Uploads), and the queue of writes without a reply subject (Publishers).
+// Package flowcontrol keeps one client from exhausting the resources that all clients of a NATS server share:
+//   - the connections (Owners)
+//   - the route to the leader (window)
+//   - the memory for subscriptions (inboxes.go)
+//   - the memory for large messages (Uploads)
+//   - the queue of writes without a reply subject (Publishers)
 //
 // The server has no hooks for messages and subscriptions, so one loop polls its counters. It never
 // pauses or restricts leaf nodes, because that would hit all of their clients.
@@ -15,9 +18,9 @@ import (
 	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
 )
 
-// The loop runs every pollMin while a connection is fast, and backs off to pollMax while any sends. It
-// waits pollEach longer for each connection that it has inspected. wait.Cooldown would
-// not do for that: it makes longer pauses when the processors are busy, as they are during a flood.
+// The loop runs every pollMin while a connection is fast (see windowMessages), and backs off to pollMax while any client sends.
+// It waits an extra pollEach for each connection that it has inspected. It does not use wait.Cooldown, which makes longer pauses
+// when the processors are busy, as they are during a flood.
 const (
 	pollMin  = 5 * time.Millisecond
 	pollMax  = 50 * time.Millisecond
@@ -55,7 +58,7 @@ func Run(srv *server.Server, owners *Owners, reads wait.Signal, subscriptionsMax
 		if !soon && !c.watchful {
 			select {
 			case <-reads:
-				last = time.Now() // the silence must not lower the rate of a burst
+				last = time.Now() // the idle time must not lower the measured rate of a burst
 			case <-time.After(wait.Aligned(wait.Tick)): // not every connection's reads can be intercepted
 				continue
 			}
@@ -64,8 +67,8 @@ func Run(srv *server.Server, owners *Owners, reads wait.Signal, subscriptionsMax
 	}
 }
 
-// step takes the time since the last step, and the server's messages and changes of subscriptions in
-// that time. It reports whether the next step should follow soon.
+// step inspects the connections if necessary, and reports whether the next step should follow soon. elapsed is the time since the
+// last step, and events is the number of messages and subscription changes in that time.
 //
 // A quiet server is inspected only when one connection could have filled a window. Invariant: every
 // step inspects while a connection is paused, because nothing else resumes it.

@@ -7,8 +7,8 @@ import (
 	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
 )
 
-// countInboxes estimates c.inboxes from the subscriptions that one hold of the connection's lock
-// yields, unless their number is unchanged. An inbox is any subscription that is not for events.
+// countInboxes estimates c.inboxes from a sample of up to natsx.SubjectsPerLock subscriptions. It does nothing if the number of
+// subscriptions is unchanged. Any subscription that is not for events counts as an inbox.
 func (c *connection) countInboxes(subscriptions int) {
 	if subscriptions == c.subscriptions {
 		return
@@ -16,7 +16,8 @@ func (c *connection) countInboxes(subscriptions int) {
 	sampled, weight := 0, 0
 	for subject := range natsx.Subjects(c.client) {
 		if !bytes.HasPrefix(subject, []byte(api.SubjectWatch)) && !bytes.HasPrefix(subject, []byte("kvtail.")) {
-			// The server keeps a node for each token. An ordinary inbox has up to three.
+			// The server's subject tree has a node for each token, so long subjects weigh more. An ordinary inbox has up to three
+			// tokens.
 			weight += max(1, bytes.Count(subject, []byte{'.'})-1) + len(subject)/inboxBytes
 		}
 		sampled++
@@ -27,8 +28,8 @@ func (c *connection) countInboxes(subscriptions int) {
 	c.subscriptions, c.inboxes = subscriptions, max(weight*subscriptions/max(1, sampled)-freeInboxes, 0)
 }
 
-// restrict refuses further subscriptions of the owners that have more than their share of inboxes, on
-// those connections that have more than an equal part of it. It reports whether there are any.
+// restrict refuses further subscriptions of owners that have more than their share of inboxes. It restricts only the connections
+// that exceed an equal part of that share, and reports whether any connection is restricted.
 func (c *controller) restrict(subscribers []*connection) (restricting bool) {
 	for owner, all := range c.owners.group(subscribers) {
 		sum := 0

@@ -1,9 +1,10 @@
 package flowcontrol
 
 const (
-	// One in ReservedPart of a server's connections belongs to the reserve: see Owners.Admit.
+	// 1/ReservedPart of a server's connections is a reserve: see Owners.Admit.
 	ReservedPart = 9
-	// Each connection has freeInboxes besides its owner's share. A subject counts once more for every inboxBytes.
+	// The first freeInboxes inboxes of a connection do not count toward its owner's share. A subject counts as one more inbox for
+	// every inboxBytes of its length.
 	freeInboxes = 64
 	inboxBytes  = 256
 )

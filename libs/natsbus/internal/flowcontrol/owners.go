@@ -13,8 +13,8 @@ import (
 	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
 )
 
-// Owner is whose share a connection takes: a user's, or a program's where many have the same
-// identity. A program is known by its host and the name of its connections.
+// Owner identifies whose share a connection counts toward. It is a user or, if many clients have the same identity, a program. A
+// program is identified by its host and the name of its connections.
 type Owner struct{ User, Host, Name string }
 
 func (o Owner) String() string {
@@ -24,22 +24,22 @@ func (o Owner) String() string {
 	return fmt.Sprintf("client %q at %s (user %q)", o.Name, o.Host, o.User)
 }
 
-// Rank is the number of quarters of the reserve of connections that a client cannot use.
+// Rank is a client's priority for the reserved connections: the number of quarters of the reserve that it cannot use.
 type Rank int
 
-// The ranks of those who know the cluster's secret, of administrators, and of all others.
+// These are the ranks of services that know the cluster's secret, of administrators, and of all other clients.
 const (
 	Service Rank = iota
 	Administrator
 	Ordinary
 )
 
-// Owners knows the owners of a server's network connections. The server does not report that one
-// has closed, so they are pruned when the numbers matter. The zero value is empty.
+// Owners records the owners of a server's network connections. The server does not report closed connections, so they are pruned
+// when the counts are needed. The zero value is ready for use.
 type Owners struct {
 	mu          sync.Mutex
 	connections map[uint64]*connection // by id
-	counts      map[Owner]int          // of connections; it has no zeros
+	counts      map[Owner]int          // the number of connections of each owner; never 0
 	pruneAt     time.Time              // when a login may search for closed connections again
 }
 
@@ -51,22 +51,22 @@ type connection struct {
 
 	paused, pausing atomic.Bool // see setPaused
 
-	// The other fields belong to the loop, and are as of its last inspection.
+	// The remaining fields belong to the loop in Run, and hold the values of its last inspection.
 	received, delivered    int64
 	window                 window
 	subscriptions, inboxes int // inboxes leaves out freeInboxes
 	restricted             bool
 }
 
-// Admit reports whether a connection that has logged in may stay, and otherwise tells it why not.
+// Admit reports whether a connection that has logged in may stay. If not, it queues an error message for the client.
 //
-// The last of connectionsMax are a reserve. An owner gets one of those only while it has fewer than
-// are left for its rank.
+// The last 1/ReservedPart of connectionsMax is a reserve. An owner gets a connection from the reserve only while it has no more
+// connections than the reserve has left for its rank.
 func (o *Owners) Admit(srv *server.Server, c server.ClientAuthentication, owner Owner, rank Rank, connectionsMax int) bool {
 	used := srv.NumClients() + srv.NumLeafNodes()
 	free, reserve := connectionsMax-used, connectionsMax/ReservedPart
 	files, kept := descriptors.Free(natsx.Socket(c))
-	if files-kept < free-reserve { // the store or the gateway has many
+	if files-kept < free-reserve { // file descriptors are the tighter limit: the store or the gateway uses many
 		free, reserve = files, kept
 	}
 	scarce, left := free < reserve, free-reserve*int(rank)/4
@@ -80,7 +80,7 @@ func (o *Owners) Admit(srv *server.Server, c server.ClientAuthentication, owner 
 		o.prune(srv)
 	}
 	conn := o.connections[c.GetID()]
-	if conn != nil { // it logs in again
+	if conn != nil { // a second CONNECT on the same connection
 		o.forget(conn)
 	} else {
 		conn = &connection{client: c}

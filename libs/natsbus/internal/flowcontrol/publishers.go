@@ -24,12 +24,13 @@ const (
 	unansweredMax = 32
 	// publisherReadBytes bounds what each publisher adds to a full backlog.
 	publisherReadBytes = 4 << 10
-	// leafPauseMax is below nats-server's default write_deadline, after which a hub would close the link.
+	// leafPauseMax bounds the pause of a leaf link. It is below nats-server's default write_deadline, after which a hub would
+	// close the link.
 	leafPauseMax = 8 * time.Second
 	// keepAliveEvery is well below the ping_interval that "kvorum nats-config" gives a hub.
 	keepAliveEvery = 250 * time.Millisecond
-	// keepAliveFor includes time after the pause: TCP may take as long again to resume, and the hub's PINGs are
-	// behind all that it has buffered.
+	// keepAliveFor is how long keepAlive runs. It extends past the pause, because TCP may take as long again to resume, and the
+	// hub's PINGs are queued behind all the data that it has buffered.
 	keepAliveFor = 3 * leafPauseMax
 )
 
@@ -49,7 +50,7 @@ func NewPublishers(queueBytes int64, backlog func() int64) *Publishers {
 	return &Publishers{queueBytes: queueBytes, backlog: backlog}
 }
 
-// Paused reports whether a client or a leaf link waits for the backlog.
+// Paused reports whether a client or a leaf link is paused because of the backlog.
 func (p *Publishers) Paused(id uint64) bool {
 	_, paused := p.paused.Load(id)
 	return paused
@@ -57,7 +58,8 @@ func (p *Publishers) Paused(id uint64) bool {
 
 func (p *Publishers) exceeds(part int64) bool { return p.backlog() > p.queueBytes/part }
 
-// LimitLeafs is called for each plain message from the leaf links of an account. It does not block.
+// LimitLeafs pauses the leaf links of an account if the backlog is too large. It is called for each plain message from those
+// links, and does not block.
 func (p *Publishers) LimitLeafs(srv *server.Server, account string) {
 	if !p.exceeds(leafPart) {
 		return
@@ -67,7 +69,8 @@ func (p *Publishers) LimitLeafs(srv *server.Server, account string) {
 	}
 }
 
-// pauseLeafs pauses the links once. If that has not helped, they are read until the backlog shrinks.
+// pauseLeafs pauses the links of an account for at most leafPauseMax. If the backlog is still too large then, the links are not
+// paused again until it has shrunk.
 func (p *Publishers) pauseLeafs(srv *server.Server, account string) {
 	defer p.limited.Delete(account)
 	links, err := srv.Leafz(&server.LeafzOptions{Account: account})
@@ -96,8 +99,8 @@ func (p *Publishers) pauseLeafs(srv *server.Server, account string) {
 	}
 }
 
-// keepAlive keeps a paused link from being closed as stale, which would lose its unread writes. The link's next
-// pause takes over.
+// keepAlive keeps a paused link from being closed as stale, which would lose its unread writes. It ends after keepAliveFor, or
+// when the link's next pause starts another call.
 func (p *Publishers) keepAlive(c server.ClientAuthentication) {
 	ctx, cancel := context.WithTimeout(context.Background(), keepAliveFor)
 	defer cancel()
@@ -108,11 +111,12 @@ func (p *Publishers) keepAlive(c server.ClientAuthentication) {
 	wait.Poll(ctx, keepAliveEvery, func() bool { return !natsx.KeepAlive(c) })
 }
 
-// Throttle is the state of a client. Only the goroutine that reads the connection uses it.
+// Throttle holds the state for pausing one client. Only the goroutine that reads the connection uses it.
 //
-// Nothing tells which connection has sent a write. So a client counts as a publisher if its last message went to the
-// KeyValue API, and either many of its messages are unanswered, or the last one that a read has split was a plain
-// write. The first finds slow publishers, and the second those that also subscribe, or send large values.
+// A write in the backlog does not say which connection sent it, so publishers are found by heuristics. A client counts as a
+// publisher if its last message went to the KeyValue API, and one of two conditions holds. Either many of its messages are
+// unanswered, which finds slow publishers. Or its last message that spanned two socket reads was a plain write, which finds
+// publishers that also subscribe, or that send large values.
 type Throttle struct {
 	all       *Publishers
 	id        uint64
@@ -121,7 +125,7 @@ type Throttle struct {
 
 	// These describe the time since the backlog was last empty.
 	counting            bool
-	balance, unanswered int64 // balance is received less delivered
+	balance, unanswered int64 // balance is received minus delivered messages
 	splitPlain          bool
 }
 
@@ -153,7 +157,7 @@ func (c *Throttle) mustWait(m natsx.Partial) bool {
 	return c.all.exceeds(clientPart) && c.publishes(m)
 }
 
-// await returns when the connection may be read, and how much of it.
+// await waits until the connection may be read, and returns the maximum size of the next read.
 func (c *Throttle) await(m natsx.Partial) (bytesMax int) {
 	if !c.publishes(m) {
 		return math.MaxInt

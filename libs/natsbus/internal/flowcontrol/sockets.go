@@ -8,12 +8,13 @@ import (
 )
 
 const (
-	// smallSocketBytes keeps the kernel, whose buffers count for a container, from receiving megabytes ahead.
-	// With less, uploads over loopback stall. It is also what a client can send per round trip.
+	// smallSocketBytes is the size of a limited receive buffer. It keeps the kernel, whose buffers count toward a container's
+	// memory, from receiving megabytes ahead. With a smaller buffer, uploads over loopback stall. The size also bounds what a
+	// client can send per round trip.
 	smallSocketBytes = 64 << 10
-	// distantRoundTrip is the round trip from which that slows an upload noticeably.
+	// distantRoundTrip is the round-trip time from which a buffer of smallSocketBytes slows an upload noticeably.
 	distantRoundTrip = 5 * time.Millisecond
-	// distantUploadersMax bounds the connections that send large messages with a buffer of the kernel's choice.
+	// distantUploadersMax bounds the distant connections that send large messages and keep the kernel's default buffer.
 	distantUploadersMax = 8
 )
 
@@ -41,7 +42,8 @@ func (b *socketBuffers) limitNear(s socket) (limited bool) {
 	return true
 }
 
-// limitExcess limits a distant connection at its first large message, unless there are few of them.
+// limitExcess is called at a distant connection's first large message. It limits the buffer if distantUploadersMax other
+// connections already have an unlimited one.
 func (b *socketBuffers) limitExcess(s socket) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -16,19 +16,19 @@ const replyWaitMax = 4 * time.Second
 // unanswered ends the turns of large requests when their replies arrive. The server has no hook for
 // that, so one goroutine polls its counters while there are such requests. The zero value is empty.
 type unanswered struct {
-	// onePerInbox lets only one request of a pipeline keep its turn. nats.go handles no replies while its
-	// writes block, so a deep pipeline that waited in its socket would time out as a whole.
+	// onePerInbox lets only one request per inbox keep its turn until the reply. nats.go handles no replies while its writes
+	// block, so if a client's pipelined requests waited in its socket, all of them would time out.
 	onePerInbox bool
 
 	mu       sync.Mutex
 	requests []largeRequest // the oldest first
 }
 
-// replies are the messages to an inbox. Each counts as the reply to its oldest large request.
+// replies counts the messages that are delivered to an inbox. Each is assumed to answer the inbox's oldest large request.
 type replies struct {
 	delivered func() int64
 	closed    atomic.Bool
-	matched   int64 // the number of the last one that has ended a turn; guarded by unanswered.mu
+	matched   int64 // the sequence number of the last message that ended a turn; guarded by unanswered.mu
 }
 
 type largeRequest struct {
@@ -38,7 +38,8 @@ type largeRequest struct {
 	expires time.Time
 }
 
-// add takes over the turn of a request. The first before messages to its inbox are not its reply.
+// add holds the turn of a request until its reply arrives. before is the number of messages that the inbox had received before
+// the request.
 func (u *unanswered) add(to *replies, turn *fair.Upload, before int64) {
 	u.mu.Lock()
 	defer u.mu.Unlock()

@@ -15,13 +15,13 @@ import (
 	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
 )
 
-// smallReadBytes keeps the server's buffer for a connection at 8 KiB where memory is scarce. It doubles
-// up to 64 KiB whenever a read fills it.
+// smallReadBytes limits each read where memory is scarce, so that the server's read buffer for a connection stays at 8 KiB. The
+// server doubles that buffer, up to 64 KiB, whenever a read fills it.
 const smallReadBytes = 8<<10 - 1
 
-// Uploads bounds the large messages that a server is reading, or whose replies its clients await. The
-// others wait in their clients' sockets. Without it, the server would read a message from every
-// connection at once, and the leader would have to buffer or refuse them all.
+// Uploads bounds the large messages that a server is reading, or whose replies its clients await. Further large messages wait in
+// their clients' sockets. Without this limit, the server would read a message from every connection at once, and the leader would
+// have to buffer or refuse them all.
 type Uploads struct {
 	// Reads is notified around each read from a client.
 	Reads wait.Signal
@@ -46,8 +46,8 @@ func NewUploads(bytes int64, backlog func() int64) *Uploads {
 	return u
 }
 
-// Limit applies the limit to a client that is logging in, and that of Publishers too. Only a request whose subject is
-// served keeps its turn until its reply.
+// Limit applies this limit, and the client's throttle, to a client that is logging in. A request keeps its turn until its reply
+// only if served returns true for its subject.
 func (u *Uploads) Limit(c server.ClientAuthentication, owner Owner, throttle *Throttle, served func(subject string) bool) {
 	conn := &uploader{uploads: u, throttle: throttle, served: served, client: c, sender: fair.Named(owner.String()), readBytes: math.MaxInt}
 	if socket, ok := natsx.Socket(c).(*net.TCPConn); ok && u.scarce {
@@ -62,7 +62,7 @@ func (u *Uploads) Limit(c server.ClientAuthentication, owner Owner, throttle *Th
 // Abandon ends the turns of the requests that await their replies.
 func (u *Uploads) Abandon() { u.unanswered.expire() }
 
-// uploader is a connection. Only the goroutine that reads it uses it.
+// uploader is the upload state of a connection. Only the goroutine that reads the connection uses it.
 type uploader struct {
 	uploads   *Uploads
 	throttle  *Throttle
@@ -79,7 +79,7 @@ type uploader struct {
 	id      *byte
 	size    int
 	request bool  // the connection awaits a reply to it
-	before  int64 // the messages to the inbox before its last part was read
+	before  int64 // the messages that the inbox had received before the last part was read
 }
 
 func (c *uploader) beforeRead(m natsx.Partial) (bytesMax int) {
@@ -105,7 +105,7 @@ func (c *uploader) beforeRead(m natsx.Partial) (bytesMax int) {
 	}
 	if c.turn == nil {
 		c.turn = c.begin(m)
-		for c.throttle.mustWait(m) { // without the turn, which requests need too
+		for c.throttle.mustWait(m) { // wait without the turn, so that other clients' requests can have it
 			c.turn.End()
 			c.throttle.await(m)
 			c.turn = c.begin(m)
@@ -132,7 +132,7 @@ func (c *uploader) begin(m natsx.Partial) *fair.Upload {
 	u, size := c.uploads, m.Size()
 	turn := u.turns.TryBegin(c.sender, size)
 	if turn == nil {
-		natsx.WithoutPingLimit(c.client, func() { // its pongs are behind the message
+		natsx.WithoutPingLimit(c.client, func() { // the client's PONGs are queued behind the message
 			m.Without(func() { turn = u.turns.Begin(context.Background(), c.sender, size) })
 		})
 	}
@@ -140,7 +140,8 @@ func (c *uploader) begin(m natsx.Partial) *fair.Upload {
 	return turn
 }
 
-// awaitBacklog slows down the messages whose turns end early, such as those without a reply subject.
+// awaitBacklog waits while too much of what the server has read is still queued. That slows down the messages whose turns end
+// early, such as those without a reply subject.
 func (u *Uploads) awaitBacklog(size int64) {
 	u.mu.Lock()
 	defer u.mu.Unlock()

@@ -3,11 +3,11 @@ package flowcontrol
 import "time"
 
 const (
-	// A connection is fast if it sends more than windowMessages in a second. It is paused when that many
-	// are unanswered, until half as many are.
+	// A connection is fast if it sends more than windowMessages per second. A fast connection is paused when more than
+	// windowMessages of its messages are unanswered, and resumed when only half as many are.
 	windowMessages = 4096
-	// Messages may have no reply at all. So they are forgotten if the replies to a paused connection
-	// are not fast for the time of patience.
+	// Some messages never get a reply. So if replies reach a paused connection at less than the fast rate for the duration of
+	// patience, its unanswered messages are forgotten, and it is resumed.
 	patience = 250 * time.Millisecond
 	// If forgotten messages are answered after all, the cluster is slow. The connection's patience
 	// then doubles, and the rate that it expects halves, up to doublingsMax times.
@@ -24,9 +24,9 @@ type window struct {
 	// replies is their number in that time.
 	waited  time.Duration
 	replies int64
-	// owed is how many more late replies would show that most of the forgotten messages had one.
+	// owed is the number of further late replies that would show that half of the forgotten messages were answered after all.
 	owed      int64
-	owedFor   time.Duration // the pauses since those were last answered
+	owedFor   time.Duration // the total pause since forgotten messages were last answered
 	doublings int
 }
 

@@ -72,7 +72,8 @@ func (g *Guard) take(id uint64) login {
 func (g *Guard) Noticef(format string, v ...any) {
 	if id, ok := natsx.LeafConnected(format); ok {
 		if entered := g.take(id); entered.conn != nil && !g.check(entered) {
-			// Closing logs as well, and the server holds the lock of its logger. It fails if the leaf node has left.
+			// Disconnect on another goroutine: it logs, and the server holds its logger's lock. It fails if the leaf node has
+			// left.
 			go func() { _ = g.srv.DisconnectClientByID(id) }()
 		}
 	}
@@ -91,8 +92,8 @@ func (g *Guard) check(entered login) bool {
 	return !entered.outdated()
 }
 
-// Close refuses further leaf nodes, and gives those that have logged in a second to be checked.
-// It must precede lame duck mode, in which the server stores the name but logs no notice.
+// Close refuses further leaf nodes, and waits up to one second until those that have logged in are checked. It must be called
+// before lame duck mode, in which the server stores the cluster name but logs no notice.
 func (g *Guard) Close() {
 	for range 100 {
 		g.mu.Lock()

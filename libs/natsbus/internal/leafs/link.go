@@ -22,7 +22,8 @@ import (
 // Link is one connection of a leaf node.
 type Link struct {
 	ID uint64
-	// Server is the leaf node's name. Identity is the same at every node: a hash of that name and its account, a dot, and the principal.
+	// Server is the leaf node's server name. Identity identifies the link in the same way at every node: a hash of the server
+	// name and the remote account, a dot, and the principal.
 	Server, Identity string
 	// Account is the link's account on this server, which it shares with the links that may see the same events.
 	Account string
@@ -34,8 +35,9 @@ type Link struct {
 	conn     server.ClientAuthentication
 }
 
-// OnLink calls login whenever a leaf node has logged in, which waits for it. The result of login, which must not block, gets
-// the link if the handshake succeeds. Both calls precede the link's first subscription.
+// OnLink sets a function that is called whenever a leaf node has logged in; the handshake waits for it. login returns a function,
+// connected, which is called with the link if the handshake succeeds, and must not block. Both calls happen before the link's
+// first subscription.
 func (g *Guard) OnLink(interest natsx.Interest, login func() (connected func(Link))) {
 	g.onLogin.Store(new(func(conn server.ClientAuthentication, client accounts.Client) func() {
 		connected := login()
@@ -55,7 +57,7 @@ func (l Link) Closed() bool { return l.srv.GetLeafNode(l.ID) == nil }
 // Subscribed reports whether the link subscribes to the subject of an event that its account imports.
 func (l Link) Subscribed(subject string) bool { return l.interest.Of(l.conn, subject) }
 
-// Keys returns the keys whose events the link subscribes to without a wildcard, and imports.
+// Keys returns the keys to whose events the link subscribes without a wildcard, if its account imports them.
 func (l Link) Keys() (keys [][]byte) {
 	for s := range natsx.Subjects(l.conn) {
 		if tokens, ok := strings.CutPrefix(string(s), api.SubjectWatch); ok && server.IsValidLiteralSubject(tokens) && l.Subscribed(string(s)) {

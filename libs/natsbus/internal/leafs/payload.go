@@ -11,10 +11,9 @@ import (
 	"github.com/kvorum/kvorum/libs/natsbus/internal/accounts"
 )
 
-// A NATS server closes a leaf link that brings it a message above its max_payload, and the
-// handshake does not tell that limit. So it is a setting of the nodes with a leaf port. Each
-// announces it by subscribing to a subject of the internal account: that reaches every server of
-// the bus, and ends with the node.
+// A NATS server closes a leaf link that sends it a message above its max_payload, and the handshake does not reveal that limit.
+// So the limit is a setting of the nodes that have a leaf port. Each node announces its setting by subscribing to a subject in
+// the internal account. The subscription reaches every server of the bus, and disappears when the node stops.
 const (
 	// DefaultMaxPayload is NATS's default max_payload.
 	DefaultMaxPayload = 1 << 20
@@ -25,7 +24,7 @@ const (
 	InboundBytesMax = 32 << 20
 )
 
-// payloadSubjects are the subjects that announce one step, two steps, and so on.
+// payloadSubjects are the subjects that announce the limits PayloadStep, 2*PayloadStep, and so on.
 var payloadSubjects = func() (subjects []string) {
 	for limit := PayloadStep; limit <= api.MaxPayloadBytes; limit += PayloadStep {
 		subjects = append(subjects, "leaf-max-payload."+strconv.Itoa(limit))
@@ -33,7 +32,8 @@ var payloadSubjects = func() (subjects []string) {
 	return subjects
 }()
 
-// AnnouncePayload tells all servers this one's limit, on a connection to the internal account. 0 is DefaultMaxPayload.
+// AnnouncePayload announces this server's payload limit to all servers. nc must be connected to the internal account. 0 means
+// DefaultMaxPayload.
 func AnnouncePayload(nc *nats.Conn, maxPayload int) error {
 	limit := min(cmp.Or(maxPayload, DefaultMaxPayload), api.MaxPayloadBytes)
 	if _, err := nc.Subscribe(payloadSubjects[limit/PayloadStep-1], func(*nats.Msg) {}); err != nil {
@@ -42,8 +42,8 @@ func AnnouncePayload(nc *nats.Conn, maxPayload int) error {
 	return nc.Flush()
 }
 
-// LimitBelow returns the smallest limit of any node's leaf port if a message of this size,
-// headers included, exceeds it. Otherwise it returns 0.
+// LimitBelow checks a message size, including headers, against the smallest payload limit of any node's leaf port. It returns
+// that limit if the size exceeds it, and otherwise 0.
 func LimitBelow(srv *server.Server, size int) int {
 	if size <= PayloadStep {
 		return 0

@@ -21,9 +21,9 @@ import (
 )
 
 const (
-	// backlogMax bounds what waits to be written to a local route. Beyond it, Send drops all
-	// but messages of up to smallBytes, such as errors, and those too at twice the size.
-	// It is also a single sender's share of the queued requests, and of the queued replies, with half as much for small ones.
+	// backlogMax bounds the data that waits to be written to a local route. Beyond it, Send accepts only messages of up to
+	// smallBytes, such as errors, and beyond twice backlogMax it accepts none. backlogMax is also one sender's share of the
+	// queued requests and of the queued large replies. The share of small replies is half of it.
 	backlogMax = 64 << 20
 	smallBytes = 1 << 10
 	// backlogBusy is the backlog from which AwaitRoom waits, and replies are queued by sender.
@@ -47,14 +47,14 @@ type Msg struct {
 	owned bool // Header and Data are not parts of the read buffer
 }
 
-// IsReply reports whether a message is one of Kvorum's own replies. A principal can direct one to a
-// subject of requests, to get around a hub's permissions: it must not be executed.
+// IsReply reports whether a message is one of Kvorum's own replies, which must not be executed as a request. A principal could
+// otherwise get around a hub's permissions by choosing a request subject as its reply subject.
 func (m *Msg) IsReply() bool {
 	return m.Reply == "" && bytes.Contains(m.Header, []byte("\r\n"+api.HeaderNode+":"))
 }
 
-// Handler gets what arrives on a local route: the messages of each sender in order, and
-// changes of interest no later than the messages that followed them. Its methods must not block.
+// Handler receives what arrives on a local route. Each sender's messages arrive in order, and a change of interest arrives no
+// later than the messages that followed it. Its methods must not block.
 type Handler interface {
 	Message(*Msg)
 	// Interest reports that a subject got its first subscriber on this server, or lost its last.
@@ -78,8 +78,8 @@ type Route struct {
 	largeReplies, smallReplies *fair.Pool
 
 	mu      sync.Mutex
-	pending *sync.Cond // out is not empty
-	room    *sync.Cond // out was taken
+	pending *sync.Cond // signaled when there is something to write
+	room    *sync.Cond // signaled when the writer has taken out
 	out     []byte
 	replies fair.Queue[queuedReply]
 	pongs   []chan struct{}
@@ -90,10 +90,10 @@ type Route struct {
 type Config struct {
 	Greeting []byte   // the route's CONNECT and INFO
 	Subjects []string // what Subscribe subscribes to
-	// DefaultAccount is that of anonymous clients, which Msg and Outgoing call by the empty name.
-	// Interest in PrivateAccount is not reported.
+	// DefaultAccount is the account of anonymous clients, for which Msg and Outgoing use the empty name. Interest in
+	// PrivateAccount is not reported.
 	DefaultAccount, PrivateAccount string
-	// User returns the user whose share the messages of an account take, or the empty string.
+	// User returns the user to whose share an account's messages are charged, or "" for anonymous clients.
 	User func(account string) string
 	// OnPlain, if not nil, is called for each message without a reply subject, and must not block.
 	OnPlain func(account string)
@@ -101,7 +101,7 @@ type Config struct {
 	MessageBytesMax int
 }
 
-// Start runs a route on a connection. start gets the route before its handler gets anything.
+// Start runs a route on a connection. start is called with the route and returns its handler, before any message is delivered.
 func Start(conn net.Conn, cfg Config, start func(*Route) Handler) *Route {
 	r := &Route{conn: conn, cfg: cfg, done: make(chan struct{}), out: cfg.Greeting}
 	r.largeReplies, r.smallReplies = fair.NewPool(backlogMax), fair.NewPool(backlogMax/2)
@@ -112,16 +112,17 @@ func Start(conn net.Conn, cfg Config, start func(*Route) Handler) *Route {
 	return r
 }
 
-// LimitSocketBuffers keeps the backlog out of the kernel, where senders cannot take turns.
+// LimitSocketBuffers is a net.Dialer.Control function that keeps the socket buffers small. The backlog then stays in this
+// process, where it is served fairly among senders.
 func LimitSocketBuffers(_, _ string, c syscall.RawConn) error {
 	return c.Control(func(fd uintptr) {
 		for _, option := range []int{syscall.SO_RCVBUF, syscall.SO_SNDBUF} {
-			_ = syscall.SetsockoptInt(int(fd), syscall.SOL_SOCKET, option, 2*bufferBytes) // the default only delays more
+			_ = syscall.SetsockoptInt(int(fd), syscall.SOL_SOCKET, option, 2*bufferBytes) // if this fails, the default buffers only add delay
 		}
 	})
 }
 
-// Subscribe subscribes to the route's subjects in an account. It is no method, because users see those of Route.
+// Subscribe subscribes to the route's subjects in an account. It is not a method, because natsbus exports Route and its methods.
 func Subscribe(r *Route, account string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -149,8 +150,8 @@ func Subjects(r *Route) []string {
 	return r.cfg.Subjects
 }
 
-// Backlog returns the bytes of the messages without a reply subject that wait for the handler, or that it has not
-// finished. For the latter, a Handler may have a method Backlog. r may be nil.
+// Backlog returns the bytes of the plain messages (those without a reply subject) that are queued for the handler, plus the
+// result of the handler's own Backlog method. It returns 0 if the handler has no such method, or if r is nil or has ended.
 func Backlog(r *Route) int64 {
 	if r == nil {
 		return 0
@@ -192,10 +193,10 @@ type Outgoing struct {
 	// be a JetStream acknowledgement subject.
 	Subject      string
 	Header, Data []byte
-	// QueueGroups are those that get the message, each followed by a space. There must then be no Reply.
+	// QueueGroups lists the queue groups that get the message, each name followed by a space. If it is set, Reply must be empty.
 	QueueGroups []byte
-	// Sender, if set, is that of the request that this answers. Under load the reply then waits for
-	// that sender's turn, and messages without one may overtake it.
+	// Sender, if set, is the sender of the request that this message answers. Under load the reply then waits for that sender's
+	// turn, and messages without a Sender may overtake it.
 	Sender fair.Sender
 }
 

@@ -15,21 +15,22 @@ const (
 	behindBytes = 32 << 10
 	// messageBytes is the overhead that is charged for a waiting request.
 	messageBytes = 256
-	// newSendersPerSecond bounds the connections whose first request keeps its order with their later
-	// ones. Further first requests count for one sender: see fair.Sender.New.
+	// newSendersPerSecond bounds the rate at which new connections are treated as separate senders from their first request on,
+	// which keeps that request in order with their later ones. Beyond this rate, first requests count as one shared sender: see
+	// fair.Sender.New.
 	newSendersPerSecond = 1000
 )
 
-// QueueBytes returns how much of the queue flow control plans for. Where memory is scarce, that is less than a
-// sender's share: publishers are paused earlier, but nothing is refused earlier.
+// QueueBytes returns the queue size on which flow control bases its thresholds. Where memory is scarce, it is less than a
+// sender's share, so publishers are paused earlier, but nothing is refused earlier.
 func QueueBytes() int64 { return min(max(fair.BurstBytes(), backlogMax/4), backlogMax) }
 
-// Refuser is a Handler that answers the requests beyond their sender's share. Refuse must
-// be much cheaper than Message, and may run at the same time.
+// Refuser is a Handler that answers the requests that exceed their sender's share of the queue. Refuse must be much cheaper than
+// Message, and may run concurrently with it.
 type Refuser interface{ Refuse(*Msg) }
 
-// Orderer is a Handler of writes. A write without a reply subject may be of any anonymous sender, so it keeps its order
-// with all their writes to the same target.
+// Orderer is a Handler that needs writes to stay in order. An anonymous write without a reply subject could come from any
+// anonymous sender, so it is kept in order with all anonymous writes to the same target.
 type Orderer interface {
 	// Written returns the target of a write, and the empty string for other messages.
 	Written(*Msg) string
@@ -38,13 +39,12 @@ type Orderer interface {
 // queued is a message that waits for the handler.
 type queued struct {
 	Msg
-	target  string        // of an anonymous write
+	target  string        // the target of an anonymous write: see Orderer
 	arrival *list.Element // its place in input.arrivals
 }
 
-// input passes messages to the handler on the reading goroutine, as long as that keeps up.
-// Otherwise it queues them by sender, so that the route is drained at once: the server has one
-// queue for all clients.
+// input passes messages to the handler on the reading goroutine, as long as the handler keeps up. Otherwise it queues them by
+// sender, and keeps draining the route. That lets senders take turns, whereas the server has a single queue for all clients.
 type input struct {
 	Handler
 	user   func(account string) string // see Config.User
@@ -53,7 +53,7 @@ type input struct {
 	shares *fair.Pool
 
 	onPlain    func(account string) // see Config.OnPlain
-	plainBytes atomic.Int64         // of the waiting messages without a reply subject
+	plainBytes atomic.Int64         // the size of the queued messages without a reply subject
 
 	// Owned by the reading goroutine.
 	newSenders int
@@ -61,8 +61,8 @@ type input struct {
 
 	mu              sync.Mutex
 	waiting         fair.Queue[*queued]
-	arrivals        list.List      // of the same messages, the oldest first
-	plainWrites     map[string]int // counts those without a reply subject, by target
+	arrivals        list.List      // the messages in waiting, the oldest first
+	plainWrites     map[string]int // the number of queued writes without a reply subject, by target
 	serving, closed bool
 }
 
@@ -93,7 +93,7 @@ func (in *input) Message(m *Msg) {
 		in.plainBytes.Add(m.size())
 	}
 	kept := &queued{Msg: *m}
-	if h, ok := in.Handler.(Orderer); ok && in.user(m.Account) == "" { // a user is one sender anyway
+	if h, ok := in.Handler.(Orderer); ok && in.user(m.Account) == "" { // all writes of a user have the same sender, and so stay in order
 		kept.target = h.Written(m)
 	}
 	if !m.owned {
@@ -142,7 +142,7 @@ func (in *input) next() *Msg {
 		return nil
 	}
 	m := in.waiting.Peek()
-	if in.plainWrites[m.target] > 0 { // it may have to follow any earlier message, so the oldest gets its turn
+	if in.plainWrites[m.target] > 0 { // a plain write to this target is queued: keep the order of arrival
 		m = in.arrivals.Front().Value.(*queued)
 	}
 	in.waiting.PopOf(m.Sender)
@@ -164,7 +164,7 @@ func (in *input) countPlainWrite(m *queued, delta int) {
 	}
 }
 
-// close drops what waits.
+// close stops the delivery of the queued messages.
 func (in *input) close() {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -180,7 +180,7 @@ type queuedReply struct {
 
 func (q queuedReply) size() int64 { return int64(len(q.encoded) + messageBytes/4) }
 
-// queueReply reports false if the sender has its share of the backlog. r.mu is locked.
+// queueReply queues a reply for its sender's turn. It reports false if the sender's share is used up. The caller holds r.mu.
 func (r *Route) queueReply(m *Outgoing) bool {
 	q := queuedReply{sender: m.Sender, shares: r.largeReplies}
 	if len(m.Data) <= smallBytes {
@@ -194,8 +194,8 @@ func (r *Route) queueReply(m *Outgoing) bool {
 	return ok
 }
 
-// takeReplies appends the next queued replies to a buffer. It returns a large one by itself, to
-// save the copy. r.mu is locked.
+// takeReplies appends the next queued replies to out. A large reply is returned separately, to avoid copying it. The caller holds
+// r.mu.
 func (r *Route) takeReplies(out []byte) (small, large []byte) {
 	for end := len(out) + bufferBytes; r.replies.Len() > 0 && len(out) < end; {
 		q := r.replies.Pop()

@@ -12,7 +12,7 @@ import (
 	"github.com/kvorum/kvorum/libs/natsbus/internal/localroute"
 )
 
-// account is that of a principal's clients or leaf nodes. l.mu is locked.
+// account returns the account for a principal's clients or leaf nodes, and creates it if necessary. The caller holds l.mu.
 func (l *Logins) account(client accounts.Client, leaf bool) (*server.Account, error) {
 	name, _ := accounts.Of(client, leaf)
 	if acc := l.accounts[name]; acc != nil {
@@ -52,7 +52,7 @@ func (l *Logins) release(name string) {
 	l.srv.UpdateAccountClaims(acc, jwt.NewAccountClaims(name))
 }
 
-// user is what the server needs to know of a client. l.mu is locked.
+// user returns the NATS account and permissions of a client. The caller holds l.mu.
 func (l *Logins) user(client accounts.Client, leaf bool) (*server.User, error) {
 	if client.Principal == "" {
 		kv, err := l.srv.LookupAccount(accounts.KV)

@@ -12,20 +12,19 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 )
 
-// Credentials are what a client has proved when it connects. Nothing else that it says of
-// itself counts.
+// Credentials are what a client has presented or proved when it connects. Nothing else in its CONNECT affects its identity.
 type Credentials struct {
 	User, Password string
-	Token          string // of a login
-	Nkey           string // the public key; the client has the private one
+	Token          string // a token from an earlier login
+	Nkey           string // the public key, if the client has signed the nonce with the private key
 	Certificate    string // the common name of its certificate, if that is a user's
 	Address        string // where it connects from
-	// Proven is the principal that the client has proved with the cluster's secret: see api.SecretToken. It remains to
-	// find out whether authentication is enabled, and what that principal may subscribe to.
+	// Proven is the principal that the client has proved with the cluster's secret: see api.SecretToken. Login must still check
+	// whether authentication is enabled, and what that principal may subscribe to.
 	Proven string
 }
 
-// credentials are what a client proves with its CONNECT.
+// credentials extracts the credentials from a client's CONNECT and TLS handshake.
 func (l *Logins) credentials(c server.ClientAuthentication) Credentials {
 	opts := c.GetOpts()
 	proof := Credentials{User: opts.Username, Password: opts.Password, Token: opts.Token, Address: c.RemoteAddress().String()}
@@ -56,8 +55,8 @@ func signed(nkey, signature string, nonce []byte) bool {
 	return err == nil && key.Verify(nonce, sig) == nil
 }
 
-// userOf is the common name of a user's certificate. Those of nodes and gateways have a DNS
-// name in the domain that does not exist; what they are called is no user's name.
+// userOf returns the common name of a user's certificate. It returns "" for the certificate of a node or gateway, which has a DNS
+// name in the reserved domain .kvorum.
 func userOf(c *x509.Certificate) string {
 	if slices.ContainsFunc(c.DNSNames, func(name string) bool { return strings.HasSuffix(name, ".kvorum") }) {
 		return ""

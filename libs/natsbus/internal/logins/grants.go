@@ -7,9 +7,9 @@ import (
 	"github.com/kvorum/kvorum/libs/natsbus/internal/accounts"
 )
 
-// A connection keeps the permissions of its login, and the server forgets a subscription that it has
-// refused. So a client with a refused subscription that its user may now have is disconnected, whether
-// the grant or the refusal comes first. It logs in and subscribes again.
+// A connection keeps the permissions that it had at its login, and the server forgets a subscription that it has refused. So if a
+// client was refused a subscription that its user may now have, it is disconnected, whether the grant or the refusal came first.
+// It then logs in and subscribes again.
 
 // refusedBytesMax bounds the refused subjects that are kept for a connection.
 const refusedBytesMax = 4096
@@ -21,7 +21,7 @@ type refused struct {
 	outdated bool // the user's permissions have changed since the login
 }
 
-// anyAllowed reports whether one of the subjects is allowed, or some are unknown.
+// anyAllowed reports whether one of the refused subjects is now allowed. It also returns true if some subjects were not recorded.
 func (r *refused) anyAllowed(allowed func(subject string) bool) bool {
 	return r.bytes > refusedBytesMax || slices.ContainsFunc(r.subjects, allowed)
 }
@@ -54,12 +54,13 @@ func (l *Logins) noteRefusal(id uint64, subject string) {
 	}
 	allows := func(client accounts.Client) bool { return accounts.MaySubscribe(client, l.cfg.InboxPrefixes)(subject) }
 	if r.outdated && slices.ContainsFunc(l.granted[c.Account().GetName()], allows) {
-		go l.Connections.Disconnect(id) // closing logs as well, and the server holds the lock of its logger
+		go l.Connections.Disconnect(id) // on another goroutine: closing logs, and the server holds its logger's lock
 	}
 }
 
-// outdate takes the connections of a principal that has gained permissions, and returns those that must log in again.
-// A leaf node reports no refusals, so its link ends if it would import other events. l.mu is locked.
+// outdate marks the clients of a principal that has gained permissions as outdated, and returns the connections that must log in
+// again. A leaf node reports no refusals, so its link is returned if a new login would import different events. The caller holds
+// l.mu.
 func (l *Logins) outdate(client accounts.Client, clients, links []uint64) (ended []uint64) {
 	allowed := accounts.MaySubscribe(client, l.cfg.InboxPrefixes)
 	for _, id := range clients {

@@ -10,9 +10,9 @@ import (
 	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
 )
 
-// inboxGuard sees refused subscriptions. It takes all permissions from a connection whose inbox was refused.
-// Otherwise its writes would be applied and never answered. The server reports a refusal only to its logger, but does
-// so before it reads the connection's next message.
+// inboxGuard watches the server's log for refused subscriptions. If a connection's inbox is refused, it removes all of the
+// connection's permissions; otherwise the client's writes would be applied but never answered. The server reports a refusal only
+// to its logger, but does so before it reads the connection's next message.
 type inboxGuard struct {
 	server.Logger
 	logins *Logins
@@ -32,8 +32,8 @@ func (g *inboxGuard) Errorf(format string, v ...any) {
 	g.Logger.Errorf(format, v...)
 }
 
-// block refuses all further messages and subscriptions of a connection that is limited to a list
-// of inbox prefixes. It reports whether it has.
+// block refuses all further messages and subscriptions of a connection that is limited to a list of inbox prefixes. It reports
+// whether it has blocked the connection.
 func (l *Logins) block(id uint64) bool {
 	c := l.srv.GetClient(id)
 	if c == nil {

@@ -15,9 +15,10 @@ import (
 
 var errNodeFull = api.Errorf(api.KindOverloaded, "the node is near its limit of connections")
 
-// withinShare reports whether the owner of a connection may have another, and otherwise tells the client why not.
+// withinShare reports whether a new connection is within its owner's share of the server's connections. If not, it queues an
+// error message for the client. It also installs the flow control for a client.
 func (l *Logins) withinShare(c server.ClientAuthentication, client accounts.Client, proof Credentials) bool {
-	if proof.Address == "pipe" { // this process takes no descriptor
+	if proof.Address == "pipe" { // an in-process connection uses no file descriptor
 		return true
 	}
 	owner, rank := flowcontrol.Owner{User: cmp.Or(proof.Proven, client.Name, client.Principal)}, flowcontrol.Ordinary
@@ -43,7 +44,7 @@ func (l *Logins) LimitConnections(admit func(principal string, open int) bool) {
 	l.admitConnection = admit
 }
 
-// OnConnectionLimit has the server tell f the principal of each client that it refuses for LimitConnections.
+// OnConnectionLimit sets a function that is called with the principal of each client that LimitConnections refuses.
 func (l *Logins) OnConnectionLimit(f func(principal string)) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -67,7 +68,8 @@ func (l *Logins) withinConnectionLimit(c server.ClientAuthentication, principal 
 	return l.admitConnection(principal, open)
 }
 
-// admitWithinLimit is admit, but checks the principal's connections before it refuses a client for their number.
+// admitWithinLimit calls admit. If the principal's connection limit is reached, it checks for dead connections, and tries once
+// more without counting them.
 func (l *Logins) admitWithinLimit(c server.ClientAuthentication, client accounts.Client, revision uint64) (bool, error) {
 	in, err := l.admit(c, client, revision, nil)
 	if err == errConnectionLimit {

@@ -32,14 +32,13 @@ type Config struct {
 	Password            string // of the internal users
 	Secrets             embedded.Secrets
 	InboxPrefixes       []string
-	MaxControlLineBytes int32                                      // of a connection that has sent CONNECT
+	MaxControlLineBytes int32                                      // applies to a connection after its CONNECT
 	Login               func(Credentials) (accounts.Client, error) // may be nil
 }
 
-// Logins authenticates the connections to a server of the client bus. The server has the account and the
-// permissions of each.
+// Logins authenticates the connections to a server of the client bus, and assigns each its account and permissions.
 type Logins struct {
-	Max         int    // connections
+	Max         int    // the limit on the number of connections
 	Operator    string // the public key of an operator that signs nothing
 	Uploads     *flowcontrol.Uploads
 	Leafs       *leafs.Guard       // set by SetServer
@@ -66,7 +65,7 @@ type Logins struct {
 	refusedConnection func(principal string)                // see OnConnectionLimit
 }
 
-// New returns logins at which clients wait until Open is called.
+// New returns a Logins. Clients wait at their login until Open is called.
 func New(cfg Config, connectionsMax int) (*Logins, error) {
 	operator, err := nkeys.CreateOperator()
 	if err != nil {
@@ -84,7 +83,7 @@ func New(cfg Config, connectionsMax int) (*Logins, error) {
 // Open lets clients enter.
 func (l *Logins) Open() { close(l.prepared) }
 
-// backlog returns the most bytes that wait for one of this process's own connections, or for a route.
+// backlog returns the largest number of bytes that is queued for any one of this process's own connections or for a route.
 func (l *Logins) backlog() int64 {
 	l.mu.Lock()
 	own := slices.Collect(maps.Keys(l.own))
@@ -92,11 +91,12 @@ func (l *Logins) backlog() int64 {
 	return natsx.Backlog(l.srv, own)
 }
 
-// ownPendingBytes replaces the clients' limit for this process's own connections, since closing one loses
-// the requests of all clients. It has room for what routes and leaf links deliver, which are never paused.
+// ownPendingBytes is the slow consumer limit of this process's own connections. It is higher than that of clients, because
+// closing such a connection loses the requests of all clients. It has room for the messages from routes and leaf links, which are
+// not paused like clients.
 const ownPendingBytes = 256 << 20
 
-// loginAttempts is how often Login is asked for one connection while the users change.
+// loginAttempts bounds the calls of Login for one connection. Login is called again if the users change during a call.
 const loginAttempts = 5
 
 // Check implements server.Authentication. The server calls it without locks on the connection's reading
@@ -145,7 +145,7 @@ func (l *Logins) Check(c server.ClientAuthentication) bool {
 			return in
 		}
 	}
-	// Clients reconnect forever, except after two authorization errors.
+	// Close without an authorization error: clients stop reconnecting after two of those.
 	_ = l.srv.DisconnectClientByID(c.GetID()) // fails if it has left
 	return false
 }
@@ -159,11 +159,11 @@ func tellRefusal(c server.ClientAuthentication, err error) {
 	}
 }
 
-// enter admits a client that Login has accepted, unless a limit refuses it, and reports the outcome
-// to the client's Admitted. It returns false and no error if Login must be asked again.
+// enter admits a client that Login has accepted, unless a limit refuses it, and passes the outcome to client.Admitted. It returns
+// false and no error if the users have changed, so that Login must be called again.
 func (l *Logins) enter(c server.ClientAuthentication, client accounts.Client, proof Credentials, revision uint64) (in bool, err error) {
 	report := client.Admitted
-	client.Admitted = nil // the grants outlive the login, and must not keep its credentials
+	client.Admitted = nil // client is kept in l.granted, and this closure would keep the credentials in memory
 	if c.Kind() == server.LEAF {
 		client = accounts.AtLeaf(client)
 	}
@@ -198,8 +198,8 @@ func (l *Logins) revised() uint64 {
 	return l.revision
 }
 
-// admit makes a connection the client's. It does nothing if the users were revised since
-// the revision at which Login was asked.
+// admit gives a connection the account and permissions of client. It does nothing and returns false if the users have changed
+// since revision, at which Login was called.
 func (l *Logins) admit(c server.ClientAuthentication, client accounts.Client, revision uint64, silent []uint64) (bool, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

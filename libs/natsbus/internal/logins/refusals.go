@@ -18,7 +18,7 @@ type Refusal struct {
 	Principal string // empty if the client is anonymous or already disconnected
 }
 
-// OnRefusal has the server report every refusal to f, which must not block.
+// OnRefusal sets a function that is called for every refusal, and must not block.
 func (l *Logins) OnRefusal(f func(Refusal)) { l.refusals.report.Store(&f) }
 
 // refusalLog finds refusals in the server's log, the only place where it reports them.
@@ -42,7 +42,8 @@ func (l *refusalLog) Errorf(format string, v ...any) {
 	l.Logger.Errorf(format, v...)
 }
 
-// principal asks the server, because the log's labels are stale after a second CONNECT.
+// principal returns the principal of a connection. It asks the server, because the labels in the log are stale after a second
+// CONNECT.
 func (l *refusalLog) principal(id uint64) string {
 	l.lookup.Lock()
 	defer l.lookup.Unlock()

@@ -10,7 +10,8 @@ import (
 	"github.com/kvorum/kvorum/libs/natsbus/internal/leafs"
 )
 
-// Revise gives the ids of the connections to end, and whether anonymous clients are refused.
+// Revise returns the ids of the connections that must be closed after a change of users, and whether anonymous clients are now
+// refused. See natsbus.ClientBus.Revise.
 func (l *Logins) Revise(now func(string) (accounts.Client, bool)) (ended []uint64, required bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -49,7 +50,7 @@ func (l *Logins) clients(principal string) (ids []uint64) {
 	}
 	all, err := l.srv.Connz(&server.ConnzOptions{Account: account, Limit: math.MaxInt})
 	if err != nil {
-		return nil // it is never refused with these options
+		return nil // it fails only for invalid options
 	}
 	for _, c := range all.Conns {
 		if !l.own[c.Cid] {
@@ -59,15 +60,15 @@ func (l *Logins) clients(principal string) (ids []uint64) {
 	return ids
 }
 
-// equal reports whether two clients got the same.
+// equal reports whether two logins have the same Since and the same permissions.
 func equal(c, other accounts.Client) bool {
 	return c.Since == other.Since && slices.Equal(c.Allow, other.Allow) && slices.Equal(c.Deny, other.Deny) &&
 		slices.Equal(c.InboxPrefixes, other.InboxPrefixes)
 }
 
-// lacks reports whether a client that got before must log in again or could subscribe to
-// something that c cannot. It may also say so of one that could not, where several subjects
-// together cover another.
+// lacks reports whether a client that logged in as before must log in again, now that its principal's identity is c. That is so
+// if Since has changed, or if before allows a subscription that c does not. It may report true needlessly if a subject is covered
+// only by several of c's subjects together.
 func lacks(c, before accounts.Client) bool {
 	if c.Since != before.Since {
 		return true
@@ -81,13 +82,13 @@ func lacks(c, before accounts.Client) bool {
 	})
 }
 
-// filtered reports whether before is denied a subject that c is not. The server leaves such events out of present and
-// future wildcard subscriptions without refusing them, so any connection may be affected.
+// filtered reports whether before is denied a subject that c is allowed. The server silently filters denied events out of
+// wildcard subscriptions instead of refusing them, so any connection may be affected, and all must log in again.
 func filtered(before, c accounts.Client) bool {
 	return slices.ContainsFunc(before.Deny, func(denied string) bool { return !accounts.Covered(denied, c.Deny) })
 }
 
-// whoIs asks now about a principal, and of leaf nodes without one about anonymous clients.
+// whoIs calls now for a principal. For anonymous leaf nodes, it calls now for the anonymous principal.
 func whoIs(principal string, now func(string) (accounts.Client, bool)) (accounts.Client, bool) {
 	if principal != accounts.PrincipalLeaf {
 		return now(principal)

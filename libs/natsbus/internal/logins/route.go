@@ -24,8 +24,9 @@ func (l *Logins) SetRoute(r *localroute.Route) {
 // Route returns the route of SetRoute, or nil.
 func (l *Logins) Route() *localroute.Route { return l.route.Load() }
 
-// serves reports whether Kvorum is sure to answer a client's requests on a subject. Others can get no reply, or the server's
-// "no responders", which it does not count as a message. Interest would not tell, because subjects are mapped later.
+// serves reports whether Kvorum is sure to answer a request on a subject. Other requests may get no reply, or the server's "no
+// responders" status, which the server does not count as a delivered message. Checking for subscribers would not work, because
+// the subject is mapped later.
 func (l *Logins) serves(subject string) bool {
 	if ops.Find(subject).Has(ops.Separate | ops.Fanout) { // the named node or the fan-out may not be running
 		return false

@@ -1,7 +1,7 @@
-// Package natsx holds what depends on nats-server beyond its documented API, and lists the rest.
-// The compiler checks none of it, so TestServerVersion pins the versions. A program that was linked
-// with another version checks the fields, and the behavior that safety or a bound depends on, at its start: see Verify.
-// docs/internals/private-apis.md says which public API would replace each use. Add no further one.
+// Package natsx holds the code that depends on nats-server beyond its documented API, and lists the other such dependencies in
+// natsbus. The compiler checks none of them, so TestServerVersion pins the tested versions. A program that was linked with
+// another version checks at startup the fields, and the behavior on which safety or a limit depends: see Verify.
+// docs/internals/private-apis.md says which public API would replace each use. Do not add further uses.
 //
 // To support another version, check each item below against its difference from the last one, adapt
 // the code, and add it to testedVersions. Then run "make test-newest", and review the section on

@@ -37,8 +37,8 @@ func Counters(c server.ClientAuthentication) func() (received, delivered int64, 
 	}
 }
 
-// LastRoute returns a function for the subject of the subscription by which a route got a client's last
-// message, or nil. Only the callback of InterceptReads may call it.
+// LastRoute returns a function that tells where a client's last message was routed: it returns the subject of the matching
+// subscription on a route, or nil. Only the callback of InterceptReads may call that function.
 func LastRoute(c server.ClientAuthentication) func() []byte {
 	return func() []byte {
 		targets := reflect.ValueOf(c).Elem().FieldByName("in").FieldByName("rts")
@@ -52,9 +52,9 @@ func LastRoute(c server.ClientAuthentication) func() []byte {
 // PauseReading keeps the server from reading a connection, for as long as hold returns true and the
 // connection is open. A read that is in progress ends first. Closing the connection waits for hold.
 //
-// The server has no such function. This takes the lock with which Go serializes the reads of a socket.
-// That lock is not fair: without an idle processor, the reader always takes it again first. So something
-// else must block the reader between two reads.
+// The server has no API for this. PauseReading takes the lock with which Go serializes the reads of a socket. That lock is not
+// fair: without an idle processor, the server's reader always takes it again first. So the reader must also be blocked between
+// two reads, by interceptedConn.gate or by interruptReader.
 func PauseReading(c server.ClientAuthentication, hold func() bool) {
 	socket, ok := Socket(c).(syscall.Conn)
 	if !ok {
@@ -100,9 +100,9 @@ func interruptReader(ctx context.Context, c server.ClientAuthentication) {
 	}
 }
 
-// KeepAlive keeps both ends from closing a leaf link as stale, while PINGs and PONGs wait behind its unread
-// messages. It sends an unsolicited PONG, and counts at most one of the server's own PINGs as unanswered.
-// It must not be called by the hold function of PauseReading, which a close awaits under the same mutex.
+// KeepAlive keeps both ends from closing a leaf link as stale, while PINGs and PONGs wait behind its unread messages. It sends an
+// unsolicited PONG, and counts at most one of the server's own PINGs as unanswered. It must not be called from the hold function
+// of PauseReading: closing a connection waits for hold while it holds the mutex that KeepAlive needs.
 func KeepAlive(c server.ClientAuthentication) (open bool) {
 	locked(c, func(client reflect.Value) {
 		writer := *field[*sync.Cond](client.FieldByName("out"), "sg")

@@ -10,8 +10,9 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 )
 
-// Interest tells who subscribes in an account. The server's API does not tell its own clients from those of other servers.
-// A subscription counts before the server answers the PING that follows it, also one from an account that imports from this one.
+// Interest answers who subscribes to a subject in an account. The server's API does not distinguish its own clients from those of
+// other servers. A subscription is visible here before the server answers the PING that follows it, even if it was made in an
+// account that imports from this one.
 type Interest struct {
 	list  *server.Sublist
 	mu    *sync.RWMutex
@@ -61,8 +62,8 @@ func (i Interest) Copies(subject string) int {
 	return plain + queued
 }
 
-// any reports whether the connection of any subscriber of a subject satisfies is. That is called without a lock, and may read only
-// what is constant after the handshake.
+// any reports whether the function is returns true for the connection of any subscriber of a subject. The function is called
+// without a lock, so it may read only fields that are constant after the handshake.
 func (i Interest) any(subject string, is func(client reflect.Value) bool) bool {
 	if !i.list.HasInterest(subject) {
 		return false

@@ -12,9 +12,9 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 )
 
-// ThrottleProducers makes the server slow down the clients that publish to the route of another
-// server, from three quarters of a backlog on. It has a single option for routes and clients, and
-// closes only clients at that backlog.
+// ThrottleProducers makes the server stall the clients that publish to the route of the server remoteID, once the route's queue
+// reaches three quarters of backlog. The server's own option, MaxPending, cannot be used: it also sets the backlog at which
+// clients are closed as slow consumers.
 func ThrottleProducers(srv *server.Server, remoteID string, backlog int64) {
 	eachRoute(srv, remoteID, func(client reflect.Value) { *field[int64](client.FieldByName("out"), "mp") = backlog })
 }
@@ -29,7 +29,7 @@ func DisableTimeouts(srv *server.Server, remoteID string) {
 			if timer := field[*time.Timer](client.FieldByName("ping"), "tmr"); *timer == nil || (*timer).Stop() {
 				*timer = nil
 			} else {
-				fired = true // its function waits for the lock, and will set a new timer
+				fired = true // the timer has fired; its function is waiting for the lock, and will set a new timer
 			}
 		})
 	}
@@ -93,7 +93,7 @@ func clientType() reflect.Type {
 	return reflect.TypeOf((*server.Server).GetClient).Out(0).Elem()
 }
 
-// SetMaxSubscriptions sets the limit of one connection. Those that it has stay.
+// SetMaxSubscriptions sets the subscription limit of one connection. Existing subscriptions are kept.
 func SetMaxSubscriptions(c server.ClientAuthentication, n int) {
 	locked(c, func(client reflect.Value) { *field[int32](client, "msubs") = int32(n) })
 }

@@ -71,8 +71,8 @@ func ParseViolation(format string, args []any) (v Violation, ok bool) {
 	return v, true
 }
 
-// UnknownAccount reports whether the format of an error is about another server's subscription in an
-// account that this one lacks. That is every subscription of a user who has not logged in here.
+// UnknownAccount reports whether the format of an error is about another server's subscription in an account that this server
+// lacks. The server logs that error for every subscription of a user who has not logged in at this node.
 func UnknownAccount(format string) bool {
 	return strings.HasSuffix(format, "Unknown account %q for remote subject %q")
 }
@@ -102,11 +102,11 @@ var connection = regexp.MustCompile(`^(\S+):[0-9]+ - [a-z]+:[0-9]+ - |:[0-9]+->|
 func WithoutConnection(text string) string { return connection.ReplaceAllString(text, "$1 ") }
 
 var expected = []string{
-	"Plaintext passwords detected",                 // they are random, and never leave the process
+	"Plaintext passwords detected",                 // the passwords are random, and never leave the process
 	"Maximum payloads over",                        // a Raft message may be large
 	"Error trying to connect to route (attempt 1)", // the other server may be starting
 	"Unknown account",                              // a principal has one only where it has logged in
-	"Websocket not configured with TLS",            // it is as open as the client port
+	"Websocket not configured with TLS",            // the client port has no TLS either
 	"use of closed network connection",             // this process has closed a route, and has said why
 	"Producer was stalled",                         // see ThrottleProducers
 	// The configuration's VerifyConnection verifies them.

@@ -24,9 +24,9 @@ const (
 	leafInfos   = `INFO {"compression":"off"}` + "\r\nINFO {"
 )
 
-// prober is the authentication and the logger of a scratch server. With them it checks the behavior
-// whose loss nothing else would reveal: the log texts that trigger the guards of leaf nodes, routes and
-// inboxes, who subscribes, the detection of reloads, the PING that tells live clients from dead ones, and bounds (probebounds.go).
+// prober acts as the authenticator and the logger of a scratch server. It checks the behavior of nats-server that could otherwise
+// change unnoticed: the log messages that trigger the guards of leaf nodes, routes and inboxes, the lookup of subscribers, the
+// detection of reloads, the PING that finds dead clients, and the limits in probebounds.go.
 type prober struct {
 	srv      *server.Server
 	password string
@@ -43,7 +43,8 @@ type prober struct {
 	lost      []string // the other bounds that do not work
 }
 
-// run starts a scratch server on the loopback interface, which admits nobody else. It fails if that is not safe to use.
+// run starts a scratch server on the loopback interface that admits only the prober, and runs the checks. It fails if the linked
+// nats-server is not safe to use.
 func (p *prober) run() (err error) {
 	defer func() {
 		if failure := p.panicked.Load(); failure != nil {
@@ -81,7 +82,8 @@ func (p *prober) run() (err error) {
 	return cmp.Or(p.checkRoute(route), p.checkLeaf(opts), p.checkBounds(opts.Port), p.checkClient(opts))
 }
 
-// checkRoute verifies that a route can be identified before its first subscription is read, and that this is told from a client's.
+// checkRoute verifies that a route can be identified before its first subscription is read, and that its subscriptions can be
+// distinguished from a client's.
 func (p *prober) checkRoute(route *probeConn) error {
 	const info = `INFO {"server_id":"other-id","server_name":"other","cluster":"probe","proto":1,"export":{"deny":["identity"]}}`
 	if !route.exchange(info+"\r\nRS+ $G remote\r\nPING\r\n", "PONG") || !p.registered.Load() {
@@ -117,8 +119,8 @@ func (p *prober) checkLeaf(opts *server.Options) error {
 	return nil
 }
 
-// checkValidLeaf verifies that a server that has refused an invalid cluster name did so for that name.
-// It needs no guard then.
+// checkValidLeaf is called if the server has itself refused an invalid cluster name, in which case it needs no guard. It verifies
+// that the name was the reason, by connecting with a valid name.
 func (p *prober) checkValidLeaf(opts *server.Options) error {
 	conn, err := p.dial(opts.LeafNode.Port, leafOptions+`"cluster":"ab"`, nil)
 	if err != nil {

@@ -46,7 +46,7 @@ func (p *prober) checkBounds(port int) error {
 		if !bound.works(conn, *p.conn.Load()) {
 			p.lost = append(p.lost, bound.lost)
 		}
-		_ = conn.Close() // the server may have been first
+		_ = conn.Close() // the server may have closed it already
 	}
 	if p.lostReads == nil {
 		p.lostReads = p.checkReads(port)
@@ -91,7 +91,7 @@ func (r *readProbe) before(m Partial) (bytesMax int) {
 	return probeReadBytes
 }
 
-// checkReads verifies what the turns of large messages and the pauses of publishers need to know.
+// checkReads verifies the information that InterceptReads gives to flowcontrol.Uploads and flowcontrol.Publishers.
 func (p *prober) checkReads(port int) error {
 	reads := new(readProbe)
 	p.reads.Store(reads)

@@ -26,8 +26,8 @@ func (p Partial) Subject() []byte { return *p.subject }
 // Size returns about the size of the whole message, or 0 if there is none.
 func (p Partial) Size() int { return cap(*p.buffer) }
 
-// ID distinguishes a message of more than a few kilobytes from those whose IDs the caller has kept.
-// It is nil if there is no message. Without changes it.
+// ID identifies a message of more than a few kilobytes by the address of its buffer, so it differs from any earlier ID that the
+// caller still holds. It is nil if there is no message. A call of Without changes the ID.
 func (p Partial) ID() *byte {
 	if p.Size() == 0 {
 		return nil
@@ -35,7 +35,7 @@ func (p Partial) ID() *byte {
 	return &(*p.buffer)[:1][0]
 }
 
-// Without runs wait without the memory for the rest of the message, which the server has allocated already.
+// Without calls wait, and meanwhile releases the memory that the server has already allocated for the rest of the message.
 func (p Partial) Without(wait func()) {
 	size := p.Size()
 	*p.buffer = slices.Clone(*p.buffer)
@@ -63,13 +63,13 @@ func (c *interceptedConn) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// InterceptReads has the server call before ahead of each read of a connection's socket, and without a
-// message after a read that has failed. before limits the size of the read. InterceptReads must be
-// called during the connection's login.
+// InterceptReads makes the server call before ahead of each read from a connection's socket. before returns the maximum size of
+// the read. It is also called after a failed read, with a Partial whose Failed method returns true. InterceptReads must be called
+// during the connection's login.
 //
-// It replaces the socket below TLS, because the server recognizes TLS by the type of the connection. It
-// does nothing if the server is writing to it, which a client can cause only by a PING before its CONNECT,
-// or if Verify has warned of it.
+// It replaces the socket below TLS, because the server recognizes TLS by the type of the connection. It does nothing if the
+// server is writing to the socket, which a client can cause only by a PING before its CONNECT. It also does nothing if Verify has
+// found that reads cannot be intercepted.
 func InterceptReads(c server.ClientAuthentication, before func(Partial) (bytesMax int)) {
 	if v := verified(); !v.noReads {
 		interceptReads(c, !v.noTLSReads, before)
@@ -121,8 +121,8 @@ func Queued(c server.ClientAuthentication) func() int64 {
 	}
 }
 
-// Backlog returns the most bytes that the server has yet to write to one of the clients with these ids,
-// or to one route. Routes of pinned accounts do not count.
+// Backlog returns the largest number of bytes that is queued for any one of the given clients or for any route. Routes of pinned
+// accounts are not included.
 func Backlog(srv *server.Server, clients []uint64) (most int64) {
 	measure := func(client reflect.Value) { most = max(most, *field[int64](client.FieldByName("out"), "pb")) }
 	for _, id := range clients {

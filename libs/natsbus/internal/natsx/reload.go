@@ -39,8 +39,8 @@ func (r *Reloader) InReload() bool {
 	return marked
 }
 
-// Register is c.RegisterUser, but never during a reload. That reads each client's account and then writes it
-// back, which would return a client that has just logged in to the global account.
+// Register calls c.RegisterUser, but never during a reload. A reload reads each client's account and then writes it back, which
+// could move a client that has just logged in back to the global account.
 func (r *Reloader) Register(c server.ClientAuthentication, user *server.User) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()

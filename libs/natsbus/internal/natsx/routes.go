@@ -10,8 +10,8 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 )
 
-// SetLogger installs a server's logger, with the debug messages that RouteRegistered needs. It must precede the start:
-// it locks the log, and a logger that calls the server would deadlock with it.
+// SetLogger installs a server's logger, and enables the debug messages that RouteRegistered needs. Call it before the server
+// starts: it takes the lock of the log, and could deadlock with a logger that is calling the server.
 func SetLogger(srv *server.Server, log server.Logger) { srv.SetLoggerV2(log, true, false, false) }
 
 var routeRegistered = regexp.MustCompile(` - Registering remote route %q`)
@@ -62,8 +62,8 @@ func Routes(srv *server.Server) (all []Route) {
 	return all
 }
 
-// StopRedialing keeps the server from opening a route again that is not among its configured ones. It would do so
-// without a pause, for as long as the other server accepts connections.
+// StopRedialing keeps the server from redialing a route that it has only learned by gossip. It would otherwise redial without a
+// pause, for as long as the other server accepts connections.
 func (r Route) StopRedialing() {
 	if r.configured {
 		return

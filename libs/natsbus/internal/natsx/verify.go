@@ -23,8 +23,8 @@ var testedVersions = []string{"2.15.3", "2.15.4"}
 
 // verdict is the result of the checks at the start.
 type verdict struct {
-	err      error    // something is lost that safety depends on
-	warnings []string // about the bounds that are lost
+	err      error    // a behavior that safety depends on is missing
+	warnings []string // about the limits that do not work
 	// noReads disables InterceptReads, and noTLSReads does so for connections with TLS.
 	noReads, noTLSReads bool
 }
@@ -44,8 +44,8 @@ var verified = sync.OnceValue(func() (v verdict) {
 
 const withoutReads = "bursts of large writes can exhaust the memory, and bursts without reply subjects can be lost"
 
-// Verify returns an error if the program was linked with a release of nats-server that it cannot use safely. If only
-// bounds are lost, the program continues without them, and the warnings say so. The checks run once.
+// Verify returns an error if the program was linked with a release of nats-server that it cannot use safely. If only some
+// resource limits do not work, the program continues without them, and the warnings say so. The checks run once.
 func Verify() (warnings []string, err error) { return verified().warnings, verified().err }
 
 func verify(linked string, required, forReads []privateField) (v verdict) {
@@ -91,8 +91,8 @@ type privateField struct {
 
 func fieldOf[T any](path string) privateField { return privateField{path, reflect.TypeFor[T]()} }
 
-// privateFields and readFields list all that this package reads or writes by reflection, except client.flags, whose
-// type is unexported too. The probe uses that.
+// privateFields and readFields list all fields that this package reads or writes by reflection. The exception is client.flags,
+// whose type is unexported too; the probe checks that field by using it.
 var privateFields = []privateField{
 	fieldOf[sync.RWMutex]("mu"),
 	fieldOf[int64]("stats.inClientMsgs"),

@@ -12,9 +12,9 @@ const (
 	clocksApart = 5 * time.Second
 )
 
-// ahead is by how much another clock is certainly ahead of this one, negative for
-// behind, where an answer with its time came within took after a question that was
-// sent at sent: it was read at some moment between the two.
+// ahead returns the minimum amount by which another node's clock is ahead of this one; the result is negative if it is behind.
+// theirs is the other clock's time in the reply to a request that was sent at sent and answered after took. That clock was read
+// at some moment in between.
 func ahead(theirs, sent time.Time, took time.Duration) time.Duration {
 	switch d := theirs.Sub(sent); {
 	case d > took:
@@ -25,8 +25,7 @@ func ahead(theirs, sent time.Time, took time.Duration) time.Duration {
 	return 0
 }
 
-// compareClocks notes how far a peer's clock is off, and logs when it becomes too much
-// and when it is right again.
+// compareClocks records a peer's clock skew, and logs when it reaches clocksApart and when it falls below again.
 func (b *Bus) compareClocks(p *peer, answered string, sent time.Time, took time.Duration) {
 	theirs, err := strconv.ParseInt(answered, 10, 64)
 	if err != nil {
@@ -42,7 +41,7 @@ func (b *Bus) compareClocks(p *peer, answered string, sent time.Time, took time.
 	}
 }
 
-// clockProblem says that a clock is too far ahead, or behind; empty: it is not.
+// clockProblem describes a clock skew of at least clocksApart. It returns "" for a smaller skew.
 func clockProblem(ahead time.Duration) string {
 	side := "ahead of"
 	if ahead < 0 {

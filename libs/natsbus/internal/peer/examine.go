@@ -6,7 +6,7 @@ import (
 	"github.com/kvorum/kvorum/libs/natsbus/internal/embedded"
 )
 
-// examinePeer notes what stands in the way to a member that is away.
+// examinePeer diagnoses why a member is unreachable, and logs the result if it has changed.
 func (b *Bus) examinePeer(p *peer) {
 	at := p.at.Load()
 	if at.Address == "" {
@@ -19,8 +19,8 @@ func (b *Bus) examinePeer(p *peer) {
 	}
 }
 
-// Trouble says for people why a peer cannot be reached, or what else is wrong
-// between it and this node; empty: nothing that is known.
+// Trouble returns a message for operators that says why a peer is unreachable, or that its clock is skewed. It returns "" if no
+// problem is known.
 func (b *Bus) Trouble(id uint64) string {
 	p := b.peer(id)
 	if p == nil {

@@ -20,8 +20,7 @@ import (
 //	                                                          |
 //	                  repeated to the end:  length 4 | raftpb.Message
 //
-// The checksum is over everything before it and everything after it. A frame
-// holds at least one message.
+// The checksum covers the whole frame except its own four bytes. A frame holds at least one message.
 const (
 	frameVersion     = 1
 	frameCRCOffset   = 25
@@ -34,7 +33,7 @@ var errFrame = errors.New("natsbus: bad frame")
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// address says whose a frame is.
+// address holds the cluster, sender and target ids in a frame's header.
 type address struct {
 	cluster, sender, target uint64
 }

@@ -9,7 +9,7 @@ import (
 
 // Bounds of the peer bus.
 const (
-	// FrameGoalBytes is where a frame of several Raft messages is closed.
+	// FrameGoalBytes is the size beyond which no further Raft message is added to a frame.
 	FrameGoalBytes = 1 << 20
 	// MaxMessageBytes bounds one encoded Raft message, unless its entry is above the default
 	// --max-request-bytes. Send refuses one above messageBytesCeiling.
@@ -18,8 +18,8 @@ const (
 	// PeerQueueBytes bounds the encoded messages that wait for one peer. Past
 	// it Send returns false.
 	PeerQueueBytes = 32 << 20
-	// RouteBacklogBytes bounds what the embedded server holds of one peer's log entries: a
-	// full window and the largest message. Then the sender waits and its queue fills.
+	// RouteBacklogBytes bounds the log entries that the embedded server queues for one peer: a full sendWindow plus the largest
+	// message. Beyond that the sender waits, and its outbox fills.
 	RouteBacklogBytes = embedded.RouteBacklogBytes
 
 	// SnapshotChunkBytes is the unit in which snapshots and log entries are acknowledged. The
@@ -32,9 +32,9 @@ const (
 	// MaxSnapshotHeaderBytes bounds the header of a snapshot.
 	MaxSnapshotHeaderBytes = 1 << 20
 
-	// ReachableWithin is how recently a near peer must have been heard to be Reachable, at the
-	// default election timeout. A peer is probed every probeEvery while it is silent or its
-	// round trip is above distantRoundTrip, and otherwise every measureEvery.
+	// ReachableWithin is how recently a nearby peer must have been heard from to be Reachable, at the default election timeout. A
+	// peer is probed every probeEvery while it is silent or its round trip is above distantRoundTrip, and otherwise every
+	// measureEvery.
 	ReachableWithin  = time.Second
 	probeEvery       = 500 * time.Millisecond
 	measureEvery     = 5 * time.Second

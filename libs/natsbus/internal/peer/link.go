@@ -48,8 +48,8 @@ func (c *linkCounters) roundTrip(took time.Duration) {
 
 func (c *linkCounters) lastRoundTrip() time.Duration { return time.Duration(c.last.Load()) }
 
-// measuredProbe is a regular probe. Its answer counts for as long as the route waits for a pong, so
-// several may be in progress.
+// measuredProbe sends a periodic probe and records its round trip. It waits as long as the route waits for a PONG, so several
+// probes may be in progress.
 func (b *Bus) measuredProbe(p *peer) {
 	began := time.Now()
 	result := b.probe(p, b.cfg.timing().RoutePing())
@@ -74,7 +74,7 @@ func (b *Bus) CallTimeout(id uint64) time.Duration {
 	return timeout
 }
 
-// Link returns the measurements of a peer since it became one.
+// Link returns the measurements for a peer since it was added.
 func (b *Bus) Link(id uint64) (l Link, ok bool) {
 	p := b.peer(id)
 	if p == nil {

@@ -19,13 +19,13 @@ type Peer struct {
 // that sends Raft messages before this one learns that it is a member.
 type peer struct {
 	id      uint64
-	at      atomic.Pointer[Peer] // without an address where it is not known to be a member
+	at      atomic.Pointer[Peer] // has no address if the node is not known to be a member
 	control *outbox              // all Raft messages but appends
 	appends *outbox
-	heard   atomic.Int64 // time since PeerBus.start of the last sign of life, 0: never
-	trigger wait.Signal  // something closed: look whether it lives
+	heard   atomic.Int64 // when the peer was last heard from, as time since Bus.start; 0 if never
+	trigger wait.Signal  // a route has closed, so check whether the peer is alive
 	link    linkCounters
-	// What is wrong with it, for people: see Trouble.
+	// These describe the peer's problems for operators: see Trouble.
 	diagnosis atomic.Pointer[string] // as last examined
 	clock     atomic.Int64           // by how many nanoseconds its clock is certainly ahead
 
@@ -35,8 +35,8 @@ type peer struct {
 
 func (p *peer) name() string { return p.at.Load().Name }
 
-// SetMembers says, by their ids, which nodes are members of the cluster and which ones
-// were removed from it. The node itself is ignored in both. Until the next call:
+// SetMembers sets the members of the cluster, and the ids of the nodes that were removed from it. This node's own id is ignored
+// in both. Until the next call:
 //   - The bus connects to the members, each at its address, and tries forever. Connections
 //     to members that stay at their address are left alone, with all that is under way on
 //     them; those that it made to others are closed.
@@ -105,8 +105,8 @@ func (b *Bus) adopt(members map[uint64]Peer, removed []uint64) (gone []uint64) {
 	return gone
 }
 
-// place notes where a peer is, and begins to work for it if it is new. It returns nil
-// for the node itself and for a removed one. b.mu is locked.
+// place records the address of a peer, and starts its goroutines if it is new. It returns nil for this node itself and for a
+// removed node. The caller holds b.mu.
 func (b *Bus) place(id uint64, at Peer) *peer {
 	if id == b.cfg.NodeID || b.removed[id] {
 		return nil
@@ -128,14 +128,15 @@ func (b *Bus) place(id uint64, at Peer) *peer {
 	return p
 }
 
-// peer returns nil for a node that is none.
+// peer returns the peer with the given id, or nil if there is none.
 func (b *Bus) peer(id uint64) *peer {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.peers[id]
 }
 
-// sender is the peer that a Raft message is from; nil: it is not to be taken.
+// sender returns the peer that has sent a Raft message, and adds it if it is unknown. It returns nil if the message must be
+// dropped.
 func (b *Bus) sender(id uint64) *peer {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -152,6 +153,6 @@ func (b *Bus) wasRemoved(id uint64) bool {
 	return b.removed[id]
 }
 
-// Removed is closed when another node says that this one was removed from the cluster.
-// Nobody takes what it sends any more.
+// Removed returns a channel that is closed when another node reports that this node was removed from the cluster. The other nodes
+// then drop everything that it sends.
 func (b *Bus) Removed() <-chan struct{} { return b.expelled }

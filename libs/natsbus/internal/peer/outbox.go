@@ -9,8 +9,8 @@ import (
 	"github.com/kvorum/kvorum/internal/flow/wait"
 )
 
-// outbox holds the frames that wait for one peer: any number of senders add,
-// one goroutine takes all there is.
+// outbox holds the frames that wait to be sent to one peer. Any goroutine may add messages, and a single goroutine takes the
+// frames.
 type outbox struct {
 	wake wait.Signal // holds one token while there is something to take
 
@@ -22,8 +22,7 @@ type outbox struct {
 
 func newOutbox() *outbox { return &outbox{wake: wait.NewSignal()} }
 
-// add encodes the messages. It returns false where one did not fit; those
-// before it stay.
+// add encodes messages into frames. It returns false at the first message that does not fit; the earlier ones stay queued.
 func (o *outbox) add(msgs []*raftpb.Message) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -58,7 +57,7 @@ func (o *outbox) take() [][]byte {
 	return frames
 }
 
-// recycle gives a frame's memory back, unless it is larger than frames are.
+// recycle keeps a frame's buffer for the next frame, unless it is larger than FrameGoalBytes.
 func (o *outbox) recycle(frame []byte) {
 	if cap(frame) > FrameGoalBytes {
 		return

@@ -19,9 +19,9 @@ import (
 	"github.com/kvorum/kvorum/libs/natsbus/internal/embedded"
 )
 
-// The accounts of the peer bus. Each has one route connection to each peer: for
-// Raft's small messages, for snapshots and log entries, and for requests. Servers
-// refuse a connection for an account that they do not know, so all releases have these.
+// These are the accounts of the peer bus: for Raft's small messages, for snapshots and log entries, and for forwarded requests.
+// Each has its own route connection to each peer. A server refuses a connection for an account that it does not know, so all
+// releases must have the same accounts.
 const (
 	accountRaft     = "RAFT"
 	accountSnapshot = "SNAP"
@@ -46,7 +46,7 @@ type Config struct {
 	SecondarySecret   string          // as in natsbus.ClientConfig
 	RouteTLS          *tls.Config     `json:"-"` // as in natsbus.ClientConfig
 	Logger            *slog.Logger    `json:"-"` // nil discards
-	// ElectionTimeout scales the timers that judge a peer; 0 is the default.
+	// ElectionTimeout scales the timeouts that decide whether a peer is reachable; 0 is the default.
 	ElectionTimeout time.Duration
 	// Cluster, if not nil, keeps the nodes of other clusters off the bus. SetMembers announces its changes.
 	Cluster identity.Source `json:"-"`
@@ -87,10 +87,9 @@ type Bus struct {
 
 var _ bus.Transport = (*Bus)(nil)
 
-// Start joins the peer bus; peers that are not there yet are tried for
-// ever. It fails within seconds when it cannot listen, naming the address. The
-// handler may be called before Start returns and is not called after Close
-// has returned. ctx bounds the start only.
+// Start joins the peer bus. It keeps trying to connect to peers that are not up yet. If it cannot listen, it fails within
+// seconds, with the address in the error. The handler may be called before Start returns, and is not called after Close has
+// returned. ctx bounds only the start.
 func Start(ctx context.Context, cfg Config, h bus.Handler) (*Bus, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
@@ -118,8 +117,7 @@ func Start(ctx context.Context, cfg Config, h bus.Handler) (*Bus, error) {
 	return b, nil
 }
 
-// options are those of the embedded server, apart from its routes; password is that of
-// the internal users.
+// options returns the options of the embedded server, without its routes. password is the password of the internal users.
 func (b *Bus) options(password string) (*server.Options, error) {
 	if b.cfg.Secret == "" {
 		return nil, embedded.ErrNoSecret
@@ -132,7 +130,7 @@ func (b *Bus) options(password string) (*server.Options, error) {
 		ServerName: b.cfg.Name,
 		Host:       "127.0.0.1", Port: server.RANDOM_PORT,
 		MaxPayload: peerPayloadBytesMax, MaxPending: pendingBytes,
-		NoSystemAccount: true, // nobody listens, and it takes a route connection of its own
+		NoSystemAccount: true, // it is not used, and would need a route connection of its own
 		Cluster: server.ClusterOpts{
 			Name: peerClusterName(b.cfg.ClusterID),
 			Host: host, Port: port,
@@ -151,11 +149,10 @@ func (b *Bus) options(password string) (*server.Options, error) {
 	return opts, nil
 }
 
-// peerClusterName is how the servers of one peer bus know each other.
+// peerClusterName returns the NATS cluster name of a peer bus.
 func peerClusterName(cluster uint64) string { return fmt.Sprintf("kvorum-%016x", cluster) }
 
-// connect opens a connection for each account and subscribes to what is for
-// this node.
+// connect opens an in-process connection for each account, and subscribes to this node's subjects.
 func (b *Bus) connect() error {
 	for user, nc := range map[string]**nats.Conn{accountRaft: &b.raft, accountSnapshot: &b.snap, accountForward: &b.fwd} {
 		var err error
@@ -187,8 +184,8 @@ func (b *Bus) connect() error {
 	return nil
 }
 
-// receive takes a frame from the network. What is not certainly for this node and
-// of this cluster is dropped, and so is what a removed node sends.
+// receive handles a frame from the network. It drops the frame if it is damaged, is for another cluster or node, or comes from a
+// removed node.
 func (b *Bus) receive(m *nats.Msg) {
 	a, msgs, err := decodeFrame(m.Data)
 	var p *peer
@@ -218,8 +215,7 @@ func (b *Bus) Dropped() uint64 { return b.dropped.Load() }
 // Address is where the peer bus listens for routes, host:port.
 func (b *Bus) Address() string { return b.server.NATS.ClusterAddr().String() }
 
-// Close leaves the peer bus. It returns within StopWithin, whatever hangs. The
-// handler must not call it.
+// Close leaves the peer bus. It returns within StopWithin, even if the server or the handler hangs. The handler must not call it.
 func (b *Bus) Close() {
 	b.closing.Do(func() {
 		b.closingLock.Lock()
@@ -257,5 +253,5 @@ func (b *Bus) goroutine(f func()) error {
 
 var errClosed = errors.New("natsbus: the peer bus is closed")
 
-// Load is that of the server that other nodes connect to.
+// Load returns the load of the peer bus's NATS server.
 func (b *Bus) Load() embedded.Load { return b.server.Load() }

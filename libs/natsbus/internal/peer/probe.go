@@ -15,10 +15,9 @@ import (
 	"github.com/kvorum/kvorum/libs/natsbus/internal/embedded"
 )
 
-// Whether a peer lives. Its connections close at once when its process dies,
-// and the server says so in its log only; a closed connection alone may also be
-// a flapping route. So a close makes the node look: a peer is lost when no
-// connection to it is left and the server answers "no responders" for it.
+// This file detects that a peer has died. When a peer's process dies, its connections close at once, which the server reports
+// only in its log. But a closed connection may also be a flapping route. So after a close, the node probes the peer. The peer is
+// lost if no connection to it is left and the server answers the probe with "no responders".
 
 // A probe and its answer are the cluster id and the id of the node that sends
 // it, 8 bytes each, big-endian.
@@ -28,14 +27,14 @@ const probeBytes = 16
 const (
 	// headerTime is the wall clock of the node that answers, nanoseconds since 1970.
 	headerTime = "Time"
-	// headerRemoved tells a node that it was removed from the cluster. It also comes
-	// with a probe, as the last thing that a removed node hears without asking.
+	// headerRemoved tells a node that it was removed from the cluster. It is sent in the answers to that node's probes, and once
+	// in a final probe before its connections are closed.
 	headerRemoved = "Removed"
 )
 
-// Bounds of confirming a loss. The first question often goes to a connection
-// that is just being closed, so it waits for confirmFirst only and each further
-// one twice as long; after confirmWithin a peer counts as silent, not as lost.
+// These are the timeouts for confirming that a peer is lost. The first probe often goes to a connection that is just being
+// closed, so it waits only for confirmFirst. Each further probe waits twice as long, up to probeTimeout. After confirmWithin, the
+// peer counts as silent, not as lost.
 const (
 	confirmFirst  = 2 * time.Millisecond
 	confirmWithin = 2 * time.Second
@@ -56,8 +55,7 @@ func (b *Bus) routeClosed(remote string) {
 
 func (b *Bus) hear(p *peer) { p.heard.Store(int64(time.Since(b.start))) }
 
-// silent is for how long the peer has not been heard; it is since the start of
-// the bus for one that never was.
+// silent returns the time since the peer was last heard from, or since the start of the bus if it never was.
 func (b *Bus) silent(p *peer) time.Duration {
 	return time.Since(b.start) - time.Duration(p.heard.Load())
 }
@@ -72,12 +70,12 @@ func (b *Bus) Reachable(id uint64) bool {
 // tick's probe is a little less than probeEvery old, and would be almost ReachableWithin old by then.
 func needsProbe(silent time.Duration) bool { return silent >= probeEvery*3/4 }
 
-// watch keeps an eye on one peer: it tells the handler once when the peer is
-// lost, and again only after it has been heard since.
+// watch probes one peer until it is no longer a peer. It calls the handler's PeerLost once when the peer is lost, and again only
+// if the peer has been heard from in between.
 func (b *Bus) watch(p *peer) {
 	tick := time.NewTimer(wait.Aligned(probeEvery))
 	defer tick.Stop()
-	var lost int64 // p.heard when the loss was told
+	var lost int64 // p.heard when the loss was last reported
 	report := func() {
 		if heard := p.heard.Load(); heard != lost {
 			lost = heard
@@ -117,8 +115,8 @@ func (b *Bus) watch(p *peer) {
 	}
 }
 
-// confirmLost asks until it is certain that the peer answers or that nothing
-// does.
+// confirmLost probes a peer until it answers, is certainly gone, or confirmWithin has passed. It reports whether the peer is
+// gone.
 func (b *Bus) confirmLost(p *peer) bool {
 	timeouts := wait.Backoff{First: confirmFirst, Max: probeTimeout}
 	for end := time.Now().Add(confirmWithin); time.Now().Before(end); {
@@ -144,7 +142,7 @@ const (
 	probeNobody               // no subscriber and no connection
 )
 
-// probe asks the peer.
+// probe sends one probe to the peer, and waits for the answer.
 func (b *Bus) probe(p *peer, timeout time.Duration) probeResult {
 	ctx, cancel := context.WithTimeout(p.ctx, timeout)
 	defer cancel()
@@ -165,19 +163,19 @@ func (b *Bus) probe(p *peer, timeout time.Duration) probeResult {
 	return probeAnswered
 }
 
-// hearRemoval notes what a message from a peer says of this node.
+// hearRemoval closes the channel of Removed if a peer's message says that this node was removed.
 func (b *Bus) hearRemoval(m *nats.Msg, p *peer) {
 	if by := m.Header.Get(headerRemoved); by == removedByAny || (by != "" && by == b.cfg.announced().UID) {
 		b.expel.Do(func() {
-			// Whoever owns the bus decides what that means: an empty node may be about to join with a new id.
+			// The owner of the bus decides how to react: an empty node may be about to join with a new id.
 			b.server.Log.Debug("a peer lists this node's id as removed", "peer", p.name())
 			close(b.expelled)
 		})
 	}
 }
 
-// tellRemoval tells nodes that they were removed, while there still are connections.
-// One that does not get the message hears it when it asks.
+// tellRemoval tells nodes that they were removed, before their connections are closed. A node that misses the message learns of
+// its removal from the answer to its next probe.
 func (b *Bus) tellRemoval(of []uint64) {
 	for _, id := range of {
 		_ = b.raft.PublishMsg(&nats.Msg{Subject: subjectProbe + fmt.Sprint(id), Data: b.probePayload(), Header: nats.Header{headerRemoved: {b.remover()}}})
@@ -192,7 +190,8 @@ func (b *Bus) probePayload() []byte {
 	return binary.BigEndian.AppendUint64(data, b.cfg.NodeID)
 }
 
-// proberOf is the node of this cluster that a probe or an answer is from.
+// proberOf returns the id of the node that sent a probe or an answer. ok is false if the message is malformed or from another
+// cluster.
 func (b *Bus) proberOf(data []byte) (id uint64, ok bool) {
 	if len(data) != probeBytes || binary.BigEndian.Uint64(data) != b.cfg.ClusterID {
 		return 0, false
@@ -217,7 +216,7 @@ func (b *Bus) answerProbe(m *nats.Msg) {
 	if b.wasRemoved(from) {
 		answer.Header.Set(headerRemoved, b.remover())
 	}
-	_ = m.RespondMsg(answer) // the other side asks again
+	_ = m.RespondMsg(answer) // if this fails, the other node probes again
 }
 
 // routes are the server's connections to the peer's server.

@@ -10,15 +10,15 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// Appends travel on the connection of snapshots, and all other Raft messages on one of their own. So
-// heartbeats, votes, acknowledgements and read rounds never wait behind log entries. Appends without
-// entries stay in order with the others, because a follower would reject one that came early.
+// Appends travel on the route connection for snapshots, and all other Raft messages on a separate connection. So heartbeats,
+// votes, acknowledgements and read index messages never wait behind log entries. Appends without entries take the same connection
+// as other appends, because a follower would reject one that overtook them.
 //
-// While the connection of snapshots is down, appends take Raft's too, and other messages wait behind one sendWindow at most.
+// While the connection for snapshots is down, appends use the other connection too. Other messages then wait behind at most one
+// sendWindow of data.
 
-// Send implements bus.Transport. It returns false for a node that is no member and
-// was not heard either, for a message past messageBytesCeiling, and when PeerQueueBytes
-// wait already.
+// Send implements bus.Transport. It returns false if the node is neither a member nor has sent a message, if a message exceeds
+// messageBytesCeiling, or if the outbox would exceed PeerQueueBytes.
 func (b *Bus) Send(to uint64, msgs []*raftpb.Message) bool {
 	p := b.peer(to)
 	if p == nil || p.ctx.Err() != nil {
@@ -43,15 +43,16 @@ func (p *peer) outboxOf(m *raftpb.Message) *outbox {
 	return p.control
 }
 
-// takesBulk reports whether a peer subscribes to its frames on the connection of snapshots.
+// takesBulk reports whether the connection for snapshots is up, by checking for the peer's subscription to its frames in that
+// account.
 func (b *Bus) takesBulk(subject string) bool {
 	account, err := b.server.NATS.LookupAccount(accountSnapshot)
 	return err == nil && account.SubscriptionInterest(subject)
 }
 
-// frameSender publishes the frames of one outbox within a sendWindow. After each SnapshotChunkBytes it
-// sends a probe, whose reply subject ends with the number of chunks so far. The answer acknowledges them,
-// and so does the server's notice that the peer is not connected.
+// frameSender publishes the frames of one outbox, limited by a sendWindow. After each SnapshotChunkBytes it sends a probe, whose
+// reply subject ends with the number of chunks sent so far. The probe's answer acknowledges those chunks. So does the server's
+// "no responders" status if the peer is not connected.
 type frameSender struct {
 	bus     *Bus
 	peer    *peer
@@ -63,7 +64,7 @@ type frameSender struct {
 	window  sendWindow
 }
 
-// send publishes what is in one of a peer's outboxes for as long as it is a peer.
+// send publishes the frames in one of a peer's outboxes, until the node is no longer a peer.
 func (b *Bus) send(p *peer, out *outbox) {
 	s := frameSender{
 		bus: b, peer: p, out: out, subject: subjectFrame + fmt.Sprint(p.id), inbox: nats.NewInbox() + ".",

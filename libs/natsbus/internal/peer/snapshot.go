@@ -12,9 +12,8 @@ import (
 	"github.com/nats-io/nats.go"
 )
 
-// A snapshot stream, sender on the left. Every message asks for an answer on
-// the other side's subject, so that the server says "no responders" there as
-// soon as one side is gone.
+// These are the messages of a snapshot stream, with the sender on the left. Every message has its own side's inbox as the reply
+// subject, so that the server sends "no responders" there as soon as the other side is gone.
 //
 //	open    sender id 8 | cluster id 8 | header      -> snapshot.ID
 //	                              <- accept, whose reply subject takes the data; or result
@@ -24,9 +23,8 @@ import (
 //	abort   why                                      ->
 //	                              <- result: empty, or the handler's error
 //
-// A sendWindow bounds the chunks that are not acknowledged. While the sender waits for
-// its disk, it sends empty chunks. The kind is the header below, so that the body is
-// the message's alone.
+// A sendWindow bounds the unacknowledged chunks. While the sender waits for its disk, it sends empty chunks. The kind of a
+// message is in headerStep, so the body holds only the fields shown above.
 const (
 	headerStep = "Step"
 
@@ -39,10 +37,10 @@ const (
 
 	openHeaderBytes  = 16
 	chunkHeaderBytes = 12
-	statusHeader     = "Status" // set by the server where nobody listens
+	statusHeader     = "Status" // set by the server in a "no responders" message
 )
 
-// streamBuffer holds what may arrive at once: the window, its acks, an end.
+// streamBuffer is the capacity for messages that can arrive at once: a window of chunks or their acks, and the final message.
 const streamBuffer = 4 * windowChunksMax
 
 // keepAlivesPerIdle is how often a side that waits for its disk sends a message within the idle time.
@@ -92,9 +90,8 @@ func (s *stream) next(ctx context.Context) (step string, m *nats.Msg, err error)
 	return m.Header.Get(headerStep), m, nil
 }
 
-// SendSnapshot sends what r gives to another node and returns when that node's
-// handler has: nil, its error, or what went wrong on the way. header is up to
-// MaxSnapshotHeaderBytes.
+// SendSnapshot streams the contents of r to another node, and waits until that node's SnapshotHandler has returned. It returns
+// the handler's error, or an error of the transfer. header may have up to MaxSnapshotHeaderBytes.
 func (b *Bus) SendSnapshot(ctx context.Context, to uint64, header []byte, r io.Reader) error {
 	if len(header) > MaxSnapshotHeaderBytes {
 		return fmt.Errorf("send snapshot to %d: header of %d bytes, at most %d", to, len(header), MaxSnapshotHeaderBytes)
@@ -123,7 +120,7 @@ func sealChunk(chunk []byte, number uint64) []byte {
 	return chunk
 }
 
-// openChunk returns the data of the chunk with that number.
+// openChunk verifies a chunk's number and checksum, and returns its data.
 func openChunk(chunk []byte, number uint64) ([]byte, error) {
 	if len(chunk) < chunkHeaderBytes {
 		return nil, fmt.Errorf("chunk of %d bytes", len(chunk))

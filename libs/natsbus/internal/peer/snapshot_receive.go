@@ -11,14 +11,12 @@ import (
 	"github.com/nats-io/nats.go"
 )
 
-// SnapshotHandler takes a snapshot from another node. It reads r to its end;
-// any error of r means that the snapshot is not whole. What it returns is what
-// SendSnapshot returns on the other node. ctx ends with the peer bus.
+// SnapshotHandler receives a snapshot from another node. It must read r to io.EOF; any other error of r means that the snapshot
+// is incomplete. Its result is returned by SendSnapshot on the other node. ctx ends when the peer bus closes.
 type SnapshotHandler func(ctx context.Context, from uint64, header []byte, r io.Reader) error
 
-// HandleSnapshot sets what takes snapshots; before that they are refused. It
-// runs on a goroutine of its own, one at a time: while it runs further
-// snapshots are refused.
+// HandleSnapshot sets the handler for snapshots. Until it is called, snapshots are refused. The handler runs on its own
+// goroutine, and further snapshots are refused while it runs.
 func (b *Bus) HandleSnapshot(f SnapshotHandler) { b.snapshot.Store(&f) }
 
 var errNotRead = errors.New("the handler returned before the end of the snapshot")
@@ -33,7 +31,7 @@ func (b *Bus) openSnapshot(m *nats.Msg) {
 	err = b.goroutine(func() {
 		defer s.close()
 		result := b.receiveSnapshot(s, m.Data)
-		b.snapshotIn.Store(false) // before the sender knows: it may start the next one at once
+		b.snapshotIn.Store(false) // before the result is sent: the sender may start the next snapshot at once
 		_ = s.publish(stepResult, result)
 	})
 	if err != nil {
@@ -83,14 +81,14 @@ func (b *Bus) receiveSnapshot(s *stream, open []byte) []byte {
 	return []byte(err.Error())
 }
 
-// snapshotReader gives the chunks in order; only the handler's goroutine
-// touches it, the ticker apart.
+// snapshotReader returns the data of the chunks in order. Only the handler's goroutine uses it, except that keepAlive publishes
+// on its stream.
 type snapshotReader struct {
 	ctx  context.Context
 	s    *stream
-	rest []byte // of the last chunk
+	rest []byte // the unread part of the last chunk
 	n    uint64 // its number
-	err  error  // for ever, once set
+	err  error  // once set, Read always returns it
 }
 
 // Read implements io.Reader. io.EOF means that all of the snapshot was read.
@@ -126,8 +124,8 @@ func (r *snapshotReader) nextChunk() ([]byte, error) {
 	return data, r.s.publish(stepAck, binary.BigEndian.AppendUint64(nil, r.n))
 }
 
-// keepAlive tells the sender that the handler works, and has the server tell
-// this side when the sender is gone, until stop is called.
+// keepAlive sends periodic acks until stop is called. They tell the sender that the handler is still working, and make the server
+// report "no responders" if the sender is gone.
 func (r *snapshotReader) keepAlive() (stop func()) {
 	done, stopped := make(chan struct{}), make(chan struct{})
 	go func() {

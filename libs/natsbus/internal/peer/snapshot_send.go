@@ -22,13 +22,13 @@ type snapshotSender struct {
 	ended    bool          // all chunks were sent
 }
 
-// chunkRead is a chunk with room for its header, or why there is none. io.EOF is the end.
+// chunkRead is the result of reading one chunk, with room for the chunk's header. err is io.EOF at the end.
 type chunkRead struct {
 	chunk []byte
 	err   error
 }
 
-// send opens the stream, sends what r gives and waits for the result. It does not use r after it has returned.
+// send opens the stream, sends the contents of r and waits for the result. It does not use r after it has returned.
 func (s *snapshotSender) send(ctx context.Context, open []byte, r io.Reader) error {
 	if err := s.publish("", open); err != nil {
 		return err
@@ -77,7 +77,7 @@ func (s *snapshotSender) transfer(ctx context.Context, chunks <-chan chunkRead) 
 	interval := s.idle / keepAlivesPerIdle
 	tick := time.NewTicker(interval)
 	defer tick.Stop()
-	var silent, stalled time.Duration // the receiver, and the disk
+	var silent, stalled time.Duration // the time spent waiting for the receiver, and for the disk
 	for done := false; !done && err == nil; {
 		var next <-chan chunkRead
 		if !s.ended && s.window.open(time.Now()) {
@@ -123,7 +123,7 @@ func (s *snapshotSender) sendChunk(chunk []byte) error {
 	return s.publish(stepChunk, sealChunk(chunk, s.window.sent))
 }
 
-// receive takes a message of the receiver, and reports whether that has the whole snapshot.
+// receive handles a message from the receiver, and reports whether the receiver has accepted the whole snapshot.
 func (s *snapshotSender) receive(m *nats.Msg) (done bool, err error) {
 	switch step := m.Header.Get(headerStep); {
 	case m.Header.Get(statusHeader) != "":
