@@ -25,40 +25,39 @@ import (
 	"github.com/kvorum/kvorum/services/node/wire"
 )
 
-// sourceTimeout is how long a node with damaged data looks for a majority
-// of others to copy it from.
+// sourceTimeout is how long a node with corrupt data waits for a healthy majority from which it can rebuild.
 const sourceTimeout = time.Minute
 
-// StopThenNote returns what stops a node and then notes why, if it is damage: the
-// disk may take long to write that, and the node must not answer meanwhile.
+// StopThenNote returns a function that stops the node and then, if the cause is corruption, records that with note. It stops
+// first, because the write to disk may be slow, and the node must not answer requests meanwhile.
 func StopThenNote(stop func(error), note func(reason string) error, log *slog.Logger) func(error) {
 	return func(e error) {
 		stop(e)
 		if !cluster.IsDamage(e) {
 			return
 		}
-		// serve notes it before it closes the store.
+		// ErrClosed is harmless: serve records the corruption itself before it closes the store.
 		if err := note(oneLine(e)); err != nil && !errors.Is(err, store.ErrClosed) {
 			log.Error("cannot record the corruption: the next start may not detect it", "damage", oneLine(e), "error", err)
 		}
 	}
 }
 
-// damagedNode is a node whose data is not to be trusted: it takes part in nothing,
-// tells its status, and looks for a majority of others to copy its data from.
+// damagedNode is a node whose data cannot be trusted. It takes no part in Raft and serves no data. It reports its status, and
+// waits for a healthy majority from which it can rebuild.
 type damagedNode struct {
 	view    *cluster.View
 	version string
 	reason  error
-	known   map[uint64]uint64 // the founders, as far as its data still tells
+	known   map[uint64]uint64 // the initial members, if they can still be read from the data
 	peers   *cluster.Peers
 	clients *natsbus.ClientBus
 	self    rules.Self
 }
 
-// Rebuild returns nil when the data directory is set up to begin anew: the node
-// may be started on it. Until a majority of healthy others has elected a leader
-// without this node, nothing in the directory is touched.
+// Rebuild moves a node's corrupt data aside, and prepares the directory for copying the data from the other members. If it
+// returns nil, the node may be started on the directory. Nothing in the directory is touched until a healthy majority has elected
+// a leader without this node.
 func Rebuild(ctx context.Context, s *cluster.View, version string, reason error) error {
 	cfg := &s.Options
 	_, was := badgerstore.Inspect(cfg.DataDir)
@@ -98,7 +97,7 @@ func Rebuild(ctx context.Context, s *cluster.View, version string, reason error)
 	return nil
 }
 
-// noSource says what is damaged, where it is, and what to do.
+// noSource returns the error for a node that cannot be rebuilt. It says what is corrupt, where it is, and what to do.
 func (d *damagedNode) noSource(why string) error {
 	dir := d.view.Options.DataDir
 	do, when := "start the other members, then this one; if a majority has corrupt data, repair their disks first", "once its files are repaired"
@@ -119,8 +118,7 @@ func exists(path string) bool {
 	return err == nil
 }
 
-// listen starts the buses, with answers to hellos and to questions for this
-// node's status and nothing else.
+// listen starts both buses. The node answers only the hello requests of other nodes, and requests for its own status.
 func (d *damagedNode) listen(ctx context.Context) (err error) {
 	if d.peers, err = d.view.StartPeers(ctx, discardInbox{}); err != nil {
 		return err
@@ -149,7 +147,8 @@ func (d *damagedNode) listen(ctx context.Context) (err error) {
 	return nil
 }
 
-// login admits clients to what the other nodes answer. Who they are, this one cannot tell.
+// login admits clients, whose requests the other nodes answer. This node cannot verify users, so while authentication is enabled
+// it admits only clients that have the cluster's secret.
 func (d *damagedNode) login(c natsbus.Credentials) (natsbus.Client, error) {
 	if !d.view.AuthEnabled.Load() {
 		return natsbus.Client{}, nil
@@ -191,7 +190,7 @@ func (d *damagedNode) status() *kvpb.StatusResponse {
 	}
 }
 
-// discardInbox hears what other nodes send to a node that takes part in nothing.
+// discardInbox discards the Raft messages to a node that takes no part in Raft.
 type discardInbox struct{}
 
 func (discardInbox) Receive(uint64, []*raftpb.Message) {}

@@ -47,8 +47,8 @@ func (r Restore) dryRun(ctx context.Context) (done Restored, err error) {
 	return done, want.compare(ctx, machine.Published().Range)
 }
 
-// keySet is the keys that a backup's pages lead to, as hashes of the key and of its version. It
-// shares no code with the loader that it checks.
+// keySet holds the keys that should result from a backup's pages, as hashes of each key and of its value and metadata. It shares
+// no code with the loader that it checks.
 type keySet struct {
 	seed maphash.Seed
 	keys map[[2]uint64]uint64
@@ -83,7 +83,7 @@ func (s *keySet) apply(p *kvpb.BackupPage) {
 	})
 }
 
-// compare fails unless a store has exactly these keys. It does not name them: they may be secret.
+// compare fails unless a store has exactly the keys in the set. The error does not name any key, because keys may be secret.
 func (s *keySet) compare(ctx context.Context, read func(*kvpb.RangeRequest) (*kvpb.RangeResponse, error)) error {
 	found, differ := 0, 0
 	for from := []byte{0}; ; {

@@ -29,7 +29,7 @@ type joiner struct {
 	standby     bool
 	incarnation uint64
 	began       time.Time
-	heardAt     time.Time // when a member last answered, or began
+	heardAt     time.Time // when a member last answered; initially the same as began
 	reminder    recovery.Reminder
 }
 
@@ -52,7 +52,7 @@ func (j *joiner) run(ctx context.Context) (rules.Membership, error) {
 	}
 }
 
-// step makes one attempt. The record has no state while more steps are needed.
+// step makes one attempt to join. The State of the result is empty if more steps are needed.
 func (j *joiner) step(ctx context.Context) (m rules.Membership, err error) {
 	replies, err := j.hello(ctx)
 	if err != nil {
@@ -78,11 +78,11 @@ func (j *joiner) step(ctx context.Context) (m rules.Membership, err error) {
 			if reservedForVoter(r, me.PeerAddress) {
 				return m, fmt.Errorf("--standby: %s is reserved for a voter: remove that entry with `kvorum member remove`", me.PeerAddress)
 			}
-			me.ClientAddress = "" // clients of every release connect to the members that have one
+			me.ClientAddress = "" // clients of every release would connect to a member that has a client address
 		}
 		_, err = j.peers.MemberRequest(ctx, leader, api.SubjectMemberAdd, &kvpb.MemberAddRequest{
 			Name: me.Name, Incarnation: me.Incarnation, PeerAddress: me.PeerAddress, RouteAddress: me.RouteAddress, ClientAddress: me.ClientAddress,
-			StaysLearner: j.standby || j.leaveOnStop, // the latter requests its promotion itself: see package membership
+			StaysLearner: j.standby || j.leaveOnStop, // a node with leaveOnStop requests its own promotion: see package membership
 		})
 		if api.KindOf(err) == api.KindUnavailable && len(replies) < len(r.Members) {
 			err = fmt.Errorf("%w; start these members, or remove them with `kvorum member remove`: %s", err, j.peers.Missing(replies))
@@ -95,9 +95,9 @@ func (j *joiner) step(ctx context.Context) (m rules.Membership, err error) {
 	return m, err
 }
 
-// takeOver replaces a stopped member with the same name. The rules for a lost disk apply, so the
-// member keeps its id, its role and its alarm. A learner that would lose nothing by it is removed
-// instead, which costs the others no election.
+// takeOver replaces a stopped member that has the same name. The rules for a lost disk apply, so the member keeps its id, its
+// role and its alarm. If the member is a learner that would get the same role again and has no alarm, it is removed and added
+// again instead, which needs no election.
 func (j *joiner) takeOver(ctx context.Context, leader uint64, mine *command.Member) (m rules.Membership, err error) {
 	now, err := j.peers.MemberRequest(ctx, leader, api.SubjectMemberList, &kvpb.MemberListRequest{})
 	if err != nil {
@@ -107,7 +107,7 @@ func (j *joiner) takeOver(ctx context.Context, leader uint64, mine *command.Memb
 		return m, j.nameInUse()
 	}
 	r := j.view.Roster()
-	sameRole := !mine.StaysLearner || (j.standby && roster.IsStandby(r, mine.Id)) // if it is added again
+	sameRole := !mine.StaysLearner || (j.standby && roster.IsStandby(r, mine.Id)) // whether adding it again would give it the same role
 	if !cluster.IsVoter(r, mine.Id) && sameRole && !slices.Contains(r.Alarms, mine.Id) {
 		_, err = j.peers.MemberRequest(ctx, leader, api.SubjectMemberRemove, &kvpb.MemberRemoveRequest{Id: mine.Id})
 		return m, err
@@ -131,7 +131,8 @@ func (j *joiner) hello(ctx context.Context) (map[uint64]rules.Reply, error) {
 	return replies, nil
 }
 
-// awaitElection returns the decision on taking over a member, unless the others vanish meanwhile.
+// awaitElection waits until the other members have elected a leader without this node, and returns the decision on taking over
+// the member. It fails if all of them stop responding.
 func (j *joiner) awaitElection(ctx context.Context, self rules.Self) (rules.Decision, error) {
 	return j.peers.Decide(ctx, self, func(_ rules.Decision, missing string) error {
 		j.view.Options.Log.Warn("this node's data directory is empty, but it had data before: waiting for the others to elect a leader without it (unavailable: " + missing + ")")

@@ -98,7 +98,7 @@ func join(ctx context.Context, v *cluster.View, o Options) (err error) {
 	return err
 }
 
-// discover gets the cluster's identity and members from a client port.
+// discover asks a node at one of the client URLs for the cluster's identity and members.
 func discover(ctx context.Context, v *cluster.View, urls string) error {
 	ctx, cancel := context.WithTimeout(ctx, contactTimeout)
 	defer cancel()
@@ -128,7 +128,7 @@ func discover(ctx context.Context, v *cluster.View, urls string) error {
 	return nil
 }
 
-// connect authenticates only if the cluster requires it.
+// connect opens a client connection. It logs in with the cluster's secret only if an anonymous connection is refused.
 func connect(ctx context.Context, o *cluster.Options, urls string) (*client.Client, error) {
 	var secure []nats.Option
 	if o.Certs != nil {

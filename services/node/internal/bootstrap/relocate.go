@@ -19,9 +19,9 @@ import (
 // locateEvery is how often a member without a leader asks the nodes in --join for their addresses.
 const locateEvery = 2 * time.Second
 
-// Locate finds members that have moved while this node could not learn it from a leader, as when all move
-// at once. It returns when ctx ends. Each URL is asked separately, because a node knows only its own new
-// address. Once there is a leader, all nodes announce theirs.
+// Locate finds the new addresses of members while this node has no leader to learn them from, for example after all members have
+// moved at once. It runs until ctx ends. It asks each URL separately, because a node knows only its own new address. Once there
+// is a leader, all nodes announce their addresses.
 func Locate(ctx context.Context, v *cluster.View, urls string, hasLeader func() bool) {
 	var wg sync.WaitGroup
 	for i, at := range svc.List(urls) {
@@ -36,7 +36,7 @@ func Locate(ctx context.Context, v *cluster.View, urls string, hasLeader func() 
 					continue
 				}
 				why := err.Error()
-				if strings.Contains(urls, "@") { // a comma in a password would make a part of it an address
+				if strings.Contains(urls, "@") { // hide the error: a comma in a password would split the URL, and expose a part as an address
 					why = string(api.KindOf(err))
 				}
 				if why != logged {
@@ -49,7 +49,7 @@ func Locate(ctx context.Context, v *cluster.View, urls string, hasLeader func() 
 	wg.Wait()
 }
 
-// locateAt asks the node at a client URL.
+// locateAt asks the node at a client URL for its status, and records the peer addresses in it.
 func locateAt(ctx context.Context, v *cluster.View, at string) error {
 	ctx, cancel := context.WithTimeout(ctx, v.Options.Timing.Request())
 	defer cancel()
@@ -73,8 +73,8 @@ func locateAt(ctx context.Context, v *cluster.View, at string) error {
 	return nil
 }
 
-// addressesIn returns the peer addresses that a status vouches for: that of the answering node, and that
-// of its leader. The others in its list may be outdated.
+// addressesIn returns the peer addresses in a status that are certain to be current: those of the answering node and of its
+// leader. The other members' addresses may be outdated.
 func addressesIn(status *kvpb.StatusResponse) map[uint64]string {
 	found := map[uint64]string{}
 	for _, m := range status.Members {
@@ -93,7 +93,7 @@ func JoinHosts(urls string) (hosts []string) {
 			at = "nats://" + at
 		}
 		if u, err := url.Parse(at); err == nil && u.Hostname() != "" {
-			hosts = append(hosts, net.JoinHostPort(u.Hostname(), "4222")) // any port has the same route
+			hosts = append(hosts, net.JoinHostPort(u.Hostname(), "4222")) // only the host matters: the network route is the same for every port
 		}
 	}
 	return hosts

@@ -51,7 +51,7 @@ type Restored struct {
 	Keys, Revision int64
 	Time           time.Time // of the last page
 	Next           int64     // the revision at which the cluster continues
-	Clock          time.Time // from which Next was taken, or zero
+	Clock          time.Time // the time from which Next was derived; zero if it was not derived from the clock
 }
 
 // Run fills the data directory. Until everything is on disk, the directory is marked so that no
@@ -103,7 +103,8 @@ func (r *Restore) Run(ctx context.Context) (done Restored, err error) {
 	return done, nil
 }
 
-// orInterrupted replaces the error of an interrupted download, which would pass for a clean shutdown.
+// orInterrupted returns a plain "interrupted" error if ctx has ended, and otherwise err. The context's own error would be
+// mistaken for a clean shutdown.
 func orInterrupted(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return errors.New("interrupted")
@@ -111,8 +112,8 @@ func orInterrupted(ctx context.Context, err error) error {
 	return err
 }
 
-// reverter returns a function that removes what was added to a directory since, and the directory
-// if that is new.
+// reverter returns a function that removes the entries that were added to a directory after this call. It removes the directory
+// too if that did not exist.
 func reverter(dir string) func() error {
 	before, statErr := os.ReadDir(dir)
 	return func() error {
@@ -141,7 +142,7 @@ func (r *Restore) member() (badgerstore.Identity, rules.Membership) {
 	}
 }
 
-// removed lists the other members of the lost cluster, which must not rejoin with their old data.
+// removed returns the ids of the other members of the lost cluster, which must not rejoin with their old data.
 func (r *Restore) removed(members []uint64) []uint64 {
 	for _, p := range r.Peers {
 		members = append(members, p.ID())
@@ -207,8 +208,8 @@ func (r *Restore) fill(ctx context.Context, id badgerstore.Identity, m rules.Mem
 	return done, st.SetMembership(m)
 }
 
-// load loads all pages, and returns the last one, with the members of all. Each is read and
-// verified while the one before it is loaded.
+// load loads all pages, and returns the last one, with the member ids of all pages merged into it. Each page is read and verified
+// while the previous one is being loaded.
 func (r *Restore) load(ctx context.Context, loader *mvcc.Loader, p *kvpb.BackupPage, pages *backup.Pages) (last *kvpb.BackupPage, err error) {
 	keys, total, logged := 0, p.Count, time.Now() // pages of events have no count
 	read := make(chan error)
@@ -244,7 +245,7 @@ func (r *Restore) load(ctx context.Context, loader *mvcc.Loader, p *kvpb.BackupP
 	}
 }
 
-// empty refuses a directory that has data.
+// empty returns an error if the data directory already has a node's data.
 func (r *Restore) empty() error {
 	dir := r.DataDir
 	found, m := badgerstore.Inspect(dir)

@@ -8,12 +8,13 @@ import (
 // BumpByClock is the Bump of a restore that takes its revision from the clock.
 const BumpByClock = -1
 
-// The clock's revision counts 100,000 revisions a second from 2026-01-01 UTC. A cluster that writes less
-// than that stays below it, so a later restore continues above an earlier one without knowing of it.
+// A restore derives its revision from the clock, at 100,000 revisions per second since 2026-01-01 UTC. A cluster that writes more
+// slowly stays below the clock's revision. So a later restore continues above all revisions of an earlier one, without having to
+// know them.
 const (
 	clockStartMillis  = 1_767_225_600_000
 	revisionsPerMilli = 100
-	// clockRevisionLimit is reached in 2057. Lua prints only 14 digits of a number.
+	// clockRevisionLimit is reached in 2057. Revisions stay below it because Lua prints only 14 digits of a number.
 	clockRevisionLimit = 100_000_000_000_000
 	// fallbackBump is added to the backup's revision if the clock's revision cannot be used.
 	fallbackBump = 1_000_000_000

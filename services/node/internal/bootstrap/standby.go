@@ -11,10 +11,11 @@ import (
 
 var errStandbyFounder = svc.Final(errors.New("--standby: this node is one of the cluster's initial members, which vote: remove the setting, or join with another --name and an empty --data-dir"))
 
-// isFounder reports whether a member is an initial one. Only those have ids that follow from their names.
+// isFounder reports whether a member is one of the initial members. Only their ids are derived from their names.
 func isFounder(id uint64, name string) bool { return id == cluster.Peer{Name: name}.ID() }
 
-// checkStandby judges --standby on a member. The roster decides a member's role, so the flag cannot change it.
+// checkStandby checks --standby on a node that is already a member. The roster decides a member's role, so the flag cannot change
+// it.
 func checkStandby(v *cluster.View) error {
 	switch {
 	case isFounder(v.NodeID, v.Name):

@@ -1,4 +1,5 @@
-// Package leaflinks brings the subscribers behind a leaf link up to date after the link was down, which they cannot see.
+// Package leaflinks brings the subscribers behind a leaf link up to date after the link was down. They stay connected to their
+// own NATS server, so they cannot notice the outage themselves.
 //
 // The nodes share the position up to which each leaf node has confirmed its events. When it connects again, at any node, it gets the
 // newest event of each key that has changed since then. After a grant, it also gets those of the keys that it could not read before.
@@ -29,11 +30,12 @@ import (
 const (
 	// confirmEvery is how often a link is asked to confirm new events, and the pause after a failure.
 	confirmEvery = time.Second
-	// askEvery is how often a starting node asks the others for their records. It gives up on the silent ones after asksMax
-	// requests that had a route to any node.
+	// askEvery is how often a starting node asks the other nodes for their records. It gives up on nodes that do not answer after
+	// asksMax requests. A request counts only if there was a route to some other node.
 	askEvery = 500 * time.Millisecond
 	asksMax  = 10
-	// restoredFor is how long after a restore an unknown link may be one of the old store, and gets all its keys.
+	// restoredFor is how long after a restore an unknown link is assumed to have been connected to the old cluster. Such a link
+	// is sent all keys that it subscribes to.
 	restoredFor = 24 * time.Hour
 )
 
@@ -47,7 +49,7 @@ type Options struct {
 	Clients       *natsbus.ClientBus
 	Internal      *nats.Conn
 	Delivery      *subscribers.Delivery
-	// Barrier waits until the connections comply with the users of a state.
+	// Barrier waits until the permissions of all connections reflect the users and roles of a state.
 	Barrier func(context.Context, *mvcc.Published) bool
 	Log     *slog.Logger
 }
@@ -57,7 +59,7 @@ type tracker struct {
 	table *table
 }
 
-// connection is a link that has got no event up to start from this node.
+// connection is a new link. This node has sent it no event at or before the position start.
 type connection struct {
 	natsbus.LeafLink
 	start api.Position
@@ -89,7 +91,7 @@ func Run(ctx context.Context, o Options, admit func()) {
 		open[c.ID], seen[c.Identity] = c, time.Now()
 		wg.Go(func() { t.follow(connected, c.LeafLink, r, known || t.restored()) })
 	}
-	var unknown []connection   // another node may know them, so they wait for its records
+	var unknown []connection   // links that another node may have a record of; they wait for collect
 	var check <-chan time.Time // nil while there has been no link recently
 	for collecting := collected; ; {
 		select {
@@ -129,7 +131,8 @@ func (o Options) restored() bool {
 	return time.Since(time.UnixMilli(o.State().Roster.GetRestoredMillis())) < restoredFor
 }
 
-// arrivals returns the new links, however briefly they last: a node that is behind may have sent one an old value.
+// arrivals returns a channel of the new links. It includes links that close at once, because a lagging node may already have sent
+// them an old value.
 func (o Options) arrivals(ctx context.Context) <-chan connection {
 	arrivals := make(chan connection)
 	announce := func(c connection) {
@@ -142,7 +145,7 @@ func (o Options) arrivals(ctx context.Context) <-chan connection {
 	}
 	o.Clients.OnLeafLink(func() func(natsbus.LeafLink) {
 		start := o.Delivery.Position()
-		_ = o.Delivery.Flush(ctx) // without a route, no event is under way
+		_ = o.Delivery.Flush(ctx) // fails without a route, and then no event is in flight
 		return func(link natsbus.LeafLink) { go announce(connection{LeafLink: link, start: start}) }
 	})
 	return arrivals
@@ -156,11 +159,12 @@ func (t tracker) collect(ctx context.Context) {
 		if slices.ContainsFunc(t.Clients.Routed(), isNode) {
 			asks++
 		}
-		_ = t.Internal.Publish(subjectRecords, nil) // it is repeated
+		_ = t.Internal.Publish(subjectRecords, nil) // repeated in the next iteration
 	}
 }
 
-// holdHistory has the nodes keep what the links need that this node has seen recently, and forgets the others.
+// holdHistory makes the nodes keep the history for the links that this node has seen within followers.SilenceMax. It removes the
+// other links from seen.
 func (t tracker) holdHistory(seen map[string]time.Time, now time.Time) {
 	maps.DeleteFunc(seen, func(_ string, at time.Time) bool { return now.Sub(at) > followers.SilenceMax })
 	t.Followers.Polled("the leaf links of "+t.Name, t.table.lowest(maps.Keys(seen)), now)
@@ -168,21 +172,22 @@ func (t tracker) holdHistory(seen map[string]time.Time, now time.Time) {
 
 // follow brings a new link up to date, and then records what it confirms, until ctx ends.
 func (t tracker) follow(ctx context.Context, link natsbus.LeafLink, r record, resend bool) {
-	// The first PING may overtake the handshake, after which the leaf node sends its subscriptions.
+	// Flush twice: the first PING may overtake the end of the handshake, after which the leaf node sends its subscriptions.
 	for range 2 {
 		if !link.Flush(ctx) {
 			return
 		}
 	}
 	if resend {
-		t.Delivery.Reopen() // the progress of this node must follow that of the last one
+		t.Delivery.Reopen() // this node's progress messages must supersede those of the link's previous node
 		if !(&resender{tracker: t, link: link, record: r, pageBytes: pageBytesMin}).run(ctx, t.Delivery.Position()) {
 			return
 		}
 	}
 	r.Scope = scopeOf(link)
 	for more := true; more; more = wait.Sleep(ctx, confirmEvery) {
-		// A link that a grant is about to close lacks the events of its new keys, so it must not confirm them.
+		// After a grant, the link lacks the events of its new keys until it is closed. Barrier waits for that, so the link cannot
+		// confirm them.
 		if sent := t.Delivery.Position(); sent.After(r.Position) && t.Barrier(ctx, t.State()) && t.flush(ctx, link) == nil {
 			r.Position = sent
 			t.table.confirmed(link.Identity, r)
@@ -190,7 +195,7 @@ func (t tracker) follow(ctx context.Context, link natsbus.LeafLink, r record, re
 	}
 }
 
-// flush returns when the leaf node has all that was sent.
+// flush waits until the leaf node has received everything that was sent to it.
 func (t tracker) flush(ctx context.Context, link natsbus.LeafLink) error {
 	if err := t.Delivery.Flush(ctx); err != nil || link.Flush(ctx) {
 		return err

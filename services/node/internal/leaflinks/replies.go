@@ -11,11 +11,12 @@ import (
 	"github.com/kvorum/kvorum/libs/natsbus"
 )
 
-// headerRequestInfo is where the server names the account of a principal's request.
+// headerRequestInfo is the header in which the NATS server names the account of a principal's request.
 const headerRequestInfo = "Nats-Request-Info"
 
-// ReplyGuard drops the requests without a reply subject that arrive over leaf links. A client of a hub can make any
-// service there reply to the subject of a write, whatever it may publish itself. Such a reply has no reply subject.
+// ReplyGuard drops requests that arrive over a leaf link without a reply subject. A client of a hub can choose the subject of a
+// Kvorum write as the reply subject of a request to any service on the hub. That service's reply would then be executed as a
+// write, even if the client may not publish on that subject. Such a reply has no reply subject of its own.
 type ReplyGuard struct {
 	enabled bool
 	log     *slog.Logger
@@ -35,7 +36,7 @@ func (g *ReplyGuard) Refuses(m *nats.Msg) bool {
 	}
 	_, subject := natsbus.CutStamp(m.Subject)
 	principal, subject := natsbus.Sender(subject)
-	unreadable := principal != "" && m.Header[headerRequestInfo] == nil // a malformed header hides where it has come from
+	unreadable := principal != "" && m.Header[headerRequestInfo] == nil // a malformed header hides the request's origin
 	if !unreadable && !natsbus.ViaLeaf(principal, m.Header) {
 		return false
 	}

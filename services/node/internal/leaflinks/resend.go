@@ -20,7 +20,8 @@ const (
 	// pageKeys and pageBytesMax bound what is read and sent in one step. The link confirms each step before the next.
 	pageKeys     = 1000
 	pageBytesMax = 1 << 20
-	// Steps start at pageBytesMin, and grow only while they take less than stepTime. A leaf node closes a link that delays its PONG.
+	// A step starts at pageBytesMin, and grows only while steps take less than stepTime. A larger step would delay the PONGs on a
+	// slow link, and the leaf node would close it.
 	pageBytesMin = 16 << 10
 	stepTime     = 500 * time.Millisecond
 	// stuckAfter is how long a step may take before it is logged. kvorum status reports it from then on.
@@ -37,8 +38,8 @@ type resender struct {
 	stuck     *time.Timer
 }
 
-// run sends the events after the record and up to through that are still the newest of their keys. The stream brings all later ones.
-// It reports false if ctx ends first.
+// run resends the events after the record's position and up to through, except those whose key has changed again. The live stream
+// delivers all later events. run reports false if ctx ends first.
 func (t *resender) run(ctx context.Context, through api.Position) bool {
 	t.stuck = time.AfterFunc(stuckAfter, func() {
 		t.Log.Warn("a leaf link is stuck catching up", "leaf", t.link.Server, "applied", t.State().Revision, "delivered", t.Delivery.Position())
@@ -87,7 +88,7 @@ func (t *resender) subscribed(key []byte) bool {
 	return t.link.Subscribed(api.SubjectWatch+tokens) && !t.skipped.includes("."+tokens)
 }
 
-// resendPage does a part of run, and returns how far it has come.
+// resendPage resends one page of the events after the position after, and returns the position that it has reached.
 func (t *resender) resendPage(ctx context.Context, after, through api.Position) (api.Position, error) {
 	p := t.State()
 	page, err := t.History.Events(p, mvcc.EventQuery{After: after, Limit: pageKeys, MaxBytes: t.pageBytes, Heeded: t.subscribed})
@@ -103,8 +104,9 @@ func (t *resender) resendPage(ctx context.Context, after, through api.Position) 
 	return page.Through, t.sendNewest(ctx, slices.DeleteFunc(page.Events, func(e *kvpb.Event) bool { return position.Of(e).After(through) }))
 }
 
-// resendKeys sends the keys that were last put after a position and up to a revision, for which there is no history. Of deleted
-// keys, it knows only those that the link subscribes to by name.
+// resendKeys replaces resendPage where the history is compacted. It sends the keys whose last put is after the given position and
+// at or before revision. Deletes leave no trace, so it can send them only for keys that the link subscribes to without a
+// wildcard.
 func (t *resender) resendKeys(ctx context.Context, after api.Position, revision int64) error {
 	var deletes []*kvpb.Event
 	for _, key := range t.link.Keys() {
@@ -135,14 +137,14 @@ func (t *resender) resendKeys(ctx context.Context, after api.Position, revision 
 	return ctx.Err()
 }
 
-// sendNewest sends those of the events that agree with the current state of their keys.
+// sendNewest sends the events that still describe the current state of their keys, and skips the others.
 func (t *resender) sendNewest(ctx context.Context, events []*kvpb.Event) error {
 	for len(events) > 0 {
 		var keys [][]byte
 		for _, e := range events[:min(len(events), pageKeys)] {
 			keys = append(keys, e.Kv.Key)
 		}
-		var began time.Time // after the wait for the node, which says nothing about the link
+		var began time.Time // set after Insert has waited for the node, so that only the link is timed
 		size, rest := 0, len(events)-len(keys)
 		err := t.Delivery.Insert(ctx, t.link.Account, keys, func(p *mvcc.Published) (messages []delivery.Message, err error) {
 			for began = time.Now(); len(events) > rest && size < t.pageBytes; events = events[1:] {
@@ -176,7 +178,7 @@ func (t *resender) sendNewest(ctx context.Context, events []*kvpb.Event) error {
 	return nil
 }
 
-// ifNewest returns an event with the value that a state has, or nil if its key has changed since.
+// ifNewest returns the event with its value from the state p, or nil if its key has changed since the event.
 func ifNewest(p *mvcc.Published, e *kvpb.Event) (*kvpb.Event, error) {
 	now, err := p.Range(&kvpb.RangeRequest{Key: e.Kv.Key})
 	switch kvs := now.GetKvs(); {

@@ -25,19 +25,22 @@ import (
 )
 
 const (
-	// fileName is the table's copy in the data directory, for a restart of all nodes. An outdated copy only causes more repeats.
+	// fileName is the table's copy in the data directory, which is needed when all nodes restart. An outdated copy only causes
+	// more events to be resent.
 	fileName = "leaf-links.json"
 	// saveEvery is the interval at which confirmations are saved, and at which the other nodes get the whole table.
 	saveEvery = 10 * time.Second
 	// recordsMax bounds the table, at about 300 bytes for a typical record. Those with the oldest positions are forgotten.
 	recordsMax = 16384
-	// subjectRecords carries contents to the other nodes, in the internal account. An empty message asks for theirs.
+	// subjectRecords is the subject, in the internal account, on which nodes send their records to each other. An empty message
+	// asks the other nodes for all their records.
 	subjectRecords = "delivery.leaf-links"
 )
 
 // record says that a leaf node has the newest event of every key in Scope that has not changed after Position.
 type record struct {
-	// Connected orders the connections of a leaf node. It is about their Unix time in milliseconds.
+	// Connected orders the connections of a leaf node. It is approximately the Unix time in milliseconds at which the connection
+	// began.
 	Connected int64        `json:"connected"`
 	Position  api.Position `json:"position"`
 	Scope     scope        `json:"scope,omitzero"`
@@ -45,7 +48,8 @@ type record struct {
 	Since api.Position `json:"since,omitzero"`
 }
 
-// provisional is the Connected of a link that this node has seen before it had the records of the others. Any of theirs replaces it.
+// provisional is the value of Connected for a link that this node has seen before it had the other nodes' records. It is so low
+// that any record of another node replaces it.
 const provisional = 1
 
 // contents is the JSON of the file and of the messages.
@@ -84,8 +88,9 @@ func loadTable(dir, uid string, log *slog.Logger) *table {
 	return t
 }
 
-// recordIfUnknown reports whether a link has at most a provisional record, and makes one. The link already gets the
-// events after start, so a node at which it returns must not take it for a new one.
+// recordIfUnknown reports whether a link has no record, or only a provisional one. If it has none, a provisional record is
+// created at once. The link is already receiving the events after start, so if it reconnects, the next node must not treat it as
+// new.
 func (t *table) recordIfUnknown(link string, start api.Position, restored bool) bool {
 	r, known := t.find(link)
 	if known {
@@ -156,7 +161,7 @@ func (t *table) confirmed(link string, r record) {
 	t.shareNow.Notify()
 }
 
-// put keeps a record if it is newer. t.mu is locked.
+// put stores a record if it is newer than the present one. The caller holds t.mu.
 func (t *table) put(link string, r record) {
 	old := t.all[link]
 	if cmp.Or(cmp.Compare(r.Connected, old.Connected), r.Position.Compare(old.Position)) <= 0 {
@@ -242,7 +247,7 @@ func (t *table) share(ctx context.Context, nc *nats.Conn, node string) {
 	}
 }
 
-// keepSaved saves changes until ctx ends, and once more then.
+// keepSaved saves the table after changes until ctx ends, and once more before it returns.
 func (t *table) keepSaved(ctx context.Context) {
 	defer t.save()
 	select {

@@ -10,19 +10,20 @@ import (
 )
 
 const (
-	// measureAboveBytes is the cost of a command before which a node that is short of space measures it again.
+	// measureAboveBytes is the cost above which a command makes a nearly full node measure its space again.
 	measureAboveBytes = 256 << 10
 	// ownReservationFor is how long the node's own commands count as in flight.
 	ownReservationFor = time.Second
-	// postponeFor is how long a large lease without the space to end waits: reading its keys takes long.
+	// postponeFor is how long the expiry of a large lease is postponed if there is no space to delete its keys. Each attempt
+	// reads all of those keys, which is slow.
 	postponeFor = 5 * time.Second
 )
 
-// Reservation is what an admitted command may write. It counts against the space until Release.
+// Reservation is the space that an admitted command may need. It counts as used until Release.
 type Reservation struct{ grows, rows, copies int64 }
 
-// Admit refuses a write for which this node or another voter lacks disk space or quota. It reads
-// the keys that the write deletes only if permitted returns true.
+// Admit reserves the space for a write, or refuses it if this node or another voter lacks disk space or quota. To estimate the
+// cost of a delete, it may read the keys to be deleted, but only if permitted returns true.
 func (s *Space) Admit(c *command.Command, entryBytes int, permitted func() bool) (Reservation, error) {
 	if c == nil {
 		return Reservation{}, nil
@@ -64,7 +65,8 @@ func (s *Space) Fits(c *command.Command) bool {
 	if err == nil {
 		time.AfterFunc(ownReservationFor, func() { s.Release(r, false) })
 	} else if lease != 0 && cost.DeleteBytes > measureAboveBytes {
-		// A large lease can need more space than is free although no alarm is raised, so only this says why it stays.
+		// A large lease can need more than the free space while no alarm is raised. This warning is then the only sign of why its
+		// keys remain.
 		s.Log.Warn("an expired lease keeps its keys, because a voter lacks the space to delete them: add disk space, or delete them in parts",
 			"lease", fmt.Sprintf("%016x", uint64(lease)), "neededBytes", cost.DeleteBytes+cost.RuleBytes)
 		s.postponed.Store(lease, nil)
@@ -104,7 +106,8 @@ func (s *Space) Release(r Reservation, succeeded bool) {
 	s.copiesInFlight.Add(-r.copies)
 }
 
-// proposeAlarm stops commands from copying values now, and not only at the next regular sweep.
+// proposeAlarm proposes, if space is low, the sweep that stops commands from copying values for retention rules. It does not wait
+// for the next regular sweep.
 func (s *Space) proposeAlarm(p *mvcc.Published, space mvcc.Space) {
 	sweep := p.AlarmSweep(space)
 	if sweep == nil || !s.raft.Role().Serving || s.alarmProposed.Swap(p.Index) == p.Index {
@@ -119,7 +122,7 @@ func (s *Space) nearlyFull() bool {
 	return room < nearBytes || s.Free() < s.MinFreeBytes+nearBytes
 }
 
-// least combines the space of all voters.
+// least returns the smallest remaining space among all voters.
 func (s *Space) least() mvcc.Space {
 	own := s.report()
 	space := mvcc.Space{Low: own.OverQuota || len(s.raft.State().Roster.GetAlarms()) > 0, CopyBytes: own.CopyBytes, SpareBytes: own.SpareBytes, DeleteBytes: own.DeleteBytes}
@@ -136,7 +139,7 @@ func (s *Space) least() mvcc.Space {
 	return space
 }
 
-// refusal names the cause, and the ways to free space.
+// refusal returns the no_space error for a write. It names the cause, and the ways to free space.
 func (s *Space) refusal(p *mvcc.Published, addsData bool) error {
 	const reclaim = "then run kvorum defrag --compact"
 	if alarms := p.Roster.GetAlarms(); addsData && len(alarms) > 0 {
@@ -158,7 +161,7 @@ func uncopied(p *mvcc.Published) string {
 	return ""
 }
 
-// cause says which node lacks what, and how to add it.
+// cause says which node lacks disk space or quota, and how to add more.
 func (s *Space) cause() string {
 	overQuota := func(name string) string {
 		return fmt.Sprintf("the storage quota (--quota-bytes) of %s is exceeded: raise the quota", name)

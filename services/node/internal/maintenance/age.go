@@ -4,15 +4,15 @@ import (
 	"time"
 )
 
-// startGrace is how long after a start history is not compacted by its times. Watchers and
-// backups that were behind when the cluster stopped can catch up meanwhile.
+// startGrace is how long after the node's start compaction by age is suspended. Watchers and backups that were behind when the
+// cluster stopped can catch up meanwhile.
 const startGrace = 30 * time.Second
 
 // ageRetention finds the revision that was current a retention period ago.
 //
-// It uses the times of revisions, so a restart does not begin the period again. Samples by the
-// monotonic clock bound the result: whatever the wall clocks do, what this process saw being
-// written is compacted neither early nor late. They also cover revisions without times.
+// It uses the timestamps of revisions, so a restart does not begin the period again. It also samples the revision by the
+// monotonic clock, and the samples bound the result. So revisions that were written while this process ran are compacted on time,
+// even if wall clocks jump. The samples also cover revisions without timestamps.
 type ageRetention struct {
 	age     time.Duration
 	started time.Time
@@ -28,7 +28,7 @@ type sample struct {
 // step is the interval of samples and compactions.
 func (a *ageRetention) step() time.Duration { return a.age / 100 }
 
-// sample records the current revision. Every node does, since it may become the leader.
+// sample records the current revision. Every node takes samples, because it may become the leader.
 func (a *ageRetention) sample(now time.Time, revision int64) {
 	if len(a.samples) == 0 {
 		a.started = now
@@ -41,8 +41,8 @@ func (a *ageRetention) sample(now time.Time, revision int64) {
 	}
 }
 
-// target returns the revision to compact to, or 0. It follows a call of sample. byTime
-// returns that revision according to the times of revisions, or 0.
+// target returns the revision to compact to, or 0. sample must have been called first. byTime returns the target according to the
+// timestamps of revisions, or 0.
 func (a *ageRetention) target(now time.Time, byTime func() int64) int64 {
 	if now.Sub(a.started) < min(startGrace, a.age/2) || now.Sub(a.chosen) < a.step() {
 		return 0

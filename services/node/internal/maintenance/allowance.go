@@ -7,13 +7,13 @@ import (
 	"github.com/kvorum/kvorum/libs/core/mvcc"
 )
 
-// allowance tracks how much the state has grown since the disk ran out of spare space, or since
-// the last compaction after that. Deletes must go on there, but only as fast as they are compacted.
+// allowance lets deletes continue on a disk without spare space, but only as fast as they are compacted. It tracks how much the
+// state has grown since the spare space ran out, or since the last compaction after that.
 type allowance struct {
 	used atomic.Int64
 
 	mu        sync.Mutex
-	base      uint64 // the smallest size since it began; 0: it has not begun
+	base      uint64 // the smallest size of the state in that time; 0 while there is spare space
 	compacted int64
 }
 

@@ -23,23 +23,22 @@ type digests struct {
 	space *Space
 }
 
-// digestMessage asks for the digest of the state as of an index, and answers
-// with it: empty where the node has not come so far or has forgotten it. Both also tell
-// the sender's space, and the followers that it knows of.
+// digestMessage is both the request for the digest of the state at an index, and the reply. Digest is empty in a reply if the
+// node has not applied that index yet, or no longer has its digest. Request and reply also carry the sender's space, and the
+// followers that it knows of.
 type digestMessage struct {
 	Index  uint64 `json:"index"`
-	Node   uint64 `json:"node,omitempty"` // who asks
+	Node   uint64 `json:"node,omitempty"` // the node that asks
 	Digest string `json:"digest,omitempty"`
 	report
 
 	Followers []followers.Report `json:"followers,omitempty"`
 }
 
-// run compares the state with those of the other nodes, every
-// digestsEvery and as of the same index: that of the last time, which the
-// others have applied by now as well. It stops the node if a majority agrees
-// on another digest. The digest is of what every entry did, one after another:
-// a state that once went another way never has the others' digest again.
+// run compares this node's state with those of the other nodes, every digestsEvery. It compares the digests at the index that
+// this node had applied one interval ago, which the others should have applied by now. It stops the node if a majority agrees on
+// a different digest. A digest covers the effects of all entries in order, so once a state has diverged, its digest never matches
+// again.
 func (d *digests) run(ctx context.Context) {
 	ticker := time.NewTicker(digestsEvery)
 	defer ticker.Stop()
@@ -70,8 +69,7 @@ func (d *digests) run(ctx context.Context) {
 	}
 }
 
-// differ are the nodes whose digest is not own, and whether a majority of all
-// has one and the same other.
+// differ returns the nodes whose digest differs from own, and reports whether a majority of all nodes shares one such digest.
 func differ(own string, digests map[uint64]string, nodes int) (others map[uint64]string, majority bool) {
 	others = map[uint64]string{}
 	count := map[string]int{}
@@ -105,12 +103,11 @@ func (d *digests) digestAt(index uint64) string {
 	return hex.EncodeToString(digest[:])
 }
 
-// AnswerDigest answers another node's question in a goroutine of its own, since
-// it reads the state.
+// AnswerDigest answers another node's request for a digest. It replies from a new goroutine, because it reads the state.
 func (t *Tasks) AnswerDigest(m *nats.Msg) {
 	var q digestMessage
 	if err := json.Unmarshal(m.Data, &q); err != nil {
-		return // no node of ours
+		return // not from a Kvorum node
 	}
 	s := t.Space
 	s.hear(q.Node, q.report)

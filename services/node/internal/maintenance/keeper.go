@@ -20,20 +20,19 @@ import (
 )
 
 const (
-	// checkpointEvery says when the state is made durable at the latest.
+	// checkpointEvery is the longest interval between checkpoints, which make the state durable.
 	checkpointEvery = 2 * time.Second
-	// keepEntries, or keepEntryBytes of them, are kept in every node's log behind
-	// the checkpoint: a start reads them all.
+	// Every node keeps keepEntries log entries before its checkpoint, or fewer if they exceed keepEntryBytes. The limits are low
+	// because a starting node reads all of these entries.
 	keepEntries    = 10_000
 	keepEntryBytes = 32 << 20
-	// truncateBytes of the log are removed with one checkpoint at most.
+	// truncateBytes bounds how much of the log one checkpoint removes.
 	truncateBytes = 256 << 20
-	// logShare is which part of a disk the log takes at most that every node keeps.
+	// The entries that every node keeps take at most 1/logShare of the disk.
 	logShare = 32
 )
 
-// housekeeping does what a node needs in the background: it makes the state durable,
-// forgets the log behind it, lets old versions go and compacts by the retention.
+// housekeeping takes checkpoints, truncates the log before them, discards compacted versions, and proposes automatic compactions.
 type housekeeping struct {
 	*env
 	space     *Space
@@ -43,18 +42,18 @@ type housekeeping struct {
 	discards  atomic.Pointer[discards] // of the last checkpoint; nil before the first
 
 	mu      sync.Mutex
-	waiting []func() // for the next checkpoint that begins
+	waiting []func() // callbacks for the next checkpoint that begins
 }
 
-// discards says up to where a checkpoint has discarded old versions, and up to where it would have
-// if no follower were behind.
+// discards holds the timestamp up to which a checkpoint has discarded old versions (done), and the timestamp up to which it would
+// have discarded them if no follower had needed them (due).
 type discards struct {
 	done, due store.TS
-	compacted int64 // the revision of due
+	compacted int64 // the compacted revision that corresponds to due
 }
 
-// AfterRelease calls fn when a checkpoint has released the space of an applied compaction. An earlier
-// checkpoint counts too, because on a slow disk one takes longer than a request.
+// AfterRelease calls fn when a checkpoint has released the space of an applied compaction. It calls fn at once if the last
+// checkpoint has already done so, because on a slow disk a new checkpoint takes longer than a request may.
 func (t *Tasks) AfterRelease(compacted int64, fn func()) {
 	if last := t.keeper.discards.Load(); last != nil && last.compacted >= compacted {
 		fn()
@@ -63,8 +62,8 @@ func (t *Tasks) AfterRelease(compacted int64, fn func()) {
 	t.keeper.afterCheckpoint(fn)
 }
 
-// afterCheckpoint calls fn when a checkpoint that began after the call has let go of what
-// compactions forgot, except for the history that followers still need.
+// afterCheckpoint calls fn when a checkpoint that began after this call has released the compacted versions, except for the
+// history that followers still need.
 func (k *housekeeping) afterCheckpoint(fn func()) {
 	k.mu.Lock()
 	k.waiting = append(k.waiting, fn)
@@ -72,7 +71,7 @@ func (k *housekeeping) afterCheckpoint(fn func()) {
 	k.raft.CheckpointDue().Notify()
 }
 
-// run works until ctx ends or the disk fails.
+// run takes checkpoints until ctx ends or the disk fails.
 func (k *housekeeping) run(ctx context.Context) {
 	// A random phase keeps members that start together from flushing together, so a quorum rarely waits for it.
 	ticker := time.NewTicker(1 + rand.N(checkpointEvery))
@@ -120,8 +119,8 @@ func (k *housekeeping) run(ctx context.Context) {
 	}
 }
 
-// retention is how much log is kept. A follower that is away gets a snapshot rather than
-// the last of the disk, and so does one that lags by more than a snapshot takes.
+// retention returns how much of the log is kept. The log is not kept for a lagging Raft follower if the disk is nearly full, or
+// if the missing entries are larger than a snapshot. That follower gets a snapshot instead.
 func (k *housekeeping) retention() replica.Retention {
 	keep := replica.Retention{Entries: keepEntries, EntryBytes: min(keepEntryBytes, k.LogRetainBytes), Bytes: k.LogRetainBytes, StepBytes: truncateBytes}
 	if size, err := badgerstore.DiskBytes(k.view.Options.DataDir); err == nil {
@@ -134,13 +133,13 @@ func (k *housekeeping) retention() replica.Retention {
 	return keep
 }
 
-// compact proposes a compaction where this node leads and the retention allows.
+// compact proposes an automatic compaction if this node is the leader and one is due.
 func (k *housekeeping) compact(ctx context.Context) {
 	p := k.raft.State()
 	var target int64
 	switch {
 	case k.RetainRevisions > 0:
-		// In steps, so that a busy cluster does not compact all the time.
+		// Compact in steps of a tenth of the retention, so that a busy cluster does not compact all the time.
 		target = p.Revision - k.RetainRevisions
 		if target < p.Compacted+max(k.RetainRevisions/10, 1) {
 			return
@@ -163,11 +162,11 @@ func (k *housekeeping) compact(ctx context.Context) {
 	k.submit(&command.Command{Op: &command.Command_Compact{Compact: &kvpb.CompactRequest{Revision: target}}})
 }
 
-// idleEntriesMax is about two days of ticks.
+// idleEntriesMax is the number of log entries that ticks produce in about two days.
 const idleEntriesMax = 100_000
 
-// needsRevision reports whether many entries or renewals of leases have made no revision since the compacted
-// one. Each leaves rows, which only the compaction of a later revision frees.
+// needsRevision reports whether many log entries or lease renewals have been applied without creating a revision after the
+// compacted one. Each of them leaves rows in the state, which only the compaction of a later revision can free.
 func needsRevision(p *mvcc.Published) bool {
 	since := p.DiscardTS.Index()
 	if p.Index >= cluster.RestoredIndex {

@@ -27,9 +27,8 @@ type quota struct {
 	sampling sync.Mutex
 }
 
-// admit reports whether a write of the given size fits into the quota. One that does
-// not raises the alarm, as in etcd. Writes count once they are answered: a repeated one
-// would otherwise be refused because of itself.
+// admit reports whether a write of the given size fits into the quota. A write that does not fit raises the alarm, as in etcd. A
+// write counts as used space only once it is answered; otherwise its retry could be refused because of the first copy.
 func (q *quota) admit(bytes int) bool {
 	if q.bytes > 0 && q.used.Load()+int64(bytes) > q.bytes {
 		q.alarm(true)
@@ -37,7 +36,7 @@ func (q *quota) admit(bytes int) bool {
 	return !q.over.Load()
 }
 
-// left returns the bytes of an mvcc.Space.
+// left returns what the quota allows for the fields CopyBytes and SpareBytes of an mvcc.Space.
 func (q *quota) left() (copyBytes, spareBytes int64) {
 	if q.bytes == 0 || q.bytes > math.MaxInt64/2 {
 		return math.MaxInt64, math.MaxInt64
@@ -46,7 +45,7 @@ func (q *quota) left() (copyBytes, spareBytes int64) {
 	return free + margin/2, free + margin
 }
 
-// halfUsed reports whether the state has taken half of the room that it had at an earlier size.
+// halfUsed reports whether the state has grown by more than half of the quota that was free when its size was earlierBytes.
 func (q *quota) halfUsed(earlierBytes int64) bool {
 	return q.bytes > 0 && q.used.Load()-earlierBytes > (q.bytes-earlierBytes)/2
 }

@@ -19,18 +19,19 @@ import (
 const (
 	// A scrub starts reclaiming if more than 1/wastedShare of the state is garbage.
 	wastedShare = 4
-	// reclaimRetriesMax failures in a row for lack of space are retried: a merge may hold the space.
+	// reclaimRetriesMax is the number of consecutive failures for lack of space that clients are told to retry. A running merge
+	// may be holding the space.
 	reclaimRetriesMax = 20
 )
 
-// reclaimer frees the disk space of compacted versions: after a scrub that finds much garbage,
-// before they fill the quota, while the node is short of space, and on request.
+// reclaimer frees the disk space of compacted versions. It runs after a scrub that finds much garbage, before such versions fill
+// the quota, while the node is short of space, and when a client requests a defragmentation.
 type reclaimer struct {
 	*env
 	due      wait.Signal
 	remained atomic.Int64              // the state's bytes after the last run that had something to free
 	failed   atomic.Pointer[error]     // the last error, until a client has been told
-	retryAt  atomic.Pointer[time.Time] // when makeRoom may start it again
+	retryAt  atomic.Pointer[time.Time] // when makeRoom may start the next run
 
 	preparing atomic.Int32 // defragmentations that wait for their checkpoint
 	retries   reclaimRetries
@@ -41,7 +42,8 @@ type reclaimer struct {
 // reclaimRetries counts the failures for lack of space that clients were told to retry.
 type reclaimRetries struct{ atomic.Int32 }
 
-// refusal ends the retries in time: another attempt frees no more until there is another compaction.
+// refusal returns the client's error for a failed run. The error is retryable, until reclaimRetriesMax runs have failed for lack
+// of space: further attempts would free nothing before the next compaction.
 func (r *reclaimRetries) refusal(node string, err error) error {
 	if errors.Is(err, badgerstore.ErrNoSpace) && r.Add(1) > reclaimRetriesMax {
 		r.Store(0)
@@ -50,8 +52,8 @@ func (r *reclaimRetries) refusal(node string, err error) error {
 	return api.Errorf(api.KindUnavailable, "%s could not reclaim all disk space; repeat the request to retry: %v", node, err)
 }
 
-// quotaNeeds reports whether compacted versions must go now, so that they do not fill the quota. A run
-// rewrites the whole state, so the next is due when half of the room that it left has been used.
+// quotaNeeds reports whether compacted versions must be reclaimed now, so that they do not fill the quota. A run rewrites the
+// whole state, so the next run is due only when half of the quota that the last run left free has been used.
 func (r *reclaimer) quotaNeeds(q *quota) bool {
 	if !q.halfUsed(r.remained.Load()) {
 		return false
@@ -60,8 +62,8 @@ func (r *reclaimer) quotaNeeds(q *quota) bool {
 	return done < possible
 }
 
-// makeRoom is for a node that is short of space. Every compaction would start the work again, so
-// it pauses for as long as the last run took.
+// makeRoom starts a run on a node that is short of space. After each run it pauses for as long as the run took, because every
+// compaction would otherwise start another one.
 func (r *reclaimer) makeRoom() {
 	if at := r.retryAt.Load(); at == nil || !time.Now().Before(*at) {
 		r.due.Notify()
@@ -89,7 +91,7 @@ func (r *reclaimer) run(ctx context.Context) {
 		switch now := r.store.State().Bytes(); {
 		case ctx.Err() != nil, cluster.FailOnStorageError(err, r.Fail):
 			return
-		case err != nil && !errors.Is(err, store.ErrClosed): // closed: replaced by a snapshot
+		case err != nil && !errors.Is(err, store.ErrClosed): // ErrClosed means that a snapshot has replaced the state
 			r.failed.Store(&err)
 			r.Log.Warn("reclaiming disk space failed", "error", err)
 		case now < before:
@@ -122,8 +124,8 @@ func (t *Tasks) PrepareDefragment(ready func()) *kvpb.DefragmentResponse {
 	return running
 }
 
-// Defragment reports whether the space of what was compacted up to upTo has been freed, and
-// starts that work if not. 0 stands for everything up to the last checkpoint.
+// Defragment reports whether the space of the versions that were compacted up to the timestamp upTo has been freed, and starts
+// freeing it if not. An upTo of 0 means everything up to the last checkpoint. UpTo in the response is 0 when the work is done.
 func (t *Tasks) Defragment(ctx context.Context, upTo uint64) (*kvpb.DefragmentResponse, error) {
 	r := t.reclaimer
 	t.Space.check()
@@ -147,8 +149,9 @@ func (t *Tasks) Defragment(ctx context.Context, upTo uint64) (*kvpb.DefragmentRe
 	return resp, nil
 }
 
-// awaitedDiscard returns the position that a defragmentation must wait for because its checkpoint is not
-// complete or followers have not read the compacted history yet, or 0. upTo is as for Defragment.
+// awaitedDiscard returns the timestamp whose versions must be discarded before a defragmentation can run, or 0 if it need not
+// wait. It must wait while its checkpoint is incomplete, or while followers still need the compacted history. upTo is as for
+// Defragment.
 func (t *Tasks) awaitedDiscard(upTo uint64) uint64 {
 	if upTo > 0 && t.reclaimer.preparing.Load() > 0 {
 		return upTo
@@ -171,9 +174,9 @@ func (t *Tasks) awaitedDiscard(upTo uint64) uint64 {
 	return uint64(due)
 }
 
-// wasteCounter measures a state and its garbage. It gets the versions of a key, oldest first.
+// wasteCounter measures the size of a state and of its garbage. add must be called with the versions of each key, oldest first.
 type wasteCounter struct {
-	floor        store.TS // up to which only the newest version of a key counts
+	floor        store.TS // at or below this timestamp, only the newest version of a key is needed
 	bytes, waste int
 	key          []byte
 	last         int // bytes of the last version

@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// estimateWait is how long a status waits for a new estimate. A node must report a slow disk, not wait for it.
+	// estimateWait is how long a status request waits for a new estimate. A node with a slow disk must still answer promptly.
 	estimateWait = 100 * time.Millisecond
 	// estimateAge is how long an estimate is used while nothing is compacted or freed.
 	estimateAge = 10 * time.Second

@@ -21,10 +21,9 @@ type scrubber struct {
 	reclaimer *reclaimer
 }
 
-// run reads all data every interval and verifies its checksums, so that
-// damage is found while the other nodes can still repair it. The nodes take
-// turns: each has its own share of the interval, by the clock on the wall. What
-// the start left unverified comes first.
+// run reads all data once per interval and verifies its checksums, so that corruption is found while the node can still be
+// rebuilt from the others. The nodes take turns: each has its own offset in the interval, by the wall clock. Before that, run
+// verifies the data that was not verified at startup.
 func (s *scrubber) run(ctx context.Context) {
 	if s.store.Unverified() && !s.verify(ctx, 0, "the verification behind the start", s.store.Scrub) {
 		return
@@ -37,14 +36,15 @@ func (s *scrubber) run(ctx context.Context) {
 	}
 }
 
-// turn is when in an interval it is this node's turn among the members.
+// turn returns this node's offset in the interval, from its place in the member list.
 func (s *scrubber) turn(interval time.Duration) time.Duration {
 	all := s.view.Roster().Members
 	i := slices.IndexFunc(all, func(m *command.Member) bool { return m.Id == s.view.NodeID })
 	return interval * time.Duration(max(i, 0)) / time.Duration(max(len(all), 1))
 }
 
-// verify runs a verification after a delay; false ends all of them.
+// verify runs a verification after a delay. It returns false if scrubbing must stop, because ctx has ended or the node has
+// failed.
 func (s *scrubber) verify(ctx context.Context, delay time.Duration, what string, run func(badgerstore.Pace) error) bool {
 	if !wait.Sleep(ctx, delay) {
 		return false
@@ -70,8 +70,7 @@ func (s *scrubber) verify(ctx context.Context, delay time.Duration, what string,
 	return true
 }
 
-// untilTurn is how long it is until a time that is turn past a multiple of
-// interval; never 0.
+// untilTurn returns the time until the wall clock is next at the offset turn in an interval. The result is never 0.
 func untilTurn(now time.Time, interval, turn time.Duration) time.Duration {
 	wait := turn - time.Duration(now.UnixNano())%interval
 	if wait <= 0 {
@@ -80,9 +79,8 @@ func untilTurn(now time.Time, interval, turn time.Duration) time.Duration {
 	return wait
 }
 
-// scrubOnce verifies the files' checksums, then those of every version in the
-// state. If much of that is of no use any more, its
-// disk space is given back.
+// scrubOnce verifies the checksums of the files, and then of every version in the state. If many versions are garbage, it starts
+// the reclaimer.
 func (s *scrubber) scrubOnce(pace badgerstore.Pace) error {
 	if err := s.store.Scrub(pace); err != nil {
 		return err

@@ -14,8 +14,7 @@ import (
 	"github.com/kvorum/kvorum/services/node/internal/followers"
 )
 
-// smallDiskBytes is the size of a disk on which the node says at the start how much
-// of it holds data.
+// On a disk smaller than smallDiskBytes, the node logs at startup how much of it is usable.
 const smallDiskBytes = 2 << 30
 
 // Within nearBytes of --min-free-bytes, the disk is checked every checkNearEvery: deletes under
@@ -31,7 +30,8 @@ type Space struct {
 	peers *cluster.Peers
 	// followers are exchanged with the other nodes together with the space.
 	followers *followers.Registry
-	// replayEnd is the log's last index at the start. Up to it, the state only regains what a crash took.
+	// replayEnd is the log's last index at startup. Applying entries up to it only restores what a crash had lost, so that growth
+	// does not count against the allowance for deletes.
 	replayEnd uint64
 
 	free   atomic.Uint64
@@ -44,7 +44,7 @@ type Space struct {
 	rowsInFlight, copiesInFlight atomic.Int64 // the sums of all reservations
 	postponed                    sync.Map     // the ids of leases whose expiry waits
 
-	removalStalled atomic.Bool // as of the last time that this node, as the leader, looked for a step
+	removalStalled atomic.Bool // a removal was stalled when this node, as the leader, last looked for a step
 
 	applied       atomic.Uint64 // the state's index at the last check
 	alarmed       atomic.Bool   // at the last check
@@ -65,8 +65,8 @@ func (s *Space) LowDisk() bool { return s.low.Load() }
 // Free is the disk space at the last check.
 func (s *Space) Free() uint64 { return s.free.Load() }
 
-// run checks the disk until ctx ends, often: others may fill it. It also stops the node if a flush
-// or a merge has failed in the background, which an idle node would not notice.
+// run checks the free space until ctx ends. It checks often, because other programs may fill the disk. It also stops the node if
+// a flush or a merge has failed in the background, which an idle node would not otherwise notice.
 func (s *Space) run(ctx context.Context) {
 	s.checkDisk()
 	for wait.Idle(ctx, s.checkPause()) {
@@ -86,8 +86,7 @@ func (s *Space) checkPause() time.Duration {
 	return wait.Tick
 }
 
-// checkDisk refuses a disk that can hardly ever have the free space that is asked for,
-// and says what fits on a small one.
+// checkDisk stops the node if its disk is much smaller than --min-free-bytes. For a small disk, it logs how much is usable.
 func (s *Space) checkDisk() {
 	size, err := badgerstore.DiskBytes(s.view.Options.DataDir)
 	switch free := s.free.Load(); {
@@ -101,8 +100,8 @@ func (s *Space) checkDisk() {
 	}
 }
 
-// check raises the alarm well before the disk is full. What is still written then
-// has its space in reserve.
+// check measures the free space and the state's size, and updates the alarm. The alarm is raised well before the disk is full, so
+// the writes that are still allowed have space left.
 func (s *Space) check() {
 	var applied uint64
 	var compacted int64
@@ -134,8 +133,8 @@ func (s *Space) check() {
 	}
 }
 
-// report returns this node's space as of the last check. Copies may use half of --min-free-bytes.
-// Everything takes twice its size of the disk, because of merges.
+// report returns this node's space as of the last check. The copies of retained values may use half of --min-free-bytes. Free
+// disk space is halved, because merging tables temporarily needs twice the size of the data.
 func (s *Space) report() report {
 	copyBytes, spare := s.quota.left()
 	disk := int64(s.spare.Load() / 2)

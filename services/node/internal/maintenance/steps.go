@@ -32,8 +32,8 @@ func (s *Space) countQuotas(ctx context.Context) {
 	s.proposeSteps(ctx, "counting a quota's keys", (*mvcc.Published).QuotaStep)
 }
 
-// proposeSteps proposes what next returns while this node leads, until ctx ends. Like sweep, it
-// gets half of the time, because requests wait for the result.
+// proposeSteps proposes the commands that next returns, one at a time, while this node leads and until ctx ends. Like sweep, it
+// may run for half of the time even on a busy node, because requests wait for the result.
 func (s *Space) proposeSteps(ctx context.Context, work string, next func(*mvcc.Published) *command.Command) {
 	var pause time.Duration
 	var warned time.Time

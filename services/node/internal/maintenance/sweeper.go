@@ -11,11 +11,12 @@ import (
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
 )
 
-// ampleBytes is more than sweeps copy between two comparisons of digests, which report space too.
+// ampleBytes is more than sweeps can copy between two digest comparisons, which also exchange space reports. A voter with that
+// much space need not be asked before each sweep.
 const ampleBytes = 4 << 30
 
-// sweep proposes the work of retention rules while this node leads, until ctx ends. It proposes
-// one step at a time, and gets half of the time, because clients see versions until they are swept.
+// sweep proposes the work of retention rules while this node leads, until ctx ends. It proposes one step at a time. It may run
+// for half of the time even on a busy node, because clients see expired versions until they are swept.
 func (s *Space) sweep(ctx context.Context) {
 	// ahead is how far this node's clock was ahead of the cluster's at the last sweep. Without
 	// it, a fast clock would cause sweeps that find nothing due.
@@ -44,7 +45,7 @@ func (s *Space) sweep(ctx context.Context) {
 	}
 }
 
-// awaitSweep pauses, unless an alarm changes. It returns false when ctx has ended.
+// awaitSweep waits for the pause, or until an alarm changes. It returns false if ctx has ended.
 func (s *Space) awaitSweep(ctx context.Context, pause time.Duration) bool {
 	select {
 	case <-ctx.Done():
@@ -71,8 +72,8 @@ func (s *Space) nextSweep(ctx context.Context, now int64, copied uint64) (sweep 
 	return sweep, copies && space.CopyBytes > 0
 }
 
-// spaceForCopies measures the voters' space again. Nothing is copied while one that has little has
-// not applied the entry at index copied: its report lacks those copies.
+// spaceForCopies measures the voters' space again before a sweep that copies values. It allows no copies while a voter with
+// little space has not applied the entry at index copied, because that voter's report does not include the earlier copies.
 func (s *Space) spaceForCopies(ctx context.Context, copied uint64) mvcc.Space {
 	s.check()
 	// Before the first exchange, there are no reports.

@@ -1,6 +1,31 @@
-// Package maintenance runs a node's background work: checkpoints, auto-compaction, sweeps of
-// retained versions, space alarms, defragmentation, checksum scrubs, and the comparison of states
-// between members.
+// Package maintenance runs a node's background work: checkpoints, auto-compaction, sweeps of retained versions, space alarms,
+// defragmentation, checksum scrubs, and the comparison of states between members.
+//
+// A node has one Tasks, which runs each task on its own goroutine. A task that finds corruption or a disk failure stops the node
+// with Options.Fail.
+//
+// # Work that changes the replicated state
+//
+// No task changes the replicated state directly. The leader proposes a command, and every node applies it like a client's write.
+// Long work is split into bounded steps, whose progress is stored in the state, so a new leader continues where the last one
+// stopped. This applies to sweeps (sweeper.go), and to the deletion and purge of buckets and the counting of quotas (steps.go).
+// Automatic compactions are proposed in keeper.go.
+//
+// # How disk space is freed
+//
+//  1. A delete or purge only adds tombstones. The old versions stay.
+//  2. A compaction makes the old versions unreadable for clients.
+//  3. The next checkpoint lets the storage engine discard them, except for the history that followers still need (keeper.go).
+//     Here, followers are the readers of the event feed, such as fan-outs, gateways and backups.
+//  4. The space is freed when the engine merges the tables that hold them. The reclaimer forces that when space is short, or when
+//     a client asks for a defragmentation (reclaim.go, decision 25).
+//
+// # Lack of space
+//
+// Space measures this node's disk and quota, and exchanges the result with the other voters (voters.go). Before the leader
+// proposes a write, Space.Admit checks its cost against the voter with the least space (admission.go). So space decides only what
+// is proposed. Applying an entry never depends on a node's own free space, because all nodes must reach the same state. Decision
+// 16 describes how a full disk is handled.
 package maintenance
 
 import (
@@ -51,7 +76,7 @@ type env struct {
 	store *badgerstore.Store
 }
 
-// Tasks are those of one node.
+// Tasks holds the background tasks of one node.
 type Tasks struct {
 	Space     *Space
 	Followers *followers.Registry

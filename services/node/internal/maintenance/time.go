@@ -13,7 +13,7 @@ import (
 // recordTimeEvery is how old the state's time may get in an idle cluster with one voter.
 const recordTimeEvery = 24 * time.Hour
 
-// revisionAgo returns the revision that was current so long ago, or 0 if it is not known.
+// revisionAgo returns the revision that was current the given duration ago, or 0 if it is not known.
 func (k *housekeeping) revisionAgo(ctx context.Context, p *mvcc.Published, ago time.Duration) int64 {
 	now, ok := k.raft.Time(ctx)
 	if !ok {
@@ -24,8 +24,8 @@ func (k *housekeeping) revisionAgo(ctx context.Context, p *mvcc.Published, ago t
 	return revision
 }
 
-// recordTime proposes an empty transaction if a single voter has been idle for long.
-// Otherwise, after a restart, months without writes would look like a jump of its clock.
+// recordTime proposes an empty transaction if a cluster with one voter has been idle for recordTimeEvery. Otherwise, after a
+// restart, months without writes would look like a jump of the node's clock.
 func (k *housekeeping) recordTime(ctx context.Context) {
 	p := k.raft.State()
 	if p.TimedSince == 0 || len(p.Roster.GetVoters()) != 1 || !k.raft.Role().Serving || time.Since(time.Unix(0, p.Time)) < recordTimeEvery {

@@ -15,12 +15,12 @@ import (
 // announceEvery is how often a node that is short of space tells the others what is left.
 const announceEvery = 200 * time.Millisecond
 
-// report is a node's space, as it tells the others.
+// report describes a node's space to the other nodes.
 type report struct {
-	// OverQuota is the alarm, whatever its cause.
+	// OverQuota says that the node's alarm is raised, for lack of either quota or disk space.
 	OverQuota bool `json:"over_quota,omitempty"`
 	LowDisk   bool `json:"low_disk,omitempty"`
-	// Applied is the index of the state that was measured. The bytes are those of mvcc.Space.
+	// Applied is the index of the state that was measured. The following fields have the same meaning as in mvcc.Space.
 	Applied     uint64 `json:"applied,omitempty"`
 	CopyBytes   int64  `json:"copy_bytes,omitempty"`
 	SpareBytes  int64  `json:"spare_bytes,omitempty"`
@@ -30,9 +30,9 @@ type report struct {
 // measured reports whether the bytes are known.
 func (r report) measured() bool { return r.Applied > 0 }
 
-// reports are the latest of the other voters, by id.
+// reports holds the latest report of each other voter, by id.
 type reports struct {
-	mu   sync.Mutex // of writers
+	mu   sync.Mutex // serializes writers; readers need no lock
 	byID atomic.Pointer[map[uint64]report]
 }
 
@@ -66,8 +66,9 @@ func (s *Space) hear(id uint64, r report) {
 	}
 }
 
-// exchange tells the other nodes this one's space, and returns their digests as of index. It
-// records the space of the voters that answer. One that does not is down, and must not stop writes.
+// exchange sends this node's space report to the other nodes, and returns their replies, with their digests at index. It records
+// the space of the voters that answer. It forgets the report of a voter that does not, because a node that is down must not block
+// writes.
 func (s *Space) exchange(ctx context.Context, index uint64) map[uint64]digestMessage {
 	before, asked := s.others.all(), time.Now()
 	question := digestMessage{Index: index, Node: s.view.NodeID, Followers: s.followers.Reports(time.Now()), report: s.report()}
@@ -79,7 +80,7 @@ func (s *Space) exchange(ctx context.Context, index uint64) map[uint64]digestMes
 	s.others.change(func(all map[uint64]report) {
 		for _, id := range slices.Concat(voters, slices.Collect(maps.Keys(all))) {
 			switch m, answered := answers[id]; {
-			case all[id] != before[id]: // it has told this node meanwhile, perhaps after its answer
+			case all[id] != before[id]: // the voter has sent a report meanwhile, which may be newer than its reply
 			case answered && slices.Contains(voters, id):
 				all[id] = m.report
 			default:
@@ -90,7 +91,8 @@ func (s *Space) exchange(ctx context.Context, index uint64) map[uint64]digestMes
 	return answers
 }
 
-// announce tells the other nodes at once when the alarm begins or ends, and regularly in between.
+// announce sends this node's report to the other nodes when its alarm is raised or cleared, and every announceEvery while it is
+// raised.
 func (s *Space) announce(ctx context.Context) {
 	for {
 		var again <-chan time.Time

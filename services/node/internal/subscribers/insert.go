@@ -24,9 +24,9 @@ func headerOf(m delivery.Message, name string) string {
 	return string(value)
 }
 
-// insertion is a call of Insert.
+// insertion is a call of Insert in progress.
 type insertion struct {
-	keys map[eventKey]bool // those of which the stream has delivered no event since the call
+	keys map[eventKey]bool // the keys for which the stream has delivered no event since the call began
 }
 
 func newInsertion(keys [][]byte) *insertion {
@@ -48,9 +48,10 @@ func (i *insertion) supersede(delivered []delivery.Message) {
 	}
 }
 
-// Insert sends events of some keys to the subscribers in one account, but never after a newer event of the same key. build gets
-// a state that includes all events delivered before the call. The stream continues while the node catches up with those, and
-// Insert drops the messages of the keys that it delivers meanwhile.
+// Insert sends extra events for the given keys to the subscribers in one account, but never after a newer event of the same key.
+// build creates the messages, from a state that includes all events that were delivered before the call. The stream keeps running
+// while Insert waits for that state. If it delivers an event for one of the keys meanwhile, Insert drops its own message for that
+// key.
 func (d *Delivery) Insert(ctx context.Context, account string, keys [][]byte, build func(*mvcc.Published) ([]delivery.Message, error)) error {
 	own := newInsertion(keys)
 	d.sending.Lock()

@@ -18,9 +18,9 @@ import (
 )
 
 const (
-	// checkEvery is how often the subscriptions and routes are checked, which takes no message.
+	// checkEvery is how often the subscriptions and routes are checked. The check is local, and sends no message.
 	checkEvery = time.Duration(fanout.PollEvery)
-	// atOnce makes step poll in any case.
+	// atOnce, as the argument of step, makes it send a poll even if none is due.
 	atOnce = time.Duration(math.MaxInt64)
 )
 
@@ -47,7 +47,7 @@ func (d *Delivery) Run(ctx context.Context) {
 		case <-d.pollNow:
 			early = atOnce
 		case <-ticks:
-			early = checkEvery * 7 / 8                    // saves a wake-up before the next tick
+			early = checkEvery * 7 / 8                    // poll a little early, to save a separate wake-up before the next tick
 			if now := d.Clients.Routes(); now != routes { // a fan-out may have come or gone
 				routes, early = now, atOnce
 			}
@@ -62,9 +62,9 @@ func (d *Delivery) Run(ctx context.Context) {
 type poller struct {
 	*Delivery
 	answering string    // the fan-out to which requests are mapped
-	servedAt  time.Time // when there last was one
+	servedAt  time.Time // when a fan-out last served this node
 	checkedAt time.Time
-	holding   bool // the nodes keep history for this one
+	holding   bool // the nodes are keeping history for this node's subscribers
 }
 
 // step sends a poll if one is due within early, and returns the time until the next.
@@ -82,7 +82,7 @@ func (p *poller) step(early time.Duration) (next time.Duration) {
 		}
 		answering, next = p.rules.FanOut(now), time.Duration(p.rules.Due()-now)
 	})
-	p.mapRequests(answering) // before the poll, so before the first progress of a new stream
+	p.mapRequests(answering) // before the poll, so that the mapping precedes a new stream's first progress message
 	if poll != nil {
 		poll.ClusterUID = p.State().Roster.GetUid()
 		body, _ := json.Marshal(poll)                  // only strings and numbers
@@ -91,7 +91,8 @@ func (p *poller) step(early time.Duration) (next time.Duration) {
 	return next
 }
 
-// checkSubscribers starts or ends the stream, and has the nodes keep the history that it needs.
+// checkSubscribers starts or ends the stream, depending on whether the node has subscribers. It also registers the stream's
+// position, so that the nodes keep the history after it.
 func (p *poller) checkSubscribers() {
 	var committed, needed api.Position
 	p.update(func(fanout.Instant) { committed = p.rules.Committed() })
@@ -117,10 +118,11 @@ func (p *poller) checkSubscribers() {
 	p.holding = hold
 }
 
-// requests are those that fan-outs answer.
+// requests are the subjects of the requests that fan-outs answer.
 var requests = []string{api.SubjectHistory, api.SubjectHistory + ".>", api.SubjectSync, api.SubjectSync + ".>"}
 
-// mapRequests sends the requests of this node's clients to its fan-out, whose answers are never behind the stream.
+// mapRequests directs the history and sync requests of this node's clients to the fan-out that serves its stream. That fan-out's
+// answers are never behind the events that the clients have received.
 func (p *poller) mapRequests(fanOut string) {
 	if fanOut != "" {
 		p.servedAt = time.Now()

@@ -59,7 +59,8 @@ func (d *Delivery) disconnect(because string) {
 	}
 }
 
-// onBatch delivers a batch if it continues the position. If it drops one, the next does not continue it either.
+// onBatch delivers a batch from a fan-out if it continues the node's position. If a batch is dropped, the position stays, so
+// later batches are dropped too and no gap can reach the subscribers.
 func (d *Delivery) onBatch(m *nats.Msg) {
 	batch, messages, err := delivery.ParseBatch(m.Data)
 	if err != nil {
@@ -84,8 +85,9 @@ func (d *Delivery) onBatch(m *nats.Msg) {
 	}
 }
 
-// mayHavePurgedValue reports whether a batch has a value that the store no longer gives out. It could reach a client that has
-// subscribed after the purge. A purge alone compacts nothing, so that happens only while the node's stream is behind a compaction.
+// mayHavePurgedValue reports whether a batch may contain a value that has been purged from the store. Delivering it could reveal
+// the value to a client that subscribed after the purge. A purge alone compacts nothing, so this happens only while the node's
+// stream is behind a compaction.
 func (d *Delivery) mayHavePurgedValue(batch *delivery.Batch, messages []delivery.Message) bool {
 	purged := d.State().Purged
 	return batch.After.Revision < purged && slices.ContainsFunc(messages, func(m delivery.Message) bool {
@@ -94,13 +96,13 @@ func (d *Delivery) mayHavePurgedValue(batch *delivery.Batch, messages []delivery
 	})
 }
 
-// send gives messages to the subscribers in an account. d.sending is locked.
+// send delivers messages to the subscribers in an account. The caller holds d.sending.
 func (d *Delivery) send(account string, messages []delivery.Message) {
 	d.route.AwaitRoom()
 	for _, m := range messages {
 		out := natsbus.Outgoing{Account: account, Inbox: m.Subject, Header: m.Header, Data: m.Body}
 		if account != "" {
-			m.Header = nil // no other node sends it
+			m.Header = nil // tells QueueGroups that no other node delivers this message
 		}
 		out.QueueGroups = d.Clients.QueueGroups(m.Subject, m.Header)
 		if !d.Clients.SendEvent(d.route, &out) {
@@ -112,7 +114,8 @@ func (d *Delivery) send(account string, messages []delivery.Message) {
 
 var errNoRoute = errors.New("there is no route to the node's own server")
 
-// Flush returns when the server has queued, for their connections, all events up to an earlier result of Position.
+// Flush waits until the NATS server has queued, for the subscribers' connections, all events up to any position that Position
+// returned before the call.
 func (d *Delivery) Flush(ctx context.Context) error {
 	d.sending.Lock()
 	route := d.route
