@@ -26,14 +26,15 @@ type Store interface {
 	Read() feature.State
 	// ModRevision returns the mod revision of a key, 0 if it does not exist.
 	ModRevision(key []byte) (int64, error)
-	// Put puts a key, with a Record.OwnTTLMillis. If that creates it, the key is owned by a bucket.
+	// Put writes a key, and records ownTTLMillis as its Record.OwnTTLMillis. A key that the put creates is marked as owned by a
+	// bucket.
 	Put(r *kvpb.PutRequest, ownTTLMillis int64) error
-	// Delete deletes a key, and makes a change even if it does not exist.
+	// Delete deletes a key. It creates a revision and an event even if the key does not exist.
 	Delete(key []byte, purged bool) error
-	// Scan calls fn with the live keys of [key, end) in order, until it returns false. Its arguments are
-	// valid during the call.
+	// Scan calls fn with the live keys of [key, end) in order, until fn returns false. The arguments of fn are valid only during
+	// that call.
 	Scan(key, end []byte, fn func(key []byte, k Key) (bool, error)) error
-	// PurgeRange is Key.Purge for all keys of [key, end), which must be exactly the selected ones.
+	// PurgeRange purges all keys of [key, end), like Key.Purge. Key.Select must have been called for exactly these keys.
 	PurgeRange(key, end []byte)
 	// SetTTLs changes the times to live of keys, but neither their revisions nor the starts of their timers.
 	SetTTLs([]TTL) error
@@ -44,14 +45,14 @@ type Key interface {
 	Record() (Record, error)
 	// Purge deletes the key, and marks the event as a purge.
 	Purge() error
-	// Select keeps the key for Store.PurgeRange, which then need not read it again. It follows Record.
+	// Select remembers the key for Store.PurgeRange, which then need not read it again. Record must have been called first.
 	Select()
 }
 
 // Record is what buckets need to know of a live key.
 type Record struct {
 	Create, Mod, Lease, TTLMillis int64
-	OwnTTLMillis                  int64 // what its last put has asked for: 0, bucket.NoExpiry or a time to live
+	OwnTTLMillis                  int64 // the time to live that its last put asked for: 0, bucket.NoExpiry or a duration
 	ValueBytes                    int
 	Owned                         bool // it was created through a bucket
 }
@@ -67,10 +68,10 @@ type Applier struct {
 	rules    *retention.Applier
 	buckets  Set
 	removals Removals
-	replayed *command.Command // the last command of Replay
+	replayed *command.Command // the command that Replay was last called with
 }
 
-// Open reads the buckets of a state, and has rules load those of a backup.
+// Open reads the buckets of a state. It also sets rules.LoadOwner, so that a restore loads each bucket with its retention rule.
 func Open(view store.View, s Store, rules *retention.Applier, stepKeys int) (*Applier, error) {
 	all, err := readAll(view)
 	a := &Applier{store: s, rules: rules, StepKeys: stepKeys, buckets: all}
@@ -87,8 +88,8 @@ func (a *Applier) Set() Set { return a.buckets }
 // Removals returns the deletions and purges in progress.
 func (a *Applier) Removals() Removals { return a.removals }
 
-// Claims implements feature.Owner. Without a bucket, the key stays an ordinary one: a bucket that is created
-// later adopts it.
+// Claims implements feature.Owner. A key can be owned only if its bucket exists. Otherwise it stays an ordinary key, which a
+// bucket that is created later adopts.
 func (a *Applier) Claims(key []byte) bool { return a.buckets.Find(string(api.BucketOf(key))) != nil }
 
 func (a *Applier) version() uint32 { return a.store.Command().Roster.GetVersion() }
@@ -163,7 +164,7 @@ func (a *Applier) storeBucket(next *kvpb.Bucket) error {
 	return a.changeQuota(next.Name, old, next.Settings.MaxBytes)
 }
 
-// changeQuota follows the max_bytes of a bucket. old is nil for a new one.
+// changeQuota updates the quota of a bucket if its max_bytes has changed. old is nil for a new bucket.
 func (a *Applier) changeQuota(name string, old *stored, maxBytes int64) error {
 	if (old == nil && maxBytes == 0) || (old != nil && old.Settings.MaxBytes == maxBytes) {
 		return nil
@@ -181,7 +182,7 @@ func (a *Applier) removeBucket(old *stored) error {
 	return cmp.Or(a.changeQuota(old.Name, old, 0), a.rules.SetRule(old.prefix, true, retained.Policy{}))
 }
 
-// digest adds the row of a bucket, which is empty if it was deleted:
+// digest adds a bucket's row to the state's digest. The row is empty if the bucket was deleted:
 //
 //	'B' | length 4 | name | length 4 | kvpb.Bucket
 func (a *Applier) digest(name string, encoded []byte) {

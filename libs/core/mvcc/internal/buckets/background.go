@@ -13,8 +13,8 @@ import (
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/retained"
 )
 
-// A purge in the background takes several steps. Its first step stores the rest of the work in the bucket's row. Ordinary
-// steps, of the client or the leader, then delete the keys and move the cursor in that row. A bucket is in one of these states:
+// A background purge takes several steps. Its first step stores the remaining work in the bucket's row. Ordinary steps, which the
+// client or the leader proposes, then delete the keys and advance the cursor in that row. A bucket is in one of these states:
 //
 //	                          +------------+
 //	        +-------(1)-------|    idle    |-------(2)-------+
@@ -35,8 +35,9 @@ import (
 //	(3) A step deletes keys, and moves the cursor if it has left none of the purge's keys behind.
 //	(4) A step reaches the end of the range. In the state hiding, that must be a step that deletes nothing.
 //
-// A purge that ends with its first step, or has no background, stores nothing. In the states stored and hiding, a purge that
-// could need transition 1 is refused with errRemoving. The deletion of the bucket ends the purge in any state: see delete.go.
+// A purge that ends with its first step, or whose request does not set Background, stores nothing. In the states stored and
+// hiding, a purge that could need transition 1 is refused with errRemoving. Deleting the bucket ends the purge in any state: see
+// delete.go.
 //
 // A restore replays the steps from the journal. The backup's events delete the keys, so a replayed step removes only
 // older entries and markers. The flags of the journaled request say which transition the step has made:
@@ -69,7 +70,8 @@ func (b *stored) purgeStep(rules *retained.Rules) *kvpb.BucketPurgeRequest {
 	return &kvpb.BucketPurgeRequest{Bucket: b.Name, From: b.PurgingFrom, Before: rule.Since.Revision + 1}
 }
 
-// removalStep is purgeStep, but also describes a deletion: as a purge of all keys from its cursor on, without Before.
+// removalStep is like purgeStep, but also describes a deletion in progress, as a purge of all keys from its cursor on, without
+// Before.
 func (b *stored) removalStep(rules *retained.Rules) *kvpb.BucketPurgeRequest {
 	if b.deleting() {
 		return &kvpb.BucketPurgeRequest{Bucket: b.Name, From: b.DeletingFrom}
@@ -88,7 +90,7 @@ func (all Set) RemovalSteps(removals Removals, rules *retained.Rules) (steps []*
 // beginBulkPurge does the first step of a bulk purge of all entries. For a small bucket, it does nothing and returns nil.
 func (a *Applier) beginBulkPurge(in *stored, rule *retained.Rule, r *kvpb.BucketPurgeRequest) (resp *kvpb.BucketPurgeResponse, err error) {
 	keys, begun := rule.Keys, proto.CloneOf(r)
-	if in.hiding() { // the next rule must hide those keys too
+	if in.hiding() { // the restarted rule must also hide the keys that the old one hides
 		begun.Background = true
 	} else if r.Background && !a.store.Command().Replayed {
 		keys, err = a.rules.Writer().LiveKeys(rule)
@@ -110,7 +112,8 @@ func (a *Applier) beginBulkPurge(in *stored, rule *retained.Rule, r *kvpb.Bucket
 	return resp, cmp.Or(err, a.storePurge(in, []byte(in.prefix), nil))
 }
 
-// purgeToStore returns what the bucket's row gets if a step turns out to be the first of several, or nil.
+// purgeToStore returns the request to store in the bucket's row if r turns out to need more than one step. It returns nil if r
+// would not be continued in the background.
 func (a *Applier) purgeToStore(r *kvpb.BucketPurgeRequest) *kvpb.BucketPurgeRequest {
 	now := a.store.Command()
 	whole := r.Keep == 0 && len(r.From) == 0 && len(r.To) == 0
@@ -123,15 +126,16 @@ func (a *Applier) purgeToStore(r *kvpb.BucketPurgeRequest) *kvpb.BucketPurgeRequ
 		return nil
 	}
 	filter := bucket.NewFilter(r.Bucket, r.Filter)
-	if len(filter.End) == 0 { // one key
+	if len(filter.End) == 0 { // the filter selects a single key
 		return nil
 	}
 	before := min(cmp.Or(r.Before, now.Revision+1), now.Revision+1)
 	return &kvpb.BucketPurgeRequest{Bucket: r.Bucket, Filter: r.Filter, From: filter.Key, Before: before}
 }
 
-// advancePurge moves the cursor past the keys of a step, if that has left none of the purge's. It reports whether the purge
-// has ended. If the rule hides keys, that takes a step without deletes, because the rule records those after the command.
+// advancePurge moves the cursor of the purge in progress past the keys of the step r, if that step has left none of the purge's
+// keys behind. It reports whether the purge has ended. If the rule hides keys, only a step that deletes nothing can end the
+// purge, because the rule records deletes after the command has been applied.
 func (a *Applier) advancePurge(in *stored, rule *retained.Rule, purge, r *kvpb.BucketPurgeRequest, step *kvpb.BucketPurgeResponse) (ended bool, err error) {
 	switch {
 	case a.store.Command().Replayed:
@@ -154,7 +158,8 @@ func (a *Applier) advancePurge(in *stored, rule *retained.Rule, purge, r *kvpb.B
 	return true, a.storePurge(in, nil, nil)
 }
 
-// storePurge records a purge in one of its forms, or its end.
+// storePurge stores the state of a purge in the bucket's row: hiddenFrom for the state hiding, or purge for the state stored. If
+// both are nil, the purge has ended.
 func (a *Applier) storePurge(in *stored, hiddenFrom []byte, purge *kvpb.BucketPurgeRequest) error {
 	next := proto.CloneOf(in.Bucket)
 	next.PurgingFrom, next.Purge = hiddenFrom, proto.CloneOf(purge)

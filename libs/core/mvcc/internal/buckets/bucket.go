@@ -1,5 +1,30 @@
-// Package buckets is the feature of buckets: their commands, reads and backups. libs/api/BUCKETS.md
-// specifies them, and package bucket has the rules that need no state.
+// Package buckets implements buckets in the state machine: their commands, reads and backups. libs/api/BUCKETS.md specifies them,
+// and package bucket has the rules that need no state.
+//
+// A bucket presents the keys under a prefix as a NATS KeyValue bucket, while the other APIs can use the same keys. It consists of
+// a row with its settings, and a retention rule that keeps its history. Its entries are the current versions of its keys, the
+// older versions that the rule keeps, and markers, which record deletes, purges and expiries.
+//
+// A key that was created through a bucket is owned. Any other key under the prefix is adopted: the bucket shows it, but purging
+// or deleting the bucket does not delete it. Decision 35 gives the reasons.
+//
+// # Main types
+//
+// An Applier applies the commands, on the goroutine that applies the log. It must be deterministic, and behave as earlier
+// releases did until the cluster version is raised. It replaces its Set and its Removals instead of changing them, so a Snapshot
+// can answer reads on other goroutines without locks.
+//
+// # Purges and deletions
+//
+// A bucket can have more keys than one command may delete, so purges and deletions proceed in steps:
+//
+//  1. The first step stores a cursor in the bucket's row (background.go, delete.go). From then on, the removal is certain.
+//  2. Each further step deletes a bounded number of keys, and advances the cursor (purge.go, bulk.go). The leader proposes these
+//     steps, so a removal finishes even if its client has gone.
+//  3. The last step clears the cursor or, for a deletion, removes the row and the rule.
+//
+// The invariant is that no request for the current state relies on a key that a later step will delete. The bucket's own requests
+// skip such keys, and requests of the other APIs are refused with a retryable error (removal.go).
 package buckets
 
 import (
@@ -31,18 +56,18 @@ var Feature = feature.Definition{
 // Prefix is the first byte of the state keys of buckets. The name follows.
 const Prefix = 'b'
 
-// A bucket consists of a row with its kvpb.Bucket, and of a retention rule, which has its
-// entries. Both are created and removed by the same command.
+// stored is a bucket in the state. It consists of a row with its kvpb.Bucket, and a retention rule that holds its entries. The
+// same command creates or removes both.
 type stored struct {
-	*kvpb.Bucket // without a state; never changed
+	*kvpb.Bucket // its field State is nil; it is never modified
 	prefix       string
 	window       int64 // see duplicateWindow
-	// These only save reads some work, and may differ between nodes. oldestLast is the bound for the
-	// last entries of keys.
+	// oldest caches a lower bound for the revisions of all entries, and oldestLast for the last entry of each key. They only
+	// speed up reads, and may differ between nodes.
 	oldest, oldestLast atomic.Pointer[oldestEntry]
 }
 
-// Set has the buckets by name. It is replaced, never changed.
+// Set has the buckets by name. A Set is immutable: a change creates a new one.
 type Set map[string]*stored
 
 func newStored(b *kvpb.Bucket) *stored {

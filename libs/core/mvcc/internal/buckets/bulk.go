@@ -8,13 +8,14 @@ import (
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/retained"
 )
 
-// Most of the work of removing a key is in the bucket's retention rule. So the first bulk step of emptying a
-// large bucket only restarts the rule: sweeps delete its old rows later, and the new rule has no rows for the
-// keys that it has yet to adopt. The further steps delete runs of adjacent keys as ranges.
+// Most of the work of removing a key is in the bucket's retention rule. So the first bulk step of emptying a large bucket only
+// restarts the rule, which replaces it by an empty one. Sweeps delete the old rule's rows later, and the new rule has no rows for
+// the keys that it has not adopted yet. The following steps can then delete runs of adjacent keys as ranges.
 //
-// In the journal, bulk marks only the step that has restarted the rule, or has stored a purge.
+// In the journal, the flag Bulk is set only on a step that has restarted the rule or stored a purge.
 
-// BulkFactor is how many times as many keys a bulk step may delete. A backup has all events of a revision in one page.
+// A bulk step may delete BulkFactor times as many keys as an ordinary step. The factor is bounded because a backup must hold all
+// events of a revision in one page.
 const BulkFactor = 16
 
 // restarts reports whether the first bulk step of emptying a bucket restarts its rule.
@@ -22,7 +23,7 @@ func (a *Applier) restarts(rule *retained.Rule) bool {
 	return a.store.Command().Replayed || rule.Counts.Versions > int64(2*a.StepKeys)
 }
 
-// restart removes all entries of a bucket but the current values, and has the journal record c.
+// restart removes all entries of a bucket except the current values, by restarting its rule. It records c in the journal.
 func (a *Applier) restart(rule *retained.Rule, c *command.Command) (*kvpb.BucketPurgeResponse, error) {
 	now := a.store.Command()
 	resp := &kvpb.BucketPurgeResponse{Revision: now.Revision, Purged: rule.Counts.Versions - rule.Keys}
@@ -33,10 +34,10 @@ func (a *Applier) restart(rule *retained.Rule, c *command.Command) (*kvpb.Bucket
 	return resp, a.rules.Writer().Restart(rule, now.Revision, c.GetBucketPurge().GetBackground())
 }
 
-// deleteRun is deleteOwned for a range that begins with more such keys in a row than an ordinary step
-// takes. Otherwise it changes nothing, and returns false.
+// deleteRun is a faster form of deleteOwned. It deletes the run of owned, selected keys at the start of [from, end) as one range.
+// If the run is not longer than an ordinary step, it changes nothing and returns false.
 func (a *Applier) deleteRun(rule *retained.Rule, from, end []byte, drop retained.Drop, resp *kvpb.BucketPurgeResponse) (bool, error) {
-	if a.store.Command().Replayed { // events have deleted them
+	if a.store.Command().Replayed { // the backup's events have already deleted the keys
 		return false, nil
 	}
 	var next []byte

@@ -42,9 +42,9 @@ func (all Set) DeletionStep() (step *kvpb.BucketDeleteRequest) {
 	return step
 }
 
-// deleteBucket does one step of a bucket's deletion. The first one hides the bucket, so no key can
-// be created through it behind the cursor. The last one removes its row and its rule, whose
-// remaining rows sweeps then delete. The journal has these two steps.
+// deleteBucket does one step of a bucket's deletion. The first step hides the bucket, so no key can be created through it behind
+// the cursor. The last step removes the bucket's row and its rule, and sweeps then delete the rule's remaining rows. Only these
+// two steps are journaled.
 func (a *Applier) deleteBucket(r *kvpb.BucketDeleteRequest) (*kvpb.BucketPurgeResponse, error) {
 	in, token := a.buckets[r.Bucket], bucket.Continue(r.Bucket)
 	continues := bytes.Equal(r.From, token)
@@ -60,8 +60,8 @@ func (a *Applier) deleteBucket(r *kvpb.BucketDeleteRequest) (*kvpb.BucketPurgeRe
 	case a.store.Command().Replayed && continues && in != nil:
 		return &kvpb.BucketPurgeResponse{}, a.storeDeletion(in, []byte(in.prefix))
 	case a.store.Command().Replayed || a.version() < roster.Version4:
-		return a.deleteBucketFrom(in, r.From, r, false) // the bucket takes writes until the last step
-	case continues && !in.deleting(): // finished; a bucket with that name is a new one
+		return a.deleteBucketFrom(in, r.From, r, false) // in this older form, the bucket accepts writes until the last step
+	case continues && !in.deleting(): // the deletion has finished; any bucket with this name is a new one
 		return &kvpb.BucketPurgeResponse{Revision: a.store.Command().Revision}, nil
 	}
 	resp, err := a.deleteBucketFrom(in, in.cursor(), &kvpb.BucketDeleteRequest{Bucket: r.Bucket}, r.Bulk)
@@ -83,8 +83,8 @@ func (a *Applier) storeDeletion(in *stored, cursor []byte) error {
 	return a.storeBucket(next)
 }
 
-// deleteBucketFrom deletes some keys of a bucket from a key on. With the last of them, it removes
-// the bucket, and has the journal record r.
+// deleteBucketFrom deletes one step's share of a bucket's keys, starting at from. If no keys remain, it removes the bucket, and
+// records r in the journal.
 func (a *Applier) deleteBucketFrom(in *stored, from []byte, r *kvpb.BucketDeleteRequest, bulk bool) (*kvpb.BucketPurgeResponse, error) {
 	if in == nil {
 		return nil, errNoBucket(r.Bucket)
@@ -118,8 +118,8 @@ func (a *Applier) deleteBucketFrom(in *stored, from []byte, r *kvpb.BucketDelete
 	return resp, err
 }
 
-// nextDeletionStep returns the key at which the step after this one begins, or nil if this is the
-// last. Other steps remove the older entries of their keys too, so those count toward the limit.
+// nextDeletionStep returns the key at which the next step begins, or nil if this step is the last. Every step but the last also
+// removes the older entries of its keys, so those entries count toward its limit.
 func (a *Applier) nextDeletionStep(rule *retained.Rule, from, end []byte) (next []byte, err error) {
 	limit, keys, entries, last := a.StepKeys, 0, 0, true
 	err = a.store.Scan(from, end, func(key []byte, _ Key) (bool, error) {

@@ -24,8 +24,9 @@ func duplicateWindow(b *kvpb.Bucket) int64 {
 	return min(cmp.Or(b.Settings.GetTtlMillis(), defaultWindowMillis), defaultWindowMillis) * 1e6
 }
 
-// DuplicateID returns the id under which a write is remembered, and for how many nanoseconds. The id is empty
-// if there is no write, no duplicate_id or no bucket. Its first byte cannot be in a header:
+// DuplicateID returns the message id under which the state remembers a write, and for how many nanoseconds. The id is empty if r
+// is nil, has no duplicate_id, or its bucket does not exist. The id starts with a byte that cannot occur in a header, so it
+// differs from every Nats-Msg-Id:
 //
 //	'\n' | id of the bucket 8 | duplicate_id
 func (all Set) DuplicateID(r *kvpb.BucketWriteRequest) (id string, window int64) {

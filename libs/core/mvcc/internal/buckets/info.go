@@ -16,10 +16,11 @@ import (
 const (
 	// listMax bounds a page of buckets with their settings.
 	listMax = 128
-	// oldestSearchMax bounds the search for a bucket's oldest entry, which passes the index rows
-	// of overwritten ones: a bucket with more entries is searched in only so many revisions.
+	// oldestSearchMax bounds the search for a bucket's oldest entry, which has to skip the index rows of overwritten entries. In
+	// a bucket with more entries than this, only this many revisions are searched.
 	oldestSearchMax = 4096
-	// unadoptedMax bounds the entries that are read to complete the state of a bucket that is adopting, as after a purge.
+	// unadoptedMax bounds the entries that are read to complete the counts of a bucket whose rule is still adopting its keys, for
+	// example after a purge.
 	unadoptedMax = 4096
 )
 
@@ -110,14 +111,15 @@ func (b *reader) describe(principal string) (*kvpb.Bucket, error) {
 	return described, err
 }
 
-// oldestEntry is a lower bound for the revisions of a bucket's entries in one state. It holds
-// for all later states, whose reads can skip the deleted index rows before it.
+// oldestEntry is a lower bound for the revisions of a bucket's entries in the state at asOf. It also holds for all later states,
+// so their reads can skip the deleted index rows before it.
 type oldestEntry struct {
 	asOf     store.TS
 	revision int64
 }
 
-// before returns a position before the entries of the newest state that o bounds. o may be nil.
+// before returns a position before all entries that o bounds. It returns the zero position if o is nil or newer than the
+// snapshot.
 func (b *reader) before(o *oldestEntry) api.Position {
 	if o != nil && o.asOf <= b.snapshot.TS {
 		return api.End(o.revision - 1)

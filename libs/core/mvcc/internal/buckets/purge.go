@@ -43,7 +43,7 @@ func (a *Applier) purgeBucket(r *kvpb.BucketPurgeRequest) (*kvpb.BucketPurgeResp
 	if resp.Purged, resp.Next, err = a.rules.Drop(rule, from, end, drop); err != nil {
 		return nil, err
 	}
-	stop := resp.Next // of what the step has changed
+	stop := resp.Next // the end of the range that the step has changed
 	if stop != nil {
 		end = stop
 	}
@@ -85,7 +85,8 @@ func (a *Applier) purgeBucket(r *kvpb.BucketPurgeRequest) (*kvpb.BucketPurgeResp
 	return resp, err
 }
 
-// requireOneStep refuses a purge that may take several steps, and would have to be stored beside another one.
+// requireOneStep refuses a purge that may need more than one step. It is called while another purge is in progress, because a
+// bucket can store only one.
 func (a *Applier) requireOneStep(rule *retained.Rule, name string, from, end []byte) error {
 	atOnce, err := a.rules.Writer().DropsAtOnce(rule, from, end)
 	if err != nil {
@@ -104,11 +105,11 @@ func (a *Applier) requireOneStep(rule *retained.Rule, name string, from, end []b
 	})
 }
 
-// deleteOwned deletes the keys in [from, end) that drop selects and that were created through
-// a bucket; before cluster version 4, through this one. It adds them to resp, and moves resp.Next
-// back if they are too many for one step.
+// deleteOwned deletes the keys in [from, end) that drop selects and that were created through a bucket. Before cluster version 4,
+// they must have been created through this bucket. It counts them in resp. If they are too many for one step, it sets resp.Next
+// to the first key that it has not visited.
 func (a *Applier) deleteOwned(rule *retained.Rule, from, end []byte, drop retained.Drop, resp *kvpb.BucketPurgeResponse) error {
-	if a.store.Command().Replayed { // events have deleted them
+	if a.store.Command().Replayed { // the backup's events have already deleted the keys
 		return nil
 	}
 	a.rules.Marking = retained.Marking{NoMarker: true}
@@ -162,8 +163,8 @@ func purgeRange(r *kvpb.BucketPurgeRequest) (filter bucket.Filter, from, end []b
 	return filter, from, end
 }
 
-// StepWeight is how many keys one counts for in a step of a bucket's purge or deletion. That keeps
-// the step within mvcc.DeleteAllowanceBytes.
+// StepWeight returns how much a key counts toward the limit of a step of a bucket's purge or deletion. Long keys count as
+// several, which keeps the step within mvcc.DeleteAllowanceBytes.
 func StepWeight(r *command.Roster, key []byte) int {
 	if r.GetVersion() < roster.Version4 {
 		return 1

@@ -13,8 +13,8 @@ import (
 	"github.com/kvorum/kvorum/libs/core/roster"
 )
 
-// purgedBy returns the keys that a successful command has purged, or false if it is no purge. Before cluster
-// version 7, the purges of buckets left the remembered replies alone.
+// purgedBy returns the keys that a successful command has purged, so that their values are also removed from the replies that the
+// state remembers for retries. It returns false if the command is not a purge, and always before cluster version 7.
 func purgedBy(c *command.Command, resp proto.Message, members *command.Roster) (feature.Purged, bool) {
 	if members.GetVersion() < roster.Version7 {
 		return feature.Purged{}, false

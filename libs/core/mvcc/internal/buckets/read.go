@@ -20,10 +20,9 @@ const pageEntries = 4096
 // State is what a read needs of the state machine.
 type State interface {
 	feature.State
-	// LastAt opens the last state with an earlier revision. The caller closes its view.
+	// LastAt opens the last state that had the given earlier revision. The caller closes its view.
 	LastAt(revision int64) (State, error)
-	// SkipOwned returns the same state, whose scans may leave out the keys that were created through a bucket and
-	// last written up to a revision.
+	// SkipOwned returns the same state, but its scans may skip owned keys whose last write is at or before the revision through.
 	SkipOwned(through int64) feature.State
 }
 
@@ -35,16 +34,16 @@ type Snapshot struct {
 	Buckets     Set
 	Rules       *retained.Rules
 	Judge       *auth.View
-	AnswerBytes int // the most that a page of entries has
+	AnswerBytes int // the size limit for a page of entries
 }
 
-// reader reads one bucket as of one moment.
+// reader reads one bucket in one state.
 type reader struct {
 	*stored
 	*retained.Reader
 	snapshot *Snapshot
 	rule     *retained.Rule
-	newest   bool                         // the moment is the snapshot's
+	newest   bool                         // it reads the snapshot's state, not an earlier one
 	purged   func(*retained.Version) bool // see purgedEntries
 }
 
@@ -60,9 +59,9 @@ func (s *Snapshot) reader(name string) (*reader, error) {
 	return &reader{stored: b, Reader: readerOf(s.State, s.Rules, rule), snapshot: s, rule: rule, newest: true, purged: purgedEntries(b.Bucket)}, nil
 }
 
-// readerOf returns a reader for one rule, which passes the keys that the rule hides without reading their values.
+// readerOf returns a reader for one rule. It skips the keys that the rule hides without reading their values.
 func readerOf(state State, rules *retained.Rules, rule *retained.Rule) *retained.Reader {
-	if rule.Purging && rule.Adopting() { // with an index, they must count for the budget of a scan
+	if rule.Purging && rule.Adopting() { // once the rule has an index, hidden keys must count toward a scan's budget
 		return retention.Reader(state.SkipOwned(rule.Since.Revision), rules)
 	}
 	return retention.Reader(state, rules)
@@ -153,8 +152,8 @@ func (s *Snapshot) Entries(r *kvpb.BucketEntriesRequest) (*kvpb.BucketEntriesRes
 	}
 	resp := &kvpb.BucketEntriesResponse{Revision: cmp.Or(r.Revision, s.Revision), BucketId: b.Id}
 	if resp.Revision != s.Revision {
-		// Entries are also removed between revisions. Of all states with this revision, only the
-		// last one is certain not to be older than the one that the first page was read from.
+		// Entries can be removed without a new revision, so several states may have this revision. Only the last of them is
+		// certain to be no older than the state from which the first page was read.
 		old, err := s.State.LastAt(r.Revision)
 		if err != nil {
 			return nil, err
@@ -235,7 +234,7 @@ func (b *reader) query(r *kvpb.BucketEntriesRequest) retained.Query {
 	return q
 }
 
-// entryBytes is what a version takes of a page.
+// entryBytes returns how much a version counts toward the size of a page.
 func entryBytes(v *retained.Version, r *kvpb.BucketEntriesRequest) int64 {
 	size := int64(len(v.Key) + len(v.Author) + len(v.Note) + feature.KeyOverheadBytes)
 	if r.KeysOnly {
@@ -264,7 +263,7 @@ func (b *reader) fill(page *kvpb.BucketEntriesResponse, versions []*retained.Ver
 
 // count counts the versions that a query selects, whatever its limit.
 func (b *reader) count(r *kvpb.BucketEntriesRequest, q retained.Query) (int64, error) {
-	if r.After.GetRevision() == 0 { // not the oldest entry: without a bound, no version is read
+	if r.After.GetRevision() == 0 { // drop the cached lower bound: an unbounded count need not read any version
 		q.After = api.Position{}
 	}
 	return b.Count(b.rule, q)

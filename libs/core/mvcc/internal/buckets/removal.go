@@ -16,16 +16,18 @@ import (
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/retained"
 )
 
-// A removal is a deletion, or a purge that the leader finishes. It is certain from its first step on, but its keys
-// exist until a step reaches them. A request that depends on such a key is refused meanwhile: a write would be lost, and
-// a reader would rely on a key that is about to go. So a removal is one change at its first revision to all requests
-// for the current state. Only events and earlier revisions show its steps. The bucket's own requests are not refused:
-// they pass over the entries that are about to go.
+// A removal is the deletion of a bucket, or a purge that the leader finishes in the background. It is certain from its first step
+// on, but its keys exist until a step reaches them. Meanwhile, a request that depends on such a key is refused: a write would be
+// lost, and a reader would rely on a key that is about to be deleted. So, to all requests for the current state, a removal
+// appears as a single change at its first revision. Only events and reads of earlier revisions show its steps. The bucket's own
+// requests are not refused; they skip the entries that are about to be removed.
 
-// stillRemoving must never change: isRemoving decides by it what the state remembers. The node rewords the error in its reply.
+// stillRemoving must never change: isRemoving recognizes the error by this text, and that decides what the replicated state
+// remembers. The node rewords the error in its reply.
 const stillRemoving = " is still removing keys: try again. If this lasts, a node lacks disk space: add some, or run kvorum defrag --compact"
 
-// errRemoving is not remembered with a message id, so that a retry can succeed.
+// errRemoving returns the error for a request that a removal blocks. The state does not remember it under the request's message
+// id, so a retry can succeed.
 func errRemoving(name string) error {
 	return api.Errorf(api.KindUnavailable, "a deletion or purge of the bucket %q%s", name, stillRemoving)
 }
@@ -35,27 +37,27 @@ func isRemoving(err error) bool {
 	return ok && e.Kind == api.KindUnavailable && strings.HasSuffix(e.Message, stillRemoving)
 }
 
-// removal is what the remaining steps select.
+// removal describes the entries that the remaining steps of a deletion or purge will remove.
 type removal struct {
 	bucket string
 	keys   keyspace.Range
 	filter bucket.Filter
-	before int64 // 0 in a deletion
+	before int64 // only entries before this revision are removed; 0 in a deletion, which removes all
 }
 
-// removalOf converts the request for the next step.
+// removalOf returns the removal that the request for its next step describes.
 func removalOf(next *kvpb.BucketPurgeRequest) removal {
 	filter, from, end := purgeRange(next)
 	return removal{bucket: next.Bucket, keys: keyspace.Of(from, end), filter: filter, before: next.Before}
 }
 
-// selects reports whether the removal has yet to reach an entry.
+// selects reports whether a remaining step will remove the entry with this key and revision.
 func (r removal) selects(key []byte, revision int64) bool {
 	inTime := r.before == 0 || revision < r.before
 	return inTime && r.keys.Contains(key) && r.filter.Match(key)
 }
 
-// Removals are those in progress, by bucket. The slice is replaced, never changed.
+// Removals lists the removals in progress, sorted by bucket. It is immutable: a change creates a new slice.
 type Removals []removal
 
 // with returns the removals after a change of a bucket. b is nil if it is gone.
@@ -98,8 +100,9 @@ func (all Removals) Check(s feature.State, needs []auth.Need, searchMax int) err
 	return nil
 }
 
-// purgedEntries returns the test for the entries that a stored purge has yet to remove, or nil without such a purge.
-// The other removals need none: a deletion hides the bucket, and the purge of a whole large bucket its entries.
+// purgedEntries returns a function that reports whether a stored purge has yet to remove an entry, or nil if there is no stored
+// purge. The other removals need no such function: a deletion hides the whole bucket, and in a bulk purge the rule hides the
+// entries.
 func purgedEntries(b *kvpb.Bucket) func(*retained.Version) bool {
 	if b.Purge == nil {
 		return nil
@@ -111,7 +114,7 @@ func purgedEntries(b *kvpb.Bucket) func(*retained.Version) bool {
 	}
 }
 
-// continues reports whether a step removes all that a stored purge would, from that one's cursor on.
+// continues reports whether the step r covers everything that a stored purge would remove from its cursor on.
 func continues(r, purge *kvpb.BucketPurgeRequest) bool {
 	sameKeys := allKeys(r) || bytes.Equal(r.Filter, purge.Filter)
 	sameRevisions := r.Before == 0 || r.Before >= purge.Before

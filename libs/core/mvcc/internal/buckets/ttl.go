@@ -21,7 +21,7 @@ type TTL struct {
 	Millis int64
 }
 
-// changeTTL makes the keys of a bucket follow a new time to live. The command must not fail afterwards.
+// changeTTL applies a bucket's new time to live to its keys. The command must not fail afterwards.
 func (a *Applier) changeTTL(in *stored, millis int64) error {
 	old, replayed := in.Settings.TtlMillis, a.store.Command().Replayed
 	if millis == old {
@@ -55,7 +55,7 @@ func (a *Applier) changeTTL(in *stored, millis int64) error {
 	return a.store.SetTTLs(changes)
 }
 
-// followingTTL is the time to live of a key after that of its bucket has changed.
+// followingTTL returns the time to live of a key after its bucket's time to live has changed from old to next.
 func followingTTL(key Record, old, next int64) int64 {
 	switch {
 	case key.OwnTTLMillis != 0:
@@ -65,10 +65,10 @@ func followingTTL(key Record, old, next int64) int64 {
 	case key.TTLMillis == 0:
 		return 0
 	}
-	return cappedTTL(key.TTLMillis, next) // it was put through another API, or without capability.OwnTTL
+	return cappedTTL(key.TTLMillis, next) // the key was put through another API, or before capability.OwnTTL
 }
 
-// cappedTTL is the time to live of an entry that has its own. The result and the bucket's are 0 for none.
+// cappedTTL returns an entry's own time to live, limited to that of its bucket. In ofBucket and in the result, 0 means no expiry.
 func cappedTTL(own, ofBucket int64) int64 {
 	if own == bucket.NoExpiry {
 		return 0

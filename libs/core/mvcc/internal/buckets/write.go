@@ -33,8 +33,8 @@ func (a *Applier) writeEntry(r *kvpb.BucketWriteRequest) (*kvpb.BucketWriteRespo
 	return &kvpb.BucketWriteResponse{Revision: a.store.Command().CurrentRevision()}, err
 }
 
-// admit checks a write against the settings, and returns the time to live of its entry. For a
-// marker, 0 leaves that to the retention rule.
+// admit checks a write against the bucket's settings, and returns the time to live of its entry. For a marker, 0 means that the
+// retention rule decides.
 func (b *stored) admit(r *kvpb.BucketWriteRequest) (ttlMillis int64, err error) {
 	s := b.Settings
 	switch {
@@ -70,7 +70,8 @@ func (a *Applier) expectEntry(in *stored, key []byte, want int64) error {
 		if err != nil {
 			return err
 		}
-		// A watcher knows the revision of a hidden marker, and a get does not: accept both.
+		// A watcher has seen the revision of a hidden marker, whereas a get has found nothing. So accept both that revision and
+		// 0.
 		if marker != nil && (!in.hides(marker) || marker.Mod == want) {
 			last = marker.Mod
 		}
