@@ -33,7 +33,7 @@ func (r *request) accountInfo([]byte) (any, error) {
 		return nil, err
 	}
 	used, limit := int64(0), int64(-1)
-	if nodes, err := r.members.Survey(r.ctx); err == nil { // clients need the rest to create a bucket
+	if nodes, err := r.members.Survey(r.ctx); err == nil { // ignore a failure: clients need this response to create a bucket
 		used, limit = nodes.Storage()
 	}
 	return map[string]any{
@@ -53,8 +53,8 @@ func (r *request) infoOf(b *kvpb.Bucket) jsapi.StreamInfo {
 	if r.byDomain { // JetStream has no domain by default, and strict clients reject the field
 		info.Domain = r.Domain
 	}
-	if info.Config.Replicas > 1 { // checks ignore the replicas of other buckets
-		if nodes, err := r.members.Survey(r.ctx); err == nil { // without them, checks fail
+	if info.Config.Replicas > 1 { // NATS's health checks examine replicas only if a bucket has several
+		if nodes, err := r.members.Survey(r.ctx); err == nil { // after a failure the replicas are missing, so those checks fail
 			info.Cluster = nodes.Cluster(info.Config.Replicas)
 		}
 	}
@@ -76,8 +76,9 @@ func (r *request) bucketInfo(body []byte) (any, error) {
 	return info, err
 }
 
-// createBucket first waits briefly if the store is still empty. A new cluster raises its version in steps for a moment
-// after it is ready, and the earlier versions do not store all that a write asks for, such as "Nats-TTL: never".
+// createBucket creates a bucket. If the store is still empty, it first waits briefly for the newest cluster version. A new
+// cluster raises its version in steps just after it becomes ready, and earlier versions do not store everything that a write can
+// ask for, such as "Nats-TTL: never".
 func (r *request) createBucket(body []byte) (any, error) {
 	ctx, cancel := context.WithTimeout(r.ctx, r.timing.LeaderWait())
 	defer cancel()
@@ -108,7 +109,8 @@ func (r *request) setBucket(body []byte, update bool) (any, error) {
 	return info, nil
 }
 
-// deleteBucket and purgeBucket answer after their last step, and go on when their client stops waiting.
+// deleteBucket deletes a bucket. Like purgeBucket, it answers after the last step, and continues even if its client stops
+// waiting.
 func (r *request) deleteBucket([]byte) (any, error) {
 	ask := &kvpb.BucketDeleteRequest{Bucket: r.bucket, Bulk: r.hasVersion8()}
 	for {
@@ -128,7 +130,8 @@ func (r *request) deleteBucket([]byte) (any, error) {
 	}
 }
 
-// step makes one request of a deletion or purge. Once that has begun, a rate limit only delays it.
+// step sends one request of a deletion or purge. begun says that an earlier step has taken effect; a rate limit then delays the
+// request instead of failing it.
 func (r *request) step(subject string, begun bool, ask, response proto.Message) error {
 	call := func() error { return r.store.Call(r.ctx, r.to(subject, true), ask, response) }
 	if !begun {
@@ -137,7 +140,7 @@ func (r *request) step(subject string, begun bool, ask, response proto.Message) 
 	return r.throttled(call)
 }
 
-// throttled repeats a request for as long as its user's rate limit refuses it.
+// throttled retries a request while its user's rate limit refuses it, for up to throttledMax.
 func (r *request) throttled(call func() error) error {
 	for deadline := time.Now().Add(throttledMax); ; {
 		var e *api.Error
@@ -148,7 +151,7 @@ func (r *request) throttled(call func() error) error {
 	}
 }
 
-// list returns a page of the buckets that have a subject, or of all.
+// list returns a page of the buckets that match the subject in the request, or of all buckets if it has no subject.
 func (r *request) list(body []byte, limit int64, namesOnly bool) (page jsapi.Page, buckets []*kvpb.Bucket, err error) {
 	var ask jsapi.ListRequest
 	if err := jsapi.Decode(body, &ask, jsapi.BadRequest); err != nil {

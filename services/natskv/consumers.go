@@ -10,7 +10,8 @@ import (
 // namesPage is how many names a page of CONSUMER.NAMES has.
 const namesPage = 1024
 
-// consumerID reads the name after the stream. A filter may follow it, which the body repeats.
+// consumerID returns the consumer that the subject names after the stream. It ignores a filter after the name, because the body
+// has the filter too.
 func (r *request) consumerID() consumer.ID {
 	name, _, _ := strings.Cut(r.rest, ".")
 	return consumer.ID{Account: r.account, Bucket: r.bucket, Name: name}
@@ -69,7 +70,8 @@ func (r *request) consumerNames(body []byte) (any, error) {
 	}{page, names[:min(len(names), namesPage)]}, nil
 }
 
-// acknowledge does not answer an acknowledgement that has no effect: clients take any reply for success.
+// acknowledge handles the acknowledgement of a delivery. It sends no reply if the consumer does not exist, because clients treat
+// any reply as success.
 func (r *request) acknowledge(delivery string, body []byte) {
 	a, ok := jsapi.ParseAck(delivery, body)
 	r.op, r.bucket, r.rest = opAck, a.Bucket, a.Consumer
@@ -77,7 +79,7 @@ func (r *request) acknowledge(delivery string, body []byte) {
 	case !ok || !r.consumers.Ack(r.account, a):
 		r.Metrics.answered(r.op, jsapi.ConsumerNotFound.Errorf("consumer not found"))
 	case a.Kind == jsapi.AckNext && r.reply != "":
-		_ = r.pull(a.Pull) // it answers with its refusals itself
+		_ = r.pull(a.Pull) // pull sends its own refusals, and never returns an error
 	default:
 		r.succeed(nil, nil)
 	}

@@ -24,10 +24,11 @@ const (
 type operation struct {
 	subject string // followed by a stream if it ends in a dot
 	name    string // in metrics, and in the type of the response
-	status  bool   // it fails with a status message instead of JSON
+	status  bool   // errors are sent as a status header instead of JSON
 	// ordered says that the reply must keep its order with a consumer's entries.
 	ordered bool
-	// serve must not block, nor keep the body. If it returns an error, it has not answered.
+	// serve handles the request. It must not block, nor retain the body. If it returns an error, it has not replied, and the
+	// caller sends the error.
 	serve func(r *request, body []byte) error
 	// slow is set instead of serve for a request that runs in its own goroutine.
 	slow slowHandler
@@ -69,7 +70,7 @@ type request struct {
 	account, reply string
 	sender         fair.Sender
 	bucket         string
-	rest           string // of the subject, after the stream
+	rest           string // the part of the subject after the stream
 	byDomain       bool   // the subject names the JetStream domain
 }
 
@@ -104,7 +105,8 @@ func (s *session) cutPrefix(subject string) (rest string, byDomain bool) {
 	return rest, rest != subject
 }
 
-// receive takes flow control and acknowledgements even beyond the sender's share: they only free resources.
+// receive handles a message from the route. If the sender has exceeded its share, requests are refused, but flow control replies
+// and acknowledgements are still handled, because they only free resources.
 func (s *session) receive(m *natsbus.RouteMsg, withinShare bool) {
 	if strings.HasPrefix(m.Subject, s.flowPrefix) {
 		s.consumers.FlowControl(m.Account, m.Subject)
@@ -113,7 +115,7 @@ func (s *session) receive(m *natsbus.RouteMsg, withinShare bool) {
 	subject, byDomain := s.cutPrefix(m.Subject)
 	write := strings.HasPrefix(subject, writePrefix)
 	delivery, ack := strings.CutPrefix(m.Subject, s.ackPrefix)
-	// Only writes and acknowledgements make sense without a reply. With a reply subject that is no inbox, nothing is done.
+	// Drop a message whose reply subject is not a valid inbox. Only writes and acknowledgements may have no reply subject.
 	if m.IsReply() || ((m.Reply != "" || (!write && !ack)) && !natsbus.ValidInbox(m.Account, m.Reply)) {
 		s.Metrics.dropped.Inc()
 		return
@@ -198,7 +200,7 @@ func (r *request) slowly(serve slowHandler, body []byte) error {
 	return nil
 }
 
-// admitSlow counts the request among the slow ones. The caller removes it again.
+// admitSlow counts the request toward its sender's limit of slow requests. The caller must subtract it when it ends.
 func (r *request) admitSlow() error {
 	if own, ok := r.slow.Take(r.sender, 1); !ok {
 		return jsapi.Unavailable.Errorf("this client has %d bucket requests in progress on this node, more than its share: try again later", own)
@@ -215,7 +217,7 @@ func (r *request) awaitSupported() error {
 	return wait.Retry(ctx, versionPoll, r.Node.Supported)
 }
 
-// to addresses a request to the store in the client's name.
+// to returns a request to the store in the name of the client.
 func (r *request) to(subject string, write bool) backend.Request {
 	principal, _ := natsbus.AccountPrincipal(r.account)
 	return backend.Request{Principal: principal, Sender: r.sender, Reply: r.reply, Subject: subject, Write: write}

@@ -1,13 +1,33 @@
-// Package natskv serves the KeyValue API of NATS clients from the store, in a node's process. The
-// key primary of the bucket db is the store's /db/primary.
+// Package natskv serves the KeyValue API of NATS clients from the store, in a node's process. For example, the key "primary" in
+// the bucket "db" is the store's key /db/primary.
 //
-// It speaks JetStream's protocol as far as that API uses it, and refuses the rest with a reason.
-// Requests arrive on a route to the node's own NATS server, so each is handled by the node that its
-// client or leaf node is connected to, and the account that it comes from says who sent it. The
-// service keeps nothing but consumers, which clients recreate. The store authorizes every request.
+// It implements as much of JetStream's protocol as that API uses, and refuses the rest with a reason. Requests arrive on a route
+// to the node's own NATS server (decision 36). So each request is handled by the node to which its client or leaf node is
+// connected, and its account identifies the sender. The store authorizes every request.
 //
-// The mapping of keys and JetStream's formats are in the repository's internal/protocol/natskv, since the
-// import uses them too. The other parts:
+// # The way of a request
+//
+//  1. session.receive gets the message from the route, checks its reply subject, and finds its operation (dispatch.go). It runs
+//     on the goroutine that delivers all messages of the route, so it must not block.
+//  2. A write or a get is converted to a request of the store's bucket API, and started without waiting (entries.go). A request
+//     that needs several steps, such as a purge, gets its own goroutine (buckets.go, purge.go).
+//  3. Package backend passes the request to this node by a function call, or forwards it to the leader. It keeps the writes of a
+//     connection in order (decision 43).
+//  4. The result is converted to JetStream's format, and sent on the route.
+//
+// A watch, a key listing or a history is a JetStream consumer. It first reads its entries from the store, and then follows the
+// newest changes in memory.
+//
+// # State
+//
+// Buckets and their entries are part of the replicated state. This package stores nothing on disk. A service lasts as long as the
+// node, and a session as long as one route. The session owns the consumers, so they end with the route, and clients recreate
+// them.
+//
+// # Packages
+//
+// The mapping of keys and JetStream's formats are in the repository's internal/protocol/natskv, because the import of buckets
+// uses them too. The other parts are:
 //
 //	internal/backend   requests to the store
 //	internal/events    the newest changes, for all consumers

@@ -15,8 +15,8 @@ import (
 	"github.com/kvorum/kvorum/services/natskv/internal/backend"
 )
 
-// ttlNotAllowed is part of the store's error for a bucket without a time to live per key. That text
-// is replicated state, so it does not change.
+// ttlNotAllowed is part of the store's error for a bucket that allows no time to live per key. The text is part of the replicated
+// state, so it cannot change.
 const ttlNotAllowed = "does not allow a time to live per key"
 
 // write serves a put, create, update, delete or purge of a key.
@@ -31,7 +31,7 @@ func (r *request) write(subject string, header, data []byte) error {
 	to := r.to(api.SubjectBucketWrite, true)
 	r.bucket, to.Bucket, to.Note = w.Bucket, w.Bucket, w.Note
 	to.Plain = r.isPlainWrite() && r.hasVersion8()
-	if w.MsgID != "" { // each stream has its own ids, of any length
+	if w.MsgID != "" { // message ids are scoped to a stream, and may have any length
 		sum := sha256.Sum256([]byte(w.Bucket + " " + w.MsgID))
 		if r.hasVersion8() {
 			w.Request.DuplicateId, to.MayBeRepeat = sum[:16], true
@@ -43,7 +43,7 @@ func (r *request) write(subject string, header, data []byte) error {
 	answer := func(reply *nats.Msg, err error) {
 		var written kvpb.BucketWriteResponse
 		if err := backend.Decode(reply, err, &written); err != nil {
-			// Other bad requests are refused before they are authorized, and must not reveal the settings.
+			// Match the text: other bad requests are refused before authorization, and must not reveal the bucket's settings.
 			if hasTTL && api.KindOf(err) == api.KindBadRequest && strings.Contains(err.Error(), ttlNotAllowed) && !r.Node.AllowsTTL(r.bucket) {
 				err = jsapi.TTLDisabled.Errorf("per-message TTL is disabled")
 			}
@@ -54,7 +54,7 @@ func (r *request) write(subject string, header, data []byte) error {
 		var buffer [128]byte
 		r.succeed(nil, jsapi.AppendPubAck(buffer[:0], r.bucket, r.Domain, written.Revision, duplicate))
 	}
-	if w.Rollup { // JetStream takes the subject of a purge for a filter, and nats-py passes wildcards on.
+	if w.Rollup { // JetStream treats the subject of a purge as a filter, and nats-py passes wildcards through.
 		if filter, ok := keymap.ParseFilter(w.Bucket, subject); ok && !filter.Single() {
 			return r.rollup(to, &w.Request, filter.Pattern, answer)
 		}

@@ -21,8 +21,9 @@ const (
 	lossReportPause = 10 * time.Second
 )
 
-// plainWrites tracks the writes without a reply subject. Those cannot be refused, only lost. So the node's NATS
-// server pauses their publishers while many are unfinished, and their failures are reported to the operator.
+// plainWrites tracks the plain writes, which are those without a reply subject. Their publishers cannot be told of a refusal, so
+// a refused write is lost. Therefore the node's NATS server pauses the publishers while many plain writes are unfinished, and
+// failures are reported to the operator.
 type plainWrites struct {
 	unfinished, bytes atomic.Int64
 	failed            wait.Signal
@@ -38,7 +39,8 @@ func (s *service) Backlog() int64 { return s.plain.bytes.Load() }
 
 func (r *request) isPlainWrite() bool { return r.op == opWrite && r.reply == "" }
 
-// countedUntil adds a plain write to the backlog, until it is done.
+// countedUntil adds a plain write to the backlog, and returns a wrapper of done that removes it again. For other requests it
+// returns done.
 func (r *request) countedUntil(done func(*nats.Msg, error), bytes int) func(*nats.Msg, error) {
 	if !r.isPlainWrite() {
 		return done
@@ -52,7 +54,8 @@ func (r *request) countedUntil(done func(*nats.Msg, error), bytes int) func(*nat
 	}
 }
 
-// countFailure is called for every request that fails. A write whose own condition was false is no loss.
+// countFailure counts a failed plain write as lost or unconfirmed. It is called for every request that fails. A write whose
+// expected revision did not match does not count.
 func (r *request) countFailure(err error) {
 	if !r.isPlainWrite() || jsapi.ErrorOf(err).Has(jsapi.WrongLastSequence) {
 		return

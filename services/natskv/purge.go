@@ -50,8 +50,9 @@ func (r *request) purgeBucket(body []byte) (any, error) {
 	return jsapi.Success{Type: r.responseType(), Success: true, Purged: &purged}, err
 }
 
-// purgeInTurn is purge, but waits while the store refuses it: a bucket has only one purge of several steps at a time. A purge
-// that has waited removes nothing after the revision arrival, because its client may have timed out and written again.
+// purgeInTurn calls purge, and retries while the store refuses it: a bucket can have only one multi-step purge at a time. A purge
+// that has waited removes nothing that was written after the revision arrival, because its client may have timed out and written
+// again.
 func (r *request) purgeInTurn(ask *kvpb.BucketPurgeRequest, begun bool, arrival int64) (int64, error) {
 	purged, err := r.purge(ask, begun)
 	if !removals.Refused(err) {
@@ -78,9 +79,9 @@ func (r *request) purgeInTurn(ask *kvpb.BucketPurgeRequest, begun bool, arrival 
 	return purged, err
 }
 
-// purge makes the steps of a purge, and returns how many entries they have removed. begun is as for step.
+// purge runs the steps of a purge, and returns how many entries they have removed. begun is as for step.
 func (r *request) purge(ask *kvpb.BucketPurgeRequest, begun bool) (purged int64, err error) {
-	counted := false // an answer has counted all entries, also those of adopted keys
+	counted := false // a response has already counted all entries, including those of adopted keys
 	for ask.Bulk = r.hasVersion8(); ; {
 		ask.Background = r.hasVersion8() && len(ask.From) == 0
 		var step kvpb.BucketPurgeResponse
@@ -96,7 +97,7 @@ func (r *request) purge(ask *kvpb.BucketPurgeRequest, begun bool) (purged int64,
 			return purged, err
 		}
 		if counted && len(step.Next) == 0 && step.Purged > 0 {
-			continue // such a purge ends with a step that finds nothing
+			continue // a background purge ends only with a step that removes nothing
 		}
 		if counted {
 			purged -= step.Adopted
@@ -107,7 +108,7 @@ func (r *request) purge(ask *kvpb.BucketPurgeRequest, begun bool) (purged int64,
 			return max(0, purged), nil
 		}
 		ask.From = step.Next
-		// What is written from now on stays, also in a new bucket with this name.
+		// Keep entries that are written from now on, also if the bucket is deleted and created again.
 		if ask.Keep == 0 && (ask.Before == 0 || ask.Before > step.Revision) {
 			ask.Before = step.Revision + 1
 		}

@@ -10,10 +10,10 @@ import (
 	"github.com/kvorum/kvorum/services/natskv/internal/backend"
 )
 
-// rollup serves the purge of a key with wildcards. That takes several requests to the store, so the
-// connection's later writes wait for it. answer gets the outcome of the marker. rollup does not block.
+// rollup serves the purge of a key with wildcards. That takes several requests to the store, and the connection's later writes
+// wait until they are done. answer is called with the result of writing the purge marker. rollup does not block.
 func (r *request) rollup(to backend.Request, marker *kvpb.BucketWriteRequest, pattern string, answer func(*nats.Msg, error)) error {
-	if marker.ExpectedRevision != nil { // JetStream compares all matching keys, but the store only the marker's.
+	if marker.ExpectedRevision != nil { // JetStream compares it with all matching keys, but the store only with the marker's key.
 		return jsapi.BadRequest.Unsupported("an expected revision in a purge with wildcards")
 	}
 	if err := r.admitSlow(); err != nil {
@@ -30,7 +30,8 @@ func (r *request) rollup(to backend.Request, marker *kvpb.BucketWriteRequest, pa
 
 // markAndPurge writes a marker, and removes the entries that match a pattern and precede it.
 func (r *request) markAndPurge(to backend.Request, marker *kvpb.BucketWriteRequest, pattern string) (reply *nats.Msg, err error) {
-	// No entry precedes revision 1. So this removes nothing, but is refused if the purge would be.
+	// Check the permission first. No entry precedes revision 1, so this purge removes nothing, but it is refused if the real one
+	// would be.
 	purge := &kvpb.BucketPurgeRequest{Bucket: r.bucket, Filter: []byte(pattern), Before: 1}
 	if err := r.step(api.SubjectBucketPurge, false, purge, new(kvpb.BucketPurgeResponse)); err != nil {
 		return nil, err

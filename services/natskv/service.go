@@ -26,32 +26,32 @@ import (
 const (
 	// windowBytes bounds the newest changes that are kept for watches.
 	windowBytes = 32 << 20
-	// slowRequestsMax bounds a single sender's requests in progress other than puts, gets and those of consumers.
+	// slowRequestsMax bounds a single sender's slow requests in progress: those other than writes, gets and consumer requests.
 	slowRequestsMax = 1024
 	// reopenPause precedes an attempt to open the route again.
 	reopenPause = 250 * time.Millisecond
-	// flushWithin is how long a service that stops waits for its last replies to leave.
+	// flushWithin is how long a stopping service waits for its last replies to be sent.
 	flushWithin = 250 * time.Millisecond
 )
 
 // Node is the storage node in whose process the service runs. Its methods do not block.
 type Node interface {
-	// Submit hands the node a principal's request, and has done called with the answer. It reports
-	// false, and does nothing, if the request is another node's to answer. m.Reply names the sender.
+	// Submit passes a principal's request to the node, which calls done with the reply. It returns false, and does nothing, if
+	// another node must answer the request. m.Reply identifies the sender.
 	Submit(principal string, m *nats.Msg, done func(*nats.Msg)) bool
-	// Revision is the newest one that the node has applied.
+	// Revision returns the newest revision that the node has applied.
 	Revision() int64
 	// Supported returns an error while the cluster's version has no buckets.
 	Supported() error
 	// MayRead returns an error unless the principal may read a key or a range.
 	MayRead(principal string, key, end []byte) error
-	// BucketID returns the id of a bucket, or 0, as of a revision.
+	// BucketID returns the id of a bucket, or 0 if it does not exist, and the revision at which that is true.
 	BucketID(name string) (id uint64, revision int64)
 	// AllowsTTL reports whether writes to a bucket may have a time to live of their own.
 	AllowsTTL(bucket string) bool
-	// Term is that of the leader, or 0 while the node has none to send writes to.
+	// Term returns the leader's term, or 0 while the node knows no leader to send writes to.
 	Term() uint64
-	// Current reports whether the node follows a leader.
+	// Current reports whether the node follows a leader, and keeps up with it.
 	Current() bool
 }
 
@@ -66,7 +66,7 @@ type Config struct {
 	Logger  *slog.Logger
 }
 
-// service is what lasts as long as the node.
+// service holds the state that lasts as long as the node.
 type service struct {
 	Config
 	timing   timing.Scale
@@ -109,7 +109,7 @@ func Start(ctx context.Context, cfg Config) (await func(), err error) {
 	return wg.Wait, nil
 }
 
-// run opens another route when one ends, as after a change of the CA.
+// run runs sessions until ctx ends. It opens a new route whenever one closes, for example after a change of the CA.
 func (s *service) run(ctx context.Context, current *session) {
 	for err := current.run(); ctx.Err() == nil; {
 		if !wait.Sleep(ctx, reopenPause) {
@@ -136,13 +136,13 @@ type session struct {
 	window    *events.Window
 	consumers *consumer.Set
 	slow      *fair.Pool      // of the slow requests in progress
-	countings *fair.Semaphore // for those of them that count subjects
+	countings *fair.Semaphore // limits the slow requests that count subjects
 
 	domainPrefix, flowPrefix, ackPrefix string
 }
 
 func (s *service) open(ctx context.Context) (*session, error) {
-	// The flow control subjects differ from those of a JetStream at the other end of a link.
+	// The flow control prefix must differ from that of a real JetStream at the other end of a leaf link.
 	n := &session{service: s, window: events.New(windowBytes, s.Node.Revision, s.purged), slow: fair.NewPool(slowRequestsMax), flowPrefix: "$JS.FC._."}
 	n.countings, n.ackPrefix = fair.NewSemaphore(countingsMax), jsapi.AckPrefix(s.Domain)
 	subjects := []string{apiPrefix + ">", writePrefix + ">", n.ackPrefix + jsapi.AckWildcards}
@@ -165,7 +165,7 @@ func (s *service) open(ctx context.Context) (*session, error) {
 	return n, nil
 }
 
-// run returns why the session has ended.
+// run runs the session, and returns why it has ended.
 func (s *session) run() error {
 	var wg sync.WaitGroup
 	wg.Go(func() { s.cancel(s.window.Follow(s.ctx, localFeed{s.Node}, s.Logger)) })
@@ -184,13 +184,13 @@ func (s *session) run() error {
 	return context.Cause(s.ctx)
 }
 
-// consumerNode adds what the node's NATS server knows.
+// consumerNode implements consumer.Node. It extends Node with the payload limit of the node's leaf links.
 type consumerNode struct {
 	Node
 	bus *natsbus.ClientBus
 }
 
-// purged returns the revision before which values may have been purged. It is optional for a Node.
+// purged returns the revision before which values may have been purged, or 0 if the Node lacks the optional method Purged.
 func (s *service) purged() int64 {
 	if node, ok := s.Node.(interface{ Purged() int64 }); ok {
 		return node.Purged()
@@ -198,7 +198,7 @@ func (s *service) purged() int64 {
 	return 0
 }
 
-// hasVersion8 reports whether the store takes duplicate ids, id floors and bulk steps.
+// hasVersion8 reports whether the cluster version supports duplicate ids, id floors and bulk steps.
 func (s *service) hasVersion8() bool { return s.hasVersion(roster.Version8) }
 
 // hasVersion reports whether the cluster has at least this version. ClusterVersion is optional for a Node.
@@ -207,13 +207,13 @@ func (s *service) hasVersion(version uint32) bool {
 	return ok && node.ClusterVersion() >= version
 }
 
-// Lost is optional for a Node.
+// Lost implements consumer.Node. It returns false if the Node lacks this optional method.
 func (n consumerNode) Lost(revision int64) bool {
 	restored, ok := n.Node.(interface{ Lost(revision int64) bool })
 	return ok && restored.Lost(revision)
 }
 
-// AdmitWatch is optional for a Node.
+// AdmitWatch implements consumer.Limits. It admits every watch if the Node lacks this optional method.
 func (n consumerNode) AdmitWatch(principal, connection string, end func(error)) (release func(), err error) {
 	if limits, ok := n.Node.(consumer.Limits); ok {
 		return limits.AdmitWatch(principal, connection, end)
@@ -221,7 +221,7 @@ func (n consumerNode) AdmitWatch(principal, connection string, end func(error)) 
 	return func() {}, nil
 }
 
-// ListDurable is optional for a Node.
+// ListDurable implements consumer.Lister. It does nothing if the Node lacks this optional method.
 func (n consumerNode) ListDurable(principal, name string, idle func() time.Duration, remove func()) (unlist func()) {
 	lister, ok := n.Node.(consumer.Lister)
 	if !ok {
@@ -237,7 +237,8 @@ func (n consumerNode) Exceeded(account string, size int) int {
 	return 0
 }
 
-// localFeed asks this node alone for events, so they are never ahead of the permissions that it knows.
+// localFeed reads events only from this node, so that they are never newer than the permissions against which the node checks
+// them.
 type localFeed struct{ node Node }
 
 func (f localFeed) RequestMsgWithContext(ctx context.Context, m *nats.Msg) (*nats.Msg, error) {

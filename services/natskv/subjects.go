@@ -12,15 +12,15 @@ import (
 )
 
 const (
-	// countingsMax bounds the requests that count subjects at once, and countedBytesMax the memory of
-	// each. A subject takes its length and countedOverhead.
+	// countingsMax bounds the concurrent requests that count subjects, and countedBytesMax the memory of each. A subject counts
+	// as its length plus countedOverhead.
 	countingsMax    = 2
 	countedBytesMax = 64 << 20
 	countedOverhead = 64
 	// subjectsPage is JetStream's limit for the subjects in a response, and subjectsPageBytes bounds their JSON.
 	subjectsPage      = 100_000
 	subjectsPageBytes = 4 << 20
-	// jsonExpansion is how many bytes JSON may need for one.
+	// jsonExpansion is the largest number of bytes that JSON needs to encode one byte.
 	jsonExpansion = len(`\u0000`)
 )
 
@@ -83,7 +83,8 @@ func (r *request) countSubjects(filter keymap.Filter, hideExpired bool) (map[str
 			if hideExpired && e.GetEvent().GetExpired() {
 				continue
 			}
-			// JSON replaces invalid UTF-8 like this, and clients ask for pages until they have the total.
+			// Replace invalid UTF-8 as JSON does. Subjects that become equal must count once, because clients request pages until
+			// they have the total.
 			subject := string([]rune(keymap.Subject(r.bucket, kv.GetKey())))
 			counts[subject]++
 			if counts[subject] == 1 {

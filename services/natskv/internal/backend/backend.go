@@ -1,7 +1,7 @@
-// Package backend makes requests to the store in the name of a client. The node in this process
-// gets them by a function call. What belongs to another node, such as a write on a follower, takes
-// the bus in batches and is repeated with a message id, so that it takes effect once. The KeyValue
-// writes of a connection that succeed take effect in the order of their arrival: see stream.
+// Package backend sends requests to the store in the name of a client. The node in this process gets them by a function call. A
+// request that another node must answer, such as a write on a follower, is forwarded over the bus in a batch. It is retried with
+// a message id, so that it takes effect only once. The successful KeyValue writes of a connection take effect in the order of
+// their arrival: see stream.
 package backend
 
 import (
@@ -19,8 +19,8 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 )
 
-// Submit hands a request to the node in this process, which calls done once, on any goroutine. It
-// reports false, and does nothing, if the request is another node's to answer.
+// Submit passes a request to the node in this process, which calls done once, on any goroutine. It returns false, and does
+// nothing, if another node must answer the request.
 type Submit func(principal string, m *nats.Msg, done func(*nats.Msg)) bool
 
 // Request is one request to the store.
@@ -33,26 +33,27 @@ type Request struct {
 	Write     bool
 	// MsgID and Note are optional.
 	MsgID, Note string
-	// MayBeRepeat says that the body has an id of the client's, so an earlier copy may have taken effect.
+	// MayBeRepeat says that the body has a duplicate id from the client, so an earlier copy of the write may have taken effect.
 	MayBeRepeat bool
-	// Plain says that no client waits for a write, or would repeat it. It then outlasts an overload, and waits for a
-	// leader longer than message ids are remembered, so the cluster must check id floors.
+	// Plain says that the write has no reply subject, so no client waits for it or would retry it. It is then retried during an
+	// overload, and waits for a leader for longer than message ids are remembered. Plain therefore requires a cluster version
+	// that checks id floors.
 	Plain bool
 	// Timeout, if not 0, is how long the node in this process may work on a read. It does not extend
 	// the wait for a leader or for another node.
 	Timeout time.Duration
 
-	inTurn bool // it is made by a function of Exclusively
+	inTurn bool // the request comes from a function that Exclusively runs
 }
 
-// Backend may be used from any goroutine.
+// Backend sends requests to the store. It may be used from any goroutine.
 type Backend struct {
 	submit    Submit
 	forwarder *forwarder
 }
 
-// New returns a backend whose conn may send requests for principals. It forwards while Run runs.
-// term returns that of the leader, or 0 while there is none to send writes to.
+// New returns a Backend, which forwards requests while Run runs. conn must be allowed to send requests in the name of principals.
+// term returns the leader's term, or 0 while there is no leader to send writes to.
 func New(submit Submit, term func() uint64, conn *nats.Conn, scale timing.Scale) (*Backend, error) {
 	b := &Backend{submit: submit}
 	var err error
@@ -60,7 +61,8 @@ func New(submit Submit, term func() uint64, conn *nats.Conn, scale timing.Scale)
 	return b, err
 }
 
-// StampWith gives every request the node's stamp, which its repeats keep. It must precede the first request.
+// StampWith sets the function that returns the node's current stamp. Each request is stamped when it begins, and its retries keep
+// that stamp. Call it before the first request.
 func (b *Backend) StampWith(now func() stamp.Stamp) { b.forwarder.stamp = now }
 
 // Run forwards requests until ctx ends.
@@ -72,22 +74,23 @@ type call struct {
 	body     []byte
 	done     func(*nats.Msg, error)
 	deadline time.Time
-	stamp    stamp.Stamp // the node's when the call began
-	retried  bool        // after a refusal
+	stamp    stamp.Stamp // the node's stamp when the call began
+	retried  bool        // it has been retried after a refusal
 	unknown  bool        // an earlier attempt may have taken effect
 	// refusal is why the last attempt has failed, if the call is to be repeated.
 	refusal *api.Error
 	// stream is nil for a call that keeps no order and was submitted to this node at once.
 	stream *stream
-	number uint64 // in stream
-	// oldest says that no earlier message of its stream was unanswered when its own was answered.
+	number uint64 // its sequence number in stream
+	// oldest says that all earlier messages of its stream had been answered when its own message was answered.
 	oldest bool
-	term   uint64 // in which its last message was sent
-	// follows are calls of other streams that must end before this one starts; those are followed. joined says that it
-	// has a reply subject, and is in the shared stream.
+	term   uint64 // the leader's term when its last message was sent
+	// follows lists the calls in other streams that must end before this call starts. followed says that another call lists this
+	// one. joined says that the call has a reply subject but is in the shared stream: see barrier.go.
 	follows                 []*call
 	followed, joined, ended bool
-	// exclusive is set for a call that is no request: see Backend.Exclusively. exclusiveBytes is its memory.
+	// exclusive is the function of a call from Backend.Exclusively, and nil for a request. exclusiveBytes is the memory that it
+	// holds.
 	exclusive      func(Request) (*nats.Msg, error)
 	exclusiveBytes int
 }
@@ -95,7 +98,7 @@ type call struct {
 // ordered reports whether the call keeps its order with the other such calls of its connection.
 func (c *call) ordered() bool { return c.Subject == api.SubjectBucketWrite && !c.inTurn }
 
-// protobuf and protobufOrdered are the headers of most requests. Nobody changes them.
+// protobuf and protobufOrdered are the headers of most requests. They are shared, and must not be modified.
 var (
 	protobuf        = nats.Header{api.HeaderContentType: {api.ContentProtobuf}}
 	protobufOrdered = nats.Header{api.HeaderContentType: {api.ContentProtobuf}, api.HeaderOrdered: {"true"}}
@@ -123,8 +126,8 @@ func (c *call) header() nats.Header {
 	return h
 }
 
-// Go starts a request and does not block. It is done with ask when it returns. done is called once
-// unless the node stops, and must not block either.
+// Go starts a request and does not block. It does not use ask after it returns. done is called once, unless the node stops, and
+// must not block.
 func (b *Backend) Go(r Request, ask proto.Message, done func(*nats.Msg, error)) {
 	body, err := proto.Marshal(ask)
 	if err != nil {
@@ -137,9 +140,9 @@ func (b *Backend) Go(r Request, ask proto.Message, done func(*nats.Msg, error)) 
 	}
 }
 
-// Exclusively runs a function in place of a write: after the connection's earlier writes have ended, and
-// before its later ones begin. The function has a goroutine of its own, holds about bytes until then, and
-// gets a request that does not wait for its turn again. done is as for Go.
+// Exclusively runs a function in the place of a write: after the connection's earlier writes have ended, and before its later
+// ones begin. The function runs on its own goroutine. It gets a copy of r that bypasses the connection's queue, for its own
+// requests. bytes is the memory that the function holds while it waits. done is as for Go.
 func (b *Backend) Exclusively(r Request, bytes int, run func(Request) (*nats.Msg, error), done func(*nats.Msg, error)) {
 	b.forwarder.add(&call{Request: r, exclusive: run, exclusiveBytes: bytes, done: done, deadline: b.forwarder.deadline(r.Plain, time.Now())})
 }
@@ -150,7 +153,8 @@ func (b *Backend) local(c *call) bool {
 		m.Header = maps.Clone(m.Header)
 		m.Header.Set(api.HeaderTimeout, c.Timeout.String())
 	}
-	// The node would take a new sender for known by now, and keeps the order only of one sender.
+	// Omit the reply subject of a new sender. The node would by now treat it as a known sender, which is a different one, and it
+	// keeps the order only within one sender.
 	if !c.Sender.New() && !c.joined {
 		m.Reply = c.Reply
 	}
@@ -192,8 +196,8 @@ func Decode(reply *nats.Msg, err error, response proto.Message) error {
 	return nil
 }
 
-// fail ends a call. An error that precedes the lookup of the message id says nothing about earlier
-// attempts.
+// fail ends a call with an error. If a write may have taken effect, the error says so. That includes an error that the store
+// returns before it looks up the message id, because such an error says nothing about earlier attempts.
 func (c *call) fail(e *api.Error) {
 	early := e.Kind.Retryable() || e.Kind == api.KindNoSpace || e.Kind == api.KindUnauthenticated || e.Kind == api.KindUnknownOperation
 	if c.Write && (e.Kind.Unknown() || (c.unknown && early)) {

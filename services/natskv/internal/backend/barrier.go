@@ -6,14 +6,14 @@ import (
 	"github.com/kvorum/kvorum/internal/flow/fair"
 )
 
-// A plain write, which has no reply subject, does not say which connection has sent it. So the plain writes of a principal
-// share one stream, and keep their order with all of its writes to the same bucket, as those of a stream in JetStream do:
+// A plain write has no reply subject, so it does not show which connection has sent it. The plain writes of a principal therefore
+// share one stream. As in JetStream, they stay in order with all of the principal's writes to the same bucket:
 //
 //   - While a bucket has unfinished plain writes, its other writes join the shared stream. So do a connection's later
 //     writes to any bucket, until those that have joined have ended.
 //   - A write in the shared stream waits for the earlier ones that it must follow and that are still in other streams.
 //
-// Only the shared stream ever waits for another, and writes to other buckets do not wait for it.
+// Only the shared stream ever waits for another stream. Writes to other buckets do not wait for it.
 
 // bucketKey identifies a principal's writes to a bucket.
 type bucketKey struct{ principal, bucket string }
@@ -50,7 +50,7 @@ func (f *forwarder) streamOf(c *call) *stream {
 	return s
 }
 
-// connection returns the key of a write's own stream.
+// connection returns the key of the stream of the write's connection. For a plain write, that is the shared stream.
 func (c *call) connection() streamKey { return streamKey{c.Principal, fair.Inbox(c.Reply)} }
 
 func (c *call) follow(earlier *call) {
@@ -59,7 +59,7 @@ func (c *call) follow(earlier *call) {
 	}
 }
 
-// blocked reports whether the first waiting call follows one in another stream that has not ended.
+// blocked reports whether the first waiting call must wait for an unfinished call in another stream.
 func (s *stream) blocked() bool {
 	return len(s.waiting) > 0 && slices.ContainsFunc(s.waiting[0].follows, func(c *call) bool { return !c.ended })
 }

@@ -19,14 +19,15 @@ import (
 )
 
 const (
-	// forwardedBytesMax bounds the unanswered requests of a single sender, each with callBytes of overhead.
-	// Large ones may take fair.BurstBytes, if that is more.
+	// forwardedBytesMax bounds the bytes of a single sender's unanswered requests, each counted with callBytes of overhead. Large
+	// requests may use up to fair.BurstBytes, if that is more.
 	forwardedBytesMax = 64 << 20
 	callBytes         = 256
-	// submittedMax bounds the calls of a stream that this node has not answered. It is below a sender's share there.
+	// submittedMax bounds the calls of a stream that are submitted to this node and not yet answered. It is below the node's
+	// limit for one sender.
 	submittedMax = 4096
-	// plainPatience is the patience of plain writes. It is below the time in which a paused publisher misses too many pings,
-	// and bounds how late a node that was partitioned can apply a write.
+	// plainPatience replaces forwarder.patience for plain writes. It is shorter than the time after which a paused publisher has
+	// missed too many pings. It also bounds how late a node that was partitioned can apply a write.
 	plainPatience = 30 * time.Second
 	// lastAttempt is the time that must be left for an attempt after a refusal.
 	lastAttempt = 400 * time.Millisecond
@@ -42,8 +43,8 @@ var (
 	errSilent  = api.Errorf(api.KindTimeout, "no node responded")
 )
 
-// forwarder gets calls to the node that answers them: to this one by a function call, and to
-// another one over the bus. It repeats them where that is safe, and keeps the order of each stream.
+// forwarder delivers calls to the node that answers them: to this node by a function call, and to another node over the bus. It
+// retries calls where that is safe, and keeps the order of each stream.
 type forwarder struct {
 	conn *nats.Conn
 	// local submits a call to this node, which may answer before local returns. So mu must not be locked.
@@ -52,9 +53,9 @@ type forwarder struct {
 	stamp func() stamp.Stamp
 	inbox string
 	wake  wait.Signal
-	bytes *fair.Pool // of the calls in streams
-	// patience is how long a request is repeated after refusals, and waits while there is no leader. By default
-	// it is below the five seconds for which most clients wait, so that they get the reason.
+	bytes *fair.Pool // the size of each sender's calls in streams
+	// patience is how long a request is retried after refusals, or waits for a leader. By default it is below the five seconds
+	// for which most clients wait, so that they get an error with the reason instead of a timeout.
 	patience time.Duration
 	// silence is how long requests wait for a leader that answers nothing. It is above the leader's own timeout.
 	silence time.Duration
@@ -62,18 +63,18 @@ type forwarder struct {
 	repeatAfter time.Duration
 
 	mu       sync.Mutex
-	streams  map[streamKey]*stream // those of connections that have unanswered writes
+	streams  map[streamKey]*stream // the streams of connections that have unanswered writes
 	plain    map[bucketKey]int     // counts the unfinished plain writes
 	joined   map[streamKey]*call   // a connection's last write, while that is unfinished and in the shared stream
 	outboxes map[string]*outbox    // by principal
-	paused   []*stream             // until the next tick
+	paused   []*stream             // streams whose refused calls are retried at the next tick
 	sent     map[uint64]*message
 	lastID   uint64
 	answered time.Time     // when a message was last answered
-	latency  time.Duration // of recent answers
+	latency  time.Duration // a moving average of the time to a reply
 	led      time.Time     // the last tick at which there was a leader
-	// serving is the last term whose leader has acknowledged a write. Before that, it may refuse one
-	// message and accept the next.
+	// serving is the last term whose leader has acknowledged a write. Messages are not pipelined before that, because a new
+	// leader may refuse one message and accept the next.
 	serving uint64
 }
 
@@ -89,7 +90,7 @@ func newForwarder(conn *nats.Conn, local func(*call) bool, term func() uint64, s
 	return f, err
 }
 
-// deadline returns that of a call whose wait begins now.
+// deadline returns the deadline of a call that begins to wait at now.
 func (f *forwarder) deadline(plain bool, now time.Time) time.Time {
 	if plain {
 		return now.Add(max(f.patience, plainPatience))
@@ -129,13 +130,13 @@ func (f *forwarder) add(c *call) {
 	f.schedule(s)
 }
 
-// submit passes waiting calls to this node for as long as it takes them. The caller has set
-// s.scheduled. mu is locked, and is unlocked meanwhile.
+// submit passes the waiting calls of a stream to this node, for as long as the node accepts them. The caller has set s.scheduled
+// and holds mu, which submit releases during each call of f.local.
 func (f *forwarder) submit(s *stream) {
 	waited := s.throttled
 	s.throttled = false
 	for s.maySubmit() {
-		// A node without a leader takes writes too, but would refuse these.
+		// A node without a leader accepts writes, but would then refuse an ordered one.
 		if s.waiting[0].ordered() && f.term() == 0 {
 			return
 		}
@@ -143,7 +144,7 @@ func (f *forwarder) submit(s *stream) {
 			return
 		}
 		c := s.start(true)
-		if waited && !c.retried { // the time in a queue that moves does not count
+		if waited && !c.retried { // waiting in a queue that makes progress does not count toward the deadline
 			c.deadline = f.deadline(c.Plain, time.Now())
 		}
 		f.mu.Unlock()
@@ -156,7 +157,7 @@ func (f *forwarder) submit(s *stream) {
 	}
 }
 
-// schedule must be called after every change of a stream. mu is locked.
+// schedule decides what a stream does next. It must be called after every change of a stream. The caller holds mu.
 func (f *forwarder) schedule(s *stream) {
 	resumes := s.throttled && s.maySubmit() && s.fitsNode()
 	switch {
@@ -200,7 +201,8 @@ func (f *forwarder) runExclusive(c *call) {
 // checkOrder returns an error instead of acknowledging a write that was applied out of order. mu is locked.
 func (c *call) checkOrder(reply *nats.Msg) *api.Error {
 	s := c.stream
-	// Without an earlier attempt, a duplicate is the client's own, and has the revision of its original.
+	// If there was no earlier attempt, a duplicate comes from the client's own retry, and has the old revision of the original
+	// write.
 	if !c.ordered() || (s.local && !c.retried) || (!c.unknown && reply.Header[api.HeaderDuplicate] != nil) {
 		return nil
 	}
@@ -211,7 +213,8 @@ func (c *call) checkOrder(reply *nats.Msg) *api.Error {
 	return nil
 }
 
-// settle takes the outcome of an attempt: a reply, or the error e if there is none.
+// settle handles the outcome of an attempt: a reply, or the error e if there is no reply. It ends the call, or queues it for a
+// retry.
 func (f *forwarder) settle(c *call, reply *nats.Msg, e *api.Error) {
 	if e == nil {
 		e = api.ParseError(reply.Header, reply.Data)
@@ -251,10 +254,10 @@ func (f *forwarder) settle(c *call, reply *nats.Msg, e *api.Error) {
 	}
 }
 
-// mayRepeat reports whether another attempt is safe and may help. An overloaded node is left alone, unless
-// that would lose a write which no rate limit has refused.
+// mayRepeat reports whether another attempt is safe and may succeed. A call that an overloaded node has refused is not retried,
+// unless it is a plain write, which would be lost. Even a plain write is not retried if a rate limit has refused it.
 func (c *call) mayRepeat(e *api.Error) bool {
-	if c.Subject == api.SubjectBucketPurge && removals.Refused(e) { // the caller must limit the purge before it waits
+	if c.Subject == api.SubjectBucketPurge && removals.Refused(e) { // purgeInTurn retries it, after it has set Before
 		return false
 	}
 	unsafe := c.Write && c.MsgID == "" && e.Kind.Unknown()
@@ -262,7 +265,7 @@ func (c *call) mayRepeat(e *api.Error) bool {
 	return e.Kind.Retryable() && !shed && !unsafe && time.Until(c.deadline) >= lastAttempt
 }
 
-// pause gives a refused call that has no stream a stream of its own.
+// pause queues a refused call that has no stream for a retry, in a new stream of its own.
 func (f *forwarder) pause(c *call) {
 	if !f.admit(c) {
 		c.fail(errBacklog)
@@ -303,7 +306,7 @@ func (f *forwarder) run(ctx context.Context) {
 	}
 }
 
-// resume ends the pause of the refused calls, and fails the calls that cannot be attempted any more.
+// resume queues the refused calls for their next attempt, and fails the calls that must not be attempted again.
 func (f *forwarder) resume(now time.Time) {
 	var failed []*call
 	f.mu.Lock()
@@ -320,7 +323,8 @@ func (f *forwarder) resume(now time.Time) {
 	if f.term() != 0 {
 		f.led = now
 	}
-	// The time in a queue that moves does not count, and a short election does not stop the queue.
+	// Calls expire only if there has been no leader, or no answer, for some time. So they outlast a queue that makes progress,
+	// and a short election.
 	if leaderless := now.Sub(f.led) > f.patience; leaderless || now.Sub(f.answered) > f.silence {
 		cutoff := now
 		if !leaderless {

@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// busySilences is how many times forwarder.silence a message waits while others are being answered.
+	// While other messages are being answered, a message waits for at most busySilences times forwarder.silence.
 	busySilences = 2
 	// repeatWithin keeps the repeats of a message within the time for which nodes remember message ids.
 	repeatWithin = 12 * time.Second
@@ -24,13 +24,14 @@ const (
 
 var errOvertaken = api.Errorf(api.KindInternal, "the write was applied out of order, because it or another write of this connection had to be repeated")
 
-// message is a batch of ordered writes, or any other call by itself. An answer to any of its attempts counts.
+// message is a NATS message to the leader: a batch of ordered writes, or a single other call. A reply to any of its attempts
+// settles it.
 type message struct {
-	calls      []*call // of one principal
-	bytes      int     // of calls
+	calls      []*call // all of the same principal
+	bytes      int     // the total size of calls
 	msg        *nats.Msg
-	sent, last time.Time // of the first attempt and of the latest
-	term       uint64    // at the latest
+	sent, last time.Time // when the first and the latest attempt were sent
+	term       uint64    // the leader's term at the latest attempt
 	repeats    int
 }
 
@@ -42,11 +43,11 @@ func (f *forwarder) send(m *message) {
 	for _, c := range m.calls {
 		if c.Write && c.MsgID == "" {
 			c.MsgID = nuid.Next()
-			if !c.MayBeRepeat { // the time in the queue does not count
+			if !c.MayBeRepeat { // no earlier copy exists, so use the current id floor
 				c.stamp.Floor = f.stamp().Floor
 			}
 		}
-		if !c.retried && f.deadline(c.Plain, answered).After(c.deadline) { // the time in a queue that moves does not count
+		if !c.retried && f.deadline(c.Plain, answered).After(c.deadline) { // waiting in a queue that makes progress does not count toward the deadline
 			c.deadline = f.deadline(c.Plain, now)
 		}
 	}
@@ -70,7 +71,7 @@ func (f *forwarder) send(m *message) {
 func (m *message) encode() (err error) {
 	first := m.calls[0]
 	m.msg = &nats.Msg{Subject: first.Subject, Header: first.header(), Data: first.body}
-	if first.ordered() { // even alone: nodes before 0.5.0 keep the order only within one operation
+	if first.ordered() { // even a single write: nodes before 0.5.0 keep the order only within one operation
 		batch := &kvpb.Batch{Parts: make([]*kvpb.BatchPart, len(m.calls))}
 		for i, c := range m.calls {
 			batch.Parts[i] = kvpb.NewBatchPart(c.Subject, c.header(), c.body)
@@ -82,7 +83,8 @@ func (m *message) encode() (err error) {
 	return err
 }
 
-// take returns the calls of a message, unless it has been answered or given up.
+// take removes a message from those in flight, and returns its calls. It returns nil if the message has already been answered or
+// given up.
 func (f *forwarder) take(id uint64, answered bool) []*call {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -143,11 +145,11 @@ func (f *forwarder) settleAll(calls []*call, e *api.Error) {
 	}
 }
 
-// repeat sends the messages again that are due, and ends the attempts that cannot succeed any more.
+// repeat resends the messages that are due, and ends the attempts that can no longer succeed.
 //
-// A message is due as soon as there is another leader. Otherwise it waits for repeatAfter, or longer if
-// answers are slow: repeating would only add to the load. Only a stream's oldest message is sent again.
-// After a change of the leader, the calls of the later ones return to their streams.
+// A message is due as soon as there is a new leader. Otherwise it is due after repeatAfter, or later if replies are slow, because
+// resending would only add to the load. Only a stream's oldest message is resent. After a change of the leader, the calls of its
+// later messages return to their streams.
 func (f *forwarder) repeat(now time.Time) {
 	var again []*nats.Msg
 	var lost []uint64
@@ -174,7 +176,7 @@ func (f *forwarder) repeat(now time.Time) {
 	f.mu.Unlock()
 
 	for _, m := range again {
-		_ = f.conn.PublishMsg(m) // as if it were lost
+		_ = f.conn.PublishMsg(m) // a failure is handled like a lost message
 	}
 	for _, id := range lost {
 		f.settleAll(f.take(id, false), errSilent)
@@ -190,7 +192,7 @@ func (f *forwarder) expired(m *message, term uint64, now time.Time) bool {
 	return min(waited, silent) > f.silence || waited > busySilences*f.silence
 }
 
-// oldest reports whether none of the message's streams has an earlier one in flight.
+// oldest reports whether none of the message's streams has an earlier message in flight.
 func (m *message) oldest() bool {
 	return !slices.ContainsFunc(m.calls, func(c *call) bool { return c.stream.messages[0] != m })
 }

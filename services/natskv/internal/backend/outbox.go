@@ -8,15 +8,15 @@ import (
 )
 
 const (
-	// inFlightMax and inFlightBytesMax bound what a principal has sent and is not answered. The rest
-	// waits here, where it is neither refused nor repeated. Principals do not share these limits, so
-	// one whose replies are slow delays no other.
+	// inFlightMax and inFlightBytesMax bound a principal's calls that are sent and not yet answered. Further calls wait in the
+	// outbox, so that the leader need not refuse them. Each principal has its own limits, so one whose replies are slow delays no
+	// other.
 	inFlightMax      = 1024
 	inFlightBytesMax = 8 << 20
-	// A stream's next call ignores inFlightBytesMax up to the size smallCall, so that it does not wait
-	// for a burst of other connections. Such calls alone never reach that limit, so large ones keep moving.
+	// A call of up to smallCall bytes is exempt from inFlightBytesMax, so that it does not wait behind a burst from other
+	// connections. Small calls alone never reach that limit, so they cannot starve large calls.
 	smallCall = inFlightBytesMax / inFlightMax / 2
-	// batchBytesMax bounds the writes that share a message, unless it has only one.
+	// batchBytesMax bounds the size of a message with more than one write.
 	batchBytesMax = 2 << 20
 )
 

@@ -21,7 +21,7 @@ type stream struct {
 	// key is zero for the stream of a single call.
 	key       streamKey
 	principal string
-	// last is its newest call, and severalBuckets says whether an earlier one was for another bucket.
+	// last is the stream's newest call, and severalBuckets says whether an earlier call was for another bucket.
 	last           *call
 	severalBuckets bool
 	// waiting are the calls that need an attempt, in order.
@@ -29,18 +29,19 @@ type stream struct {
 	// pending counts the attempts without an answer, and local says whether they are at this node.
 	pending int
 	local   bool
-	// throttled says that the waiting calls were held back because this node has enough of them.
+	// throttled says that the waiting calls are held back because too many are already submitted to this node.
 	throttled bool
 	// messages have the pending attempts that are not local, the oldest first.
 	messages []*message
-	// term is the one in which all those were sent, or 0 if no message may follow them.
+	// term is the term in which all of these messages were sent, or 0 if no further message may be sent until they are answered.
 	term uint64
 	// refused are the calls whose attempt has failed temporarily. They stay here while pending > 0.
 	refused []*call
 	// added is the number of the newest call, and ended the highest number of an attempted call
 	// that has ended. No call below ended may be attempted again.
 	added, ended uint64
-	// acknowledged has the writes that bound the revisions of those in progress, by number.
+	// acknowledged has the revisions of acknowledged writes, sorted by number. They bound the revisions that the writes in
+	// progress may get.
 	acknowledged []acknowledgement
 	// scheduled is set while the stream is in an outbox, is paused, or is being submitted to this
 	// node. Nobody else may start an attempt then.
@@ -54,7 +55,8 @@ type acknowledgement struct {
 	revision int64
 }
 
-// streamKey identifies a connection by the inbox of its requests. That of a principal's shared stream is empty: see barrier.go.
+// streamKey identifies a connection by the inbox of its requests. The inbox is empty for a principal's shared stream: see
+// barrier.go.
 type streamKey struct{ principal, inbox string }
 
 // hasNext reports whether the first waiting call is a request that need not wait for a refused one, or for another stream.
@@ -65,8 +67,8 @@ func (s *stream) hasNext() bool {
 // maySubmit reports whether the first waiting call may be attempted at this node now.
 func (s *stream) maySubmit() bool { return s.hasNext() && (s.pending == 0 || s.local) }
 
-// fitsNode reports whether this node has room for the first waiting call, if the pending ones are of its size.
-// The node would refuse an excess, and makes only large writes wait.
+// fitsNode reports whether this node has room for the first waiting call, assuming that the pending calls have the same size. The
+// node would refuse an excess of small writes. Large writes always fit, because the node makes them wait.
 func (s *stream) fitsNode() bool {
 	c := s.waiting[0]
 	return len(c.body) > fair.LargeBytes || (s.pending < submittedMax && s.pending*c.size() < inFlightBytesMax)
@@ -77,15 +79,14 @@ func (s *stream) maySend(term uint64) bool {
 	return s.hasNext() && (s.pending == 0 || (!s.local && s.term != 0 && s.term == term))
 }
 
-// overtaken reports whether a pending call must not be sent again as it is: a later one has ended, or an
-// earlier one needs another attempt first.
+// overtaken reports whether a pending call must not simply be resent, because a later call has ended, or an earlier call needs
+// another attempt first.
 func (s *stream) overtaken(c *call) bool {
 	return s.ended > c.number || slices.ContainsFunc(s.refused, func(other *call) bool { return other.number < c.number })
 }
 
-// acknowledge records a write's revision, unless that contradicts the order of the acknowledged writes.
-// That happens if an attempt was refused or lost, and was repeated before anything told that a later
-// write had been applied.
+// acknowledge records a write's revision, and reports false if that contradicts the order of the acknowledged writes. That
+// happens if a refused or lost attempt was retried before the forwarder learned that a later write had been applied.
 func (s *stream) acknowledge(c *call, revision int64) bool {
 	all := s.acknowledged
 	i, _ := slices.BinarySearchFunc(all, c.number, func(a acknowledgement, number uint64) int { return cmp.Compare(a.number, number) })
@@ -122,8 +123,8 @@ func (s *stream) requeue() (overtaken []*call) {
 	first := len(s.refused)
 	for first > 0 && s.refused[first-1].number > s.ended {
 		first--
-		// Attempts at this node may belong to different terms, so one that timed out may have
-		// taken effect although an earlier one has not.
+		// Attempts at this node may belong to different terms, so a write that timed out may have taken effect although an
+		// earlier write has not.
 		if s.local && s.refused[first].refusal.Kind.Unknown() {
 			break
 		}

@@ -69,16 +69,16 @@ type consumer struct {
 
 	// These fields belong to the consumer's goroutine.
 
-	// after and tied say where the next new entry is. Invariant: every entry up to and including after
-	// has been sent or is not wanted, and so have the first tied entries of the next position.
+	// after and tied say where the next new entry is. Invariant: every entry at or before the position after has been sent or is
+	// not wanted. So have the first tied entries (a count) of the next position.
 	after api.Position
 	tied  int
 	// replay is nil while the consumer follows the window.
 	replay *replay
 	window *events.Subscription
-	// servablePull is the number of the newest pull that may get the entries at hand. livePull is that
-	// of the newest pull that may get entries from the window. Invariant: livePull <= servablePull <=
-	// pullsSeen. pull.go explains why later pulls must wait.
+	// servablePull is the number of the newest pull that may get the entries that were read last. livePull is the number of the
+	// newest pull that may get entries from the window. Invariant: livePull <= servablePull <= pullsSeen. pull.go explains why
+	// later pulls must wait.
 	servablePull, livePull int
 	recheck                recheck
 	// These buffers are reused for each delivery.
@@ -101,8 +101,8 @@ type consumer struct {
 	pulls     []*pull
 	pullsSeen int
 	unacked   unacked
-	// inSeries is set while the consumer records its deliveries in the cursor with the key series.
-	// cursor is what that was when the consumer started. See resume.go.
+	// inSeries is set while the consumer records its deliveries in a cursor, whose key is series. cursor is that cursor's value
+	// when the consumer started. See resume.go.
 	inSeries bool
 	series   cursorKey
 	cursor   cursor
@@ -194,8 +194,8 @@ func (c *consumer) serve() error {
 	return context.Cause(c.ctx)
 }
 
-// checkAccess fails if the user may no longer read the keys, or the bucket is gone. It precedes each batch
-// of deliveries, because the window serves all users alike.
+// checkAccess fails if the user may no longer read the keys, or the bucket is gone. It is called before each batch of deliveries,
+// because the window holds entries for all users, and checks no permissions.
 func (c *consumer) checkAccess() error {
 	if !c.started.Load() {
 		return nil

@@ -66,9 +66,9 @@ func (c *consumer) deliverFromWindow() (more bool, err error) {
 	return true, err
 }
 
-// credit returns how many entries the client takes now, and how many new ones max_ack_pending permits.
-// Each is a number or unlimited. For example, a pull of 10 at a consumer with 98 unacknowledged entries
-// and a max_ack_pending of 100 gives 10 and 2.
+// credit returns how many entries the client accepts now, and how many new entries max_ack_pending permits. Either may be the
+// constant unlimited. For example, a pull of 10 at a consumer with 98 unacknowledged entries and a max_ack_pending of 100 gives
+// 10 and 2.
 func (c *consumer) credit() (limit, room int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -176,7 +176,7 @@ func (c *consumer) sendOne(o outgoing) (bool, error) {
 	return true, nil
 }
 
-// inboxFor returns the inbox that takes a message of a size now, or "". c.mu is locked.
+// inboxFor returns the inbox to which a message of the given size may be sent now, or "" if there is none. c.mu is locked.
 func (c *consumer) inboxFor(bytes int) string {
 	switch {
 	case !c.config.Push():

@@ -9,7 +9,7 @@ import (
 // failureKept is how long a client has to ask for the replacement of a failed consumer.
 const failureKept = 30 * time.Second
 
-// afterLimit is the start of a failureKey for a watch that its user's limit has ended.
+// afterLimit is the value of failureKey.start for a watch that was ended by its user's limit.
 const afterLimit = -1
 
 // failureKey selects the requests that must fail because an earlier one did. The protocol has no message
@@ -28,7 +28,7 @@ type failureKey struct {
 	start    int64
 }
 
-// failure is a recorded error. It is forgotten failureKept after at, and counts for sender until then.
+// failure is a recorded error. It expires at the time at plus failureKept, and counts toward the share of sender until then.
 type failure struct {
 	err    error
 	at     time.Time

@@ -8,8 +8,8 @@ import (
 )
 
 const (
-	// graceAudits is for how many audits a consumer above its user's limit may wait for room. That is
-	// longer than the node needs to close the user's dead connections.
+	// graceAudits is the number of audits for which a consumer may stay above its user's limit. That is longer than the node
+	// needs to close the user's dead connections.
 	graceAudits = 10
 	// overLimitMax bounds the replacements that an account may start above its limit.
 	overLimitMax = 64
@@ -17,18 +17,17 @@ const (
 
 // Limits is implemented by a Node that limits the watches of users.
 type Limits interface {
-	// AdmitWatch counts a watch until release is called, or refuses it. end is called if a lower
-	// limit leaves no room for it.
+	// AdmitWatch counts a watch toward its user's limit until release is called, or refuses it. end is called if the limit is
+	// lowered and no longer has room for the watch.
 	AdmitWatch(principal, connection string, end func(error)) (release func(), err error)
 }
 
-// watchCount is a consumer's place among the watches of its user.
+// watchCount records whether a consumer has a place, which means that it counts toward its user's limit of watches.
 //
-// Clients list a bucket with a consumer, and take its end for the end of the list: nats.go returns
-// the keys that it has, without an error. So the limit never ends a consumer that may be a listing,
-// and never refuses the replacement with which a client continues one. Such a consumer runs above the
-// limit. It takes a place as soon as there is one, and otherwise ends graceAudits after it has sent
-// its initial entries.
+// Clients list a bucket with a consumer, and treat the end of the consumer as the end of the list: nats.go returns the keys that
+// it has, without an error. So the limit never ends a consumer that may be a listing, and never refuses the replacement with
+// which a client continues a listing. Such a consumer runs above the limit. It takes a place as soon as one is free, and
+// otherwise ends graceAudits audits after it has sent its initial entries.
 type watchCount struct {
 	// listed is set once the consumer has sent its initial entries. Ending it then cuts no listing short.
 	listed atomic.Bool
@@ -74,7 +73,7 @@ func (s *Set) takePlace(c *consumer) error {
 	return nil
 }
 
-// losePlace takes the place of a consumer after its user's limit was lowered.
+// losePlace records that a consumer has lost its place, because its user's limit was lowered.
 func (s *Set) losePlace(c *consumer) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

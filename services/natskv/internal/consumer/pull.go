@@ -19,7 +19,7 @@ import (
 //  4. Pull 2 arrives. It is newer than the last read, so the consumer asks the store instead of the
 //     window, and entry 8 is not delivered.
 
-// pull is a waiting request for entries. Its Batch and MaxBytes are what it still takes.
+// pull is a waiting request for entries. Its Batch and MaxBytes count down as entries are delivered.
 type pull struct {
 	jsapi.Pull
 	// number counts the pulls of a consumer, from 1 on.
@@ -97,8 +97,8 @@ func (c *consumer) subscribed(inbox string) bool {
 // abandoned reports whether the client of a pull has unsubscribed.
 func (c *consumer) abandoned(p *pull) bool { return p.subscribed && !c.subscribed(p.inbox) }
 
-// deliversLate reports whether a pull that has expired during a read of the store still gets the
-// entry. PHP's client takes a timeout for the end of a listing, and waits longer than its pulls.
+// deliversLate reports whether a pull that has expired during a read of the store still gets the entry. The PHP client treats a
+// timeout as the end of a listing, and keeps listening after its pulls expire.
 func (c *consumer) deliversLate(p *pull) bool { return p.subscribed && c.config.Acknowledged() }
 
 // endPull sends the status that ends a pull, with the messages and bytes that it did not get. The caller
@@ -108,8 +108,8 @@ func (c *consumer) endPull(p *pull, code int, description string) {
 	c.sendStatus(p.inbox, "", jsapi.Status(code, description, fmt.Sprint("Nats-Pending-Messages: ", p.Batch), fmt.Sprint("Nats-Pending-Bytes: ", p.MaxBytes)))
 }
 
-// nextPull returns the inbox of the pull that gets an entry of a size, or "" if none may get it now. It ends
-// and removes the pulls before that one, so that it is the first. c.mu is locked.
+// nextPull returns the inbox of the pull that gets the next entry, whose size is given, or "" if no pull may get it now. It ends
+// and removes all earlier pulls, so that the chosen pull is the first. c.mu is locked.
 func (c *consumer) nextPull(bytes int) string {
 	for ; len(c.pulls) > 0; c.pulls = c.pulls[1:] {
 		p := c.pulls[0]
@@ -150,9 +150,8 @@ func (c *consumer) chargePull(bytes int) {
 	c.pulls = c.pulls[1:]
 }
 
-// expirePulls is called when there is nothing to send. It ends the pulls that wait no longer, and sends the
-// heartbeats of the others. It returns the time of the next expiry or heartbeat, or due if that is earlier.
-// c.mu is locked.
+// expirePulls is called when there is nothing to send. It ends the pulls that have expired or do not wait, and sends the
+// heartbeats of the others. It returns the time of the next expiry or heartbeat, or due if that is earlier. c.mu is locked.
 func (c *consumer) expirePulls(now, due time.Time) time.Time {
 	if len(c.woken) > 0 { // a pull may have arrived since the consumer looked for entries
 		return due

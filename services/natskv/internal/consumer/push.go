@@ -86,9 +86,9 @@ func (s *Set) FlowControl(account, subject string) {
 	}
 }
 
-// heartbeat sends a heartbeat if one is due. It returns the time of the next one, or never for a consumer
-// without heartbeats. A node that has lost its leader sends none, so that the client notices that the watch
-// may be behind. c.mu is locked.
+// heartbeat sends a heartbeat if one is due. It returns the time of the next heartbeat, or the argument never if the consumer has
+// no heartbeats. A node that has lost its leader sends none, so that the client notices that the watch may be behind. c.mu is
+// locked.
 func (c *consumer) heartbeat(now, never time.Time) time.Time {
 	if c.config.Heartbeat == 0 {
 		return never

@@ -36,8 +36,8 @@ const (
 type replay struct {
 	// lastOnly selects only the last entry of each key. Only a consumer's first replay can have it.
 	lastOnly bool
-	// revision is the one as of which the last page was read. If it is 0, the next read is of the newest
-	// state, and counts the entries.
+	// revision is the revision at which the last page was read. If it is 0, the next read is of the newest state, and counts the
+	// entries.
 	revision int64
 	// left is the number of entries that have not been sent. sendPage corrects it where the bucket has
 	// changed since they were counted.
@@ -118,7 +118,7 @@ func (c *consumer) readPage(limit int64) (p page, err error) {
 	}
 	if ask.Revision == 0 {
 		r.revision = got.Revision
-		c.livePull = c.servablePull // these pulls were waiting before any later entry was written
+		c.livePull = c.servablePull // the pulls so far were already waiting when any later entry was written
 	}
 	if ask.Count {
 		r.left, c.tied = got.Count, 0

@@ -20,7 +20,7 @@ const (
 	noWaitTimeout = time.Second
 )
 
-// digest is a hash that stands for text of any length, so that a client cannot make a map key large.
+// digest is a hash that replaces a text in a map key, so that a client cannot make the key large.
 type digest [sha256.Size]byte
 
 func digestOf(parts ...string) digest { return sha256.Sum256([]byte(strings.Join(parts, " "))) }
@@ -136,7 +136,7 @@ func (cs *cursors) forget(key cursorKey) {
 	cs.delete(key)
 }
 
-// subscribed forgets the cursor of an inbox that appears again: its client has reconnected.
+// subscribed forgets the cursor of an inbox that gets a subscriber again, which means that its client has reconnected.
 func (cs *cursors) subscribed(inbox failover.Inbox) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()

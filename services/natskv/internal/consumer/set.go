@@ -35,13 +35,13 @@ const (
 type Node interface {
 	// MayRead returns an error unless the principal may read a key or a range.
 	MayRead(principal string, key, end []byte) error
-	// BucketID returns the id of a bucket, or 0, as of a revision.
+	// BucketID returns the id of a bucket, or 0 if it does not exist, and the revision at which that is true.
 	BucketID(name string) (id uint64, revision int64)
 	// Lost reports whether a revision is one that the cluster skipped when it was restored.
 	Lost(revision int64) bool
-	// Current reports whether the node follows a leader.
+	// Current reports whether the node follows a leader, and keeps up with it.
 	Current() bool
-	// Exceeded returns the limit for messages in an account if a size is above it, and otherwise 0.
+	// Exceeded returns the size limit for messages in an account if size exceeds it, and otherwise 0.
 	Exceeded(account string, size int) int
 }
 
@@ -60,7 +60,7 @@ type Store interface {
 // Stats are the counters behind the metrics. They outlive a Set.
 type Stats struct{ Consumers, Resumable, Delivered, Replays, Resets atomic.Int64 }
 
-// Options are what consumers use.
+// Options holds the dependencies of a Set.
 type Options struct {
 	Timing timing.Scale
 	Node   Node
@@ -106,9 +106,9 @@ type Set struct {
 
 	// mu guards the remaining fields. It is locked before the mutex of a consumer.
 	mu sync.Mutex
-	// byID has every consumer from add until remove. Invariant: usage and byBucket count exactly those,
-	// byInbox has the push consumers among them, and overLimit counts, by account, those that have no
-	// place among the watches of their user. No count is stored as 0.
+	// byID has every consumer from add until remove. Invariant: usage and byBucket count exactly these consumers, and byInbox has
+	// the push consumers among them. overLimit counts, by account, those that run above their user's limit of watches. The maps
+	// store no count of 0.
 	byID      map[ID]*consumer
 	byInbox   map[failover.Inbox]*consumer
 	usage     usages
@@ -136,7 +136,7 @@ func NewSet(ctx context.Context, o Options) *Set {
 		failed:       map[failureKey]failure{},
 		failures:     fair.NewPool(MaxPerNode),
 	}
-	// After a restart, a client may be back before the other nodes have said which watches this one had.
+	// After a restart, a client may reconnect before the other nodes have told this node which watches it had.
 	s.directory = failover.New(o.Internal, o.NodeName, func(w failover.Watch) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
@@ -229,9 +229,9 @@ func (s *Set) find(id ID) *consumer {
 	return s.byID[id]
 }
 
-// Delete ends a consumer. It succeeds if there is none: an ordered one has already ended when its
-// client unsubscribed. But it fails after a pull has missed the consumer. PHP's client takes that
-// refusal for the end of a listing, and would otherwise report a part as the whole.
+// Delete ends a consumer. It also succeeds if the consumer does not exist, because an ordered consumer has already ended when its
+// client unsubscribed. But it fails if a pull has recently found the consumer missing. The PHP client treats that pull's refusal
+// as the end of a listing, and without this error it would return an incomplete list.
 func (s *Set) Delete(id ID) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -271,7 +271,8 @@ func (s *Set) Info(id ID, sender fair.Sender, reply func(*jsapi.ConsumerInfo)) e
 	if c == nil || !c.started.Load() {
 		return errNotFound
 	}
-	// The client of a watch compares the counts with its initial values, so later entries do not count.
+	// For a watch, reply from memory: its client compares the counts with the initial values that it has received, so later
+	// entries must not count.
 	s.mu.Lock()
 	asksStore := !c.config.Ordered() && s.inBackground(sender, func() { c.currentInfo(reply) })
 	s.mu.Unlock()

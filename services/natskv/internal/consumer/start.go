@@ -30,8 +30,9 @@ func (c *consumer) startPosition() api.Position {
 	}
 }
 
-// skipSeen drops the consumer's first change in the revision before the start sequence, unless it is tied.
-// The client has seen that entry or a later one. So a revision with a single change is never repeated.
+// skipSeen drops the consumer's first change in the revision before the start sequence, unless it is tied. The client has
+// certainly seen that entry, because it has seen some entry of that revision. So a revision with a single change is never
+// repeated.
 func (c *consumer) skipSeen(p *page) {
 	entries := p.entries
 	if len(entries) == 0 || entries[0].Position.Revision != c.config.StartSequence-1 {

@@ -46,7 +46,7 @@ func (d *delivery) size() int64 { return int64(len(d.Subject) + unackedOverhead)
 type unacked struct {
 	config *jsapi.ConsumerConfig
 	sender fair.Sender
-	// bytes is the sum of the sizes of all. The same amount is charged to sender in nodeBytes.
+	// bytes is the total size of the entries in all. The same amount is charged to sender in nodeBytes.
 	bytes     int64
 	nodeBytes *fair.Pool
 
@@ -55,7 +55,7 @@ type unacked struct {
 	// overdue is the queue for redelivery. It may still have entries that were removed or have got a
 	// later deadline, which next skips.
 	overdue []*delivery
-	// nextScan is at most scanEvery after the earliest deadline that no scan has seen pass. It is zero
+	// nextScan is the time of the next scan: at most scanEvery after the earliest deadline that no scan has handled. It is zero
 	// if there is no such deadline.
 	nextScan time.Time
 }

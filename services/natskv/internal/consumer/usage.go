@@ -14,7 +14,7 @@ const (
 	configBytesPerNode       = 256 << 20
 )
 
-// usage is an amount of consumers, and of bytes of their settings: either what a group has, or its limit.
+// usage is a number of consumers, and the size of their settings. It describes either a group's current usage or its limit.
 type usage struct{ consumers, configBytes int }
 
 // scope is a kind of group of consumers that has a limit.
@@ -23,8 +23,8 @@ type scope struct {
 	limit usage
 }
 
-// Durable consumers outlive their connections by a day. Those that clients leave behind must not
-// take the places of watches, nor one user's those of all others.
+// These are the scopes. Durable consumers have their own limits, because they outlive their connections by a day. Abandoned ones
+// must not crowd out watches, and one user's must not crowd out those of other users.
 var (
 	ofConnection  = &scope{"consumers of a connection", usage{MaxPerConnection, configBytesPerConnection}}
 	durableOfUser = &scope{"durable consumers of a user", usage{MaxPerNode / 4, configBytesPerNode / 4}}

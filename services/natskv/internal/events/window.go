@@ -1,6 +1,6 @@
-// Package events keeps the newest changes of watched buckets, once for all watches, and wakes those
-// that they concern. A watch has only a position in this window. If it falls out of it, it reads the
-// store instead, so a slow watch delays nobody.
+// Package events keeps the newest changes of watched buckets in a window that all watches share, and wakes the watches that a
+// change matches. A watch has only a position in the window. If the window drops entries that a watch has not read, the watch
+// reads the store instead, so a slow watch delays nobody.
 //
 // A new watch begins with a read of the store. So the window keeps only the changes that some watch has
 // yet to read, and is almost empty while all keep up.
@@ -23,21 +23,21 @@ import (
 const (
 	// entryBytes is the overhead charged for each entry.
 	entryBytes = 512
-	// Finding the entries that all have read visits every subscription. So it is done only after
+	// Finding the entries that all subscriptions have read requires visiting every subscription. So it is done only after
 	// sweepBytes of new entries, or with the first page after sweepInterval.
 	sweepBytes    = 512 << 10
 	sweepInterval = time.Second
 )
 
-// Window may be used from any goroutine.
+// Window holds the newest changes of the watched buckets. It may be used from any goroutine.
 type Window struct {
-	revision func() int64  // that the node has applied
-	purged   func() int64  // values of earlier revisions must be read from the store
-	wanted   chan struct{} // there is a first subscription
+	revision func() int64  // returns the revision that the node has applied
+	purged   func() int64  // returns the revision before which values may be purged, and must be read from the store
+	wanted   chan struct{} // signals the first subscription to Follow
 
 	mu        sync.Mutex
 	following bool
-	// entries has all changes of watched buckets after its From, up to through.
+	// entries has all changes of watched buckets after entries.From(), up to the position through.
 	entries  eventwindow.Window[*entry]
 	through  api.Position
 	buckets  map[string]int                    // how many subscriptions each has
@@ -53,12 +53,13 @@ type entry struct {
 	key string
 }
 
-// GetLast implements eventwindow.Event. Readers have the position of an entry, never the end of its revision.
+// GetLast implements eventwindow.Event. It is always false, because readers keep the position of an entry, not the end of its
+// revision.
 func (e *entry) GetLast() bool { return false }
 
 func (e *entry) size() int { return entryBytes + len(e.key) + len(e.Subject) + e.Kv.DataBytes() }
 
-// New returns a window of a size. It gets events while Follow runs.
+// New returns a window that holds up to bytesMax. It receives events while Follow runs.
 func New(bytesMax int, revision, purged func() int64) *Window {
 	return &Window{
 		entries:  eventwindow.New[*entry](eventwindow.Limits{Bytes: bytesMax}, api.Position{}),
@@ -77,10 +78,10 @@ type Subscription struct {
 	wake     func()
 
 	// Guarded by the window's mutex.
-	idle bool         // it has read all that concerns it
-	skip api.Position // nothing up to here is left for it
-	// needs is the position after which the window keeps entries for it, unless it is idle. If that is
-	// before the window, none are kept.
+	idle bool         // it has read all entries that match its filters
+	skip api.Position // it has no unread entry at or before this position
+	// needs is the position after which the window keeps entries for the subscription, unless it is idle. If needs is before the
+	// start of the window, no entries are kept for it.
 	needs api.Position
 }
 
@@ -110,7 +111,7 @@ func (w *Window) Subscribe(bucket string, filters []keymap.Filter, wake func()) 
 	return s
 }
 
-// Close must be called once.
+// Close ends the subscription. It must be called exactly once.
 func (s *Subscription) Close() {
 	w := s.window
 	w.mu.Lock()
@@ -127,15 +128,16 @@ func (s *Subscription) Close() {
 	}
 }
 
-// Retain precedes a read of the store's newest state, after which the reader will continue here. The
-// window keeps the later entries for it, and no longer the earlier ones.
+// Retain must be called before a read of the store's newest state after which the reader will continue in the window. The window
+// then keeps the entries from now on for this subscription, and no longer the earlier ones.
 func (s *Subscription) Retain() {
 	s.window.mu.Lock()
 	defer s.window.mu.Unlock()
 	s.needs = s.window.through
 }
 
-// Release says that the reader will read the store before it continues here.
+// Release tells the window to keep no entries for this subscription, because the reader will read the store before it continues
+// here.
 func (s *Subscription) Release() {
 	s.window.mu.Lock()
 	defer s.window.mu.Unlock()
@@ -144,9 +146,9 @@ func (s *Subscription) Release() {
 
 func (s *Subscription) matches(key string) bool { return s.patterns.Match(key) }
 
-// Read fills into, up to its capacity, with the entries after a position. That must not precede the
-// revision at Subscribe, nor the position of an earlier call. If behind is set, the window no longer
-// has them, and the store must be asked for what follows from.
+// Read fills into, up to its capacity, with the matching entries after a position. The position must not precede the node's
+// revision at Subscribe, nor the position of an earlier call. from is that position, advanced past entries that do not match. If
+// behind is true, the window cannot supply the entries, and the caller must read those after from in the store.
 func (s *Subscription) Read(after api.Position, into []*jsapi.Entry) (entries []*jsapi.Entry, from api.Position, behind bool) {
 	w := s.window
 	w.mu.Lock()
@@ -178,8 +180,7 @@ func (s *Subscription) Read(after api.Position, into []*jsapi.Entry) (entries []
 	return entries, after, false
 }
 
-// add takes the next events of the store. It reports false, and empties the window, if nobody
-// subscribes any more.
+// add appends the next events of the store. It reports false, and empties the window, if there is no subscription any more.
 func (w *Window) add(events []*kvpb.Event, through api.Position) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -223,7 +224,7 @@ func (w *Window) sweep() {
 	w.sweptAt, w.addedBytes = time.Now(), 0
 }
 
-// notify wakes the idle subscriptions to a key, whose change comes next.
+// notify wakes the idle subscriptions that match a key. It is called just before the key's change is added.
 func (w *Window) notify(key string) {
 	for end := 1; ; {
 		slash := strings.IndexByte(key[end:], '/')
@@ -247,7 +248,7 @@ func (w *Window) activate(s *Subscription) {
 	s.wake()
 }
 
-// skipTo continues after a gap in the events, which all subscriptions must read from the store.
+// skipTo moves the window to a position after a gap in the events. All subscriptions must read the gap from the store.
 func (w *Window) skipTo(p api.Position) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

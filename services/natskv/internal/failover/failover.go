@@ -23,14 +23,14 @@ import (
 const (
 	// subject is on the bus's internal account.
 	subject = "natskv.inboxes"
-	// A node repeats its inboxes every refreshEvery, and the others forget them after keptFor. By
-	// then a client has missed its heartbeats.
+	// A node announces all its inboxes again every refreshEvery. The other nodes forget an inbox after keptFor, by which time its
+	// client has noticed the missing heartbeats.
 	refreshEvery = 20 * time.Second
 	keptFor      = 60 * time.Second
 	// A node that starts asks for the others' inboxes until one answers, up to hellosMax times.
 	helloEvery = 250 * time.Millisecond
 	hellosMax  = int(keptFor / helloEvery)
-	// gatherFor lets changes share a message.
+	// gatherFor is how long changes are collected, so that they share a message.
 	gatherFor = 5 * time.Millisecond
 	// knownMax bounds the inboxes that a node remembers, and perMessage those in a message.
 	knownMax   = 262_144
@@ -44,7 +44,7 @@ type Inbox struct{ Account, Subject string }
 type Watch struct {
 	Inbox
 	Bucket, Consumer string
-	Node             string // that has or had it
+	Node             string // the node that has or had the consumer
 }
 
 type message struct {
@@ -60,7 +60,7 @@ type record struct {
 	expires time.Time
 }
 
-// Directory may be used from any goroutine.
+// Directory records the inboxes of the ordered consumers on all nodes. It may be used from any goroutine.
 type Directory struct {
 	conn     *nats.Conn
 	node, id string
@@ -68,15 +68,15 @@ type Directory struct {
 	wake     wait.Signal
 
 	mu      sync.Mutex
-	own     map[Inbox]Watch  // of this node's consumers
-	known   map[Inbox]record // of other nodes' consumers, and of those that this node has lost
-	changed map[Inbox]bool   // since the last message: whether it was added
+	own     map[Inbox]Watch  // the consumers of this node
+	known   map[Inbox]record // the consumers of other nodes, and those that this node has lost
+	changed map[Inbox]bool   // inboxes added (true) or removed (false) since the last message
 	asked   map[string]bool  // nodes that have said hello
 	heard   bool
 }
 
-// New returns a directory that exchanges messages while Run runs. orphaned is told of the
-// consumers that this node had before it restarted, whose clients may be back already.
+// New returns a directory that exchanges messages while Run runs. orphaned is called for each consumer that this node had before
+// it restarted, because its client may already have reconnected.
 func New(conn *nats.Conn, node string, orphaned func(Watch)) *Directory {
 	return &Directory{
 		conn: conn, node: node, id: nuid.Next(), orphaned: orphaned, wake: wait.NewSignal(),
@@ -93,8 +93,8 @@ func (d *Directory) Add(w Watch) {
 	d.wake.Notify()
 }
 
-// Remove ends the announcements of a consumer. If it is lost, its client may come back and must
-// be told; otherwise the client knows that it has ended.
+// Remove stops announcing a consumer. lost says that its client may reconnect, and must then be told to replace the consumer, so
+// the nodes keep the inbox. Otherwise the client knows that the consumer has ended, and the nodes forget the inbox.
 func (d *Directory) Remove(inbox Inbox, lost bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -107,7 +107,7 @@ func (d *Directory) Remove(inbox Inbox, lost bool) {
 	delete(d.own, inbox)
 }
 
-// Take returns, and forgets, the consumer that an inbox belonged to elsewhere or earlier.
+// Take returns and forgets the consumer that an inbox had on another node, or earlier on this node.
 func (d *Directory) Take(inbox Inbox) (Watch, bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -168,7 +168,8 @@ func (d *Directory) answered() bool {
 	return d.heard
 }
 
-// announce sends the changes, and all inboxes of this node if it refreshes them or was asked.
+// announce sends the changed inboxes to the other nodes. It sends all of this node's inboxes if refresh is true, or if a node has
+// asked for them.
 func (d *Directory) announce(refresh bool) {
 	var add []Watch
 	var remove []Inbox

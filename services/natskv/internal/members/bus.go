@@ -12,8 +12,9 @@ import (
 	"github.com/kvorum/kvorum/libs/natsbus"
 )
 
-// OverBus asks on a connection that may send requests for principals. All users share a survey, so
-// it is made for none of them. Every user may read a status.
+// OverBus returns an Ask that sends status requests on conn, which must be allowed to send requests in the name of principals.
+// All users share a survey, so the requests are made as the system principal. That reveals nothing, because every user may read a
+// status.
 func OverBus(conn *nats.Conn) Ask {
 	return func(ctx context.Context, node string) (*kvpb.StatusResponse, error) {
 		reply, err := conn.RequestMsgWithContext(ctx, &nats.Msg{

@@ -20,8 +20,8 @@ type Survey struct {
 	began   time.Time
 }
 
-// Cluster describes the replicas of a bucket. Every voter has every bucket, but checks expect as many
-// replicas as the bucket's settings name. So a bucket that names fewer lists the least healthy followers.
+// Cluster describes the replicas of a bucket. Every voter has every bucket, but health checks expect exactly as many replicas as
+// the bucket's settings name. So if the settings name fewer than there are voters, the least healthy followers are listed.
 func (s *Survey) Cluster(replicas int) *jsapi.ClusterInfo {
 	info := &jsapi.ClusterInfo{Name: "kvorum", Leader: s.own.Leader}
 	for _, m := range s.own.Members {

@@ -12,7 +12,7 @@ import (
 const (
 	// reuseFor is how long requests share a survey.
 	reuseFor = time.Second
-	// silentFor is how long surveys do not wait for a member that has failed to answer, unless it answers again.
+	// After a member has failed to answer, surveys do not wait for it during silentFor, or until it answers again.
 	silentFor = 10 * time.Second
 )
 
