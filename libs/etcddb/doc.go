@@ -1,22 +1,20 @@
-// Package etcddb turns databases of etcd into backups of Kvorum, and back.
+// Package etcddb converts etcd databases to Kvorum backups, and back.
 //
-// A database is what `etcdctl snapshot save` writes, or the file member/snap/db of a member
-// that is stopped. Read gives its pages as package backup has them. A File makes a snapshot
-// of pages, which `etcdutl snapshot restore` takes. Keys keep their revisions, versions and
-// leases both ways; users keep their passwords.
+// A database is the file that `etcdctl snapshot save` writes, or the file member/snap/db of a stopped member. ReadReporting
+// converts a database to the pages of a backup (see package backup). A File converts pages to a snapshot that `etcdutl snapshot
+// restore` accepts. In both directions, keys keep their revisions, versions and leases, and users keep their passwords.
 //
-// # What etcd has in the file
+// # The format of etcd's database
 //
-// The file is one of bbolt, with the SHA-256 of everything before it at the end, if it is a
-// snapshot. These of its buckets count here:
+// The file is a bbolt database. A snapshot ends with the SHA-256 of all preceding bytes. This package uses these bbolt buckets:
 //
 //	key                    every version of every key that is not compacted, by revision
 //	lease                  leases by id
-//	auth                   whether users count, and their revision
+//	auth                   whether authentication is enabled, and the auth revision
 //	authUsers, authRoles   by name
-//	meta                   up to where revisions are compacted; the version of all this
+//	meta                   the compacted revision, and the storage version
 //
-// A backup is in the order of its keys, and bbolt is only fast in the order of its own. So
-// both directions sort, in a temporary file if it does not fit into memory. Neither keeps all
-// keys in memory: 10 million take less than 200 MB, beside what the system caches of the files.
+// A backup is ordered by key, whereas etcd's database is ordered by revision, and bbolt is fast only for access in order. So both
+// directions sort the keys, in a temporary file if they do not fit into memory. Ten million keys need less than 200 MB, in
+// addition to the operating system's file cache.
 package etcddb

@@ -16,16 +16,16 @@ import (
 	berrors "go.etcd.io/bbolt/errors"
 )
 
-// sectorBytes divides the size of every database, so a rest says that there is a checksum.
+// The size of every database is a multiple of sectorBytes, so a remainder shows that a checksum is appended.
 const sectorBytes = 512
 
-// view opens a database and calls fn with what is in it, unless it is not whole, not etcd's,
-// or in use.
+// view opens a database and calls fn in a read transaction. It fails if the file is corrupt, is not an etcd database, is too new,
+// or is in use.
 func view(path string, fn func(tx *bbolt.Tx) error) (err error) {
 	if err := verify(path); err != nil {
 		return err
 	}
-	// bbolt takes the bytes for its own, wherever they lead: also behind the end of the file.
+	// bbolt trusts the offsets in the mapped file, so a corrupt one can cause a memory fault. Turn that into an error.
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
 		if r := recover(); r != nil {
@@ -68,7 +68,7 @@ func known(version []byte) bool {
 	return err == nil && minor <= newestMinor
 }
 
-// verify compares a snapshot with its checksum.
+// verify checks the size of a database file, and its checksum if it has one.
 func verify(path string) error {
 	f, err := os.Open(path)
 	if err != nil {
@@ -101,12 +101,12 @@ func verify(path string) error {
 	return err
 }
 
-// bboltMagic is in the first page of every database, at this place.
+// bboltMagicAt is the offset of bboltMagic in every database.
 const bboltMagicAt = 16
 
 var bboltMagic = []byte{0xed, 0xda, 0x0c, 0xed}
 
-// either says what a file is that is not a whole database.
+// either returns the error for an invalid file: ErrDamaged if it starts like a bbolt database, and otherwise ErrForeign.
 func either(f *os.File) error {
 	magic := make([]byte, len(bboltMagic))
 	if _, err := f.ReadAt(magic, bboltMagicAt); err != nil || !bytes.Equal(magic, bboltMagic) {

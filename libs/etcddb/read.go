@@ -16,21 +16,22 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// pageBytes is about how much a page has.
+// pageBytes is the approximate size of a backup page.
 const pageBytes = 1 << 20
 
-// What is sorted: leases come before keys.
+// These are the first bytes of the sort keys, which put all leases before the keys.
 const (
 	sortLease byte = iota
 	sortKey
 )
 
-// Report is told what the pages lack or change: a description, a count and an example. A description can come many times.
+// Report is called for data that the conversion omits or changes, with a description, a count and an example. It may be called
+// many times with the same description.
 type Report func(what string, count int64, example []byte)
 
-// ReadReporting gives the pages of a database: the store as of its newest revision. For this it may
-// need as much room in the folder dir as the database takes. The last page has the count of keys.
-// The file may be gzipped, which takes as much room again. report may be nil.
+// ReadReporting reads the database at path, and calls add with each page of a backup of its newest revision. The last page has
+// the count of keys. Sorting may need as much space in the directory dir as the database takes. The file may be gzipped, in which
+// case the unpacked copy needs that much space again. report may be nil.
 func ReadReporting(path, dir string, add func(*kvpb.BackupPage) error, report Report) error {
 	if report == nil {
 		report = func(string, int64, []byte) {}
@@ -77,23 +78,23 @@ func ReadReporting(path, dir string, add func(*kvpb.BackupPage) error, report Re
 // reader makes pages of sorted records.
 type reader struct {
 	add    func(*kvpb.BackupPage) error
-	head   *kvpb.BackupPage // what all pages say
+	head   *kvpb.BackupPage // the fields that all pages have in common
 	page   *kvpb.BackupPage
 	bytes  int
 	count  int64
-	leases []uint64 // ids in order
+	leases []uint64 // the ids of the leases, sorted
 
 	report   Report
-	versions int64  // of all keys
-	changed  []byte // the key that was overwritten or deleted last
+	versions int64  // the number of versions of all keys
+	changed  []byte // the most recently overwritten or deleted key, as an example for report
 }
 
-// revisions finds out which revision is the newest. It may have been a deletion that was
-// compacted.
+// revisions reads the newest revision and the term. The newest revision may have been a deletion that was compacted, so the
+// compaction's revision counts too.
 func (r *reader) revisions(tx *bbolt.Tx) error {
 	meta := tx.Bucket(bucketMeta)
 	last, _ := tx.Bucket(bucketKey).Cursor().Last()
-	r.head.Revision = 1 // that of an empty store
+	r.head.Revision = 1 // the revision of an empty store
 	for _, k := range [][]byte{last, meta.Get(metaCompactBegun), meta.Get(metaCompactEnded)} {
 		if k == nil {
 			continue
@@ -130,11 +131,11 @@ func lastChange(tx *bbolt.Tx, revision int64) (last *kvpb.BackupRevision) {
 	return last
 }
 
-// subOf returns the place inside its revision of a valid revision key.
+// subOf returns the sub-revision in a valid revision key.
 func subOf(k []byte) int64 { return int64(binary.BigEndian.Uint64(k[revisionBytes-8:])) }
 
-// sortAll sorts the leases, and of each key the newest version: it comes first. A version's
-// record begins with its sub.
+// sortAll adds the leases and all versions of all keys to the sorter. It adds the newest versions first, so the sorter keeps only
+// the newest version of each key. A version's record begins with its sub-revision.
 func (r *reader) sortAll(tx *bbolt.Tx, s *sorter) error {
 	if leases := tx.Bucket(bucketLease); leases != nil {
 		err := leases.ForEach(func(k, v []byte) error {
@@ -178,7 +179,7 @@ func (r *reader) record(k, v []byte) error {
 	}
 	sub, v := int64(binary.BigEndian.Uint64(v)), v[8:]
 	if len(v) == 0 {
-		return nil // it is deleted, or what `etcdutl snapshot restore --bump-revision` leaves
+		return nil // a deleted key, or the marker that `etcdutl snapshot restore --bump-revision` leaves
 	}
 	var kv mvccpb.KeyValue
 	if proto.Unmarshal(v, &kv) != nil {
@@ -190,7 +191,7 @@ func (r *reader) record(k, v []byte) error {
 	case len(kv.Key)+len(kv.Value) > api.RequestBytesCeiling:
 		return fmt.Errorf("the key %q and its value have %d bytes: Kvorum's limit is %d", kv.Key, len(kv.Key)+len(kv.Value), api.RequestBytesCeiling)
 	}
-	// A key can name a lease that has ended: etcd keeps it, so it belongs to none.
+	// A key can refer to a lease that no longer exists. etcd keeps such a key, so import it without a lease.
 	if _, found := slices.BinarySearch(r.leases, uint64(kv.Lease)); !found && kv.Lease != 0 {
 		r.report("keys whose lease has ended, and that now have none", 1, kv.Key)
 		kv.Lease = 0
@@ -221,7 +222,7 @@ func (r *reader) lease(id uint64, v []byte) error {
 	return r.grown(len(v))
 }
 
-// grown ends a page that is full.
+// grown counts n more bytes in the current page, and passes the page to add if it is full.
 func (r *reader) grown(n int) error {
 	r.bytes += n
 	if r.bytes < pageBytes {

@@ -17,7 +17,7 @@ import (
 // KeyValue bucket. etcd would never finish them, so their keys are left out.
 type removals map[string]*kvpb.BucketPurgeRequest
 
-// add takes the removal, if any, that a bucket had at the backup's first revision.
+// add records the removal, if any, that a bucket had at the backup's first revision.
 func (all removals) add(rule *kvpb.BackupRule, revision int64) {
 	switch b := rule.Owner; {
 	case len(b.GetDeletingFrom()) > 0:
@@ -29,8 +29,8 @@ func (all removals) add(rule *kvpb.BackupRule, revision int64) {
 	}
 }
 
-// follow takes an entry of the journal, which may be the first or the last step of a removal. A first step includes the
-// removal that its bucket already has. libs/core/mvcc/internal/buckets/background.go explains the flags of a purge.
+// follow processes a journal entry, which may be the first or the last step of a removal. A first step replaces the bucket's
+// earlier removal, because it covers the same keys. libs/core/mvcc/internal/buckets/background.go explains the flags of a purge.
 func (all removals) follow(e *kvpb.JournalEntry) error {
 	var c command.Command
 	if err := proto.Unmarshal(e.GetCommand(), &c); err != nil {

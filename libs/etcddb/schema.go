@@ -8,17 +8,17 @@ import (
 )
 
 var (
-	// ErrForeign: the file is something else.
+	// ErrForeign means that the file is not an etcd database.
 	ErrForeign = errors.New("not an etcd database: want a file from `etcdctl snapshot save`, or member/snap/db")
-	// ErrDamaged: the bytes are not what etcd wrote.
+	// ErrDamaged means that the file is corrupt or truncated.
 	ErrDamaged = errors.New("the database is corrupt or truncated: its checksum or its structure is invalid")
-	// ErrInUse: a running etcd changes the file.
+	// ErrInUse means that a running etcd has the file open.
 	ErrInUse = errors.New("a running etcd is using this database: take a snapshot with `etcdctl snapshot save`, or import from its endpoint")
-	// ErrNewer: what is new in the file could be lost.
+	// ErrNewer means that a newer etcd wrote the file, which may have data that the conversion would lose.
 	ErrNewer = errors.New("the database was written by an etcd newer than 3.7, which this version does not support")
 )
 
-// Buckets, and what is in them.
+// These are the names of etcd's bbolt buckets, and of the keys in the buckets meta and auth.
 var (
 	bucketKey   = []byte("key")
 	bucketLease = []byte("lease")
@@ -41,17 +41,17 @@ var (
 )
 
 const (
-	// newestMinor is that of the newest etcd whose databases can be read.
+	// newestMinor is the minor version of the newest etcd whose databases can be read.
 	newestMinor = 7
-	// Version is that of the databases that are written: the first that etcd has a name for,
-	// so that etcd 3.6 takes them as well.
+	// Version is the storage version of the databases that this package writes. It is the first storage version that etcd
+	// defines, so etcd 3.6 accepts these databases too.
 	Version = "3.6.0"
 
 	revisionBytes = 8 + 1 + 8
-	tombstone     = 't' // behind the revision of a deletion
+	tombstone     = 't' // follows the revision key of a deletion
 )
 
-// revisionKey is the key of a change: the revision, and the change's place in it.
+// revisionKey returns etcd's database key for a change: its revision and its sub-revision.
 func revisionKey(revision, sub int64) []byte {
 	b := binary.BigEndian.AppendUint64(make([]byte, 0, revisionBytes+1), uint64(revision))
 	return binary.BigEndian.AppendUint64(append(b, '_'), uint64(sub))
@@ -66,7 +66,7 @@ func parseRevision(k []byte) (revision int64, deleted, ok bool) {
 	return revision, len(k) > revisionBytes && k[revisionBytes] == tombstone, revision >= 0
 }
 
-// The message leasepb.Lease of etcd's server, whose module is not for others.
+// These are the field numbers of leasepb.Lease. The message is encoded by hand, because it is in the module of etcd's server.
 const (
 	leaseID      protowire.Number = 1
 	leaseSeconds protowire.Number = 2
@@ -77,7 +77,7 @@ func appendLease(b []byte, id, seconds int64) []byte {
 	return protowire.AppendVarint(protowire.AppendTag(b, leaseSeconds, protowire.VarintType), uint64(seconds))
 }
 
-// field returns what a message has in a field; ok is false if it is no message.
+// field returns the value of a field in an encoded protobuf message. ok is false if the message is malformed.
 func field(b []byte, want protowire.Number) (number uint64, content []byte, ok bool) {
 	for len(b) > 0 {
 		num, typ, n := protowire.ConsumeTag(b)

@@ -12,20 +12,20 @@ import (
 )
 
 const (
-	sortBytes = 16 << 20 // in memory, before they go to the file
-	itemBytes = 12       // of an item itself
-	runBuffer = 64 << 10 // for reading a run
+	sortBytes = 16 << 20 // of records in memory, before they are written to the file
+	itemBytes = 12       // the size of an item
+	runBuffer = 64 << 10 // the buffer for reading one run
 )
 
-// sorter sorts records by their keys, as many as the disk can hold. Of those with equal keys,
-// it keeps the one that was added first.
+// sorter is an external merge sort of records by key, limited only by disk space. Among records with equal keys, it keeps the one
+// that was added first.
 type sorter struct {
 	dir   string
 	limit int
 	buf   []byte
 	items []item
-	file  *os.File // of runs, each sorted; nil: everything is in memory
-	ends  []int64  // of the runs
+	file  *os.File // holds the sorted runs; nil while all records are in memory
+	ends  []int64  // the offset at which each run ends
 }
 
 // item is a record in the buffer.
@@ -35,7 +35,7 @@ func newSorter(dir string) *sorter { return &sorter{dir: dir, limit: sortBytes} 
 
 func (s *sorter) close() {
 	if s.file != nil {
-		_ = s.file.Close() // nobody needs it any more
+		_ = s.file.Close() // the file is temporary, so an error does not matter
 	}
 }
 
@@ -54,7 +54,7 @@ func (s *sorter) add(key, value []byte) error {
 	return nil
 }
 
-// sorted calls fn for each record in the buffer.
+// sorted sorts the records in the buffer, and calls fn for the first record of each key.
 func (s *sorter) sorted(fn func(key, value []byte) error) error {
 	key := func(i item) []byte { return s.buf[i.key:i.value] }
 	slices.SortFunc(s.items, func(a, b item) int {
@@ -80,8 +80,8 @@ func (s *sorter) spill() (err error) {
 		if s.file, err = os.CreateTemp(s.dir, ".kvorum-sort-*"); err != nil {
 			return err
 		}
-		// Without a name, it ends with the process, however that ends. Where names cannot be
-		// taken from open files, it stays.
+		// Unlink the file now, so that it disappears even if the process is killed. On a system that cannot remove an open file,
+		// it stays behind.
 		_ = os.Remove(s.file.Name())
 	}
 	w := bufio.NewWriterSize(s.file, 1<<20)
@@ -103,8 +103,8 @@ func (s *sorter) spill() (err error) {
 	return errors.Join(err, w.Flush())
 }
 
-// each calls fn for every record in the order of their keys, and ends the sorter. Key and
-// value are only valid in the call.
+// each calls fn for every record in key order. The sorter cannot be used afterwards. The key and value are valid only during the
+// call of fn.
 func (s *sorter) each(fn func(key, value []byte) error) error {
 	if s.file == nil {
 		return s.sorted(fn)
@@ -143,7 +143,7 @@ func (s *sorter) each(fn func(key, value []byte) error) error {
 	return nil
 }
 
-// run is one that is read, with the record where it is.
+// run reads one sorted run from the file. key and value are its current record.
 type run struct {
 	number     int
 	r          *bufio.Reader
@@ -151,7 +151,7 @@ type run struct {
 	key, value []byte
 }
 
-// next returns io.EOF only at the end of the run.
+// next reads the next record. It returns io.EOF only at the end of the run.
 func (r *run) next() error {
 	var head [8]byte
 	if _, err := io.ReadFull(r.r, head[:]); err != nil {
@@ -166,7 +166,7 @@ func (r *run) next() error {
 	return nil
 }
 
-// merge is a heap of runs: on top is the least key, of equal ones that of the first run.
+// merge is a heap of runs, ordered by their current keys. For equal keys, the earlier run comes first.
 type merge []*run
 
 func (m merge) Len() int { return len(m) }
@@ -177,7 +177,7 @@ func (m merge) Less(i, j int) bool {
 	return m[i].number < m[j].number
 }
 func (m merge) Swap(i, j int) { m[i], m[j] = m[j], m[i] }
-func (m *merge) Push(any)     {} // runs only end
+func (m *merge) Push(any)     {} // runs are never added to the heap
 func (m *merge) Pop() any {
 	last := len(*m) - 1
 	*m = (*m)[:last]

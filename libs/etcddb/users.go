@@ -22,7 +22,7 @@ func ReadAuth(path string) (a *kvpb.BackupAuth, err error) {
 	return a, err
 }
 
-// readAuth lists the changes that make etcd's users and roles.
+// readAuth returns the changes that recreate etcd's users and roles.
 func readAuth(tx *bbolt.Tx) (*kvpb.BackupAuth, error) {
 	a := &kvpb.BackupAuth{}
 	add := func(c *kvpb.AuthChange) { a.Changes = append(a.Changes, c) }
@@ -31,7 +31,7 @@ func readAuth(tx *bbolt.Tx) (*kvpb.BackupAuth, error) {
 		add(&kvpb.AuthChange{Change: &kvpb.AuthChange_AddRole{AddRole: &kvpb.NameOnly{Name: role}}})
 		for _, p := range r.KeyPermission {
 			add(&kvpb.AuthChange{Change: &kvpb.AuthChange_Grant{Grant: &kvpb.RolePermission{Role: role, Permission: &kvpb.Permission{
-				Access: kvpb.Permission_Access(p.PermType), Key: p.Key, RangeEnd: p.RangeEnd, // the numbers are the same
+				Access: kvpb.Permission_Access(p.PermType), Key: p.Key, RangeEnd: p.RangeEnd, // etcd and Kvorum use the same enum values
 			}}}})
 		}
 	})
@@ -77,7 +77,7 @@ func all[M any, P interface {
 	})
 }
 
-// users are those of a backup, as etcd has them.
+// users holds the users and roles of a backup, in etcd's format.
 type users struct {
 	revision uint64
 	enabled  bool
@@ -85,12 +85,12 @@ type users struct {
 	roles    map[string]*authpb.Role
 }
 
-// begin forgets all that there were.
+// begin discards all users and roles, and sets the auth revision.
 func (u *users) begin(revision uint64) {
 	*u = users{revision: revision, users: map[string]*authpb.User{}, roles: map[string]*authpb.Role{}}
 }
 
-// add takes what a page says of users; nothing means that they are as before.
+// add applies the users and roles of a backup page. A nil argument means that they are unchanged.
 func (u *users) add(a *kvpb.BackupAuth) error {
 	if a != nil && !a.Continues {
 		u.begin(a.Revision)
@@ -104,7 +104,7 @@ func (u *users) add(a *kvpb.BackupAuth) error {
 	return nil
 }
 
-// change makes one of the changes that a backup has.
+// change applies one change of users or roles from a backup.
 func (u *users) change(c *kvpb.AuthChange) error {
 	switch c := c.Change.(type) {
 	case *kvpb.AuthChange_AddRole:
@@ -140,7 +140,7 @@ func (u *users) change(c *kvpb.AuthChange) error {
 	case *kvpb.AuthChange_GrantRole:
 		if who := u.users[c.GrantRole.User]; who != nil {
 			who.Roles = append(otherRoles(who, c.GrantRole.Role), c.GrantRole.Role)
-			slices.Sort(who.Roles) // etcd searches them
+			slices.Sort(who.Roles) // etcd finds a role by binary search
 			return nil
 		}
 	case *kvpb.AuthChange_RevokeRole:
@@ -154,7 +154,7 @@ func (u *users) change(c *kvpb.AuthChange) error {
 	case *kvpb.AuthChange_Disable:
 		u.enabled = false
 		return nil
-	case *kvpb.AuthChange_SetLimits: // etcd has none
+	case *kvpb.AuthChange_SetLimits: // etcd has no limits for users
 		return nil
 	}
 	return fmt.Errorf("the backup has an unexpected change of users and roles: %T", c.Change)
@@ -166,7 +166,7 @@ func (u *users) setLogin(l *kvpb.Login) {
 	}
 }
 
-// without returns the permissions of a role, except that for the range of p.
+// without returns the permissions of a role, without the one for the same range as p.
 func without(r *authpb.Role, p *kvpb.Permission) []*authpb.Permission {
 	return slices.DeleteFunc(r.KeyPermission, func(has *authpb.Permission) bool {
 		return bytes.Equal(has.Key, p.GetKey()) && bytes.Equal(has.RangeEnd, p.GetRangeEnd())

@@ -12,17 +12,17 @@ import (
 	"github.com/kvorum/kvorum/internal/system/atomicfile"
 )
 
-// File is a new snapshot of etcd. Add takes the pages of a backup. Etcd is compacted at the
-// revision of the first page; later events stay its history. If the deletion or purge of a bucket is
-// unfinished at the end, its keys are left out, and etcd is compacted at the last revision.
+// File is an etcd snapshot that is being written. Pass the pages of a backup to Add, and then call Finish. The snapshot is
+// compacted at the revision of the first page, and the events of later pages become its history. If the deletion or purge of a
+// bucket is unfinished at the end, its keys are left out, and the snapshot is compacted at the last revision.
 type File struct {
 	writer
 	f         *atomicfile.File
 	temporary bool
 }
 
-// Create begins a file, which must not exist, and appears once it is whole. Call Abandon in
-// the end.
+// Create starts a snapshot at path, which must not exist. The file appears only when Finish succeeds. Always call Abandon
+// afterwards.
 func Create(path string) (*File, error) {
 	if err := atomicfile.CheckNew(path); err != nil {
 		return nil, err
@@ -30,13 +30,12 @@ func Create(path string) (*File, error) {
 	return create(path)
 }
 
-// Temporary begins a file in a folder for Content alone. It ends with the process, however
-// that ends.
+// Temporary starts a snapshot in dir that can be read only through Content. The file disappears even if the process is killed.
 func Temporary(dir string) (*File, error) {
 	b, err := create(filepath.Join(dir, "kvorum-etcd"))
 	if err == nil {
 		b.temporary = true
-		_ = os.Remove(b.f.Name()) // where names cannot be taken from open files, Abandon does it
+		_ = os.Remove(b.f.Name()) // if an open file cannot be removed, Abandon removes it
 	}
 	return b, err
 }
@@ -47,7 +46,7 @@ func create(path string) (*File, error) {
 		return nil, err
 	}
 	b := &File{f: f}
-	// Nothing has to be on the disk before all of it is.
+	// No sync is needed until the whole file is complete.
 	db, err := bbolt.Open(f.Name(), 0o600, &bbolt.Options{NoSync: true, NoGrowSync: true, FreelistType: bbolt.FreelistMapType})
 	if err == nil {
 		err = b.begin(db, filepath.Dir(path))
@@ -71,13 +70,13 @@ func (b *File) Finish() (revision int64, err error) {
 	return b.revision, b.f.Commit(false)
 }
 
-// Abandon leaves nothing behind, unless the file is finished.
+// Abandon releases the File's resources, and removes the file unless Finish has committed it.
 func (b *File) Abandon() {
 	b.stop()
 	b.f.Abandon()
 }
 
-// seal cuts off what bbolt has allocated ahead, and appends the checksum.
+// seal truncates the space that bbolt has preallocated, and appends the checksum.
 func (b *File) seal(size int64) error {
 	if err := b.f.Truncate(size); err != nil {
 		return err
@@ -90,7 +89,8 @@ func (b *File) seal(size int64) error {
 	return err
 }
 
-// Content is a finished Temporary: the database, its size, and its checksum behind it.
+// Content returns the contents of a finished Temporary file: the database, followed by its checksum. size does not include the
+// checksum.
 func (b *File) Content() (content io.Reader, size int64, err error) {
 	end, err := b.f.Seek(0, io.SeekEnd)
 	return io.NewSectionReader(b.f, 0, end), end - sha256.Size, err

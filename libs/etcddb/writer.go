@@ -14,11 +14,11 @@ import (
 )
 
 const (
-	// batchBytes is about what a transaction of bbolt has.
+	// batchBytes is the approximate size of a bbolt transaction.
 	batchBytes = 8 << 20
-	// fill is how full bbolt leaves its pages of keys: etcd only appends to them.
+	// fill is how full bbolt makes the pages of the key bucket. It is high because etcd only appends to that bucket.
 	fill = 0.9
-	// ownLeases is where the ids begin of the leases that stand for keys' own times to live.
+	// ownLeases is the base of the ids of the leases that replace a key's own time to live.
 	ownLeases int64 = 0x6b76_6f72_756d_0000 // "kvorum"
 )
 
@@ -27,11 +27,11 @@ type writer struct {
 	db       *bbolt.DB
 	tx       *bbolt.Tx
 	bytes    int     // in tx
-	keys     *sorter // changes by revision
+	keys     *sorter // sorts the changes by revision
 	users    users
-	revision int64 // the newest
-	base     int64 // that of the first page
-	own      int64 // the last lease for a key's own time to live
+	revision int64 // the newest revision
+	base     int64 // the revision of the first page
+	own      int64 // the id of the last lease that was created for a key's own time to live
 	removals removals
 }
 
@@ -50,7 +50,7 @@ func (w *writer) begin(db *bbolt.DB, dir string) (err error) {
 	return nil
 }
 
-// Add takes the next page.
+// Add adds the next page of the backup.
 func (w *writer) Add(p *kvpb.BackupPage) error {
 	if w.base == 0 {
 		w.base = p.Revision
@@ -68,7 +68,7 @@ func (w *writer) Add(p *kvpb.BackupPage) error {
 		}
 	}
 	for i, kv := range p.Kvs {
-		var sub int64 // older backups have none
+		var sub int64 // older backups have no sub-revisions
 		if i < len(p.Subs) {
 			sub = p.Subs[i]
 		}
@@ -92,7 +92,7 @@ func (w *writer) Add(p *kvpb.BackupPage) error {
 	return nil
 }
 
-// end completes the database, and returns how much of its file counts.
+// end completes and closes the database, and returns its size without preallocated space.
 func (w *writer) end() (size int64, err error) {
 	if w.revision == 0 {
 		return 0, errors.New("the backup is empty")
@@ -113,19 +113,19 @@ func (w *writer) end() (size int64, err error) {
 	return size, errors.Join(err, w.db.Close())
 }
 
-// stop lets go of everything.
+// stop closes the database and the sorter, and discards an open transaction.
 func (w *writer) stop() {
 	if w.db == nil {
 		return
 	}
 	w.keys.close()
 	if w.tx != nil {
-		_ = w.tx.Rollback() // only a transaction that is over fails
+		_ = w.tx.Rollback() // fails only if the transaction has already ended
 	}
 	_ = w.db.Close()
 }
 
-// wrote begins another transaction from time to time.
+// wrote counts n written bytes. After batchBytes, it commits the transaction and begins another.
 func (w *writer) wrote(n int) (err error) {
 	w.bytes += n
 	if w.bytes < batchBytes {
@@ -145,7 +145,7 @@ func (w *writer) commit() error {
 	return tx.Commit()
 }
 
-// change sorts one by its position.
+// change adds a change to the sorter, keyed by its position.
 func (w *writer) change(e *kvpb.Event) error {
 	v, err := proto.Marshal(e)
 	if err != nil {
@@ -154,7 +154,7 @@ func (w *writer) change(e *kvpb.Event) error {
 	return w.keys.add(append(revisionKey(e.Kv.GetModRevision(), e.Sub), e.Kv.GetKey()...), v)
 }
 
-// lease writes a lease, or without a time to live deletes it.
+// lease writes a lease, or deletes it if ttlMillis is 0.
 func (w *writer) lease(id, ttlMillis int64) error {
 	seconds := (ttlMillis + 999) / 1000
 	k, v := binary.BigEndian.AppendUint64(nil, uint64(id)), appendLease(nil, id, seconds)
@@ -167,7 +167,7 @@ func (w *writer) lease(id, ttlMillis int64) error {
 	return w.wrote(len(k) + len(v))
 }
 
-// changes writes all that are sorted.
+// changes writes the sorted changes to the database.
 func (w *writer) changes() error {
 	var last, sub int64
 	err := w.keys.each(func(k, v []byte) error {
@@ -198,12 +198,12 @@ func (w *writer) changes() error {
 	if err != nil || last >= w.revision {
 		return err
 	}
-	// `etcdutl snapshot restore --bump-revision` adds to the newest change that there is. So
-	// the newest revision has one: the deletion of the empty key, which nobody can have.
+	// `etcdutl snapshot restore --bump-revision` counts from the newest change in the database. So give the newest revision a
+	// change: the deletion of the empty key, which no client can write.
 	return w.put(w.revision, 0, true, &mvccpb.KeyValue{})
 }
 
-// leaseOf is the lease of a key. Etcd has no keys with their own time to live.
+// leaseOf returns the lease of a key. etcd has no time to live per key, so a key that has one gets a new lease of its own.
 func (w *writer) leaseOf(kv *kvpb.KeyValue) (int64, error) {
 	if kv.TtlMillis == 0 {
 		return kv.Lease, nil
@@ -230,7 +230,8 @@ func (w *writer) put(revision, sub int64, deleted bool, kv *mvccpb.KeyValue) err
 	return w.wrote(len(k) + len(v))
 }
 
-// meta says that nothing before the backup can be read, and that the file is whole as it is.
+// meta writes the metadata: the compacted revision, before which the backup has no history, and the index, term and storage
+// version.
 func (w *writer) meta() error {
 	b := w.tx.Bucket(bucketMeta)
 	one := binary.BigEndian.AppendUint64(nil, 1)

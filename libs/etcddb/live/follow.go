@@ -14,19 +14,19 @@ import (
 )
 
 const (
-	// finishTimeout is how long it may take to get the rest after writers have stopped.
+	// finishTimeout bounds the wait for the remaining changes after the writers have stopped.
 	finishTimeout = time.Minute
 	// reportInterval is how often ongoing writes are reported.
 	reportInterval = 5 * time.Second
-	// pageBytes is about how much a page has, of whole revisions.
+	// pageBytes is the approximate size of a page. A page always holds whole revisions.
 	pageBytes = 1 << 20
 )
 
-// Follow adds what happens after the snapshot, until writers have stopped: when ctx ends, or
-// when nothing has happened for the time idle, if that is not 0. Everything that was written
-// before is in the backup then. It returns the last revision.
+// Follow adds the changes after the snapshot to the backup, until the writers have stopped. It assumes that they have when ctx
+// ends or, if idle is not 0, when there has been no change for that long. The backup then has everything that was written before
+// that moment. Follow returns the last revision.
 //
-// As long as there are changes, report is called periodically with the newest.
+// While there are changes, report is called periodically with the newest change.
 func (s *Source) Follow(ctx context.Context, idle time.Duration, report func(revision int64, key string, deleted bool)) (int64, error) {
 	if err := s.untilStopped(ctx, idle, report); err != nil {
 		return 0, err
@@ -54,7 +54,7 @@ func (s *Source) untilStopped(ctx context.Context, idle time.Duration, report fu
 	if idle == 0 {
 		silence.Stop()
 	}
-	var last *clientv3.Event // that nobody has heard of
+	var last *clientv3.Event // the newest event, until it is reported
 	for {
 		select {
 		case r, open := <-s.watch:
@@ -90,7 +90,7 @@ func (s *Source) take(r clientv3.WatchResponse, open bool) error {
 
 var errWatchEnded = errors.New("the watch has ended")
 
-// events adds changes, which are those of whole revisions, unless the snapshot has them.
+// events adds events to the backup, except those that the snapshot already has. They must be whole revisions.
 func (s *Source) events(events []*clientv3.Event) error {
 	for len(events) > 0 && events[0].Kv.ModRevision <= s.revision {
 		events = events[1:]

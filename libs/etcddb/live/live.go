@@ -1,5 +1,5 @@
-// Package live backs up a running etcd. It copies a snapshot, and then every change until the writers have
-// moved or stopped. So they only wait while the backup is restored, not while it is made.
+// Package live backs up a running etcd. It copies a snapshot, and then every change until the writers have moved or stopped. So
+// the writers need to pause only while the backup is restored, not while it is made.
 package live
 
 import (
@@ -23,27 +23,27 @@ import (
 // Config has the address of an etcd, and root's credentials if it has authentication.
 type Config struct {
 	Endpoints      []string
-	TLS            *tls.Config // nil: for endpoints without TLS
+	TLS            *tls.Config // nil for endpoints without TLS
 	User, Password string
 	Timeout        time.Duration // of a request
-	// Add takes the pages of the backup.
+	// Add is called with each page of the backup.
 	Add func(*kvpb.BackupPage) error
-	// Report is told what they lack of the snapshot. It may be nil.
+	// Report is called for data in the snapshot that the pages omit or change. It may be nil.
 	Report etcddb.Report
 }
 
-// Source is an etcd that is copied.
+// Source is an etcd cluster that is being copied.
 type Source struct {
 	cfg      Config
 	client   *clientv3.Client
 	watch    clientv3.WatchChan
-	revision int64            // up to which it is
+	revision int64            // the revision up to which it has been copied
 	auth     *kvpb.BackupAuth // the users and roles that are in the backup
 	dir      string           // for temporary files
-	leases   []uint64         // ids of the leases that are, in order
+	leases   []uint64         // the ids of the leases in the backup, sorted
 }
 
-// Connect finds out whether the etcd answers. The caller has to call Close.
+// Connect connects to etcd, and checks that it answers. The caller must call Close.
 func Connect(ctx context.Context, cfg Config) (*Source, error) {
 	endpoint, err := reachable(ctx, cfg)
 	if err != nil {
@@ -65,10 +65,10 @@ func Connect(ctx context.Context, cfg Config) (*Source, error) {
 	return s, nil
 }
 
-// Close ends the connection, and what waits for it.
-func (s *Source) Close() { _ = s.client.Close() } // nothing was written to it
+// Close closes the connection, and cancels the requests in progress.
+func (s *Source) Close() { _ = s.client.Close() } // nothing was written to etcd, so an error does not matter
 
-// explain says what to do where etcd does not.
+// explain adds advice to errors of etcd's client that do not say what to do.
 func explain(err error) error {
 	if errors.Is(err, rpctypes.ErrUserEmpty) {
 		return fmt.Errorf("etcd requires authentication: log in as root (%w)", err)
@@ -79,7 +79,7 @@ func explain(err error) error {
 	return fmt.Errorf("the request to etcd failed: %w", err)
 }
 
-// newest is the revision that the etcd has now, whichever member answers.
+// newest returns etcd's current revision. The read is linearizable, so the result does not depend on which member answers.
 func (s *Source) newest(ctx context.Context) (int64, error) {
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
 	defer cancel()
@@ -90,9 +90,8 @@ func (s *Source) newest(ctx context.Context) (int64, error) {
 	return resp.Header.Revision, nil
 }
 
-// Snapshot copies what the etcd holds, and returns the revision. It needs room in the folder
-// dir, twice as much as the etcd's database takes. It also tries the requests that Follow needs, so
-// that a failure shows before writers are stopped.
+// Snapshot copies etcd's current contents, and returns their revision. It needs twice the size of etcd's database as free space
+// in the directory dir. It also tries the requests that Follow needs, so that a failure shows before the writers are stopped.
 func (s *Source) Snapshot(ctx context.Context, dir string) (revision int64, err error) {
 	// The watch starts first, so that none of its events is compacted meanwhile. All requests go to the same
 	// member, whose snapshot is not older than its replies.

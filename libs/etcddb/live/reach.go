@@ -9,8 +9,8 @@ import (
 	"net/url"
 )
 
-// reachable returns the first endpoint that accepts connections, or why none does: etcd's
-// client tries again and again without saying so.
+// reachable returns the first endpoint that accepts connections, or the reasons why none does. etcd's client would silently keep
+// retrying.
 func reachable(ctx context.Context, cfg Config) (endpoint string, why error) {
 	for i, e := range cfg.Endpoints {
 		u, err := url.Parse(e)

@@ -43,7 +43,7 @@ func (s *Source) finish(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if granted > 0 { // else it has ended since
+		if granted > 0 { // otherwise the lease has ended since it was listed
 			page.Leases = append(page.Leases, &kvpb.BackupLease{Id: int64(l.ID), TtlMillis: min(granted, api.MaxLeaseMillis/1000) * 1000})
 		}
 	}
@@ -61,8 +61,8 @@ func (s *Source) finish(ctx context.Context) error {
 	return s.cfg.Add(page)
 }
 
-// authUnchanged reports whether users and roles are known to be those of the snapshot.
-// etcd 3.4 has no AuthStatus, so there it is only known if there are none.
+// authUnchanged reports whether the users and roles are certain to be the same as in the snapshot. etcd 3.4 has no AuthStatus, so
+// with that version it is certain only if there are no users and roles.
 func (s *Source) authUnchanged(ctx context.Context) (bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
 	defer cancel()
@@ -95,7 +95,7 @@ func (s *Source) listLeases(ctx context.Context) ([]clientv3.LeaseStatus, error)
 	return all.Leases, nil
 }
 
-// granted is the time to live of a lease in seconds.
+// granted returns the time to live with which a lease was granted, in seconds.
 func (s *Source) granted(ctx context.Context, id clientv3.LeaseID) (int64, error) {
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
 	defer cancel()
