@@ -15,10 +15,10 @@ import (
 
 // entry is a row in a list of keys: a key, or a folder for all keys that continue after the next slash.
 type entry struct {
-	Name   string // without the folder that is listed
-	Key    string // whole; of a folder, what its keys begin with
+	Name   string // the key without the folder that is listed
+	Key    string // the full key; for a folder, the prefix of its keys
 	Folder bool
-	Count  int64       // of the keys in a folder
+	Count  int64       // the number of keys in a folder
 	Size   *folderSize // nil if it is not known
 	KV     client.KeyValue
 	Shown  display.Preview
@@ -27,16 +27,16 @@ type entry struct {
 // listing is a page of the keys that begin with a prefix.
 type listing struct {
 	Prefix     string
-	Folder     string // of the prefix: up to its last slash
+	Folder     string // the prefix up to its last slash
 	Entries    []entry
-	Count      int64  // of all keys with the prefix
+	Count      int64  // the number of all keys with the prefix
 	Next       string // where the next page begins, "" on the last one
 	Revision   int64
 	Unmeasured string // why folders lack their sizes
 	Flat       bool   // the node cannot list folders, so their keys are entries too
 }
 
-// list reads a page, with as many previews as one reply has values.
+// list reads a page of a listing. Only the values that fit into the first reply get a preview.
 func list(ctx context.Context, c *client.Client, prefix, from string) (*listing, error) {
 	l := &listing{Prefix: prefix, Folder: prefix[:strings.LastIndex(prefix, "/")+1]}
 	at, end := max(prefix, from), endOf(prefix)
@@ -73,7 +73,7 @@ func list(ctx context.Context, c *client.Client, prefix, from string) (*listing,
 	return l, l.countAll(ctx, c)
 }
 
-// asOf has all requests see what the first one has seen.
+// asOf adds the options that make a request read the same revision as the listing's first request.
 func (l *listing) asOf(opts ...client.ReadOption) []client.ReadOption {
 	if l.Revision != 0 {
 		opts = append(opts, client.AtRevision(l.Revision), client.MinRevision(l.Revision))
@@ -81,7 +81,7 @@ func (l *listing) asOf(opts ...client.ReadOption) []client.ReadOption {
 	return opts
 }
 
-// countAll counts the keys of the folders and of the whole. The requests share a message.
+// countAll counts the keys in each folder and under the whole prefix. The requests are concurrent, so the client batches them.
 func (l *listing) countAll(ctx context.Context, c *client.Client) error {
 	var wait sync.WaitGroup
 	errs := make([]error, len(l.Entries)+1)
@@ -104,10 +104,10 @@ func (l *listing) countAll(ctx context.Context, c *client.Client) error {
 	return cmp.Or(errs...)
 }
 
-// endOf is the first key behind all that begin with a prefix, "" if there can be none.
+// endOf returns the first key after all keys with a prefix, or "" if there is no such key.
 func endOf(prefix string) string { return string(keyspace.Prefix([]byte(prefix)).Upper) }
 
-// after is the first key that can follow a key, "" if none can.
+// after returns the smallest possible key that follows a key, or "" if there is none.
 func after(key string) string {
 	if len(key) < api.MaxKeyBytes {
 		return key + "\x00"

@@ -88,11 +88,11 @@ var setBucketForm = form{
 		f.initial("ttl", durationField(display.Millis(old.GetTtlMillis())))
 		f.initial("max-value", sizeField(old.GetMaxValueBytes()))
 		f.initial("max-bytes", sizeField(old.GetMaxBytes()))
-		// The settings take the KeyValue API's path, so that its clients find the same ones.
+		// Convert the settings as the KeyValue API does, so that its clients see the same settings.
 		config := jsapi.InfoOf(b).Config
 		_, stored := jsapi.StoredConfig(b)
 		native := update && !stored
-		if native { // not set through that API, whose rules must not change what the form does not show
+		if native { // the bucket was not configured through that API, whose rules must not change hidden settings
 			config = jsapi.StreamConfig{Name: config.Name, Subjects: config.Subjects, AllowMsgTTL: config.AllowMsgTTL}
 		}
 		if ttl := f.duration("ttl"); ttl != config.MaxAge {

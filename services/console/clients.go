@@ -22,7 +22,7 @@ func usageCells(u *kvpb.Usage) []cell {
 
 func userName(name string) string { return cmp.Or(name, "(anonymous)") }
 
-// measure asks what clients cost, and begins a table of that.
+// measure requests the clients' usage, and returns it with a table that has no rows yet.
 func measure(v *visit, title string, columns ...column) (*table, *kvpb.ClientsResponse, error) {
 	resp, err := v.Clients(v.ctx, &kvpb.ClientsRequest{User: v.query("user"), Limit: clientsMax})
 	t := &table{

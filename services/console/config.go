@@ -17,19 +17,19 @@ import (
 // Config says how a console runs.
 type Config struct {
 	NATS      string              // URLs of the nodes' NATS servers, separated by commas, without logins
-	Nodes     nats.RootCAsHandler // the CAs of their certificates; nil: the system's, if they have TLS
+	Nodes     nats.RootCAsHandler // the CAs of the nodes' certificates; nil uses the system's CAs
 	Listen    string              // host:port for browsers
-	Published bool                // Listen is reached through loopback addresses only, whatever it is
-	TLS       *tls.Config         // of Listen; nil: there is none
+	Published bool                // treat Listen as loopback, as for a container port that is published on 127.0.0.1
+	TLS       *tls.Config         // for Listen; nil disables TLS
 	ReadOnly  bool                // nothing can be changed
 	Logger    *slog.Logger
 	// NATSCerts are the CA and client certificate for the nodes, instead of Nodes.
 	NATSCerts *certs.Source
-	// Hub is for NATS servers that are a hub's. With its credentials there is no login page, so
-	// Listen must be loopback.
+	// Hub has the options for connecting through a NATS hub. With hub credentials there is no login page, so Listen must be a
+	// loopback address or require client certificates.
 	Hub hubflags.Options
 
-	certs          *certs.Source // of TLS
+	certs          *certs.Source // the source of the certificates in TLS
 	clientCertAuth bool          // TLS requires a client certificate
 }
 
@@ -65,7 +65,7 @@ func Main(ctx context.Context, args []string) error {
 	return Run(ctx, cfg)
 }
 
-// read reads the files that flags name.
+// read loads the certificate files that the flags name.
 func (c *Config) read(natsFiles, files certs.Files) (err error) {
 	if err := files.CheckListener(c.clientCertAuth, false); err != nil {
 		return svc.Usagef("%v", err)

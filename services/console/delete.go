@@ -11,13 +11,13 @@ import (
 	"github.com/kvorum/kvorum/libs/client"
 )
 
-// deletion is what somebody is about to delete: a key, or all that begin with a prefix.
+// deletion is a delete that the visitor is asked to confirm: of one key, or of all keys with a prefix.
 type deletion struct {
 	Key, Prefix string
 	Count       int64
-	Revision    int64  // what was changed later is not deleted
-	Store       string // the UID that Revision belongs to
-	Changed     bool   // something was, so it has to be confirmed again
+	Revision    int64  // the delete fails if any of the keys was written after this revision
+	Store       string // the UID of the cluster that Revision belongs to
+	Changed     bool   // a key was written meanwhile, so the delete must be confirmed again
 }
 
 func deletePage(v *visit) error {
@@ -72,8 +72,8 @@ func (d *deletion) count(v *visit) error {
 	return err
 }
 
-// delete deletes unless something was written after a revision, or the store is another one.
-// It returns the revision of the delete, or 0.
+// delete deletes the keys, unless one of them was written after the given revision, or the store has been replaced. It returns
+// the revision of the delete, or 0 if it was not made.
 func (d *deletion) delete(v *visit, store string, revision int64) (at int64, err error) {
 	if err := d.count(v); err != nil || (store != "" && d.Store != "" && d.Store != store) {
 		return 0, err
@@ -93,7 +93,7 @@ func (d *deletion) delete(v *visit, store string, revision int64) (at int64, err
 	return r.Revision, nil
 }
 
-// nextPage is the folder above what was deleted at a revision. That page offers to undo the delete.
+// nextPage returns the URL to show after a delete at the given revision: the parent folder, with a link to undo the delete.
 func (d *deletion) nextPage(revision int64) string {
 	what := "deleted-key"
 	if d.Key == "" {
@@ -105,8 +105,8 @@ func (d *deletion) nextPage(revision int64) string {
 // deleted is a key or folder that was deleted, with the page that previews its undo.
 type deleted struct{ Name, Undo string }
 
-// justDeleted reads the URL of nextPage. It returns nil for any other. The undo of a delete leaves
-// alone what was written after it.
+// justDeleted returns what was deleted if the request's URL came from nextPage, and otherwise nil. The undo that it links to
+// keeps the keys that were written after the delete.
 func justDeleted(v *visit) *deleted {
 	for _, what := range []string{"key", "prefix"} {
 		if name := v.query("deleted-" + what); name != "" {

@@ -55,7 +55,7 @@ type nodeStats struct {
 	} `json:"endpoints"`
 }
 
-// served asks so many nodes what they have served.
+// served asks the nodes for their request statistics. It returns early once the given number of nodes has answered.
 func (p *sampler) served(ctx context.Context, nodes int) map[string]requestTotals {
 	all := map[string]requestTotals{}
 	for stats := range discover[nodeStats](ctx, p.c, "$SRV.STATS.kvorum-node") {

@@ -1,26 +1,21 @@
-// Package console is a web page for people who run a Kvorum cluster or use it:
-// members and requests, keys and their history, changes as they come, leases and locks,
-// and the management of users, roles, buckets, retention rules and quotas.
+// Package console is a web interface for people who run or use a Kvorum cluster. It shows members and requests, keys and their
+// history, live changes, leases and locks. It also manages users, roles, buckets, retention rules and quotas.
 //
-// It is an ordinary client without state of its own: everything that it shows comes
-// from libs/client, so it can do nothing that other clients cannot. While users count,
-// everybody logs in, and each session has its own connection to the cluster, with the
-// rights of its user and nobody else's.
+// The console is an ordinary client, and stores no data of its own. Everything that it shows comes from libs/client, so it can do
+// nothing that other clients cannot. While authentication is enabled, every visitor logs in, and each session has its own
+// connection to the cluster, with only its user's permissions.
 //
-// A page is made on the server, from one of the templates in assets, within pageTimeout.
-// Only an undo may take longer (undo.go).
-// The script renews parts of a page, by getting the same page again, and sets the viewer's
-// choice to hide values; without it everything else works.
+// Pages are rendered on the server from the templates in assets, within pageTimeout. Only an undo may take longer (undo.go). The
+// script refreshes parts of a page by fetching the same page again, and stores the viewer's choice to hide values. Everything
+// else works without the script.
 //
-// What a page changes, it changes under the condition that the key is as the person has seen it
-// (edit.go, delete.go, history.go). Every other action is a form (form.go), and every list that
-// leads to one is a table (table.go).
+// A page changes a key only on the condition that the key is still as the visitor has seen it (edit.go, delete.go, history.go).
+// Every other action is a form (form.go), and every list that links to forms is a table (table.go).
 //
-// Keys and values are bytes of others. They reach a page through html/template only, and
-// what is no text is shown as escapes (internal/display). Keys travel in the queries of URLs, in
-// which every byte can be written; forms have them in their action, because what stands
-// in a field comes back as text.
+// Keys and values are untrusted bytes. They reach a page only through html/template, and bytes that are not text are shown as
+// escape sequences (internal/display). Keys are passed in the query of a URL, which can encode any byte. A form has its key in
+// its action URL, because browsers alter the content of a field that is not plain text.
 //
-// Other sites are kept out by guard.go: requests that change something must come from a
-// page of this console, and a console on a loopback address answers to loopback names only.
+// guard.go keeps other sites out. A request that changes something must come from a page of this console, and a console on a
+// loopback address answers only to loopback host names.
 package console

@@ -15,25 +15,25 @@ import (
 	"github.com/kvorum/kvorum/services/console/internal/display"
 )
 
-// edit is a change of a value, saved in two steps: a preview, and a write of exactly that if the key is
-// unchanged. Repeating a save after a lost reply writes only once.
+// edit is a change of a value. It is saved in two steps: a preview, and then a write of exactly the previewed value, if the key
+// is unchanged. Repeating a save after a lost reply writes only once.
 type edit struct {
-	Prefix   string // of a new key
-	Name     string // what follows it
+	Prefix   string // the folder of a new key
+	Name     string // the rest of a new key, after Prefix
 	Key      string
-	Revision int64 // of the value that it began with, 0 for a new key
+	Revision int64 // the mod revision that the edit is based on; 0 for a new key
 	Value    []byte
 	Hex      bool   // it is typed as hex digits
-	Field    string // what the field has
+	Field    string // the text in the form's value field
 	CRLF     bool   // lines end as on Windows
 	TTL      string
 	Lease    int64
 	Note     string
-	Reviewed string // sum of what was shown last
-	ID       string // under which that is saved once
+	Reviewed string // the result of sum for the last preview
+	ID       string // the message id of the save, so that a repeat writes only once
 
-	Diff     *display.Comparison // of what saving changes
-	Theirs   *display.Comparison // of what somebody else has changed meanwhile
+	Diff     *display.Comparison // what saving would change
+	Theirs   *display.Comparison // what somebody else has changed meanwhile
 	Conflict bool
 	Exists   bool // the name of a new key is taken
 	Gone     bool // somebody else has deleted it
@@ -41,9 +41,9 @@ type edit struct {
 	Wrong    string
 	Invalid  bool   // Wrong is a syntax error in the value, which can be saved anyway
 	Warning  string // about the name of a new key
-	Expiry   string // how saving changes what ends the key
-	Again    bool   // what was reviewed could not be saved
-	JSON     bool   // it can be formatted
+	Expiry   string // how saving would change the key's lease or time to live
+	Again    bool   // saving the previewed edit failed, and may be retried
+	JSON     bool   // the value is JSON, so it can be formatted
 }
 
 func editPage(v *visit) error {
@@ -76,11 +76,10 @@ func editPage(v *visit) error {
 	return e.review(v)
 }
 
-// Stem is what precedes Name in the key, while that does not exist. A key that was deleted
-// during the edit keeps its whole name.
+// Stem returns the part of a new key that precedes Name. For a key that was deleted during the edit, it is the whole key.
 func (e *edit) Stem() string { return cmp.Or(strings.TrimSuffix(e.Key, e.Name), e.Prefix) }
 
-// keepEdit answers an edit that failed with what was typed, so that it is not lost.
+// keepEdit shows the form of a failed edit again, with the visitor's input, so that the input is not lost.
 func keepEdit(v *visit, t *pageError) bool {
 	e := &edit{Prefix: v.query("prefix"), Key: v.query("key")}
 	if v.s.cfg.ReadOnly || v.r.ParseForm() != nil || !v.r.PostForm.Has("value") {
@@ -92,7 +91,7 @@ func keepEdit(v *visit, t *pageError) bool {
 	return true
 }
 
-// begin shows the value as it is.
+// begin shows the form with the key's current value.
 func (e *edit) begin(v *visit) error {
 	if e.Key != "" {
 		kv, err := v.Get(v.ctx, e.Key)
@@ -131,7 +130,7 @@ func (e *edit) review(v *visit) error {
 		}
 		e.Revision, e.Lease = kv.ModRevision, kv.Lease
 	}
-	if e.TTL != "" { // what was typed wins over a lease that somebody else attached
+	if e.TTL != "" { // a typed time to live replaces a lease that somebody else has attached
 		e.Lease = 0
 	}
 	diff := display.Compare(e.Key, before, append([]byte{}, e.Value...))
@@ -153,7 +152,7 @@ func (e *edit) review(v *visit) error {
 	return nil
 }
 
-// theirs is what changed since the edit began; nil if that is not known any more.
+// theirs returns what others have changed since the edit began, or nil if that revision is compacted.
 func (e *edit) theirs(v *visit, now []byte) (*display.Comparison, error) {
 	var began []byte
 	if e.Revision > 0 {
@@ -169,7 +168,7 @@ func (e *edit) theirs(v *visit, now []byte) (*display.Comparison, error) {
 	return new(display.Compare(e.Key, began, now)), nil
 }
 
-// save writes what was reviewed, and shows it.
+// save writes the previewed value, and redirects to the key's page.
 func (e *edit) save(v *visit) error {
 	err := e.write(v)
 	if err == nil {
@@ -178,7 +177,7 @@ func (e *edit) save(v *visit) error {
 	return err
 }
 
-// write gives the key its new value. A put replaces all of a key, also what keeps it alive.
+// write puts the key's new value. A put also replaces the lease or time to live, so write sets those again.
 func (e *edit) write(v *visit) error {
 	ttl, _ := moment.ParseDuration(e.TTL) // read has checked it
 	opts := []client.WriteOption{client.IfRevision(e.Revision), client.MsgID(e.ID)}

@@ -39,7 +39,7 @@ func hexField(value []byte) string {
 	return b.String()
 }
 
-// read takes what the form has, and says what is wrong with it.
+// read fills the edit from a submitted form. It returns a message if the input is invalid, and otherwise "".
 func (e *edit) read(form url.Values) (wrong string) {
 	var err error
 	e.Name = form.Get("name")
@@ -81,7 +81,7 @@ func (e *edit) read(form url.Values) (wrong string) {
 	return ""
 }
 
-// sum is of everything that saving would write, and of what it relies on.
+// sum returns a hash of everything that saving would write, and of the revision on which it is based.
 func (e *edit) sum() string {
 	sum := sha256.Sum256(fmt.Appendf(nil, "%q %d %x %s %q", e.Key, e.Revision, e.Lease, e.TTL, e.Value))
 	return hex.EncodeToString(sum[:16])

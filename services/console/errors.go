@@ -14,15 +14,15 @@ import (
 type pageError struct {
 	status      int
 	Title, Text string
-	// Cause is what the cluster said.
+	// Cause is the cluster's error message.
 	Cause string
-	// Lasts: the page looks the same until somebody changes the request.
+	// Lasts says that the error is not temporary, so repeating the same request would not help.
 	Lasts bool
 }
 
 func (t *pageError) Error() string { return t.Text }
 
-// sentence is the trouble as an alert above a form.
+// sentence formats the error as an alert above a form.
 func (t *pageError) sentence() string {
 	if t.Cause != "" {
 		return t.Title + ". " + t.Text + " (" + t.Cause + ")"
@@ -47,14 +47,14 @@ func notFound(text string) error {
 	return &pageError{status: http.StatusNotFound, Title: "Not found", Text: text, Lasts: true}
 }
 
-// noQuorum is what there is to say while there is none.
+// noQuorum is the message for a cluster without a quorum.
 var noQuorum = pageError{Title: "The cluster has no quorum",
 	Text: "Too few members can reach each other, so reads and writes fail. No data is lost: the cluster resumes as soon as a majority is available."}
 
 // gone reports whether an error means that the visitor has to log in.
 func gone(err error) bool { return errors.Is(err, client.ErrUnauthenticated) }
 
-// explain answers a request that failed.
+// explain responds to a failed request with the login page, the submitted form with an alert, or an error page.
 func (v *visit) explain(err error) {
 	posted := v.r.Method == http.MethodPost
 	editing := posted && v.r.URL.Path == "/edit"
@@ -88,7 +88,7 @@ func (v *visit) sendToLogin() {
 	}
 	v.s.endSession(v.r)
 	if v.r.Header.Get(headerRenews) != "" {
-		v.w.WriteHeader(http.StatusUnauthorized) // the script opens the page again
+		v.w.WriteHeader(http.StatusUnauthorized) // the script then reloads the whole page
 		return
 	}
 	target := "/login"

@@ -13,11 +13,11 @@ import (
 	"github.com/kvorum/kvorum/internal/input/userinput"
 )
 
-// zoneField is filled by the script with the browser's time zone, such as Europe/Berlin. Without
-// the script, pages show times in UTC, and read them so.
+// zoneField is filled by the script with the browser's time zone, such as Europe/Berlin. Without the script, pages show and parse
+// times in UTC.
 var zoneField = field{Name: "zone", Type: fieldHidden}
 
-// parsed converts a field; an empty one is 0. An invalid one keeps the action from being applied.
+// parsed parses a field. An empty field is 0. An invalid field sets f.invalid, which keeps the action from being applied.
 func parsed[T ~int64](f *formView, name string, parse func(string) (T, error)) T {
 	text := strings.TrimSpace(f.get(name))
 	if text == "" {
@@ -58,7 +58,7 @@ func (f *formView) size(name string) int64 {
 
 // moment parses a revision, or a time in the browser's zone.
 func (f *formView) moment(text string, now time.Time) (moment.Moment, error) {
-	if revision, err := userinput.ParseCount(strings.ReplaceAll(text, "\u2009", "")); err == nil { // as pages group its digits
+	if revision, err := userinput.ParseCount(strings.ReplaceAll(text, "\u2009", "")); err == nil { // pages separate thousands with thin spaces
 		text = strconv.FormatInt(revision, 10)
 	}
 	zone, err := time.LoadLocation(f.get(zoneField.Name))
@@ -89,7 +89,7 @@ func (f *formView) checkFields() {
 	}
 }
 
-// Warned identifies the warnings. The page that shows them sends it back, and so accepts them.
+// Warned returns a fingerprint of the warnings. A page that shows them submits it, which confirms that the visitor has seen them.
 func (f *formView) Warned() string { return fingerprint(f.Warnings) }
 
 // numberField, durationField and sizeField are the exact inverses of number, duration and size.

@@ -14,17 +14,17 @@ import (
 	"github.com/kvorum/kvorum/services/console/internal/display"
 )
 
-// form is an action that asks first. A GET shows the state that the action affects. A POST reads
-// that state again, and applies the action only if it is the one that was shown. After any failure
-// the form comes back with what was typed, so its fields must not depend on the cluster.
+// form is an action that asks for confirmation. A GET shows the state that the action affects. A POST reads that state again, and
+// applies the action only if the state is unchanged. After any failure the form is shown again with the visitor's input, so its
+// list of fields must not depend on the cluster.
 type form struct {
 	Title, Text string
 	Button      string
 	Danger      bool
-	Previews    bool   // the fields select the state, so there is a button that only shows it
+	Previews    bool   // the fields select the affected state, so the form has a preview button
 	Back        string // the page to return to
-	// About is the name in the URL's query of the Subject, which replaces a field of that name.
-	// No other field comes from the URL: a link must not supply what the page does not show.
+	// About is the query parameter that holds the Subject, which replaces a field of that name. No other field is read from the
+	// URL, so that a link cannot supply a value that the page does not show.
 	About  string
 	Fields []field
 	// load reads the state, and calls formView.confirm if there is something to apply.
@@ -45,8 +45,8 @@ type field struct {
 	Name, Label, Hint string
 	Type              string
 	Options           []string
-	Zoned             bool // it takes a time, so its hint names the zone
-	// warning says why a text is valid but probably a mistake. The action then needs a second click.
+	Zoned             bool // the field takes a time, so its hint names the time zone
+	// warning returns why an input is valid but probably a mistake, or "". After a warning, the action needs a second click.
 	warning func(string) string
 }
 
@@ -62,7 +62,7 @@ type formView struct {
 	Keys     []keyChange
 	Seen     string // fingerprint of the state that is shown
 	Alert    string
-	Warnings []string // about what was typed
+	Warnings []string // about the visitor's input
 	Done     string   // set by apply to report something instead of returning to Back
 
 	Values  url.Values
@@ -73,7 +73,7 @@ type formView struct {
 
 type fact struct {
 	Name   string
-	Lines  []string // text of users, or
+	Lines  []string // user-supplied text; a fact has either Lines or Figure
 	Figure string
 }
 
@@ -133,7 +133,7 @@ func (d form) read(v *visit) (*formView, error) {
 	return f, err
 }
 
-// keepForm answers a form that failed with what was typed.
+// keepForm shows a failed form again, with the visitor's input and an alert.
 func keepForm(v *visit, d form, t *pageError) bool {
 	f := v.form
 	if f == nil {
@@ -147,7 +147,7 @@ func keepForm(v *visit, d form, t *pageError) bool {
 	return true
 }
 
-// confirm offers an action, to be applied only while the state prints the same.
+// confirm offers an action. It is applied only if the given state has the same fingerprint as when the page was shown.
 func (f *formView) confirm(apply func() error, state ...any) {
 	f.apply, f.Seen = apply, fingerprint(state)
 }
@@ -160,7 +160,7 @@ func fingerprint(state any) string {
 // Ready reports whether the page has the button that applies the action.
 func (f *formView) Ready() bool { return f.apply != nil || !f.Previews }
 
-// Choices are the options of a field, with those that were chosen but could not be loaded.
+// Choices returns the options of a field. It includes the selected ones, even if the options could not be loaded.
 func (f *formView) Choices(x field) []string {
 	options := slices.Clone(x.Options)
 	for _, chosen := range f.Values[x.Name] {

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// policy lets a page load what the console serves, and run nothing that stands in it.
+// policy is the Content-Security-Policy. A page may load only the console's own files, and may run no inline script.
 const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
 	"form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
 
@@ -19,7 +19,7 @@ func guarded(cfg *Config, next http.Handler) http.Handler {
 		h.Set("X-Content-Type-Options", "nosniff")
 		h.Set("Cross-Origin-Opener-Policy", "same-origin")
 		h.Set("Cross-Origin-Resource-Policy", "same-origin")
-		// Not no-referrer: browsers would not tell where forms come from.
+		// Not no-referrer: browsers would then omit the origin of submitted forms.
 		h.Set("Referrer-Policy", "same-origin")
 		h.Set("Cache-Control", "no-store")
 		if cfg.local() && !loopback(hostOf(r.Host)) {

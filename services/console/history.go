@@ -19,16 +19,16 @@ type historyView struct {
 	Crumbs  []crumb
 	Paged   bool // the list does not begin with the newest version
 	Current int64
-	// Ephemeral: the key or the chosen version has a lease or TTL, so a restore needs confirmation.
+	// Ephemeral says that the key or the chosen version has a lease or TTL, so a restore needs confirmation.
 	Ephemeral bool
 	ID        string
 	Root      bool // the user may purge
 	May       *rights
-	Changed   bool // somebody has written the key since the person looked
+	Changed   bool // somebody has written the key since the page was shown
 
-	Of      version             // that was chosen
-	Before  *display.Comparison // what it changed; nil if that is not known any more
-	Restore *display.Comparison // what putting it back would change; nil if it is what there is
+	Of      version             // the chosen version
+	Before  *display.Comparison // what the chosen version changed; nil if the version before it is no longer stored
+	Restore *display.Comparison // what restoring it would change; nil if it is the current version or a delete
 }
 
 func historyPage(v *visit) error {
@@ -79,7 +79,7 @@ func historyPage(v *visit) error {
 	return nil
 }
 
-// choose shows one version beside the one before and beside the current one.
+// choose selects a version, and compares it with the previous and the current version.
 func (view *historyView) choose(v *visit, of int64, current version) (err error) {
 	var before *version
 	if view.Of, before, err = storedChange(v.ctx, v.Client, view.Key, of); err != nil {
@@ -95,7 +95,7 @@ func (view *historyView) choose(v *visit, of int64, current version) (err error)
 	return nil
 }
 
-// putBack gives a key the value that it had, if it is as the person has seen it.
+// putBack restores an earlier value of a key. It returns false if the key has changed since the page was shown.
 func putBack(v *visit, current version) (done bool, err error) {
 	revision, err := strconv.ParseInt(v.query("revision"), 10, 64)
 	if err != nil || revision < 1 || revision == math.MaxInt64 {
@@ -113,7 +113,7 @@ func putBack(v *visit, current version) (done bool, err error) {
 	if (current.Ephemeral() || old.Ephemeral()) && v.r.PostFormValue("include-ephemeral") == "" {
 		return false, errEphemeral
 	}
-	if !current.Ephemeral() { // an ephemeral version does not come back as a permanent key
+	if !current.Ephemeral() { // keep the old lease or TTL, so that an ephemeral version does not become permanent
 		current.Lease, current.TTL = old.Lease, old.TTL
 	}
 	e := edit{Key: old.Key, Value: old.Value, ID: v.r.PostFormValue("id")}

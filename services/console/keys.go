@@ -15,10 +15,10 @@ import (
 	"github.com/kvorum/kvorum/services/console/internal/display"
 )
 
-// crumb is a folder on the way to a key.
+// crumb is one of the folders in the breadcrumb trail of a key.
 type crumb struct{ Name, Prefix string }
 
-// crumbs are the folders of a key, and of a prefix that ends with a slash that folder too.
+// crumbs returns the folders that contain a key. For a prefix that ends with a slash, the last one is the prefix itself.
 func crumbs(key string) (list []crumb) {
 	for begin := 0; ; {
 		skip := 0
@@ -35,7 +35,7 @@ func crumbs(key string) (list []crumb) {
 	}
 }
 
-// nameOf is what follows the folders of a key.
+// nameOf returns a key without its folders.
 func nameOf(key string) string {
 	if list := crumbs(key); len(list) > 0 {
 		return key[len(list[len(list)-1].Prefix):]
@@ -46,7 +46,7 @@ func nameOf(key string) string {
 type keysView struct {
 	*listing
 	Crumbs  []crumb
-	Typed   string // what the search field has
+	Typed   string // the text in the search field
 	Paged   bool   // this is not the first page
 	Denied  bool   // the user may read only Spans
 	Spans   []readable
@@ -54,14 +54,14 @@ type keysView struct {
 	Deleted *deleted // what the visitor has just deleted
 
 	Contains string
-	Values   bool // the search includes them
+	Values   bool // the search includes values
 	Found    *found
 }
 
 func keysPage(v *visit) error {
 	prefix, from := v.query("prefix"), v.query("from")
 	view := keysView{listing: &listing{Prefix: prefix}, Crumbs: crumbs(prefix), Paged: from != "", Values: v.query("values") != ""}
-	// Earlier releases called the field "contains", which hides the method of that name of its form.
+	// Earlier releases called the field "contains", which shadows the form's DOM method of that name.
 	view.Contains = cmp.Or(v.query("text"), v.query("contains"))
 	if display.IsText([]byte(prefix)) {
 		view.Typed = prefix
@@ -98,10 +98,10 @@ func keysPage(v *visit) error {
 	return v.ok("keys", title, view)
 }
 
-// readable is what a user may read.
+// readable is a key, prefix or range that a user may read.
 type readable struct {
 	Key    string
-	Prefix bool // all that begins with Key
+	Prefix bool // it is all keys that begin with Key
 	End    string
 }
 
@@ -125,14 +125,14 @@ type keyView struct {
 	Shown  display.View
 	NATS   natsView
 	May    *rights
-	Left   time.Duration // of the lease, or of the time to live
-	AtMost bool          // Left is the whole time to live, because the leader has not told what is left
+	Left   time.Duration // the time left on the lease or on the key's time to live
+	AtMost bool          // Left is the full time to live, because the leader did not report the remaining time
 	Gone   bool          // the key does not exist
 }
 
 // natsView says how a stock NATS client reaches a key.
 type natsView struct {
-	Subject  string // empty if the key does not fit in one
+	Subject  string // empty if the key does not fit into a subject
 	Commands string
 }
 
@@ -169,7 +169,7 @@ func keyPage(v *visit) error {
 	view.KeyValue, view.Shown, view.Left = kv, display.Show(key, kv.Value).View(), kv.TTL
 	if kv.Lease != 0 {
 		lease, err := v.LeaseInfo(v.ctx, kv.Lease, false)
-		if err != nil && api.KindOf(err) != api.KindLeaseNotFound { // it ended just now
+		if err != nil && api.KindOf(err) != api.KindLeaseNotFound { // the lease may have just ended
 			return err
 		}
 		view.Left = lease.Left
@@ -183,7 +183,7 @@ func keyPage(v *visit) error {
 	return v.ok("key", display.Flat(key), view)
 }
 
-// valueFile gives a value as it is, to be saved.
+// valueFile serves the raw value of a key as a download.
 func valueFile(v *visit) error {
 	kv, err := v.Get(v.ctx, v.query("key"))
 	if err != nil {

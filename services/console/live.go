@@ -33,14 +33,14 @@ type liveView struct {
 	Typed    string
 	May      *rights
 	Crumbs   []crumb
-	Folder   bool         // the prefix is one, so the page offers to revert it
+	Folder   bool         // the prefix is a folder, so the page offers to revert it
 	Changes  []change     // the newest first
-	After    api.Position // to continue from
-	Store    string       // the UID of the store that it belongs to
-	Skipped  bool         // there were more since the last page
-	Replaced bool         // the store is another one than that of the last page
+	After    api.Position // the position to continue from
+	Store    string       // the UID of the cluster that After belongs to
+	Skipped  bool         // some changes since the last page are not shown
+	Replaced bool         // the store has been replaced since the last page
 	Limited  bool         // the user may not read all keys of the prefix
-	Ranges   int          // that are followed, if the user may read more
+	Ranges   int          // the number of ranges that are followed, if the user may read more of them; otherwise 0
 }
 
 // livePage shows the latest changes, or those after a position. The script polls it with the
@@ -92,8 +92,8 @@ func (view *liveView) read(v *visit, ranges []keyspace.Range) error {
 
 var errMore = errors.New("there are more changes")
 
-// follow reads the changes after a position from the fan-out, which costs little for a quiet
-// prefix. It gives up if they do not fit in a page.
+// follow reads the changes after a position from the fan-out, which costs little for a quiet prefix. It returns false if they do
+// not fit on a page, or are compacted.
 func (view *liveView) follow(v *visit, ranges []keyspace.Range, after, now api.Position) (done bool, err error) {
 	view.After = after
 	if !now.After(after) {
@@ -123,15 +123,15 @@ func (view *liveView) follow(v *visit, ranges []keyspace.Range, after, now api.P
 	return true, nil
 }
 
-// latest reads the newest changes up to view.After, whatever was written to other keys. It
-// reports whether these are all since a position.
+// latest reads the newest changes in the ranges up to view.After, however many other keys were written since. It reports whether
+// they are all the changes after the given position.
 func (view *liveView) latest(v *visit, ranges []keyspace.Range, after api.Position) (complete bool, err error) {
 	lists, more := make([][]change, len(ranges)), make([]bool, len(ranges))
 	compacted := make([]int64, len(ranges))
 	err = each(len(ranges), func(i int) error {
 		req := &kvpb.VersionsRequest{Before: &kvpb.Position{Revision: view.After.Revision + 1}, MaxBytes: int64(previewsBytes / len(ranges))}
 		req.Key, req.RangeEnd = bounds(ranges[i])
-		for _, keysOnly := range []bool{false, true} { // large values must not displace changes
+		for _, keysOnly := range []bool{false, true} { // continue without values, so that large values do not displace changes
 			var page kvpb.VersionsResponse
 			req.KeysOnly, req.Limit = keysOnly, int64(eventsMax-len(lists[i]))
 			if err := v.Call(v.ctx, api.SubjectVersions, req, &page); err != nil {
@@ -153,7 +153,7 @@ func (view *liveView) latest(v *visit, ranges []keyspace.Range, after api.Positi
 		if !more[i] {
 			continue
 		}
-		// Older changes of other ranges would hide that some of this one are missing.
+		// This range has more changes than were read. Drop older changes of the other ranges, which would hide that gap.
 		if last := list[len(list)-1].Position; last.After(after) {
 			after, complete = api.Position{Revision: last.Revision, Sub: last.Sub - 1}, false
 		}
@@ -161,8 +161,7 @@ func (view *liveView) latest(v *visit, ranges []keyspace.Range, after api.Positi
 	return view.keep(slices.Concat(lists...), after) && complete, nil
 }
 
-// keep shows the newest of the changes after a position and up to view.After, and reports
-// whether these are all of them.
+// keep sets view.Changes to the newest changes after the given position and up to view.After. It reports whether all of them fit.
 func (view *liveView) keep(changes []change, after api.Position) (all bool) {
 	changes = slices.DeleteFunc(changes, func(c change) bool { return !c.Position.After(after) || c.Position.After(view.After) })
 	slices.SortFunc(changes, func(a, b change) int { return b.Position.Compare(a.Position) })

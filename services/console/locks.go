@@ -16,9 +16,8 @@ import (
 	"github.com/kvorum/kvorum/services/console/internal/display"
 )
 
-// lockView is a lock or an election: both are a queue of keys below a name, each attached to
-// the lease that it is named after. The one that was created first holds the name; in the queue of a
-// semaphore, as many as its limit do.
+// lockView is a lock or an election. Both are a queue of keys below a name, and each key is named after the lease to which it is
+// attached. The key that was created first is the holder. A semaphore has as many holders as its limit.
 type lockView struct {
 	Name  string
 	Queue []contender
@@ -37,11 +36,11 @@ type locksView struct {
 	MoreLocks bool
 	May       *rights
 	Leases    []client.Lease
-	More      bool // there are more leases than were looked at
-	// Limited: the user may not list leases, so these are the ones of readable keys.
+	More      bool // there are more leases than were read
+	// Limited says that the user may not list leases, so these are the leases of the keys that the user may read.
 	Limited bool
 	Prefix  string // if set, only its keys are scanned
-	Scanned int64  // keys, if there are more
+	Scanned int64  // the number of keys scanned, if the scan is incomplete
 }
 
 func locksPage(v *visit) error {
@@ -75,7 +74,7 @@ func locksPage(v *visit) error {
 	if err := each(len(view.Locks), func(i int) error { return unlessDenied(view.Locks[i].read(v.ctx, v.Client, leases)) }); err != nil {
 		return err
 	}
-	view.Locks = slices.DeleteFunc(view.Locks, func(l lockView) bool { return len(l.Queue) == 0 }) // given up meanwhile
+	view.Locks = slices.DeleteFunc(view.Locks, func(l lockView) bool { return len(l.Queue) == 0 }) // released meanwhile
 	return v.ok("locks", "Locks and leases", view)
 }
 
@@ -95,7 +94,7 @@ func (view *locksView) listLeases(v *visit) (err error) {
 	return err
 }
 
-// scanLeases finds leases through their keys. Each gets only the keys that the user may read.
+// scanLeases finds leases by scanning keys. Each lease lists only the keys that the user may read.
 func (view *locksView) scanLeases(v *visit, ranges []keyspace.Range) error {
 	keys, s := map[int64][]string{}, newScan(false)
 	err := s.run(v, ranges, "", func(kv *kvpb.KeyValue) bool {
@@ -119,11 +118,11 @@ func (view *locksView) scanLeases(v *visit, ranges []keyspace.Range) error {
 	return err
 }
 
-// parentOf is a key without its last segment: the name that it would contend for.
+// parentOf returns a key without its last segment. For a lock's key, that is the name of the lock.
 func parentOf(key string) string { return key[:max(strings.LastIndexByte(key, '/'), 0)] }
 
-// contended is the name that a key contends for, if it does: it ends with its lease. etcd's
-// clients leave out leading zeros.
+// contended returns the name of the lock for which a key contends. ok is true if the key's last segment is its lease id in hex,
+// with leading zeros or, as etcd's clients write it, without them.
 func contended(key string, lease int64) (name string, ok bool) {
 	name = parentOf(key)
 	if name == "" || lease == 0 {
@@ -160,7 +159,7 @@ func infoOf(ctx context.Context, c *client.Client, ids []int64, keys bool) ([]cl
 	return slices.DeleteFunc(leases, func(l client.Lease) bool { return l.ID == 0 }), err
 }
 
-// each does something for the numbers below n, some at the same time.
+// each calls do for each number from 0 to n-1, on up to 32 goroutines.
 func each(n int, do func(i int) error) error {
 	const together = 32
 	var wait sync.WaitGroup

@@ -15,10 +15,10 @@ type memberView struct {
 	Role     string // leader, follower, learner, standby, or what is wrong with its data
 	Answers  bool
 	Ready    bool
-	Lag      int64 // committed entries that are not in its state yet
+	Lag      int64 // committed entries that it has not applied yet
 	Revision int64
 	Data     uint64 // bytes on disk
-	Free     uint64 // bytes left there
+	Free     uint64 // free bytes on its disk
 	Address  string
 	Version  string
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/kvorum/kvorum/services/console/internal/display"
 )
 
-// overview is the first page: how the cluster is.
+// overview is the start page, which shows the cluster's health.
 type overview struct {
 	Mood, Verdict string
 	Note          string
@@ -54,7 +54,7 @@ func overviewPage(v *visit) error {
 	return v.ok("overview", "Overview", o)
 }
 
-// curve is how a number was over time.
+// curve is a graph of a number over time.
 type curve struct {
 	Name, Now, Most string
 	Line, Area      string // points in a box of curveWidth and curveHeight
@@ -65,7 +65,7 @@ const (
 	curveHeight = 48
 )
 
-// curves are drawn from the differences between looks.
+// curves draws the graphs from the differences between consecutive samples.
 func curves(samples []sample) []curve {
 	var reads, writes, times []float64
 	for i := 1; i < len(samples); i++ {
@@ -98,7 +98,7 @@ func curves(samples []sample) []curve {
 	}
 }
 
-// brief is a duration with two digits.
+// brief formats a duration with about two significant digits.
 func brief(d time.Duration) string {
 	for _, unit := range []struct {
 		of   time.Duration
@@ -113,7 +113,7 @@ func brief(d time.Duration) string {
 	return "–"
 }
 
-// draw has the newest value at the right edge.
+// draw returns a graph of values, with the newest value at the right edge.
 func draw(name string, values []float64, text func(float64) string) curve {
 	c := curve{Name: name, Now: "–"}
 	if len(values) == 0 {

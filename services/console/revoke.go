@@ -65,7 +65,7 @@ var releaseForm = form{
 		f.fact("Lease", display.LeaseName(c.Lease))
 		f.figure("Fence", display.Count(c.CreateRevision))
 		f.confirm(func() error {
-			// While the holders' keys exist, a waiter has not become one of them.
+			// Check that the holders' keys still exist, so that a waiter is not removed after it has become a holder.
 			txn := v.Txn().If(client.CreateRevision(c.Key).Equal(c.CreateRevision))
 			for _, holder := range holders {
 				txn.If(client.CreateRevision(holder.Key).Equal(holder.CreateRevision))

@@ -14,13 +14,13 @@ const rootRole = "root"
 
 var everything = keyspace.Range{Lower: []byte{0}}
 
-// rights is what a visitor may do. It only decides what a page asks for and offers: the
-// cluster authorizes every request.
+// rights describes a visitor's permissions. It decides only what a page requests and offers: the cluster authorizes every
+// request.
 type rights struct {
-	enabled  bool // authentication
+	enabled  bool // authentication is enabled
 	root     bool
 	user     *kvpb.User   // nil while authentication is disabled
-	roles    []*kvpb.Role // of a user who is not root
+	roles    []*kvpb.Role // nil for a user with the role root
 	readable keyspace.Set
 	writable keyspace.Set // empty in a read-only console
 }
@@ -43,7 +43,7 @@ func (v *visit) userRights() (*rights, error) {
 		return r, nil
 	}
 	if r.user, err = v.User(v.ctx, status.GetUser()); errors.Is(err, client.ErrUserNotFound) {
-		return r, nil // the cluster secret
+		return r, nil // a principal of the cluster secret, which is not a user
 	} else if err != nil || slices.Contains(r.user.GetRoles(), rootRole) {
 		return r, err
 	}
@@ -97,7 +97,7 @@ func rangeOf(prefix string) keyspace.Range {
 	return keyspace.Prefix([]byte(prefix))
 }
 
-// below returns the readable ranges of a prefix, in order, and whether they leave out any of it.
+// below returns the readable ranges under a prefix, in order, and reports whether any part of the prefix is not readable.
 func (r *rights) below(prefix string) (ranges []keyspace.Range, limited bool) {
 	whole := rangeOf(prefix)
 	for _, one := range r.readable {
@@ -109,7 +109,7 @@ func (r *rights) below(prefix string) (ranges []keyspace.Range, limited bool) {
 	return ranges, !r.readable.Covers(whole)
 }
 
-// bounds returns a range as requests have it.
+// bounds returns a range as the key and range end of a request.
 func bounds(r keyspace.Range) (key, end []byte) {
 	if r.Single() {
 		return r.Lower, nil

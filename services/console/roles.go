@@ -161,7 +161,7 @@ var grantForm = form{
 			switch {
 			case !known || access < 0:
 				return badRequest("Select the access and the keys.")
-			case (key == "") != (match == matchAll): // neither may grant more than was meant
+			case (key == "") != (match == matchAll): // an empty key or an ignored one would grant more than was meant
 				return badRequest(`Either enter a prefix or key, or select "all keys".`)
 			case end != "" && match != matchRange:
 				return badRequest("Only a range has an end.")

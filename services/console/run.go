@@ -42,12 +42,12 @@ func Run(ctx context.Context, cfg Config) error {
 		scheme, serve = "https", func() error { return web.ServeTLS(l, "", "") }
 	}
 	cfg.Logger.Info("serving the console", "url", scheme+"://"+l.Addr().String(), "nats", svc.RedactURLs(cfg.NATS), "readOnly", cfg.ReadOnly)
-	// It begins to look at once, so that there is something to see. A cluster with TLS
-	// usually requires a login, and would log the attempt as an authentication error.
+	// Connect and start sampling at once, so that the first page has data. Not with TLS: such a cluster usually requires a login,
+	// and would log the attempt as an authentication error.
 	if cfg.NATSCerts == nil && cfg.Nodes == nil {
 		go func() { _, _ = s.visitors.anyone(ctx) }() // visitors see the error
 	}
-	go svc.TellReady(ctx, func(context.Context) error { return nil }) // the listener is there
+	go svc.TellReady(ctx, func(context.Context) error { return nil }) // ready as soon as it listens
 	ended := make(chan error, 1)
 	go func() { ended <- serve() }()
 	select {
@@ -58,13 +58,13 @@ func Run(ctx context.Context, cfg Config) error {
 	stopping, cancel := context.WithTimeout(context.Background(), stopTimeout)
 	defer cancel()
 	if web.Shutdown(stopping) != nil {
-		_ = web.Close() // it says the same of each connection
+		_ = web.Close() // its error adds nothing to that of Shutdown
 	}
 	return nil
 }
 
-// checkUsers refuses to open a cluster without users to other machines. A cluster that does
-// not answer now is asked again at each login.
+// checkUsers refuses to expose a cluster without authentication to other machines. If the cluster does not answer now, the
+// console starts, because each login checks again.
 func (c *Config) checkUsers(ctx context.Context) error {
 	if c.restricted() {
 		return nil

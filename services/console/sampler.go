@@ -9,12 +9,11 @@ import (
 	"github.com/kvorum/kvorum/libs/client"
 )
 
-// sampler asks for the state of the cluster from time to time, so that a page has it at once,
-// with what was before.
+// sampler polls the cluster's status, so that a page can show the current and recent status without waiting.
 type sampler struct {
 	c      *client.Client
 	cancel context.CancelFunc
-	first  chan struct{} // closed after the first look
+	first  chan struct{} // closed after the first sample
 
 	mu      sync.Mutex
 	samples []sample // the newest one last
@@ -33,10 +32,10 @@ type sample struct {
 	statuses []client.NodeStatus // only in the newest sample
 }
 
-// requestTotals is what a node has done since it started.
+// requestTotals counts the requests that a node has served since it started.
 type requestTotals struct {
 	reads, writes   int64
-	tries, tryTimes int64 // of writes, with those that failed
+	tries, tryTimes int64 // the number and total duration of writes, including failed ones
 }
 
 func newSampler(c *client.Client) *sampler {
@@ -73,8 +72,8 @@ func (p *sampler) run(ctx context.Context) {
 	}
 }
 
-// settled takes the sample that follows last. It waits out an election, as requests do, before it
-// reports that the quorum is lost.
+// settled takes the sample that follows last. Before it reports that the quorum is lost, it waits for an election to finish, as
+// requests do.
 func settled(ctx context.Context, last sample, take func(context.Context) sample) sample {
 	lost := func(s sample) bool { return len(s.Members) > 0 && !s.quorate() }
 	for deadline := time.Now().Add(electionWait); ; {
@@ -100,7 +99,7 @@ func (p *sampler) sample(ctx context.Context) sample {
 	return l
 }
 
-// last is the newest look; zero before the first.
+// last returns the newest sample, or the zero value before the first.
 func (p *sampler) last() sample {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -110,7 +109,7 @@ func (p *sampler) last() sample {
 	return p.samples[len(p.samples)-1]
 }
 
-// all are the looks so far, at least one unless ctx ends.
+// all returns the samples so far. It waits for the first one, unless ctx ends.
 func (p *sampler) all(ctx context.Context) ([]sample, error) {
 	select {
 	case <-p.first:

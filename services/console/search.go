@@ -16,7 +16,7 @@ type scan struct {
 	keysLeft, bytesLeft int
 	values              bool
 
-	Keys int64  // that were read
+	Keys int64  // the number of keys that were read
 	Next string // the key to continue from; "" if none is left
 }
 
@@ -24,7 +24,7 @@ func newScan(values bool) *scan {
 	return &scan{keysLeft: scanKeysMax, bytesLeft: scanBytesMax, values: values}
 }
 
-// run passes the keys of the ranges, from a key on, to take, until that returns false.
+// run calls take with the keys in the ranges, starting at from, until take returns false or a limit is reached.
 func (s *scan) run(v *visit, ranges []keyspace.Range, from string, take func(*kvpb.KeyValue) bool) error {
 	for _, r := range ranges {
 		for r = r.Intersect(keyspace.Range{Lower: []byte(from)}); !r.Empty(); {

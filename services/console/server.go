@@ -8,13 +8,13 @@ import (
 	"github.com/kvorum/kvorum/libs/client"
 )
 
-// server answers browsers.
+// server handles the HTTP requests of browsers.
 type server struct {
 	cfg       Config
 	visitors  *visitors
 	templates *templates
 
-	pageTimeout time.Duration // tests prolong it
+	pageTimeout time.Duration // longer in tests
 }
 
 func newServer(cfg Config) (*server, error) {
@@ -82,7 +82,7 @@ func (s *server) handler() http.Handler {
 	return guarded(&s.cfg, mux)
 }
 
-// page is what makes a page for a visitor. An error becomes a page that explains it.
+// page renders a page for a visitor. If it returns an error, the visitor gets an error page.
 type page func(*visit) error
 
 // visit is one request of a visitor.
@@ -113,7 +113,7 @@ func (s *server) page(p page) http.Handler {
 	})
 }
 
-// changing is a page that can change something, or is the way there.
+// changing is like page, for a page that changes something or leads to a change. A read-only console refuses it.
 func (s *server) changing(p page) http.Handler {
 	if s.cfg.ReadOnly {
 		return s.page(func(*visit) error { return errReadOnly })
@@ -121,7 +121,7 @@ func (s *server) changing(p page) http.Handler {
 	return s.page(p)
 }
 
-// headerRenews is set by the script when it renews a page.
+// headerRenews is set by the script when it refreshes a page.
 const headerRenews = "Console-Renews"
 
 func (s *server) visitorOf(ctx context.Context, r *http.Request) (*visitor, error) {
@@ -133,5 +133,5 @@ func (s *server) visitorOf(ctx context.Context, r *http.Request) (*visitor, erro
 	return s.visitors.anyone(ctx)
 }
 
-// query is a value of the URL's query. It has every byte that was written there.
+// query returns a parameter of the URL's query. Unlike a form field, it can hold any bytes.
 func (v *visit) query(name string) string { return v.r.URL.Query().Get(name) }

@@ -8,8 +8,7 @@ import (
 	"time"
 )
 
-// sessions are kept under keys that cannot be guessed, until nobody has used them for
-// idleTime.
+// sessions holds the login sessions under keys that cannot be guessed. A session ends when it has not been used for idleTime.
 type sessions[T interface{ leave() }] struct {
 	mu  sync.Mutex
 	all map[string]*session[T]
@@ -17,7 +16,7 @@ type sessions[T interface{ leave() }] struct {
 
 type session[T any] struct {
 	of    T
-	timer *time.Timer // ends it
+	timer *time.Timer // ends the session after idleTime
 }
 
 func (s *sessions[T]) begin(of T) (key string, ok bool) {
@@ -34,7 +33,7 @@ func (s *sessions[T]) begin(of T) (key string, ok bool) {
 	return key, true
 }
 
-// get finds a session. Using it puts its end off.
+// get finds a session. If use is true, it restarts the session's idle timer.
 func (s *sessions[T]) get(key string, use bool) (of T, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

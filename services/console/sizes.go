@@ -8,14 +8,14 @@ import (
 	"github.com/kvorum/kvorum/libs/client"
 )
 
-// folderSize is what a folder takes, in bytes of keys and values.
+// folderSize is the size of a folder's keys and values, in bytes.
 type folderSize struct {
 	Live, History, Retained uint64
 	Partial                 bool // these are lower bounds
 }
 
-// measure adds the sizes of the folders, for as long as ctx lives. The page is useful without them,
-// so an error only becomes the reason why some are missing.
+// measure adds the sizes of the folders to the listing, until ctx ends. The page is useful without them, so an error is only
+// recorded in l.Unmeasured.
 func (l *listing) measure(ctx context.Context, c *client.Client) {
 	var folders []*entry
 	for i := range l.Entries {

@@ -18,14 +18,14 @@ type table struct {
 	Empty       string
 
 	Tabs       []tab
-	Path       string // of the current one
-	Prev, Next string // other pages of the rows
+	Path       string // the path of the current tab
+	Prev, Next string // the URLs of the previous and next page of rows
 }
 
 type column struct{ Name, Class string }
 
 type tableRow struct {
-	Link    string // of the first cell
+	Link    string // the link of the first cell
 	Cells   []cell
 	Actions []action
 }
@@ -60,12 +60,12 @@ func few(lines []string) cell {
 type tab struct {
 	Name, Path string
 	fill       func(*visit, *rights) (*table, error)
-	permits    func(*rights) bool // nil: everybody
+	permits    func(*rights) bool // nil permits everybody
 }
 
 func (p tab) denies(r *rights) bool { return p.permits != nil && !p.permits(r) }
 
-// serve pages the rows, and offers the tabs that the visitor may open.
+// serve shows one page of the table's rows, and the tabs that the visitor may open.
 func (p tab) serve(v *visit) error {
 	r, err := v.rights()
 	if err != nil {

@@ -17,7 +17,7 @@ import (
 	"github.com/kvorum/kvorum/services/console/internal/display"
 )
 
-// functions are those of templates.
+// functions are the functions that the templates can call.
 var functions = template.FuncMap{
 	"parts":  display.Parts,
 	"size":   display.Size[int],
@@ -33,12 +33,12 @@ var functions = template.FuncMap{
 		return fmt.Sprintf("It stops after %d matches, %s keys or %s.", entriesMax, display.Count(scanKeysMax), display.Size(scanBytesMax))
 	},
 	"serving": serving,
-	// Every second of the codeParts of a text is between backticks.
+	// codeParts splits a text at its backticks, so the parts with an odd index are code.
 	"codeParts": func(text string) []string { return strings.Split(text, "`") },
 	"odd":       func(i int) bool { return i%2 == 1 },
 }
 
-// none stands for a setting that is not made.
+// none is shown for a setting that is not set.
 const none = "none"
 
 //go:embed assets
@@ -47,7 +47,7 @@ var assets embed.FS
 // templates holds the pages, and the files that they load.
 type templates struct {
 	pages map[string]*template.Template
-	stamp string // of the files: browsers keep them for as long as it is the same
+	stamp string // a hash of the assets; browsers cache them until it changes
 }
 
 func newTemplates(readOnly bool) (*templates, error) {
@@ -85,7 +85,7 @@ func newTemplates(readOnly bool) (*templates, error) {
 	return l, err
 }
 
-// files serves what pages load. Their addresses have the stamp.
+// files serves the static assets. An asset whose URL has the current stamp may be cached forever.
 func (l *templates) files() http.Handler {
 	server := http.FileServerFS(assets)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -107,7 +107,7 @@ type frame struct {
 	Stamp       string
 	User        string
 	Members     []memberView
-	HidesValues bool // in lists
+	HidesValues bool // lists hide the values of keys
 	Main        any
 }
 
@@ -146,7 +146,7 @@ func (v *visit) show(status int, page, title string, content any) {
 	_, _ = b.WriteTo(v.w) // fails only if the client has disconnected
 }
 
-// ok shows a page that has what was asked for.
+// ok shows a page with the status 200.
 func (v *visit) ok(page, title string, content any) error {
 	v.show(http.StatusOK, page, title, content)
 	return nil

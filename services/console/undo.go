@@ -33,12 +33,12 @@ var undoForm = form{
 	},
 }
 
-// undo restores a span to an earlier moment, or takes back one revision.
+// undo restores a key or prefix to an earlier moment, or reverts one revision.
 type undo struct {
 	span        client.Span
 	then        moment.Moment
 	onlyDeleted bool // keys that exist are neither overwritten nor deleted
-	onlyNext    bool // only the revision that follows then is taken back
+	onlyNext    bool // only the revision after the moment then is reverted
 	resume      bool // with onlyNext, keys that already have their earlier state are no conflict
 	ephemeral   bool // keys with a lease or TTL are included
 	skipped     int
@@ -94,7 +94,8 @@ func (u *undo) loadRevision(v *visit, f *formView) error {
 	return u.offer(v, f, 0, 0)
 }
 
-// offer adds the preview of the current revision to the page. An undo in parts starts from the revision that was previewed.
+// offer adds a preview at the current revision to the page, and offers to apply it. An undo that needs several transactions
+// starts from the revision previewed, which the visitor has seen.
 func (u *undo) offer(v *visit, f *formView, current, previewed int64) error {
 	ctx, cancel := v.prolonged()
 	defer cancel()
@@ -107,7 +108,7 @@ func (u *undo) offer(v *visit, f *formView, current, previewed int64) error {
 		return nil
 	}
 	state := []any{p.state}
-	if p.inParts { // the hash may not cover all changes, so what selects them must be the same too
+	if p.inParts { // the hash may not cover all changes, so the options that select them must match too
 		state = append(state, u.then.Revision, u.then.Time.UnixNano(), u.onlyDeleted, u.resume, u.ephemeral, u.span)
 	}
 	f.confirm(func() error {
@@ -121,9 +122,9 @@ func (u *undo) offer(v *visit, f *formView, current, previewed int64) error {
 	return nil
 }
 
-// previewed returns the revision and the time of the preview that a request applies, or the
-// current ones if it is a preview itself. The next page carries the current revision, because
-// that is what it shows, and the same time, so that "2 hours ago" stays the same moment.
+// previewed returns the revision and the time of the preview that a request applies, or the current ones if the request is itself
+// a preview. It also sets them for the next page. That page gets the current revision, because it shows that revision. It keeps
+// the time, so that "2 hours ago" stays the same moment.
 func (f *formView) previewed(current int64) (revision int64, at time.Time) {
 	revision, badRevision := strconv.ParseInt(f.get("previewed-revision"), 10, 64)
 	at, badTime := time.Parse(time.RFC3339Nano, f.get("previewed-time"))

@@ -15,13 +15,13 @@ import (
 	"github.com/kvorum/kvorum/services/console/internal/display"
 )
 
-// errUndoNeedsPrefix refuses the undo of a revision in keys that the user may not all read.
+// errUndoNeedsPrefix refuses the undo of a revision if the user may not read all keys in its scope.
 var errUndoNeedsPrefix = &pageError{
 	status: http.StatusForbidden, Title: "Enter a prefix that you may read", Lasts: true,
 	Text: "The revision may also have changed keys that you cannot see. Only its changes below the prefix are undone.",
 }
 
-// undoPreview is the beginning of an undo: at most what one transaction can hold.
+// undoPreview holds the first changes of an undo: at most as many as one transaction can hold.
 type undoPreview struct {
 	plan    changeset.Plan
 	keys    []keyChange // one for each change

@@ -117,7 +117,7 @@ func (f *formView) user(v *visit) (*kvpb.User, error) {
 	return u, err
 }
 
-// changeUsers applies changes, all or none.
+// changeUsers applies changes of users and roles atomically.
 func (f *formView) changeUsers(v *visit, changes ...*client.AuthChange) error {
 	if len(changes) == 0 {
 		return nil
@@ -218,8 +218,8 @@ var setLoginForm = form{
 	},
 }
 
-// setOwnLogin changes the password of the session's user, and replaces the session. The change closes
-// its connection, often before the reply, so only the new login shows that it was applied.
+// setOwnLogin changes the password of the session's user, and replaces the session. The change closes the session's connection,
+// often before the reply arrives. So only a login with the new password shows that the change was applied.
 func (f *formView) setOwnLogin(v *visit, l *client.Login) error {
 	closed := v.Conn().StatusChanged(nats.RECONNECTING)
 	defer v.Conn().RemoveStatusListener(closed)

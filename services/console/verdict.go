@@ -11,8 +11,8 @@ import (
 	"github.com/kvorum/kvorum/libs/client"
 )
 
-// examiner has a visitor's newest verdict. It probes the cluster only while the overview is open,
-// because that keeps an idle fan-out awake.
+// examiner caches a visitor's latest verdict on the cluster's health. It probes the cluster only while the overview is open,
+// because probing keeps an idle fan-out awake.
 type examiner struct {
 	mu      sync.Mutex
 	verdict diagnosis.Verdict

@@ -5,7 +5,7 @@ import (
 	"github.com/kvorum/kvorum/services/console/internal/display"
 )
 
-// version is what a revision made of a key.
+// version is the state of a key after one revision.
 type version struct {
 	client.KeyValue // without a value if Deleted
 	Revision        int64
@@ -14,7 +14,7 @@ type version struct {
 	Shown           display.Preview
 }
 
-// content is what to compare; nil for a deletion.
+// content returns the value for display.Compare, or nil for a deletion.
 func (v version) content() []byte {
 	if v.Deleted {
 		return nil
@@ -22,10 +22,10 @@ func (v version) content() []byte {
 	return display.Content(v.KeyValue)
 }
 
-// Whole is the value as its page shows it.
+// Whole returns the full value, formatted as on the key's page.
 func (v version) Whole() display.View { return display.Show(v.Key, v.Value).View() }
 
-// keyHistory is what a key was, the newest first.
+// keyHistory is a page of a key's versions, the newest first.
 type keyHistory struct {
 	Versions  []version
 	Next      int64 // revision to continue from, 0 at the end

@@ -16,7 +16,7 @@ import (
 // has no authentication.
 type visitor struct {
 	*client.Client
-	user    string // "" for everybody
+	user    string // "" for the anonymous visitor
 	sampler *sampler
 }
 
@@ -47,13 +47,13 @@ func (c *Config) connect(ctx context.Context, login ...nats.Option) (*client.Cli
 	return cl, err
 }
 
-// visitors holds the connections.
+// visitors holds the connections of all visitors.
 type visitors struct {
 	cfg      *Config
 	sessions *sessions[*visitor]
 
 	mu       sync.Mutex
-	everyone *visitor // nil until somebody comes without a session
+	everyone *visitor // the anonymous visitor; nil until a request comes without a session
 }
 
 // anyone returns the anonymous visitor, or ErrUnauthenticated if a login is required.
@@ -85,10 +85,10 @@ func (vs *visitors) refused(v *visitor) {
 
 // login begins a session of a user and returns its key.
 func (vs *visitors) login(ctx context.Context, user, password string) (string, error) {
-	if vs.cfg.Hub.Creds != "" { // the hub would accept them, and ignore the password
+	if vs.cfg.Hub.Creds != "" { // the hub would accept those credentials, and ignore the password
 		return "", api.Errorf(api.KindAuthNotEnabled, "the console has its own credentials")
 	}
-	if user == "" || password == "" { // a hub would take that for its no_auth_user
+	if user == "" || password == "" { // a hub would log an empty user in as its no_auth_user
 		return "", client.ErrLoginFailed
 	}
 	c, err := vs.cfg.connect(ctx, nats.UserInfo(user, password))
@@ -98,8 +98,8 @@ func (vs *visitors) login(ctx context.Context, user, password string) (string, e
 	status, err := c.AuthStatus(ctx)
 	switch checked := c.Conn().AuthRequired(); {
 	case err != nil:
-	case checked && vs.cfg.Hub.OnHub(): // a user of the hub
-	case !status.GetEnabled(): // nodes accept any login then
+	case checked && vs.cfg.Hub.OnHub(): // the hub has checked the login against its own users
+	case !status.GetEnabled(): // nodes accept any login while authentication is disabled
 		err = api.Errorf(api.KindAuthNotEnabled, "authentication is disabled")
 	case !checked:
 		err = errors.New("the console's NATS server does not require a login, so it may accept any password: connect the console to the nodes")

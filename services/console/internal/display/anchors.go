@@ -15,7 +15,7 @@ func edits(a, b []string) []int {
 	for i := range stay {
 		stay[i] = -1
 	}
-	i, j := 0, 0 // up to here it is decided
+	i, j := 0, 0 // the lines before a[i] and b[j] are decided
 	for _, anchor := range append(anchors(a, b), [2]int{len(a), len(b)}) {
 		for i < anchor[0] && j < anchor[1] && a[i] == b[j] {
 			stay[i] = j
@@ -49,8 +49,8 @@ func anchors(a, b []string) (longest [][2]int) {
 			p.b = j
 		}
 	}
-	// The longest ascending sequence: ends[n] is the pair that ends the one of n+1 pairs with
-	// the lowest end, and each pair knows the one before it.
+	// Find the longest increasing subsequence. ends[n] is the last pair of the subsequence of n+1 pairs that ends earliest in b,
+	// and each pair links to its predecessor.
 	type link struct {
 		pair   [2]int
 		before *link

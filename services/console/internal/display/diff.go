@@ -15,19 +15,19 @@ const around = 3
 type Comparison struct {
 	Rows []Row
 	Same bool // byte for byte
-	// Formatted: they are equal apart from the form of their JSON.
+	// Formatted says that the values differ only in the formatting of their JSON.
 	Formatted bool
 	Cut       bool // there are more rows
 }
 
-// Row has the lines of both sides that belong together. A side without a line has number 0.
+// Row has the corresponding lines of both sides. A side without a line has the number 0.
 type Row struct {
 	Left, Right Line
 	Changed     bool
 	Skipped     int // equal lines that are not shown; the row has nothing else
 }
 
-// Line is a line of a value. What differs from the other side is in Mid.
+// Line is a line of a value. Mid is the part that differs from the other side, between Begin and End.
 type Line struct {
 	Number          int
 	Begin, Mid, End string
@@ -64,7 +64,7 @@ func hexLines(value []byte) []string {
 	return strings.Split(strings.TrimSuffix(hex.Dump(value), "\n"), "\n")
 }
 
-// pair makes rows: lines that stay face each other, and so do those that were replaced.
+// pair builds the rows of a comparison. An unchanged line shares a row with its copy, and a replaced line with its replacement.
 func pair(a, b []string, kept []int) (rows []Row) {
 	j := 0
 	for i := 0; i <= len(a); i++ {
@@ -87,7 +87,7 @@ func pair(a, b []string, kept []int) (rows []Row) {
 	return rows
 }
 
-// replaced is a row with line l of a and line r of b, as far as they are before their ends.
+// replaced returns a row with line l of a and line r of b. A side is empty if its index has reached lEnd or rEnd.
 func replaced(a, b []string, l, lEnd, r, rEnd int) Row {
 	switch {
 	case l >= lEnd:

@@ -12,7 +12,7 @@ import (
 // LeaseName formats the id of a lease as etcdctl and the command line do.
 func LeaseName(id int64) string { return fmt.Sprintf("%016x", uint64(id)) }
 
-// Expiry says what ends a key.
+// Expiry describes a key's lease or time to live.
 func Expiry(lease int64, ttl time.Duration) string {
 	switch {
 	case lease != 0:

@@ -24,7 +24,7 @@ const (
 type Value struct {
 	Form string
 	Text string
-	Cut  bool // there is more
+	Cut  bool // Text shows only the beginning of the value
 
 	key   string
 	value []byte
@@ -72,11 +72,11 @@ func isIndentable(value []byte) bool {
 	return true
 }
 
-// View is a value with what only its own page shows. That needs a parser, which is too slow
-// for every side of every diff.
+// View is a Value with the validation and highlighting that only a key's own page shows. They need a parser, which is too slow to
+// run for each side of each diff.
 type View struct {
 	Value
-	Wrong string           // why it is not valid in the format that it is meant to have
+	Wrong string           // the syntax error, if the value is invalid in its expected format
 	Lines [][]syntax.Token // nil if it is binary or too large
 	Copy  string           // the stored text in base64, since HTML does not keep every character
 }
@@ -107,8 +107,8 @@ func InvalidValue(err *syntax.Error) string {
 	return "Invalid " + err.Detail()
 }
 
-// IsText reports whether a value survives a form field: browsers normalize line endings, and drop other
-// control characters.
+// IsText reports whether a value can pass through a form field unchanged. Browsers normalize line endings, and drop other control
+// characters.
 func IsText(value []byte) bool {
 	if !utf8.Valid(value) {
 		return false
@@ -120,10 +120,10 @@ func IsText(value []byte) bool {
 	return !bytes.ContainsFunc(value, func(r rune) bool { return unicode.IsControl(r) && !strings.ContainsRune("\t\r\n", r) })
 }
 
-// Preview is the beginning of a value, in a line.
+// Preview is the beginning of a value, on one line.
 type Preview struct {
 	Text string
-	Form string // hex, for what is no text; "" otherwise
+	Form string // "hex" for a binary value, and otherwise ""
 }
 
 // PreviewOf returns the beginning of a value as one line.
