@@ -22,7 +22,8 @@ package natsbus
 //  2. The client publishes a request, for example on kv.put.x. Its account imports the subject from the shared account with the
 //     prefix kvas.PRINCIPAL. Anonymous clients are in the shared account, and their requests get no such prefix.
 //  3. Subject mappings, which the node sets with AnswerAt and StampAt, add a prefix that directs the request to one node's
-//     process. The prefix also holds a stamp, by which the state machine refuses a late copy of a write (decision 47).
+//     process. The prefix of StampAt also holds a stamp, by which late copies of a write and outdated logins are refused
+//     (decision 47).
 //  4. The node receives the request on an in-process connection, and recovers the stamp and the principal with CutStamp and
 //     Sender. It checks the reply subject with CheckReply before it handles the request.
 //

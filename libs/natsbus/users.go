@@ -51,11 +51,12 @@ type (
 
 // Revise closes the connections whose permissions are out of date. Call it after every change of users or roles.
 //
-// now is called once for each connected principal, including the anonymous one (""). It returns what Login would now return for
-// that principal's clients, or false if the principal may not connect at all. All connections of a principal are closed if now
-// returns false, if Since has changed, or if the principal has lost the permission to subscribe to some subject. After a grant,
-// Revise closes only the clients that were refused a subscription that is now allowed, and the leaf links that would import more
-// events. Closed clients reconnect and log in again by themselves.
+// now is called once for each connected principal, and always for the anonymous one (""). It returns what Login would now return
+// for that principal's clients, or false if the principal may not connect at all. All connections of a principal are closed if
+// now returns false or another principal, if Since has changed, if the principal has lost the permission to subscribe to some
+// subject, or if a subject in Deny is no longer denied. After any other grant, Revise closes only the clients that were refused a
+// subscription that is now allowed, and the leaf links that would import different events. Closed clients reconnect and log in
+// again by themselves.
 //
 // Logins wait while now runs, so it must return at once, and it must not call the bus. No login escapes the check: a completed
 // login is in the list of connections, and for a login in progress, Login is called again.

@@ -40,7 +40,9 @@ func identify(ctx context.Context, call *fair.Call) {
 	}
 }
 
-// uploader returns the sender of a call whose request has not been received yet. The call's token is not verified at this point.
+// uploader returns the sender of a call whose request has not been received yet. The call's token is not verified at this point,
+// so a client can claim another user's share of the waiting writes. The result must be used only for scheduling, never for
+// access.
 func uploader(ctx context.Context) fair.Sender {
 	return fair.Named(cmp.Or(userOf(authn.TokenFrom(ctx)), newCall(ctx).Sender.Name))
 }

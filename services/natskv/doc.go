@@ -3,7 +3,8 @@
 //
 // It implements as much of JetStream's protocol as that API uses, and refuses the rest with a reason. Requests arrive on a route
 // to the node's own NATS server (decision 36). So each request is handled by the node to which its client or leaf node is
-// connected, and its account identifies the sender. The store authorizes every request.
+// connected, and its account identifies the sender. The store authorizes every request. The changes in memory are shared by all
+// users, so a consumer checks its user's permission itself before each batch of deliveries.
 //
 // # The way of a request
 //

@@ -6,7 +6,8 @@ import (
 	"github.com/kvorum/kvorum/internal/flow/fair"
 )
 
-// Users returns the latest auth revision that the hub has seen, or 0 while authentication is disabled.
+// Users returns the auth revision that the hub has received last, or 0 if authentication was disabled then. It can be outdated,
+// and is also 0 before the hub follows the store. So each watch is checked against the auth revision that comes with its events.
 func (h *Hub) Users() uint64 {
 	h.mu.Lock()
 	defer h.mu.Unlock()

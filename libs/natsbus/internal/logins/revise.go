@@ -82,8 +82,9 @@ func lacks(c, before accounts.Client) bool {
 	})
 }
 
-// filtered reports whether before is denied a subject that c is allowed. The server silently filters denied events out of
-// wildcard subscriptions instead of refusing them, so any connection may be affected, and all must log in again.
+// filtered reports whether before is denied a subject that c is not denied. The server silently filters denied events out of
+// present and future wildcard subscriptions instead of refusing them, so any connection may be affected, and all must log in
+// again.
 func filtered(before, c accounts.Client) bool {
 	return slices.ContainsFunc(before.Deny, func(denied string) bool { return !accounts.Covered(denied, c.Deny) })
 }

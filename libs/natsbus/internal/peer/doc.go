@@ -16,7 +16,8 @@
 //     It drops all other frames, and those of removed nodes (peer.go, frame.go).
 //
 // The bus never resends a frame. Raft tolerates lost messages, and repeats what it still needs. Appends and snapshots use a
-// different route connection than the other Raft messages, so that bulk data cannot delay a heartbeat or a vote.
+// different route connection than the other Raft messages, so that bulk data does not delay a heartbeat or a vote. Only while
+// that connection is down do appends share the other one (send.go).
 //
 // # Other work
 //

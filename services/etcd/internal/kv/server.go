@@ -1,8 +1,9 @@
 // Package kv implements etcd's KV service: Range, RangeStream, Put, DeleteRange, Txn and Compact.
 //
 // Each handler validates its request as etcd does, converts it to Kvorum's protocol (package convert), and sends it to the nodes
-// through a store.Store. The Store builds the response header, and ensures that no response is older than an earlier one. This
-// package keeps no state between calls, and the nodes authorize every request.
+// through a store.Store. The Store builds the response header. It also ensures that a read of the current state, even a
+// serializable one, is not older than any response that this gateway gave before the read began. This package keeps no state
+// between calls, and the nodes authorize every request.
 //
 // # Large responses
 //

@@ -16,15 +16,20 @@
 //
 // # Purges and deletions
 //
-// A bucket can have more keys than one command may delete, so purges and deletions proceed in steps:
+// A bucket can have more keys than one command may delete, so purges and deletions proceed in steps. A removal, which is a
+// deletion or a background purge that needs several steps, proceeds as follows:
 //
 //  1. The first step stores a cursor in the bucket's row (background.go, delete.go). From then on, the removal is certain.
 //  2. Each further step deletes a bounded number of keys, and advances the cursor (purge.go, bulk.go). The leader proposes these
 //     steps, so a removal finishes even if its client has gone.
 //  3. The last step clears the cursor or, for a deletion, removes the row and the rule.
 //
-// The invariant is that no request for the current state relies on a key that a later step will delete. The bucket's own requests
-// skip such keys, and requests of the other APIs are refused with a retryable error (removal.go).
+// Any other purge stores no cursor, and continues only while its client sends further steps. So does a deletion before cluster
+// version 4.
+//
+// The invariant of a removal is that no write or linearizable read of the current state relies on a key that a later step will
+// delete. The bucket's own requests skip such keys. Once the cluster has capability.GuardedRemovals, those of the other APIs are
+// refused with a retryable error (removal.go). Their serializable reads can still see such keys.
 package buckets
 
 import (

@@ -18,9 +18,9 @@ import (
 
 // A removal is the deletion of a bucket, or a purge that the leader finishes in the background. It is certain from its first step
 // on, but its keys exist until a step reaches them. Meanwhile, a request that depends on such a key is refused: a write would be
-// lost, and a reader would rely on a key that is about to be deleted. So, to all requests for the current state, a removal
-// appears as a single change at its first revision. Only events and reads of earlier revisions show its steps. The bucket's own
-// requests are not refused; they skip the entries that are about to be removed.
+// lost, and a reader would rely on a key that is about to be deleted. So, to writes and linearizable reads of the current state,
+// a removal appears as a single change at its first revision. Only events, serializable reads and reads of earlier revisions show
+// its steps. The bucket's own requests are not refused; they skip the entries that are about to be removed.
 
 // stillRemoving must never change: isRemoving recognizes the error by this text, and that decides what the replicated state
 // remembers. The node rewords the error in its reply.
