@@ -36,8 +36,8 @@ func someOf(names []string) string {
 }
 
 // sameCAs checks that a program trusts the same CAs as most nodes. Gateways and fan-outs may trust a subset of the nodes' CAs, or
-// entirely different CAs, but not a mix of the nodes' CAs and others. A gateway with such a set is compared with the other
-// gateways instead.
+// entirely different CAs, but not a mix of the nodes' CAs and others. A gateway with a subset or with entirely different CAs must
+// trust the same CAs as most gateways.
 func sameCAs(setting string, p *kvpb.Policy, all []*kvpb.Policy) *difference {
 	model := typical(ofKind(all, Node), setting)
 	further := len(furtherCAs(p, model))

@@ -40,7 +40,7 @@ func SetTrust(p *kvpb.Policy, t certs.Trust) {
 			ids, p.Cas = append(ids, ca.Id), append(p.Cas, ca)
 		}
 	}
-	// CAs with a revocation list come first, so that withinLimits does not drop them.
+	// CAs with a revocation list come first, so that withinLimits drops them last.
 	slices.SortFunc(p.Cas, func(a, b *kvpb.TrustedCA) int {
 		return cmp.Or(len(b.RevokedDigest)-len(a.RevokedDigest), strings.Compare(a.Id, b.Id))
 	})

@@ -139,7 +139,8 @@ func (l *layout) web() (*http.Client, error) {
 	return &http.Client{Transport: &http.Transport{TLSClientConfig: config, DisableKeepAlives: true}}, err
 }
 
-// enableUsers enables authentication, and creates the user root unless it exists. It does nothing without --secure.
+// enableUsers creates the user root unless it exists, grants it the role root, and then enables authentication. It does nothing
+// without --secure, or if authentication is already enabled.
 func (l *layout) enableUsers(ctx context.Context, stderr io.Writer) error {
 	if !l.secure {
 		return nil

@@ -54,7 +54,8 @@ func ApplyVariables(s *Session, root, fs *pflag.FlagSet) error {
 }
 
 // applyEnvironment takes the credentials and TLS files that the command line has not set from the environment. The secret gives
-// full access, so it applies only if there are no other credentials, including those in the server's URL, and never on a hub.
+// full access, so it applies only if there are no other credentials, including those in the server's URL, and never on a hub. A
+// client certificate counts as such a credential only if it is on the command line.
 func (l *login) applyEnvironment(server string) {
 	if l.context != "" {
 		return // a context has its own credentials and TLS files

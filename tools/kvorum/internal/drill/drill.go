@@ -1,8 +1,8 @@
 // Package drill proves that a backup restores: it runs `kvorum-node restore --dry-run` in a
 // temporary directory.
 //
-// That directory holds the decrypted data, so it is removed however the command ends. kvorum-node removes it if this process is
-// killed, this process does if kvorum-node is killed, and the next drill does if both are.
+// That directory holds the decrypted data, which is removed however the command ends. kvorum-node removes the data if this
+// process is killed, this process does if kvorum-node is killed, and the next drill does if both are.
 package drill
 
 import (

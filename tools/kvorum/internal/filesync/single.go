@@ -63,8 +63,8 @@ func (s *Single) Lock(ctx context.Context, waiting func()) (unlock func(), err e
 	}
 }
 
-// Write installs data unless the file already has it, and records that a reload is due. A symbolic link at Path is replaced, not
-// written through. The caller must hold the lock.
+// Write installs data unless the file already has it. If there is a reload command, it first records that a reload is due. A
+// symbolic link at Path is replaced, not written through. The caller must hold the lock.
 func (s *Single) Write(ctx context.Context, data []byte) (written bool, err error) {
 	root, err := os.OpenRoot(filepath.Dir(s.Path))
 	if err != nil {

@@ -44,8 +44,9 @@ func (v *View) Close() {
 	}
 }
 
-// Keys returns the newest keys. With several prefixes, it reads them again at one revision. Their watches advance independently,
-// so their snapshots could show only part of a transaction.
+// Keys returns the keys at one revision. With one prefix, that is the newest snapshot of its watch, which may lag behind the
+// store. With several prefixes, it reads the keys again, because their watches advance independently, so their snapshots could
+// show only part of a transaction.
 func (v *View) Keys(ctx context.Context) (Set, error) {
 	v.look()
 	if len(v.views) == 1 {

@@ -27,7 +27,7 @@ type Record struct {
 	Mod, Create, Version, Lease int64
 	Sub                         uint32       // the put's index among the changes of its revision
 	Size                        uint32       // the length of the value
-	TTL                         int64        // the key's own time to live, in milliseconds; 0 for none
+	TTL                         int64        // the key's time to live in milliseconds, which may come from its bucket; 0 for none
 	OwnTTL                      int64        // see kvpb.KeyValue.OwnTtlMillis; pending.Source.Head may leave it out
 	Value                       []byte       // nil if the value is in chunks that were not read
 	Owned                       bool         // the key was created through a bucket

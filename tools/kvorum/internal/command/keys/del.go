@@ -182,8 +182,9 @@ const (
 // longDeleteKeys is the number of keys from which a delete in one revision can block other writes for a second.
 const longDeleteKeys = 5 * partKeys
 
-// deleteParts deletes the current keys of a span in several revisions. After each step, it pauses for as long as that step took,
-// so that other writes can proceed.
+// deleteParts deletes the current keys of a span in several revisions. Each step deletes an interval, including any keys that
+// were created in it since the listing. After each step, deleteParts pauses for as long as that step took, so that other writes
+// can proceed.
 func (d *deletion) deleteParts(ctx context.Context, span client.Span) error {
 	ctx = client.OneStore(ctx)
 	now, err := d.c.Range(ctx, span, client.CountOnly())

@@ -19,8 +19,8 @@ const tryOnce time.Duration = -1
 // lookAtLease is the longest interval between two checks of the time that the lock's lease has left.
 const lookAtLease = 250 * time.Millisecond
 
-// If the session cannot be renewed, the command under a lock gets SIGTERM when 1/askAt of the TTL is left, and SIGKILL when
-// 1/killAt is left. So it has ended before the next holder begins.
+// If the session cannot be renewed, the command under a lock gets SIGTERM when 1/askAt of the TTL is left, and SIGKILL at the
+// latest when 1/killAt is left. So it has ended before the next holder begins.
 const (
 	askAt  = 5
 	killAt = 10
