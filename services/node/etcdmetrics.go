@@ -10,8 +10,8 @@ import (
 	"github.com/kvorum/kvorum/libs/monitor"
 )
 
-// etcdFamilies are the metrics of an etcd member that its standard alerts and dashboards use. The
-// count of leader changes is in raftnode, and the gateway adds the metrics of calls.
+// etcdFamilies are the metrics of an etcd member that etcd's standard alerts and dashboards use. Package raftnode exports the
+// count of leader changes, and the etcd gateway adds the metrics of gRPC calls.
 var etcdFamilies = append(
 	slices.Concat(
 		etcdstatus.Gauges((*sample).status),
@@ -38,7 +38,8 @@ func (n *Node) alarms() []string {
 	return alarms
 }
 
-// health is a monitor.Health with etcd's reasons.
+// health implements monitor.Health. It returns why the node is unhealthy, in the words of etcd's health endpoint, or "" if the
+// node is healthy.
 func (m *metrics) health(ctx context.Context, excluded []string, serializable bool) string {
 	n := m.node.Load()
 	switch {

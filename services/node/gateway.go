@@ -22,14 +22,15 @@ const gatewayMax = 3 * time.Second
 // minProgressInterval is etcd's lower bound of --watch-progress-notify-interval.
 const minProgressInterval = 100 * time.Millisecond
 
-// Gateway serves etcd's API in the node's process until ctx ends. Then it sends its clients
-// elsewhere and lets calls finish until Host.Gone is closed. An error stops the node.
+// Gateway serves etcd's API in the node's process until ctx ends. Then it tells its clients to connect to another node, and lets
+// the calls in progress finish until Host.Gone is closed. If Gateway returns an error, the node stops.
 type Gateway func(ctx context.Context, h Host) error
 
-// Host has the gateway's settings, and is the client.Node through which it reaches its node.
+// Host holds the settings of the etcd gateway. It also implements client.Node, through which the gateway reaches the node in the
+// same process.
 type Host struct {
 	Listen    string   // host:port for clients
-	Advertise []string // URLs of the gateway; if empty, it learns them from its clients
+	Advertise []string // the gateway's URLs; if empty, the gateway learns them from its clients
 	Token     string   // authenticates the gateway
 	Certs     *certs.Source
 	Logger    *slog.Logger
@@ -41,7 +42,8 @@ type Host struct {
 	ProgressInterval           time.Duration // see Config.EtcdProgressInterval
 	MaxRequestBytes            int           // as in Config
 	ElectionTimeout            time.Duration // as in Config
-	// Monitor is the node's. It has etcd's metrics of a member, and the gateway adds those of its calls.
+	// Monitor is the node's registry of metrics. It already has the metrics of an etcd member, and the gateway adds the metrics
+	// of its gRPC calls.
 	Monitor *monitor.Monitor
 
 	node *Node
@@ -59,7 +61,7 @@ func (h Host) Answer(ctx context.Context, m *nats.Msg, timeout <-chan time.Time)
 // Partitioned reports whether the node has no usable leader while other nodes may have one.
 func (h Host) Partitioned() bool { return h.node.reporter.Partitioned() }
 
-// etcdURLs returns the URLs of the gateway, given its advertised address, which may be empty.
+// etcdURLs returns the URLs of the etcd gateway. at is the gateway's advertised address, which may be empty.
 func (c *Config) etcdURLs(at string) []string {
 	switch {
 	case len(c.EtcdAdvertise) > 0 && c.EtcdListen != "":
@@ -93,7 +95,7 @@ type gateway struct {
 	ended chan struct{}
 }
 
-// startGateway starts the gateway, if one is configured. It ends with the node.
+// startGateway starts the etcd gateway, if one is configured. The gateway stops when the node stops.
 func (n *Node) startGateway(m *monitor.Monitor) *gateway {
 	ctx, cancel := context.WithCancel(n.ctx)
 	g := &gateway{cancel, make(chan struct{})}

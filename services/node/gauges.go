@@ -20,7 +20,7 @@ const scrapeTimeout = time.Second
 // sample is the state of a node at one scrape.
 type sample struct {
 	*Node
-	progress // zero if consensus does not answer
+	progress // zero if the consensus goroutine does not answer in time
 	role     replica.Role
 	state    *mvcc.Published
 	load     server.Load
@@ -34,7 +34,7 @@ type progress struct {
 	silence   time.Duration // the time since the leader was last heard
 }
 
-// scrape calls read with a sample, if a node runs.
+// scrape takes a sample of the node's state for the metrics, and passes it to read. It does nothing while no node runs.
 func (m *metrics) scrape(read func(*sample)) {
 	m.scraping.Lock()
 	defer m.scraping.Unlock()

@@ -32,7 +32,7 @@ type KeyValue struct {
 	Start func(ctx context.Context, h KeyValueHost) (wait func(), err error)
 }
 
-// KeyValueHost has the service's settings, and is how it reaches its node.
+// KeyValueHost holds the settings of the KeyValue service, and gives that service access to the node in the same process.
 type KeyValueHost struct {
 	Name, Domain string
 	Bus          *natsbus.ClientBus
@@ -47,19 +47,20 @@ func (h KeyValueHost) Submit(principal string, m *nats.Msg, done func(*nats.Msg)
 	return h.node.server.Submit(principal, m, done)
 }
 
-// RefusesPlainWrite reports whether a write without a reply subject, in an account, must be dropped.
+// RefusesPlainWrite reports whether a KeyValue write that arrived in the given NATS account without a reply subject must be
+// dropped. See leaflinks.ReplyGuard.
 func (h KeyValueHost) RefusesPlainWrite(account, subject string) bool {
 	return h.node.replyGuard.RefusesPlainWrite(account, subject)
 }
 
-// AdmitWatch counts a consumer among the watches of a principal until release is called. It fails if the user's limit of watches
+// AdmitWatch counts a KeyValue consumer toward the principal's limit of watches until release is called. It fails if that limit
 // is reached. end is called if the limit is later lowered and leaves no room for the consumer.
 func (h KeyValueHost) AdmitWatch(principal, connection string, end func(error)) (release func(), err error) {
 	return h.node.usage.AdmitConsumer(principal, connection, end)
 }
 
-// ListDurable adds a durable consumer to the node's list of clients until unlist is called. It is shown only while no client uses
-// it. idle returns for how long it has been unused, or 0. remove deletes the consumer.
+// ListDurable adds a durable consumer to the node's list of clients until unlist is called. The list shows the consumer only
+// while no client uses it. idle returns for how long the consumer has been unused, or 0. remove deletes the consumer.
 func (h KeyValueHost) ListDurable(principal, name string, idle func() time.Duration, remove func()) (unlist func()) {
 	return h.node.usage.ListDurable(principal, name, idle, remove)
 }
@@ -69,7 +70,8 @@ func (h KeyValueHost) Revision() int64 { return h.node.raft.State().Revision }
 
 // Supported returns an error while the cluster version does not support buckets.
 func (h KeyValueHost) Supported() error {
-	behind := h.node.raft.Behind() // then the version may be out of date
+	// A node that is behind the leader may have an outdated cluster version.
+	behind := h.node.raft.Behind()
 	err := roster.Require(h.node.raft.State().Roster, roster.Version3, "the NATS KeyValue API")
 	if err != nil && behind {
 		return api.Errorf(api.KindUnavailable, "this node is catching up or has no leader: try again, or use another node")
@@ -97,7 +99,7 @@ func (h KeyValueHost) Lost(revision int64) bool {
 	return r.GetLostAfter() < revision && revision < r.GetLostBefore()
 }
 
-// Purged returns the revision before which values may have been both purged and compacted.
+// Purged returns the revision before which values may have been both purged and compacted, as of the node's applied state.
 func (h KeyValueHost) Purged() int64 { return h.node.raft.State().Purged }
 
 // ElectionTimeout returns the setting from which the service derives its timeouts.
@@ -111,7 +113,7 @@ func (h KeyValueHost) AllowsTTL(bucket string) bool {
 // Term returns the term of the leader to which the node sends writes, or 0 if there is none.
 func (h KeyValueHost) Term() uint64 { return h.node.server.WriteTerm() }
 
-// Stamp returns the stamp of a request that arrives now.
+// Stamp returns the stamp (see package stamp) that the node gives a request that arrives now.
 func (h KeyValueHost) Stamp() stamp.Stamp { return h.node.server.Stamper.Stamp() }
 
 // Current reports whether the node follows a leader, and keeps up with it.
@@ -137,7 +139,8 @@ func (c *Config) checkDomain() error {
 	return nil
 }
 
-// prepareKeyValue fails early if the program lacks the service, and otherwise adds its metrics.
+// prepareKeyValue fails early if --nats-kv is set but the program lacks the KeyValue service. If the program has the service, it
+// registers the service's metrics.
 func (c *Config) prepareKeyValue(m *metrics) error {
 	switch {
 	case !c.NatsKV:
@@ -149,7 +152,7 @@ func (c *Config) prepareKeyValue(m *metrics) error {
 	return nil
 }
 
-// startKeyValue starts the service, if it is wanted. It ends with the node.
+// startKeyValue starts the KeyValue service if --nats-kv is set. The service stops when the node stops.
 func (n *Node) startKeyValue() (wait func(), err error) {
 	if !n.cfg.NatsKV {
 		return func() {}, nil
@@ -161,7 +164,8 @@ func (n *Node) startKeyValue() (wait func(), err error) {
 	return wait, nil
 }
 
-// finishPlainWrites delays a graceful stop for the KeyValue writes without a reply subject.
+// finishPlainWrites delays a graceful stop while KeyValue writes that have no reply subject are still in progress, up to a
+// timeout.
 func (n *Node) finishPlainWrites() {
 	ctx, cancel := context.WithTimeout(n.ctx, n.cfg.timing().Stop())
 	defer cancel()

@@ -18,7 +18,7 @@ func listenerFlags(fs *pflag.FlagSet, listeners *natsbus.Doors) (origins *string
 	return origins
 }
 
-// exposedListeners returns the client listeners beyond loopback that require no certificate, each
+// exposedListeners returns the client listeners that are not bound to a loopback address and require no client certificate, each
 // as "PROTOCOL ADDRESS".
 func (c *Config) exposedListeners() (exposed []string) {
 	if c.ClientCertAuth {

@@ -11,8 +11,8 @@ import (
 	"github.com/kvorum/kvorum/services/node/internal/routing"
 )
 
-// metrics are the node's metrics and probes. They last as long as the process, whereas a rebuild
-// replaces the Node. Counters are here; gauges are read at each scrape (gauges.go).
+// metrics holds the node's metrics and health probes. They last as long as the process, whereas the Node is replaced when corrupt
+// data is rebuilt. This struct has the counters. Gauges are read at each scrape (gauges.go).
 type metrics struct {
 	monitor  *monitor.Monitor
 	requests *monitor.Requests
@@ -36,7 +36,7 @@ func newMetrics() *metrics {
 	return m
 }
 
-// attach exposes a running node. detach must be called before its store is closed.
+// attach makes the metrics and probes report on a running node. detach must be called before that node's store is closed.
 func (m *metrics) attach(n *Node) (detach func()) {
 	m.damaged.Store(false)
 	m.node.Store(n)

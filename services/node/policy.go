@@ -15,7 +15,7 @@ import (
 	"github.com/kvorum/kvorum/services/node/internal/authn"
 )
 
-// policy returns what the node enforces and offers now.
+// policy returns the settings that the node currently enforces and the services that it offers, for comparison with other nodes.
 func (n *Node) policy() *kvpb.Policy {
 	c := n.cfg
 	p := policy.New(policy.Node, n.data.Name, c.MayDiffer)

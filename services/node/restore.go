@@ -23,7 +23,7 @@ import (
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
 )
 
-// bumpMax keeps revisions far from overflowing.
+// bumpMax is the largest value of --bump-revision. It keeps revisions far from overflowing.
 const bumpMax = 1 << 60
 
 // errUnfinished means that the directory holds a partial restore.
@@ -91,9 +91,9 @@ func readRestoreFlags(args []string) (r bootstrap.Restore, err error) {
 	return r, nil
 }
 
-// warnOfCopiedSettings warns of settings that a restore ignores, but with which the other nodes
-// may not find the restored one. They typically come from the file of a node that joined the lost
-// cluster. They are no error, because each of them can also be right.
+// warnOfCopiedSettings warns of node settings that a restore ignores, but that may keep the other nodes from finding the restored
+// node. Such settings typically come from the configuration file of a node that had joined the lost cluster. They cause only a
+// warning, because each of them can also be correct.
 func warnOfCopiedSettings(nodeFlags *pflag.FlagSet, self Peer) {
 	setting := func(name string) string { return nodeFlags.Lookup(name).Value.String() }
 	if setting("join") != "" || setting("replaces") != "" {

@@ -20,11 +20,12 @@ const (
 	modeRevision = "revision"
 )
 
-// hoursMax is the largest number of revisions that gets a warning, because the user may have meant hours, as in etcd.
+// hoursMax is the largest bare number in --auto-compaction-retention that causes a warning. Kvorum reads the number as revisions,
+// but the user may have meant hours, as in etcd.
 const hoursMax = 1000
 
-// ParseRetention reads a duration ("1h"), a number of revisions ("10000") or "0". A
-// mode demands one of the two, and with periodic a bare number means hours.
+// ParseRetention parses a duration ("1h"), a number of revisions ("10000") or "0". The mode "revision" requires a number. The
+// mode "periodic" requires a duration, and reads a bare number as hours. The empty mode accepts both forms.
 func ParseRetention(mode, s string) (Retention, error) {
 	n, notNumber := strconv.ParseInt(s, 10, 64)
 	number := notNumber == nil && n >= 0

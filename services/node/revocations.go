@@ -20,7 +20,8 @@ func (c *Config) restoreRevocations() {
 	}
 }
 
-// saveRevocations keeps the copy current until the node stops, and saves it once more then.
+// saveRevocations keeps the saved copy of the certificate revocation lists up to date. It saves the copy once more when the node
+// stops, and then returns.
 func (n *Node) saveRevocations() {
 	c := n.cfg
 	if c.Certs == nil {

@@ -1,5 +1,5 @@
-// Package addressprobe checks that the addresses which members advertise accept TCP connections.
-// It sends nothing on them. Results are reused, so the rate of connections is bounded however often it is asked.
+// Package addressprobe checks that the addresses which members advertise accept TCP connections. It sends nothing on those
+// connections. Results are cached, so the rate of connections is bounded however often Probe is called.
 package addressprobe
 
 import (
@@ -19,7 +19,7 @@ const (
 	failureKept = 2 * time.Second
 )
 
-// Prober has the recent results. The zero value is ready, and only one goroutine may use it.
+// Prober caches the results of recent probes. The zero value is ready for use, and only one goroutine may use it.
 type Prober struct{ results map[string]*result }
 
 type result struct {
@@ -62,7 +62,7 @@ func dial(ctx context.Context, address string, timeout time.Duration) result {
 		return result{expires: time.Now().Add(successKept)}
 	}
 	if op := new(net.OpError); errors.As(err, &op) {
-		err = op.Err // without the address
+		err = op.Err // the inner error does not repeat the address
 	}
 	return result{err.Error(), time.Now().Add(failureKept)}
 }

@@ -14,9 +14,9 @@
 //  3. [Ticket.AdmitID] and [Ticket.AdmitWait], once the request is authorized: it takes part of its sender's share of the
 //     remembered message ids (messageids.go), and of the waiting requests.
 //
-// A [Ticket] records what a request holds, and [Ticket.Release] gives all of it back. The server checks the user's rate limits
-// and the disk space between these steps. Reads and polls are charged for the memory of their replies while they run, because
-// their size is not known in advance.
+// A [Ticket] records the resources that a request holds, and [Ticket.Release] gives all of them back. Between the steps above,
+// the server checks the user's rate limits and the disk space. Reads and polls are charged for the memory of their replies while
+// they run, because the size of a reply is not known in advance.
 //
 // Waiting must not reorder puts, deletes, transactions and the other ordered operations (wire.Operation.Ordered). When such a
 // write is queued or delayed, the later ordered writes from the same connection wait behind it (burst.go and order.go). Only the
@@ -40,8 +40,9 @@ const (
 	// requestBytes is the overhead charged for each request.
 	requestBytes = 2 << 10
 
-	// A single sender can take up to writeBytesShare of the pool of writes, and up to readBytesShare of the pool of reads and of
-	// the pool of batches. It can take up to reservedBytesShare of each of the two pools that bulk traffic cannot fill.
+	// These are the bytes that a single sender can take of each pool of Control. writeBytesShare applies to the pool of writes,
+	// and readBytesShare to the pools of reads and of batches. reservedBytesShare applies to the pools reserved and admin, which
+	// bulk traffic cannot fill.
 	writeBytesShare    = 24 << 20
 	readBytesShare     = 48 << 20
 	reservedBytesShare = 4 << 20
@@ -52,12 +53,12 @@ type Control struct {
 	writes   *fair.Pool // all requests that the leader answers
 	reads    *fair.Pool
 	batches  *fair.Pool // each part of a batch is also admitted as a request of its own
-	waits    *fair.Pool // for a lock or for a change of its holder
-	reserved *fair.Pool // renewals, releases, status and administration
-	admin    *fair.Pool // root and Kvorum's services, once another pool has refused them
+	waits    *fair.Pool // requests that wait for a lock or for a change of its holder
+	reserved *fair.Pool // lease renewals, lock releases, status and administration
+	admin    *fair.Pool // small requests of root and Kvorum's services that another pool has refused
 
 	penalties fair.Usage // bytes of requests whose replies are delayed: see penalty.go
-	ids       fair.Usage // each sender's usage of the window of message ids, while that is filling up
+	ids       fair.Usage // each sender's usage of the memory for message ids, while that memory is filling up
 	bursts    *burstQueue
 	order     writeOrder
 }
@@ -101,19 +102,20 @@ func (r Request) reserved() bool {
 	return r.Op.Reserved && !r.InBatch
 }
 
-// Ticket is what one request holds. It belongs to the goroutine that has the request, and must not be copied once it is used.
+// Ticket records the resources that one request holds. It belongs to the goroutine that is handling the request, and must not be
+// copied once it is used.
 type Ticket struct {
 	control  *Control
 	sender   fair.Sender
 	pool     *fair.Pool // nil if the request is in no pool
-	bytes    int64      // what the request holds of pool
-	own      int64      // what its sender held of pool at admission, including bytes
+	bytes    int64      // the bytes that the request holds of pool
+	own      int64      // the bytes that the sender held of pool at admission, including this request
 	priority replica.Priority
 
-	largeBytes   int64  // its part of burstQueue.active
-	penaltyBytes int64  // what counts against its sender while its reply is delayed; 0 without a penalty
-	chargesID    bool   // its reply counts toward its sender's share of message ids
-	place        *place // its entry in writeOrder, if it or an earlier write is delayed
+	largeBytes   int64  // the request's part of burstQueue.active
+	penaltyBytes int64  // the bytes charged to the sender while the reply is delayed; 0 without a penalty
+	chargesID    bool   // whether the reply counts toward the sender's share of message ids
+	place        *place // the entry in writeOrder, if this or an earlier write is delayed
 }
 
 // Ticket returns a ticket that holds nothing, and has no sender yet.
@@ -128,7 +130,7 @@ func (t *Ticket) SetSender(sender fair.Sender) {
 	t.sender = sender
 }
 
-// Priority returns how the request is scheduled. It is lower the more its sender has in progress.
+// Priority returns the priority with which the request is scheduled. A sender with many bytes in progress gets a lower priority.
 func (t *Ticket) Priority() replica.Priority { return t.priority }
 
 // Admit puts the request into a pool, and fails if its sender's share of that pool is used up. privileged reports whether the
@@ -159,8 +161,8 @@ func (t *Ticket) Admit(r Request, privileged func() bool) error {
 	return ErrShare(what)
 }
 
-// AdmitWait moves a request that may wait for a lock or an election to a pool of its own, so that
-// it does not hold up writes for minutes.
+// AdmitWait moves a request that may wait for a lock or an election to the pool of waiting requests. Otherwise the request could
+// take up room in the pool of writes for minutes.
 func (t *Ticket) AdmitWait(bodyBytes int) error {
 	if !t.take(t.control.waits, int64(max(bodyBytes, requestBytes))) {
 		return ErrShare("waits for locks and elections")
@@ -168,7 +170,8 @@ func (t *Ticket) AdmitWait(bodyBytes int) error {
 	return nil
 }
 
-// Release gives back all that the request holds, and lets the writes behind it continue. It must be called once.
+// Release gives back all resources that the request holds, and lets the writes that wait behind the request continue. It must be
+// called once.
 func (t *Ticket) Release() {
 	t.leave()
 	t.control.bursts.end(t)

@@ -13,20 +13,22 @@ import (
 // all, and still has room for small writes.
 const largeBytesMax = 16 << 20
 
-// burstQueue makes large writes wait for each other, instead of letting the pool of writes refuse them. They wait unparsed,
-// because a write in progress takes several times its size in memory. Senders are served round-robin.
+// burstQueue makes large writes wait for each other, so that the pool of writes need not refuse them. The writes wait before they
+// are parsed, because a write in progress takes several times its size in memory. Senders are served round-robin.
 //
 // Invariant: while a write waits, all later writes of its source wait behind it, which keeps their order.
 type burstQueue struct {
-	memory    *fair.Pool   // of the writes that wait
+	memory    *fair.Pool   // counts the bytes of the waiting writes
 	active    atomic.Int64 // the bytes of large writes in progress
 	activeMax int64
 	wake      wait.Signal
 
 	mu sync.Mutex
-	// waiting has the writes of each source in order. A write stays in it until it has been dispatched.
+	// waiting has the queued writes of each source, in the order of their arrival. A write is removed only after it has been
+	// dispatched.
 	waiting map[Source][]waitingWrite
-	// turns has one entry for each source in waiting, except for the source whose write is being dispatched.
+	// turns is the round-robin order of the sources. It has one entry for each source in waiting, except for the source whose
+	// write is being dispatched.
 	turns fair.Queue[Source]
 }
 
@@ -37,8 +39,8 @@ type Source struct{ Principal, Connection string }
 type Write struct {
 	Request
 	Source Source
-	// Identify returns the write's sender, and Dispatch continues the write when its turn comes. Both are called only if it must
-	// wait.
+	// Identify returns the write's sender, and Dispatch resumes the handling of the write when it leaves the queue. Both are
+	// called only if the write must wait.
 	Identify func() fair.Sender
 	Dispatch func()
 }
@@ -53,12 +55,14 @@ func newBurstQueue(share int64) *burstQueue {
 	return &burstQueue{memory: fair.NewPool(share), activeMax: min(fair.UploadBytes(), largeBytesMax), wake: wait.NewSignal(), waiting: map[Source][]waitingWrite{}}
 }
 
-// MayWait reports whether the caller must call Queue for a request. For most requests, it need not.
+// MayWait reports whether a request may have to wait in the queue of large writes, in which case the caller must call
+// Ticket.Queue. It is false for most requests.
 func (c *Control) MayWait(r Request) bool {
 	return r.Op.Ordered && (r.large() || c.bursts.memory.Used() > 0) && !r.reserved()
 }
 
-// Queue queues a write if it must wait. Otherwise the caller dispatches it, or fails it with the error.
+// Queue queues a write if it must wait for large writes in progress. If queued is false, the caller must dispatch the write
+// itself, or fail the write if err is not nil.
 func (t *Ticket) Queue(w Write) (queued bool, err error) {
 	q := t.control.bursts
 	q.mu.Lock()
@@ -81,15 +85,16 @@ func (t *Ticket) Queue(w Write) (queued bool, err error) {
 	return true, nil
 }
 
-// schedule queues a source for its next turn. New connections share one allowance of memory, but each gets its own turn. With a
-// shared turn, the last of n new connections would wait for n rounds of all other senders, and its later writes behind it.
+// schedule adds a source to the round-robin order in which waiting writes are dispatched. New connections share one allowance of
+// memory, but each is scheduled separately. If they shared one place in the order, the last of n new connections would wait for n
+// rounds of all other senders, and its later writes would wait too.
 func (q *burstQueue) schedule(sender fair.Sender, from Source) {
 	q.turns.Push(fair.Named(sender.Name), from)
 }
 
 func (r Request) large() bool { return len(r.Body) > fair.LargeBytes }
 
-// begin counts a large write as in progress, until end.
+// begin counts the bytes of a large write as in progress, until burstQueue.end is called.
 func (q *burstQueue) begin(t *Ticket, r Request) {
 	if r.large() {
 		t.largeBytes = r.size()

@@ -16,25 +16,28 @@ import (
 const (
 	// idRetention is how long a message id is remembered at least.
 	idRetention = api.DedupMinMillis * time.Millisecond
-	// idReserveBytes is the part of the window of message ids that is reserved for urgent writes.
+	// idReserveBytes is reserved for urgent writes in the deduplication window, the bounded memory in which the state machine
+	// remembers message ids.
 	idReserveBytes = mvcc.IDRoomMax / 64
-	// idSharedBelow is the free room in the window below which each sender's usage is tracked and limited.
+	// idSharedBelow is the free room in the deduplication window of message ids below which each sender's usage is tracked and
+	// limited.
 	idSharedBelow = mvcc.IDRoomMax / 4 * 3
 )
 
-// ageIDs halves each sender's recorded usage of the window twice per retention period, until ctx ends.
+// ageIDs halves each sender's recorded usage of the deduplication window twice per idRetention, until ctx ends.
 func (c *Control) ageIDs(ctx context.Context) {
 	for wait.Idle(ctx, idRetention/2) {
 		c.ids.Halve()
 	}
 }
 
-// AdmitID fails if a write's sender has used its share of the window of message ids. room is the free space in that window.
+// AdmitID fails if a write's sender has used its share of the deduplication window, the bounded memory in which the state machine
+// remembers message ids. room is the free space in that window.
 func (t *Ticket) AdmitID(room int64) error {
 	if room >= idSharedBelow || t.priority == replica.Urgent {
 		return nil
 	}
-	// Each of the sender's writes in flight may have the largest reply.
+	// Assume that each of the sender's writes in flight will be remembered with a reply of the maximum size.
 	room -= idReserveBytes + t.own/requestBytes*api.DedupResultBytes
 	if !fair.WithinShare(t.control.ids.Of(t.sender), room) {
 		return api.Errorf(api.KindOverloaded, "this user or connection has used its share of the message ids of the last %v: write more slowly, or ask for smaller replies", idRetention)
@@ -50,7 +53,7 @@ func (t *Ticket) ChargeID(id string, res mvcc.Result) {
 		return
 	}
 	size := proto.Size(res.Response)
-	if size > api.DedupResultBytes { // such a reply is remembered without its results
+	if size > api.DedupResultBytes { // a reply above this size is remembered without its results
 		size = 0
 	}
 	if res.Err != nil {

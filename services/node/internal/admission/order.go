@@ -7,10 +7,9 @@ import (
 	"github.com/kvorum/kvorum/libs/core/replica"
 )
 
-// writeOrder keeps a sender's writes in the order of their arrival while one of them is delayed.
-// Most writes are proposed by the goroutine that receives them, which keeps that order. But a few
-// need a linearizable read first, such as one that a permission in a newer state may allow. The
-// sender's later writes are then proposed after it.
+// writeOrder keeps a sender's writes in the order of their arrival while one of them is delayed. Most writes are proposed by the
+// goroutine that receives them, which preserves that order. A few writes need a linearizable read first, for example a write that
+// this node would deny but a newer state may permit. The sender's later writes are then proposed only after the delayed write.
 type writeOrder struct {
 	// senders is len(queues). While it is 0, writes need not take the mutex.
 	senders atomic.Int64
@@ -19,11 +18,11 @@ type writeOrder struct {
 	queues map[string]*orderQueue // by the sender's name
 }
 
-// orderQueue has a sender's writes from the first delayed one on.
+// orderQueue holds a sender's first delayed write and all its later writes, in the order of their arrival.
 type orderQueue struct {
 	sender string
 	places []*place
-	// advancing is set while a goroutine proposes the writes at the head.
+	// advancing is set while a goroutine is proposing the ready writes at the front of places.
 	advancing bool
 }
 

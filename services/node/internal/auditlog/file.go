@@ -39,8 +39,8 @@ func removeTail(f *os.File, n int) error {
 	return f.Truncate(size)
 }
 
-// CheckWritable returns why the log could not be opened, without creating it. Its directory may
-// be missing if the node creates it along with dataDir.
+// CheckWritable returns an error if the audit log at path could not be opened for writing. It does not create the file. The
+// file's directory may be missing if the node will create that directory along with dataDir.
 func CheckWritable(path, dataDir string) error {
 	switch info, err := os.Stat(path); {
 	case err == nil && info.IsDir():

@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// Records are dropped while this much is waiting for the disk.
+	// New records are dropped while this many records or bytes are waiting to be written to the file.
 	queueRecordsMax = 20_000
 	queueBytesMax   = 32 << 20
 	// retryInterval is how often an idle log tries to report lost records.
@@ -28,7 +28,7 @@ type Log struct {
 	mu      sync.Mutex
 	queue   []Record
 	bytes   int
-	dropped int64 // records dropped after those in queue
+	dropped int64 // the number of records dropped since those in queue were added
 
 	// Owned by Run.
 	lost    int64 // lost records that the file does not report yet
@@ -67,14 +67,14 @@ func (l *Log) Run(ctx context.Context) {
 		}
 	}
 	l.flush()
-	l.flush() // the count of records dropped after the last batch
+	l.flush() // writes the count of records that were dropped after the last batch
 	if l.lost > 0 {
 		l.logger.Error("the audit log is incomplete", "lost", l.lost)
 	}
 }
 
-// flush writes the queue. Its first line carries the count of records lost before it, which
-// is cleared only once that line is in the file.
+// flush writes the queued records to the file. The first of them carries l.lost, the number of records that were lost earlier.
+// l.lost is cleared only once that record is in the file.
 func (l *Log) flush() {
 	l.mu.Lock()
 	records, dropped := l.queue, l.dropped

@@ -8,22 +8,24 @@ import (
 const (
 	// pollInterval is how often a client that keeps polling the same range is recorded.
 	pollInterval = time.Minute
-	// pollsMax bounds the remembered polls. Further ones are all recorded.
+	// pollsMax bounds the polls that are remembered in one interval. A poll that cannot be remembered is written to the audit log
+	// every time.
 	pollsMax = 1024
 )
 
 // Poll identifies who follows the events of which range.
 type Poll struct{ Principal, Key, End string }
 
-// Polls limits how often long polls are recorded, since one follower makes hundreds of them a second. The zero value is ready for
-// use.
+// Polls limits how often long polls for events are written to the audit log, because one client can make hundreds of them a
+// second. The zero value is ready for use.
 type Polls struct {
 	mu    sync.Mutex
 	since time.Time
 	seen  map[Poll]bool
 }
 
-// Due reports whether a poll is the first of its kind in the current interval.
+// Due reports whether a poll should be written to the audit log: whether no poll with the same principal and range is remembered
+// from the current pollInterval.
 func (p *Polls) Due(poll Poll, now time.Time) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

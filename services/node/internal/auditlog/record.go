@@ -1,7 +1,7 @@
 // Package auditlog writes a node's audit log, whose format docs/reference/audit-log.md specifies.
 //
-// Records name keys, users and members, and never contain values or credentials. Adding a
-// record never blocks: while the log runs, each one is either written or counted as lost.
+// Records name keys, users and members, and never contain values or credentials. Adding a record never blocks: while the log
+// runs, each record is either written or counted as lost.
 package auditlog
 
 import "github.com/kvorum/kvorum/libs/api"
@@ -18,7 +18,7 @@ type Record struct {
 	Reads      []string   `json:"reads,omitempty"`
 	Writes     []string   `json:"writes,omitempty"`
 	Lease      string     `json:"lease,omitempty"`
-	Changes    []string   `json:"changes,omitempty"` // of users and roles
+	Changes    []string   `json:"changes,omitempty"` // the changes of users and roles
 	TargetUser string     `json:"target_user,omitempty"`
 	TargetRole string     `json:"target_role,omitempty"`
 	Member     *Member    `json:"member,omitempty"`

@@ -114,7 +114,7 @@ func (r *Record) addTarget(ask proto.Message) {
 		r.Operation += "-" + strings.ToLower(ask.Operation.String())
 	case *kvpb.LeaseInfoRequest:
 		r.Lease = hexID(ask.Id)
-	case interface{ GetRevision() int64 }: // range, compaction, backup
+	case interface{ GetRevision() int64 }: // a range, compaction or backup request
 		r.AtRevision = ask.GetRevision()
 	}
 }
@@ -136,7 +136,7 @@ func (r *Record) addResult(response proto.Message) {
 		r.AuthRevision = resp.AuthRevision
 	case *kvpb.RangeAtResponse:
 		r.AtRevision = resp.AtRevision
-	case interface{ GetPurged() int64 }: // of retained versions, or of a bucket
+	case interface{ GetPurged() int64 }: // a purge of retained versions, or of a bucket
 		r.Deleted = new(resp.GetPurged())
 	case *kvpb.MoveLeaderResponse:
 		r.Member = &Member{Name: resp.Leader}

@@ -90,16 +90,17 @@ func (a *Authenticator) knowsUsers() bool {
 	return a.users.refresh(a.ctx, connectTimeout) == nil
 }
 
-// awaitStamp delays a login with new credentials until the connections with the old credentials are closed, and the node's stamp
-// says so. Before that, the new connection's requests would be refused like those of the old connections.
+// awaitStamp delays a login with new credentials until the connections with the user's old credentials are closed. It waits until
+// the auth revision in the node's request stamps (see package stamp) shows that, or until connectTimeout. Before then, the new
+// connection's requests would be refused like those of the old connections.
 func (a *Authenticator) awaitStamp(u *command.AuthUser) {
 	ctx, cancel := context.WithTimeout(a.ctx, connectTimeout)
 	defer cancel()
 	wait.Until(ctx, func() bool { return a.users.stamped.Load() >= u.Since })
 }
 
-// userUntil is like user, but also accepts workload tokens. It returns the time at which the connection must be closed, or the
-// zero time for never.
+// userUntil is like Authenticator.user, but also accepts workload tokens (JWTs of the issuers in --issuers-file). It also returns
+// the time at which the connection must be closed, or the zero time for never.
 func (a *Authenticator) userUntil(users *auth.View, c natsbus.Credentials) (*command.AuthUser, time.Time, error) {
 	if c.Nkey == "" {
 		if err := a.tokens.checkSize(c.Token); err != nil {

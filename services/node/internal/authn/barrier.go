@@ -15,15 +15,16 @@ import (
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
 )
 
-// appliedMessage asks whether a node has applied an entry. The reply has its applied index.
+// appliedMessage asks another node whether it has applied the log entry at Index. The reply is of the same type, and has that
+// node's applied index.
 type appliedMessage struct {
 	Index uint64 `json:"index"`
 	// Enforced, if not 0, asks whether the node enforces this authEpoch instead: see awaitMembers.
 	Enforced uint64 `json:"enforced,omitempty"`
 }
 
-// authEpoch orders the states of users and roles. The auth revision alone does not: as in
-// etcd, every change raises it except enabling authentication.
+// authEpoch returns a number that orders the states of users and roles. The auth revision alone does not order them: as in etcd,
+// every change raises the auth revision, except enabling authentication.
 func authEpoch(s *auth.State) uint64 {
 	if s.Settings.Enabled {
 		return 2*s.Settings.Revision + 1
@@ -34,17 +35,17 @@ func authEpoch(s *auth.State) uint64 {
 // AwaitBarrier blocks until the events in p may be sent to the fan-outs. It returns false if ctx ends first.
 //
 // Most changes of users are acknowledged only after the affected connections are closed. That is impossible for enabling
-// authentication, because the reply travels on one of those connections. Instead, anonymous subscribers are kept from later
-// events: only a node that has applied the change has such events, and it withholds them until all members have closed their
-// anonymous connections.
+// authentication, because the reply travels on one of those connections. Instead, this barrier keeps later events from anonymous
+// subscribers. Only a node that has applied the change has later events, and that node withholds them until all members have
+// closed their anonymous connections.
 func (e *Enforcer) AwaitBarrier(ctx context.Context, p *mvcc.Published) bool {
 	return wait.Until(ctx, func() bool {
 		return p.Judge == nil || (e.enforced.Load() >= authEpoch(p.Auth) && e.waiting.Load() == 0)
 	})
 }
 
-// awaitMembers returns when the other members have closed the connections that an authEpoch
-// forbids. It gives up on an unreachable member after AuthBarrier, and on a slow one when a write would time out.
+// awaitMembers returns when the other members have closed the connections that the users and roles of an authEpoch forbid. It
+// gives up on an unreachable member after Timing.AuthBarrier, and on a slow member after the timeout of a request.
 func (e *Enforcer) awaitMembers(ctx context.Context, epoch uint64) {
 	scale := e.view.Options.Timing
 	ask := appliedMessage{Index: e.raft.State().Index, Enforced: epoch}
@@ -68,7 +69,8 @@ func (e *Enforcer) awaitMembers(ctx context.Context, epoch uint64) {
 	wg.Wait()
 }
 
-// Lagging names the members that do not enforce this node's current users within a timeout.
+// Lagging returns the names of the members that do not confirm, within a timeout, that they enforce this node's current users and
+// roles.
 func (e *Enforcer) Lagging(ctx context.Context) (names []string) {
 	index := e.raft.State().Index
 	replies := cluster.Broadcast[appliedMessage](ctx, e.peers, cluster.SubjectApplied, appliedMessage{Index: index})

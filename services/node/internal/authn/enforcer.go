@@ -59,9 +59,10 @@ func (e *Enforcer) current() bool { return e.users.current().state == e.revised.
 
 // Observer is told of the steps in which a change is enforced.
 type Observer interface {
-	// Revoked is called first, whenever a principal may have lost rights.
+	// Revoked is called whenever a principal may have lost rights, before any connection is closed for that change.
 	Revoked()
-	// Enforced says that all connections are closed whose user's credentials have changed at or before an auth revision.
+	// Enforced is called once the connections are closed of all users whose credentials changed at or before the given auth
+	// revision.
 	Enforced(revision uint64)
 }
 
@@ -107,16 +108,16 @@ func (e *Enforcer) enforce(ctx context.Context, o Observer) {
 	e.reviseConnections()
 }
 
-// complies records that the connections comply with a state of the users. It updates the stamp first, because the reply to the
-// change waits only for e.revised.
+// complies records that the open connections comply with a state of the users and roles. It updates the auth revision in the
+// node's request stamps (see package stamp) before e.revised, because the reply to the change waits only for e.revised.
 func (e *Enforcer) complies(users *auth.State, o Observer) {
 	o.Enforced(users.Settings.Revision)
 	e.users.stamped.Store(users.Settings.Revision)
 	e.revised.Store(users)
 }
 
-// RecordEnabled copies whether authentication is enabled from the state to the cluster view, which keeps that setting if the node
-// loses its state. While the state is behind, the setting can only be turned on.
+// RecordEnabled copies the setting of whether authentication is enabled from the state to the cluster view, which keeps the
+// setting if the node loses its state. While the state is behind the leader's, the copy can be turned on but not off.
 func (e *Enforcer) RecordEnabled() {
 	enabled := e.raft.State().Judge != nil
 	if (enabled || !e.raft.Behind()) && e.view.AuthEnabled.Swap(enabled) != enabled {

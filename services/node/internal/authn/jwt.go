@@ -97,8 +97,8 @@ func (t *JWT) signed(token string) bool {
 // LogAttrs describes the key without revealing it.
 func (t *JWT) LogAttrs() []any { return []any{"algorithms", t.methods, "signing", t.sign != nil} }
 
-// Digest returns a short hash by which nodes compare their keys, or "" for nil. It is too short to confirm a guess of a shared
-// secret.
+// Digest returns a short hash by which nodes compare their keys, or "" if t is nil. The hash is too short to confirm a guess of a
+// shared secret.
 func (t *JWT) Digest() string {
 	if t == nil {
 		return ""

@@ -13,8 +13,9 @@ import (
 // VerifyOwnLogin checks the credentials of a user who changes their own password: the token that a gateway presents, or else
 // current_password. It returns the value for Command.VerifiedSince, and must be called before Seal.
 //
-// For wrong credentials it returns 0 and no error, and the change is denied when it is applied. That way a retry, whose
-// current_password is outdated by the first attempt, still gets the original reply.
+// For wrong credentials it returns 0 and no error, and the state machine denies the change when it is applied. This is for
+// retries: after the first attempt has changed the password, a retry has an outdated current_password, but must still get the
+// original reply.
 func (a *Authenticator) VerifyOwnLogin(ctx context.Context, from, principal, source string, h nats.Header, ask *kvpb.AuthChangeRequest) (uint64, error) {
 	p := a.raft.State()
 	login := p.Judge.OwnLogin(principal, ask)

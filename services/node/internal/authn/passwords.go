@@ -29,7 +29,7 @@ const (
 // key of this process, so reconnects and repeated wrong passwords are cheap.
 type passwords struct {
 	hashing *fair.Semaphore
-	ofRoot  *fair.Semaphore // for the user root, so that the logins of others cannot lock it out
+	ofRoot  *fair.Semaphore // used instead of hashing for root, so that the logins of others cannot lock root out
 	key     [32]byte
 
 	mu      sync.Mutex
@@ -71,7 +71,7 @@ func (p *passwords) verify(ctx context.Context, from, name, password string, has
 
 var errLoginsWait = api.Errorf(api.KindOverloaded, "too many pending password checks: try again in a moment")
 
-// hash runs fn, which hashes a password, if its turn comes before ctx ends.
+// hash runs fn, which hashes a password, once a slot of p.hashing is free. It fails if ctx ends first.
 func (p *passwords) hash(ctx context.Context, from string, fn func()) error {
 	return inTurn(ctx, p.hashing, from, fn)
 }
@@ -88,7 +88,8 @@ func inTurn(ctx context.Context, slots *fair.Semaphore, from string, fn func()) 
 func (p *passwords) code(name, password string, hashed []byte) (code [sha256.Size]byte) {
 	mac := hmac.New(sha256.New, p.key[:])
 	for _, part := range []string{name, string(hashed), password} {
-		fmt.Fprintf(mac, "%d:%s", len(part), part) // with their lengths, since a name or password can contain any separator
+		// Each part is prefixed with its length, because a name or password can contain any separator.
+		fmt.Fprintf(mac, "%d:%s", len(part), part)
 	}
 	return [sha256.Size]byte(mac.Sum(nil))
 }

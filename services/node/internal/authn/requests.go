@@ -19,8 +19,9 @@ import (
 // connection is still anonymous for a moment after authentication is enabled, so tokens are accepted on anonymous connections
 // too. That is safe, because whoever has a token could log in with it anyway.
 //
-// login says that the request is kv.auth.login. Only that request may present a workload token. It counts as anonymous here, and
-// Login verifies the token later, because that can block.
+// login says that the request is kv.auth.login. Only that request may present a workload token (a JWT of an issuer in
+// --issuers-file). Principal treats such a request as anonymous, and leaves the verification of the token to Login, because it
+// can block.
 func (a *Authenticator) Principal(from string, h nats.Header, login bool) (string, error) {
 	users, token := a.raft.State().Judge, h[api.HeaderToken]
 	switch {
@@ -39,9 +40,9 @@ func (a *Authenticator) Principal(from string, h nats.Header, login bool) (strin
 	return "", err
 }
 
-// Login exchanges credentials for a token. If the request has no user name, it exchanges a client's token for a gateway's session
-// token instead. from is the principal of the connection, and source identifies the sender for its fair share of password
-// hashing.
+// Login exchanges credentials for a token. If the request has no user name, Login instead exchanges a client's token for a
+// session token, which a gateway uses on the client's behalf. from is the principal of the connection. source identifies the
+// sender, so that senders share the capacity for password hashing fairly.
 func (a *Authenticator) Login(ctx context.Context, from, source string, h nats.Header, ask *kvpb.LoginRequest) (*kvpb.LoginResponse, error) {
 	var u *command.AuthUser
 	var err error

@@ -17,8 +17,8 @@ import (
 const (
 	// tokenIssuer is the iss claim of the JWTs that nodes issue.
 	tokenIssuer = issuers.Own
-	// sessionOffset, in seconds, is added to the expiry of a token to make its session token.
-	// That keeps the format, so nodes of earlier releases accept session tokens.
+	// sessionOffset, in seconds, is added to the expiry of a client's token to make the session token that a gateway uses on the
+	// client's behalf. A session token thus has the format of an ordinary token, so nodes of earlier releases accept it.
 	sessionOffset = 1 << 40
 )
 
@@ -26,12 +26,13 @@ var errSessionToken = api.Errorf(api.KindUnauthenticated, "a gateway's session t
 
 // Tokens issues and verifies authentication tokens.
 type Tokens struct {
-	JWT     *JWT         // nil: only the nodes' own format
-	Issuers *issuers.Set // of workload tokens; nil: none
+	JWT     *JWT         // nil: only tokens in the nodes' own format are accepted
+	Issuers *issuers.Set // the issuers of workload tokens; nil if there are none
 	TTL     time.Duration
 }
 
-// isJWT reports whether a token begins like a JSON object in base64. "ew" is the beginning if a line break follows the brace.
+// isJWT reports whether a token begins like a JSON object encoded in base64. That encoding begins with "ey", or with "ew" if a
+// line break follows the opening brace.
 func isJWT(token string) bool {
 	return strings.HasPrefix(token, "ey") || strings.HasPrefix(token, "ew")
 }

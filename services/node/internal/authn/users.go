@@ -16,19 +16,20 @@ import (
 	"github.com/kvorum/kvorum/libs/core/command"
 )
 
-// Users are the users and roles by which a node accepts and closes connections: those of its own state, or the leader's while
-// those are newer. Requests are still authorized by the state that answers or applies them.
+// Users holds the users and roles by which a node accepts and closes connections. They come from the node's own state, or from
+// the leader while the leader has newer ones. Requests do not use Users: each is authorized by the state that answers or applies
+// it.
 type Users struct {
 	raft    State
-	leader  atomic.Pointer[nats.Conn] // of the internal account; set by Run
+	leader  atomic.Pointer[nats.Conn] // for requests to the leader, in the internal account; set by Run
 	fetched atomic.Pointer[userSet]
-	// stale is notified when the leader has newer users. changed is notified when the result of current may have changed.
+	// stale is notified when the leader has newer users. changed is notified when the result of Users.current may have changed.
 	stale, changed wait.Signal
-	// stamped is the auth revision in the node's stamp.
+	// stamped is the auth revision that the node puts in the stamps of requests (see package stamp).
 	stamped atomic.Uint64
 
 	turn  chan struct{} // a semaphore that allows one request to the leader at a time
-	asked time.Time     // when the last answered question was sent; guarded by turn
+	asked time.Time     // when the last request that the leader answered was sent; guarded by turn
 }
 
 type userSet struct {
@@ -52,14 +53,15 @@ func (u *Users) current() userSet {
 // Epoch increases with every change of the users.
 func (u *Users) Epoch() uint64 { return authEpoch(u.current().state) }
 
-// LeaderHas reports the leader's Epoch. If that is newer, Run fetches the leader's users.
+// LeaderHas tells u the leader's Epoch. If that is newer than this node's, Run fetches the leader's users.
 func (u *Users) LeaderHas(epoch uint64) {
 	if epoch > u.Epoch() {
 		u.stale.Notify()
 	}
 }
 
-// Run fetches the leader's users whenever they are newer, until ctx ends. The timeout doubles while that fails.
+// Run fetches the leader's users whenever they are newer than this node's, until ctx ends. The timeout of a fetch doubles after
+// each failure.
 func (u *Users) Run(ctx context.Context, nc *nats.Conn) {
 	u.leader.Store(nc)
 	for timeout := connectTimeout; ; {
@@ -76,8 +78,8 @@ func (u *Users) Run(ctx context.Context, nc *nats.Conn) {
 	}
 }
 
-// refresh returns nil once the users are at least as new as the leader's were when it was called. Concurrent calls share one
-// request to the leader.
+// refresh returns nil once this node's users are at least as new as the leader's were when refresh was called. Concurrent calls
+// share one request to the leader.
 func (u *Users) refresh(ctx context.Context, timeout time.Duration) error {
 	called := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, timeout)

@@ -14,8 +14,9 @@ import (
 // A workload token is a JWT of an issuer in --issuers-file. It is verified only once: when a client connects, or when a gateway
 // exchanges it for a session token. The connection or session ends when the workload token expires.
 
-// workload returns the parsed token if it is to be verified as a workload token, and otherwise nil. A JWT of an unlisted issuer
-// gives nil if it is signed with --jwt-key-file. Otherwise it is returned, so that the issuers refuse it and log why.
+// workload returns the parsed token if it is to be verified as a workload token, and otherwise nil. For a JWT whose issuer is not
+// in --issuers-file, it returns nil if the JWT is signed with --jwt-key-file. Any other JWT of an unlisted issuer is returned, so
+// that Issuers.Verify refuses it and logs why.
 func (t Tokens) workload(token string) *issuers.Token {
 	if !isJWT(token) {
 		return nil
@@ -43,8 +44,8 @@ func (t Tokens) workloadHolder(ctx context.Context, users *auth.View, w *issuers
 	return u, id.Expiry, nil
 }
 
-// workloadSession returns a token in the nodes' own format with the expiry of a workload token, so
-// that the gateway's requests need no public-key operation.
+// workloadSession exchanges a workload token for a token in the nodes' own format that expires at the same time. The gateway uses
+// the new token, so that verifying its requests needs no public-key operation.
 func (t Tokens) workloadSession(ctx context.Context, users *auth.View, w *issuers.Token, ask *kvpb.LoginRequest) (*kvpb.LoginResponse, error) {
 	u, expiry, err := t.workloadHolder(ctx, users, w)
 	switch {
@@ -56,7 +57,7 @@ func (t Tokens) workloadSession(ctx context.Context, users *auth.View, w *issuer
 	return &kvpb.LoginResponse{Token: users.Token(u, expiry.Unix()), LeftMillis: max(0, time.Until(expiry).Milliseconds()), Expiring: true}, nil
 }
 
-// checkSize refuses a token of any kind that is above the limit.
+// checkSize refuses a token of any kind that is longer than api.MaxTokenBytes.
 func (t Tokens) checkSize(token string) error {
 	if len(token) > api.MaxTokenBytes {
 		return t.Issuers.TooLong(len(token))

@@ -9,7 +9,7 @@
 //   - Building pages takes processor time and disk bandwidth from writes. So while the store is being written, [InProgress.Pause]
 //     delays each further page in proportion to the time that the previous page took.
 //
-// A view has one owner at a time: InProgress between two pages, and the read worker that builds a page meanwhile.
+// A view has one owner at a time: InProgress owns it between two pages, and a read worker owns it while building a page.
 package backups
 
 import (
@@ -62,9 +62,10 @@ func (b *InProgress) Page(p *mvcc.Published, ask *kvpb.BackupRequest, clusterID 
 	return page, err
 }
 
-// Pause waits before the next page, to keep backups within the node's budget for background work. It does not wait if revision,
-// the store's current one, shows that nothing was written since the last page began. The time that the client has taken since
-// that page counts as part of the pause. The pause ends long before the request's timeout, and before the held view is closed.
+// Pause waits before the next page of a backup, to keep backups within the node's budget for background work. revision is the
+// store's current revision; if nothing was written since the last page began, Pause does not wait. The time that the client has
+// taken since the last page counts as part of the pause. The pause ends long before the request times out, and before the
+// backup's view of the store is closed.
 func (b *InProgress) Pause(budget *background.Budget, revision int64, timeout time.Duration) {
 	if last := b.last.Load(); last != nil && last.revision != revision {
 		ctx, cancel := context.WithTimeout(context.Background(), min(timeout, heldFor)/4)
@@ -73,7 +74,8 @@ func (b *InProgress) Pause(budget *background.Budget, revision int64, timeout ti
 	}
 }
 
-// heldView gives each holding of a view its own identity, so that the timer of an earlier holding does not close the view.
+// heldView wraps a view of the store. Each call of hold makes a new wrapper, so that the timer of an earlier call can tell that
+// it must not close the view.
 type heldView struct{ store.View }
 
 // take removes the view that is held for a timestamp, and returns it. It returns nil if there is none.

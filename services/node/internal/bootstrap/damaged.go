@@ -28,8 +28,9 @@ import (
 // sourceTimeout is how long a node with corrupt data waits for a healthy majority from which it can rebuild.
 const sourceTimeout = time.Minute
 
-// StopThenNote returns a function that stops the node and then, if the cause is corruption, records that with note. It stops
-// first, because the write to disk may be slow, and the node must not answer requests meanwhile.
+// StopThenNote returns a function that stops the node with stop and then, if the cause is corruption, records the corruption on
+// disk with note. The node is stopped first, because the write to disk may be slow, and the node must not answer requests
+// meanwhile.
 func StopThenNote(stop func(error), note func(reason string) error, log *slog.Logger) func(error) {
 	return func(e error) {
 		stop(e)
@@ -97,7 +98,8 @@ func Rebuild(ctx context.Context, s *cluster.View, version string, reason error)
 	return nil
 }
 
-// noSource returns the error for a node that cannot be rebuilt. It says what is corrupt, where it is, and what to do.
+// noSource returns the error for a node that has no healthy members to rebuild from. The error says what is corrupt, where it is,
+// and what to do.
 func (d *damagedNode) noSource(why string) error {
 	dir := d.view.Options.DataDir
 	do, when := "start the other members, then this one; if a majority has corrupt data, repair their disks first", "once its files are repaired"

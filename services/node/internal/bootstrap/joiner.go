@@ -33,7 +33,7 @@ type joiner struct {
 	reminder    recovery.Reminder
 }
 
-// run returns the record for the data directory once the node is a member.
+// run returns once the node is a member. The result is the membership record to store in the data directory.
 func (j *joiner) run(ctx context.Context) (rules.Membership, error) {
 	j.began, j.heardAt = time.Now(), time.Now()
 	for logged := j.began; ; wait.Sleep(ctx, cluster.HelloEvery) {
@@ -95,9 +95,9 @@ func (j *joiner) step(ctx context.Context) (m rules.Membership, err error) {
 	return m, err
 }
 
-// takeOver replaces a stopped member that has the same name. The rules for a lost disk apply, so the member keeps its id, its
-// role and its alarm. If the member is a learner that would get the same role again and has no alarm, it is removed and added
-// again instead, which needs no election.
+// takeOver replaces a stopped member that has the same name as this node. The rules for a lost disk apply, so the member keeps
+// its id, its role and its alarm. There is one exception: a learner without an alarm that would get the same role again is
+// removed and added again, because that needs no election.
 func (j *joiner) takeOver(ctx context.Context, leader uint64, mine *command.Member) (m rules.Membership, err error) {
 	now, err := j.peers.MemberRequest(ctx, leader, api.SubjectMemberList, &kvpb.MemberListRequest{})
 	if err != nil {
@@ -141,8 +141,8 @@ func (j *joiner) awaitElection(ctx context.Context, self rules.Self) (rules.Deci
 	})
 }
 
-// nameInUse returns the error for a reachable member with the joiner's name. It is final only once
-// the leader would have noticed that the member has stopped.
+// nameInUse returns the error for the case that a reachable member has the joiner's name. The error is retryable until the leader
+// has had enough time to notice that the member has stopped, and final after that.
 func (j *joiner) nameInUse() error {
 	kind := api.KindUnavailable
 	if time.Since(j.began) > departTimeout+j.view.Options.Timing.PeerSilence() {

@@ -141,8 +141,8 @@ func connect(ctx context.Context, o *cluster.Options, urls string) (*client.Clie
 	return client.Connect(ctx, urls, client.NATS(append(secure, nats.Token(api.SecretToken(auth.System, o.Secret)))...))
 }
 
-// foundAlone prepares the first start of the only pod of a StatefulSet. It creates the cluster
-// without the rest of --peers, which join when the StatefulSet grows.
+// foundAlone prepares the first start of the only pod of a StatefulSet. It creates a cluster with this node as the only member.
+// The other nodes in --peers join when the StatefulSet grows.
 func foundAlone(ctx context.Context, v *cluster.View, set *statefulset.Set) error {
 	_, m := badgerstore.Inspect(v.Options.DataDir)
 	me := v.Find(v.NodeID)

@@ -20,8 +20,8 @@ import (
 const locateEvery = 2 * time.Second
 
 // Locate finds the new addresses of members while this node has no leader to learn them from, for example after all members have
-// moved at once. It runs until ctx ends. It asks each URL separately, because a node knows only its own new address. Once there
-// is a leader, all nodes announce their addresses.
+// moved at once. It runs until ctx ends. It asks the node at each of the URLs separately, because a node knows only its own new
+// address. Once there is a leader, all nodes announce their addresses.
 func Locate(ctx context.Context, v *cluster.View, urls string, hasLeader func() bool) {
 	var wg sync.WaitGroup
 	for i, at := range svc.List(urls) {

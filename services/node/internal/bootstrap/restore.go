@@ -40,7 +40,7 @@ type Restore struct {
 	Until          backup.Until
 	Bump           int64 // added to the revision, or BumpByClock
 
-	// DryRun makes Run check the restored data and remove it. DataDir only holds a temporary directory.
+	// DryRun makes Run verify the restored data and then remove it. DataDir is then only the parent of a temporary directory.
 	DryRun bool
 
 	observe func(*kvpb.BackupPage) // called for each page before it is loaded, if not nil
@@ -49,7 +49,7 @@ type Restore struct {
 // Restored describes the contents of the backup.
 type Restored struct {
 	Keys, Revision int64
-	Time           time.Time // of the last page
+	Time           time.Time // the time of the backup's last page
 	Next           int64     // the revision at which the cluster continues
 	Clock          time.Time // the time from which Next was derived; zero if it was not derived from the clock
 }
@@ -70,7 +70,7 @@ func (r *Restore) Run(ctx context.Context) (done Restored, err error) {
 		return done, err
 	}
 	defer pages.Close()
-	first, err := pages.Next() // before anything is touched
+	first, err := pages.Next() // read before the data directory is touched
 	if errors.Is(err, io.EOF) {
 		err = errors.New("it is empty")
 	}
@@ -181,7 +181,7 @@ func (r *Restore) fill(ctx context.Context, id badgerstore.Identity, m rules.Mem
 	}
 	done.Revision, done.Time = loader.Revision(), time.UnixMilli(last.TimeMillis)
 	done.Next, done.Clock = nextRevision(done.Revision, r.Bump, now)
-	authRaise := max(raise, uint64(done.Next-done.Revision)/1000) // so the tokens of an earlier restore end too
+	authRaise := max(raise, uint64(done.Next-done.Revision)/1000) // also invalidates the tokens of an earlier restore
 	err = loader.Finish(mvcc.Begin{
 		Index: index, Term: term, Revision: done.Next, Members: m.Roster.Members, Removed: r.removed(last.Members),
 		AuthRaise: authRaise, TokenKey: []byte(rand.Text()), RestoredMillis: time.Now().UnixMilli(),
@@ -231,7 +231,7 @@ func (r *Restore) load(ctx context.Context, loader *mvcc.Loader, p *kvpb.BackupP
 		} else if readErr != nil {
 			return nil, readErr
 		} else if ctx.Err() != nil {
-			return nil, errors.New("interrupted") // a failure, unlike the shutdown of a node
+			return nil, errors.New("interrupted") // reported as a failure, unlike the shutdown of a node
 		}
 		keys += len(p.Kvs)
 		if time.Since(logged) >= progressEvery {

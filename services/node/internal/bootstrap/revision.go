@@ -8,9 +8,9 @@ import (
 // BumpByClock is the Bump of a restore that takes its revision from the clock.
 const BumpByClock = -1
 
-// A restore derives its revision from the clock, at 100,000 revisions per second since 2026-01-01 UTC. A cluster that writes more
-// slowly stays below the clock's revision. So a later restore continues above all revisions of an earlier one, without having to
-// know them.
+// A restore derives its revision from the clock, counting 100,000 revisions per second since 2026-01-01 UTC. This is called the
+// clock's revision. The revision of a cluster that writes more slowly stays below the clock's. So a later restore continues above
+// all revisions of an earlier restore, without having to know them.
 const (
 	clockStartMillis  = 1_767_225_600_000
 	revisionsPerMilli = 100
@@ -18,9 +18,10 @@ const (
 	clockRevisionLimit = 100_000_000_000_000
 	// fallbackBump is added to the backup's revision if the clock's revision cannot be used.
 	fallbackBump = 1_000_000_000
-	// revisionsPerTerm makes the clock's term count seconds, so that it stays below the term of delivery.Epoch.
+	// revisionsPerTerm divides the clock's revision to give a restored cluster's Raft term. That term thus counts seconds, and
+	// fits into the term of a delivery.Epoch.
 	revisionsPerTerm = 1000 * revisionsPerMilli
-	// minTermRaise is the least that is added to the backup's term if the clock's term is not used.
+	// minTermRaise is the least that a restore adds to the backup's Raft term if it does not derive the term from the clock.
 	minTermRaise = 1_000_000
 )
 
@@ -38,7 +39,8 @@ func termRaise(backup uint64, bump int64, now time.Time) uint64 {
 	return uint64(max(minTermRaise, bump/1000))
 }
 
-// nextRevision returns the revision at which a restored cluster continues, and now if that is the clock's revision.
+// nextRevision returns the revision at which a restored cluster continues. used is now if that revision was derived from the
+// clock, and otherwise zero.
 func nextRevision(backup, bump int64, now time.Time) (next int64, used time.Time) {
 	clock := clockRevision(now)
 	switch {

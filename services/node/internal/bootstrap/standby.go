@@ -28,7 +28,8 @@ func checkStandby(v *cluster.View) error {
 	return nil
 }
 
-// reservedForVoter reports whether a node that joins at a peer address would take an entry that is promoted automatically.
+// reservedForVoter reports whether the roster has an unnamed entry with this peer address that is promoted to voter
+// automatically. A node that joins at the address would take that entry.
 func reservedForVoter(r *command.Roster, address string) bool {
 	return slices.ContainsFunc(r.Members, func(m *command.Member) bool { return m.Name == "" && m.PeerAddress == address && !m.StaysLearner })
 }

@@ -28,7 +28,7 @@ type table struct {
 	accounts map[string]*account
 }
 
-// account describes a principal as of one table.
+// account describes a principal as of one version of the users. When the users change, a new table with new accounts is built.
 type account struct {
 	// counters is shared with the accounts of the same principal in earlier and later tables.
 	*counters
@@ -46,8 +46,8 @@ func (a *account) administrator() bool { return slices.Contains(a.user.GetRoles(
 type counters struct {
 	// These totals never decrease. received and sent are bytes, as seen from the node.
 	requests, refusals, received, sent atomic.Int64
-	// throttled counts how often each limit has refused or ended something. throttledAt is the last
-	// time that any has, in Unix seconds, or 0.
+	// throttled counts, for each limit, how often it has refused or ended a request, connection or watch. throttledAt is the last
+	// time that any limit did so, in Unix seconds, or 0.
 	throttled   [len(limitNames)]atomic.Int64
 	throttledAt atomic.Int64
 
@@ -82,9 +82,9 @@ func (c *counters) total() *kvpb.Usage {
 	return &kvpb.Usage{Requests: c.requests.Load(), Refusals: c.refusals.Load(), ReceivedBytes: c.received.Load(), SentBytes: c.sent.Load()}
 }
 
-// newTable returns the table for a version of the users. Principals that the old table has keep their
-// counters. They also keep their limiter unless their limits have changed, because a new limiter
-// would grant another burst whenever any user changes.
+// newTable returns the table of accounts for a version of the users. Principals that are in the old table keep their counters.
+// They also keep their rate limiter unless their limits have changed, because otherwise every change of any user would grant them
+// another burst.
 func newTable(users *auth.View, old *table) *table {
 	t := &table{users: users, accounts: map[string]*account{}}
 	add := func(principal, name string, u *command.AuthUser) {

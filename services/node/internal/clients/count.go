@@ -16,8 +16,8 @@ type Answered struct {
 	Err            error         // nil if the request succeeded
 }
 
-// Count adds a request to the counters of its principal. connection returns the name of the sender's
-// connection. That has a cost, so Count calls it only during a sample and for a new lease.
+// Count adds a request to the counters of its principal. connection returns the name of the sender's connection. Computing that
+// name has a cost, so Count calls connection only while Ledger.Sample is measuring, and when a lease is granted.
 func (l *Ledger) Count(r Answered, connection func() string) {
 	a := l.current().of(r.Principal)
 	a.requests.Add(1)

@@ -13,9 +13,9 @@
 //
 // # Limits of connections and watches
 //
-// The NATS server asks the ledger about each new connection, and the KeyValue API about each new
-// consumer (watches.go). Neither can ask about a subscription. So Ledger.Run inspects the users with
-// limits once a second, and closes the connections that exceed them (enforce.go).
+// The NATS server asks the ledger to admit each new connection, and the KeyValue API asks it to admit each new consumer
+// (watches.go). There is no such hook for a subscription. So once a second, Ledger.Run inspects the users that have limits, and
+// closes the connections that exceed those limits (enforce.go).
 //
 // # The list of clients
 //

@@ -9,9 +9,9 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// durables are the durable consumers of the KeyValue API on this node. They outlive their connections
-// by up to a day, and count as watches meanwhile. So those without a client are listed like
-// connections, and an operator removes one by closing it.
+// durables are the durable consumers of the KeyValue API on this node. They outlive their connections by up to a day, and count
+// as watches meanwhile. So the list of clients shows each consumer that has no client as if it were a connection, and an operator
+// removes the consumer by closing that entry.
 type durables struct {
 	mu sync.Mutex
 	// last is the highest number that a consumer has had. Numbers are not reused, so an id from an

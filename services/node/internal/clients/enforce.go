@@ -10,15 +10,15 @@ import (
 	"github.com/kvorum/kvorum/libs/natsbus"
 )
 
-// administratorVisit is how long a user with the role root may keep a connection above its limit.
-// That is enough to raise the limit.
+// administratorVisit is how long a user with the role root may keep a connection that exceeds the user's limit of connections.
+// That is enough time for the user to raise the limit.
 const administratorVisit = 10 * time.Second
 
-// enforcement is what Run remembers of a user between two inspections.
+// enforcement is what Ledger.Run remembers of a user between two checks of the user's limits.
 type enforcement struct {
-	// admitted has the number of watches of each connection, by its id, as of the last time that the
-	// user was within its limits. A connection that now has more has caused the excess. It is nil
-	// until the user has been within its limits once.
+	// admitted maps the id of each connection to its number of watches, as of the last time that the user was within its limits.
+	// A connection that now has more watches has caused the excess. The map is nil until the user has been within its limits
+	// once.
 	admitted map[uint64]int64
 	// silence is the search for dead connections that began when the user was found above a limit.
 	// It is nil while the user is within its limits.
@@ -43,7 +43,7 @@ func (l *Ledger) RefusedConnection(principal string) {
 // Changed must be called after users have changed.
 func (l *Ledger) Changed() { l.changed.Notify() }
 
-// Run enforces the limits of connections and watches until ctx ends. It is idle while there are none.
+// Run enforces the users' limits of connections and watches until ctx ends. It is idle while no user has such a limit.
 func (l *Ledger) Run(ctx context.Context) {
 	for {
 		var next <-chan time.Time
@@ -59,10 +59,10 @@ func (l *Ledger) Run(ctx context.Context) {
 	}
 }
 
-// enforce inspects each user that has a limit of connections or watches, and reports whether there is any.
+// enforce inspects each user that has a limit of connections or watches, and reports whether there is any such user.
 //
-// Dead connections may be the whole excess, so it ends nothing before they are gone. For example, a
-// user has a limit of 10 watches, and reconnects with 8 after a network outage:
+// A user may exceed a limit only because of dead connections, so enforce closes nothing before a silence check has removed the
+// dead ones. For example, a user has a limit of 10 watches, and reconnects with 8 after a network outage:
 //
 //  1. An inspection finds 16 watches on the old and the new connection, and starts a silence check.
 //  2. The next inspections do nothing, because the check is running.
@@ -70,7 +70,8 @@ func (l *Ledger) Run(ctx context.Context) {
 //
 // If both connections had answered, step 3 would have found 16 watches and closed the new connection.
 func (l *Ledger) enforce() bool {
-	// checked is determined before the connections are listed, so the list has none that a finished check has closed.
+	// Fill checked before listing the connections, so that the list contains no connection that a finished silence check has
+	// closed.
 	limited, checked := map[string]*account{}, map[string]bool{}
 	for principal, a := range l.current().accounts {
 		if a.limits().GetConnections() == 0 && a.limits().GetWatches() == 0 {
@@ -104,7 +105,7 @@ func (l *Ledger) enforce() bool {
 	return true
 }
 
-// settle records the connections with which a user is within its limits.
+// settle records that a user is within its limits, and how many watches each of its connections has at this point.
 func (a *account) settle(all []natsbus.Traffic) {
 	a.enforcement = enforcement{admitted: map[uint64]int64{}}
 	for _, c := range all {
@@ -113,8 +114,8 @@ func (a *account) settle(all []natsbus.Traffic) {
 	a.watches.subscriptions.Store(subscriptions(all))
 }
 
-// fitConnections separates the newest connections above the user's limit from the others. all has
-// the oldest client first. Leaf links do not count.
+// fitConnections splits a user's connections into those to keep and those to close: the newest ones that exceed the user's limit.
+// all must be sorted with the oldest client first. Leaf links do not count toward the limit.
 func (a *account) fitConnections(all []natsbus.Traffic) (kept, closing []natsbus.Traffic) {
 	limit, open := a.limits().GetConnections(), int64(0)
 	for _, c := range all {
@@ -131,9 +132,9 @@ func (a *account) fitConnections(all []natsbus.Traffic) (kept, closing []natsbus
 	return kept, closing
 }
 
-// excessWatches returns by how much a user exceeds its limit of watches. The watches of leaf links prevent new watches from
-// starting, but are not counted here: closing a link would cut off all clients of a hub, and the watches would return with the
-// link.
+// excessWatches returns by how much a user exceeds its limit of watches. The watches on leaf links prevent new watches from
+// starting, but are not counted here. Closing a leaf link would cut off all clients of the NATS server behind it, and the watches
+// would return when that server reconnects.
 func (a *account) excessWatches(all []natsbus.Traffic) int64 {
 	limit := a.limits().GetWatches()
 	if limit == 0 {
@@ -150,9 +151,9 @@ func (a *account) excessWatches(all []natsbus.Traffic) int64 {
 
 // enforceWatches brings a user within its limit of watches, and returns the connections that are left.
 //
-// The NATS server cannot refuse a subscription, so the connections that have added some are closed first.
-// An excess remains only if the limit was lowered. That is taken from whoever has the most watches: a
-// connection, or the consumers.
+// The NATS server cannot refuse a subscription, so the connections that have added subscriptions are closed first. An excess
+// remains after that only if the limit was lowered. The remaining excess is taken from whichever has the most watches: a single
+// connection, or the user's KeyValue consumers together.
 //
 // For example, connections A and B have 6 and 3 watches, and the user has 4 consumers and a limit of 13.
 // If B adds 2 watches, B is closed, although A has more. If instead the limit is lowered to 11, A is

@@ -15,28 +15,29 @@ import (
 )
 
 const (
-	// reportKept is how long the report of a gateway counts. A gateway sends one every usage.Interval.
+	// reportKept is how long a node uses the usage report of an etcd gateway. A gateway sends a report every usage.Interval.
 	reportKept = 3 * usage.Interval
-	// A node keeps at most trustedMax trusted reports and untrustedMax others. Of the latter, one user
-	// can have perUserMax.
+	// A node keeps at most trustedMax trusted reports of gateways (see report.Trusted), and untrustedMax untrusted reports. One
+	// user can have at most perUserMax of the untrusted reports.
 	trustedMax, untrustedMax, perUserMax = 128, 32, 8
 )
 
-// report is the last report of a gateway. Nodes exchange its exported fields as part of a Sample.
+// report is the last usage report of an etcd gateway. Nodes exchange its exported fields as part of a Sample.
 type report struct {
 	Report *kvpb.GatewayRequest
-	// Trusted is set if the sender may speak for all users. Otherwise the sender is a user, such as
-	// that of a hub's link, and all rows of the report have that user's name.
+	// Trusted is set if the sender may report on all users. Otherwise the sender is an ordinary user, such as the user of a leaf
+	// link that the gateway connects through, and all rows of the report are attributed to that user.
 	Trusted bool
-	// Age is set only in a Sample, because the clocks of nodes differ.
+	// Age is the time since the report arrived. It is set only in a Sample, where a timestamp would not do, because the clocks of
+	// nodes differ.
 	Age time.Duration
 
 	from string    // the principal that sent the report
 	at   time.Time // when it arrived
 }
 
-// gateways has what etcd gateways report. They are ordinary clients, so a node cannot ask them, and
-// can only put a request into the reply to a report. For example, an operator closes a connection:
+// gateways holds the usage reports of etcd gateways. Gateways are ordinary clients, so a node cannot send them a request. It can
+// only put an instruction into its reply to a report. For example, an operator closes a connection:
 //
 //  1. disconnect enters the connection's id in closing, and waits.
 //  2. take puts the id into the reply to each report of that gateway.
@@ -46,8 +47,8 @@ type gateways struct {
 	mu sync.Mutex
 	// reports is indexed by the id of the gateway. It may have old entries until expire is called.
 	reports map[string]report
-	// closing is indexed by the id of a connection. Each channel has room for one outcome, and is
-	// removed from the map when it gets that, so sending never blocks.
+	// closing has the connections that gateways are asked to close, by id. Each channel has room for one outcome, and is removed
+	// from the map when the outcome is sent, so sending never blocks.
 	closing map[string]chan error
 }
 
@@ -56,7 +57,7 @@ func (g *gateways) expire(now time.Time) {
 	maps.DeleteFunc(g.reports, func(_ string, r report) bool { return now.Sub(r.at) > reportKept })
 }
 
-// current returns the reports that still count, with their ages.
+// current returns the reports that have not expired, with their ages.
 func (g *gateways) current(now time.Time) (all []report) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -27,7 +27,8 @@ type Ledger struct {
 	mu sync.Mutex
 	// table is never nil, but may lag behind the state. Only current reads it.
 	table atomic.Pointer[table]
-	// sampling is the sample in progress, or nil. window is not nil only during that sample.
+	// sampling is the measurement that Ledger.Sample has in progress, or nil. window counts requests by connection during that
+	// measurement, and is nil at other times.
 	sampling *sampling
 	window   atomic.Pointer[window]
 	// changed wakes Run after the limits may have changed.
@@ -48,8 +49,8 @@ func New(node string, state func() *mvcc.Published, bus Bus) *Ledger {
 	return l
 }
 
-// current returns the table for the users in the node's state. So a limit takes effect with the log
-// entry that sets it. It takes no lock unless the users have changed.
+// current returns the table of accounts for the users in the node's applied state. So a limit takes effect with the log entry
+// that sets it. current takes no lock unless the users have changed.
 func (l *Ledger) current() *table {
 	t := l.table.Load()
 	if t.users == l.state().Judge {

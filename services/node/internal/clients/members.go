@@ -20,7 +20,8 @@ import (
 // SubjectPeer is where members ask each other about their clients, from cluster version 6 on.
 const SubjectPeer = "clients"
 
-// call is what one member asks another: to close a connection if Close is set, and otherwise for a sample.
+// call is a request from one member to another. It asks to close a connection if Close is set, and otherwise asks for a Sample of
+// the clients.
 type call struct {
 	User    string        `json:",omitempty"` // limits the sample to one user
 	Close   string        `json:",omitempty"` // the id of the connection
@@ -32,7 +33,7 @@ type reply struct {
 	Sample Sample
 	Err    *api.Error `json:",omitempty"` // why the connection was not closed
 
-	// The caller sets these fields. If lost is set, the member did not answer, and the others are empty.
+	// The calling member sets these fields. If lost is set, the called member did not answer, and Sample and Err are empty.
 	member string
 	lost   bool
 }
@@ -63,8 +64,8 @@ func (m Members) List(ctx context.Context, ask *kvpb.ClientsRequest) *kvpb.Clien
 	return resp
 }
 
-// Close closes a connection of any member or gateway. The id names the member that has the connection.
-// A gateway may report to any member, so all are asked about its connections.
+// Close closes a connection of any member or etcd gateway. The id of a member's connection names that member. A gateway may
+// report to any member, so all members are asked to close a gateway's connection.
 func (m Members) Close(ctx context.Context, id string) error {
 	host, _, _ := usage.SplitID(id) // the id was validated when the request was parsed
 	others := slices.DeleteFunc(m.View.Others(), func(o *command.Member) bool {
@@ -87,8 +88,8 @@ func (m Members) Close(ctx context.Context, id string) error {
 	return err
 }
 
-// ask sends a call to this member and to others at the same time. The channel gets exactly n replies.
-// It has room for all, so the caller may stop reading.
+// ask sends a call to this member and to the members in others, concurrently. The channel gets exactly n replies. It has room for
+// all of them, so the caller may stop reading.
 func (m Members) ask(ctx context.Context, c call, others []*command.Member) (replies chan reply, n int) {
 	replies, n = make(chan reply, len(others)+1), 1
 	go func() { replies <- m.answer(ctx, c) }()

@@ -12,7 +12,7 @@ import (
 	"github.com/kvorum/kvorum/libs/core/mvcc"
 )
 
-// userTable has the sum of each user, by name. The Usage of an entry is never nil.
+// userTable has the total usage of each user, by name. The Usage of an entry is never nil.
 type userTable map[string]*kvpb.UserUsage
 
 func (t userTable) of(name string) *kvpb.UserUsage {
@@ -37,8 +37,9 @@ func (t userTable) rows() []*kvpb.UserUsage {
 
 // Merge combines the samples of all nodes.
 //
-// Requests are counted twice: by the NATS server or the gateway, which see a batch as one, and by the
-// node that answers, which sees neither events nor what the fan-out answers. The higher count is shown.
+// Requests are counted in two places, and the list shows the higher count. The NATS server or the gateway that has the connection
+// counts a batch as one request. The node that answers counts each part of a batch, but sees neither events nor the requests that
+// the fan-out answers.
 //
 // For example, a client of node 1 sends 10 batches of 20 puts in a second, and node 2 leads. The sample
 // of node 1 has 10 requests for the connection, and that of node 2 has 200 for the sender with the
@@ -76,8 +77,9 @@ func (l *Ledger) Merge(ask *kvpb.ClientsRequest, samples []Sample) *kvpb.Clients
 	return &kvpb.ClientsResponse{Users: usage.Costliest(rows, limit), Connections: joinSenders(connections, senders, ask.User, limit)}
 }
 
-// supersedes reports whether r is a better report of a gateway than other. Several nodes can have a report of the same gateway,
-// because a gateway behind a hub reports to any node. A trusted report wins, and otherwise the newer report.
+// supersedes reports whether r should be used instead of other, which is a report of the same gateway. Several nodes can have a
+// report of one gateway, because a gateway that connects through a leaf link reports to any node. A trusted report wins, and
+// otherwise the newer report.
 func (r report) supersedes(other report) bool {
 	if r.Trusted != other.Trusted {
 		return r.Trusted
@@ -85,8 +87,8 @@ func (r report) supersedes(other report) bool {
 	return r.Age < other.Age
 }
 
-// setLeasesAndLimits adds what the state knows of users. Its number of leases is exact, whereas the
-// nodes remember only those that they have granted. A user that has nothing but leases gets a row too.
+// setLeasesAndLimits sets each user's limits and number of leases from the replicated state. The state's number is exact, whereas
+// each node remembers only the leases that it has granted. A user that has nothing but leases gets a row too.
 func (t userTable) setLeasesAndLimits(p *mvcc.Published) {
 	if p.Judge == nil {
 		return
@@ -100,11 +102,12 @@ func (t userTable) setLeasesAndLimits(p *mvcc.Published) {
 	}
 }
 
-// joinSenders gives connections the figures of their senders, and returns up to limit of the most
-// expensive ones. The gateways' own connections come last, because their clients have rows of their own.
+// joinSenders adds the usage that the answering nodes have counted by sender name to the matching connections. It returns up to
+// limit connections, the most expensive ones. The gateways' own connections come last, because the gateways' clients have rows of
+// their own.
 //
-// Several connections of a process can match the name of one sender. The oldest gets its figures, so
-// that they are counted once.
+// Several connections of a process can match one sender name. Only the oldest of them gets that sender's usage, so that the usage
+// is counted once.
 func joinSenders(all []connection, senders bySender, user string, limit int) []*kvpb.ConnectionUsage {
 	slices.SortFunc(all, func(a, b connection) int {
 		return cmp.Or(cmp.Compare(b.AgeMillis, a.AgeMillis), cmp.Compare(a.Id, b.Id))
@@ -119,7 +122,8 @@ func joinSenders(all []connection, senders bySender, user string, limit int) []*
 			usage.Add(sent, senders[sender{c.User, name}])
 			delete(senders, sender{c.User, name})
 		}
-		// The sender's watches are consumers, and those of the connection are subscriptions, so they add up.
+		// The sender's watches are KeyValue consumers, and the connection's watches are subscriptions. They do not overlap, so
+		// they are added.
 		watches := sent.Watches + c.GetUsage().GetWatches()
 		usage.Raise(sent, c.Usage)
 		sent.Watches = watches

@@ -14,14 +14,14 @@ import (
 
 // limiter has a token bucket for each rate limit of a user. A bucket holds one second of its rate.
 //
-// For example, a user may make 100 requests and write 1,000 bytes per second. After a quiet second, a put
-// of 3,000 bytes passes, and leaves writes 2,000 bytes in debt. The next put is told to wait two
-// seconds, and is charged nothing. Meanwhile gets pass, because they need only a token of requests.
+// For example, a user may make 100 requests and write 1,000 bytes per second. After a quiet second, a put of 3,000 bytes passes,
+// and leaves the bucket writes 2,000 bytes in debt. The next put is told to wait two seconds, and is charged nothing. Meanwhile,
+// reads still pass, because they take a token only from the bucket requests.
 type limiter struct {
 	mu               sync.Mutex
 	requests, writes usage.Bucket
-	// releases is a second allowance at the rate of requests. It is for requests that may release a
-	// lock of etcd's recipes, which cannot be exempt because they look like ordinary deletes.
+	// releases is an extra bucket, with the same rate as requests, for requests that may release a lock of etcd's client library.
+	// Those requests cannot be exempt from the limits, because they look like ordinary deletes.
 	releases usage.Bucket
 }
 
@@ -78,8 +78,9 @@ func (l *Ledger) Admit(principal string, ask proto.Message, writeBytes int, now 
 	return usage.Exceeded(a.name, a.limits().Rate, "requests per second on each node", wait)
 }
 
-// exempt reports whether a throttled user needs a request: to keep its leases, release its locks, learn
-// its limits or, as an administrator, change them. The parts of a batch are requests of their own.
+// exempt reports whether a request bypasses the rate limits. Even a throttled user must be able to keep its leases, release its
+// locks, learn its limits and, as an administrator, change them. A batch is exempt because each of its parts is charged as a
+// request of its own.
 func exempt(ask proto.Message, a *account) bool {
 	switch ask.(type) {
 	case *kvpb.Batch, *kvpb.LeaseKeepAliveRequest, *kvpb.LeaseRevokeRequest, *kvpb.UnlockRequest,

@@ -14,10 +14,10 @@ import (
 // Sample is what the clients of one node cost during one usage.Interval. Its figures of requests and
 // bytes are per second. Nodes exchange it as JSON, so the names of its fields must not change.
 type Sample struct {
-	// Served has the requests that this node has answered, by user, wherever their connections are.
-	// Connected has what the NATS server has counted for the connections to this node, by user.
+	// Served has the requests that this node has answered, by user, whichever node the user is connected to. Connected has what
+	// the NATS server has counted for the connections to this node, by user.
 	Served, Connected []*kvpb.UserUsage
-	// Connections has the connections to this node, and its abandoned durable consumers.
+	// Connections has the connections to this node, and the node's durable consumers that no client uses.
 	Connections []connection
 	// Senders has the requests that this node has answered, by the connection that sent them.
 	Senders  []senderUsage
@@ -27,8 +27,8 @@ type Sample struct {
 // connection is a row of the list of connections.
 type connection struct {
 	*kvpb.ConnectionUsage
-	// Senders are the names under which nodes may have counted the connection's requests. They come
-	// from its inboxes, or from its address if it is connected to a gateway.
+	// Senders are the names under which nodes may have counted the connection's requests. The names are derived from the
+	// connection's reply inboxes, or from its address if it is a connection to an etcd gateway.
 	Senders []string
 }
 
@@ -39,7 +39,7 @@ type senderUsage struct {
 
 func (s senderUsage) GetUsage() *kvpb.Usage { return s.Usage }
 
-// sampling is a sample in progress. All callers that ask meanwhile share it.
+// sampling is a measurement that Ledger.Sample has in progress. All callers that ask meanwhile share its result.
 type sampling struct {
 	done   chan struct{} // closed when sample is set
 	sample Sample
@@ -144,7 +144,8 @@ func (l *Ledger) describe(t *table, now, before natsbus.Traffic, period time.Dur
 	return c
 }
 
-// addHeld adds the consumers and leases that this node knows of to their users and senders.
+// addHeld adds the KeyValue consumers and the leases that this node knows of to the usage of the users and connections that hold
+// them.
 func (l *Ledger) addHeld(t *table, users userTable, senders bySender) {
 	for _, a := range t.accounts {
 		a.watches.mu.Lock()

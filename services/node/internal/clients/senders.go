@@ -12,16 +12,16 @@ import (
 )
 
 const (
-	// sendersMax bounds the connections that a window tells apart.
+	// sendersMax bounds the connections whose requests are counted separately during one Ledger.Sample.
 	sendersMax = 8192
-	// leaseSendersMax bounds the leases whose connection is remembered. prunePause is the least time
-	// between two attempts to make room among them.
+	// leaseSendersMax bounds the leases for which the requesting connection is remembered. prunePause is the least time between
+	// two attempts to make room by forgetting leases that have ended.
 	leaseSendersMax = 32_768
 	prunePause      = 10 * time.Second
 )
 
 // sender identifies a connection by the name that its requests carry, because a request may be answered on a node other than the
-// one that has the connection. It includes the user, so a client can only pose as another connection of its own user.
+// one that has the connection. The user is part of the identity, so a client can only pose as another connection of its own user.
 type sender struct{ User, Connection string }
 
 func newSender(user, connection string) sender { return sender{user, usage.Clip(connection)} }
@@ -36,11 +36,11 @@ func (b bySender) of(s sender) *kvpb.Usage {
 	return b[s]
 }
 
-// window counts requests by sender while a sample is taken.
+// window counts the requests of each connection while Ledger.Sample is measuring.
 type window struct {
 	mu sync.Mutex
-	// counts has at most sendersMax entries. It is nil once the window is closed, because a request
-	// that has loaded the window may be counted after that.
+	// counts has at most sendersMax entries. close sets it to nil, so that a request that still has a pointer to this window
+	// cannot change the result afterwards.
 	counts bySender
 }
 
@@ -68,7 +68,8 @@ func (w *window) close() (counts bySender) {
 	return counts
 }
 
-// leaseSenders remembers who asked for the leases that this node has granted. The state has only their users.
+// leaseSenders remembers which connection asked for each lease that this node has granted. The replicated state records only a
+// lease's user.
 type leaseSenders struct {
 	state func() *mvcc.Published
 

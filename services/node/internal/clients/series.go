@@ -18,7 +18,7 @@ type Series struct {
 	// watches and leases.
 	Usage       *kvpb.Usage
 	Connections int64
-	// Throttled has an entry for the name of each limit: how often it has refused or ended something.
+	// Throttled maps the name of each limit to how often that limit has refused or ended a request, connection or watch.
 	Throttled map[string]int64
 }
 

@@ -11,19 +11,21 @@ import (
 	"github.com/kvorum/kvorum/libs/natsbus"
 )
 
-// watches are those of one principal on this node: subscriptions to events, and consumers of the
-// KeyValue API. The NATS server cannot refuse a subscription for a user's limit. So the Go client
-// asks how many there are, and connections that exceed the limit are closed.
+// watches counts the watches of one principal on this node: its subscriptions to events, and its consumers of the KeyValue API.
+// The NATS server cannot refuse a subscription that exceeds a user's limit. So the Go client asks for the count (see
+// Ledger.Held), and the node closes connections that exceed the limit.
 type watches struct {
-	// mu guards consumers, which has a *consumer for each that is admitted and has not ended, the oldest first.
+	// mu guards consumers, which lists a *consumer for each KeyValue consumer that was admitted and has not ended, the oldest
+	// first.
 	mu        sync.Mutex
 	consumers list.List
 
-	// subscriptions is the number of subscriptions to events when they were last counted. While the user
-	// has a limit, that was at most about usage.Interval ago.
+	// subscriptions is the number of subscriptions to events when they were last counted. While the user has a limit, they are
+	// counted about every usage.Interval.
 	subscriptions atomic.Int64
 
-	// counting is held during a count. connections is the result of the count that began at countedAt.
+	// counting is held while the principal's connections are being listed. connections is the result of the listing that began at
+	// countedAt.
 	counting    sync.Mutex
 	connections []natsbus.Traffic
 	countedAt   time.Time
@@ -41,7 +43,8 @@ func (w *watches) consumerCount() int64 {
 	return int64(w.consumers.Len())
 }
 
-// endNewest ends up to n consumers, the newest first. It calls their functions without the lock, which they may need.
+// endNewest ends up to n consumers, the newest first. It calls their end functions without holding w.mu, because those functions
+// may lock it.
 func (w *watches) endNewest(n int64, why error) {
 	var ends []func(error)
 	w.mu.Lock()
@@ -58,8 +61,8 @@ func (a *account) errWatches() error {
 	return usage.Exceeded(a.name, a.limits().GetWatches(), "watches on each node", usage.Interval)
 }
 
-// AdmitConsumer counts a consumer of the KeyValue API as a watch until release is called, or
-// refuses it. end is called if a lower limit leaves no room for it, and must not block.
+// AdmitConsumer counts a consumer of the KeyValue API as a watch until release is called, or refuses the consumer. end is called
+// if the limit is later lowered and leaves no room for the consumer. end must not block.
 func (l *Ledger) AdmitConsumer(principal, connection string, end func(error)) (release func(), err error) {
 	a := l.current().of(principal)
 	w := &a.watches
@@ -82,9 +85,10 @@ func (l *Ledger) AdmitConsumer(principal, connection string, end func(error)) (r
 
 // Held returns the numbers of a user's connections and watches on this node. It blocks.
 //
-// Clients use this count to end their own watches that exceed the limit, so it must not be too high. At the limit, it therefore
-// leaves out connections that do not answer a ping. If there are any, it also leaves out all consumers, whose connections are
-// unknown. A count that is too low does no harm: Run enforces the limit in any case.
+// Clients use the number of watches to end their own watches that exceed the limit, so the number must not be too high. When the
+// user is at its limit, Held therefore leaves out connections that do not answer a ping. If there is such a connection, Held also
+// leaves out all KeyValue consumers, because their connections are unknown. A number that is too low does no harm: Run enforces
+// the limit in any case.
 func (l *Ledger) Held(principal string) (connections, watches int64) {
 	a := l.current().of(principal)
 	all, consumers := l.connectionsOf(principal, &a.watches), a.watches.consumerCount()
@@ -107,9 +111,9 @@ func (l *Ledger) Held(principal string) (connections, watches int64) {
 	return connections, subscriptions(all) + consumers
 }
 
-// connectionsOf lists a principal's connections. Callers that wait at the same time share the next
-// count, so many clients that reconnect cause few counts. For example, if B and C call during the count
-// of A, then B counts again, because A may have missed its subscriptions. C takes the result of B.
+// connectionsOf lists a principal's connections. Callers that wait at the same time share the next listing, so many reconnecting
+// clients cause few listings. For example, B and C call while A is listing. B then lists again, because A may have missed B's
+// subscriptions. C uses B's result.
 func (l *Ledger) connectionsOf(principal string, w *watches) []natsbus.Traffic {
 	asked := time.Now()
 	w.counting.Lock()

@@ -32,8 +32,8 @@ func (v *View) configured(name string) string {
 	return ""
 }
 
-// host returns the advertised host: the configured one, or else the local address of a route
-// to another member. It is empty if there is neither.
+// host returns the host that this node advertises: the configured host, or else the local IP address from which another member is
+// reached. It returns "" if there is neither.
 func (v *View) host() string {
 	host, _, _ := net.SplitHostPort(v.configured(v.Name)) // validated with the flags
 	host = cmp.Or(v.Options.Advertise, host)
@@ -68,8 +68,8 @@ func sourceFor(address string) string {
 	return conn.LocalAddr().(*net.UDPAddr).IP.String()
 }
 
-// WarnIfForeign logs the settings that advertise an IP address which this machine does not have. After a
-// move, such a node still works, because it connects to the others. It is cut off when they have moved too.
+// WarnIfForeign logs the settings that advertise an IP address which this machine does not have. A node that has moved to a new
+// address still works with such a setting, because it connects to the other members. But it is cut off once they have moved too.
 func (v *View) WarnIfForeign() {
 	own, _, _ := net.SplitHostPort(v.configured(v.Name)) // validated with the flags
 	for _, s := range []struct{ flag, host string }{{"--peers", own}, {"--advertise", v.Options.Advertise}} {
@@ -113,7 +113,7 @@ func isLoopback(host string) bool {
 	return host == "localhost" || net.ParseIP(host).IsLoopback()
 }
 
-// move says that a member is no longer at the peer address that the roster has.
+// move records that a member was found at the peer address to, while the roster still has the address from.
 type move struct{ from, to string }
 
 // Relocate records another address at which a member was found. It is used for as long as the member's address in the roster
@@ -132,8 +132,8 @@ func (v *View) Relocate(id uint64, address string) bool {
 	return true
 }
 
-// PeerAddresses returns the members for the peer bus. An address from Relocate or in --peers is a
-// fallback, for when members have moved without a leader to record it.
+// PeerAddresses returns the members' addresses for the peer bus. A member's address from Relocate or in --peers is added as a
+// fallback, in case the member has moved while there was no leader to record the move in the roster.
 func (v *View) PeerAddresses() map[uint64]natsbus.Peer {
 	all := map[uint64]natsbus.Peer{}
 	for _, m := range v.Roster().Members {

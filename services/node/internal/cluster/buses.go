@@ -10,7 +10,8 @@ import (
 	"github.com/kvorum/kvorum/libs/natsbus"
 )
 
-// clientTLS is for the client listeners, routeTLS for both buses. They are nil without TLS.
+// clientTLS returns the TLS configuration of the client listeners, and routeTLS that of the routes between nodes on both buses.
+// Both return nil without TLS.
 func (o *Options) clientTLS() (*tls.Config, error) {
 	if o.Certs == nil {
 		return nil, nil
@@ -70,7 +71,7 @@ func (v *View) StartClients(login func(natsbus.Credentials) (natsbus.Client, err
 }
 
 // CheckDuplicate fails if another process runs as this member, with the same name or a copy of its data. Each process would get
-// the other's messages, and the member would acknowledge entries that only one of them has.
+// the other's messages, and the member would acknowledge log entries that only one of the two processes has.
 func (v *View) CheckDuplicate(ctx context.Context) error {
 	me := v.PeerAddresses()[v.NodeID]
 	routeTLS, err := v.Options.routeTLS()

@@ -15,7 +15,8 @@ import (
 )
 
 const (
-	// HelloEvery is how often discovery is repeated, WaitingNotice how often a wait is logged.
+	// HelloEvery is how often a starting node repeats its Hello to the other members. WaitingNotice is how often it logs that it
+	// is still waiting.
 	HelloEvery    = 100 * time.Millisecond
 	WaitingNotice = 5 * time.Second
 )
@@ -74,7 +75,8 @@ func (p *Peers) Hello(ctx context.Context, h rules.Hello) map[uint64]rules.Reply
 	return replies
 }
 
-// Missing names the members that do not answer or whose data is damaged too.
+// Missing returns the names of the other members that have not replied, or have replied that their data is corrupt, for use in a
+// message.
 func (p *Peers) Missing(replies map[uint64]rules.Reply) string {
 	var names []string
 	for _, m := range p.view.Others() {

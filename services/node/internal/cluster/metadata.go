@@ -40,7 +40,8 @@ func (d *Metadata) Update(change func(*rules.Membership)) error {
 }
 
 // Persist durably stores the newest known roster, which is r or a later one, and whether authentication is enabled. It must be
-// called before a checkpoint of a state that has r, so that releases which lack r's cluster version refuse to open that state.
+// called before a checkpoint of a state that contains r. That way, releases that do not support r's cluster version refuse to
+// open that state.
 func (d *Metadata) Persist(r *command.Roster) error {
 	d.Learn(r)
 	d.mu.Lock()

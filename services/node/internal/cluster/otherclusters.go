@@ -22,7 +22,8 @@ func (v *View) Announced() identity.Identity {
 	return identity.Identity{Kind: identity.Node, UID: r.GetUid(), Version: r.GetVersion(), RestoredAt: r.GetRestoredMillis()}
 }
 
-// Met implements identity.Source. A node learns its cluster only from a roster.
+// Met implements identity.Source. It does nothing, because a node learns which cluster it belongs to only from a roster, not from
+// the servers that it meets.
 func (*View) Met(identity.Identity) {}
 
 // survey yields the identities of the servers that answer at the peer addresses and accept this node's secret. Unless clusterID
@@ -35,8 +36,9 @@ func (v *View) survey(ctx context.Context, clusterID uint64, addresses []string)
 	return natsbus.SurveyPeers(ctx, natsbus.PeerConfig{ClusterID: clusterID, Secret: v.Options.Secret, RouteTLS: routeTLS}, addresses)
 }
 
-// AwaitOneCluster keeps a node without data off the bus while --peers names nodes of two clusters: it could take a
-// member's place in the wrong one. It fails only when ctx ends.
+// AwaitOneCluster blocks while the nodes in --peers belong to two different clusters. A node without data calls it before
+// connecting to the peer bus, because the node could otherwise take a member's place in the wrong cluster. It fails only when ctx
+// ends.
 func (v *View) AwaitOneCluster(ctx context.Context) error {
 	var logged time.Time
 	wait.Poll(ctx, time.Second, func() bool {
@@ -67,10 +69,10 @@ func (v *View) conflictingPeers(ctx context.Context) (one, other string) {
 	return "", ""
 }
 
-// YieldToSuccessor stops this node with fail if another cluster has taken the place of its own. That prevents the old members
-// from forming a quorum when their machines return after a restore. It checks only in the first seconds after a start or a
-// suspension, and after several seconds without a leader, so another cluster cannot stop a working cluster. It returns when ctx
-// ends.
+// YieldToSuccessor stops this node with fail if another cluster has replaced the node's cluster at the members' addresses. That
+// prevents the old members from forming a quorum when their machines return after a restore. It checks only in the first seconds
+// after the process starts or resumes from a suspension, and after several seconds without a leader. So another cluster cannot
+// stop a working cluster. It returns when ctx ends.
 func (v *View) YieldToSuccessor(ctx context.Context, hasLeader func() bool, fail func(error)) {
 	const checks = 5
 	for due, leaderless := checks, 0; ; {
@@ -91,7 +93,7 @@ func (v *View) YieldToSuccessor(ctx context.Context, hasLeader func() bool, fail
 				due = 0
 			}
 		}
-		slept := time.Now().Round(0) // the wall clock also counts a suspension
+		slept := time.Now().Round(0) // the wall clock, unlike the monotonic one, includes a suspension
 		if !wait.Idle(ctx, v.Options.Timing.LeaderCheck()) {
 			return
 		}

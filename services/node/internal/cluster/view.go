@@ -51,7 +51,7 @@ type View struct {
 	// Admitted says that the node is a member, or may become one at its first start. Removed says that it was a member and has
 	// been removed.
 	Admitted, Removed bool
-	// AuthEnabled is what the state or another member last reported. It applies while this
+	// AuthEnabled is whether authentication is enabled, as last reported by the state or by another member. It is used while this
 	// node has no current state.
 	AuthEnabled atomic.Bool
 	// Changed is notified when the roster, AuthEnabled or the result of PeerAddresses changes.
@@ -59,8 +59,8 @@ type View struct {
 	// Budget is for the background work of the store and of the node.
 	Budget background.Budget
 
-	known atomic.Pointer[command.Roster] // at cluster version 0, the initial members
-	moves sync.Map                       // member id to move: see Relocate
+	known atomic.Pointer[command.Roster] // the newest known roster; at cluster version 0, the initial members
+	moves sync.Map                       // maps a member's id to a value of type move: see Relocate
 }
 
 // NewView reads the data directory, and falls back on Options.Peers.
@@ -156,7 +156,8 @@ func (v *View) Forget(founders map[uint64]uint64) {
 	v.known.Store(r)
 }
 
-// Annotate adds to m what the data directory must know about the cluster.
+// Annotate returns the membership record m, updated with the newest known roster, the cluster token and whether authentication is
+// enabled.
 func (v *View) Annotate(m rules.Membership) rules.Membership {
 	if r := v.Roster(); r.Version > 0 && r.Changes > m.Roster.GetChanges() {
 		m.Roster = r
@@ -167,8 +168,8 @@ func (v *View) Annotate(m rules.Membership) rules.Membership {
 	return m
 }
 
-// StoreConfig describes the data directory. The log of an initial member starts after a state
-// that has only the members; the log of a node that joins later starts empty.
+// StoreConfig returns the configuration for opening the data directory. The Raft log of an initial member starts after a snapshot
+// that contains only the list of members. The log of a node that joins later starts empty.
 func (v *View) StoreConfig() badgerstore.Config {
 	c := badgerstore.Config{
 		Dir: v.Options.DataDir, Identity: v.Identity, Logger: v.Options.Log, Budget: &v.Budget,

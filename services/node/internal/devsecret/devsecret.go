@@ -21,7 +21,8 @@ func public(secrets []string) bool {
 	return slices.ContainsFunc(secrets, func(s string) bool { return strings.HasPrefix(s, "development-only-") })
 }
 
-// Check refuses the development secret for a data directory that has the marker.
+// Check refuses the public development secret if the marker file in the data directory shows that the node has run with a private
+// secret.
 func Check(dataDir string, secrets ...string) error {
 	path := filepath.Join(dataDir, marker)
 	if _, err := os.Stat(path); err == nil && public(secrets) {
@@ -32,7 +33,7 @@ func Check(dataDir string, secrets ...string) error {
 	return nil
 }
 
-// Record creates the marker durably if all secrets are private.
+// Record durably creates the marker file in the data directory if none of the secrets is the public development secret.
 func Record(dataDir string, secrets ...string) error {
 	path := filepath.Join(dataDir, marker)
 	if _, err := os.Stat(path); err == nil || public(secrets) {

@@ -10,9 +10,10 @@ import (
 )
 
 const (
-	// KeepMax is how long after a compaction its history is kept at most.
+	// KeepMax is the longest time for which compacted history is kept for a lagging reader of the event feed.
 	KeepMax = 10 * time.Minute
-	// GrowthMax is how many bytes the state may grow after a compaction before the history is no longer kept for followers.
+	// GrowthMax is how many bytes the state may grow after a compaction before the compacted history is no longer kept for
+	// lagging readers of the event feed.
 	GrowthMax = 1 << 30
 )
 
@@ -34,11 +35,11 @@ type History struct {
 	followers *Registry
 	log       *slog.Logger
 
-	// mu is read-locked while a follower reads compacted history. The node removes history only after Release has returned, so it
-	// never removes what such a read needs.
+	// mu is read-locked while a reader of the event feed reads compacted history. The node removes history only after Release,
+	// which write-locks mu, has returned. So the node never removes what such a read needs.
 	mu        sync.RWMutex
-	kept      mvcc.Horizon // the store has the history from here on
-	postponed []compaction // later than kept, the oldest first
+	kept      mvcc.Horizon // the store still has the history from this horizon on
+	postponed []compaction // the compactions after kept, the oldest first
 }
 
 // NewHistory begins with the horizon of the state that the node has opened.
@@ -46,7 +47,8 @@ func NewHistory(start mvcc.Horizon, followers *Registry, log *slog.Logger) *Hist
 	return &History{followers: followers, log: log, kept: start}
 }
 
-// Events is like p.Events, but also returns the compacted history that the node has kept. It is only for followers.
+// Events is like p.Events, but also returns the compacted history that the node has kept. It is only for followers, that is, the
+// services that read the event feed.
 func (h *History) Events(p *mvcc.Published, q mvcc.EventQuery) (*mvcc.EventPage, error) {
 	if q.After.Revision >= p.Compacted {
 		return p.Events(q)
@@ -56,8 +58,8 @@ func (h *History) Events(p *mvcc.Published, q mvcc.EventQuery) (*mvcc.EventPage,
 	return p.EventsSince(h.kept, q)
 }
 
-// Release returns the horizon up to which the node may now remove history. current is the horizon
-// of the state, and is the result unless a follower is behind it.
+// Release returns the horizon up to which the node may now remove history. current is the compaction horizon of the state. The
+// result is current, unless history before it is still kept for a lagging reader of the event feed.
 func (h *History) Release(current mvcc.Horizon, disk Disk, now time.Time) mvcc.Horizon {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -83,11 +85,12 @@ func (h *History) Release(current mvcc.Horizon, disk Disk, now time.Time) mvcc.H
 		}
 		h.kept, h.postponed = next.Horizon, slices.Delete(h.postponed, 0, 1)
 	}
-	h.kept = current // its DiscardTS can advance without a compaction
+	h.kept = current // current.DiscardTS can advance without a compaction
 	return current
 }
 
-// overrides returns why the compaction cannot wait for a follower, or the empty string if it can.
+// overrides returns why the compacted history must be removed although a reader of the event feed still needs it, or "" if the
+// removal can wait.
 func (c compaction) overrides(disk Disk, now time.Time) string {
 	switch {
 	case disk.Alarm:
@@ -100,7 +103,8 @@ func (c compaction) overrides(disk Disk, now time.Time) string {
 	return ""
 }
 
-// Releasable reports whether the followers have read the oldest history that is kept for them.
+// Releasable reports whether the oldest postponed compaction can now be released, because no reader of the event feed needs its
+// history any more.
 func (h *History) Releasable(now time.Time) bool {
 	h.mu.RLock()
 	defer h.mu.RUnlock()

@@ -1,10 +1,10 @@
 // Package historyindex lets reads of the history for different key ranges share one pass over it.
 //
-// The history is ordered by revision, so a read of a quiet range has to look at every change. After
-// a reconnect, thousands of watches ask for the same revisions. The first of them records the keys
-// of each block of changes, and the others skip the blocks that have no key of their ranges.
+// The history is ordered by revision, so a read of a key range with few changes still has to look at every change. After a
+// reconnect, thousands of watches ask for the same revisions. The first of these reads records the keys of each block of
+// consecutive changes. The other reads skip the blocks that have no key in their ranges.
 //
-// The events of a position are the same in every state of a cluster. So a block stays valid across
+// The events at a given position in the history are the same in every state of a cluster. So a block stays valid across
 // compactions and snapshots.
 package historyindex
 
@@ -21,16 +21,16 @@ import (
 )
 
 const (
-	// The index has two levels. A read skips coarse blocks first, so it looks at the fine blocks only
-	// where a coarse one has a key of its range.
+	// The index has two levels, whose blocks cover coarseChanges and fineChanges changes. A read skips coarse blocks first, so it
+	// looks at fine blocks only where a coarse block has a key in the read's range.
 	coarseChanges = 32 * fineChanges
 	fineChanges   = 512
-	// coarseBuilds bounds the coarse blocks that one read builds, and fineBlocks the fine blocks that it looks at. That many fine
-	// blocks cover more than one coarse block.
+	// coarseBuilds bounds the coarse blocks that one read builds, and fineBlocks bounds the fine blocks that one read looks at.
+	// fineBlocks fine blocks together cover more changes than one coarse block.
 	coarseBuilds = 2
 	fineBlocks   = 40
-	// bytesMax bounds the memory of each level, which is enough for about a million changes.
-	// Beyond it, the blocks that were built first are dropped.
+	// bytesMax bounds the memory of each level of the index, and is enough for about a million changes. When a level exceeds it,
+	// the blocks that were built first are dropped.
 	bytesMax = 32 << 20
 	// blockBytes is the memory of a block without its keys.
 	blockBytes = 128
@@ -50,8 +50,8 @@ type block struct {
 // Index may be used from any goroutine. Its zero value is ready for use.
 type Index struct{ coarse, fine level }
 
-// Events answers a query from a history that is complete for the revisions from compacted to newest.
-// Like any page, the result may end before newest without an event.
+// Events answers a query for events, using the index to skip changes outside the query's key range. history must be complete for
+// the revisions from compacted to newest. Like any page of events, the result may be empty and still end before newest.
 func (x *Index) Events(history History, compacted, newest int64, q mvcc.EventQuery) (*mvcc.EventPage, error) {
 	everything := len(q.Key) == 0 && len(q.RangeEnd) == 0
 	if everything || api.End(compacted-1).After(q.After) {
@@ -86,8 +86,8 @@ func (x *Index) skipCoarse(history History, newest int64, q *mvcc.EventQuery) (e
 	return nil
 }
 
-// narrow advances q.After over the fine blocks without a key of the range, and limits q to the run
-// of blocks that have one.
+// narrow advances q.After over the fine blocks that have no key in the query's range. It then limits q to the following
+// consecutive blocks that do have such a key.
 func (x *Index) narrow(history History, newest int64, q *mvcc.EventQuery) (err error) {
 	at, run := q.After, 0
 	for range fineBlocks {
@@ -166,8 +166,9 @@ func (x *level) build(history History, at api.Position, size int) (*block, error
 	return b, nil
 }
 
-// gap returns how many changes to read after a position, at most size. Watches resume at many
-// positions just before a block, and must not read all of that block again.
+// gap returns how many changes a new block that starts after the position at should cover, at most size. The new block ends near
+// the start of the next existing block. Otherwise, each watch that resumes just before an existing block would read all of that
+// block's changes again.
 func (x *level) gap(at api.Position, size int) int {
 	x.mu.Lock()
 	defer x.mu.Unlock()

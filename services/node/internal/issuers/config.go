@@ -19,10 +19,10 @@ import (
 	"github.com/kvorum/kvorum/internal/input/textfile"
 )
 
-// issuersMax bounds the entries of the file.
+// issuersMax bounds the entries of --issuers-file.
 const issuersMax = 64
 
-// settings are one entry of the file.
+// settings are one entry of --issuers-file.
 type settings struct {
 	Name       string `yaml:"name"`
 	Issuer     string `yaml:"issuer"`
@@ -139,7 +139,8 @@ func digestOf(sorted []settings) string {
 	if len(sorted) == 0 {
 		return ""
 	}
-	// Without require, the text must remain that of release 0.6.0, whose digests are compared with this one.
+	// For an entry without require, the hashed text must stay the same as in release 0.6.0, because nodes compare their digests
+	// with those of nodes that run that release.
 	var entries []string
 	for _, s := range sorted {
 		entry := fmt.Sprintf("{%q %q %q %q %q %q %q %q}", s.Name, s.Issuer, s.Audience, s.Claim, s.KeysURL, s.KeysFile, s.CAFile, s.BearerFile)

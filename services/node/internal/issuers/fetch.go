@@ -28,7 +28,7 @@ const (
 func (s *settings) checkFiles() (err error) {
 	if s.KeysFile != "" {
 		if _, err = s.readKeys(); errors.Is(err, errNoKeys) {
-			return nil // the status reports this; it must not disable the other issuers
+			return nil // reported in the status instead, so that the other issuers keep working
 		}
 	} else {
 		_, err = s.roots()
@@ -64,7 +64,8 @@ func (s *settings) roots() (*tls.Config, error) {
 	return &tls.Config{RootCAs: pool}, nil
 }
 
-// fetch returns the issuer's current keys. It reads all files again, because they are rotated.
+// fetch returns the issuer's current keys. It reads keys-file, ca-file and bearer-file again at each call, because their contents
+// are rotated.
 func (s *settings) fetch(ctx context.Context) ([]jose.JSONWebKey, error) {
 	if s.KeysFile != "" {
 		return s.readKeys()
@@ -182,7 +183,7 @@ func (t *transport) get(ctx context.Context, address string) ([]byte, error) {
 	return text, err
 }
 
-// advice says what to change after a refusal.
+// advice returns a hint on which setting to change if the issuer has answered with status 401 or 403, and otherwise "".
 func (t *transport) advice(resp *http.Response) string {
 	switch {
 	case resp.StatusCode != http.StatusUnauthorized && resp.StatusCode != http.StatusForbidden:

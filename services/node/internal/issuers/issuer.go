@@ -14,7 +14,8 @@ import (
 )
 
 const (
-	// refreshEvery is how long a withdrawn key can stay in use while its issuer is reachable.
+	// refreshEvery is how often an issuer's keys are fetched. So it is also how long a withdrawn key can stay in use while its
+	// issuer is reachable.
 	refreshEvery = 5 * time.Minute
 	// retryAfter is the pause after a failed refresh, between reads of a keys-file, and between refreshes for unknown keys.
 	// Issuers throttle clients that ask too often.
@@ -29,8 +30,8 @@ type keys struct {
 
 // refresh is one attempt to fetch the keys.
 type refresh struct {
-	keyID string // the unknown key that caused it, if onDemand
-	// onDemand is set if a token caused it.
+	keyID string // the id of the unknown key that caused the refresh, if onDemand
+	// onDemand is set if a token with an unknown key caused the refresh.
 	onDemand bool
 	done     chan struct{}
 	err      error // set before done is closed
@@ -39,7 +40,7 @@ type refresh struct {
 // issuer keeps the keys of one issuer. Only the goroutine in run fetches and saves them.
 type issuer struct {
 	settings
-	dir string // of the saved keys
+	dir string // the directory of the saved keys
 	log *slog.Logger
 	due wait.Signal // notified when next is set
 
@@ -50,7 +51,7 @@ type issuer struct {
 	last     *refresh  // the last finished refresh that a token caused
 	demanded time.Time // when a token last caused a refresh
 	failures int64
-	problem  error // of the last refresh
+	problem  error // the error of the last refresh
 }
 
 func newIssuer(s settings, dir string, log *slog.Logger) *issuer {
@@ -72,7 +73,7 @@ func (i *issuer) current() keys {
 
 // run refreshes the keys until ctx ends.
 func (i *issuer) run(ctx context.Context) {
-	var logged time.Time // of the last failure; zero after a success
+	var logged time.Time // when a failure was last logged; zero after a success
 	for {
 		pause := retryAfter
 		switch err := i.refresh(ctx); {
@@ -99,7 +100,7 @@ func (i *issuer) run(ctx context.Context) {
 	}
 }
 
-// refresh fetches the keys. After a failure, the known ones stay.
+// refresh fetches the issuer's keys. After a failure, the known keys stay in use.
 func (i *issuer) refresh(ctx context.Context) error {
 	i.mu.Lock()
 	r := cmp.Or(i.next, &refresh{done: make(chan struct{})})
@@ -141,8 +142,8 @@ func (i *issuer) refresh(ctx context.Context) error {
 	return problem
 }
 
-// demand returns the refresh that a token with an unknown key can wait for, or nil if there is
-// none. conclusive says that the key does not exist if that refresh succeeds without it.
+// demand returns a refresh of the issuer's keys that a token with the unknown key keyID can wait for, or nil if there is none. If
+// conclusive is true and that refresh succeeds without finding the key, the key does not exist.
 func (i *issuer) demand(keyID string) (r *refresh, conclusive bool) {
 	i.mu.Lock()
 	defer i.mu.Unlock()

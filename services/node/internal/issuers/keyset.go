@@ -27,7 +27,8 @@ var (
 	toBase64URL = strings.NewReplacer("=", "", "+", "-", "/", "_")
 )
 
-// errNoKeys is the error of a valid key set that verifies no token. Unlike other errors, it withdraws the known keys.
+// errNoKeys is the error for a well-formed key set that has no usable key. Unlike other errors of a refresh, it makes the node
+// drop the issuer's known keys.
 var errNoKeys = errors.New("no key is usable")
 
 // parseKeys returns the public signature keys of a JSON Web Key Set. As RFC 7517 recommends, it
@@ -56,8 +57,8 @@ func parseKeys(text []byte) ([]jose.JSONWebKey, error) {
 	return keys, nil
 }
 
-// parseKey reads only the members that make up a public key. Issuers publish certificates (x5c) and
-// thumbprints (x5t) that go-jose would refuse, and nothing here needs them.
+// parseKey parses a JSON Web Key, and ignores all JSON members except those that make up the public key. Issuers publish
+// certificates (x5c) and thumbprints (x5t) that go-jose would refuse, and this package does not need them.
 func parseKey(raw []byte) (key jose.JSONWebKey, err error) {
 	var members map[string]json.RawMessage
 	if err := json.Unmarshal(raw, &members); err != nil {
@@ -75,7 +76,7 @@ func parseKey(raw []byte) (key jose.JSONWebKey, err error) {
 	if err != nil {
 		return key, err
 	}
-	if key.Use != "" && key.Use != "sig" && key.Use != "jwt-svid" { // the last is SPIFFE's
+	if key.Use != "" && key.Use != "sig" && key.Use != "jwt-svid" { // jwt-svid is used by SPIFFE
 		return key, fmt.Errorf("its use is %q", key.Use)
 	}
 	if key.Algorithm != "" && !slices.Contains(algorithms, key.Algorithm) {

@@ -22,8 +22,8 @@ func invalid(format string, args ...any) *refusal {
 	return &refusal{api.KindUnauthenticated, format, args}
 }
 
-// undecided returns a retryable refusal for a token that may be valid. It is not an authorization error, because NATS clients
-// give up after two of those.
+// undecided returns a retryable refusal for a token that may be valid. The refusal is not an authorization error, because NATS
+// clients stop reconnecting after two authorization errors.
 func undecided(format string, args ...any) *refusal {
 	return &refusal{api.KindUnavailable, format, args}
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// Report adds the issuers that are in effect, and their problems, to a node's policy. An unreachable
-// issuer is no problem while its keys are known.
+// Report adds the issuers that are in effect, and their problems, to the report of a node's settings. An unreachable issuer is
+// not reported as a problem while its keys are known.
 func (s *Set) Report(p *kvpb.Policy) {
 	policy.Set(p, policy.IssuersFile, s.Digest())
 	if s == nil {

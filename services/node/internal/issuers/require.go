@@ -62,9 +62,9 @@ func (t *Token) checkRequired() *refusal {
 	return nil
 }
 
-// ownerClaims lists the issuers that give anybody a token for any audience. For each, it has the claims whose values a stranger
-// cannot choose; the first is the one to recommend. Claims about the person who started a job, or about a workflow that the job
-// calls, are not among them, because the job may run in a stranger's repository.
+// ownerClaims lists the issuers that give anybody a token for any audience. For each issuer, it has the claims whose values a
+// stranger cannot choose. Warnings recommend the first claim of the list. Claims about the person who started a CI job, or about
+// a workflow that the job calls, are not listed, because the job may run in a stranger's repository.
 var ownerClaims = map[string][]string{
 	"https://token.actions.githubusercontent.com": {"repository_owner_id", "repository_owner", "repository_id", "repository", "sub", "workflow_ref", "enterprise_id", "enterprise"},
 	"https://gitlab.com": {

@@ -17,7 +17,7 @@ import (
 // savedDir, in the data directory, has a file NAME.json for each issuer whose keys were fetched.
 const savedDir = "issuer-keys"
 
-// savedKeys is such a file: a JSON Web Key Set that also says where and when it was fetched.
+// savedKeys is the content of a file in savedDir: a JSON Web Key Set that also says where and when it was fetched.
 type savedKeys struct {
 	Issuer  string            `json:"issuer"`
 	KeysURL string            `json:"keys_url,omitempty"`
@@ -43,8 +43,8 @@ func (i *issuer) load() (keys, error) {
 	return keys{all: saved.Keys, fetched: saved.Fetched}, nil
 }
 
-// save replaces the saved keys. If that fails, it removes a file with other keys, so that a
-// restart does not bring back a withdrawn one.
+// save replaces the issuer's saved keys. If that fails and the existing file has different keys, save removes the file, so that a
+// restart does not bring back a withdrawn key.
 func (i *issuer) save(k keys) error {
 	text, err := json.Marshal(savedKeys{i.Issuer, i.KeysURL, k.fetched, k.all})
 	if err == nil {

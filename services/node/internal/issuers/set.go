@@ -1,9 +1,9 @@
 // Package issuers verifies workload tokens: the JWTs that Kubernetes and OpenID Connect providers
 // give to programs. The issuers are listed in a YAML file, which is read again when it changes.
 //
-// Each issuer's public keys are fetched in the background and saved in the data directory, because
-// the issuer may be a Kubernetes that is stored in this cluster. Nothing waits for an issuer, except
-// a token whose key is unknown. Whether a token's user exists is for the caller to check.
+// Each issuer's public keys are fetched in the background. They are saved in the data directory, because the issuer may be a
+// Kubernetes API server that stores its data in this cluster. Nothing waits for an issuer, except the verification of a token
+// whose key is unknown. The caller must check whether a token's user exists.
 package issuers
 
 import (
@@ -25,26 +25,27 @@ import (
 // Own is the iss claim of the JWTs that nodes issue.
 const Own = "kvorum"
 
-// reloadEvery is how often the file is read.
+// reloadEvery is how often --issuers-file is read.
 const reloadEvery = time.Second
 
-// Set has the issuers of a file. A nil Set has none. Its methods may be called from any goroutine.
+// Set holds the token issuers that are listed in --issuers-file. A nil Set has none. Its methods may be called from any
+// goroutine.
 type Set struct {
 	path     string
-	dir      string // of the saved keys
+	dir      string // the directory of the saved keys
 	log      *slog.Logger
 	file     atomic.Pointer[file]
 	invalid  atomic.Pointer[error] // why the file on disk is not in effect; nil if it is
 	refusals refusals
 }
 
-// file is one version of the file. It is never changed.
+// file is one parsed version of --issuers-file. It is never changed.
 type file struct {
 	byIssuer map[string]*issuer // by the iss claim
 	digest   string
 }
 
-// Open reads the file, and the keys that are saved in a data directory. It writes and fetches nothing.
+// Open reads the issuers file at path, and the issuers' keys that are saved in dataDir. It writes and fetches nothing.
 func Open(path, dataDir string, log *slog.Logger) (*Set, error) {
 	s := &Set{path: path, dir: filepath.Join(dataDir, savedDir), log: log, refusals: refusals{logged: map[[2]string]time.Time{}}}
 	f, err := s.read(&file{})
@@ -55,7 +56,7 @@ func Open(path, dataDir string, log *slog.Logger) (*Set, error) {
 	return s, nil
 }
 
-// read returns the current version of the file, which shares its unchanged issuers with old.
+// read parses the issuers file again. The result reuses the issuers of old whose entries have not changed.
 func (s *Set) read(old *file) (*file, error) {
 	all, digest, err := read(s.path)
 	if err != nil {
@@ -71,7 +72,7 @@ func (s *Set) read(old *file) (*file, error) {
 			before := i
 			i = newIssuer(entry, s.dir, s.log)
 			if before != nil && before.KeysURL == entry.KeysURL && before.KeysFile == entry.KeysFile {
-				i.keys = before.current() // they may be newer than the saved ones
+				i.keys = before.current() // the keys in memory may be newer than the saved keys
 			}
 		}
 		f.byIssuer[entry.Issuer] = i
@@ -79,10 +80,10 @@ func (s *Set) read(old *file) (*file, error) {
 	return f, nil
 }
 
-// Run refreshes and saves the keys, and follows the file, until ctx ends. An invalid version of
+// Run refreshes and saves the issuers' keys, and reloads the issuers file when it changes, until ctx ends. An invalid version of
 // the file is reported and ignored. Run may be called again after it has returned.
 //
-// When an entry is removed or changed, disconnect gets the prefix of its users' names.
+// When an issuer's entry is removed or changed, Run calls disconnect with the prefix of the names of that issuer's users.
 func (s *Set) Run(ctx context.Context, disconnect func(prefix string)) {
 	if s == nil {
 		return
@@ -108,8 +109,8 @@ func (s *Set) Run(ctx context.Context, disconnect func(prefix string)) {
 			continue
 		}
 		s.invalid.Store(nil)
-		// A version takes effect only after it was read twice. A file that is being written may lack its entries, or an entry's
-		// require.
+		// A new version of the issuers file takes effect only after two consecutive reads have found it. A file that is still
+		// being written may lack entries, or the require setting of an entry.
 		if f.digest != old.digest && f.digest == last {
 			s.apply(ctx, f, running)
 			for _, i := range old.byIssuer {
@@ -122,12 +123,13 @@ func (s *Set) Run(ctx context.Context, disconnect func(prefix string)) {
 	}
 }
 
-// apply puts a version of the file into effect. running has the function that stops each issuer.
+// apply puts a version of the issuers file into effect. running maps each issuer whose keys are being refreshed to the function
+// that stops the refreshing.
 func (s *Set) apply(ctx context.Context, f *file, running map[*issuer]func()) {
 	s.file.Store(f)
 	for i, stop := range running {
 		if f.byIssuer[i.Issuer] != i {
-			stop() // before its successor writes the same file
+			stop() // before the issuer's new version saves its keys to the same file
 			delete(running, i)
 		}
 	}
@@ -181,7 +183,7 @@ type Status struct {
 	Name     string
 	Keys     int
 	Fetched  time.Time // zero: never
-	Failures int64     // of refreshes
+	Failures int64     // the number of failed refreshes
 }
 
 // Statuses describes all issuers.

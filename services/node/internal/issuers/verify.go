@@ -85,7 +85,7 @@ func (t *Token) verify(ctx context.Context) (Identity, *refusal) {
 	if refused := t.checkSignature(ctx, algorithm); refused != nil {
 		return Identity{}, refused
 	}
-	return t.identity(time.Now()) // it may have expired meanwhile
+	return t.identity(time.Now()) // checked again, because the token may have expired meanwhile
 }
 
 // identity checks the claims.
@@ -147,7 +147,7 @@ func (t *Token) checkSignature(ctx context.Context, algorithm string) *refusal {
 	return nil
 }
 
-// signedBy reports whether one of the keys has signed the token, and whether one has its key id.
+// signedBy reports whether one of the keys has signed the token (valid), and whether one of them has the token's key id (known).
 func (t *Token) signedBy(k keys, keyID, algorithm string) (valid, known bool) {
 	var candidates jwt.VerificationKeySet
 	for _, key := range k.all {

@@ -24,7 +24,7 @@ func decode(data []byte, layers int) (Key, bool) {
 
 const pemBegin = "-----BEGIN"
 
-// pemBlock, unlike encoding/pem, also matches indented blocks and those on a single line.
+// pemBlock matches a PEM block. Unlike encoding/pem, it also matches blocks that are indented or on a single line.
 var pemBlock = regexp.MustCompile(`(?s)-----BEGIN ([A-Z0-9 ]+)-----\s*(?:[\w-]+: [^\n]*\n)*(.*?)-----END`)
 
 // fromPEM prefers a public key in the first block, then the first private key, then the
@@ -41,7 +41,7 @@ func fromPEM(text string) (best Key, ok bool) {
 			best, ok = key, true
 		case valid, strings.Contains(block[0], "ENCRYPTED"):
 		case strings.HasSuffix(label, "KEY"), strings.HasSuffix(label, "CERTIFICATE"):
-			return Key{}, false // skipping it could select the issuer's key from a chain
+			return Key{}, false // skipping this invalid block could select the issuer's key from a chain
 		}
 	}
 	return best, ok && len(blocks) == strings.Count(text, pemBegin)

@@ -1,8 +1,8 @@
 // Package jwtkey reads the key that signs or verifies JSON Web Tokens.
 //
-// A key file holds either an asymmetric key or an HMAC secret, and only its content tells
-// which. Mistaking a public key for a secret lets anyone who has that key sign tokens. So a
-// file is a secret only if no decoding of it shows a trace of an asymmetric key.
+// A key file holds either an asymmetric key or an HMAC secret, and only its content tells which. Mistaking a public key for a
+// secret would let anyone who has that key sign tokens. So a file is treated as a secret only if none of its possible decodings,
+// such as base64 or hex, shows a trace of an asymmetric key.
 //
 // Key material without any structure, such as the 32 raw bytes of an Ed25519 key, cannot be
 // told from a secret.
@@ -18,7 +18,7 @@ import (
 
 const (
 	minSecretBytes = 32
-	// maxLayers bounds nested encodings: base64 of PEM has two.
+	// maxLayers bounds the nested encodings of a key. For example, PEM that is encoded in base64 has two layers.
 	maxLayers = 3
 )
 

@@ -28,14 +28,15 @@ import (
 )
 
 const (
-	// confirmEvery is how often a link is asked to confirm new events, and the pause after a failure.
+	// confirmEvery is how often a leaf node is asked to confirm that it has received the new events. It is also the pause after a
+	// failure.
 	confirmEvery = time.Second
-	// askEvery is how often a starting node asks the other nodes for their records. It gives up on nodes that do not answer after
-	// asksMax requests. A request counts only if there was a route to some other node.
+	// askEvery is how often a starting node asks the other nodes for the positions that they have recorded for leaf links. It
+	// gives up on nodes that do not answer after asksMax requests. A request counts only if there was a route to some other node.
 	askEvery = 500 * time.Millisecond
 	asksMax  = 10
-	// restoredFor is how long after a restore an unknown link is assumed to have been connected to the old cluster. Such a link
-	// is sent all keys that it subscribes to.
+	// restoredFor is how long after a restore an unknown leaf link is assumed to have been connected to the old cluster. Such a
+	// link is sent all keys that it subscribes to.
 	restoredFor = 24 * time.Hour
 )
 
@@ -59,14 +60,15 @@ type tracker struct {
 	table *table
 }
 
-// connection is a new link. This node has sent it no event at or before the position start.
+// connection is a leaf link that has just connected. This node has sent it no event at or before the position start.
 type connection struct {
 	natsbus.LeafLink
 	start api.Position
 	end   context.CancelFunc
 }
 
-// Run calls admit, which lets leaf nodes log in, and follows their links until ctx ends.
+// Run tracks the leaf links of this node, and resends the events that they have missed, until ctx ends. Once it is ready to
+// observe new links, it calls admit, which lets leaf nodes log in.
 func Run(ctx context.Context, o Options, admit func()) {
 	arrivals := o.arrivals(ctx)
 	admit()
@@ -131,8 +133,8 @@ func (o Options) restored() bool {
 	return time.Since(time.UnixMilli(o.State().Roster.GetRestoredMillis())) < restoredFor
 }
 
-// arrivals returns a channel of the new links. It includes links that close at once, because a lagging node may already have sent
-// them an old value.
+// arrivals returns a channel of the leaf links that connect. It includes links that close at once, because a lagging node may
+// already have sent them an old value.
 func (o Options) arrivals(ctx context.Context) <-chan connection {
 	arrivals := make(chan connection)
 	announce := func(c connection) {
@@ -151,7 +153,8 @@ func (o Options) arrivals(ctx context.Context) <-chan connection {
 	return arrivals
 }
 
-// collect asks for the records of the other nodes until all have answered.
+// collect asks the other nodes for the positions that they have recorded for leaf links, until all have answered or asksMax is
+// reached.
 func (t tracker) collect(ctx context.Context) {
 	unheard := func(m *command.Member) bool { return !t.table.heardFrom(m.Name) }
 	isNode := func(other identity.Identity) bool { return other.Kind == identity.Node }
@@ -163,14 +166,15 @@ func (t tracker) collect(ctx context.Context) {
 	}
 }
 
-// holdHistory makes the nodes keep the history for the links that this node has seen within followers.SilenceMax. It removes the
-// other links from seen.
+// holdHistory makes the nodes keep the compacted history that recently connected leaf links still need. seen has the time at
+// which each link was last connected to this node. Links not seen within followers.SilenceMax are removed from seen.
 func (t tracker) holdHistory(seen map[string]time.Time, now time.Time) {
 	maps.DeleteFunc(seen, func(_ string, at time.Time) bool { return now.Sub(at) > followers.SilenceMax })
 	t.Followers.Polled("the leaf links of "+t.Name, t.table.lowest(maps.Keys(seen)), now)
 }
 
-// follow brings a new link up to date, and then records what it confirms, until ctx ends.
+// follow brings a new leaf link up to date, and then records the positions up to which the leaf node confirms its events, until
+// ctx ends.
 func (t tracker) follow(ctx context.Context, link natsbus.LeafLink, r record, resend bool) {
 	// Flush twice: the first PING may overtake the end of the handshake, after which the leaf node sends its subscriptions.
 	for range 2 {
@@ -186,8 +190,8 @@ func (t tracker) follow(ctx context.Context, link natsbus.LeafLink, r record, re
 	}
 	r.Scope = scopeOf(link)
 	for more := true; more; more = wait.Sleep(ctx, confirmEvery) {
-		// After a grant, the link lacks the events of its new keys until it is closed. Barrier waits for that, so the link cannot
-		// confirm them.
+		// When the link's user is granted more keys, the link gets no events for those keys, and is about to be closed. Barrier
+		// waits until it is closed, so the link cannot confirm events that it has not received.
 		if sent := t.Delivery.Position(); sent.After(r.Position) && t.Barrier(ctx, t.State()) && t.flush(ctx, link) == nil {
 			r.Position = sent
 			t.table.confirmed(link.Identity, r)

@@ -14,9 +14,10 @@ import (
 // headerRequestInfo is the header in which the NATS server names the account of a principal's request.
 const headerRequestInfo = "Nats-Request-Info"
 
-// ReplyGuard drops requests that arrive over a leaf link without a reply subject. A client of a hub can choose the subject of a
-// Kvorum write as the reply subject of a request to any service on the hub. That service's reply would then be executed as a
-// write, even if the client may not publish on that subject. Such a reply has no reply subject of its own.
+// ReplyGuard drops requests that arrive over a leaf link without a reply subject. That stops the following attack. A client of
+// the NATS server behind the link sends a request to any service there, with the subject of a Kvorum write as the reply subject.
+// The service's reply would be executed as a write, even if the client may not publish on that subject. Such a reply can be
+// recognized, because it has no reply subject of its own.
 type ReplyGuard struct {
 	enabled bool
 	log     *slog.Logger
@@ -44,7 +45,8 @@ func (g *ReplyGuard) Refuses(m *nats.Msg) bool {
 	return true
 }
 
-// RefusesPlainWrite reports whether a KeyValue write without a reply subject, in an account, must be dropped.
+// RefusesPlainWrite reports whether a KeyValue write without a reply subject must be dropped. That is the case if the guard is
+// enabled and the write arrived in the NATS account of a leaf link.
 func (g *ReplyGuard) RefusesPlainWrite(account, subject string) bool {
 	if _, leaf := natsbus.AccountPrincipal(account); !g.enabled || !leaf {
 		return false

@@ -17,18 +17,19 @@ import (
 )
 
 const (
-	// pageKeys and pageBytesMax bound what is read and sent in one step. The link confirms each step before the next.
+	// pageKeys and pageBytesMax bound what is read and resent to a leaf link in one step. The leaf node confirms each step before
+	// the next begins.
 	pageKeys     = 1000
 	pageBytesMax = 1 << 20
-	// A step starts at pageBytesMin, and grows only while steps take less than stepTime. A larger step would delay the PONGs on a
-	// slow link, and the leaf node would close it.
+	// The size of a step starts at pageBytesMin, and grows only while steps take less than stepTime. On a slow link, a larger
+	// step would delay this node's PONGs, and the leaf node would close the link.
 	pageBytesMin = 16 << 10
 	stepTime     = 500 * time.Millisecond
 	// stuckAfter is how long a step may take before it is logged. kvorum status reports it from then on.
 	stuckAfter = 5 * time.Second
 )
 
-// resender brings one link up to date.
+// resender sends one leaf link the events that it has missed.
 type resender struct {
 	tracker
 	link      natsbus.LeafLink
@@ -38,8 +39,8 @@ type resender struct {
 	stuck     *time.Timer
 }
 
-// run resends the events after the record's position and up to through, except those whose key has changed again. The live stream
-// delivers all later events. run reports false if ctx ends first.
+// run resends the events after t.record.Position and up to through, except those whose key has changed again. The regular
+// delivery of events sends all later ones. run returns false if ctx ends first.
 func (t *resender) run(ctx context.Context, through api.Position) bool {
 	t.stuck = time.AfterFunc(stuckAfter, func() {
 		t.Log.Warn("a leaf link is stuck catching up", "leaf", t.link.Server, "applied", t.State().Revision, "delivered", t.Delivery.Position())
@@ -104,9 +105,9 @@ func (t *resender) resendPage(ctx context.Context, after, through api.Position) 
 	return page.Through, t.sendNewest(ctx, slices.DeleteFunc(page.Events, func(e *kvpb.Event) bool { return position.Of(e).After(through) }))
 }
 
-// resendKeys replaces resendPage where the history is compacted. It sends the keys whose last put is after the given position and
-// at or before revision. Deletes leave no trace, so it can send them only for keys that the link subscribes to without a
-// wildcard.
+// resendKeys is used instead of resendPage where the history is compacted. It sends the keys whose last put is after the position
+// after, and at or before revision. Compacted deletes leave no trace, so deletes can be sent only for keys that the link
+// subscribes to without a wildcard.
 func (t *resender) resendKeys(ctx context.Context, after api.Position, revision int64) error {
 	var deletes []*kvpb.Event
 	for _, key := range t.link.Keys() {

@@ -25,15 +25,16 @@ import (
 )
 
 const (
-	// fileName is the table's copy in the data directory, which is needed when all nodes restart. An outdated copy only causes
-	// more events to be resent.
+	// fileName is the file in the data directory in which the positions of leaf links are saved. It is needed when all nodes
+	// restart. An outdated file only causes more events to be resent.
 	fileName = "leaf-links.json"
-	// saveEvery is the interval at which confirmations are saved, and at which the other nodes get the whole table.
+	// saveEvery is the interval at which the confirmed positions of leaf links are saved, and at which all of them are sent to
+	// the other nodes.
 	saveEvery = 10 * time.Second
 	// recordsMax bounds the table, at about 300 bytes for a typical record. Those with the oldest positions are forgotten.
 	recordsMax = 16384
-	// subjectRecords is the subject, in the internal account, on which nodes send their records to each other. An empty message
-	// asks the other nodes for all their records.
+	// subjectRecords is the subject, in the internal account, on which nodes send each other their records of leaf links. An
+	// empty message asks the other nodes for all their records.
 	subjectRecords = "delivery.leaf-links"
 )
 
@@ -48,15 +49,15 @@ type record struct {
 	Since api.Position `json:"since,omitzero"`
 }
 
-// provisional is the value of Connected for a link that this node has seen before it had the other nodes' records. It is so low
-// that any record of another node replaces it.
+// provisional is the value of record.Connected for a leaf link that connected before this node had received the other nodes'
+// records. The value is so low that any record from another node replaces the provisional record.
 const provisional = 1
 
-// contents is the JSON of the file and of the messages.
+// contents is the JSON format of the saved file (fileName) and of the messages on subjectRecords.
 type contents struct {
 	ClusterUID string            `json:"cluster_uid"`
 	Links      map[string]record `json:"links"` // by natsbus.LeafLink.Identity
-	// AllOf is the name of the sender if these are all its records.
+	// AllOf is the name of the sending node if Links has all of that node's records, and otherwise empty.
 	AllOf string `json:"all_of,omitempty"`
 }
 
@@ -65,12 +66,12 @@ type table struct {
 	path, uid         string
 	log               *slog.Logger
 	shareNow, saveNow wait.Signal
-	filled            chan struct{} // closed with the first record
+	filled            chan struct{} // closed when the first record is stored
 
 	mu            sync.Mutex
 	all, unshared map[string]record
 	unsaved       bool
-	heard         map[string]bool // by contents.AllOf
+	heard         map[string]bool // the names of the nodes that have sent all their records
 }
 
 func loadTable(dir, uid string, log *slog.Logger) *table {
@@ -88,9 +89,9 @@ func loadTable(dir, uid string, log *slog.Logger) *table {
 	return t
 }
 
-// recordIfUnknown reports whether a link has no record, or only a provisional one. If it has none, a provisional record is
-// created at once. The link is already receiving the events after start, so if it reconnects, the next node must not treat it as
-// new.
+// recordIfUnknown reports whether a leaf link has no record, or only a provisional one. If the link has none, a provisional
+// record is created at once. The link is already receiving the events after start, so a node to which it reconnects must not
+// treat it as new.
 func (t *table) recordIfUnknown(link string, start api.Position, restored bool) bool {
 	r, known := t.find(link)
 	if known {
@@ -139,7 +140,7 @@ func (t *table) find(link string) (r record, known bool) {
 	return r, known
 }
 
-// lowest returns the lowest position of some links.
+// lowest returns the lowest position that is recorded for any of the given leaf links.
 func (t *table) lowest(links iter.Seq[string]) api.Position {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -152,7 +153,7 @@ func (t *table) lowest(links iter.Seq[string]) api.Position {
 	return lowest
 }
 
-// confirmed records the position of one of this node's links.
+// confirmed records the position that a leaf link of this node has confirmed, and schedules sending it to the other nodes.
 func (t *table) confirmed(link string, r record) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

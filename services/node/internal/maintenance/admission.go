@@ -12,7 +12,7 @@ import (
 const (
 	// measureAboveBytes is the cost above which a command makes a nearly full node measure its space again.
 	measureAboveBytes = 256 << 10
-	// ownReservationFor is how long the node's own commands count as in flight.
+	// ownReservationFor is how long disk space stays reserved for a command that the node proposes itself.
 	ownReservationFor = time.Second
 	// postponeFor is how long the expiry of a large lease is postponed if there is no space to delete its keys. Each attempt
 	// reads all of those keys, which is slow.
@@ -75,7 +75,7 @@ func (s *Space) Fits(c *command.Command) bool {
 	return err == nil
 }
 
-// reserve counts a command as in flight, or refuses it.
+// reserve reserves the disk space that a command may need while it is in flight, or refuses the command.
 func (s *Space) reserve(p *mvcc.Published, c *command.Command, cost mvcc.Cost) (_ Reservation, err error) {
 	// The cost assumes values of the default size.
 	r := Reservation{rows: cost.DeleteBytes + cost.RuleBytes, copies: max(cost.CopyBytes, cost.CopyBytes*int64(s.MaxRequestBytes)/api.MaxRequestBytes)}
@@ -106,8 +106,8 @@ func (s *Space) Release(r Reservation, succeeded bool) {
 	s.copiesInFlight.Add(-r.copies)
 }
 
-// proposeAlarm proposes, if space is low, the sweep that stops commands from copying values for retention rules. It does not wait
-// for the next regular sweep.
+// proposeAlarm proposes, if space is low, the sweep command that makes later commands stop copying values for retention rules.
+// The next regular sweep would do the same, but proposeAlarm does not wait for it.
 func (s *Space) proposeAlarm(p *mvcc.Published, space mvcc.Space) {
 	sweep := p.AlarmSweep(space)
 	if sweep == nil || !s.raft.Role().Serving || s.alarmProposed.Swap(p.Index) == p.Index {
@@ -122,7 +122,7 @@ func (s *Space) nearlyFull() bool {
 	return room < nearBytes || s.Free() < s.MinFreeBytes+nearBytes
 }
 
-// least returns the smallest remaining space among all voters.
+// least returns the remaining space of the cluster: each field has the smallest value among all voters.
 func (s *Space) least() mvcc.Space {
 	own := s.report()
 	space := mvcc.Space{Low: own.OverQuota || len(s.raft.State().Roster.GetAlarms()) > 0, CopyBytes: own.CopyBytes, SpareBytes: own.SpareBytes, DeleteBytes: own.DeleteBytes}

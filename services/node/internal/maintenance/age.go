@@ -10,9 +10,9 @@ const startGrace = 30 * time.Second
 
 // ageRetention finds the revision that was current a retention period ago.
 //
-// It uses the timestamps of revisions, so a restart does not begin the period again. It also samples the revision by the
-// monotonic clock, and the samples bound the result. So revisions that were written while this process ran are compacted on time,
-// even if wall clocks jump. The samples also cover revisions without timestamps.
+// It uses the timestamps of revisions, so a restart does not begin the retention period again. It also samples the current
+// revision by the monotonic clock, and these samples bound the result. So revisions that were written while this process ran are
+// compacted on time, even if wall clocks jump. The samples also cover revisions that have no timestamps.
 type ageRetention struct {
 	age     time.Duration
 	started time.Time

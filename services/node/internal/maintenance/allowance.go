@@ -8,12 +8,12 @@ import (
 )
 
 // allowance lets deletes continue on a disk without spare space, but only as fast as they are compacted. It tracks how much the
-// state has grown since the spare space ran out, or since the last compaction after that.
+// state has grown since the spare space ran out. Each compaction restarts that count.
 type allowance struct {
 	used atomic.Int64
 
 	mu        sync.Mutex
-	base      uint64 // the smallest size of the state in that time; 0 while there is spare space
+	base      uint64 // the state's smallest size since the count began; 0 while there is spare space
 	compacted int64
 }
 

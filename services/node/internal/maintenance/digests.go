@@ -24,8 +24,8 @@ type digests struct {
 }
 
 // digestMessage is both the request for the digest of the state at an index, and the reply. Digest is empty in a reply if the
-// node has not applied that index yet, or no longer has its digest. Request and reply also carry the sender's space, and the
-// followers that it knows of.
+// node has not applied that index yet, or no longer has the digest. Request and reply also carry the sender's free space, and the
+// positions of the readers of the event feed that the sender knows.
 type digestMessage struct {
 	Index  uint64 `json:"index"`
 	Node   uint64 `json:"node,omitempty"` // the node that asks

@@ -39,21 +39,21 @@ type housekeeping struct {
 	reclaimer *reclaimer
 	history   *followers.History
 	byAge     ageRetention
-	discards  atomic.Pointer[discards] // of the last checkpoint; nil before the first
+	discards  atomic.Pointer[discards] // the result of the last checkpoint; nil before the first
 
 	mu      sync.Mutex
 	waiting []func() // callbacks for the next checkpoint that begins
 }
 
-// discards holds the timestamp up to which a checkpoint has discarded old versions (done), and the timestamp up to which it would
-// have discarded them if no follower had needed them (due).
+// discards describes which old versions a checkpoint has discarded. done is the timestamp up to which it has discarded them. due
+// is the timestamp up to which it would have discarded them if no reader of the event feed had needed them.
 type discards struct {
 	done, due store.TS
 	compacted int64 // the compacted revision that corresponds to due
 }
 
-// AfterRelease calls fn when a checkpoint has released the space of an applied compaction. It calls fn at once if the last
-// checkpoint has already done so, because on a slow disk a new checkpoint takes longer than a request may.
+// AfterRelease calls fn when a checkpoint has released the space of an applied compaction. If the last checkpoint has already
+// done so, fn is called at once, because on a slow disk a new checkpoint would take longer than the timeout of a request.
 func (t *Tasks) AfterRelease(compacted int64, fn func()) {
 	if last := t.keeper.discards.Load(); last != nil && last.compacted >= compacted {
 		fn()
@@ -63,7 +63,7 @@ func (t *Tasks) AfterRelease(compacted int64, fn func()) {
 }
 
 // afterCheckpoint calls fn when a checkpoint that began after this call has released the compacted versions, except for the
-// history that followers still need.
+// history that readers of the event feed still need.
 func (k *housekeeping) afterCheckpoint(fn func()) {
 	k.mu.Lock()
 	k.waiting = append(k.waiting, fn)
@@ -73,7 +73,8 @@ func (k *housekeeping) afterCheckpoint(fn func()) {
 
 // run takes checkpoints until ctx ends or the disk fails.
 func (k *housekeeping) run(ctx context.Context) {
-	// A random phase keeps members that start together from flushing together, so a quorum rarely waits for it.
+	// A random first interval keeps members that start together from flushing at the same time, so a quorum rarely has to wait
+	// for a flush.
 	ticker := time.NewTicker(1 + rand.N(checkpointEvery))
 	defer ticker.Stop()
 	for {
@@ -162,11 +163,12 @@ func (k *housekeeping) compact(ctx context.Context) {
 	k.submit(&command.Command{Op: &command.Command_Compact{Compact: &kvpb.CompactRequest{Revision: target}}})
 }
 
-// idleEntriesMax is the number of log entries that ticks produce in about two days.
+// idleEntriesMax is the number of log entries that the periodic Tick commands produce in about two days. See needsRevision.
 const idleEntriesMax = 100_000
 
-// needsRevision reports whether many log entries or lease renewals have been applied without creating a revision after the
-// compacted one. Each of them leaves rows in the state, which only the compaction of a later revision can free.
+// needsRevision reports whether the leader should create a revision so that there is something to compact. That is the case when
+// many log entries or lease renewals have been applied, but there is no revision after the compacted one. Each entry and renewal
+// leaves rows in the state, which only the compaction of a later revision can free.
 func needsRevision(p *mvcc.Published) bool {
 	since := p.DiscardTS.Index()
 	if p.Index >= cluster.RestoredIndex {

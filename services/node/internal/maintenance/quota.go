@@ -10,8 +10,8 @@ import (
 // The alarm clears when 1/quotaRoom of the quota is free, so that it does not flap.
 const quotaRoom = 20
 
-// Deletes may exceed the quota by 1/quotaMargin of it, and at least by quotaMarginBytes. The copies
-// that retention rules make of deleted values may use half of that.
+// Deletes may exceed the storage quota by a margin: 1/quotaMargin of the quota, but at least quotaMarginBytes. The copies that
+// retention rules make of deleted values may use half of that margin.
 const (
 	quotaMargin      = 4
 	quotaMarginBytes = 16 << 20
@@ -28,7 +28,8 @@ type quota struct {
 }
 
 // admit reports whether a write of the given size fits into the quota. A write that does not fit raises the alarm, as in etcd. A
-// write counts as used space only once it is answered; otherwise its retry could be refused because of the first copy.
+// write counts as used space only once it is answered. Otherwise a retry could be refused because of the space that its own first
+// attempt takes.
 func (q *quota) admit(bytes int) bool {
 	if q.bytes > 0 && q.used.Load()+int64(bytes) > q.bytes {
 		q.alarm(true)

@@ -19,13 +19,13 @@ import (
 const (
 	// A scrub starts reclaiming if more than 1/wastedShare of the state is garbage.
 	wastedShare = 4
-	// reclaimRetriesMax is the number of consecutive failures for lack of space that clients are told to retry. A running merge
-	// may be holding the space.
+	// reclaimRetriesMax is how many consecutive times a defragmentation may fail for lack of space while clients are still told
+	// to retry. A retry can help, because a running merge of tables may be holding the space.
 	reclaimRetriesMax = 20
 )
 
-// reclaimer frees the disk space of compacted versions. It runs after a scrub that finds much garbage, before such versions fill
-// the quota, while the node is short of space, and when a client requests a defragmentation.
+// reclaimer frees the disk space of compacted versions. It runs in four cases: after a checksum scrub finds much garbage, before
+// compacted versions fill the quota, while the node is short of space, and when a client requests a defragmentation.
 type reclaimer struct {
 	*env
 	due      wait.Signal
@@ -42,8 +42,8 @@ type reclaimer struct {
 // reclaimRetries counts the failures for lack of space that clients were told to retry.
 type reclaimRetries struct{ atomic.Int32 }
 
-// refusal returns the client's error for a failed run. The error is retryable, until reclaimRetriesMax runs have failed for lack
-// of space: further attempts would free nothing before the next compaction.
+// refusal returns the client's error for a failed defragmentation. The error is retryable until reclaimRetriesMax runs have
+// failed for lack of space. After that, further attempts would free nothing before the next compaction.
 func (r *reclaimRetries) refusal(node string, err error) error {
 	if errors.Is(err, badgerstore.ErrNoSpace) && r.Add(1) > reclaimRetriesMax {
 		r.Store(0)
@@ -52,8 +52,9 @@ func (r *reclaimRetries) refusal(node string, err error) error {
 	return api.Errorf(api.KindUnavailable, "%s could not reclaim all disk space; repeat the request to retry: %v", node, err)
 }
 
-// quotaNeeds reports whether compacted versions must be reclaimed now, so that they do not fill the quota. A run rewrites the
-// whole state, so the next run is due only when half of the quota that the last run left free has been used.
+// quotaNeeds reports whether compacted versions must be reclaimed now, so that they do not fill the quota. Each run of the
+// reclaimer rewrites the whole state. So the next run is due only when half of the quota that the last run left free has been
+// used.
 func (r *reclaimer) quotaNeeds(q *quota) bool {
 	if !q.halfUsed(r.remained.Load()) {
 		return false
@@ -62,8 +63,8 @@ func (r *reclaimer) quotaNeeds(q *quota) bool {
 	return done < possible
 }
 
-// makeRoom starts a run on a node that is short of space. After each run it pauses for as long as the run took, because every
-// compaction would otherwise start another one.
+// makeRoom starts reclaiming disk space on a node that is short of space. After a run, it starts no new one for as long as that
+// run took, because every compaction would otherwise start another run.
 func (r *reclaimer) makeRoom() {
 	if at := r.retryAt.Load(); at == nil || !time.Now().Before(*at) {
 		r.due.Notify()
@@ -101,8 +102,8 @@ func (r *reclaimer) run(ctx context.Context) {
 	}
 }
 
-// Running returns the progress of a defragmentation, if one runs. A leader also reports that a removal has stalled,
-// but not its bucket, because every user may ask for the status.
+// Running returns the progress of a defragmentation, if one runs. A leader also reports when the deletion or purge of a bucket
+// has stalled. It does not name the bucket, because every user may ask for the status.
 func (t *Tasks) Running() []*kvpb.Task {
 	tasks := t.reclaimer.tasks.Status()
 	if t.Space.removalStalled.Load() && t.Space.raft.Role().Serving {
@@ -111,8 +112,8 @@ func (t *Tasks) Running() []*kvpb.Task {
 	return tasks
 }
 
-// PrepareDefragment calls ready after the checkpoint with which a defragmentation begins. It returns the
-// reply for a request that cannot wait that long.
+// PrepareDefragment starts the checkpoint with which a defragmentation begins, and calls ready when that checkpoint is done. It
+// returns the reply to send if the request cannot wait for the checkpoint.
 func (t *Tasks) PrepareDefragment(ready func()) *kvpb.DefragmentResponse {
 	r := t.reclaimer
 	running := &kvpb.DefragmentResponse{StateBytes: r.store.State().Bytes(), UpTo: max(uint64(r.raft.State().DiscardTS), 1)}
@@ -149,9 +150,9 @@ func (t *Tasks) Defragment(ctx context.Context, upTo uint64) (*kvpb.DefragmentRe
 	return resp, nil
 }
 
-// awaitedDiscard returns the timestamp whose versions must be discarded before a defragmentation can run, or 0 if it need not
-// wait. It must wait while its checkpoint is incomplete, or while followers still need the compacted history. upTo is as for
-// Defragment.
+// awaitedDiscard returns the timestamp whose versions must be discarded before a defragmentation can run, or 0 if the
+// defragmentation need not wait. It must wait while its checkpoint is incomplete, or while readers of the event feed still need
+// the compacted history. upTo is as for Defragment.
 func (t *Tasks) awaitedDiscard(upTo uint64) uint64 {
 	if upTo > 0 && t.reclaimer.preparing.Load() > 0 {
 		return upTo
@@ -167,7 +168,7 @@ func (t *Tasks) awaitedDiscard(upTo uint64) uint64 {
 	if last.done >= due {
 		return 0
 	}
-	t.Followers.Exchange.Notify() // another node may know that they have advanced
+	t.Followers.Exchange.Notify() // another node may know that the readers of the feed have advanced
 	if t.History.Releasable(time.Now()) {
 		t.keeper.raft.CheckpointDue().Notify()
 	}

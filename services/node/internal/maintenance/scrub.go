@@ -21,9 +21,9 @@ type scrubber struct {
 	reclaimer *reclaimer
 }
 
-// run reads all data once per interval and verifies its checksums, so that corruption is found while the node can still be
-// rebuilt from the others. The nodes take turns: each has its own offset in the interval, by the wall clock. Before that, run
-// verifies the data that was not verified at startup.
+// run reads all data once per ScrubInterval and verifies its checksums, so that corruption is found while the node can still be
+// rebuilt from the others. The nodes scrub at different times: each has its own offset in the interval, by the wall clock. Before
+// the first scrub, run verifies any data that was not verified at startup.
 func (s *scrubber) run(ctx context.Context) {
 	if s.store.Unverified() && !s.verify(ctx, 0, "the verification behind the start", s.store.Scrub) {
 		return
@@ -36,7 +36,8 @@ func (s *scrubber) run(ctx context.Context) {
 	}
 }
 
-// turn returns this node's offset in the interval, from its place in the member list.
+// turn returns the offset in the scrub interval at which this node scrubs. The offset follows from the node's place in the member
+// list.
 func (s *scrubber) turn(interval time.Duration) time.Duration {
 	all := s.view.Roster().Members
 	i := slices.IndexFunc(all, func(m *command.Member) bool { return m.Id == s.view.NodeID })

@@ -17,8 +17,8 @@ import (
 // On a disk smaller than smallDiskBytes, the node logs at startup how much of it is usable.
 const smallDiskBytes = 2 << 30
 
-// Within nearBytes of --min-free-bytes, the disk is checked every checkNearEvery: deletes under
-// retention rules write much more than their requests take.
+// While the free space is within nearBytes of --min-free-bytes, the disk is checked every checkNearEvery. Frequent checks are
+// needed because deleting keys that a retention rule covers writes much more than the size of the request.
 const (
 	nearBytes      = 256 << 20
 	checkNearEvery = 25 * time.Millisecond
@@ -28,10 +28,10 @@ const (
 type Space struct {
 	*env
 	peers *cluster.Peers
-	// followers are exchanged with the other nodes together with the space.
+	// followers has the positions of the readers of the event feed. Nodes exchange them in the same messages as their free space.
 	followers *followers.Registry
-	// replayEnd is the log's last index at startup. Applying entries up to it only restores what a crash had lost, so that growth
-	// does not count against the allowance for deletes.
+	// replayEnd is the log's last index at startup. Applying the entries up to that index only restores what a crash had lost. So
+	// the growth of the state during that replay does not count against the allowance for deletes.
 	replayEnd uint64
 
 	free   atomic.Uint64
@@ -42,12 +42,12 @@ type Space struct {
 
 	allowance                    allowance
 	rowsInFlight, copiesInFlight atomic.Int64 // the sums of all reservations
-	postponed                    sync.Map     // the ids of leases whose expiry waits
+	postponed                    sync.Map     // the ids of expired leases whose deletion waits for disk space
 
-	removalStalled atomic.Bool // a removal was stalled when this node, as the leader, last looked for a step
+	removalStalled atomic.Bool // whether a bucket's deletion or purge was stalled when this node last led and checked
 
 	applied       atomic.Uint64 // the state's index at the last check
-	alarmed       atomic.Bool   // at the last check
+	alarmed       atomic.Bool   // the result of Alarm at the last check
 	alarmProposed atomic.Uint64 // the state's index when an alarm was last proposed
 	alarmChanged  wait.Signal
 	sweepDue      wait.Signal // some voter's alarm has changed
@@ -133,8 +133,9 @@ func (s *Space) check() {
 	}
 }
 
-// report returns this node's space as of the last check. The copies of retained values may use half of --min-free-bytes. Free
-// disk space is halved, because merging tables temporarily needs twice the size of the data.
+// report returns this node's space as of the last check. The copies that retention rules make of deleted values may use half of
+// --min-free-bytes. Only half of the free disk space is reported as usable, because merging tables temporarily needs twice the
+// size of the data.
 func (s *Space) report() report {
 	copyBytes, spare := s.quota.left()
 	disk := int64(s.spare.Load() / 2)

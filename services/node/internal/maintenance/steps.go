@@ -13,7 +13,7 @@ import (
 	"github.com/kvorum/kvorum/libs/core/roster"
 )
 
-// finishRemovals proposes the remaining steps of deleted and purged buckets.
+// finishRemovals proposes the remaining steps of deleting or purging buckets, which are too large for one command.
 func (s *Space) finishRemovals(ctx context.Context) {
 	var schedule removals.Schedule
 	started := time.Now()
@@ -27,13 +27,13 @@ func (s *Space) finishRemovals(ctx context.Context) {
 	})
 }
 
-// countQuotas proposes the steps in which quotas count existing keys.
+// countQuotas proposes the steps in which a new prefix quota counts the keys that already exist.
 func (s *Space) countQuotas(ctx context.Context) {
 	s.proposeSteps(ctx, "counting a quota's keys", (*mvcc.Published).QuotaStep)
 }
 
-// proposeSteps proposes the commands that next returns, one at a time, while this node leads and until ctx ends. Like sweep, it
-// may run for half of the time even on a busy node, because requests wait for the result.
+// proposeSteps proposes the commands that next returns, one at a time, while this node leads and until ctx ends. Like
+// Space.sweep, it may use half of the time even on a busy node, because clients' requests wait for the result.
 func (s *Space) proposeSteps(ctx context.Context, work string, next func(*mvcc.Published) *command.Command) {
 	var pause time.Duration
 	var warned time.Time

@@ -11,17 +11,18 @@ import (
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
 )
 
-// ampleBytes is more than sweeps can copy between two digest comparisons, which also exchange space reports. A voter with that
-// much space need not be asked before each sweep.
+// ampleBytes is more than the sweeps of retention rules can copy between two regular exchanges of space reports (see
+// digestsEvery). A voter with that much space need not be asked for a new report before each sweep.
 const ampleBytes = 4 << 30
 
-// sweep proposes the work of retention rules while this node leads, until ctx ends. It proposes one step at a time. It may run
-// for half of the time even on a busy node, because clients see expired versions until they are swept.
+// sweep proposes sweeps, the commands that do the background work of retention rules, while this node leads and until ctx ends.
+// It proposes one at a time. It may use half of the time even on a busy node, because clients see expired versions until a sweep
+// removes them.
 func (s *Space) sweep(ctx context.Context) {
-	// ahead is how far this node's clock was ahead of the cluster's at the last sweep. Without
-	// it, a fast clock would cause sweeps that find nothing due.
+	// ahead is how far this node's clock was ahead of the cluster's time at the last sweep. It is subtracted from the node's
+	// clock, because a fast clock would otherwise cause sweeps that find nothing to do.
 	var ahead int64
-	var copied [2]uint64 // the indexes after the last two sweeps that may have copied
+	var copied [2]uint64 // the applied indexes after the last two sweeps that may have copied values
 	for pause := time.Duration(0); s.awaitSweep(ctx, wait.Aligned(pause)); {
 		pause = wait.Tick
 		began := time.Now()
@@ -55,7 +56,7 @@ func (s *Space) awaitSweep(ctx context.Context, pause time.Duration) bool {
 	return ctx.Err() == nil
 }
 
-// nextSweep returns the sweep to propose, or nil, and whether it may copy values.
+// nextSweep returns the next sweep of retained versions to propose, or nil. copies says whether that sweep may copy values.
 func (s *Space) nextSweep(ctx context.Context, now int64, copied uint64) (sweep *command.Command, copies bool) {
 	if !s.raft.Role().Serving {
 		return nil, false

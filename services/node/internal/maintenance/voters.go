@@ -27,7 +27,7 @@ type report struct {
 	DeleteBytes int64  `json:"delete_bytes,omitempty"`
 }
 
-// measured reports whether the bytes are known.
+// measured reports whether the report's byte counts are known.
 func (r report) measured() bool { return r.Applied > 0 }
 
 // reports holds the latest report of each other voter, by id.
@@ -66,9 +66,9 @@ func (s *Space) hear(id uint64, r report) {
 	}
 }
 
-// exchange sends this node's space report to the other nodes, and returns their replies, with their digests at index. It records
-// the space of the voters that answer. It forgets the report of a voter that does not, because a node that is down must not block
-// writes.
+// exchange sends this node's space report to the other nodes, and returns their replies, which have their digests at index. It
+// records the space of the voters that answer. It forgets the report of a voter that does not answer, because a node that is down
+// must not block writes.
 func (s *Space) exchange(ctx context.Context, index uint64) map[uint64]digestMessage {
 	before, asked := s.others.all(), time.Now()
 	question := digestMessage{Index: index, Node: s.view.NodeID, Followers: s.followers.Reports(time.Now()), report: s.report()}
@@ -109,7 +109,8 @@ func (s *Space) announce(ctx context.Context) {
 	}
 }
 
-// announceFollowers tells the other nodes at once of a new follower, so that they keep its history.
+// announceFollowers tells the other nodes at once of a new reader of the event feed, so that they keep the history that the
+// reader needs.
 func (s *Space) announceFollowers(ctx context.Context) {
 	for ctx.Err() == nil {
 		select {

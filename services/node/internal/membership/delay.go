@@ -14,7 +14,7 @@ func (j *Manager) DelayShutdown(ctx context.Context) {
 	if j.Set == nil {
 		return
 	}
-	var scale statefulset.Scale // the last known count, in case the API server fails
+	var scale statefulset.Scale // the last known replica count, in case the Kubernetes API fails
 	shutdown.Wait(ctx, j.Log, j.data.Options.Timing.Outage(), func(ctx context.Context) shutdown.View {
 		if replicas, err := j.Set.Replicas(ctx); err == nil {
 			if replicas == 0 {

@@ -8,11 +8,11 @@ import (
 	"github.com/kvorum/kvorum/libs/core/bus"
 )
 
-// Gate drops Raft's messages from a peer until a handshake with that peer has succeeded. So every node that takes part in an
-// election with this node has confirmed that this node's data is not an older copy.
+// Gate drops Raft's messages from a peer until a handshake with that peer has succeeded. So every peer that takes part in an
+// election with this node has confirmed that this node's data has not been replaced by an older copy.
 type Gate struct {
 	bus.Handler
-	verified   sync.Map    // by node id
+	verified   sync.Map    // the ids of the peers whose handshake has succeeded
 	unverified chan uint64 // nodes that need a handshake: members, and anyone who sends messages
 }
 

@@ -15,16 +15,18 @@ import (
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
 )
 
-// Handshakes detect that a node's data was replaced by an older copy. Each node extends a chain of random numbers in its data
-// directory, and its peers remember the newest link. Data that lacks that link is an older copy.
+// Handshakes detect that a node's data was replaced by an older copy. Each node regularly appends a random number (a link) to a
+// chain in its data directory, and its peers remember the newest link. A data directory that lacks that link is an older copy.
 const (
-	// linkEvery is how often the chain is extended. A copy that is older than this is detected.
+	// linkEvery is how often the node appends a random number to the chain in its data directory. A rollback to a copy that is
+	// older than this is detected.
 	linkEvery = 5 * time.Minute
 	// handshakeRetry is the delay after a failed handshake.
 	handshakeRetry = 20 * time.Millisecond
 )
 
-// runHandshakes extends the chain and keeps all peers informed of it, until ctx ends.
+// runHandshakes regularly extends the chain of random numbers by which peers detect a rollback of this node's data, and sends the
+// chain to all peers, until ctx ends.
 func (j *Manager) runHandshakes(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
@@ -56,10 +58,12 @@ func (j *Manager) extendChain() {
 	}
 }
 
-// keepVerified repeats the handshake with one peer until it succeeds, and again after each new
-// link and whenever that peer leads in a new term.
+// keepVerified repeats the handshake with one peer until it succeeds. It makes a new handshake whenever this node has extended
+// its chain (see extendChain), and whenever that peer leads in a new term.
 func (j *Manager) keepVerified(ctx context.Context, id uint64) {
-	var link, term uint64 // the link of the last handshake; the term of the last handshake with the peer as leader
+	// link is the number of the chain's newest link at the last handshake. term is the term of the last handshake at which the
+	// peer was the leader.
+	var link, term uint64
 	verified := false
 	for ctx.Err() == nil && !slices.Contains(j.data.Roster().Removed, id) {
 		delay, role := wait.Tick, j.raft.Role()
@@ -80,8 +84,9 @@ func (j *Manager) keepVerified(ctx context.Context, id uint64) {
 	}
 }
 
-// handshake sends this node's chain to a peer. It stops this node if the reply shows that the node's data is an older copy, or
-// has entries that the cluster has lost. It fails without stopping the node if the peer belongs to another cluster.
+// handshake sends this node's chain of random numbers (rules.Lineage) to a peer. It stops this node if the reply shows that the
+// node's data is an older copy, or has entries that the cluster has lost. It fails without stopping the node if the peer belongs
+// to another cluster.
 func (j *Manager) handshake(ctx context.Context, id uint64) (r rules.Reply, err error) {
 	st, applied := j.data.Store, j.raft.State().Index
 	hard, _, err := st.Log().InitialState()
@@ -110,7 +115,8 @@ func (j *Manager) handshake(ctx context.Context, id uint64) (r rules.Reply, err 
 	return r, err
 }
 
-// answerHandshake stores a peer's chain, and completes the reply.
+// answerHandshake stores the chain of random numbers that a peer has sent, and replies with what this node had heard of that
+// peer's chain before.
 func (j *Manager) answerHandshake(m *nats.Msg, h rules.Hello, reply rules.Reply) {
 	reply.Heard = j.data.Store.Lineage().Heard[h.Node]
 	err := j.data.Store.SetLineage(func(l rules.Lineage) (rules.Lineage, bool) { return l.Hear(h.Node, *h.Chain) })

@@ -74,8 +74,8 @@ func (j *Manager) Join(ctx context.Context) error {
 // aloneFor is how long a node listens for other members before it bootstraps a single-node cluster.
 const aloneFor = 2 * time.Second
 
-// awaitOthers waits for aloneFor to learn whether other nodes regard this node as a member. It may have bootstrapped a cluster
-// alone, and lost its disk after others joined. Those members try to reach it every second.
+// awaitOthers waits for aloneFor to learn whether other nodes regard this node as a member. This node may have bootstrapped a
+// cluster alone, and lost its disk after other members had joined. Those members try to reach this node every second.
 func (j *Manager) awaitOthers(ctx context.Context) {
 	select {
 	case <-ctx.Done():
@@ -89,11 +89,11 @@ func (j *Manager) awaitOthers(ctx context.Context) {
 	}
 }
 
-// ErrOutsider means that the directory is new, and the cluster has other members.
+// ErrOutsider means that this node's data directory is new, and that the cluster already exists with other members.
 var ErrOutsider = errors.New("this node is not a member of the cluster yet")
 
 // AnswerHello replies to another node's Hello with this node's membership. If the sender has lost its data, and this node is a
-// leader that still relies on the sender's old log, it transfers the leadership.
+// leader that still relies on the sender's old log, this node transfers its leadership.
 func (j *Manager) AnswerHello(m *nats.Msg) {
 	var h rules.Hello
 	if err := json.Unmarshal(m.Data, &h); err != nil {
@@ -120,15 +120,15 @@ func (j *Manager) AnswerHello(m *nats.Msg) {
 		}
 	}
 	if h.Chain != nil && !h.OtherCluster(reply) {
-		go j.answerHandshake(m, h, reply) // it writes to the disk
+		go j.answerHandshake(m, h, reply) // in a goroutine, because it writes to the disk
 		return
 	}
 	cluster.Respond(m, reply)
 }
 
-// isOutdated reports whether a node without data runs a program that is too old for the cluster.
-// Such a node gets no answer, so that it never starts Raft. It would replay the log, reject the entry
-// that raises the version, and serve a state that differs from the others'.
+// isOutdated reports whether the sender of a Hello has no data and runs a release that is too old for the cluster. Such a node
+// gets no answer, so that it never starts Raft. Otherwise it would replay the log, reject the entry that raises the cluster
+// version, and serve a state that differs from the other members'.
 func (j *Manager) isOutdated(h rules.Hello) bool {
 	version := j.raft.State().Roster.GetVersion()
 	if h.Chain != nil || version < roster.Version7 || h.Version >= version {

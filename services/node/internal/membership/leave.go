@@ -10,17 +10,17 @@ import (
 	rules "github.com/kvorum/kvorum/libs/core/joining"
 )
 
-// leaveRetry is the delay between attempts: a leader transfers its leadership first, and other
-// members may be leaving too.
+// leaveRetry is the delay between attempts to leave the cluster. Retries are normal, because a leader must transfer its
+// leadership first, and other members may be leaving too.
 const leaveRetry = 20 * time.Millisecond
 
-// Leave removes this node from the cluster, unless it is the last voter, or the others still need
-// it for a quorum when ctx ends.
+// Leave removes this node from the cluster. The node remains a member if it is the last voter, or if the others still need it for
+// a quorum when ctx ends.
 func (j *Manager) Leave(ctx context.Context) {
 	j.leave(ctx, func(err error) bool { return api.KindOf(err) != api.KindBadRequest })
 }
 
-// leave tries until ctx ends, or retry returns false.
+// leave tries to remove this node from the cluster until that succeeds, ctx ends, or retry returns false for an error.
 func (j *Manager) leave(ctx context.Context, retry func(error) bool) {
 	for {
 		err := j.remove(ctx, j.data.NodeID)

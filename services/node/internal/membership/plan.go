@@ -11,14 +11,14 @@ import (
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
 )
 
-// Plan translates a request of the membership API into a change of r, and returns the id of the
-// member concerned. The change is nil if it has been made already.
+// Plan translates a request of the membership API into a change of the roster r, and returns the id of the member concerned. The
+// change is nil if r already is as requested.
 func (j *Manager) Plan(r *command.Roster, ask any) (*command.Change, uint64, error) {
 	if r.Version > 0 {
 		return planChange(r, ask)
 	}
-	// Cluster version 0 allows no membership changes. Remember the request, so that the upgrade of the version does not wait for
-	// this member.
+	// Cluster version 0 allows no membership changes. Remember which member is to be removed, so that the upgrade of the cluster
+	// version does not wait for that member.
 	if ask, ok := ask.(*kvpb.MemberRemoveRequest); ok {
 		m, err := findMember(j.data.Roster(), ask.Name, ask.Id)
 		if err != nil {
@@ -67,8 +67,8 @@ func planChange(r *command.Roster, ask any) (*command.Change, uint64, error) {
 	return nil, 0, fmt.Errorf("%T is not a membership change", ask)
 }
 
-// planAdd plans an addition. A request without a name reserves an entry for an address. A request with a name takes the entry
-// that is reserved for its address, or else adds a new one.
+// planAdd plans the addition of a member. A request without a name reserves a roster entry for a peer address. A request with a
+// name takes the entry that is reserved for its address, or else adds a new entry.
 func planAdd(r *command.Roster, ask *kvpb.MemberAddRequest) (*command.Change, uint64, error) {
 	next := &command.Member{Name: ask.Name, Incarnation: ask.Incarnation, PeerAddress: ask.PeerAddress,
 		RouteAddress: ask.RouteAddress, ClientAddress: ask.ClientAddress, StaysLearner: ask.StaysLearner}
@@ -94,8 +94,9 @@ func planAdd(r *command.Roster, ask *kvpb.MemberAddRequest) (*command.Change, ui
 	return &command.Change{Change: &command.Change_Add{Add: next}}, next.Id, nil
 }
 
-// standbyInTheWay returns an error if r has a standby. Below version 8, the roster admits one learner at a
-// time, and would refuse another with advice to wait.
+// standbyInTheWay returns an error if the roster r has a standby. Below cluster version 8, the roster admits only one learner at
+// a time, and a standby is a learner. The roster's own refusal of a second learner would advise waiting, which does not help
+// here.
 func standbyInTheWay(r *command.Roster) error {
 	for _, m := range r.GetMembers() {
 		if roster.IsStandby(r, m.Id) {
@@ -117,7 +118,7 @@ func findMember(r *command.Roster, name string, id uint64) (*command.Member, err
 	return m, nil
 }
 
-// warning explains the risk of one voter, or of an even number.
+// warning returns a warning for the operator if the cluster has one voter or an even number of voters, and otherwise "".
 func warning(r *command.Roster) string {
 	voters := len(r.Voters)
 	for _, m := range r.Members {

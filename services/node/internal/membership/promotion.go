@@ -20,8 +20,8 @@ const (
 
 // requestPromotion makes a node with --leave-on-stop a voter, once all other voters are available.
 //
-// Such a node is usually replaced under a new name, so one that is killed remains a voter that never
-// returns. If its successors were promoted regardless, the absent voters would add up to a majority.
+// A node with --leave-on-stop is usually replaced by a node with a new name. So if it is killed, it remains a voter that never
+// returns. If the new nodes were promoted while such voters are absent, the absent voters would eventually be a majority.
 func (j *Manager) requestPromotion(ctx context.Context) {
 	noticeAt := time.Now().Add(cluster.WaitingNotice)
 	for wait.Sleep(ctx, promotionEvery) && j.awaitsPromotion() {
@@ -42,15 +42,16 @@ func (j *Manager) requestPromotion(ctx context.Context) {
 	}
 }
 
-// awaitsPromotion reports whether this node is a learner that has added itself, and so may request its own promotion. That
-// excludes a standby, and an entry that an operator has reserved, which has a random id and which only the operator may promote.
+// awaitsPromotion reports whether this node is a learner that has added itself, and so may request its own promotion. It is false
+// for a standby. It is also false for a node in a roster entry that an operator has reserved: such an entry has a random id, and
+// only the operator may promote it.
 func (j *Manager) awaitsPromotion() bool {
 	me := j.data.Find(j.data.NodeID)
 	return me.GetStaysLearner() && !j.data.Standby() && !cluster.IsVoter(j.data.Roster(), me.Id) && me.Id == cluster.JoinerID(me.Name, me.Incarnation)
 }
 
-// absentVoters returns the names of the voters that are not ready. It returns nil if this node replaces one of them, because its
-// promotion then does not raise the number of voters for long.
+// absentVoters returns the names of the voters that are not ready. It returns nil if this node replaces one of those voters,
+// because promoting this node then raises the number of voters only briefly.
 func (j *Manager) absentVoters(ctx context.Context) (names []string) {
 	for _, m := range j.data.Others() {
 		if !cluster.IsVoter(j.data.Roster(), m.Id) || j.peerReady(ctx, m.Id) {

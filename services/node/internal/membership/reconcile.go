@@ -89,7 +89,7 @@ func logChanges(log *slog.Logger, was, is *command.Roster) {
 func (j *Manager) announceAddress(ctx context.Context) {
 	is, at, leader := j.data.Find(j.data.NodeID), proto.CloneOf(j.self), j.raft.Role().Leader
 	if j.data.Standby() {
-		at.ClientAddress = "" // clients of every release would connect to a member that has this address
+		at.ClientAddress = "" // clients of every release would connect to a member that has a client address
 	}
 	moved := func(from, to string) bool { return to != "" && from != to }
 	if j.data.Roster().Version == 0 || is == nil || leader == 0 || (!moved(is.PeerAddress, at.PeerAddress) &&

@@ -12,17 +12,18 @@ import (
 	"github.com/kvorum/kvorum/services/node/statefulset"
 )
 
-// A terminating pod is not told why. After a scale-down the cluster must continue with fewer voters;
-// otherwise the pod returns with its data and must remain a member. The StatefulSet's replica count
-// decides. If Kubernetes does not answer, the node remains a member and the leader removes it later.
+// Kubernetes does not tell a terminating pod why it is terminated. After a scale-down, the cluster must continue with fewer
+// voters. In any other case, the pod returns with its data and must remain a member. The node tells these cases apart by the
+// StatefulSet's replica count. If Kubernetes does not answer, the node remains a member, and after a scale-down the leader
+// removes it later.
 const (
 	// countTimeout is how long a stopping node keeps trying to get the replica count.
 	countTimeout = 10 * time.Second
 	countRetry   = 200 * time.Millisecond
-	// departMax is how long a scaled-down node waits until the others can do without it.
-	// The pod's terminationGracePeriodSeconds must be longer.
+	// departMax is how long a node that was scaled down waits until the other members no longer need it for a quorum. The pod's
+	// terminationGracePeriodSeconds must be longer.
 	departMax = 4 * time.Minute
-	// absentEvery is how often the leader looks for members that could not leave.
+	// absentEvery is how often the leader looks for members that were scaled down, but stopped without leaving the cluster.
 	absentEvery = 5 * time.Second
 )
 
@@ -93,7 +94,7 @@ func (j *Manager) checkFounders(ctx context.Context) error {
 }
 
 // othersWerePods reports whether all other members are unreachable pods of the StatefulSet. Only then does Kubernetes know every
-// place that may have the data, because a member elsewhere has no volume claim.
+// place that may have the cluster's data, because a member outside the StatefulSet has no volume claim.
 func (j *Manager) othersWerePods() bool {
 	return j.Set != nil && !slices.ContainsFunc(j.data.Others(), func(m *command.Member) bool {
 		return j.peers.Reachable(m.Id) || !j.Set.Without(statefulset.Scale{Wanted: 1}, m.Name)

@@ -17,7 +17,7 @@ const (
 	// upgradeEvery is how often the leader checks whether all members support a newer cluster version.
 	upgradeEvery = 200 * time.Millisecond
 	// upgradeStep is the pause between two raises of the cluster version, and before the first raise in a new cluster. It is
-	// short because revisions get no timestamps at the first versions.
+	// short because the earliest cluster versions record no timestamps for revisions.
 	upgradeStep = 20 * time.Millisecond
 	// upgradeNoticeEvery is how often the leader logs the members for which it waits.
 	upgradeNoticeEvery = 10 * time.Minute

@@ -1,10 +1,11 @@
 // Package partition moves clients off a node that is partitioned from its cluster.
 //
-// A Detector decides whether clients may be better served elsewhere, and an Evictor makes them
-// try. The node never stops accepting connections, because it cannot be sure that a majority
-// exists. Only availability depends on this package; consistency does not.
+// A Detector decides whether clients may be better served by another node, and an Evictor makes them try one. The node never
+// stops accepting connections, because it cannot be sure that a majority exists elsewhere. Only availability depends on this
+// package; consistency does not.
 //
-// Durations are counted in ticks, so that a process that was paused does not blame the network.
+// Durations are counted in ticks, not by the clock, so that a process that was paused does not mistake the pause for a network
+// failure.
 package partition
 
 import "time"
@@ -15,22 +16,23 @@ const Tick = 250 * time.Millisecond
 const (
 	// minorityTicks is how long a node without a leader must be out of contact with a majority before it counts as partitioned.
 	minorityTicks = int(time.Second / Tick)
-	// partialTicks is how long a node must lack a usable leader for any other reason. It is much longer than an election.
+	// partialTicks is how long a node must lack a usable leader before it counts as partitioned, in the cases that minorityTicks
+	// does not cover. It is much longer than an election.
 	partialTicks = int(5 * time.Second / Tick)
 )
 
 // View is what a node knows about its cluster.
 type View struct {
 	Leader bool // the node follows a leader, or serves as one
-	Routed bool // its clients' requests can reach that leader
+	Routed bool // the requests of the node's clients can reach that leader
 	Voter  bool // the node is a voter
 	Peers  []Peer
 }
 
 // Peer is a voter other than this node.
 type Peer struct {
-	Reachable bool        // it was heard recently
-	Routed    bool        // requests of clients can pass between it and this node
+	Reachable bool        // this node has heard from the peer recently
+	Routed    bool        // requests of clients can pass between the peer and this node
 	Stopped   func() bool // whether its process is known not to run; may block briefly
 }
 
@@ -56,7 +58,7 @@ func (v View) count(match func(Peer) bool) (n int) {
 type Detector struct {
 	unserved    int  // consecutive ticks without a usable leader
 	minority    int  // consecutive ticks without a leader and without contact with a majority
-	outage      bool // too many peers were found stopped for a majority to exist
+	outage      bool // so many peers were found stopped that no majority can exist
 	partitioned bool
 }
 
@@ -69,7 +71,7 @@ func (d *Detector) Observe(v View) bool {
 	}
 	d.unserved++
 	d.minority++
-	// During an outage, the peers are probed only every partialTicks.
+	// While so many peers are stopped that no majority can exist (d.outage), the peers are probed only every partialTicks.
 	if v.Leader || reachable+v.votes() >= v.quorum() || d.outage {
 		d.minority = 0
 	}

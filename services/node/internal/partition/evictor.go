@@ -9,14 +9,15 @@ import (
 )
 
 const (
-	// firstGrace is how long a client that connects during a partition may stay. It is enough for one request to be answered,
-	// even with no_leader.
+	// firstGrace is how long a client that connects during a partition may stay connected. That is enough for one request to be
+	// answered, even if only with the error no_leader.
 	firstGrace = int(3 * time.Second / Tick)
-	// A client that reconnects has probably found no better node. Each time, it may stay graceFactor times as long, up to
-	// maxGrace.
+	// A client that reconnects after it was disconnected has probably found no better node. Each time, it may stay connected
+	// graceFactor times as long as before, up to maxGrace.
 	graceFactor = 4
 	maxGrace    = int(time.Minute / Tick)
-	// backlogGrace is how much longer a backlogged connection may stay: about as long as its writes wait for a leader.
+	// backlogGrace is how much longer a connection may stay open if it has a backlog of requests (natsbus.Connection.Backlogged).
+	// That is about as long as its writes wait for a leader.
 	backlogGrace = int(30 * time.Second / Tick)
 	// scanTicks is the interval at which connections are listed.
 	scanTicks = int(time.Second / Tick)
@@ -36,14 +37,14 @@ type Evictor struct {
 	evicted map[origin]gracePeriod // each client's last grace period, remembered for maxGrace
 }
 
-// origin identifies a client across connections, as well as a server can.
+// origin identifies a client across connections by its host and connection name, which is the best that a server can do.
 type origin struct{ host, name string }
 
-// gracePeriod is the time that a connection is given, and the tick at which it ends.
+// gracePeriod is the number of ticks for which a connection may stay open, and the tick at which that period ends.
 type gracePeriod struct{ grace, end int }
 
-// Evict disconnects all clients when it is first called, and later those whose grace period is
-// over. Clients that choose their node themselves are only notified.
+// Evict disconnects all clients when it is first called. Later calls disconnect the clients whose grace period is over. Clients
+// that fail over by themselves (api.SelfFailover) only get a lame duck notification.
 func (e *Evictor) Evict(s Server) {
 	if e.now%scanTicks == 0 {
 		e.scan(s)

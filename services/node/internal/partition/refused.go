@@ -7,8 +7,8 @@ import (
 	"syscall"
 )
 
-// Refused reports whether connections to all of a peer's addresses are refused, which means
-// that its machine can be reached and its process does not run. Empty addresses are ignored.
+// Refused reports whether connections to all of a peer's addresses are refused, which means that the peer's machine is reachable
+// but its process is not running. Empty addresses are ignored.
 func Refused(ctx context.Context, addresses ...string) (refused bool) {
 	dialer := net.Dialer{Timeout: Tick}
 	for _, address := range addresses {

@@ -20,8 +20,8 @@ import (
 	"github.com/kvorum/kvorum/libs/certs"
 )
 
-// These bound the stored policies for each kind of program, so that gateways cannot displace nodes, and a status fits into a
-// message.
+// programsMax and bytesMax bound the stored policies for each kind of program. The limits are per kind so that gateways cannot
+// displace nodes, and they let a status response fit into one message.
 const (
 	programsMax = 128
 	bytesMax    = 192 << 10
@@ -34,7 +34,7 @@ type Registry struct {
 	source *certs.Source // nil without TLS
 
 	mu        sync.Mutex
-	announced map[string]announcement // by label
+	announced map[string]announcement // by policy.Label
 }
 
 type announcement struct {
@@ -92,7 +92,8 @@ func (r *Registry) expire(now time.Time) {
 	maps.DeleteFunc(r.announced, func(_ string, a announcement) bool { return now.Sub(a.at) > policy.Lifetime })
 }
 
-// Relay announces the policy of a gateway, which is a client and cannot do that itself.
+// Relay announces the policy of an etcd gateway to the other nodes. A gateway is an ordinary client, so it cannot publish in the
+// internal account itself.
 func (r *Registry) Relay(p *kvpb.Policy) error {
 	if p.Kind != policy.Gateway {
 		return api.Errorf(api.KindBadRequest, "the kind of the policy must be %s", policy.Gateway)
@@ -120,7 +121,8 @@ func (r *Registry) all() []*kvpb.Policy {
 	return all
 }
 
-// Reported returns the policies for the node's diagnostics. Other nodes report their own.
+// Reported returns the policies to include in this node's diagnostics. It leaves out those of other nodes, which report their
+// own.
 func (r *Registry) Reported() []*kvpb.Policy {
 	all := r.all()
 	own := all[0]
@@ -130,13 +132,13 @@ func (r *Registry) Reported() []*kvpb.Policy {
 // Findings compares all policies.
 func (r *Registry) Findings() []policy.Finding { return policy.Compare(r.all()) }
 
-// Run announces the node's policy, and logs where it differs from the others, until ctx ends. A difference is
-// logged when it is seen for the second time in a row: at first, some programs may not have been heard.
+// Run announces the node's policy, and logs where it differs from the other programs' policies, until ctx ends. A difference is
+// logged only when it is seen twice in a row, because the first time some announcements may not have arrived yet.
 func (r *Registry) Run(ctx context.Context, log *slog.Logger) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	wg.Go(func() { policy.Announce(ctx, r.nc, r.own) })
-	var seen map[string]int // by setting
+	var seen map[string]int // for each setting, how many times in a row it has differed
 	for range wait.Every(ctx, policy.Interval) {
 		all, now := r.all(), map[string]int{}
 		for _, f := range policy.Compare(all) {

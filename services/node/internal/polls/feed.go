@@ -36,12 +36,12 @@ import (
 )
 
 const (
-	// recentBytesMax bounds the events kept in memory. They also decide whether a gateway can resume a
-	// quiet watch after a compaction, so a lower bound would end watches.
+	// recentBytesMax bounds the events kept in memory. Those events also decide whether a gateway can resume, after a compaction,
+	// a watch whose keys have not changed. So lowering the bound would make some watches fail.
 	recentBytesMax = 8 << 20
 	// pollsShare bounds the waiting polls of a single sender.
 	pollsShare = 1024
-	// pollAnswersMax bounds the answers that are being built at the same time, for each class.
+	// pollAnswersMax bounds the answers that are being built at the same time, for each Class of caller.
 	pollAnswersMax = 16
 )
 
@@ -61,7 +61,7 @@ type Poll struct {
 	Ask       *kvpb.FeedRequest
 	Class     Class
 	Principal string
-	Follower  string // the name under which it wants compacted history kept, if any
+	Follower  string // the name under which the sender wants compacted history kept, if any
 	Own       bool   // the node polls on its own behalf
 }
 
@@ -77,11 +77,12 @@ type Options struct {
 	Node  string
 	Term  func() uint64
 	State func() *mvcc.Published
-	// Barrier waits until the events of a state may go to a fan-out, whose polls are not authorized. It returns false if ctx ends first.
+	// Barrier waits until the events of a state may be sent to a watch fan-out. The wait is needed because the polls of a fan-out
+	// are not checked against permissions. Barrier returns false if ctx ends first.
 	Barrier func(ctx context.Context, p *mvcc.Published) bool
-	// Compacted reads events, also those that are kept for followers beyond a compaction.
+	// Compacted reads events, including the compacted events that the node keeps for fan-outs, gateways and backups.
 	Compacted func(*mvcc.Published, mvcc.EventQuery) (*mvcc.EventPage, error)
-	// Polled records the position of a follower.
+	// Polled records how far a named reader of the feed (a fan-out, a gateway or a backup) has read.
 	Polled func(follower string, after api.Position, now time.Time)
 }
 
@@ -95,7 +96,7 @@ type Feed struct {
 	index historyindex.Index
 }
 
-// lane bounds the polls of a class.
+// lane holds the limits on the polls of one Class of caller.
 type lane struct {
 	polls   *fair.Pool      // counts the polls that have been accepted
 	answers *fair.Semaphore // counts the answers being built, each of which holds a page of events
@@ -178,8 +179,8 @@ func (f *Feed) Stop(ctx context.Context) {
 }
 
 // wait blocks until the poll can be answered. A nil answer without an error means that the events must be read from the store.
-// The wait also ends when users or roles change, so that its duration reveals nothing about keys that the sender may no longer
-// read.
+// The wait also ends when users or roles change. Otherwise, the time at which it ends could reveal changes of keys that the
+// sender may no longer read.
 func (f *Feed) wait(p *events.Poll, users *auth.State) (*kvpb.FeedResponse, error) {
 	timeout := time.NewTimer(time.Duration(p.WaitMillis) * time.Millisecond)
 	defer timeout.Stop()

@@ -9,9 +9,9 @@ import (
 	"github.com/kvorum/kvorum/libs/core/mvcc"
 )
 
-// followerName returns the name under which a poll's sender is tracked as a follower, or "" if it is not one. With authentication
-// enabled, a client needs the permission to take backups. Otherwise any client could use the header to keep compacted history on
-// every node.
+// followerName returns the name under which the nodes track a poll's sender and keep compacted history for it, or "" if they do
+// not. With authentication enabled, an ordinary client is tracked only if it has the permission to take backups. Otherwise any
+// client could make every node keep compacted history, just by sending a name with its polls.
 func (r Poll) followerName(users *auth.View) string {
 	name, principal := r.Follower, r.Principal
 	switch {
@@ -32,7 +32,8 @@ func (f *Feed) RecordPosition(r Poll) {
 	}
 }
 
-// stored reads the events for a poll from the store. Only followers get compacted ones.
+// stored reads the events for a poll from the store. Compacted events are returned only to fan-outs, to the node itself, and to
+// senders that have a followerName.
 func (f *Feed) stored(r Poll, p *mvcc.Published, q mvcc.EventQuery) (*mvcc.EventPage, error) {
 	history := p.Events
 	if r.Class == FanOut || r.Own || r.followerName(p.Judge) != "" {

@@ -18,8 +18,8 @@ func newRecent(revision, compacted int64) *Recent {
 	return &Recent{events: events.New(revision, compacted, recentBytesMax), changed: make(chan struct{})}
 }
 
-// Add appends the events of an apply, which brought the store to revision. The list may lack events of the revision unlisted,
-// which must then be read from the store.
+// Add appends the events of the entries that were just applied, which brought the store to revision. unlisted is a revision whose
+// events may be missing from the list. Polls must read that revision from the store.
 func (r *Recent) Add(events []*kvpb.Event, revision, compacted, unlisted int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

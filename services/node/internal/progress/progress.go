@@ -27,7 +27,7 @@ const logEvery = 10 * time.Second
 type Task struct {
 	Kind string
 	Peer string // the other node of a transfer
-	// Bytes may be called by any goroutine. total is an estimate, or 0 if unknown.
+	// Bytes returns the task's progress, and may be called by any goroutine. total is an estimate, or 0 if unknown.
 	Bytes func() (done, total uint64)
 }
 

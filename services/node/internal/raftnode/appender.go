@@ -23,7 +23,8 @@ type appender struct {
 	clock   func() int64
 	metrics *Metrics
 	began   logWrite // the write that is under way
-	// fastest is the duration of the fastest recent durable write. Each slower write raises it a little.
+	// fastest is the duration of the fastest recent durable write. Each slower write raises the value a little, so that it
+	// follows a disk that has become slower.
 	fastest atomic.Int64
 }
 
@@ -36,8 +37,8 @@ func (a *appender) run(ctx context.Context) {
 		if items == nil {
 			return
 		}
-		// Yield, so that the entries are sent to the followers first. The goroutines that send them are in this thread's run
-		// queue, and would wait there during the system call.
+		// Yield, so that the new entries are sent to the followers before the log write begins. The goroutines that send the
+		// entries are in this thread's run queue, and would be stuck there during the write's system call.
 		runtime.Gosched()
 		for len(items) > 0 {
 			w := member.Join(items, member.LogBytesMax)

@@ -19,7 +19,8 @@ type applier struct {
 	queue         *wait.Queue[member.ApplyItem]
 	bytes         int // applied since checkpointDue was last notified
 	checkpointDue wait.Signal
-	// queued and taken are the times at which the oldest queued item and the oldest item in progress were added, or 0.
+	// queued is when the oldest item in the queue was added, and taken is when the oldest item that is being applied was added.
+	// Each is 0 if there is no such item.
 	queued, taken atomic.Int64
 
 	resultcache.Cache // for member.Apply

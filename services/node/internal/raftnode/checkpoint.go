@@ -72,8 +72,8 @@ func (n *Node) Checkpoint(ctx context.Context, history func(mvcc.Horizon) mvcc.H
 	return nil
 }
 
-// FinalCheckpoint records a checkpoint after Run has returned, so that the next start replays no entries. This matters for a
-// rollback: an earlier release does not remove the rows above the checkpoint before it replays.
+// FinalCheckpoint records a checkpoint after Run has returned, so that the next start replays no log entries. This matters for a
+// downgrade: before it replays the log, an earlier release does not remove the rows that were written after the checkpoint.
 func (n *Node) FinalCheckpoint() error {
 	p, log := n.State(), n.opts.Store.Log()
 	if p.Index <= log.Checkpoint() {

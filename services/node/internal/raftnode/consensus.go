@@ -17,8 +17,8 @@ import (
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
 )
 
-// consensus is the goroutine that owns the member.Member. It passes the mailbox's inputs to the member, and performs the member's
-// effects.
+// consensus is the goroutine that owns the member.Member. It passes the inputs from the node's mailbox to the member, and carries
+// out the actions (member.Effects) that the member returns.
 type consensus struct {
 	node      *Node
 	box       *mailbox
@@ -27,7 +27,7 @@ type consensus struct {
 	transport bus.Transport
 	forwarder *forwarder
 
-	crowd    bool  // the last quorum round was for several reads
+	crowd    bool  // the last ReadIndex round confirmed more than one read
 	measured int64 // when Node.quorumLatency was updated
 }
 
@@ -57,7 +57,7 @@ func (c *consensus) run(ctx context.Context) {
 	}
 }
 
-// busy returns how many writes and reads may arrive without waking the goroutine.
+// busy returns how many proposals and reads may accumulate in the mailbox before the consensus goroutine must be woken.
 func (c *consensus) busy() (writes, reads int) {
 	writes, inRound := c.member.Replica.Busy()
 	if inRound {
@@ -168,8 +168,9 @@ func (n *Node) moving(move *replica.Move) {
 	n.opts.Log.Warn("transferring leadership: "+move.Detail, "to", n.opts.Cluster.NameOf(move.To), "reason", move.Reason)
 }
 
-// recoverLostLog turns two of Raft's panics into errors that start a rebuild. In one case, the leader relies on entries that this
-// node has acknowledged but no longer has. In the other, the leader would overwrite entries that this node knows to be committed.
+// recoverLostLog turns two of Raft's panics into errors that make the node rebuild its data from the other members. The first
+// panic means that the leader relies on entries that this node has acknowledged but no longer has. The second means that the
+// leader would overwrite entries that this node knows to be committed.
 func (c *consensus) recoverLostLog() {
 	r := recover()
 	switch text := fmt.Sprint(r); {

@@ -10,7 +10,7 @@ import (
 	"github.com/kvorum/kvorum/libs/core/member"
 )
 
-// Forwardable is the tag of a request that a follower can forward to the leader.
+// Forwardable is a request that a follower can forward to the leader. The Tag of a client's replica.Proposal implements it.
 type Forwardable interface {
 	Message() *nats.Msg
 	Relay(reply *nats.Msg)

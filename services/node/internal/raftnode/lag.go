@@ -7,13 +7,14 @@ import (
 	"github.com/kvorum/kvorum/internal/flow/wait"
 )
 
-// watchLag fails reads that have waited too long for the state, and detects when the state is behind, as after a long absence. A
-// read would then wait here although another node could answer it. So until a linearizable read succeeds in time, the node
-// reports that it is not ready, and a follower answers reads only if there is no leader. Every node starts out as behind.
+// watchLag fails reads that have waited too long for the state, and detects when the state is behind the leader's, as after a
+// long absence. On a node that is behind, a read would wait although another node could answer it. So such a node reports that it
+// is not ready, and if it is a follower, it answers reads only while there is no leader. A node counts as behind from its start,
+// and until a linearizable read succeeds in time.
 func (n *Node) watchLag(ctx context.Context) {
 	var probed time.Time
 	for range wait.Every(ctx, wait.Tick) {
-		// An entry may wait for one sync before its own begins, on every node.
+		// Allow twice the quorum latency: on every node, an entry may have to wait for one disk sync before its own sync begins.
 		usual := 2 * n.quorumLatency.Load()
 		if !n.behind.Load() && (n.snapshots.busy.Load() || n.readers.stuck(int64(n.opts.Timing.Lag())+usual)) {
 			n.opts.Log.Info("the state is lagging: redirecting reads to other nodes")

@@ -9,14 +9,15 @@ import (
 )
 
 const (
-	// probeEvery is how often a node that is behind checks whether it still is.
+	// probeEvery is how often a node whose state is behind the leader's checks whether it has caught up.
 	probeEvery = 500 * time.Millisecond
 	// proposedBytesMax bounds the commands that wait for the consensus goroutine.
 	proposedBytesMax = 64 << 20
 	// leadsMax bounds the requests of OnLeader that wait for the consensus goroutine.
 	leadsMax = 16_384
 
-	// The numbers of workers that serve reads: one group for each priority, and one for expensive reads, which scan many keys.
+	// These are the numbers of workers that serve reads. There is one group of workers for each priority, and one for expensive
+	// reads, which scan many keys.
 	bulkReaders      = 8
 	lightReaders     = 8
 	urgentReaders    = 2
@@ -31,7 +32,7 @@ const (
 	// leaderPoll is how often a node that has received a snapshot checks whether an election has ended.
 	leaderPoll = 50 * time.Millisecond
 
-	// checkpointBytes of applied entries make a checkpoint due.
+	// checkpointBytes is the size of the applied entries after which a checkpoint is due.
 	checkpointBytes = 16 << 20
 )
 

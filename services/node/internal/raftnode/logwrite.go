@@ -6,7 +6,8 @@ import (
 )
 
 const (
-	// The thread of a write that takes longer than sampleAfter is sampled every sampleEvery.
+	// When a log write takes longer than sampleAfter, the state of its thread is sampled every sampleEvery, to see whether it
+	// waits for the disk or for the CPU.
 	sampleAfter = int64(200 * time.Millisecond)
 	sampleEvery = int64(20 * time.Millisecond)
 	// starvedMax is how much of a write's duration may be attributed to CPU starvation.

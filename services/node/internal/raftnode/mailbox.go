@@ -20,7 +20,8 @@ type inputs struct {
 const framesMax = 4096
 
 // mailbox passes inputs from any goroutine to the consensus goroutine, which takes all waiting inputs at once. Its size is
-// bounded: proposals, reads, leads and frames have explicit limits, and the other inputs are bounded by the tasks in progress.
+// bounded. Proposals, reads, requests for the leader (Leads) and batches of Raft messages (Frames) have explicit limits. The
+// other inputs are bounded by the tasks in progress.
 type mailbox struct {
 	mu sync.Mutex
 	in inputs
@@ -42,7 +43,7 @@ func (m *mailbox) put(add func(*inputs)) {
 }
 
 // propose adds a proposal, and read adds a read. Both return false if the mailbox is full. They wake the consensus goroutine only
-// if it could act on the input now: see rest.
+// if that goroutine could act on the input now: see mailbox.rest.
 func (m *mailbox) propose(p replica.Proposal) (ok bool) {
 	m.mu.Lock()
 	if ok = p.Priority == replica.Urgent || (len(m.in.Proposals) < replica.QueueMax && m.in.proposed <= proposedBytesMax); ok {
@@ -62,8 +63,8 @@ func (m *mailbox) read(r replica.Read) (ok bool) {
 	return ok
 }
 
-// together defers the wake-up for the proposals and reads that add submits until add returns, so that they are normally handled
-// in one step.
+// together calls add, and does not wake the consensus goroutine for the proposals and reads that add submits until add has
+// returned. So they are normally handled in one step.
 func (m *mailbox) together(add func()) {
 	m.mu.Lock()
 	m.adding++
@@ -74,7 +75,8 @@ func (m *mailbox) together(add func()) {
 	m.settle()
 }
 
-// settle unlocks the mailbox. It wakes the consensus goroutine if the proposals or reads exceed the thresholds of rest.
+// settle unlocks the mailbox. It wakes the consensus goroutine if more proposals or reads are waiting than mailbox.rest has
+// allowed.
 func (m *mailbox) settle() {
 	wake := m.adding == 0 && m.more()
 	m.mu.Unlock()

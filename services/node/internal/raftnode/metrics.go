@@ -10,12 +10,12 @@ import (
 	"github.com/kvorum/kvorum/libs/monitor"
 )
 
-// Metrics count Raft's events. They outlive a Node, which a rebuild replaces.
+// Metrics count Raft's events. They outlive a Node, which is replaced when corrupt data is rebuilt.
 type Metrics struct {
 	writes, entries      prometheus.Histogram // the duration and size of durable log writes
 	proposals, leaders   prometheus.Counter
 	snapshots, transfers *prometheus.CounterVec
-	leader               uint64 // the last known one; owned by the consensus goroutine
+	leader               uint64 // the last known leader; owned by the consensus goroutine
 
 	// For metrics with etcd's names:
 	logWrites, checkpoints diskTimes

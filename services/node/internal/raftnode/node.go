@@ -82,7 +82,7 @@ type Cluster interface {
 	Persist(*command.Roster) error
 }
 
-// Network carries what is not a Raft message: forwarded requests and snapshots.
+// Network carries the traffic between nodes other than Raft messages: forwarded requests and snapshots.
 type Network interface {
 	Forward(ctx context.Context, to uint64, subject string, header nats.Header, body []byte) (*nats.Msg, error)
 	SendSnapshot(ctx context.Context, to uint64, header []byte, state io.Reader) error
@@ -93,7 +93,7 @@ type Network interface {
 // goroutine.
 type Observer interface {
 	Applied(*mvcc.Published, []*kvpb.Event)
-	Restored(*mvcc.Published) // from a snapshot
+	Restored(*mvcc.Published) // called after a snapshot has replaced the state
 	RoleChanged(replica.Role)
 	LagChanged()
 }

@@ -8,8 +8,9 @@ import (
 	"github.com/kvorum/kvorum/internal/flow/background"
 )
 
-// writeDelay is how long the oldest committed entry has waited for the applier, plus how much longer than
-// usual the log write in progress has taken. So it shows a lack of processor time and a busy disk, on any node.
+// writeDelay measures how much writes are being delayed on this node. It adds two times: how long the oldest committed entry has
+// waited for the applier, and how much longer than usual the log write in progress has taken. The first shows a lack of processor
+// time and the second a busy disk, on followers as well as on the leader.
 func (n *Node) writeDelay() time.Duration {
 	now := n.Now()
 	applying := now - cmp.Or(n.applier.taken.Load(), n.applier.queued.Load(), now)
@@ -17,8 +18,8 @@ func (n *Node) writeDelay() time.Duration {
 	return time.Duration(applying + max(writing-n.appender.fastest.Load(), 0))
 }
 
-// snapshotShare returns the minimum share of time for the export of a snapshot. The export must finish before the log that is
-// retained for its receiver reaches its limit.
+// snapshotShare returns the minimum share of time that the export of a snapshot gets from the budget for background work. The
+// export must finish before the log entries that are retained for the receiver reach their size limit.
 func (n *Node) snapshotShare() background.Share {
 	if n.promptness.backlog.Load() {
 		return background.Quarter

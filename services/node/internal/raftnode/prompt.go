@@ -8,14 +8,15 @@ import (
 )
 
 const (
-	// lateFor is how long a node counts as late after it was slow to apply an entry. Otherwise,
-	// a slow disk would delay the first event after each pause.
+	// lateFor is how long Node.Prompt keeps reporting false after the node was slow to apply an entry. Otherwise, a node with a
+	// slow disk would count as prompt whenever it is idle, and would delay the first event after each pause.
 	lateFor = 10 * time.Second
-	// leaderSilenceMax is two heartbeats, however long the election timeout is.
+	// leaderSilenceMax is how long a follower may hear nothing from the leader and still count as prompt. It is two default
+	// heartbeat intervals, whatever the configured election timeout is.
 	leaderSilenceMax = timing.DefaultElection / 2
 	// lagSampleEvery is the interval of a lagSampler's reads while they are fast.
 	lagSampleEvery = 2 * time.Second
-	// sampleSlack is how much longer than usual such a read may take.
+	// sampleSlack is how much longer than usual a lagSampler's read may take.
 	sampleSlack = 50 * time.Millisecond
 )
 
@@ -23,16 +24,18 @@ const (
 type promptness struct {
 	ended atomic.Pointer[chan struct{}] // closed when the node stops being prompt; nil while it is not prompt
 	asked atomic.Bool                   // Prompt was called since the last check
-	// backlog is set if the last check found unapplied entries that were already committed at the check before.
+	// backlog is set if the last call of check found entries that were already committed at the previous call, but are still not
+	// applied.
 	backlog atomic.Bool
 
 	// Owned by the caller of check.
-	commit    uint64 // at the last check
+	commit    uint64 // the commit index at the last check
 	lateUntil time.Time
 	sampler   lagSampler
 }
 
-// checkPromptness is called periodically. usual is how long a read may take on a healthy node.
+// checkPromptness updates the result of Prompt, and is called periodically. usual is how long a linearizable read may take on a
+// healthy node.
 func (n *Node) checkPromptness(usual time.Duration) {
 	p, now, role, commit := &n.promptness, time.Now(), n.Role(), n.commit.Load()
 	following := role.Leader != 0 && !n.Behind()
@@ -47,7 +50,8 @@ func (n *Node) checkPromptness(usual time.Duration) {
 	p.check(now, following, commit, n.State().Index)
 }
 
-// check is called periodically. following says that the node has a leader, and is not known to be behind it.
+// check decides whether the node applies entries promptly, and is called periodically. following says that the node has a leader,
+// and is not known to be behind it.
 func (p *promptness) check(now time.Time, following bool, commit, applied uint64) {
 	backlog := applied < p.commit
 	p.backlog.Store(backlog)
@@ -64,7 +68,8 @@ func (p *promptness) check(now time.Time, following bool, commit, applied uint64
 	}
 }
 
-// Prompt reports whether this node has events about as early as its leader. If so, ended is closed when that changes.
+// Prompt reports whether this node applies entries, and so has their events, about as early as the leader does. If so, ended is
+// closed when that is no longer true.
 func (n *Node) Prompt() (ended <-chan struct{}, ok bool) {
 	n.promptness.asked.Store(true)
 	if c := n.promptness.ended.Load(); c != nil {
@@ -73,8 +78,9 @@ func (n *Node) Prompt() (ended <-chan struct{}, ok bool) {
 	return nil, false
 }
 
-// lagSampler measures the duration of linearizable reads, one at a time. They reveal lag that the node's own commit index does
-// not show: entries that wait on a congested link, and a steady delay that is shorter than the interval of the checks.
+// lagSampler measures the duration of linearizable reads, one read at a time. These reads reveal lag that the node's own commit
+// index does not show: entries that wait on a congested link, and a steady delay that is shorter than the interval between calls
+// of checkPromptness.
 type lagSampler struct {
 	began time.Time
 	took  chan time.Duration // nil unless a read is under way

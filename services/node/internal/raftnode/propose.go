@@ -11,14 +11,14 @@ import (
 	"github.com/kvorum/kvorum/libs/core/replica"
 )
 
-// Proposer is the tag of a proposal, or of a request for the leader: the value through which it gets its result. Either Done is
-// called, on the applier's goroutine once the command has been applied, or Fail.
+// Proposer receives the result of a proposal, or of a request for the leader. It is stored in the Tag of the replica.Proposal.
+// Either Done is called, on the applier's goroutine once the command has been applied, or Fail is called.
 type Proposer interface {
 	Done(mvcc.Result)
 	Fail(error)
 }
 
-// failer is what the tags of proposals and reads have in common.
+// failer is the method that Proposer and Reader have in common.
 type failer interface{ Fail(error) }
 
 // Propose submits a command. Its tag must be a Proposer. For a client's command, the tag must also be Forwardable.
@@ -28,8 +28,8 @@ func (n *Node) Propose(p replica.Proposal) {
 	}
 }
 
-// Together calls submit, and wakes the consensus goroutine only afterwards for the proposals and reads that it submits. So they
-// are normally handled in one step.
+// Together calls submit. The proposals and reads that submit makes do not wake the consensus goroutine until submit has returned,
+// so they are normally handled in one step.
 func (n *Node) Together(submit func()) { n.box.together(submit) }
 
 // OnLeader runs fn on the consensus goroutine if this node serves as leader. Otherwise the

@@ -10,7 +10,8 @@ import (
 	"github.com/kvorum/kvorum/libs/core/replica"
 )
 
-// Reader is a read that waits in the node. Either Run is called with a state that is new enough, or Fail.
+// Reader is a read request that waits in the node. Either Run is called with a state that is new enough for the read, or Fail is
+// called.
 type Reader interface {
 	Run(*mvcc.Published)
 	Fail(error)

@@ -165,7 +165,7 @@ func (r *readers) stuck(nanos int64) bool {
 	return r.waiting.Late(r.clock() - nanos)
 }
 
-// expire refuses reads whose state did not come in time.
+// expire fails the reads whose deadline has passed before the state reached the index or revision that they require.
 func (r *readers) expire(now int64) {
 	r.mu.Lock()
 	over := r.waiting.Expire(now)
@@ -198,8 +198,8 @@ func (r *readers) serve(reads []replica.Read) {
 	}
 }
 
-// serveExpensive queues an expensive read. It refuses a read that is unlikely to finish before its deadline, because that would
-// only delay reads that can.
+// serveExpensive queues a read that scans many keys. It refuses a read that is unlikely to finish before its deadline, because
+// running it would only delay other reads that can still finish in time.
 func (r *readers) serveExpensive(req BudgetedReader) {
 	if !r.expensive.push(req, r.pace.Load()) {
 		req.Fail(errReadsWait)

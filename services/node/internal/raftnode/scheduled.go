@@ -22,7 +22,7 @@ func priorityOf(tag any) replica.Priority {
 
 // scans holds the expensive reads that wait for a worker, and serves their senders round-robin.
 type scans struct {
-	ready chan struct{} // one for each read in queue
+	ready chan struct{} // holds one element for each read in queue
 	mu    sync.Mutex
 	queue fair.Queue[BudgetedReader]
 }
@@ -46,7 +46,7 @@ func (s *scans) push(r BudgetedReader, pace int64) bool {
 	return true
 }
 
-// pop must follow a receive from ready.
+// pop removes the next read from the queue. The caller must first receive from s.ready.
 func (s *scans) pop() BudgetedReader {
 	s.mu.Lock()
 	defer s.mu.Unlock()

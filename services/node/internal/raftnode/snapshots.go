@@ -22,14 +22,15 @@ import (
 	"github.com/kvorum/kvorum/services/node/internal/progress"
 )
 
-// conflictEvery is how often a transfer to a standby is checked for whether it harms the voters: see yieldToVoters.
+// conflictEvery is how often the transfer of a snapshot to a standby is checked for whether it harms the voters: see
+// yieldToVoters.
 const conflictEvery = 250 * time.Millisecond
 
 // snapshots transfers whole states between nodes. The receiving replica gets Raft's snapshot message only after the state has
 // arrived, and has been verified and synced.
 //
-// A transfer goes on when its sender loses the leadership: see Replica.SnapshotReceived.
-// Its header is Raft's message, with the size of the state in the otherwise unused field Index.
+// A transfer continues even if its sender loses the leadership: see Replica.SnapshotReceived. The header of a transfer is Raft's
+// snapshot message, with the size of the state in the otherwise unused field Index.
 type snapshots struct {
 	node    *Node
 	network Network

@@ -10,8 +10,8 @@ import (
 
 func thisThread() int64 { return int64(syscall.Gettid()) }
 
-// waitsInKernel reports whether a thread is blocked in a system call, other than the
-// scheduler's. It returns true if that cannot be determined.
+// waitsInKernel reports whether a thread is blocked in a system call, other than the calls in which Go's scheduler waits. It
+// returns true if that cannot be determined.
 func waitsInKernel(thread int64) bool {
 	state, err := os.ReadFile(fmt.Sprintf("/proc/self/task/%d/syscall", thread))
 	if err != nil {

@@ -1,5 +1,5 @@
-// Package recovery recognises the situations from which nodes cannot recover on their own, and
-// words the commands that resolve them for the log.
+// Package recovery recognises the situations from which nodes cannot recover on their own. For each, it builds a log message with
+// the commands that an operator can run to resolve it.
 package recovery
 
 import (

@@ -6,7 +6,7 @@ import (
 )
 
 const (
-	// patience is how long a situation lasts before it is logged: longer than an election.
+	// patience is how long a problem must last before advice about it is logged. It is longer than an election.
 	patience = 5 * time.Second
 	// repeatEvery is how often the advice is repeated, so that it stays near the end of the log.
 	repeatEvery = time.Minute

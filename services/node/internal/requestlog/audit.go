@@ -22,7 +22,7 @@ type Audit struct {
 	pending sync.Map // a set of the unanswered *Request that may take effect
 }
 
-// NewAudit returns nil for an empty path.
+// NewAudit returns an Audit that appends to the file at path. It returns nil, which records nothing, if path is empty.
 func NewAudit(path string, users func() *auth.View, log *slog.Logger) *Audit {
 	if path == "" {
 		return nil
@@ -30,8 +30,8 @@ func NewAudit(path string, users func() *auth.View, log *slog.Logger) *Audit {
 	return &Audit{log: auditlog.New(path, log), users: users}
 }
 
-// Run writes until ctx ends. Then it records the pending requests, which other members may
-// still commit.
+// Run writes the audit log until ctx ends. Then it records the requests that are still unanswered, because other members may
+// still commit them.
 func (a *Audit) Run(ctx context.Context) {
 	writing, stop := context.WithCancel(context.WithoutCancel(ctx))
 	context.AfterFunc(ctx, func() {
@@ -43,7 +43,8 @@ func (a *Audit) Run(ctx context.Context) {
 	a.log.Run(writing)
 }
 
-// Submitted notes a request that is about to be handed to Raft.
+// Submitted remembers a request that is about to be handed to Raft, so that Run can record it if the node stops before answering
+// it.
 func (a *Audit) Submitted(r *Request) {
 	if a != nil {
 		a.pending.Store(r, nil)
@@ -61,7 +62,7 @@ func (a *Audit) Answered(r *Request, answer wire.Answer, err error) {
 	}
 	principal, users := r.principal(), a.users()
 	if principal == auth.Gateway {
-		principal = auth.Anonymous // its client has no valid token
+		principal = auth.Anonymous // the gateway's client has no valid token
 	}
 	if users.User(principal) == nil {
 		users = r.Users // the request may have deleted its user, or disabled authentication

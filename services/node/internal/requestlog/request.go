@@ -31,7 +31,8 @@ type Request struct {
 
 var endpoints = routing.Endpoints()
 
-// fromClient reports whether a client made the request. A batch does not count: its parts do.
+// fromClient reports whether a client made the request. It is false for a batch, because each part of the batch is logged as a
+// request of its own.
 func (r *Request) fromClient() bool {
 	if r.Parsed != nil {
 		if _, batch := r.Parsed.Ask.(*kvpb.Batch); batch {
@@ -41,7 +42,7 @@ func (r *Request) fromClient() bool {
 	return slices.ContainsFunc(endpoints, func(e natsbus.Endpoint) bool { return e.Name == r.Endpoint })
 }
 
-// principal is who made the request: behind a gateway, the gateway's client.
+// principal returns who made the request. For a request that came through a gateway, that is the gateway's client.
 func (r *Request) principal() string {
 	if r.Parsed != nil {
 		return r.Parsed.Principal
@@ -60,8 +61,8 @@ func (r *Request) wait() time.Duration {
 	return r.Parsed.Wait()
 }
 
-// waitsToJoin reports whether the request is that of a joining node, and was told to try again. That is normal, because nodes
-// join one at a time. A node that waits for a long time logs the reason itself.
+// waitsToJoin reports whether the request is a node's attempt to join the cluster, and has failed with a retryable error of kind
+// unavailable. That is normal, because nodes join one at a time. A node that waits for a long time logs the reason itself.
 func (r *Request) waitsToJoin(kind api.Kind) bool {
 	if r.Parsed == nil || kind != api.KindUnavailable {
 		return false
@@ -70,7 +71,7 @@ func (r *Request) waitsToJoin(kind api.Kind) bool {
 	return adds
 }
 
-// id identifies the request for its client.
+// id returns a value by which the client can recognize the request: its message id, or else its reply subject.
 func (r *Request) id() string {
 	if id := r.Msg.Header[api.HeaderMsgID]; len(id) == 1 && len(id[0]) <= api.MaxMsgIDBytes {
 		return id[0]
@@ -78,8 +79,8 @@ func (r *Request) id() string {
 	return r.ReplyTo
 }
 
-// trace returns the trace context, or "" without a valid one. Some libraries change the case
-// of header names.
+// trace returns the request's trace context, or "" if it has no valid one. Two spellings of the header are checked, because some
+// libraries change the case of header names.
 func (r *Request) trace() string {
 	for _, name := range [...]string{api.HeaderTrace, "Traceparent"} {
 		if v := r.Msg.Header[name]; len(v) == 1 && api.IsTrace(v[0]) {

@@ -21,11 +21,11 @@ type Slow struct {
 
 	mu      sync.Mutex
 	since   time.Time // the start of the current second
-	lines   int       // written in it
-	skipped int       // requests since the last line
+	lines   int       // the lines written in the current second
+	skipped int       // the requests that were not logged since the last line
 }
 
-// NewSlow returns nil for a threshold of 0.
+// NewSlow returns a log of the requests that take longer than threshold. It returns nil, which logs nothing, if threshold is 0.
 func NewSlow(threshold time.Duration, users func() *auth.View, log *slog.Logger) *Slow {
 	if threshold <= 0 {
 		return nil

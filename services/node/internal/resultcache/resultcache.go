@@ -1,5 +1,6 @@
-// Package resultcache keeps the latest results that are too large to be stored with their message ids in the state. A client that
-// retries a slow write stops waiting for the first reply, so without the cache it would never get that write's results.
+// Package resultcache keeps the latest write results that are too large to be stored with their message ids in the state. A
+// client that retries a slow write stops waiting for the reply to its first attempt. Without the cache, that client would never
+// get the write's full result.
 package resultcache
 
 import (
@@ -20,11 +21,12 @@ import (
 
 const (
 	bytesMax = 16 << 20
-	// rangeBytes is about the memory of a range, without its keys.
+	// rangeBytes is the approximate memory of a keyspace.Range, without its keys.
 	rangeBytes = 64
 )
 
-// Cache must see every applied entry. It is not safe for concurrent use. The zero value is empty.
+// Cache holds recent large results of writes. Remember must be called for every applied entry. A Cache is not safe for concurrent
+// use. The zero value is empty.
 type Cache struct {
 	results map[key]*result
 	order   []*result // oldest first

@@ -10,7 +10,8 @@ import (
 	"github.com/kvorum/kvorum/libs/natsbus"
 )
 
-// largeBytes is the size above which a message takes longer to arrive than to be refused.
+// largeBytes is the size above which refusing a message takes less time than receiving it. A full writeQueue refuses larger
+// messages with an error, and silently drops smaller ones.
 const largeBytes = 8 << 10
 
 var errBacklogFull = api.Errorf(api.KindOverloaded, "this node has received too many writes at once: wait for their replies, then try again")
@@ -18,8 +19,8 @@ var errBacklogFull = api.Errorf(api.KindOverloaded, "this node has received too 
 // writeQueue handles the messages of several subscriptions of one connection in the order of their arrival. If each subscription
 // had its own handler, each would have its own goroutine, and a client's delete could overtake its put.
 type writeQueue struct {
-	// arrived is the channel of the subscriptions. nats.go bounds a channel only by its capacity,
-	// so run empties it before it handles each message, and bounds the bytes in backlog.
+	// arrived is the channel to which all the subscriptions deliver. nats.go bounds a channel only by its capacity, not by bytes.
+	// So before handling each message, run moves everything from arrived to backlog, whose bytes are bounded.
 	arrived chan *nats.Msg
 	// handlers has the nats.MsgHandler of each subject that is subscribed to, wildcards included.
 	handlers sync.Map
@@ -61,9 +62,9 @@ func (q *writeQueue) run(done <-chan struct{}) {
 	}
 }
 
-// add appends a message to the backlog. Beyond the limits, it refuses a large message. It drops a
-// small one, as nats.go does for a subscription: those can arrive faster than they can be refused,
-// and the backlog would then never be handled.
+// add appends a message to the backlog. If the backlog is full, add refuses a large message with an error, and drops a small
+// message, as nats.go does for a subscription. Small messages can arrive faster than they can be refused, so refusing them would
+// leave no time to handle the backlog.
 func (q *writeQueue) add(m *nats.Msg) {
 	switch {
 	case len(q.backlog) < subscriptionPendingMessages && q.bytes+m.Size() <= subscriptionPendingBytes:

@@ -12,13 +12,15 @@ import (
 	"github.com/kvorum/kvorum/services/node/wire"
 )
 
-// A request is authorized twice. The stage authorize checks it against users and roles before it waits for data or reads keys, so
-// that neither the time nor the text of a refusal depends on the data. (For a write with a message id, the handler makes this
-// check.) Permissions can change after that, so the second check uses the state that answers the request: a read calls Permitted,
-// and the state machine checks a write when it applies the command.
+// A request is authorized twice. First, the stage authorize checks it against users and roles. That happens before the request
+// waits for data or reads keys, so that neither the timing nor the text of a refusal depends on the data. (For a write with a
+// message id, the handler makes this first check.)
+//
+// Permissions can change after the first check, so the second check uses the state that answers the request. A read calls
+// Permitted, and the state machine checks a write when it applies the command.
 
-// Precheck is the first authorization. Unlike Permitted, it does not read the store, so it does not check the keys that are
-// attached to a lease. It also passes the writes that only a later check can decide.
+// Precheck is the first of a request's two authorizations. Unlike Permitted, it does not read the store, so it does not check the
+// keys that are attached to a lease. It also lets a write pass if only a later check can decide about that write.
 func (r *request) Precheck(users *auth.View) error {
 	if users == nil {
 		return nil
@@ -29,9 +31,9 @@ func (r *request) Precheck(users *auth.View) error {
 		return nil
 	case *kvpb.AuthChangeRequest:
 		hashes := slices.ContainsFunc(wire.Logins(ask), func(l *kvpb.Login) bool { return l.Password != "" })
-		// A change with passwords is checked here, before the expensive hashing, even if it has a message id. But enabling
-		// authentication closes the client's connection, so its retry must get the original reply. A user's change of their own
-		// login needs no role, and is verified by the handler.
+		// A change with passwords is checked here even if it has a message id, so that a refusal comes before the expensive
+		// hashing. There are two exceptions. A change that enables authentication closes the client's connection, so its retry
+		// must get the original reply. A user's change of their own login needs no role, and is verified by the handler.
 		enables := slices.ContainsFunc(ask.Changes, func(c *kvpb.AuthChange) bool { return c.GetEnable() != nil })
 		if users.OwnLogin(q.Principal, ask) != nil || (q.MsgID != "" && (enables || !hashes)) {
 			return nil
@@ -42,7 +44,7 @@ func (r *request) Precheck(users *auth.View) error {
 		return r.permit(users, users.PermitKeys)
 	case q.MsgID != "":
 		// The write may be the retry of an attempt that took effect before the permission was revoked, and must then get the
-		// original reply. The handler write checks it, with denied and deny.
+		// original reply. So the check is left to the function write, which calls request.denied and deny.
 		return nil
 	}
 	return users.PermitKeys(q.Principal, auth.OfCommand(q.Command))
@@ -57,9 +59,10 @@ func (r *request) denied(users *auth.View) error {
 	return users.PermitKeys(q.Principal, auth.OfCommand(q.Command))
 }
 
-// deny answers a write that has a message id and is not permitted, without adding a log entry. It first catches up and lets write
-// check again. If the write is the retry of an attempt that was applied, it gets the original reply. Such an attempt precedes the
-// revocation in the log, so a state that has the revocation also has the attempt's message id.
+// deny answers a write that has a message id and is not permitted, without adding a log entry. It first waits for the node to
+// catch up with the leader, and calls write to check the permission again. If the write is the retry of an attempt that was
+// applied, the client gets the original reply. Such an attempt precedes the revocation of the permission in the log, so a state
+// that has the revocation also remembers the attempt's message id.
 func deny(r *request, denial error) {
 	if !r.current {
 		r.catchUp(func() { write(r) })
@@ -82,8 +85,8 @@ func (r *request) Permitted(p *mvcc.Published) error {
 	return r.permit(p.Judge, p.Permit)
 }
 
-// permit refuses a request whose login is older than its user's credentials, handles the requests with rules of their own, and
-// passes the needs of any other request to check.
+// permit authorizes a request. It refuses the request if the sender logged in before the user's credentials last changed. Some
+// types of request have rules of their own. For any other request, permit passes the required permissions to check.
 func (r *request) permit(users *auth.View, check func(principal string, needs []auth.Need) error) error {
 	if users.LoginOutdated(r.Parsed.Principal, r.stamp.AuthRevision) {
 		return auth.ErrLoginOutdated
@@ -104,8 +107,9 @@ func (r *request) permit(users *auth.View, check func(principal string, needs []
 	return check(r.Parsed.Principal, r.Parsed.Needs())
 }
 
-// whenPermitted runs next if the node's state permits the request, and otherwise fails the request, after catching up if
-// necessary. The check runs on a read worker, because it may read the keys of a lease.
+// whenPermitted runs next if the node's state permits the request. Otherwise it fails the request, but if the state may be
+// outdated, it first catches up with the leader and checks again. The check runs on a read worker, because it may read the keys
+// of a lease.
 func whenPermitted(r *request, next func()) {
 	if r.server.Raft.State().Judge == nil {
 		next()

@@ -41,8 +41,8 @@ func backup(r *request) {
 		if r.Parsed.JSON() {
 			size = backupPageBytesJSON
 		}
-		// A page ends only after the value that reaches its size, so it may not fit into a reply. It is then built again at half
-		// the size.
+		// A page ends only after the value with which it reaches the requested size, so the page may not fit into a reply. In
+		// that case, it is built again with half the size.
 		for size = min(size, r.Parsed.BodyBytesMax(nil)/4*3); ; size /= 2 {
 			var a wire.Answer
 			page, err := r.server.backups.Page(p, ask, r.server.Data.ClusterID, size)
@@ -67,7 +67,8 @@ func backup(r *request) {
 		return
 	}
 	index, revision := q.Awaits()
-	// Since is in the future, because the client chose the position: a long wait for it must not make this node count as lagging.
+	// The client chose the index and revision to wait for, so a long wait must not make this node count as lagging. Setting Since
+	// to the deadline, which is in the future, prevents that.
 	awaited := member.Awaited{Since: r.deadline, Index: index, Revision: revision, Reads: []replica.Read{{Deadline: r.deadline, Tag: rd}}}
 	go func() {
 		r.server.backups.Pause(&r.server.Data.Budget, r.server.Raft.State().Revision, r.Left())

@@ -29,8 +29,8 @@ type batch struct {
 type part struct {
 	in *batch
 	at int
-	// The part's answer is charged to its sender in Server.gathered until the batch is answered. sender and bytes record that
-	// charge.
+	// Until the whole batch is answered, the memory of this part's answer is charged to its sender in Server.gathered. sender and
+	// bytes record that charge.
 	sender fair.Sender
 	bytes  int64
 }
@@ -46,8 +46,8 @@ func (r *request) batch() *batch {
 // noRoomBytes is the maximum size of the error that replaces an answer for which the batch's reply has no room.
 const noRoomBytes = 384
 
-// serveBatch serves the requests of a batch. The proposals and reads of all parts that do not have to wait reach the consensus
-// goroutine in one step.
+// serveBatch serves the requests in a batch. Except for parts that have to wait, their proposals and reads reach the consensus
+// goroutine together, in one step.
 func serveBatch(r *request) {
 	if err := r.checkReplyMin(); err != nil {
 		r.Fail(err)

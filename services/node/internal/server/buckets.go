@@ -28,8 +28,8 @@ func changeBucket(r *request) {
 // anyPut stands for an arbitrary put, to ask whether the store has space for new data.
 var anyPut = &command.Command{Op: &command.Command_Put{}}
 
-// deleteWhileFull continues the delete or purge of a bucket's key while there is no space. It fails with the error full if the
-// key has no entry, because the delete marker would only add to the store.
+// deleteWhileFull continues the delete or purge of a bucket's key while the store lacks space. If the key has no entry, it fails
+// the request with the error passed as full, because the delete would only add a marker to the store.
 func deleteWhileFull(r *request, p *mvcc.Published, key []byte, full error) {
 	if err := r.Permitted(p); err != nil {
 		r.Fail(elsewhere(err))

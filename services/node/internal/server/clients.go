@@ -14,9 +14,9 @@ import (
 // clientsTimeoutMax bounds how long a request about clients waits for other members and for gateways.
 const clientsTimeoutMax = 4 * time.Second
 
-// count adds an answered request to the usage statistics of its user and connection. It does not count a batch, because its parts
-// are counted, nor a forwarded request, which the forwarding node counts, nor the routine reports, polls and status requests of
-// Kvorum's own services.
+// count adds an answered request to the usage statistics of its user and connection. It skips a batch, because each of its parts
+// is counted. It skips a forwarded request, because the forwarding node counts it. It also skips the routine reports, polls and
+// status requests of Kvorum's own services.
 func (r *request) count(a wire.Answer, err error) {
 	if r.forwarded {
 		return
@@ -61,9 +61,9 @@ func disconnect(ctx context.Context, r *request) {
 	r.answer(&kvpb.DisconnectResponse{}, r.server.Raft.State().Revision, err)
 }
 
-// takeReport serves a gateway's report of its clients or its policy, or its request for the revocation lists. It requires no
-// cluster version, because a report stays on this node. Gateways report every second, so refusing them during an upgrade would
-// fill the log and fire the alert on failed requests.
+// takeReport serves an etcd gateway's report of its clients or of its settings (policy), or its request for the certificate
+// revocation lists. It requires no minimum cluster version, because a report stays on this node. Gateways report every second, so
+// refusing reports during an upgrade would fill the log and fire the alert on failed requests.
 func takeReport(_ context.Context, r *request) {
 	ask, p := r.Parsed.Ask.(*kvpb.GatewayRequest), r.server.Raft.State()
 	switch {

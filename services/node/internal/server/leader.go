@@ -28,8 +28,9 @@ func onLeader(serve func(leading)) handler {
 	}
 }
 
-// lead passes a request to the consensus goroutine. With authentication, that happens twice: once the node is known to be the
-// leader, a read worker authorizes the request, and calls lead again with allowed set.
+// lead passes a request to the consensus goroutine, which calls serve. With authentication, the request goes there twice. The
+// first time establishes that this node is the leader. A read worker then authorizes the request, and calls lead again with
+// allowed set.
 func lead(r *request, serve func(leading), allowed bool) {
 	r.deadline = r.server.Raft.Now() + int64(r.server.Timing.Request()+r.Parsed.Wait())
 	r.server.Raft.OnLeader(r.Proposal(nil, r.deadline, r), len(r.Msg.Data), func(m *member.Member, q member.Request) {
@@ -41,7 +42,8 @@ func lead(r *request, serve func(leading), allowed bool) {
 	})
 }
 
-// confirmed returns a read that answers r with the result of query, once a quorum round has confirmed the leadership.
+// confirmed returns a read that answers r with the result of query. The read runs once a quorum has confirmed that this node is
+// still the leader.
 func confirmed(r leading, query func(*mvcc.Published) (proto.Message, error)) replica.Read {
 	serve := func(r *request, p *mvcc.Published) (wire.Answer, error) {
 		resp, err := query(p)

@@ -41,8 +41,9 @@ func moveLeader(r leading) {
 	}
 }
 
-// finishMoves answers the waiting transfers once a leader is known: the requested member, or another. A leader does not serve
-// while it transfers its leadership, so this node counts as that leader only when it serves again.
+// finishMoves answers the waiting requests for a leadership transfer once a leader is known, whether that is the requested member
+// or another. While this node is transferring its leadership, it is still the Raft leader but does not serve. So it counts as the
+// resulting leader only when it serves again.
 func (s *Server) finishMoves(role replica.Role) {
 	if role.Leader == 0 || (role.Leading && !role.Serving) {
 		return

@@ -5,7 +5,7 @@ import (
 	"github.com/kvorum/kvorum/libs/core/roster"
 )
 
-// handler serves a request that has passed the stages, and answers it now or later. It must not block.
+// handler serves a request that has passed the checks in stages.go, and answers the request now or later. It must not block.
 type handler func(*request)
 
 // operations maps the name of every operation that passes the stages to its handler. Most handlers are one of these:
@@ -14,8 +14,8 @@ type handler func(*request)
 //	read(f)      answers from the state, after a quorum round unless it is serializable
 //	onLeader(f)  runs f on the leader's consensus goroutine, once the request is authorized
 //
-// These three make the second authorization that authorize.go describes. Any other handler must itself authorize the request
-// again after every wait, and for the keys of a lease.
+// The handlers write, read and onLeader make the second authorization that authorize.go describes. Any other handler must itself
+// authorize the request again after every wait, and must check the permission for the keys of a lease.
 func operations() map[string]handler {
 	keys, members := read((*mvcc.Published).Range), onLeader(changeMembers)
 	waits := onLeader(awaitLock)
@@ -82,7 +82,8 @@ func ifSupported(check func(*mvcc.Published) error, next handler) handler {
 	}
 }
 
-// clusterVersion returns a check for ifSupported. feature names, in its error, what needs the version.
+// clusterVersion returns a check for ifSupported that fails below the given cluster version. The error message names feature as
+// what needs that version.
 func clusterVersion(version uint32, feature string) func(*mvcc.Published) error {
 	return func(p *mvcc.Published) error { return roster.Require(p.Roster, version, feature) }
 }

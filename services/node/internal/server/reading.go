@@ -16,8 +16,8 @@ const (
 	// cheapSteps is how many times a read may check its budget before it counts as an expensive read. That corresponds to
 	// about a thousand keys.
 	cheapSteps = 16
-	// gatheredShare bounds the memory of a single sender's reads in progress, together with its answers that wait for the rest of
-	// their batch. It has room for the largest single read, a range that is sorted by value.
+	// gatheredShare bounds the memory that one sender may use for its reads in progress, and for its answers that wait for the
+	// rest of their batch. It has room for the largest possible read, which is a range that is sorted by value.
 	gatheredShare = 96 << 20
 	// prepaidBytesMax is the most memory that a read charges before it needs it.
 	prepaidBytesMax = 32 << 10

@@ -7,12 +7,13 @@ import (
 	"github.com/kvorum/kvorum/services/node/wire"
 )
 
-// nodeHeaderBytes is the room for the headers that are added to an answer after fit: Kv-Node, Kv-Term, Kv-Cluster-Uid and those
-// of the id floor. The node's name is counted separately.
+// nodeHeaderBytes is the room for the headers that are added to an answer after request.fit has checked its size: Kv-Node,
+// Kv-Term, Kv-Cluster-Uid, and the headers that tellFloor adds. The node's name is counted separately.
 const nodeHeaderBytes = 224
 
-// fit replaces an answer that is too large for the path to the client by an error, because an oversized message would close a
-// leaf link. Handlers already shorten the results that they can, so fit mostly shortens long errors.
+// fit replaces an answer with an error if the answer is too large for the network path to the client, because an oversized
+// message would close a leaf link. Handlers already shorten the results that they can, so fit mostly shortens long error
+// messages.
 func (r *request) fit(a wire.Answer, err error) (wire.Answer, error) {
 	limit := max(cmp.Or(r.replyLimit, api.MaxPayloadBytes), r.largeLimit)
 	room := limit - nodeHeaderBytes - 3*len(r.server.Data.Name) // any byte of the name may be escaped

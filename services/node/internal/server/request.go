@@ -22,19 +22,19 @@ import (
 	"github.com/kvorum/kvorum/services/node/wire"
 )
 
-// request is one client's request. One goroutine at a time owns it and moves it on. Only answering it is safe from several
-// goroutines, such as a timer's: the first answer counts.
+// request is one request of a client. It is owned and handled by one goroutine at a time. Only answering it is safe from several
+// goroutines, such as a timer's: the first answer is sent, and later ones are ignored.
 type request struct {
 	requestlog.Request
 	op          *wire.Operation
 	principal   string          // who makes the request: From, or the user of its token
 	timeout     time.Duration   // how long the request may take, counted from Began
-	deadline    int64           // when its waits in the Raft node end, as a time of Raft.Now
-	stage       uint8           // the index in Server.stages of the stage that has the request
+	deadline    int64           // the deadline for waits in the Raft node, as a time of Raft.Now
+	stage       uint8           // the index in Server.stages of the request's current stage
 	forwarded   bool            // another node has forwarded it, so it is not forwarded again
 	current     bool            // the node has caught up since the request arrived, so a refusal is final
 	uncounted   bool            // the request appears in no metric and no log
-	state       *mvcc.Published // the state that authenticate or authorize has used last; nil for the handler
+	state       *mvcc.Published // the state that authenticate or authorize used last; nil once the handler runs
 	stamp       requestStamp
 	ticket      admission.Ticket
 	reservation maintenance.Reservation // the disk space that its command may take
@@ -45,8 +45,8 @@ type request struct {
 	server      *Server
 	// onState is what Run calls. It is set before the request itself is passed to the Raft node as a read.
 	onState func(*mvcc.Published)
-	// later, if not nil, receives the result of a successful command instead of Done's reply. It must answer the request, or call
-	// Done again.
+	// later, if not nil, is called by Done with the result of a successful command, and Done then sends no reply. later must
+	// answer the request itself, or call Done again.
 	later func(mvcc.Result)
 }
 
@@ -155,7 +155,8 @@ func (r *request) Reply(a wire.Answer, err error) {
 	r.finish(a, nil)
 }
 
-// Message implements raftnode.Forwardable. The message keeps the request's principal, sender and stamp.
+// Message implements raftnode.Forwardable. It returns the message to forward to the leader, which carries the request's
+// principal, sender and stamp.
 func (r *request) Message() *nats.Msg {
 	header := nats.Header{api.HeaderSender: {api.HeaderText(r.Sender().Name)}}
 	maps.Copy(header, r.Msg.Header)

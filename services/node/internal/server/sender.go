@@ -10,8 +10,9 @@ import (
 	"github.com/kvorum/kvorum/libs/natsbus"
 )
 
-// identify returns the sender whose share of the node's resources the request uses: the principal if that is a user, and
-// otherwise the client's connection. An anonymous part of a batch that names no sender has the sender of the batch.
+// identify returns the sender to which the request's use of the node's resources is charged. That is the principal if the
+// principal is a user, and otherwise the client's connection. An anonymous part of a batch that names no sender is charged to the
+// sender of the batch.
 func (r *request) identify(principal string) fair.Sender {
 	if natsbus.Anonymous(principal) || principal == auth.Gateway {
 		principal = ""
@@ -22,8 +23,8 @@ func (r *request) identify(principal string) fair.Sender {
 	return fair.Identify(principal, r.Msg.Header, r.ReplyTo)
 }
 
-// connection returns a name for the client's connection, or "" if that is unknown. Unlike the sender, it can tell apart the
-// connections of one user.
+// connection returns a name for the client's connection, or "" if the connection is unknown. Unlike the result of Sender, this
+// name can tell apart the connections of one user.
 func (r *request) connection() string {
 	if name := r.Msg.Header[api.HeaderSender]; len(name) > 0 {
 		return name[0]

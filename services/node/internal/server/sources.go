@@ -17,10 +17,11 @@ import (
 	"github.com/kvorum/kvorum/services/node/wire"
 )
 
-// The sources of requests are the bus, other nodes, the gateway and the KeyValue API in this process, and batches. Each
-// fills in a request, with its connection's principal, its stamp and the destination of its reply, and calls advance.
+// A request comes from one of these sources: the bus, another node, the etcd gateway or the KeyValue API in this process, or a
+// batch. Each source fills in a request with its connection's principal, its stamp (see stamps.go) and the destination of its
+// reply, and then calls request.advance.
 
-// newRequest returns a request that is answered on the bus, and has this node's stamp.
+// newRequest returns a request whose reply goes to the bus, and which has this node's current stamp (see stamps.go).
 func (s *Server) newRequest(op *wire.Operation, m *nats.Msg) *request {
 	s.taken.Add(1)
 	timeout := cmp.Or(timeoutOf(m.Header), s.Timing.SlowReply(s.Raft.QuorumLatency()))
@@ -69,7 +70,8 @@ func (s *Server) ServeForwarded(m *nats.Msg) {
 	r.advance()
 }
 
-// ServeStatus answers a request for the node's status. That must work without a quorum, so of the stages it passes only admit.
+// ServeStatus answers a request for the node's status. That must work without a quorum, so the request skips all the stages in
+// stages.go except admit.
 func (s *Server) ServeStatus(m *nats.Msg) {
 	r := s.fromBus(wire.Status, m)
 	r.principal = r.From
@@ -84,8 +86,8 @@ func (s *Server) ServeStatus(m *nats.Msg) {
 	s.Status.Ask(r.Parsed.Ask.(*kvpb.StatusRequest), func(resp *kvpb.StatusResponse, err error) { r.answer(resp, resp.GetRevision(), err) })
 }
 
-// fromBus returns the request for a message from the bus. The NATS server has put the destination node, the stamp and the
-// connection's principal before the client's subject, and fromBus removes them from m.Subject.
+// fromBus returns the request for a message from the bus. The NATS server has prefixed the client's subject with the destination
+// node, the stamp (see stamps.go) and the connection's principal. fromBus removes these prefixes from m.Subject.
 func (s *Server) fromBus(op *wire.Operation, m *nats.Msg) *request {
 	r := s.newRequest(op, m)
 	stamped, subject := natsbus.CutStamp(m.Subject)
@@ -104,7 +106,8 @@ func (s *Server) fromBus(op *wire.Operation, m *nats.Msg) *request {
 // A follower also answers polls for the leader's events, unless it lags (decision 18).
 func (s *Server) ServeLocal(ctx context.Context, m *nats.Msg, timeout <-chan time.Time) (*nats.Msg, error) {
 	op := s.router.Local(m.Subject)
-	var late <-chan struct{} // closed when this follower begins to lag; nil unless it answers a poll in place of the leader
+	// late is closed when this follower begins to lag. It is nil unless this node answers a poll in place of the leader.
+	var late <-chan struct{}
 	if m.Subject == api.SubjectFeedLeader {
 		if s.Raft.Role().Serving {
 			op = wire.FeedLeader
@@ -112,8 +115,8 @@ func (s *Server) ServeLocal(ctx context.Context, m *nats.Msg, timeout <-chan tim
 			op, late = wire.FeedLeader, ended
 		}
 	}
-	// A login always uses the bus: after authentication is enabled, the gateway logs in to find out when its connection is no
-	// longer anonymous.
+	// A login always uses the bus. After authentication is enabled, the gateway sends logins to find out when its connection to
+	// the bus is no longer anonymous.
 	if op == nil || m.Subject == api.SubjectLogin {
 		return nil, nats.ErrNoResponders
 	}
@@ -146,7 +149,7 @@ func (s *Server) ServeLocal(ctx context.Context, m *nats.Msg, timeout <-chan tim
 // must not block.
 //
 // Submit returns false, and does nothing, if the bus would deliver the request to another node. A poll for events is the
-// exception: this node serves it until its feed has stopped.
+// exception: this node serves polls until EndWaits has stopped its feed.
 func (s *Server) Submit(principal string, m *nats.Msg, done func(*nats.Msg)) bool {
 	op := s.router.Local(m.Subject)
 	feed := m.Subject == api.SubjectFeed
@@ -163,8 +166,8 @@ func (s *Server) Submit(principal string, m *nats.Msg, done func(*nats.Msg)) boo
 	return true
 }
 
-// servePart serves one request of a batch. The request inherits the batch's connection, stamp and reply limits, and its timeout
-// unless it has its own.
+// servePart serves one request of a batch. The request inherits the batch's connection, stamp and limits on the size of replies.
+// It also inherits the batch's timeout, unless it has its own.
 func servePart(p *kvpb.BatchPart, at *part) {
 	b := at.in
 	m := &nats.Msg{Subject: p.Subject, Header: p.Header(), Data: p.Body}
@@ -183,5 +186,5 @@ func servePart(p *kvpb.BatchPart, at *part) {
 	r.advance()
 }
 
-// unknownOperation is the operation of a batch's part whose subject names none.
+// unknownOperation is the operation of a batch's part whose subject matches no operation.
 var unknownOperation = &wire.Operation{}

@@ -18,19 +18,19 @@ import (
 type stage func(*request) error
 
 var (
-	// errRepeat makes advance run the same stage again once the node has caught up.
+	// errRepeat makes request.advance run the same stage again once the node has caught up with the leader.
 	errRepeat = errors.New("the stage must be repeated with a current state")
 	// errHandedOver says that other code now owns the request, possibly on another goroutine.
 	errHandedOver = errors.New("the request continues elsewhere")
 )
 
-// stages returns the stages of a request, in their order. The limits on a sender come early, so that a flood of requests is
-// refused cheaply. Whatever depends on the stored keys comes after authorize.
+// stages returns the stages of a request, in their order. The stages that limit a sender come early, so that a flood of requests
+// is refused cheaply. The stages that depend on the stored keys come after authorize.
 //
-// A put passes them like this. A function in sources.go fills in a request and calls advance, which normally runs all stages on
-// the goroutine that received the message. That keeps the order of a connection's writes. The last stage calls the handler write,
-// which proposes the command to the Raft node. When the command has been applied, the Raft node calls request.Done, which
-// releases what the stages have taken and sends the reply.
+// For example, a put passes the stages like this. A function in sources.go fills in a request and calls advance, which normally
+// runs all stages on the goroutine that received the message. That keeps the order of a connection's writes. The last stage calls
+// the handler write, which proposes the command to the Raft node. When the command has been applied, the Raft node calls
+// request.Done, which releases the resources that the stages have reserved and sends the reply.
 func stages() []stage {
 	return []stage{
 		queue,
@@ -62,8 +62,8 @@ func (r *request) advance() {
 	}
 }
 
-// queue makes a large write wait while too many others are in progress, and makes the later writes of its connection wait
-// behind it. The parts of a batch do not wait, because the batch as a whole has passed this stage.
+// queue makes a large write wait while too many other large writes are in progress. The later writes of the same connection then
+// wait behind it. The parts of a batch do not wait, because the batch as a whole has passed this stage.
 func queue(r *request) error {
 	if r.batch() != nil || !r.server.admission.MayWait(r.unparsed()) {
 		return nil
@@ -86,11 +86,12 @@ var (
 	errBurstTerm = api.Errorf(api.KindNoLeader, "the leader changed while the write waited behind other large writes: try again")
 )
 
-// leaveQueue continues a write whose turn has come in the stage queue. term is the Raft term in which it arrived.
+// leaveQueue resumes a write that has waited in the queue of large writes (see the stage queue). term is the Raft term in which
+// the write arrived.
 func leaveQueue(r *request, term uint64) {
-	// If the client has set no timeout, the time in the queue is added to the write's deadline. That is not done for a write with
-	// a message id, or for a batch, whose parts may have ids: a retry must run while the id of its earlier attempt is still
-	// remembered.
+	// If the client has set no timeout, the time spent in the queue is added to the write's deadline. That is not done for a
+	// write with a message id, or for a batch, whose parts may have message ids. Such a write may be a retry, which must run
+	// while the id of its earlier attempt is still remembered.
 	if r.op.Name != "batch-leader" && r.Msg.Header[api.HeaderMsgID] == nil && r.Msg.Header[api.HeaderTimeout] == nil {
 		waited := min(time.Since(r.Began), burstWaitMax)
 		r.timeout, r.deadline = r.timeout+waited, r.deadline+int64(waited)
@@ -106,8 +107,8 @@ func leaveQueue(r *request, term uint64) {
 	}
 }
 
-// authenticate finds the principal of the request. A token that this node cannot verify may be newer than its state, so the stage
-// is repeated once before it refuses.
+// authenticate finds the principal of the request. A token that this node cannot verify may be newer than the node's state. So
+// before the request is refused, the node catches up with the leader and repeats this stage once.
 func authenticate(r *request) (err error) {
 	r.state = r.server.Raft.State() // read first, so that it is not newer than the state that verifies the token
 	r.Users = r.state.Judge
@@ -115,7 +116,7 @@ func authenticate(r *request) (err error) {
 	if err == nil {
 		return nil
 	}
-	// The request takes memory while it waits for the repeat, so it is admitted first, as if it were anonymous.
+	// The request takes memory while it waits for the node to catch up, so it is admitted first, as if it were anonymous.
 	if err := admit(r); err != nil {
 		return err
 	}
@@ -130,8 +131,9 @@ func admit(r *request) error {
 	return r.ticket.Admit(r.unparsed(), func() bool { return r.privileged(r.principal, users) })
 }
 
-// parse decodes and validates the request, and encodes the command of a write. It also refuses a request that may wait if it is
-// part of a batch, and credentials on a connection that is still anonymous although authentication is enabled.
+// parse decodes and validates the request, and encodes the command of a write. It refuses a part of a batch that must be sent by
+// itself, such as a request that may wait. It also refuses credentials on a connection that is still anonymous although
+// authentication is enabled.
 func parse(r *request) (err error) {
 	r.Parsed, err = r.op.ParseWithin(r.Msg, r.principal, r.server.Limits, r.server.Raft.State().Roster)
 	if err != nil {
@@ -150,9 +152,10 @@ func parse(r *request) (err error) {
 	return nil
 }
 
-// checkStamp completes the request's stamp, and refuses a write whose client has sent an id floor that has expired, as
-// after an idle time. The reply has the current floor, and the client sends the write again at once. So the
-// refused attempt takes no log entry, and is neither counted nor logged.
+// checkStamp completes the request's stamp (see stamps.go). A client may send its own id floor (stamp.Stamp.Floor), which marks
+// how far back the cluster must remember message ids to recognize a retry. checkStamp refuses a write whose client's floor has
+// expired, as happens after the client was idle. The reply has the current floor, and the client sends the write again at once.
+// So the refused attempt takes no log entry, and is neither counted nor logged.
 func checkStamp(r *request) error {
 	r.completeStamp(r.state)
 	raft := r.server.Raft
@@ -164,8 +167,8 @@ func checkStamp(r *request) error {
 	return nil
 }
 
-// limitRate charges the request to the rate limits of its user. The reads with which a gateway checks again that
-// its watches are permitted are exempt.
+// limitRate charges the request to the rate limits of its user. An etcd gateway repeats reads to check that its clients' watches
+// are still permitted; those reads are exempt.
 func limitRate(r *request) error {
 	if r.From == auth.Gateway && r.connection() == usage.Reauthorization {
 		return nil
@@ -197,8 +200,8 @@ func reserve(r *request) error {
 	permitted := func() bool { return users == nil || users.PermitKeys(q.Principal, auth.OfCommand(q.Command)) == nil }
 	var err error
 	if r.reservation, err = r.server.Maintenance.Space.Admit(q.Command, len(q.Entry), permitted); err != nil {
-		// The error can reveal keys and retention rules, so only a permitted user may see it. That is not certain yet, because
-		// authorize passes every write with a message id.
+		// The error can reveal keys and retention rules, so only a user who is permitted to make the write may see it. The
+		// permission may not have been checked yet, because the stage authorize passes every write with a message id.
 		whenPermitted(r, func() { r.Fail(err) })
 		return errHandedOver
 	}
@@ -216,8 +219,8 @@ func handle(r *request) error {
 }
 
 // refusalOrRepeat takes the result of a check against users and roles. It turns a refusal into errRepeat if this node's state may
-// lack a user or a permission that was committed before the request arrived. A refusal is final if the request has already caught
-// up, or if it is a serializable read that accepts this state.
+// lack a user or a permission that was committed before the request arrived. The refusal is final if the node has already caught
+// up for this request, or if the request is a serializable read that accepts the node's current revision.
 func (r *request) refusalOrRepeat(err error) error {
 	q := r.Parsed
 	if err == nil || r.current || (q != nil && q.Serializable && q.MinRevision <= r.server.Raft.State().Revision) {
@@ -227,7 +230,7 @@ func (r *request) refusalOrRepeat(err error) error {
 }
 
 // catchUp calls resume, on a read worker, once the node has applied everything that is committed now. If the node cannot catch
-// up, the request fails. Meanwhile, a write that has been parsed keeps its place among its sender's writes.
+// up, the request fails. If the request is a write that has been parsed, its sender's later writes wait behind it meanwhile.
 func (r *request) catchUp(resume func()) {
 	r.current = true
 	r.keepPlace()

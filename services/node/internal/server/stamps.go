@@ -23,11 +23,12 @@ import (
 type requestStamp struct {
 	stamp.Stamp
 	logged   bool // the cluster version allows stamps in log entries
-	ownFloor bool // the id floor comes from the client, not from a node
+	ownFloor bool // Stamp.Floor comes from the client's header, not from a node
 }
 
-// completeStamp merges the stamp and the id floor in the request's headers into its stamp. p must not be newer than the state
-// that verified the request's token, or a change of the user's credentials in between would go unnoticed.
+// completeStamp updates r.stamp from the request's headers, which may carry the stamp of a forwarding node, and the client's own
+// value of Stamp.Floor. p must not be newer than the state that verified the request's token. Otherwise a change of the user's
+// credentials between the two states would go unnoticed.
 func (r *request) completeStamp(p *mvcc.Published) {
 	if v := r.Msg.Header[stamp.Header]; len(v) > 0 {
 		r.stamp.Stamp = r.stamp.Oldest(stamp.Parse(v[0]))
@@ -41,7 +42,8 @@ func (r *request) completeStamp(p *mvcc.Published) {
 	}
 }
 
-// tellFloor adds the leader's id floor to an answer, if the client has sent a different or an expired floor.
+// tellFloor adds the leader's current id floor (see stamp.Stamp.Floor) to the headers of an answer, if the client has sent a
+// different or an expired floor.
 func (r *request) tellFloor(a wire.Answer, err error) wire.Answer {
 	e, _ := errors.AsType[*api.Error](err)
 	expired := e != nil && e.Message == mvcc.ErrFloorExpired.Message
@@ -60,8 +62,8 @@ func (r *request) tellFloor(a wire.Answer, err error) wire.Answer {
 	return a
 }
 
-// stamped appends the request's stamp to an encoded command. It leaves out the id floor if the command has no message id, and the
-// auth revision if the request is anonymous.
+// stamped appends the request's stamp to an encoded command. It leaves out Stamp.Floor if the command has no message id, and
+// Stamp.AuthRevision if the request is anonymous.
 func (r *request) stamped(entry []byte) []byte {
 	if entry == nil || !r.stamp.logged {
 		return entry

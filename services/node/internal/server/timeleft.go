@@ -12,8 +12,8 @@ import (
 func timeLeft(r *request) {
 	switch ask := r.Parsed.Ask.(*kvpb.LeaseInfoRequest); {
 	case len(ask.Key) > 0:
-		// The lease timers belong to the consensus goroutine, which must not read the disk, so the key's lease is looked up
-		// first, on another goroutine. The read that answers looks the key up again, and reports any error.
+		// The lease timers belong to the consensus goroutine, which must not read the disk. So the key's lease is looked up
+		// first, on another goroutine. An error is ignored here, because keyLeft looks the key up again and reports any error.
 		go func() {
 			kv, _ := keyWithoutValue(r.server.Raft.State(), ask.Key)
 			onLeader(func(r leading) { keyLeft(r, ask.Key, kv.GetLease()) })(r)
@@ -36,8 +36,8 @@ func keyWithoutValue(p *mvcc.Published, key []byte) (*kvpb.KeyValue, error) {
 	return found.Kvs[0], nil
 }
 
-// keyLeft answers with the time that a key has left, by its lease or by its own TTL. lease is the lease that the key had shortly
-// before.
+// keyLeft answers with the time until a key expires, by its lease or by its own TTL. lease is the id of the lease that the key
+// had when the caller looked it up, shortly before.
 func keyLeft(r leading, key []byte, lease int64) {
 	ownLeft, modRevision := r.member.Leases.KeyLeft(string(key))
 	leaseTTL, leaseLeft, timed := r.member.Leases.Left(lease)

@@ -11,8 +11,9 @@ import (
 	"github.com/kvorum/kvorum/libs/core/roster"
 )
 
-// hashing runs fn, which may hash passwords, in a goroutine, with a context that ends when the client stops waiting. source names
-// the share of password hashing that fn must use: that of the request's sender, or the one share of all new connections.
+// hashing runs fn, which may hash passwords, in a goroutine, with a context that ends when the client stops waiting. Senders
+// share the capacity for hashing fairly, and source names the share that fn must use. That is the share of the request's sender,
+// or a single share for all new connections.
 func hashing(r *request, fn func(ctx context.Context, source string)) {
 	source := r.Sender().Name
 	if r.Sender().New() {
@@ -33,11 +34,11 @@ func login(r *request) {
 }
 
 // changeAuth hashes the passwords in a change of users and roles, and proposes the change. The reply waits until all members
-// enforce the change, or else names the members that lag.
+// enforce the change. After a timeout, it is sent with the names of the members that lag.
 func changeAuth(r *request) {
 	if r.server.Raft.State().Roster.GetVersion() < roster.VersionAuth {
-		// If the state machine returned this error, it would be remembered with the message id, and a retry after the upgrade
-		// would fail too.
+		// Refuse the change here. If the state machine returned this error, the error would be remembered with the message id,
+		// and a retry after the upgrade would fail too.
 		r.Fail(mvcc.ErrNoUsersYet)
 		return
 	}

@@ -32,8 +32,8 @@ func write(r *request) {
 const recallBytesMin = 128 << 10
 
 // recallOrPropose proposes a large write, unless it is the retry of a write that has been applied. Such a retry gets the
-// remembered result, without another log entry. On a slow link, a retry often arrives just too late to be merged with its first
-// attempt while that is being replicated.
+// remembered result, without another log entry. A retry is normally merged with a first attempt that is still being replicated,
+// but on a slow link it often arrives just too late for that.
 func recallOrPropose(r *request) {
 	r.keepPlace()
 	r.server.Raft.Recall(r.Parsed.Command, func(res mvcc.Result, found bool, err error) {
@@ -50,8 +50,8 @@ func recallOrPropose(r *request) {
 
 func propose(r *request) {
 	p := r.Proposal(r.Parsed.Entry, r.deadline, r)
-	// A node that is not the leader may hold a client's write, or forward it. A later write can then overtake it, so a
-	// client that needs the order asks for the error no_leader instead.
+	// A node that is not the leader may hold a client's write, or forward it. A later write can then overtake it. So a client
+	// that needs its writes in order sends api.HeaderOrdered, and gets the error no_leader instead.
 	p.Client = !slices.Contains(r.Msg.Header[api.HeaderOrdered], "true")
 	p.MsgID = r.Parsed.MsgID
 	if r.keepsOrder() {
@@ -97,8 +97,8 @@ func compact(r *request) {
 	write(r)
 }
 
-// defragment frees the space of everything that was compacted before the request. That can take longer than a request may, so the
-// reply has a position, with which the client repeats the request until the work is done.
+// defragment frees the space of everything that was compacted before the request. That can take longer than the timeout of a
+// request. So the reply has a position (UpTo), with which the client repeats the request until the work is done.
 func defragment(r *request) {
 	upTo := r.Parsed.Ask.(*kvpb.DefragmentRequest).UpTo
 	report := func() {

@@ -1,9 +1,8 @@
 // Package shutdown delays the shutdown of a node in a StatefulSet while the quorum depends on it.
 //
-// Before Kubernetes 1.37, a rolling update with podManagementPolicy Parallel terminates a pod even
-// if another one is unready. In every version it does so while a scale-down is in progress. A
-// terminating pod keeps its address and its DNS name, so the node can continue to vote until its
-// grace period ends.
+// Kubernetes may terminate a pod while another pod is not ready. Before version 1.37, a rolling update with podManagementPolicy
+// Parallel does so. In every version, it does so while a scale-down is in progress. A terminating pod keeps its address and its
+// DNS name, so the node can continue to vote until its grace period ends.
 package shutdown
 
 import (
@@ -62,7 +61,8 @@ func Wait(ctx context.Context, log *slog.Logger, leaderlessMax time.Duration, ob
 	}
 }
 
-// reasonToWait is empty if the quorum survives without this node, or if waiting cannot change that.
+// reasonToWait returns why the node should delay its shutdown. It returns "" if the quorum survives without this node, or if
+// waiting cannot save the quorum.
 func (v View) reasonToWait() string {
 	if !v.Returns {
 		return ""

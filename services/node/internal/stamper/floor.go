@@ -20,27 +20,28 @@ func newSchedule() *stamp.Schedule {
 	return &stamp.Schedule{Retention: api.DedupMinMillis * time.Millisecond}
 }
 
-// Floor is the leader's side of stamping. It computes the id floor that the leader announces to the Stampers of all nodes.
+// Floor computes, on the leader, the id floor that the Stampers of all nodes put on requests. The id floor is a position in the
+// sequence of remembered message ids, by which late copies of writes are refused: see package stamp.
 type Floor struct {
 	Raft *raftnode.Node
-	// AuthEpoch returns the epoch of this node's users.
+	// AuthEpoch returns a number that increases with every change of this node's users and roles.
 	AuthEpoch func() uint64
 
 	scheduled atomic.Uint64
 }
 
-// Of returns the floor that a leader with this state announces.
+// Of returns the id floor (see stamp.Stamp.Floor) that a leader with the state p announces.
 func (f *Floor) Of(p *mvcc.Published) uint64 { return max(f.scheduled.Load(), p.OldestFloor()) }
 
-// Answer answers a question on stamp.SubjectFloor.
+// Answer replies to a node's request for the id floor on stamp.SubjectFloor.
 func (f *Floor) Answer(m *nats.Msg) {
 	p := f.Raft.State()
 	body, _ := json.Marshal(Reply{Floor: f.Of(p), Oldest: p.OldestFloor(), AuthEpoch: f.AuthEpoch()}) // cannot fail: a Reply has only numbers
 	_ = m.Respond(body)                                                                               // if this fails, the node asks again
 }
 
-// Run advances the floor until ctx ends. On the leader, it also proposes to forget the message ids that exceed the window, once
-// they are old enough.
+// Run advances the id floor (see stamp.Schedule) until ctx ends. On the leader, it also proposes to forget the message ids that
+// exceed the size of the deduplication window, once they are old enough.
 func (f *Floor) Run(ctx context.Context) error {
 	schedule := newSchedule()
 	for range wait.Every(ctx, wait.Tick) {

@@ -1,5 +1,6 @@
-// Package stamper keeps the stamp that a node puts on its clients' requests: see package stamp. It asks the leader for the
-// id floor and for changes of users, so both stay current while the node's own state lags or its peer bus is cut.
+// Package stamper keeps the stamp that a node puts on its clients' requests, so that late copies of them can be refused: see
+// package stamp. It asks the leader for the id floor (stamp.Stamp.Floor) and for changes of users. So both stay current even
+// while the node's own state lags or its peer bus is cut.
 package stamper
 
 import (
@@ -23,10 +24,11 @@ const (
 	startPoll = 20 * time.Millisecond
 )
 
-// Reply is a leader's answer on stamp.SubjectFloor. None of its numbers becomes wrong with time, so it may be late or repeated.
+// Reply is a leader's answer on stamp.SubjectFloor. None of its numbers becomes wrong with time, so a late or repeated Reply does
+// no harm.
 type Reply struct {
 	Floor     uint64 `json:"floor"`
-	Oldest    uint64 `json:"oldest"` // the lowest floor that the window still covers
+	Oldest    uint64 `json:"oldest"` // the lowest id floor that the remembered message ids still cover
 	AuthEpoch uint64 `json:"auth_epoch"`
 }
 
@@ -42,13 +44,13 @@ type Stamper struct {
 	Log     *slog.Logger
 	// Changed is called after each change of the stamp, and must not return before new requests get the new stamp.
 	Changed func()
-	// LeaderHas is told the epoch of the leader's users. It must not block.
+	// LeaderHas is called with Reply.AuthEpoch, which increases with every change of the leader's users. It must not block.
 	LeaderHas func(authEpoch uint64)
 
 	mu         sync.Mutex // serializes changes
 	current    atomic.Pointer[stamp.Stamp]
-	adopted    atomic.Bool  // a leader's floor has been adopted
-	unanswered atomic.Int64 // questions since the last reply
+	adopted    atomic.Bool  // the node has adopted an id floor from a leader
+	unanswered atomic.Int64 // the requests to the leader since its last reply
 }
 
 // Stamp returns the stamp of a request that arrives now.
@@ -62,12 +64,12 @@ func (s *Stamper) Stamp() stamp.Stamp {
 // Enforced must be called once all connections comply with a revision of users and roles.
 func (s *Stamper) Enforced(authRevision uint64) { s.raise(stamp.Stamp{AuthRevision: authRevision}) }
 
-// Recovered sets the initial floor to the oldest floor of the state that the node has loaded from disk. It applies until a leader
-// answers.
+// Recovered sets the stamp's initial id floor (stamp.Stamp.Floor). The caller passes the oldest floor that the state loaded from
+// disk still covers. That floor applies until a leader answers.
 func (s *Stamper) Recovered(floor uint64) { s.raise(stamp.Stamp{Floor: floor}) }
 
-// AwaitLeader waits up to startWait for the leader's first answer. The recovered floor has often expired, and clients that
-// connected before the answer would then be disconnected.
+// AwaitLeader waits up to startWait for the leader's first Reply. The id floor that was set with Recovered has often expired, and
+// in that case the Reply makes the node disconnect the clients that have already connected.
 func (s *Stamper) AwaitLeader(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, startWait)
 	defer cancel()
@@ -85,7 +87,7 @@ func (s *Stamper) raise(to stamp.Stamp) {
 	}
 }
 
-// Run asks the leader regularly, until ctx ends. nc belongs to the internal account.
+// Run regularly asks the leader for a Reply and updates the stamp from it, until ctx ends. nc belongs to the internal account.
 func (s *Stamper) Run(ctx context.Context, nc *nats.Conn) error {
 	inbox, interval := nc.NewInbox(), newSchedule().Interval()
 	sub, err := nc.Subscribe(inbox, func(m *nats.Msg) {
@@ -99,7 +101,7 @@ func (s *Stamper) Run(ctx context.Context, nc *nats.Conn) error {
 	}
 	defer func() { _ = sub.Unsubscribe() }() // fails if the bus is closed
 	for began := time.Now(); ; {
-		// A question that cannot be sent is like one that is lost.
+		// Errors are ignored: a request that cannot be sent is repeated, like one that is lost.
 		_ = nc.PublishRequest(stamp.SubjectFloor, inbox, nil)
 		if s.unanswered.Add(1) > 1 {
 			_ = nc.PublishRequest(stamp.ViaFanOut+stamp.SubjectFloor, inbox, nil)
@@ -114,9 +116,9 @@ func (s *Stamper) Run(ctx context.Context, nc *nats.Conn) error {
 	}
 }
 
-// take adopts the leader's floor. If the node's own floor is older than the leader's window of message ids, the node was paused
-// or cut off, and its sockets may still hold writes from before that. Those writes must not get the new floor, so the connections
-// are closed first.
+// take adopts the id floor in the leader's reply. If the node's own floor is older than the oldest that the leader's remembered
+// message ids cover, the node was paused or cut off. Its sockets may then still hold writes from before that time. Those writes
+// must not be stamped with the new floor, so the client connections are closed first.
 func (s *Stamper) take(r Reply) {
 	s.unanswered.Store(0)
 	s.LeaderHas(r.AuthEpoch)

@@ -11,8 +11,8 @@ import (
 	"github.com/kvorum/kvorum/libs/core/replica"
 )
 
-// gatherDiagnostics returns the status with diagnostics. It may wait for connection attempts, so it runs on its own goroutine,
-// and does not delay the plain status requests by which clients choose a node.
+// gatherDiagnostics returns the status with diagnostics. It may wait for connection attempts. So it runs on its own goroutine,
+// where it does not delay the plain status requests by which clients choose a node.
 func (s *Reporter) gatherDiagnostics() (*kvpb.StatusResponse, error) {
 	addresses := s.prober.Probe(s.ctx, s.Peers.Members(s.Data.Roster(), 0), 2*s.Timing.Election())
 	measured := make(chan replica.Latencies, 1)
@@ -27,7 +27,8 @@ func (s *Reporter) gatherDiagnostics() (*kvpb.StatusResponse, error) {
 		ContinuousBackupAgeMillis: ageMillis(s.Maintenance.Followers.LastContinuousBackup()),
 		FanoutAgeMillis:           ageMillis(s.fanOutSeen.Load()),
 		NativeWatchers:            s.Clients.Interest(api.SubjectProgress) && !s.Clients.Interest(subjectFanOutPing),
-		OtherApis:                 s.OtherAPIs || s.Clients.HasGateway() || s.Usage.HasGateway(), // a gateway behind a hub is known only from its reports
+		// A gateway that connects through a leaf link is known only from its usage reports.
+		OtherApis: s.OtherAPIs || s.Clients.HasGateway() || s.Usage.HasGateway(),
 	}
 	select {
 	case l := <-measured:
@@ -67,7 +68,7 @@ func (s *Reporter) deliveryReport() *kvpb.Delivery {
 	return s.Subscribers.Report()
 }
 
-// ageMillis returns the time since a Unix time in milliseconds. It is 0 only if that is 0.
+// ageMillis returns the milliseconds since a Unix time in milliseconds. The result is 0 only if unixMillis is 0.
 func ageMillis(unixMillis int64) uint64 {
 	if unixMillis == 0 {
 		return 0
@@ -75,5 +76,5 @@ func ageMillis(unixMillis int64) uint64 {
 	return uint64(max(time.Now().UnixMilli()-unixMillis, 1))
 }
 
-// micros rounds up, because 0 means unknown.
+// micros converts nanoseconds to microseconds. It rounds up, because a result of 0 means unknown.
 func micros(nanos int64) uint64 { return uint64((nanos + 999) / 1000) }

@@ -22,8 +22,8 @@ func (s *Reporter) openListeners() []string {
 	return open
 }
 
-// warnIfOpen logs this node's open listeners once it is ready, and again whenever authentication
-// is disabled.
+// warnIfOpen logs a warning about this node's listeners that accept anonymous writes from other hosts. It does so once the node
+// is ready, and again whenever authentication is disabled.
 func (s *Reporter) warnIfOpen() {
 	for warned, more := false, len(s.Exposed) > 0; more; more = wait.Idle(s.ctx, time.Second) {
 		if s.Readiness() == nil {

@@ -14,8 +14,8 @@ const subjectFanOutPing = "$SRV.PING.kvorum-watch"
 
 // fitness has the facts that decide whether a node should take over the leadership. The zero value is an unfit node.
 type fitness struct {
-	voters int  // that the node reaches, itself included
-	fanOut bool // whether it has a route to a fan-out
+	voters int  // the number of voters that the node reaches, itself included
+	fanOut bool // whether the node has a route to a watch fan-out
 }
 
 // ReportFitness keeps Raft informed of whether this node is fit to lead. When ctx ends, it reports the node as unfit.
@@ -42,9 +42,9 @@ func (s *Reporter) ReportFitness(ctx context.Context) {
 	}
 }
 
-// reachedVoters returns the number of voters that a node reaches, itself included. A voter counts only
-// if its clients' requests would arrive too. The result is 0 if the node is not ready or lacks disk space.
-// An exceeded quota does not count: all nodes usually exceed it together, so none could take over.
+// reachedVoters returns the number of voters that a node reaches, itself included. A voter counts only if the requests of its
+// clients would reach this node too. The result is 0 if this node is not ready or lacks disk space. An exceeded storage quota is
+// ignored: all nodes usually exceed the quota together, so no other node could take over.
 func reachedVoters(view partition.View, alarms []string, lowDisk bool) int {
 	if lowDisk || readiness(alarms) != nil {
 		return 0

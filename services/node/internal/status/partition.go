@@ -21,8 +21,9 @@ func (s *Reporter) partitionView() partition.View {
 		v.Peers = append(v.Peers, partition.Peer{
 			Reachable: s.Peers.Reachable(m.Id),
 			Routed:    routed(m.Name),
-			// A firewall may refuse connections too. But an existing route then stays open for seconds, whereas a stopped process
-			// closes it.
+			// A refused connection alone does not prove that the peer has stopped, because a firewall may refuse connections too.
+			// But behind a new firewall rule, an existing route stays open for seconds, whereas a stopped process closes its
+			// routes.
 			Stopped: func() bool { return !routed(m.Name) && partition.Refused(s.ctx, m.PeerAddress, m.ClientAddress) },
 		})
 	}

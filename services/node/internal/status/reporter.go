@@ -1,5 +1,5 @@
-// Package status reports on a node: its status and diagnostics to clients, its readiness to probes,
-// and its fitness to lead to Raft. None of that needs a quorum.
+// Package status reports on a node. It gives clients the node's status and diagnostics, tells health probes whether the node is
+// ready, and tells Raft whether the node is fit to lead. None of that needs a quorum.
 package status
 
 import (
@@ -27,7 +27,7 @@ import (
 // Options are the settings and the components that a Reporter reports on.
 type Options struct {
 	Version        string
-	EtcdURLs       []string // of the gateway in this process
+	EtcdURLs       []string // the URLs of the etcd gateway in this process
 	Exposed        []string // listeners beyond loopback that require no certificate
 	LeaderPriority uint64
 	Timing         timing.Scale
@@ -54,7 +54,7 @@ type Options struct {
 type Reporter struct {
 	Options
 	ctx                 context.Context
-	statuses, diagnoses *wait.Queue[question] // bounded by the admission of their requests
+	statuses, diagnoses *wait.Queue[question] // the waiting requests; package admission bounds their number
 	prober              addressprobe.Prober
 	partitioned         atomic.Bool
 	fanOutSeen          atomic.Int64 // when there last was a route to a fan-out: Unix milliseconds, or 0
@@ -79,7 +79,8 @@ func (s *Reporter) Start(wg *sync.WaitGroup) {
 	wg.Go(s.warnIfOpen)
 }
 
-// Ask has answer called with a status that is gathered after this call. answer must neither block nor change the status.
+// Ask queues a status request. answer is later called with a status that was gathered after the call of Ask. answer must neither
+// block nor change the status.
 func (s *Reporter) Ask(ask *kvpb.StatusRequest, answer func(*kvpb.StatusResponse, error)) {
 	queue := s.statuses
 	if ask.GetDiagnostics() {
@@ -88,8 +89,8 @@ func (s *Reporter) Ask(ask *kvpb.StatusRequest, answer func(*kvpb.StatusResponse
 	queue.Put(question{ask, answer})
 }
 
-// answerTogether gathers one status for all requests that wait, until the node stops. So a
-// flood of them costs the consensus goroutine at most one call per step.
+// answerTogether gathers one status for all the requests that wait in queue, and repeats that until the node stops. So a flood of
+// status requests costs the consensus goroutine at most one call per step.
 func (s *Reporter) answerTogether(queue *wait.Queue[question], gather func() (*kvpb.StatusResponse, error)) {
 	for all := queue.Take(s.ctx); all != nil; all = queue.Take(s.ctx) {
 		resp, err := gather()

@@ -13,7 +13,8 @@ import (
 	"github.com/kvorum/kvorum/libs/core/mvcc"
 )
 
-// eventKey identifies the key of a message. header is empty if the subject has the whole key.
+// eventKey identifies the store key that an event's message is about. header is the message's header api.HeaderKey, and is empty
+// if the subject has the whole key.
 type eventKey struct{ subject, header string }
 
 func keyOf(m delivery.Message) eventKey { return eventKey{m.Subject, headerOf(m, api.HeaderKey)} }
@@ -26,7 +27,7 @@ func headerOf(m delivery.Message, name string) string {
 
 // insertion is a call of Insert in progress.
 type insertion struct {
-	keys map[eventKey]bool // the keys for which the stream has delivered no event since the call began
+	keys map[eventKey]bool // the keys for which no regular event has been delivered since the call began
 }
 
 func newInsertion(keys [][]byte) *insertion {
@@ -48,10 +49,10 @@ func (i *insertion) supersede(delivered []delivery.Message) {
 	}
 }
 
-// Insert sends extra events for the given keys to the subscribers in one account, but never after a newer event of the same key.
-// build creates the messages, from a state that includes all events that were delivered before the call. The stream keeps running
-// while Insert waits for that state. If it delivers an event for one of the keys meanwhile, Insert drops its own message for that
-// key.
+// Insert sends extra events for the given keys to the subscribers in one NATS account, but never after a newer event of the same
+// key. build creates the messages, from a state that includes all events that were delivered before the call. Regular events are
+// still delivered while Insert waits for that state. If one of them is for one of the given keys, Insert drops its own message
+// for that key.
 func (d *Delivery) Insert(ctx context.Context, account string, keys [][]byte, build func(*mvcc.Published) ([]delivery.Message, error)) error {
 	own := newInsertion(keys)
 	d.sending.Lock()

@@ -18,9 +18,10 @@ import (
 )
 
 const (
-	// checkEvery is how often the subscriptions and routes are checked. The check is local, and sends no message.
+	// checkEvery is how often the node checks whether it has subscribers and whether its routes have changed. The check is local,
+	// and sends no message.
 	checkEvery = time.Duration(fanout.PollEvery)
-	// atOnce, as the argument of step, makes it send a poll even if none is due.
+	// atOnce, as the argument of poller.step, makes step poll the fan-outs even if no poll is due.
 	atOnce = time.Duration(math.MaxInt64)
 )
 
@@ -61,13 +62,13 @@ func (d *Delivery) Run(ctx context.Context) {
 // poller is the state of Run.
 type poller struct {
 	*Delivery
-	answering string    // the fan-out to which requests are mapped
+	answering string    // the fan-out to which history and sync requests are mapped
 	servedAt  time.Time // when a fan-out last served this node
 	checkedAt time.Time
 	holding   bool // the nodes are keeping history for this node's subscribers
 }
 
-// step sends a poll if one is due within early, and returns the time until the next.
+// step polls the watch fan-outs if a poll is due within early, and returns the time until the next poll is due.
 func (p *poller) step(early time.Duration) (next time.Duration) {
 	if time.Since(p.checkedAt) >= checkEvery/2 {
 		p.checkedAt = time.Now()
@@ -91,8 +92,8 @@ func (p *poller) step(early time.Duration) (next time.Duration) {
 	return next
 }
 
-// checkSubscribers starts or ends the stream, depending on whether the node has subscribers. It also registers the stream's
-// position, so that the nodes keep the history after it.
+// checkSubscribers starts or ends the stream of events from a fan-out, depending on whether the node has subscribers. It also
+// registers the stream's position, so that the nodes keep the history after that position despite compactions.
 func (p *poller) checkSubscribers() {
 	var committed, needed api.Position
 	p.update(func(fanout.Instant) { committed = p.rules.Committed() })
@@ -107,7 +108,8 @@ func (p *poller) checkSubscribers() {
 			p.awaited, p.awaitedSince = p.applied, time.Now()
 		}
 	})
-	// Without a fan-out, history is kept no longer than for any follower that has stopped.
+	// While no fan-out serves this node, keep the history only as long as for any other reader of the event feed that has stopped
+	// polling.
 	hold := subscribers && time.Since(p.servedAt) < followers.SilenceMax
 	if !hold {
 		needed = position.Future
@@ -121,8 +123,8 @@ func (p *poller) checkSubscribers() {
 // requests are the subjects of the requests that fan-outs answer.
 var requests = []string{api.SubjectHistory, api.SubjectHistory + ".>", api.SubjectSync, api.SubjectSync + ".>"}
 
-// mapRequests directs the history and sync requests of this node's clients to the fan-out that serves its stream. That fan-out's
-// answers are never behind the events that the clients have received.
+// mapRequests directs the history and sync requests of this node's clients to the watch fan-out that sends this node its events.
+// That fan-out's answers are never behind the events that the clients have received.
 func (p *poller) mapRequests(fanOut string) {
 	if fanOut != "" {
 		p.servedAt = time.Now()
@@ -146,6 +148,6 @@ func (d *Delivery) onOffer(m *nats.Msg) {
 	var offer delivery.Offer
 	if json.Unmarshal(m.Data, &offer) == nil {
 		d.update(func(now fanout.Instant) { d.rules.Offer(offer, now) })
-		d.wake.Notify() // the poll needs no retry
+		d.wake.Notify() // wakes the poller, which need not retry the answered poll
 	}
 }

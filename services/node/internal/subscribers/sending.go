@@ -17,8 +17,9 @@ import (
 	"github.com/kvorum/kvorum/libs/natsbus"
 )
 
-// keepRoute keeps the route to the node's own server open until ctx ends. The server closes it when the node's CA is replaced.
-// Each failed attempt disconnects the subscribers, so that they try another node.
+// keepRoute keeps the local route open, over which events are written to the node's own NATS server, until ctx ends. The server
+// closes the route when the node's CA is replaced. Each failed attempt to open the route disconnects the subscribers, so that
+// they try another node.
 func (d *Delivery) keepRoute(ctx context.Context) {
 	pauses, logged := wait.Backoff{First: wait.Tick, Max: 5 * time.Second}, false
 	for ctx.Err() == nil {
@@ -59,8 +60,9 @@ func (d *Delivery) disconnect(because string) {
 	}
 }
 
-// onBatch delivers a batch from a fan-out if it continues the node's position. If a batch is dropped, the position stays, so
-// later batches are dropped too and no gap can reach the subscribers.
+// onBatch delivers a batch of events from a fan-out if the batch begins at the position up to which the node has delivered
+// events. If a batch is dropped, that position does not advance. So later batches are dropped too, and the subscribers never see
+// a gap.
 func (d *Delivery) onBatch(m *nats.Msg) {
 	batch, messages, err := delivery.ParseBatch(m.Data)
 	if err != nil {
@@ -85,9 +87,9 @@ func (d *Delivery) onBatch(m *nats.Msg) {
 	}
 }
 
-// mayHavePurgedValue reports whether a batch may contain a value that has been purged from the store. Delivering it could reveal
-// the value to a client that subscribed after the purge. A purge alone compacts nothing, so this happens only while the node's
-// stream is behind a compaction.
+// mayHavePurgedValue reports whether a batch may contain a value that has been purged from the store. Delivering the batch could
+// reveal the value to a client that subscribed after the purge. This happens only if the node's delivery of events lags behind a
+// compaction, because a purge alone compacts nothing.
 func (d *Delivery) mayHavePurgedValue(batch *delivery.Batch, messages []delivery.Message) bool {
 	purged := d.State().Purged
 	return batch.After.Revision < purged && slices.ContainsFunc(messages, func(m delivery.Message) bool {
@@ -114,8 +116,8 @@ func (d *Delivery) send(account string, messages []delivery.Message) {
 
 var errNoRoute = errors.New("there is no route to the node's own server")
 
-// Flush waits until the NATS server has queued, for the subscribers' connections, all events up to any position that Position
-// returned before the call.
+// Flush waits until the NATS server has queued the events that were sent so far on the subscribers' connections. That covers all
+// events up to any position that Position returned before the call.
 func (d *Delivery) Flush(ctx context.Context) error {
 	d.sending.Lock()
 	route := d.route

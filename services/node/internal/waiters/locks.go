@@ -1,9 +1,9 @@
 // Package waiters serves the requests that wait on the leader: contenders, which wait for a lock or an election, and observers,
 // which wait for a change of its holder.
 //
-// A contender's place in the queue of a lock is a key in the replicated state. Only the waiting itself is kept here, in memory.
-// So whenever a wait can no longer be trusted, the request fails with a retryable error, and a retry with the same message id
-// keeps its place. That happens when the leadership ends, when users may have lost permissions, and when events have been missed.
+// A contender's place in the queue of a lock is a key in the replicated state. Only the waiting request is kept here, in memory.
+// That request can no longer be trusted when the leadership ends, when users may have lost permissions, or when events have been
+// missed. It then fails with a retryable error, and a retry with the same message id keeps the contender's place.
 //
 // [Locks.Serve] takes a request through three steps:
 //
@@ -12,8 +12,8 @@
 //  3. A quorum round confirms that this node is still the leader in the same term. The request is then authorized again, and
 //     answered from the confirmed state.
 //
-// The goroutine of [Locks.Run] owns lock.Waits. The consensus goroutine, the applier and the timers only append functions to its
-// queue, so they never block, and a wait sees every event that is applied after it was queued.
+// The goroutine of [Locks.Run] owns lock.Waits. The consensus goroutine, the applier and the timers only append functions to that
+// goroutine's queue. So they never block, and a waiting request sees every event that is applied after the request was queued.
 package waiters
 
 import (
@@ -34,8 +34,8 @@ import (
 )
 
 const (
-	// lockEventsBytesMax bounds the memory of the contenders' events that are queued for Run. Each event counts as lockEventBytes
-	// plus the size of its data.
+	// lockEventsBytesMax bounds the memory of the events on lock keys that are queued for Locks.Run. Each event counts as
+	// lockEventBytes plus the size of its data.
 	lockEventsBytesMax = 32 << 20
 	lockEventBytes     = 256
 )
@@ -62,7 +62,8 @@ type Locks struct {
 	raft  Raft
 	queue *wait.Queue[func()]
 	waits *lock.Waits
-	// count is the number of waits, including those that are still in queue. events is the size of the queued events, in bytes.
+	// count is the number of waiting requests, including those that Run has not yet taken from queue. events is the size of the
+	// queued events, in bytes.
 	count, events atomic.Int64
 	missed        int64 // the highest value of unlisted that Applied has seen; owned by the applier
 }
@@ -72,7 +73,8 @@ func New(raft Raft, log *slog.Logger, fail func(error)) *Locks {
 	return &Locks{log: log, fail: fail, raft: raft, queue: wait.NewQueue[func()](), waits: lock.NewWaits()}
 }
 
-// Run calls the queued functions in order, and then ends the waits that they have decided. It returns when ctx ends.
+// Run calls the queued functions in order, and then answers the waiting requests whose outcome those functions have decided. It
+// returns when ctx ends.
 func (l *Locks) Run(ctx context.Context) {
 	for {
 		todo := l.queue.Take(ctx)
@@ -89,8 +91,8 @@ func (l *Locks) Run(ctx context.Context) {
 	}
 }
 
-// begin starts the wait of a request. It checks the permissions again, because a call of Revoked since the request was authorized
-// has not seen this wait.
+// begin starts the wait of a request. It checks the permissions again, because Revoked may have been called since the request was
+// authorized, and that call did not see this wait.
 func (l *Locks) begin(w *waiter) {
 	failpoint.Reach(failpoint.BeforeLockWait)
 	l.count.Add(1)
@@ -105,8 +107,8 @@ func (l *Locks) begin(w *waiter) {
 	})
 }
 
-// perform carries out the effects of lock.Waits: it starts timers, passes the waits that have ended to the consensus goroutine
-// for their quorum round, and answers the waits that have failed.
+// perform carries out the actions that lock.Waits has returned. It starts timers, and answers the waits that have failed. It
+// passes the waits that have ended to the consensus goroutine, where a quorum confirms the leadership before they are answered.
 func (l *Locks) perform(e lock.Effects) {
 	for _, w := range e.Begun {
 		w.Tag.(*waiter).timer = time.AfterFunc(time.Duration(w.Until-l.raft.Now()), func() {
@@ -140,9 +142,9 @@ func (l *Locks) ended(w *lock.Wait) {
 // Waiting returns the number of requests that wait.
 func (l *Locks) Waiting() int64 { return l.count.Load() }
 
-// Applied passes the events of applied entries to the waiters, if there are any. It runs on the applier. unlisted is the last
-// revision that deleted contenders, but too many keys to list their events. All waiters must retry after such a revision, and
-// also if too many events are queued.
+// Applied passes the events of applied entries to the waiting requests, if there are any. It runs on the applier. unlisted is the
+// last revision that deleted keys of lock contenders in a delete that was too large to list its events. All waiting requests must
+// retry after such a revision, and also if too many events are queued.
 func (l *Locks) Applied(events []*kvpb.Event, unlisted int64) {
 	if unlisted > l.missed {
 		l.missed = unlisted
@@ -180,7 +182,8 @@ func (l *Locks) Revoked() { l.failAll(errUsersChanged) }
 // failAll ends all waits with an error that makes their clients retry.
 func (l *Locks) failAll(err error) { l.queue.Put(func() { l.waits.Clear(err) }) }
 
-// RoleChanged takes the node's new role. The waits of a leadership that has ended fail. It runs on the consensus goroutine.
+// RoleChanged is called with the node's new role, on the consensus goroutine. If the node's leadership has ended, the waiting
+// requests fail.
 func (l *Locks) RoleChanged(role replica.Role) { l.queue.Put(func() { l.waits.Lead(role) }) }
 
 // Stop makes all waiters retry at the next leader, because this node is stopping. It returns when Run has taken that change, or

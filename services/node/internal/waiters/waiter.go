@@ -25,14 +25,14 @@ type Request interface {
 	Reply(wire.Answer, error)
 }
 
-// waiter is one contender or observer. It is the tag of its proposals, of its wait and of the read that answers it, so the Raft
-// node calls its methods Done, Run and Fail.
+// waiter is one request that waits for a lock (a contender) or for a change of its holder (an observer). It is stored as the Tag
+// of its proposals, of its lock.Wait and of the read that answers it, so the Raft node calls its methods Done, Run and Fail.
 type waiter struct {
 	Request
 	parsed   *wire.Request // parsed.Claim is nil for an observer
 	locks    *Locks
 	term     uint64
-	deadline int64       // by when its proposals must be committed
+	deadline int64       // when the request's proposals must be committed
 	until    int64       // when the wait ends
 	wait     *lock.Wait  // nil until the wait begins
 	timer    *time.Timer // ends the wait
@@ -51,7 +51,8 @@ func (l *Locks) Serve(r Request, parsed *wire.Request, deadline, until int64) {
 	w.next()
 }
 
-// next proposes the claim's next command. Once the contender is in the lock's queue, next begins its wait.
+// next proposes the next command that is needed to put the contender into the lock's queue (see lock.Claim). Once the contender
+// is in the queue, next begins its wait.
 func (w *waiter) next() {
 	if entry := w.parsed.Claim.Command(); entry != nil {
 		w.locks.raft.Propose(w.Proposal(entry, w.deadline, w))
@@ -98,7 +99,8 @@ func (w *waiter) outcome(p *mvcc.Published) (wire.Answer, error) {
 // Fail implements raftnode.Proposer and raftnode.Reader.
 func (w *waiter) Fail(err error) { w.Reply(wire.Answer{}, err) }
 
-// Reply answers the request. If the leader changed after the wait had begun, the error tells the client that it keeps its place.
+// Reply answers the request. If the leader changed after the wait had begun, the error tells the client that it keeps its place
+// in the lock's queue.
 func (w *waiter) Reply(a wire.Answer, err error) {
 	if err != nil && w.wait != nil && api.KindOf(err) == api.KindNoLeader {
 		err = lock.ErrMoved()
