@@ -2,9 +2,9 @@ package backups
 
 import "time"
 
-// Range is a base with the moments after it that can be restored.
+// Range describes one base (a full backup) and the later revisions that can be restored from the changes saved after it.
 type Range struct {
-	// These are zero if nothing can be restored.
+	// The revisions and times of the first and the last moment that can be restored. They are zero if nothing can be restored.
 	Revision     int64     `json:"revision,string"`
 	Time         time.Time `json:"time,omitzero"`
 	LastRevision int64     `json:"last_revision,string"`

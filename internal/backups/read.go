@@ -27,11 +27,11 @@ import (
 type Source struct {
 	location string
 	ids      encryption.Identities
-	// At most one of these is set. Otherwise libs/backup opens the location.
+	// At most one of file and catalog is set. If neither is, libs/backup opens the location.
 	file    io.ReadCloser
 	catalog *segments.Catalog
 
-	encrypted bool // of the pages that were opened last
+	encrypted bool // whether the pages that were opened last are encrypted
 
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -63,7 +63,8 @@ func (s *Source) openLocal() error {
 		return err
 	case info.IsDir():
 		_, err = s.scan(objstore.Dir(s.location))
-	case filepath.Ext(s.location) != ".events": // libs/backup opens those, because they may end without a trailer
+	// libs/backup opens .events files itself, because they may end without a trailer.
+	case filepath.Ext(s.location) != ".events":
 		s.file, err = os.Open(s.location)
 	}
 	return err
@@ -80,7 +81,8 @@ func (s *Source) openS3() error {
 		if err != nil {
 			return err
 		}
-		// An access policy that covers only the prefix denies access to the object, so a denial is treated like a missing object.
+		// An access policy that covers only the prefix KEY/ denies access to the object KEY, so a denial is treated like a
+		// missing object.
 		s.file, err = openUnlessEmpty(s.ctx, parent, name)
 		if err == nil {
 			return refuseContinuous(s.ctx, u, fmt.Errorf("%s is both an object and the prefix of a continuous backup: add a slash to read the continuous backup, or rename the object", s.location))
@@ -125,8 +127,8 @@ func openUnlessEmpty(ctx context.Context, store objstore.Store, name string) (io
 	return nil, err
 }
 
-// refuseContinuous returns refusal if the key of an object is also a prefix with segments, which S3 allows. It returns nil if the
-// credentials may not list that prefix.
+// refuseContinuous returns the error refusal if the key of u is also the prefix of a continuous backup's segments. S3 allows one
+// name to be both an object and a prefix. The result is nil if the credentials may not list that prefix.
 func refuseContinuous(ctx context.Context, u s3.URL, refusal error) error {
 	store, err := s3.New(ctx, u)
 	if err != nil {
@@ -141,7 +143,7 @@ func refuseContinuous(ctx context.Context, u s3.URL, refusal error) error {
 	return nil
 }
 
-// scan sets s.catalog if a store has segments.
+// scan lists a store's objects, and sets s.catalog if they include the segments of a continuous backup.
 func (s *Source) scan(store objstore.Store) ([]objstore.Object, error) {
 	objects, err := store.List(s.ctx)
 	if err != nil || !hasSegments(objects) {
@@ -169,7 +171,8 @@ func (s *Source) Close() {
 // InSegments reports whether the backup consists of segments.
 func (s *Source) InSegments() bool { return s.catalog != nil }
 
-// Pages returns the pages up to a moment. In a backup in segments, it reads no chain before the one with that moment.
+// Pages returns the backup's pages up to a revision or time. In a backup in segments, it reads no chain (a base and its segments)
+// that is older than the chain which contains that revision or time.
 func (s *Source) Pages(until backup.Until) (*backup.Pages, error) {
 	switch {
 	case s.catalog != nil:
@@ -199,8 +202,8 @@ func (s *Source) openFile() (_ io.ReadCloser, err error) {
 	return io.NopCloser(plain), err
 }
 
-// IdentityUnused reports whether a private key was given for pages that are not encrypted. Call it
-// after the first page was read. After Verify, it describes the newest base.
+// IdentityUnused reports whether a private key was given although the backup's pages are not encrypted. Call it after the first
+// page was read. After Verify, the result is for the newest base (full backup).
 func (s *Source) IdentityUnused() bool { return len(s.ids) > 0 && !s.encrypted }
 
 // NotEncrypted is the warning for IdentityUnused.

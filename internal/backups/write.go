@@ -82,8 +82,8 @@ func createObject(ctx context.Context, location string) (objstore.Upload, error)
 	}
 	upload, err := store.Create(ctx, name)
 	if err == nil {
-		// Clean up abandoned uploads. A listing does not show who began an upload, so only those with this name or extension are
-		// aborted. The credentials may not allow this, so errors are ignored.
+		// Clean up abandoned uploads. A listing does not show who began an upload, so only uploads with the new object's name or
+		// file extension are aborted. The credentials may not allow this cleanup, so errors are ignored.
 		_ = store.AbortUploads(ctx, func(other string, begun time.Time) bool {
 			return time.Since(begun) > abandonedAfter && (other == name || (path.Ext(name) != "" && path.Ext(other) == path.Ext(name)))
 		})
@@ -95,7 +95,7 @@ var urlPattern = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9+]+:/`)
 
 // checkLocal refuses a mistyped or unsupported URL, which would become a directory on this machine.
 func checkLocal(location string) error {
-	if start := urlPattern.FindString(location); start != "" { // the rest may contain a secret
+	if start := urlPattern.FindString(location); start != "" { // the rest of the URL may contain a secret, so only its scheme is quoted
 		return fmt.Errorf("a backup cannot be saved to %s...: specify s3://BUCKET/PREFIX, or begin a local path with ./", start)
 	}
 	return nil

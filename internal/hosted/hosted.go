@@ -18,7 +18,7 @@ func KeyValue() *node.KeyValue {
 	}}
 }
 
-// Gateway is a node.Gateway.
+// Gateway runs the etcd gateway in a node's process. It has the type node.Gateway.
 func Gateway(ctx context.Context, h node.Host) error {
 	return etcd.Run(ctx, etcd.Config{
 		Node: h, Gone: h.Gone, Key: h.Token, Listen: h.Listen, Advertise: h.Advertise, Certs: h.Certs, Logger: h.Logger,

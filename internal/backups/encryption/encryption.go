@@ -35,7 +35,7 @@ const (
 // Recipients are public keys. Without any, nothing is encrypted.
 type Recipients []age.Recipient
 
-// ParseRecipients reads public keys, and files with one on each line.
+// ParseRecipients parses the given public keys, and the given files, which have one public key on each line.
 func ParseRecipients(keys, files []string) (all Recipients, err error) {
 	for _, key := range keys {
 		if all, err = all.with("--encrypt-to", key); err != nil {
@@ -123,8 +123,8 @@ func ReadIdentities(files []string) (all Identities, err error) {
 	return all, nil
 }
 
-// IsEncrypted reports whether r continues with an age file. It consumes nothing. The error is that
-// of a failed read.
+// IsEncrypted reports whether the next bytes of r are the start of a file encrypted with age. It consumes no bytes, and returns
+// an error only if reading fails.
 func IsEncrypted(r *bufio.Reader) (bool, error) {
 	header, err := r.Peek(len(armor.Header))
 	if err != nil && err != io.EOF {

@@ -30,7 +30,7 @@ func (d Dir) List(context.Context) (all []Object, err error) {
 	for _, e := range entries {
 		info, err := os.Stat(d.Path(e.Name()))
 		if errors.Is(err, fs.ErrNotExist) {
-			continue // the writer has removed it
+			continue // the backup's writer has removed the file since ReadDir
 		} else if err != nil {
 			return nil, err
 		}

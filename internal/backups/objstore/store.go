@@ -12,8 +12,8 @@ import (
 var (
 	// ErrRemote is matched by failures that may be temporary: outages, throttling and refused credentials.
 	ErrRemote = errors.New("the object store failed")
-	// ErrUnreadable is matched, beside ErrRemote, if an object exists and cannot be read: it is
-	// archived, or the permission or the key for it is missing.
+	// ErrUnreadable is matched, in addition to ErrRemote, if an object exists but cannot be read: the object is in archive
+	// storage, or the permission or the encryption key for it is missing.
 	ErrUnreadable = errors.New("the object is archived or not readable")
 	// ErrLocked means that the store has another writer.
 	ErrLocked = errors.New("another process is writing this backup")
@@ -33,7 +33,7 @@ type Store interface {
 	Remove(ctx context.Context, name string) error
 	// AbortUploads removes the unfinished uploads that match, which crashes have left behind.
 	AbortUploads(ctx context.Context, match func(name string, begun time.Time) bool) error
-	// Lock announces a writer. It fails with ErrLocked if the store knows of another.
+	// Lock registers the caller as the store's writer. It fails with ErrLocked if the store knows of another writer.
 	Lock(ctx context.Context) (Lock, error)
 }
 

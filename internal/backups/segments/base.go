@@ -17,12 +17,14 @@ import (
 	"github.com/kvorum/kvorum/libs/backup"
 )
 
-// Base is a full backup that begins a new chain. It counts only once the chain's first segment names it.
+// Base is a full backup that begins a new chain of segments. It becomes part of the backup only once the chain's first segment
+// names it.
 //
-// Its pages flow from pages through encrypter and buffer into both upload and stored, so stored has the size
-// and the hash of the object. The first page says where the chain begins.
+// Backup pages are written to the field pages, and pass through encrypter and buffer into both upload and stored. So stored has
+// the size and the hash of the uploaded object. The first page says at which revision the chain begins.
 type Base struct {
-	// w is the writer that waits for this base. It is nil for a base in the background, which must not touch the writer.
+	// w is the Writer that waits for this base. It is nil for a base that another goroutine uploads in the background, because
+	// that goroutine must not touch the Writer.
 	w         *Writer
 	name      string
 	upload    objstore.Upload
@@ -44,7 +46,8 @@ func (d *digest) Write(p []byte) (int, error) {
 	return d.Hash.Write(p)
 }
 
-// NewBase saves all pages, and begins a base. Append nothing until it is finished or abandoned.
+// NewBase saves all appended pages, and begins a base (a full backup). Do not call Append until the base is finished or
+// abandoned.
 func (w *Writer) NewBase() (*Base, error) {
 	if err := w.Flush(); err != nil {
 		return nil, err
@@ -56,7 +59,7 @@ func (w *Writer) NewBase() (*Base, error) {
 	return b, err
 }
 
-// createBase begins the upload of a base whose chain is to begin with a segment number.
+// createBase begins the upload of a base. number is the number that the first segment of the base's chain will have.
 func (w *Writer) createBase(ctx context.Context, number int64) (b *Base, err error) {
 	defer w.uploading(w.ctx)()
 	w.abortUploads()
@@ -89,7 +92,8 @@ func (b *Base) AddEncoded(page []byte) error {
 	return b.pages.AddEncoded(page)
 }
 
-// Finish saves the base, and begins its chain unless it is in the background.
+// Finish completes the upload of the base. Unless the base came from NewBackgroundBase, it also saves the first segment of the
+// base's chain.
 func (b *Base) Finish() error {
 	if b.first == nil {
 		return errors.New("segments: a base without pages")
@@ -106,7 +110,7 @@ func (b *Base) Finish() error {
 	return b.w.beginChain(b)
 }
 
-// beginChain saves the first segment of a base that is in the store.
+// beginChain starts a new chain for a base that has been uploaded, by saving the header-only segment that names the base.
 func (w *Writer) beginChain(b *Base) error {
 	w.overlap.earlierEnd = nil
 	if !w.NeedsBase() {

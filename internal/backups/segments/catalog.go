@@ -15,9 +15,9 @@ import (
 
 // Catalog is the structure of a backup, as its listing and a few headers show it.
 //
-// A catalog scans chains from the newest backwards, and only as far as its caller needs, because older
-// objects may be archived. With the chains 1-3, 4-8 and 9-12, a search for a revision in the second
-// chain leaves Chains = [4-8, 9-12] and unscanned = [1, 2, 3].
+// A chain is a base (a full backup) with the segments that follow it. A catalog scans chains from the newest backwards, and only
+// as far as its caller needs, because older objects may be in archive storage. For example, with chains of the segments 1-3, 4-8
+// and 9-12, a search for a revision in the second chain leaves Chains = [4-8, 9-12] and unscanned = [1, 2, 3].
 type Catalog struct {
 	// Chains has the chains that were scanned so far, sorted from oldest to newest. All chains that are not in it are older.
 	Chains []*Chain
@@ -29,13 +29,13 @@ type Catalog struct {
 	// are in ascending order, as the store lists them.
 	segments []int64
 	bases    []string
-	// leases has the listed objects that extend leases.
+	// leases has the listed objects by which a writer has extended its exclusive right to write the backup: see lease.go.
 	leases []lease
-	// unscanned is the prefix of segments that precedes Chains[0].
+	// unscanned has the numbers of the listed segments before Chains[0], which no scan has reached yet.
 	unscanned []int64
 }
 
-// Chain is a base with the segments that follow it.
+// Chain is a base (a full backup) with the segments that hold the changes after it.
 type Chain struct {
 	// Damage says why the chain cannot be restored to its end, or is nil. Payloads are not checked.
 	Damage error
@@ -46,11 +46,11 @@ type Chain struct {
 	start, end int64
 	// base is the name of the base.
 	base string
-	// first is the header of segment start, and last that of the newest segment to which the chain can
-	// be restored. Both are nil if nothing can be restored.
+	// first is the header of the chain's first segment. last is the header of the newest segment up to which the chain can be
+	// restored. Both are nil if nothing can be restored.
 	first, last *header
-	// newest is the header of segment end, or nil if that is unreadable.
-	// Invariant: if Damage is nil, then newest is not nil and last == newest.
+	// newest is the header of the chain's final segment (number end), or nil if that header is unreadable. Invariant: if Damage
+	// is nil, then newest is not nil and last == newest.
 	newest *header
 }
 
@@ -71,7 +71,7 @@ func (c *Chain) Range() (from, to Moment) {
 // Encrypted reports whether a restore needs a private key.
 func (c *Chain) Encrypted() bool { return c.first != nil && c.first.Recipients != "" }
 
-// Unreadable reports whether Damage is an object that exists, and cannot be read now.
+// Unreadable reports whether the chain's Damage is an object that exists but cannot be read now, such as an archived one.
 func (c *Chain) Unreadable() bool { return errors.Is(c.Damage, objstore.ErrUnreadable) }
 
 // NewCatalog returns the catalog for the listing of a store, without any chains yet.
@@ -99,7 +99,7 @@ func NewCatalog(store objstore.Store, objects []objstore.Object) *Catalog {
 // Empty reports whether there is no chain.
 func (c *Catalog) Empty() bool { return len(c.segments) == 0 }
 
-// ScanAll finds all chains. It opens about three objects for each.
+// ScanAll finds all chains. It opens about three objects for each chain.
 func (c *Catalog) ScanAll(ctx context.Context) error {
 	_, err := c.newestWith(ctx, func(*Chain) bool { return false })
 	return err
@@ -123,7 +123,7 @@ func (c *Catalog) newestWith(ctx context.Context, match func(*Chain) bool) (*Cha
 		if err != nil {
 			return nil, err
 		}
-		// A gap before the next chain means that this one has lost its last segments.
+		// A gap in the segment numbers before the next chain means that this chain has lost its last segments.
 		if len(c.Chains) > 0 && chain.Damage == nil && end+1 < c.Chains[0].start {
 			chain.end++
 			chain.Damage = c.errMissing(chain.end)
@@ -149,8 +149,8 @@ func (c *Catalog) baseBefore(number int64) string {
 	return ""
 }
 
-// chainEndingAt scans the chain whose last listed segment is end. It records damage in the chain, and
-// returns an error only if the store fails.
+// chainEndingAt scans the chain whose last listed segment has the number end. It records any damage in Chain.Damage, and returns
+// an error only if the store fails.
 func (c *Catalog) chainEndingAt(ctx context.Context, end int64) (*Chain, error) {
 	chain := &Chain{end: end, base: c.baseBefore(end)}
 	var err error
@@ -178,19 +178,21 @@ func (c *Catalog) chainEndingAt(ctx context.Context, end int64) (*Chain, error) 
 	}
 	chain.first, chain.Bytes = first, baseBytes
 
-	// Lifecycle rules often archive only large objects, which leaves the segments readable.
+	// Check that the base can be read. A bucket's lifecycle rules often archive only large objects, which leaves the segments
+	// readable.
 	err = tryOpen(ctx, c.store, chain.base)
 	if errors.Is(err, objstore.ErrUnreadable) {
 		chain.Damage = cmp.Or(chain.Damage, err)
-	} else if err != nil && !errors.Is(err, fs.ErrNotExist) { // it may have been pruned since the listing
+	} else if err != nil && !errors.Is(err, fs.ErrNotExist) { // the base may have been pruned since the listing
 		return nil, err
 	}
 	return chain, c.findLast(ctx, chain)
 }
 
-// findLast sets chain.last, and adds the segments to chain.Bytes. It goes forwards through the listing
-// until a segment is missing, and from there backwards until a header is valid. For example, if the
-// chain 4-9 lacks segment 8, and segment 7 is truncated, then chain.last is the header of segment 6.
+// findLast sets chain.last to the header of the newest segment that can be restored, and adds the segments' sizes to chain.Bytes.
+// It walks forwards through the listing until a segment is missing, and from there backwards until a header is valid. For
+// example, if the chain of the segments 4-9 lacks segment 8, and segment 7 is truncated, then chain.last is the header of segment
+// 6.
 func (c *Catalog) findLast(ctx context.Context, chain *Chain) error {
 	present := chain.start - 1 // all segments up to this one are listed
 	for ; present < chain.end; present++ {
@@ -264,14 +266,15 @@ func (c *Catalog) header(ctx context.Context, number int64) (*header, error) {
 	return h, nil
 }
 
-// Find returns the chain from which a moment can be restored: the newest chain that does not begin after it. While that chain is
-// still catching up, the result may be the chain before it: see overlap.go. The catalog must not be empty.
+// Find returns the chain from which a revision or time can be restored: the newest chain that does not begin after that moment. A
+// new chain may at first end earlier than its predecessor (see overlap.go), and the result may then be the predecessor. The
+// catalog must not be empty.
 //
-// If no readable chain has the moment, Find returns the chain whose pages give the best error: an archived
-// one that may have the moment, or otherwise one that begins too late or ends too early.
+// If no readable chain contains the moment, Find returns the chain for which reading gives the most helpful error. That is an
+// archived chain that may contain the moment, or otherwise a chain that begins too late or ends too early.
 func (c *Catalog) Find(ctx context.Context, until backup.Until) (*Chain, error) {
 	toEnd := until.Revision == 0 && until.Time.IsZero()
-	// unreadable is an archived chain that may have the moment, because no older one begins after it.
+	// unreadable is an archived chain that may contain the requested moment, because no older chain begins after that moment.
 	var unreadable *Chain
 	chain, err := c.newestWith(ctx, func(chain *Chain) bool {
 		h := chain.first

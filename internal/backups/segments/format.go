@@ -31,7 +31,7 @@ type header struct {
 	Base string `json:"base"`
 	// Previous is the SHA-256 of the previous header line; empty in the first segment of a chain.
 	Previous string `json:"previous,omitempty"`
-	// Bytes and SHA256 describe the stored payload. That of a chain's first segment is its base.
+	// Bytes and SHA256 describe the segment's stored payload. In a chain's first segment, they describe the base object instead.
 	Bytes  int64  `json:"bytes,string"`
 	SHA256 string `json:"sha256"`
 	// Recipients is the fingerprint of the public keys; empty if the chain is not encrypted.
@@ -86,7 +86,7 @@ func parseHeader(r io.Reader, number int64) (*header, io.Reader, error) {
 	if err != nil && err != io.EOF && !errors.Is(err, bufio.ErrBufferFull) {
 		return nil, nil, err
 	}
-	// Only these two fields keep their meaning in later versions.
+	// Check the format and version first. Only these two fields keep their meaning in later versions of the format.
 	var kind struct {
 		Format  string `json:"format"`
 		Version int    `json:"version"`
@@ -117,7 +117,7 @@ var namePattern = regexp.MustCompile(`^(\d{20})(\.segment|-[0-9A-Z]{16}\.snapsho
 
 func segmentName(number int64) string { return fmt.Sprintf("%020d.segment", number) }
 
-// newBaseName returns a name that no other attempt uses. The extension is not .base: programs
+// newBaseName returns a name for a base object that no other upload attempt uses. The extension is not .base, because programs
 // that do not know segments would restore such a file without the changes after it.
 func newBaseName(number int64) string {
 	return fmt.Sprintf("%020d-%.16s.snapshot", number, rand.Text())

@@ -2,13 +2,14 @@ package segments
 
 // This file keeps a second writer out of a store that has no exclusive lock.
 //
-// Safety rests on conditional creation: two writers that continue the same segment need the same
-// name for the next one, so one of them fails with objstore.ErrLocked and the history cannot fork.
+// Safety rests on conditional writes, which create an object only if its name is free. Two writers that continue the same segment
+// need the same name for the next segment, so one of them fails with objstore.ErrLocked and the history cannot fork.
 //
-// The lease only decides which writer stays. Each segment says until when its writer expects to add
-// another. If none is saved in time, for example during the upload of a base, an empty object extends
-// the lease. A new writer waits until the lease ends, and gives up if it is renewed in either way. A
-// wrong clock can therefore make the running writer the one that fails, but cannot damage the backup.
+// A lease, which here is a writer's time-limited claim on the backup, only decides which of two writers keeps running. Each
+// segment's header says until when its writer expects to add another segment. If the writer saves none in time, for example
+// during the upload of a base, it creates an empty object that extends the lease. A new writer waits until the lease ends, and
+// gives up if a segment or such an object renews the lease. A wrong clock can therefore make the running writer the one that
+// fails, but cannot damage the backup.
 //
 // For example, with a segment every 10 s, a lease lasts 60 s and a grace of 20 s. Writer A saves
 // segment 7 at 12:00:00, whose header says 12:01:20. Writer B starts at 12:00:05, and polls for
@@ -37,8 +38,8 @@ import (
 )
 
 const (
-	// leaseIntervals is the length of a lease in multiples of Options.Every. It is cut to idleEvery, and
-	// the grace is added.
+	// leaseIntervals is the length of a writer's lease in multiples of Options.Every. That length is capped at idleEvery, and
+	// then the grace period of leaseGrace is added.
 	leaseIntervals = 6
 	// leaseGraceMax bounds the time that a lease allows for a late upload.
 	leaseGraceMax = 20 * time.Second
@@ -49,7 +50,7 @@ const (
 	leasePollEvery = time.Second
 )
 
-// lease is the right to add the segment with a number, until a Unix time in milliseconds.
+// lease is a writer's right to add the segment with the given number. It lasts until endMillis, a Unix time in milliseconds.
 type lease struct{ number, endMillis int64 }
 
 var leasePattern = regexp.MustCompile(`^(\d{20})-(\d{1,18})\.lease$`)
@@ -63,7 +64,7 @@ func parseLease(name string) (l lease, ok bool) {
 	if m == nil {
 		return l, false
 	}
-	l.number, _ = strconv.ParseInt(m[1], 10, 64) // the comparison below detects an overflow
+	l.number, _ = strconv.ParseInt(m[1], 10, 64) // the comparison of the names below detects an overflow
 	l.endMillis, _ = strconv.ParseInt(m[2], 10, 64)
 	return l, l.name() == name
 }
@@ -86,8 +87,8 @@ func (o Options) leaseEnd() int64 {
 	return time.Now().Add(min(leaseIntervals*o.Every, idleEvery) + o.leaseGrace()).UnixMilli()
 }
 
-// keepLease extends the lease in the background, until stopExtending is called. Without that, two
-// supervised writers with slow bases would keep displacing each other, and never finish a base.
+// keepLease extends the writer's lease in the background, until stopExtending is called. Otherwise two writers that are restarted
+// automatically, and whose base uploads are slow, would keep displacing each other and never finish a base.
 func (w *Writer) keepLease() {
 	o, store := w.Options, w.store
 	ctx, cancel := context.WithCancel(w.ctx)
@@ -131,7 +132,8 @@ func (w *Writer) releaseLease(ctx context.Context) {
 	}
 }
 
-// awaitLease returns the catalog once the newest segment has no lease, or that has expired.
+// awaitLease waits until no other writer holds a lease on the backup, and returns the catalog. That is the case once the newest
+// segment has no lease, or its lease has expired.
 func (w *Writer) awaitLease() (*Catalog, error) {
 	c, err := listOwn(w.ctx, w.store)
 	if err != nil || !w.leasing {
@@ -158,9 +160,11 @@ func (w *Writer) awaitLease() (*Catalog, error) {
 	return c, err
 }
 
-// watchSegments watches for segments after the segment leased, whose lease has the time left remaining. It reports whether their
-// writer has released the lease, and fails if that writer is still running. A writer that is stopping first saves its last
-// changes with a lease, so it counts as running only if it has not released the lease within closeTimeout.
+// watchSegments polls for segments that another writer adds after the segment with the number leased. left is the remaining time
+// of that segment's lease. It reports whether the other writer has released its lease, and fails if that writer is still running.
+//
+// A writer that is stopping first saves its last changes with a lease. So a writer counts as running only if it has not released
+// the lease within closeTimeout of its new segment.
 func (w *Writer) watchSegments(c *Catalog, leased int64, left time.Duration) (released bool, err error) {
 	newest, deadline := leased, time.Now().Add(left)
 	for {
@@ -193,15 +197,14 @@ func (w *Writer) watchSegments(c *Catalog, leased int64, left time.Duration) (re
 	return false, nil
 }
 
-// checkPredecessor reads the last saved segment before the sealed one is uploaded, and fails if there is
-// another writer. It covers the two cases in which creating the sealed segment would not fail:
+// checkPredecessor rereads the header of the last saved segment before the next segment (w.sealed) is uploaded, and fails if
+// there is another writer. It covers the two cases in which creating the next segment would not fail by itself:
 //
 //   - The store ignores conditions, and another writer has replaced the saved segment.
 //   - This writer was paused until its successor had pruned both names. The saved segment is then
 //     missing, and the store has later ones.
 //
-// If the saved segment is missing and there are no later ones, somebody has deleted it, and the chain
-// needs a new base.
+// If the last saved segment is missing and there are no later segments, somebody has deleted it, and the backup needs a new base.
 func (w *Writer) checkPredecessor(ctx context.Context) error {
 	if w.lock.Exclusive() || w.saved == nil {
 		return nil

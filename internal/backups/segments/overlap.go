@@ -1,10 +1,10 @@
 package segments
 
-// This file lets a chain go on while the base of the next one is uploaded.
+// This file lets the writer keep adding segments to the current chain while the base (full backup) of the next chain is uploaded.
 //
-// A base has the number of its chain's first segment in its name, and segment numbers have no gaps. So
-// the writer names the base with a later number, and the old chain uses those before it. For example,
-// segment 7 ends at revision 20, and 16 numbers are spare:
+// A base's name contains the number of its chain's first segment, and segment numbers have no gaps. So the writer names the new
+// base with a later number, and the old chain uses the spare numbers before it. For example, segment 7 ends at revision 20, and
+// 16 numbers are spare:
 //
 //	24-X2M….snapshot  the base as of revision 20, whose upload takes 30 s
 //	8 to 10           the revisions 21 to 29, saved meanwhile
@@ -25,24 +25,25 @@ import (
 )
 
 const (
-	// A background base leaves between spareMin and spareMax segment numbers to the old chain: twice as many as the last base
-	// needed.
+	// While a base is uploaded in the background, the old chain gets twice as many spare segment numbers as it needed during the
+	// last such upload, but at least spareMin and at most spareMax.
 	spareMin = 16
 	spareMax = 1024
-	// assumedBytesPerSecond estimates the upload time of a base that an earlier writer has saved.
+	// assumedBytesPerSecond is the upload rate that is assumed for a base that an earlier writer has saved, to estimate its
+	// upload time.
 	assumedBytesPerSecond = 4 << 20
 	// padFor is the time after which Pad begins no further segment.
 	padFor = 500 * time.Millisecond
 )
 
-// overlap is the state of a writer between two chains.
+// overlap is a Writer's state while it changes from the old chain to the chain of a base that is uploaded in the background.
 type overlap struct {
-	// base is the base in the background, or nil. The old chain may use the segment numbers from first up to, but not including,
-	// reserved.
+	// base is the base that is being uploaded in the background, or nil. The old chain may use the segment numbers from first up
+	// to, but not including, reserved.
 	base            *Base
 	first, reserved int64
 	began           time.Time
-	// padding says that the upload of base has ended.
+	// padding says that the upload of base has ended, and that Pad has begun to use up the spare segment numbers.
 	padding bool
 	// needed is how many segments were saved or due during the last upload of a base.
 	needed int64
@@ -50,8 +51,8 @@ type overlap struct {
 	earlierEnd *header
 }
 
-// NewBackgroundBase saves all pages, and begins a base that another goroutine may write while pages are
-// appended. After its Finish, call Pad until the chain is Full, and then SwitchChain. If it fails, call DropBase.
+// NewBackgroundBase saves all appended pages, and begins a base that another goroutine may write while further pages are
+// appended. After Base.Finish, call Pad until Full reports true, and then SwitchChain. If the base fails, call DropBase.
 func (w *Writer) NewBackgroundBase(ctx context.Context) (*Base, error) {
 	if err := w.Flush(); err != nil {
 		return nil, err
@@ -64,12 +65,13 @@ func (w *Writer) NewBackgroundBase(ctx context.Context) (*Base, error) {
 	return o.base, err
 }
 
-// Full reports whether the chain has used all numbers before the base in the background. Nothing more
-// is saved until SwitchChain or DropBase, so the caller should stop appending.
+// Full reports whether the current chain has used all segment numbers below the number that is reserved for the background base.
+// Nothing more is saved until SwitchChain or DropBase, so the caller should stop appending.
 func (w *Writer) Full() bool { return w.overlap.base != nil && w.next == w.overlap.reserved }
 
-// spareInterval spreads the remaining numbers over as much time as the upload has taken so far. With a
-// segment every 10 s, 16 numbers last for about 10 minutes.
+// spareInterval returns the minimum interval between segments while a base is uploaded in the background. It spreads the
+// remaining spare segment numbers over as much time as the upload has taken so far. With a segment every 10 s, 16 numbers last
+// for about 10 minutes.
 func (w *Writer) spareInterval() time.Duration {
 	if w.overlap.base == nil || w.Full() {
 		return 0
@@ -77,8 +79,8 @@ func (w *Writer) spareInterval() time.Duration {
 	return w.sealedAt.Sub(w.overlap.began) / time.Duration(w.overlap.reserved-w.next)
 }
 
-// Pad uses up the spare segment numbers by saving segments early. It returns after a short time, so that the caller can append
-// new changes.
+// Pad saves segments early, to use up the segment numbers below the number that is reserved for the background base. It returns
+// after a short time, so that the caller can append new changes.
 func (w *Writer) Pad() error {
 	if o := &w.overlap; !o.padding {
 		o.padding, o.needed = true, max(w.next-o.first, int64(time.Since(o.began)/w.Every))
@@ -115,7 +117,7 @@ func (w *Writer) DropBase() { w.overlap.base = nil }
 // catchingUp reports whether the previous chain has changes that the newest one has not saved yet.
 func (w *Writer) catchingUp() bool { return w.overlap.earlierEnd.endsAfter(w.saved) }
 
-// completesCatchUp reports whether the newest chain has caught up once the open segment is saved. That
+// completesCatchUp reports whether saving the open segment makes the newest chain reach the end of the previous chain. Such a
 // segment is due at once, because releases up to 0.5.0 restore the newest chain even if it ends earlier.
 func (w *Writer) completesCatchUp() bool {
 	var appended header
@@ -123,12 +125,13 @@ func (w *Writer) completesCatchUp() bool {
 	return w.catchingUp() && !w.overlap.earlierEnd.endsAfter(&appended)
 }
 
-// endsAfter reports whether a segment, which may be nil, ends with a later change than another one.
+// endsAfter reports whether the segment with header h ends with a later change than the other segment. h may be nil.
 func (h *header) endsAfter(other *header) bool {
 	return h != nil && (h.Revision > other.Revision || (h.Revision == other.Revision && h.NextEntry > other.NextEntry))
 }
 
-// earlierEnd returns the header before an undamaged chain if that ends later than the chain, or else nil.
+// earlierEnd returns the last header of the previous chain if chain is undamaged and the previous chain ends with a later change.
+// Otherwise it returns nil.
 func (c *Catalog) earlierEnd(ctx context.Context, chain *Chain) (*header, error) {
 	if chain.Damage != nil || c.baseBefore(chain.start-1) == "" {
 		return nil, nil //nolint:nilerr // the chain itself reports its damage
@@ -143,7 +146,7 @@ func (c *Catalog) earlierEnd(ctx context.Context, chain *Chain) (*header, error)
 	return h, nil
 }
 
-// furthest returns chain, or the chain before it if that one reaches further toward the moment.
+// furthest returns chain, or the previous chain if that one gets closer to the revision or time in until.
 func (c *Catalog) furthest(ctx context.Context, chain *Chain, until backup.Until) (*Chain, error) {
 	_, end := chain.Range()
 	if (until.Revision != 0 && until.Revision <= end.Revision) || (!until.Time.IsZero() && !until.Time.After(end.Time)) {

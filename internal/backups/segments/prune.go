@@ -19,9 +19,9 @@ const (
 	abandonedAfter = 24 * time.Hour
 )
 
-// Prune removes what crashes have left behind. Unless keep is 0, it also removes all chains that are older
-// than the newest keep undamaged ones, and returns their number. It does nothing if it has run since the
-// last base was added, or while the newest chain ends before the previous one.
+// Prune removes what crashes have left behind. Unless keep is 0, it also keeps the newest keep undamaged chains, removes all
+// older chains, and returns how many it has removed. It does nothing if it has already run since the last base was added, or
+// while the newest chain ends before the previous chain.
 //
 // Prune deletes the bases itself. The segments can take minutes, so they are deleted in the background.
 // Failures, such as deletions that the store denies, are only logged, because they cost only space.
@@ -46,33 +46,36 @@ func (w *Writer) warnUnpruned(ctx context.Context, err error) {
 	}
 }
 
-// abortUploads removes the unfinished uploads of earlier writers. Without an exclusive lock, it
-// spares recent ones that can still become part of the backup.
+// abortUploads removes the unfinished uploads of earlier writers. Without an exclusive lock on the store, it leaves recent
+// uploads that can still become part of the backup.
 func (w *Writer) abortUploads() {
 	err := w.store.AbortUploads(w.ctx, func(name string, begun time.Time) bool {
 		number, _ := parseName(name)
 		running := w.overlap.base != nil && w.overlap.base.name == name
 		return number != 0 && !running && (w.lock.Exclusive() || number < w.next || time.Since(begun) > abandonedAfter)
 	})
-	// Listing uploads needs a permission on the whole bucket. Without it, lifecycle rules remove them.
+	// Listing uploads needs a permission on the whole bucket. Without that permission, the cleanup is left to the bucket's
+	// lifecycle rules.
 	optional := errors.Is(err, objstore.ErrRemote) && errors.Is(err, fs.ErrPermission)
 	if err != nil && !optional && w.ctx.Err() == nil {
 		w.Log.Warn("cannot remove unfinished uploads", "error", err)
 	}
 }
 
-// removeBases deletes the bases of old chains, and orphans. It returns the segments and leases that no
-// chain uses afterwards. Bases go first, and the oldest first, so an interruption leaves no partial chain.
+// removeBases deletes the bases of old chains, and the bases that can never begin a chain (see isOrphan). It returns the names of
+// the segments and lease objects that no chain uses afterwards. Bases are deleted before segments, and the oldest base first, so
+// an interruption leaves no partial chain.
 //
-// For example, the chains begin at 1, 5, 9 and 14, the one at 9 is damaged, and keep is 2. The chains at
-// 14 and 5 count, so everything from number 5 on stays. Base 1 is deleted, and segments 1 to 4 are unused.
+// For example, the chains begin at the segments 1, 5, 9 and 14, the chain at 9 is damaged, and keep is 2. The chains at 14 and 5
+// are the two undamaged ones to keep, so everything from number 5 on stays. Base 1 is deleted, and segments 1 to 4 are unused.
 func (w *Writer) removeBases(keep int) (removed int, unused []string, err error) {
 	c, err := listOwn(w.ctx, w.store)
 	if err != nil {
 		return 0, nil, err
 	}
-	// An archived chain counts as undamaged. With a keep of 0, the scan only serves to find orphans. Two
-	// chains are enough for that: the number of a failed base is in the chain before the newest.
+	// Find the oldest chain to keep. An archived chain counts as undamaged. If keep is 0, the scan only serves to find bases that
+	// never began a chain. Scanning two chains is enough for that, because the number of a failed base lies within the chain
+	// before the newest.
 	counted := 0
 	oldestKept, err := c.newestWith(w.ctx, func(chain *Chain) bool {
 		if chain.Damage == nil || chain.Unreadable() {
@@ -83,7 +86,7 @@ func (w *Writer) removeBases(keep int) (removed int, unused []string, err error)
 	if err != nil {
 		return 0, nil, err
 	}
-	var oldest int64 // the lowest number that stays
+	var oldest int64 // the lowest segment or base number that is kept
 	if keep > 0 && oldestKept != nil {
 		oldest = oldestKept.start
 	}
@@ -95,7 +98,8 @@ func (w *Writer) removeBases(keep int) (removed int, unused []string, err error)
 		}
 		err = w.store.Remove(w.ctx, name)
 		if err != nil {
-			// A retention period may protect this base, and have ended for the chains before it.
+			// The bucket's retention period may still protect this base, although it has ended for older chains. Keep this
+			// chain's segments.
 			oldest = min(oldest, number)
 			break
 		}
@@ -131,8 +135,8 @@ func (w *Writer) removeAll(ctx context.Context, names []string) error {
 	return nil
 }
 
-// isOrphan reports whether a base can never become part of a chain: its number went to a segment
-// that does not name it. Until then, another writer might still commit it.
+// isOrphan reports whether a base can never become part of a chain, because its number has been used by a segment that names
+// another base. Until the number is used, another writer might still commit the base.
 func isOrphan(base string, chains []*Chain) bool {
 	number, _ := parseName(base)
 	return slices.ContainsFunc(chains, func(chain *Chain) bool {

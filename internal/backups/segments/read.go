@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	// A chain has thousands of small segments, so readAhead of them are fetched at a time, if they
-	// have at most readAheadBytes.
+	// A chain has thousands of small segments, so up to readAhead segments are downloaded concurrently. Only segments of at most
+	// readAheadBytes are downloaded ahead.
 	readAhead      = 16
 	readAheadBytes = 1 << 20
 )
@@ -116,8 +116,8 @@ func (r *reader) download(number int64) (f fetched) {
 	return f
 }
 
-// payload verifies and decrypts what a header describes. A small payload is verified before any
-// of it is used; a restore that ends within a large one relies on the checksums of its pages.
+// payload returns a reader that verifies and decrypts the payload that h describes. A small payload is verified before any of it
+// is used. A restore that ends in the middle of a large payload relies on the checksums of the pages.
 func (r *reader) payload(h *header, stored io.Reader, object io.Closer) (_ io.ReadCloser, err error) {
 	stored = &verifying{r: stored, header: h, sum: sha256.New()}
 	if h.Bytes <= readAheadBytes {
@@ -137,7 +137,8 @@ func (r *reader) payload(h *header, stored io.Reader, object io.Closer) (_ io.Re
 	}{stored, object}, nil
 }
 
-// decrypt refuses plaintext in an encrypted chain, so that Chain.Encrypted is true of every page.
+// decrypt decrypts a payload. It refuses plaintext in an encrypted chain, so that Chain.Encrypted holds for every page of the
+// chain.
 func (r *reader) decrypt(stored io.Reader) (io.Reader, error) {
 	buffered := bufio.NewReader(stored)
 	encrypted, err := encryption.IsEncrypted(buffered)
@@ -150,7 +151,7 @@ func (r *reader) decrypt(stored io.Reader) (io.Reader, error) {
 	return r.ids.Decrypt(buffered)
 }
 
-// verifying fails at the end of a payload that is not what its header says.
+// verifying is a reader that fails if a payload's size or checksum differs from that in its header.
 type verifying struct {
 	r      io.Reader
 	header *header

@@ -11,7 +11,7 @@ import (
 	"github.com/kvorum/kvorum/internal/flow/wait"
 )
 
-// seal completes a header as that of the next segment, and saves the segment. All earlier ones must be saved.
+// seal completes h as the header of the next segment, and uploads that segment. All earlier segments must have been saved.
 func (w *Writer) seal(ctx context.Context, h *header, payload []byte) error {
 	h.Number, h.Recipients = w.next, w.Recipients.Fingerprint()
 	h.setEnd(w.last)
@@ -26,8 +26,8 @@ func (w *Writer) seal(ctx context.Context, h *header, payload []byte) error {
 	return w.send(ctx)
 }
 
-// send saves the sealed segment. Every attempt sends the same bytes, so it is harmless if one that
-// seemed to fail takes effect later.
+// send uploads the segment w.sealed, unless it is saved already. Every attempt sends the same bytes, so it is harmless if an
+// attempt that seemed to fail takes effect later.
 func (w *Writer) send(ctx context.Context) error {
 	defer w.uploading(ctx)()
 	for w.saved != w.sealed {
@@ -55,8 +55,8 @@ func (w *Writer) send(ctx context.Context) error {
 	return nil
 }
 
-// checkOwn is called when the sealed segment's name exists already. It succeeds if that object is the
-// sealed segment, which an earlier attempt has then created although it seemed to fail.
+// checkOwn is called when an object with the name of the segment w.sealed already exists. It succeeds if that object is this
+// writer's segment, which an earlier attempt has created although it seemed to fail.
 func (w *Writer) checkOwn(ctx context.Context) error {
 	h, err := (&Catalog{store: w.store}).header(ctx, w.sealed.Number)
 	if err == nil && !bytes.Equal(h.line, w.sealed.line) {

@@ -23,10 +23,10 @@ const (
 	// segmentBytes is the size at which a segment is written even if it is not due yet. A page is never split, so a segment can
 	// exceed this size by its largest revision.
 	segmentBytes = 8 << 20
-	// idleEvery is how often a segment is written whose pages only say that nothing has changed.
+	// idleEvery is the interval between segments while the appended pages only say that nothing has changed.
 	idleEvery = time.Minute
-	// checkEvery is how often the writer checks that its base can still be read. Lifecycle rules and recursive deletions affect
-	// the base first, because it is the chain's oldest object.
+	// checkEvery is how often the writer checks that its chain's base can still be read. A bucket's lifecycle rules and recursive
+	// deletions affect the base first, because it is the chain's oldest object.
 	checkEvery = 5 * time.Minute
 	// retryEvery is the pause after a failed upload, which the store's client has already retried.
 	retryEvery = time.Second
@@ -64,27 +64,27 @@ type Writer struct {
 
 	// open has the pages that are not sealed yet, and is nil if there are none.
 	open *openSegment
-	// sealed is the header of the newest segment, and saved that of the newest one in the store. Both
-	// are nil in an empty backup. Invariant: they are the same pointer, or sealed is the only segment
-	// that the store lacks, and unsent is its payload.
+	// sealed is the header of the newest segment whose bytes are final, and saved is the header of the newest segment in the
+	// store. Both are nil in an empty backup. Invariant: either they are the same pointer, or sealed is the only segment that the
+	// store lacks, and unsent is its payload.
 	sealed, saved *header
 	unsent        []byte
-	// next is the number of the next segment to seal. No segment that the writer knows of has it.
+	// next is the number that the next segment will get. No segment that the writer knows of has this number.
 	next int64
 	// sealedAt is when this writer last sealed a segment, or zero if it has sealed none.
 	sealedAt time.Time
 	// last says where the backup ends, including the pages in open. It is nil without a base.
 	last *kvpb.BackupPage
-	// failure is the result of Failure.
+	// failure is the error that the method Failure returns.
 	failure error
 
 	// base is the revision and time at which the current chain begins.
 	base Moment
-	// needsBase says that the writer has found the chain damaged, or encrypted to other recipients,
-	// when it was opened. Append refuses pages until there is a new base.
+	// needsBase says that OpenWriter has found the newest chain damaged, or encrypted to other recipients. Append refuses pages
+	// until there is a new base.
 	needsBase bool
-	// baseLost says that an object of the chain was deleted or archived since then. Append still
-	// takes pages, so that the caller can finish its write before it starts a base.
+	// baseLost says that an object of the current chain was deleted or archived after the writer was opened. Append still takes
+	// pages, so that the caller can finish its write before it starts a new base.
 	baseLost bool
 	// checkedAt is when the writer last tried to open the base.
 	checkedAt time.Time
@@ -104,7 +104,7 @@ type Writer struct {
 	stopRemoving func()
 }
 
-// openSegment collects pages. They flow from Writer through encrypter into stored.
+// openSegment collects the pages of the next segment in memory. They pass from Writer through encrypter into stored.
 type openSegment struct {
 	*backup.Writer
 	encrypter io.WriteCloser
@@ -193,7 +193,8 @@ func (c *Chain) continuesWith(recipients string) bool {
 // Last returns a page without contents that says where the appended pages end, or nil without a base.
 func (w *Writer) Last() *kvpb.BackupPage { return w.last }
 
-// Saved is like Last, but says where a restore would end. That is after Last while a new chain catches up.
+// Saved is like Last, but says where a restore would end. That position is after Last while a new chain is still repeating the
+// changes that the previous chain has saved.
 func (w *Writer) Saved() *kvpb.BackupPage {
 	if w.catchingUp() {
 		return w.overlap.earlierEnd.end()
@@ -205,8 +206,8 @@ func (w *Writer) Saved() *kvpb.BackupPage {
 // segment, or says that the context ended during an upload.
 func (w *Writer) Failure() error { return w.failure }
 
-// uploading brackets work that may wait for the store: defer w.uploading(ctx)(). If ctx ends during that
-// work, the store is recorded as the failure, because an upload that hangs returns no error of its own.
+// uploading is deferred around work that may wait for the store: defer w.uploading(ctx)(). If ctx ends during that work, it
+// records an unfinished upload as w.failure, because an upload that hangs returns no error of its own.
 func (w *Writer) uploading(ctx context.Context) (done func()) {
 	live := ctx.Err() == nil
 	return func() {
@@ -216,12 +217,12 @@ func (w *Writer) uploading(ctx context.Context) (done func()) {
 	}
 }
 
-// NeedsBase reports whether further pages are useless without a new base: the newest chain is damaged,
-// or is encrypted to other recipients. That can change with every Sync.
+// NeedsBase reports whether further pages are useless without a new base (full backup), because the newest chain is damaged or is
+// encrypted to other recipients. The result can change with every Sync.
 func (w *Writer) NeedsBase() bool { return w.needsBase || w.baseLost }
 
-// BaseDue reports whether the backup has a revision after its newest base, and its last page is at least
-// the given time later than that base.
+// BaseDue reports whether it is time for a new base: the backup has a revision after its newest base, and its last page is at
+// least the duration every later than that base.
 func (w *Writer) BaseDue(every time.Duration) bool {
 	return w.last.Revision > w.base.Revision && time.UnixMilli(w.last.TimeMillis).Sub(w.base.Time) >= every
 }
@@ -279,7 +280,7 @@ func (w *Writer) checkBase() {
 	}
 }
 
-// interval returns how long after the previous segment the open one is due.
+// interval returns how long after the previous segment the segment that is being collected must be saved.
 func (w *Writer) interval() time.Duration {
 	if w.open.changes {
 		return w.Every - min(w.Every/10, 100*time.Millisecond) // slightly early, so that jitter does not postpone it to the next Sync
@@ -287,10 +288,10 @@ func (w *Writer) interval() time.Duration {
 	return max(w.Every, idleEvery)
 }
 
-// Flush saves all pages now, unless the chain is Full.
+// Flush saves all appended pages now, unless the chain has no segment numbers left (see Full).
 func (w *Writer) Flush() error { return w.flush(w.ctx) }
 
-// flush first saves a segment that an earlier call has left sealed, and then the open one.
+// flush first retries the upload of a segment that an earlier call has left unsaved, and then saves the pages in w.open.
 func (w *Writer) flush(ctx context.Context) error {
 	if err := w.send(ctx); err != nil || w.open == nil || w.Full() {
 		return err
@@ -309,7 +310,7 @@ func (w *Writer) Close() error {
 	defer w.lock.Release()
 	w.DropBase()
 	w.stopExtending()
-	w.stopRemoving() // the next writer deletes the rest
+	w.stopRemoving() // the next writer deletes the remaining pruned segments
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(w.ctx), closeTimeout)
 	defer cancel()
 	err := w.flush(ctx)

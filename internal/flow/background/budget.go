@@ -1,5 +1,5 @@
-// Package background divides a node's time between requests and background work. All such work
-// shares one Budget, which shrinks while writes wait.
+// Package background divides a node's time between requests and background work. All background tasks share one Budget, which
+// shrinks while writes are delayed.
 package background
 
 import (
@@ -11,10 +11,11 @@ import (
 	"github.com/kvorum/kvorum/internal/flow/wait"
 )
 
-// Share is a fraction of the time. A task's floor is the Share that it gets however small the budget is.
+// Share is a fraction of the time. A task's floor is the minimum Share that the task gets, however small the budget is.
 type Share float64
 
-// The budget is between Least and Half. It is never Full, because it only notices when writes wait, and not when reads do.
+// The budget ranges from Least to Half. It never reaches Full, because it shrinks only when writes are delayed, and does not
+// notice delayed reads.
 const (
 	Least   Share = 0.05
 	Quarter Share = 0.25
@@ -22,7 +23,7 @@ const (
 	Full    Share = 1
 )
 
-// Floor returns s, for a task whose floor never changes.
+// Floor returns s. Pass this method to Pause or Pacer for a task whose minimum share never changes.
 func (s Share) Floor() Share { return s }
 
 const (
@@ -31,7 +32,7 @@ const (
 	delayMax = 25 * time.Millisecond
 	// slice is how long a Pacer lets work run without a pause.
 	slice = 2 * time.Millisecond
-	// recheck is how soon a pause notices a larger budget or floor.
+	// recheck is how often Pause recomputes its sleep, to notice a larger budget or a larger minimum share.
 	recheck = 5 * time.Millisecond
 )
 
@@ -63,8 +64,8 @@ func (b *Budget) Share() Share {
 }
 
 // Pause sleeps after a piece of work that ran from began to ended, for long enough that the task stays within its share of the
-// time. That share is the budget divided among the pausing tasks, but at least floor. The time since ended counts toward the
-// pause, and ctx ends it early.
+// time. That share is the budget divided among the pausing tasks, but at least the result of floor. The time since ended counts
+// toward the pause. The pause ends early if ctx ends.
 //
 // A floor of Quarter or more means that somebody waits for the work, and limits the pause to wait.PauseMax. A nil Budget never
 // pauses.

@@ -7,7 +7,7 @@ package failpoint
 // Point is a place at which the code calls Reach.
 type Point string
 
-// The points of the Go client.
+// The failpoints in the Go client.
 const (
 	LockWatchReturned Point = "the watch of a held lock's key has returned"
 	LockGuardEnded    Point = "the goroutine that watches a held lock has ended"
@@ -15,7 +15,7 @@ const (
 	CatchUpAnswered   Point = "a watch's request for the history is answered, and not yet applied"
 )
 
-// The points of a node.
+// The failpoints in a node.
 const (
 	BeforeLockWait Point = "a request for a lock is committed, and does not yet wait"
 	AfterLockWait  Point = "a request for a lock has begun to wait"

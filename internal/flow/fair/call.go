@@ -6,7 +6,7 @@ import "context"
 // the name of the client's connection on to the nodes.
 type Call struct {
 	context.Context
-	// Sender is the sender whose share of the gateway the call uses.
+	// Sender is the user or connection whose share of the gateway's resources the call uses.
 	Sender Sender
 	// Busy is set if the sender has many calls in progress.
 	Busy       bool

@@ -7,16 +7,16 @@ import (
 	"sync"
 )
 
-// Gate makes senders wait until there is room for their work. Waiting senders are admitted
-// round-robin, and the work of each in the order of its arrival. A sender that must wait does not hold
-// up one that need not. The owner must bound how many wait.
+// Gate makes senders (users or connections) wait until there is room for their work. Waiting senders are admitted round-robin,
+// and each sender's calls are admitted in the order of their arrival. A sender that must wait does not delay a sender whose work
+// fits. The Gate's owner must limit the number of waiting calls.
 type Gate struct {
 	fits func(own, all, n int64) bool
 
 	mu      sync.Mutex
 	all     int64
-	senders map[uint64]*line // the senders that hold something or wait, by Sender.ID
-	waiting []*line          // the senders that wait, in the order of their turns
+	senders map[uint64]*line // the senders that hold capacity or wait for it, by Sender.ID
+	waiting []*line          // the waiting senders, in round-robin order
 }
 
 // line is the state of one sender at a Gate: what it holds, and its waiting calls.
@@ -30,13 +30,13 @@ type gateWaiter struct {
 	admitted chan struct{}
 }
 
-// NewGate returns a gate that admits n if fits allows it. own is what the sender holds, and all what
-// all senders hold, without n. fits must be true if all is 0.
+// NewGate returns a gate that admits a call for the amount n if fits returns true. own is the amount that the sender already
+// holds, and all is the amount that all senders hold, both without n. fits must return true if all is 0.
 func NewGate(fits func(own, all, n int64) bool) *Gate {
 	return &Gate{fits: fits, senders: map[uint64]*line{}}
 }
 
-// Enter waits until the sender may take n, which must be positive. It returns false if ctx ends first.
+// Enter waits until the sender may take the amount n, which must be positive. It returns false if ctx ends first.
 func (g *Gate) Enter(ctx context.Context, s Sender, n int64) bool {
 	g.mu.Lock()
 	l := g.lineOf(s)
@@ -74,7 +74,7 @@ func (g *Gate) Enter(ctx context.Context, s Sender, n int64) bool {
 // Leave gives back what Enter took.
 func (g *Gate) Leave(s Sender, n int64) { g.add(s, -n) }
 
-// add changes what a sender holds, whether or not that fits.
+// add adds n to the amount that a sender holds, even if that exceeds the gate's limit.
 func (g *Gate) add(s Sender, n int64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -83,7 +83,7 @@ func (g *Gate) add(s Sender, n int64) {
 	g.changed(s, l)
 }
 
-// promoteLast gives the next turn to the newest waiter of the sender at the end of the queue.
+// promoteLast moves the last waiting sender to the front of the queue, and that sender's newest call ahead of its other calls.
 func (g *Gate) promoteLast() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -111,7 +111,7 @@ func (g *Gate) take(l *line, n int64) bool {
 	return true
 }
 
-// changed admits the waiters that fit after a sender has left or given up. g.mu is locked.
+// changed admits the waiting calls that now fit, after a sender has released capacity or stopped waiting. The caller holds g.mu.
 func (g *Gate) changed(s Sender, l *line) {
 	if l.own == 0 && l.waiters.Len() == 0 {
 		delete(g.senders, s.ID)

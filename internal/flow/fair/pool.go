@@ -3,19 +3,19 @@ package fair
 import "sync/atomic"
 
 const (
-	// shareFactor limits a sender to this many times the amount that remains free.
+	// shareFactor limits what one sender may hold of a Pool to this multiple of the amount that remains free.
 	shareFactor = 3
-	// Busy is the number of small requests in progress from which a sender counts as bulk traffic.
+	// Busy is the number of small requests in progress at which a sender begins to count as bulk traffic.
 	Busy = 128
-	// columns is the width of a Usage.
+	// columns is the number of counters in each row of a Usage sketch.
 	columns = 1024
 )
 
-// WithinShare reports whether a sender may hold own while left is free.
+// WithinShare reports whether a sender may hold the amount own of a resource while the amount left remains free.
 func WithinShare(own, left int64) bool { return own <= shareFactor*left }
 
-// Usage is an amount for each sender, as a count-min sketch: it has a fixed size and needs no lock.
-// An amount is never too low. It includes that of a given other sender with a probability of 2^-20.
+// Usage tracks an amount for each sender in a count-min sketch, which has a fixed size and needs no lock. A reported amount is
+// never too low. It is too high if two senders collide, which happens to a given pair with a probability of 2^-20.
 type Usage struct{ rows [2][columns]atomic.Int64 }
 
 // Add adds n to a sender's amount and returns the sum.
@@ -62,8 +62,8 @@ func NewPoolWithReserve(share, reserve int64) *Pool {
 	return &Pool{size: share + (share+factor-1)/factor, factor: factor}
 }
 
-// Take takes n for a sender, unless that exceeds its share. own is what the sender then holds. An
-// empty pool admits any n.
+// Take reserves the amount n for a sender, unless the sender would exceed its share. own is what the sender holds afterwards. A
+// pool of which nothing is in use admits any n.
 func (p *Pool) Take(s Sender, n int64) (own int64, ok bool) {
 	own, used := p.by.Add(s, n), p.used.Add(n)
 	if used == n || own <= p.factor*(p.size-used) {
@@ -74,7 +74,7 @@ func (p *Pool) Take(s Sender, n int64) (own int64, ok bool) {
 }
 
 // Add adds n to what a sender holds, even beyond its share, and reports whether the sender is still within its share. A negative
-// n releases.
+// n releases that amount.
 func (p *Pool) Add(s Sender, n int64) bool {
 	return p.by.Add(s, n) <= p.factor*(p.size-p.used.Add(n))
 }

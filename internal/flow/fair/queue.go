@@ -6,11 +6,11 @@ import (
 	"sync"
 )
 
-// Queue serves senders round-robin, and the items of each sender in order. The zero value is empty.
-// It is not safe for concurrent use, and its owner must bound it.
+// Queue serves senders round-robin, and serves each sender's items in FIFO order. The zero value is empty. It is not safe for
+// concurrent use, and its owner must limit its length.
 type Queue[T any] struct {
 	items map[uint64][]T // by Sender.ID
-	order []uint64       // of the senders that have items
+	order []uint64       // the IDs of the senders that have items, in round-robin order
 	len   int
 }
 
@@ -41,7 +41,8 @@ func (q *Queue[T]) Pop() T { return q.PopOf(Sender{ID: q.order[0]}) }
 // Peek returns the next item. The queue must not be empty.
 func (q *Queue[T]) Peek() T { return q.items[q.order[0]][0] }
 
-// PopOf removes the first item of a sender, which must have one. That uses up the next turn, even if it is another sender's.
+// PopOf removes the first item of a sender, which must have an item. The round-robin order advances by one step, even if another
+// sender was next.
 func (q *Queue[T]) PopOf(s Sender) T {
 	items, turn := q.items[s.ID], q.order[0]
 	item := items[0]
@@ -60,8 +61,7 @@ func (q *Queue[T]) PopOf(s Sender) T {
 	return item
 }
 
-// Semaphore limits concurrency, and admits waiting senders round-robin. Its owner must bound how
-// many wait.
+// Semaphore limits concurrency, and admits waiting senders round-robin. Its owner must limit the number of waiting calls.
 type Semaphore struct {
 	mu      sync.Mutex
 	free    int
@@ -70,7 +70,7 @@ type Semaphore struct {
 
 type waiter struct {
 	admitted chan struct{}
-	settled  bool // it was admitted or has given up
+	settled  bool // the waiter was admitted or has given up
 }
 
 // NewSemaphore returns a semaphore with n slots.

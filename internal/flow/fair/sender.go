@@ -7,7 +7,8 @@
 //	Gate       does the same by a rule that depends on what each sender holds
 //	Uploads    is the Gate at which large requests wait before they are read
 //
-// It protects against faulty clients, not malicious ones: while authentication is disabled, a client can pose as many senders.
+// The package protects against faulty clients, not malicious ones: while authentication is disabled, a client can pose as many
+// senders.
 package fair
 
 import (
@@ -23,9 +24,9 @@ const (
 	nameBytesMax = 128
 	// inboxProcessChars is the length of the prefix that all inboxes of a process share.
 	inboxProcessChars = 12
-	// seenSlots is the size of each table of connections that were seen.
+	// seenSlots is the size of the tables seenOnce and seenAgain, which remember the connections that have sent requests.
 	seenSlots = 1 << 15
-	// newID is the ID of all connections that are seen for the first time.
+	// newID is the Sender.ID that all connections share for their first request.
 	newID = 1
 )
 
@@ -42,8 +43,8 @@ var seed = maphash.MakeSeed()
 // Named returns the sender with a name that is known to be stable, such as a user's principal.
 func Named(name string) Sender { return Sender{name, maphash.String(seed, name)} }
 
-// New reports whether this is the first request of a connection. All such requests draw on one
-// share, so a client with an unrelated inbox for each request is one sender, not many.
+// New reports whether the sender is a connection that is seen for the first time. All such first requests draw on one share, so a
+// client that uses an unrelated inbox for each request counts as one sender, not many.
 func (s Sender) New() bool { return s.ID == newID }
 
 // Identify returns the sender of a request. user is the principal of an authenticated user, or
@@ -67,9 +68,9 @@ func Connection(name string) Sender {
 	return s
 }
 
-// Inbox names a NATS connection by a reply subject, which is the same at every node. Clients append
-// a token to one inbox, or create inboxes that start with the same characters. Requests without a
-// reply subject have the empty name.
+// Inbox derives a name for a NATS connection from a request's reply subject, so the name is the same at every node. The name is
+// the part that the connection's reply subjects share: clients either append a token to one inbox, or create inboxes that start
+// with the same characters. Requests without a reply subject get the empty name.
 func Inbox(reply string) string {
 	last := strings.LastIndexByte(reply, '.')
 	if strings.IndexByte(reply, '.') < last {

@@ -7,20 +7,20 @@ import (
 	"time"
 )
 
-// SlowUpload is how long a request that is still arriving can delay others.
+// SlowUpload is how long a request that is still being read from its socket can delay other requests.
 const SlowUpload = time.Second
 
-// promptUpload replaces SlowUpload while there is spare memory for the request.
+// promptUpload is how long a request that is still being read can delay others while there is spare memory for it: see WithSpare.
 const promptUpload = 50 * time.Millisecond
 
 // Uploads bounds the bytes of large requests, from before they are read from the socket until they are answered. A request that
-// has been admitted "has its turn". Further requests are not read, so they wait in their clients. No single sender can use up the
-// limit.
+// has been admitted holds an upload slot, and counts toward the limit. Requests without a slot are not read, so they wait in
+// their clients. No single sender can use up the limit.
 type Uploads struct {
 	gate  *Gate
 	bytes int64
-	spare atomic.Int64 // the bytes left for slow requests that have given up their turn
-	slow  atomic.Int64 // how many requests have reached SlowUpload
+	spare atomic.Int64 // the memory left for slow requests that have given up their upload slots
+	slow  atomic.Int64 // how many requests were still being read after SlowUpload
 }
 
 // NewUploads returns a limit that admits requests while fewer than bytes are in progress.
@@ -29,8 +29,9 @@ func NewUploads(bytes int64) *Uploads {
 	return &Uploads{gate: NewGate(fits), bytes: bytes}
 }
 
-// WithSpare lets slow requests give up their turns after promptUpload, up to a total of bytes. There must be memory for that
-// total, because those requests can all arrive at once.
+// WithSpare lets requests that are still being read after promptUpload give up their upload slots, so that other requests are
+// admitted. The sizes of those slow requests may add up to bytes. There must be memory for that total, because they can all
+// finish arriving at once.
 func (u *Uploads) WithSpare(bytes int64) *Uploads {
 	u.spare.Store(bytes)
 	return u
@@ -39,7 +40,7 @@ func (u *Uploads) WithSpare(bytes int64) *Uploads {
 // weight returns the bytes that a request is charged. It is capped, so that even the largest request leaves room for others.
 func (u *Uploads) weight(size int) int64 { return min(int64(size), u.bytes/2) }
 
-// Upload is a request that has its turn.
+// Upload is a large request that Uploads has admitted.
 type Upload struct {
 	uploads *Uploads
 	sender  Sender
@@ -51,8 +52,8 @@ type Upload struct {
 	arrived bool
 }
 
-// Begin waits until a request of a positive size may be read. It returns nil if ctx ends first. After
-// SlowUpload, the request does not count until it has arrived.
+// Begin waits until a request of a positive size may be read. It returns nil if ctx ends first. If reading takes longer than
+// SlowUpload, the request stops counting toward the limit until Arrived is called.
 func (u *Uploads) Begin(ctx context.Context, s Sender, size int) *Upload {
 	p := &Upload{uploads: u, sender: s, held: u.weight(size)}
 	if !u.gate.Enter(ctx, s, p.held) {
@@ -75,8 +76,8 @@ func (p *Upload) unlessArrived(d time.Duration, f func()) {
 	})
 }
 
-// useSpare gives up the request's turn in exchange for spare memory. If there is not enough, the request keeps its turn until
-// SlowUpload.
+// useSpare releases a slow request's upload slot, and charges the request to the spare memory instead. If there is not enough
+// spare memory, the request keeps its slot until SlowUpload has passed.
 func (p *Upload) useSpare(size int64) {
 	if p.uploads.spare.Add(-size) < 0 {
 		p.uploads.spare.Add(size)
@@ -87,8 +88,8 @@ func (p *Upload) useSpare(size int64) {
 	p.hold(0)
 }
 
-// expire takes the turn away from a slow request. The requests that have waited longest may have stalled too, so every second
-// such turn goes to the request at the end of the queue.
+// expire takes the upload slot away from a request that is still being read after SlowUpload. The requests that have waited
+// longest may have stalled too, so every second slot that is freed this way goes to the request at the end of the queue.
 func (p *Upload) expire() {
 	if p.uploads.slow.Add(1)%2 == 1 {
 		p.uploads.gate.promoteLast()
@@ -113,7 +114,7 @@ func (p *Upload) Arrived(size int) {
 	p.hold(p.uploads.weight(size))
 }
 
-// End ends the turn. It does nothing if p is nil.
+// End releases the request's upload slot. It does nothing if p is nil.
 func (p *Upload) End() {
 	if p != nil {
 		p.Arrived(0)

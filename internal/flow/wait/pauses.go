@@ -19,7 +19,7 @@ func (b *Backoff) Next() time.Duration {
 	return pause
 }
 
-// Sleep makes the next pause, and reports whether it passed before ctx ended.
+// Sleep sleeps for the next pause, and reports whether the pause was over before ctx ended.
 func (b *Backoff) Sleep(ctx context.Context) bool { return Sleep(ctx, b.Next()) }
 
 // AtLeast makes the next pause at least d, but no longer than Max.
@@ -31,8 +31,8 @@ func (b *Backoff) Reset() { b.next = 0 }
 const (
 	// PauseMin is the shortest pause that is worth a timer.
 	PauseMin = time.Millisecond
-	// PauseMax bounds a pause in work that requests wait for. A longer pause would usually come from a step that only seemed slow
-	// because the process had stalled.
+	// PauseMax is the longest pause between the steps of work that requests are waiting for. Pauses grow with the duration of the
+	// last step, and a longer pause would usually come from a step that only seemed slow because the process had stalled.
 	PauseMax = 500 * time.Millisecond
 )
 

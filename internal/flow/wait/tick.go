@@ -16,8 +16,9 @@ var epoch = func() time.Time {
 	return now.Add(-time.Duration(now.Nanosecond()) % Tick) // unlike Truncate, Add keeps the monotonic clock
 }()
 
-// Aligned returns the pause before the next routine check. It shortens a multiple of Tick by less than a Tick, so that it ends
-// on a tick, and leaves other periods as they are. It does not suit a pause that must have a minimum length.
+// Aligned returns the pause before the next routine check. If period is a multiple of Tick, Aligned shortens it by less than a
+// Tick, so that the pause ends at the same moment as those of other checks. Other periods are returned unchanged. Do not use
+// Aligned for a pause that must have a minimum length.
 func Aligned(period time.Duration) time.Duration { return aligned(time.Since(epoch), period) }
 
 func aligned(now, period time.Duration) time.Duration {

@@ -10,7 +10,7 @@ func Format(fs *pflag.FlagSet) string {
 	fs.VisitAll(func(f *pflag.Flag) {
 		clone := *f
 		if f.Value.Type() == "bool" {
-			clone.Value = struct{ pflag.Value }{f.Value} // hides IsBoolFlag, which selects the suffix
+			clone.Value = struct{ pflag.Value }{f.Value} // hides the method IsBoolFlag, for which pflag appends [=true|false]
 		}
 		shown.AddFlag(&clone)
 	})

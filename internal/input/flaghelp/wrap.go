@@ -16,7 +16,8 @@ var row = regexp.MustCompile(`^( +\S.*?  +)(\S.*)$`)
 // indented rows. Other indented lines are examples, and stay as they are.
 func Wrap(text string, width int) string {
 	var out strings.Builder
-	// term and body collect the current row, which the next line may continue. A paragraph has no term.
+	// term and body collect the current row, such as a flag and its description. The next line may continue the body. A paragraph
+	// has a body but no term.
 	var term, body string
 	flush := func() {
 		if body != "" {

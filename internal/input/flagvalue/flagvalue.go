@@ -87,8 +87,8 @@ func decimal(text string) (string, error) {
 	return strconv.FormatUint(n, 10), nil
 }
 
-// expandHome leaves a path alone if it exists below a directory that is literally named "~":
-// earlier releases created one, and a node must find its data there.
+// expandHome replaces a leading ~ with the home directory. It leaves the path unchanged if the path exists below a directory that
+// is literally named "~": earlier releases created such a directory, and a node must find its data there.
 func expandHome(path string) (string, error) {
 	if path != "~" && !strings.HasPrefix(path, "~/") {
 		return path, nil

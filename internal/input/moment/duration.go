@@ -11,8 +11,7 @@ import (
 
 const day = 24 * time.Hour
 
-// durationTerm matches a number with its unit at the start of a text, and what separates it from
-// the next one.
+// durationTerm matches a number with its unit at the start of a text, and the separator before the next number.
 var durationTerm = regexp.MustCompile(`^(?:(\d{1,30}\.?\d{0,30}|\.\d{1,30}) ?|an? )([a-zµμ]+)(?: and |, | )?`)
 
 // units has the names of each unit. Months and years are missing, because their length varies.
@@ -66,7 +65,7 @@ func multiple(number string, unit time.Duration) (time.Duration, bool) {
 	return time.Duration(nanos.Int64()), nanos.IsInt64()
 }
 
-// FormatDuration is the inverse of ParseDuration. It uses days where they are whole.
+// FormatDuration is the inverse of ParseDuration. It uses the unit d if the duration is a whole number of days.
 func FormatDuration(d time.Duration) string {
 	if d > 0 && d%day == 0 {
 		return fmt.Sprintf("%dd", d/day)

@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	// MaxTOMLItems bounds the keys, tables and arrays of TOML that is parsed, because the
-	// library's time is quadratic in them. Larger values are not checked.
+	// MaxTOMLItems limits the number of keys, tables and arrays in a TOML value, because the library's parsing time is quadratic
+	// in that number. The syntax of larger values is not checked.
 	MaxTOMLItems = 30_000
 	// maxSearchBytes bounds the text in which firstFailingLine searches.
 	maxSearchBytes = 128 << 10
@@ -61,7 +61,7 @@ func checkTOML(value []byte) *Error {
 	if err == nil {
 		return nil
 	}
-	// The library's message has keys as they are, at any length and with control characters.
+	// The library's message quotes keys verbatim, so shorten it and escape any control characters.
 	reason := fmt.Sprintf("%.200s", strings.TrimPrefix(err.Error(), "toml: "))
 	if strings.ContainsFunc(reason, unicode.IsControl) {
 		reason = strconv.Quote(reason)
@@ -131,8 +131,8 @@ func duplicateKey(n *yaml.Node) *Error {
 	return nil
 }
 
-// LocateYAML returns the first error that keeps a text from being parsed, with its line. It
-// returns nil if there is none, or if the text is too large to parse several times.
+// LocateYAML returns the first error that keeps a text from being parsed, with its line. It returns nil if the text has no such
+// error, or is too large for the repeated parsing that finds the line.
 func LocateYAML(text []byte) *Error {
 	if len(text) > maxSearchBytes {
 		return nil
@@ -145,8 +145,9 @@ func LocateYAML(text []byte) *Error {
 
 var yamlMessage = regexp.MustCompile(`(?s)^(?:yaml: )?(?:line (\d+): )?(.*)$`)
 
-// locateYAML finds the line of an error of parseYAML. The library reports the line at which the enclosing map or list begins,
-// which can be far from the mistake. So that line is used only for texts that are too large to search.
+// locateYAML finds the line of an error that parseYAML has returned. The library reports the line at which the enclosing map or
+// list begins, which can be far from the mistake. So the library's line is used only for texts that are too large for
+// firstFailingLine.
 func locateYAML(text []byte, err error) *Error {
 	parts := yamlMessage.FindStringSubmatch(err.Error())
 	e := &Error{Format: YAML, Reason: fmt.Sprintf("%.200s", parts[2])}
@@ -160,7 +161,7 @@ func locateYAML(text []byte, err error) *Error {
 	return e
 }
 
-// firstFailingLine searches for the fewest lines from the top that fail like the whole text.
+// firstFailingLine returns the smallest number of leading lines whose parsing fails with the same error as the whole text.
 func firstFailingLine(lines [][]byte, whole error) int {
 	return 1 + sort.Search(len(lines)-1, func(last int) bool {
 		err := parseYAML(bytes.Join(lines[:last+1], nil))

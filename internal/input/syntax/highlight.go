@@ -8,10 +8,10 @@ import (
 // Class is the kind of a token.
 type Class string
 
-// The classes. Punctuation and white space are Plain.
+// The classes of tokens. Punctuation and white space are Plain.
 const (
 	Plain   Class = ""
-	Name    Class = "name" // of a key or table
+	Name    Class = "name" // the name of a key or table
 	String  Class = "string"
 	Literal Class = "literal" // a number, date, boolean or null
 	Comment Class = "comment"
@@ -23,8 +23,8 @@ type Token struct {
 	Text  string
 }
 
-// rule gives a class to the first group of a pattern, which must not be empty. The rest of the
-// match is lookahead, and is read again.
+// rule assigns a token class to the text that the first capture group of a pattern matches, which must not be empty. The rest of
+// the match is only lookahead, and is read again for the next token.
 type rule struct {
 	class   Class
 	pattern *regexp.Regexp
@@ -40,8 +40,8 @@ const (
 	number       = `[-+]?\d[\w.:+-]*`
 	// comment ends before a CR, because an HTML tag between CR and LF would turn them into two line ends.
 	comment = `#[^\r\n]*`
-	// maxLineBytes bounds the lines that are highlighted. A rule may read to the end of the line
-	// for every token, so the time is quadratic in its length.
+	// maxLineBytes is the length of the longest line that is highlighted. A rule may read to the end of the line for every token,
+	// so the time is quadratic in the line's length.
 	maxLineBytes = 500
 )
 
@@ -112,7 +112,8 @@ func (h *highlighter) yamlLine(line string) []Token {
 	h.indent = 0
 	if start := yamlBlockStart.FindStringSubmatch(line); start != nil {
 		h.indent = len(start[1])
-		if h.indent == 0 || strings.Contains(line, ":") { // a block is indented more than its key; in a list, as much as its indicator
+		// A block scalar is indented more than its key. As a list item, it may be indented just as much as its | or > indicator.
+		if h.indent == 0 || strings.Contains(line, ":") {
 			h.indent++
 		}
 	}
@@ -139,7 +140,7 @@ func (h *highlighter) tomlLine(line string) []Token {
 	return append(append(tokens, Token{String, inside}), h.tokens(after)...)
 }
 
-// tokens applies the rules. From a position at which none matches, the rest is plain.
+// tokens splits a line into tokens with the format's rules. Where no rule matches, the rest of the line becomes one Plain token.
 func (h *highlighter) tokens(line string) (tokens []Token) {
 	for line != "" {
 		next := Token{Plain, line}

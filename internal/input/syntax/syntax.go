@@ -15,7 +15,7 @@ import (
 // Format is the syntax of a value.
 type Format string
 
-// The formats. Text is any value that has none of the others.
+// The formats. Text stands for any value that is not JSON, YAML or TOML.
 const (
 	Text Format = "text"
 	JSON Format = "JSON"
@@ -98,8 +98,8 @@ func Check(f Format, value []byte) *Error {
 	return nil
 }
 
-// CheckStored returns the error of a value whose key declares a format, or which begins like
-// JSON and is not YAML either.
+// CheckStored returns the syntax error of a stored value, or nil. It checks the value only if the key's extension declares a
+// format, or if the value begins like JSON and is not valid YAML.
 func CheckStored(key string, value []byte) *Error {
 	if Named(key) != Text {
 		return Check(Named(key), value)

@@ -11,8 +11,8 @@ import (
 type Password struct {
 	// Text is the line as an editor shows it, including spaces at its ends.
 	Text string
-	// Legacy is the password that earlier releases read from the same file, including its byte-order mark or NUL bytes. It is
-	// empty if that equals Text, or if those releases refused the file.
+	// Legacy is the password that earlier releases read from the same file, including its byte-order mark or NUL bytes. Legacy is
+	// empty if that password equals Text, or if those releases refused the file.
 	Legacy string
 }
 

@@ -9,8 +9,8 @@ import (
 	"github.com/kvorum/kvorum/libs/api/subject"
 )
 
-// Every name and key that these functions warn of is valid, and may be intended. So callers must not refuse or correct it: the
-// command line prints the warning, and the console asks for confirmation.
+// The functions in this file warn of names and keys that are valid, and may be intended. So callers must not refuse or correct
+// such a name or key: the command line prints the warning, and the console asks for confirmation.
 
 // NameWarning returns a warning if the name of a user, role or key has characters that a reader
 // does not see. Otherwise it returns "".
@@ -47,14 +47,14 @@ func keyOfSubject(text string) string {
 	return string(key)
 }
 
-// operation matches what precedes the key in a whole subject.
+// operation matches the start of a subject up to its key, such as "kv.get.".
 var operation = regexp.MustCompile(`^(kvwatch|kv\.(get|put|delete|list))\.`)
 
 // SelectionWarning is like KeyWarning, for a key or prefix that selects keys. It also warns of the wildcards of shells and NATS,
 // which have no special meaning in a key.
 func SelectionWarning(key string) string {
 	if i := strings.IndexAny(key, "*>"); i > 0 && key[i-1] == '.' {
-		// The token of an empty segment, in place of the wildcard, makes the key end with a slash.
+		// Replace the wildcard with "%", the subject token for an empty key segment, so that the decoded key ends with a slash.
 		if meant := keyOfSubject(key[:i] + "%"); meant != "" {
 			return fmt.Sprintf("%q looks like a NATS subject, but is used as a key: the prefix %q selects the keys below that subject", key, meant)
 		}

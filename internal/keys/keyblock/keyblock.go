@@ -1,4 +1,4 @@
-// Package keyblock lets the watch of a quiet range skip blocks of consecutive events.
+// Package keyblock lets a watch on a rarely changed key range skip whole blocks of consecutive events.
 //
 // The keys of a block are sorted once, for all watches. Each watch then needs one binary search to
 // learn that the block has no event of its range, instead of one comparison for each event.
@@ -13,7 +13,7 @@ import (
 	"github.com/kvorum/kvorum/internal/keys/keyspace"
 )
 
-// Set is the keys of a block. It never changes, so any goroutine may read it.
+// Set holds the keys of a block of events. It never changes, so any goroutine may read it.
 type Set struct {
 	data []byte   // the distinct keys in ascending order, without separators
 	ends []uint32 // where each key ends in data
@@ -47,7 +47,7 @@ func (s *Set) Rank(key []byte) int {
 	return sort.Search(len(s.ends), func(i int) bool { return bytes.Compare(s.key(i), key) >= 0 })
 }
 
-// Ranks yields the rank of each key in a range, as keyspace.Watched defines it.
+// Ranks yields the index, in sorted order, of each key of the set that is in a range. keyspace.Watched defines the range.
 func (s *Set) Ranks(key, end []byte) iter.Seq[int] {
 	return func(yield func(int) bool) {
 		for i := s.Rank(key); i < len(s.ends) && keyspace.Watched(key, end, s.key(i)); i++ {

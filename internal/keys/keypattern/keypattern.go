@@ -24,7 +24,7 @@ func (s *Set) Len() int { return len(s.sorted) }
 // it never visits those that differ from the key in an earlier segment.
 func (s *Set) Match(key string) bool { return suffixes{s.sorted, 0}.match(key) }
 
-// suffixes are sorted patterns without their common first bytes.
+// suffixes is a view of sorted patterns that skips their first common bytes, in which they are all equal.
 type suffixes struct {
 	patterns []string
 	common   int
@@ -54,7 +54,7 @@ func (s suffixes) contains(text string) bool {
 	return found
 }
 
-// after selects the suffixes that start with a prefix, and removes it.
+// after selects the suffixes that start with prefix, and returns them without that prefix.
 func (s suffixes) after(prefix string) suffixes {
 	from, _ := s.search(prefix)
 	rest := s.patterns[from:]

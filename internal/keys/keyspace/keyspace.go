@@ -9,12 +9,12 @@ import "bytes"
 // Unbounded reports whether a range end means that there is no upper bound.
 func Unbounded[K string | []byte](end K) bool { return len(end) == 1 && end[0] == 0 }
 
-// Empty reports whether the range of a message contains no key.
+// Empty reports whether a range, given as key and end as in the protocol's messages, contains no key.
 func Empty[K string | []byte](key, end K) bool {
 	return len(end) > 0 && !Unbounded(end) && string(key) >= string(end)
 }
 
-// Contains reports whether k is in the range of a message.
+// Contains reports whether k is in a range that is given as key and end, as in the protocol's messages.
 func Contains[K string | []byte](key, end K, k []byte) bool {
 	if len(end) == 0 {
 		return string(k) == string(key)

@@ -11,7 +11,8 @@ import (
 	"github.com/kvorum/kvorum/libs/client"
 )
 
-// Filter reports whether to leave out a key, given its versions at both moments. A version is nil if the key did not exist.
+// Filter reports whether a diff leaves out a key, given the key's versions at the two compared moments. A version is nil if the
+// key did not exist.
 type Filter func(versions ...*client.KeyValue) bool
 
 // SkipEphemeral returns a filter that leaves out and counts the keys with a lease or TTL, unless include is set.
@@ -44,8 +45,8 @@ func (w Warn) printf(format string, args ...any) {
 	}
 }
 
-// restoringDiff is like Diff, for a caller that will write the changes. A key that differs only in "Nats-TTL: never" is not a
-// change, because a transaction cannot set that. It gets a warning instead.
+// restoringDiff is like Diff, for a caller that will write the changes. A key that differs only in the KeyValue API's setting
+// "Nats-TTL: never" is not yielded as a change, because a transaction cannot set that. The key is reported to warn instead.
 func restoringDiff(ctx context.Context, c *client.Client, span client.Span, from, to client.Moment, skip Filter, warn Warn) iter.Seq2[Change, error] {
 	return func(yield func(Change, error) bool) {
 		old, stop := iter.Pull2(c.ListAt(ctx, span, from))
@@ -87,7 +88,8 @@ func restoringDiff(ctx context.Context, c *client.Client, span client.Span, from
 // warnOfNeverExpiry warns if two versions with the same value differ in "Nats-TTL: never".
 func warnOfNeverExpiry(d Change, warn Warn) {
 	switch {
-	case d.From.ModRevision == d.To.ModRevision: // the same version, whose retained copy lacks the setting
+	// Both are the same version. They can differ only because the copy kept for a retention rule lacks the setting.
+	case d.From.ModRevision == d.To.ModRevision:
 	case d.To.NeverExpires && !d.From.NeverExpires:
 		warn.printf(`%q has its earlier value, but does not get "Nats-TTL: never" back. %s`, d.Key(), NeverExpiryAdvice)
 	case d.From.NeverExpires && !d.To.NeverExpires:
@@ -108,8 +110,8 @@ func same(d Change) bool {
 	return d.From != nil && d.To != nil && bytes.Equal(d.From.Value, d.To.Value) && d.From.Lease == d.To.Lease && d.From.TTL == d.To.TTL
 }
 
-// Revert yields the changes that take a span from the revision now back to the moment then. If a key's earlier version has a
-// lease that has ended since, the key is not restored, and is deleted if it exists.
+// Revert yields the changes that take a span of keys from its state at revision now back to its state at moment then. If a key's
+// earlier version had a lease that has since ended, the key is not restored, and is deleted if it exists.
 func Revert(ctx context.Context, c *client.Client, span client.Span, now int64, then client.Moment, skip Filter, warn Warn) iter.Seq2[Change, error] {
 	return func(yield func(Change, error) bool) {
 		leases := leaseCache{}
@@ -134,7 +136,7 @@ func Revert(ctx context.Context, c *client.Client, span client.Span, now int64, 
 // leaseCache remembers which leases exist.
 type leaseCache map[int64]bool
 
-// exists reports whether a key can be put with a lease. The lease 0 means none, and always can.
+// exists reports whether a lease exists, so that a key can be put with it. It is always true for 0, which means no lease.
 func (cache leaseCache) exists(ctx context.Context, c *client.Client, lease int64) (bool, error) {
 	if lease == 0 {
 		return true, nil

@@ -10,8 +10,9 @@ import (
 	"github.com/kvorum/kvorum/libs/client"
 )
 
-// spansOfRevision returns sorted spans that together contain all keys which a revision changed within span. Up to api.MaxTxnOps
-// keys get a span each, because the rest of the store may lie between them. More keys share one span.
+// spansOfRevision returns sorted spans that together contain all keys which a revision changed within span. If there are at most
+// api.MaxTxnOps such keys, each gets its own span, because many unchanged keys may lie between them. Otherwise one span reaches
+// from the first key to the last.
 func spansOfRevision(ctx context.Context, c *client.Client, span client.Span, revision int64) ([]client.Span, error) {
 	keys := map[string]bool{} // stops growing above api.MaxTxnOps
 	var first, last string
@@ -23,7 +24,7 @@ func spansOfRevision(ctx context.Context, c *client.Client, span client.Span, re
 			return nil, err
 		case revision > page.Revision:
 			return nil, api.Errorf(api.KindFutureRevision, "revision %d does not exist yet: the newest is %d", revision, page.Revision)
-		case revision <= page.Compacted: // some of its events may be gone
+		case revision <= page.Compacted: // some of the revision's events may be gone
 			return []client.Span{span}, nil
 		}
 		more = page.More && len(page.Events) > 0
@@ -63,8 +64,9 @@ func spanFromTo(first, last string) client.Span {
 	return client.Interval(first, last+"\x00")
 }
 
-// laterChanges returns the newest event after revision for each key in changes that has one. changes must be sorted and not
-// empty. At the first event that does not restore its key, it returns only that event.
+// laterChanges returns, for each key in changes that was written after revision, the key's newest event. changes must be sorted
+// and not empty. If one such event has left its key in another state than the key's change would, that is a conflict, and only
+// that event is returned.
 func laterChanges(ctx context.Context, c *client.Client, changes []Change, revision int64) (map[string]client.Event, error) {
 	span, later := spanFromTo(changes[0].Key(), changes[len(changes)-1].Key()), map[string]client.Event{}
 	var q client.VersionsQuery

@@ -15,10 +15,10 @@ import (
 	"github.com/kvorum/kvorum/libs/client"
 )
 
-// attemptsMax bounds how often a transaction is sent while ephemeral keys below the prefix keep changing.
+// attemptsMax bounds how often a transaction is sent while keys with a lease or TTL keep changing below the plan's prefix.
 const attemptsMax = 100
 
-// version7 is the cluster version that has dry runs, and puts that return a key to its bucket.
+// version7 is the cluster version that added dry runs, and puts that mark a key as owned by its KeyValue bucket.
 const version7 = 7
 
 // Never is a revision that no key has, so a comparison with it for equality always fails.
@@ -26,17 +26,17 @@ const Never = math.MaxInt64
 
 // Options of a plan.
 type Options struct {
-	Prune            bool // delete the keys that have no entry
+	Prune            bool // delete the keys that the plan's source, such as a file, does not have
 	Missing          bool // only create keys
 	IncludeEphemeral bool // also overwrite and delete keys with a lease or TTL
 }
 
-// Change is a key that differs. From is nil for a new key, and To for a deleted one.
+// Change is the old and the new version of a key. From is nil for a new key, and To is nil for a deleted key.
 type Change struct {
 	From, To *client.KeyValue
 	// Counterpart is another key that must be unmodified too, such as the source of a copy; nil for none.
 	Counterpart *client.KeyValue
-	// DeletesCounterpart makes the change a move. Both writes are always in the same transaction.
+	// DeletesCounterpart makes the change a move. The put and the delete of Counterpart are always in the same transaction.
 	DeletesCounterpart bool
 }
 
@@ -57,9 +57,9 @@ func (c Change) Key() string { return cmp.Or(c.From, c.To).Key }
 // restoresBucketKey reports whether the change recreates a key that had been created through a bucket.
 func (c Change) restoresBucketKey() bool { return c.From == nil && c.To.BucketOwned }
 
-// LosesNeverExpiry reports whether the change puts a key that has, or should get back, "Nats-TTL: never". Only a write through
-// the KeyValue API can set that, and a transaction drops it. The current version is checked too, because retained versions before
-// the compacted revision do not record the setting.
+// LosesNeverExpiry reports whether the change puts a key that has, or should get back, the setting "Nats-TTL: never". Only a
+// write through the KeyValue API can make that setting, and a transaction drops it. The key's current version is checked too,
+// because versions that a retention rule has kept from before the compacted revision do not record the setting.
 func (c Change) LosesNeverExpiry() bool {
 	if c.To == nil {
 		return false
@@ -86,21 +86,21 @@ func (c Change) Size() int {
 // makes those changes.
 type Plan struct {
 	Changes []Change // sorted by key
-	Skipped int      // ephemeral keys that would have changed
+	Skipped int      // the number of keys with a lease or TTL that would have changed
 	// DryRun makes the cluster check the limits, permissions and quotas of the transactions, without writing anything. Below
 	// cluster version 7, the transactions get a condition that never holds instead, so quotas are not checked.
 	DryRun   bool
 	Prefix   string
 	Options  Options
 	Revision int64 // the revision up to which other clients' changes have been checked
-	// WithoutOldValues says that the changes lack the values that they replace. Then a dry run in parts
-	// checks the quotas for each part alone, because it cannot add them up.
+	// WithoutOldValues says that the changes lack the values that they replace. A dry run that needs several transactions then
+	// checks the quotas for each transaction alone, because it cannot add up their effects.
 	WithoutOldValues bool
 
 	version7 bool // the cluster has version 7 or later; set by Commit, only if it matters
 }
 
-// Skips reports whether the plan leaves a key alone because it is ephemeral.
+// Skips reports whether the plan leaves a key alone because the key has a lease or TTL.
 func (p *Plan) Skips(kv client.KeyValue) bool { return kv.Ephemeral() && !p.Options.IncludeEphemeral }
 
 // Fit returns how many of the changes fit in a transaction of at most ops operations and api.MaxRequestBytes.
@@ -175,7 +175,7 @@ func (p *Plan) commitParts(ctx context.Context, c *client.Client, committed func
 	return nil
 }
 
-// learnVersion sets p.version7 if the plan can use something of that cluster version.
+// learnVersion asks for the cluster version and sets p.version7, but only if the plan can use a feature of version 7.
 func (p *Plan) learnVersion(ctx context.Context, c *client.Client) error {
 	if !p.DryRun && !slices.ContainsFunc(p.Changes, Change.restoresBucketKey) {
 		return nil
@@ -215,8 +215,8 @@ func (p *Plan) onlySkippedChanged(res *client.TxnResult, changes []Change) bool 
 	})
 }
 
-// txn returns the transaction that makes the changes if their keys are unmodified. That also protects a key that has become
-// ephemeral since it was read.
+// txn returns the transaction that makes the changes if their keys are unmodified. That condition also protects a key that has
+// got a lease or TTL since it was read.
 func (p *Plan) txn(c *client.Client, changes []Change) *client.Txn {
 	txn := c.Txn()
 	if p.DryRun && p.version7 {

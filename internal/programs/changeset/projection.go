@@ -7,9 +7,9 @@ import (
 	"github.com/kvorum/kvorum/libs/client"
 )
 
-// projection is the usage that quotas would have after the parts of a dry run so far. The cluster judges each
-// part alone, because the earlier ones have not been written. The projection adds them up, but knows nothing of the
-// versions that retention rules would keep.
+// projection is the quota usage that would result from the transactions that a dry run has checked so far. The cluster judges
+// each transaction alone, because the earlier ones have not been written. The projection adds their effects up, but does not
+// count the versions that retention rules would keep.
 type projection []client.Quota
 
 // add adds the changes of one transaction, and fails where the cluster would refuse them.

@@ -6,9 +6,9 @@ import (
 	"github.com/kvorum/kvorum/libs/client"
 )
 
-// Replaced returns the state that a change replaced, or nil if there is none or it is no longer stored.
-// The event must have been read with its previous state. That is the state before the revision, so the
-// delete of a key that the same revision created has none. Replaced then returns the state of that put.
+// Replaced returns the key-value that the event e replaced, or nil if there is none or it is no longer stored. e must have been
+// read with its previous key-value, which is the state before the whole revision. So e.Prev is nil for the delete of a key that
+// the same revision created, and Replaced then returns what that revision put.
 func Replaced(ctx context.Context, c *client.Client, e client.Event) (*client.KeyValue, error) {
 	if e.Prev != nil || !e.Delete || e.Position.Sub == 0 {
 		return e.Prev, nil

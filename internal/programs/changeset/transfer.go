@@ -20,15 +20,16 @@ type Transfer struct {
 
 // TransferPlan is what a transfer changes, and why it leaves other keys alone. All names are sorted.
 type TransferPlan struct {
-	Plan // has one change for each source, so that no transaction deletes a key without writing its copy
+	Plan // has one change for each source key, so that no transaction deletes a key without writing its copy
 
 	Sources       int      // the keys that Source selects, without the ephemeral ones
 	EphemeralKeys []string // sources that stay because they have a lease or TTL
-	// LoseNeverExpiry has the targets that will lack "Nats-TTL: never", although they or their sources have it.
+	// LoseNeverExpiry lists the target keys that will lack the setting "Nats-TTL: never", although they or their source keys have
+	// it now.
 	LoseNeverExpiry []string
-	// The plan must not be committed if there are targets of the following two kinds.
-	EphemeralTargets []string // have a lease or TTL
-	DifferentTargets []string // have another value; empty with Force
+	// The plan must not be committed if EphemeralTargets or DifferentTargets is not empty.
+	EphemeralTargets []string // existing target keys that have a lease or TTL
+	DifferentTargets []string // existing target keys with another value than their source; empty with Force
 }
 
 // Overlaps reports whether a key can be both a source and a target.
@@ -53,7 +54,8 @@ func (t Transfer) Plan(ctx context.Context, c *client.Client) (*TransferPlan, er
 		return nil, api.Errorf(api.KindBadRequest, "%q and %q overlap", t.Source, t.Target)
 	}
 	ctx = client.OneStore(ctx)
-	// Unlike the reads at a revision below, this one waits until a bucket's purge has removed the sources.
+	// Get the current revision. Unlike the reads at a fixed revision below, this read waits until a bucket purge in progress has
+	// removed the source keys.
 	now, err := c.Range(ctx, t.span(t.Source), client.CountOnly())
 	if err != nil {
 		return nil, err
@@ -78,7 +80,7 @@ func (t Transfer) Plan(ctx context.Context, c *client.Client) (*TransferPlan, er
 	return p, nil
 }
 
-// add adds what happens to one source.
+// add records in the plan how one source key is transferred, or why it is not.
 func (t Transfer) add(p *TransferPlan, source *client.KeyValue, targets map[string]client.KeyValue) error {
 	if source.Ephemeral() {
 		p.EphemeralKeys = append(p.EphemeralKeys, source.Key)

@@ -13,15 +13,15 @@ import (
 
 // Undo takes back what one revision did to the keys of a span, and keeps all other changes.
 //
-// The events of the revision only show where to look. The changes come from comparing the states before and
-// after the revision, because such a read is exact or fails. An event lacks its previous value both if the key
-// was new and if that value is compacted or purged.
+// The revision's events only show which keys to examine. The changes come from comparing the states before and after the
+// revision, because a read at a revision is either exact or fails. The events are ambiguous: an event lacks its previous value
+// both if the key was new and if that value was compacted or purged.
 type Undo struct {
 	Span             client.Span
 	Revision         int64
 	IncludeEphemeral bool
-	// Resume leaves alone a key that has its earlier state again, as it has after an interrupted undo.
-	// Without Resume, that is a conflict like any other later change.
+	// Resume leaves alone a key that already has its earlier state again, for example after an interrupted undo. Without Resume,
+	// such a key is a conflict like any other key that was changed later.
 	Resume bool
 	// Skipped counts the keys that are left alone because they have a lease or TTL. It must not be nil.
 	Skipped *int
@@ -77,7 +77,8 @@ func (u *Undo) each(ctx context.Context, c *client.Client, yield func(Change) bo
 	return nil
 }
 
-// check reads all changes once, to find any reason to refuse the undo. It returns the changes if they fit in a batch.
+// check reads all changes once, to find any reason to refuse the undo. If they fit within undoBatchKeys and undoBatchBytes, it
+// returns them, and complete is true.
 func (u *Undo) check(ctx context.Context, c *client.Client, spans []client.Span) (kept []Change, complete bool, err error) {
 	held := 0
 	complete = true
@@ -102,7 +103,7 @@ const (
 	undoBatchBytes = 4 << 20
 )
 
-// heldBytes is the size of both sides of a change.
+// heldBytes returns the bytes that the old and the new version of a change take together.
 func heldBytes(c Change) int { return c.Size() + Change{From: c.To, To: c.From}.Size() }
 
 // batches yields the changes that remain to be made, and fails at a key that forbids the undo.

@@ -10,13 +10,13 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// fanoutMissedFor is how long after a fan-out was last seen its absence is reported even without watchers, as in the alert
-// KvorumServiceAbsent.
+// fanoutMissedFor is the time after a fan-out was last seen during which its absence is reported even if there are no watchers.
+// The alert KvorumServiceAbsent does the same.
 const fanoutMissedFor = 24 * time.Hour
 
 // delivery checks that events reach native watches. The watches of the other APIs do not use the fan-out.
 func delivery(e *Evidence) []Finding {
-	if !e.available() { // no fan-out can publish then
+	if !e.available() { // a fan-out cannot publish while the cluster is unavailable
 		return nil
 	}
 	f := Finding{Level: Degraded, Runbook: "troubleshooting.md#watchers-wait"}
@@ -88,7 +88,7 @@ func (e *Evidence) withoutFanout() Level {
 		return Degraded
 	case otherAPIs:
 		return Healthy
-	case older: // such a node does not report the gateways that are connected to it
+	case older: // a node of an earlier release does not report the gateways that are connected to it
 		return Warning
 	}
 	return Degraded

@@ -13,16 +13,17 @@ import (
 type Evidence struct {
 	Time    time.Time
 	Members []client.NodeStatus
-	// Read is the error of a linearizable read. That read and the request for Events are made only if a member is ready.
+	// Read is the error of a linearizable read. That read and the request to the fan-out (see Events) are made only if a member
+	// is ready.
 	Read   error
 	Events Events
-	// OwnCertificate is the first of the observer's certificate and CAs to expire. It may be nil.
+	// OwnCertificate is whichever expires first of the observing client's own certificate and its CAs. It may be nil.
 	OwnCertificate *kvpb.CertificateExpiry
 }
 
-// Events is the fan-out's answer.
+// Events is the fan-out's answer to the question of how far it has published events.
 type Events struct {
-	Lag int64 // revisions that were committed before the request, and not published; 0 if the user may not know
+	Lag int64 // revisions that were committed before the request but not yet published; 0 if the user lacks the permission to ask
 	Err error
 }
 
@@ -48,7 +49,7 @@ func (e *Evidence) answers(name string) bool {
 	return slices.ContainsFunc(e.answering(), func(st *kvpb.StatusResponse) bool { return st.GetNode() == name })
 }
 
-// reachedBy returns the other nodes that have just heard from a member on the peer bus.
+// reachedBy returns the other nodes that have just heard from the named member on their Raft peer connections.
 func (e *Evidence) reachedBy(name string) (nodes []string) {
 	for _, st := range e.answering() {
 		reached := slices.ContainsFunc(st.GetMembers(), func(m *kvpb.Member) bool { return m.GetName() == name && m.GetReachable() })

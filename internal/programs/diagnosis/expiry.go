@@ -13,8 +13,8 @@ const (
 	backupAgeMax      = 26 * time.Hour
 	// backupSilenceMax is how long a continuous backup may go without polling for changes. It normally polls every few seconds.
 	backupSilenceMax = time.Minute
-	// lastReportDelay is how long after its last poll a continuous backup may still report a success. A later report comes from
-	// another backup.
+	// lastReportDelay is how long after its last poll for changes a continuous backup may still report a successful save. A later
+	// report must come from another backup.
 	lastReportDelay = 30 * time.Second
 )
 

@@ -10,8 +10,8 @@ import (
 
 // Exposure is a warning about listeners that serve clients without a login.
 type Exposure struct {
-	Risk      string   // a clause that can be followed by "at" and the listeners
-	Advice    string   // a clause that can follow "To prevent that,"
+	Risk      string   // a clause of a sentence, which can be followed by "at" and the listeners
+	Advice    string   // a clause of a sentence, which can follow "To prevent that,"
 	Listeners []string // one line for each node
 }
 

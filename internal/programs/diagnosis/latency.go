@@ -8,13 +8,14 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// The thresholds are fractions of the election timeout. The times in the comments are for the default.
+// The thresholds for slow disks and links are fractions of the election timeout. The times in the comments below are for the
+// default timeout.
 const (
 	slowDivisor = 10 // 100 ms: a disk or link is slow
-	// From 25 ms, a disk is also slow if it takes outlierFactor times as long as the fastest.
+	// A disk whose sync takes at least 25 ms is also slow if it takes outlierFactor times as long as the fastest node's disk.
 	outlierDivisor = 40
 	outlierFactor  = 5
-	// syncAgeMax is how long the sync time of an idle disk's last writes stays meaningful.
+	// syncAgeMax is how long after a node's last write its measured disk sync time is still used.
 	syncAgeMax = time.Minute
 )
 

@@ -8,14 +8,15 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// lagMax log entries or revisions are the threshold of the alerts KvorumApplyBehind and KvorumWatchersWait.
+// lagMax is the number of log entries or revisions above which a lag is reported. It is the threshold of the alerts
+// KvorumApplyBehind and KvorumWatchersWait.
 const lagMax = 10_000
 
 // rollingFromVersion is the cluster version of the release from which rolling upgrades start.
 const rollingFromVersion = 8
 
 // mixedClusters reports nodes with different cluster UIDs on one client bus, as when a restored cluster is connected to its
-// predecessor. It ignores nodes that know no UID, which a node without data may not.
+// predecessor. It ignores nodes that report no UID, since a node without data may not know the UID yet.
 func mixedClusters(e *Evidence) []Finding {
 	known := slices.DeleteFunc(e.answering(), func(st *kvpb.StatusResponse) bool { return st.GetClusterUid() == "" })
 	for _, st := range known {
@@ -77,7 +78,7 @@ func silentMembers(e *Evidence) (all []Finding) {
 		f := Finding{Level: Degraded, Summary: name + " does not answer", Runbook: "troubleshooting.md#a-member-is-down"}
 		risk := "One more failure stops the cluster. "
 		if peers := e.reachedBy(name); len(peers) > 0 {
-			risk = "One more failure may stop the cluster. " // it may still vote
+			risk = "One more failure may stop the cluster. " // the member may still vote
 			f.Detail = fmt.Sprintf("It runs, because it is heard by %s on the peer port. Check its load, its disk, and the network to its route address %s.",
 				list(peers), n.Member.GetRouteAddress())
 		} else {
@@ -111,7 +112,7 @@ func unreadyMembers(e *Evidence) (all []Finding) {
 			f.Runbook = "troubleshooting.md#lost-or-corrupt-data"
 		case !slices.Contains(st.GetAlarms(), string(api.KindNoLeader)):
 			f.Detail = "It is starting or catching up. Run `kvorum status` again to see its progress."
-		case len(e.ready()) == 0: // availability reports this
+		case len(e.ready()) == 0: // the check availability reports this case
 			continue
 		default:
 			f.Detail = "It knows no leader, although other members do. If that lasts, check the network between their peer ports."
@@ -147,7 +148,7 @@ func noSpace(e *Evidence) []Finding {
 
 func laggingMembers(e *Evidence) (all []Finding) {
 	for _, st := range e.ready() {
-		// The others may have answered seconds later, so only the member's own commit index counts.
+		// The other members may have answered seconds later, so the lag is measured against the member's own commit index.
 		if lag := st.GetCommitIndex() - min(st.GetCommitIndex(), st.GetAppliedIndex()); lag > lagMax {
 			all = append(all, Finding{
 				Level:   Degraded,

@@ -80,10 +80,10 @@ func deadAddresses(e *Evidence) (all []Finding) {
 	return all
 }
 
-// failedProbe returns a failed attempt to connect to a member's address, unless another one succeeded.
+// failedProbe returns a failed attempt to connect to a member's address of the given kind, or nil if another attempt succeeded.
 //
-// A firewall may close the client port to other nodes, so for that port the member's own attempt must have failed too. The peer
-// and route ports exist for the other nodes, so for those only the other nodes' attempts count.
+// A firewall may close the client port to other nodes, so for that port the member's attempt to connect to itself must have
+// failed too. The peer and route ports exist for the other nodes, so for those ports only the other nodes' attempts count.
 func (e *Evidence) failedProbe(member, kind string) (failed *kvpb.AddressProbe) {
 	ownFailed := false
 	for _, st := range e.answering() {

@@ -16,11 +16,11 @@ import (
 
 const (
 	// Each probe may take patienceTimeouts election timeouts, plus four round trips to the NATS server. That is longer than an
-	// election, and than a node's connection attempts.
+	// election takes, and longer than a node needs for its own connection attempts.
 	patienceTimeouts = 4
-	// rangeAtVersion is a cluster version whose releases all answer kv.range-at.
+	// rangeAtVersion is a cluster version from which all nodes answer kv.range-at.
 	rangeAtVersion = 6
-	// probeKey is only read, and need not exist.
+	// probeKey is the key that the probes read. It is never written, and need not exist.
 	probeKey = "kvorum-status"
 )
 
@@ -54,7 +54,7 @@ func Observe(ctx context.Context, c *client.Client, all []client.NodeStatus) *Ev
 	tried := tryRequests()
 	statuses := make([]*kvpb.StatusResponse, len(all))
 	for i, n := range all {
-		// A busy member that its peers reach gets a second chance.
+		// Also ask a member that did not answer the first time, if its peers reach it: it may only have been busy.
 		if name := n.Member.GetName(); n.Err == nil || len(e.reachedBy(name)) > 0 {
 			start(func(ctx context.Context) { statuses[i] = diagnose(ctx, c, name, n.Err != nil) })
 		}
@@ -80,8 +80,8 @@ func timeRoundTrip(ctx context.Context, c *client.Client, limit time.Duration) (
 	return time.Since(began), err
 }
 
-// diagnose returns a node's status with diagnostics, or nil. Older nodes refuse that request. If missing says that the caller has
-// no status of the node yet, it then asks for the plain status.
+// diagnose returns a node's status with diagnostics, or nil. Nodes of earlier releases refuse the request for diagnostics. In
+// that case, diagnose asks for the plain status if missing is set, which means that the caller has no status of the node yet.
 func diagnose(ctx context.Context, c *client.Client, node string, missing bool) *kvpb.StatusResponse {
 	if api.CheckNodeName(node) != nil {
 		return nil
@@ -97,8 +97,9 @@ func diagnose(ctx context.Context, c *client.Client, node string, missing bool) 
 	return st
 }
 
-// read makes a linearizable read that works without permissions. It uses kv.range-at without keys. For older nodes it counts a
-// probe key instead, and accepts a denial, which comes only after the same quorum round.
+// read makes a linearizable read that works without permissions, using kv.range-at without keys. On nodes of earlier releases it
+// counts probeKey instead. A denied permission counts as success, because a node denies a read only after it has confirmed the
+// read with a quorum.
 func read(ctx context.Context, c *client.Client, ready *kvpb.StatusResponse) error {
 	var err error
 	if ready.GetClusterVersion() >= rangeAtVersion {
@@ -112,10 +113,11 @@ func read(ctx context.Context, c *client.Client, ready *kvpb.StatusResponse) err
 	return err
 }
 
-// askFanout asks how far events are published.
+// askFanout asks the fan-out how far it has published events, and compares that with the committed revision.
 func askFanout(ctx context.Context, c *client.Client, committed int64) Events {
-	// First check whether a fan-out exists, because Sync would otherwise retry until the deadline. A hub need not import service
-	// discovery, so the fan-out counts as absent only if both subjects have no responder.
+	// First check whether a fan-out exists, because Sync would otherwise retry until the deadline. A NATS hub between client and
+	// cluster may not import the subjects of service discovery. So the fan-out counts as absent only if neither the discovery
+	// ping nor the sync subject has a responder.
 	unserved := func(subject string) bool {
 		_, err := c.RequestMsgWithContext(ctx, nats.NewMsg(subject))
 		return errors.Is(err, nats.ErrNoResponders)

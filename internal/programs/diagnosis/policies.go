@@ -7,12 +7,12 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// policies returns the policy of each member, gateway and fan-out once.
+// policies returns the reported settings (see package policy) of each member, gateway and fan-out, without duplicates.
 func (e *Evidence) policies() (all []*kvpb.Policy) {
 	seen := map[string]bool{}
 	for _, st := range e.answering() {
 		reported := st.GetDiagnostics().GetPolicies()
-		if len(reported) == 0 && st.GetReady() { // earlier releases report only their issuers
+		if len(reported) == 0 && st.GetReady() { // earlier releases report only the digest of their token issuers
 			p := &kvpb.Policy{Kind: policy.Node, Name: st.GetNode(), Standby: IsStandby(st)}
 			policy.Set(p, policy.IssuersFile, st.GetIssuersDigest())
 			all = append(all, p)

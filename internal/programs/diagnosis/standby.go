@@ -28,8 +28,8 @@ func withoutStandby(check func(*Evidence) []Finding) func(*Evidence) []Finding {
 	}
 }
 
-// standbyLag returns by how many revisions a standby is behind the leader, if that has answered. The two
-// statuses are not of the same instant.
+// standbyLag returns by how many revisions a standby is behind the leader. known is false if the leader has not answered. The two
+// statuses were not taken at the same instant.
 func standbyLag(all []client.NodeStatus, standby *kvpb.StatusResponse) (revisions int64, known bool) {
 	for _, n := range all {
 		if st := n.Status; n.Err == nil && st.GetLeader() == st.GetNode() {

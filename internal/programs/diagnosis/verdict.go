@@ -31,7 +31,7 @@ func (l Level) String() string {
 // Finding is one problem.
 type Finding struct {
 	Level Level
-	// Summary is a clause for the headline, without a full stop.
+	// Summary is a short clause without a full stop, for use in Verdict.Headline.
 	Summary string
 	// Detail has the evidence and the next step, in sentences.
 	Detail string

@@ -19,8 +19,8 @@ func SizeInUse(n *kvpb.StatusResponse) int64 {
 	return max(Size(n)-int64(n.ReclaimableBytes), emptyBytes)
 }
 
-// Quota is the Size at which a node refuses writes: where the disk has only its reserve left, or
-// at --quota-bytes if that comes first.
+// Quota returns the Size at which a node refuses writes. That is the size at which the disk has only --min-free-bytes left, or
+// --quota-bytes if that is smaller.
 func Quota(n *kvpb.StatusResponse) int64 {
 	quota := uint64(Size(n)) + n.FreeBytes - min(n.FreeBytes, n.MinFreeBytes)
 	if n.QuotaBytes > 0 {
@@ -30,8 +30,8 @@ func Quota(n *kvpb.StatusResponse) int64 {
 }
 
 // proposals returns the number of log entries up to an index. It ignores the high 32 bits, because the log of a restored cluster
-// starts at 1<<32, which would show as billions of proposals. If a log really grows that far, the result looks like a counter
-// that was reset.
+// starts at 1<<32, which would show as billions of proposals. If a log really reaches 1<<32 entries, the result looks like a
+// counter that was reset.
 func proposals(index uint64) int64 { return int64(index % (1 << 32)) }
 
 // Gauges returns etcd's metrics that can be read from a member's status. They are omitted while status returns nil.

@@ -8,8 +8,8 @@ import (
 	"github.com/kvorum/kvorum/libs/monitor"
 )
 
-// Measurements are the metrics of members' disks and links. each yields the measurements of
-// every member, with a value for each of the labels.
+// Measurements returns the metrics of the members' disks and peer links. The function each must yield every member's
+// measurements, together with one value for each name in labels.
 func Measurements[S any](labels []string, each func(s S, yield func(m *kvpb.Measurements, values ...string))) []monitor.Family[S] {
 	disk := func(name, help string, read func(*kvpb.Measurements) *kvpb.Histogram) monitor.Family[S] {
 		return monitor.Histograms(name, help, labels, func(s S, add func(monitor.Histogram, ...string)) {

@@ -1,4 +1,5 @@
-// Package hubflags has the flags with which a program reaches a store through a NATS hub.
+// Package hubflags has the flags with which a program reaches a store through a NATS hub: a separate NATS cluster that is linked
+// to the store's nodes.
 package hubflags
 
 import (
@@ -32,8 +33,8 @@ func (o *Options) Flags(fs *pflag.FlagSet) {
 	fs.StringVar(&o.SubjectPrefix, "subject-prefix", o.SubjectPrefix, "`prefix` under which a NATS hub offers the store")
 }
 
-// OnHub reports whether the options can only be meant for a hub. There, the store sees every
-// client as the user of the hub's link.
+// OnHub reports whether the options only make sense for a connection through a NATS hub. On such a connection, the store sees
+// every client as the user with which the hub's link has logged in.
 func (o Options) OnHub() bool { return o.Creds != "" || o.SubjectPrefix != "" }
 
 // Check validates the options. Errors name the flag.
@@ -86,8 +87,8 @@ func readCreds(path string) (jwt string, key nkeys.KeyPair, err error) {
 	if err != nil {
 		return "", nil, err
 	}
-	// Without the markers, the parser returns the whole text as the JWT. That would send a
-	// bare seed to the server.
+	// Check the JWT's form. If the file lacks the BEGIN and END lines, the parser returns the whole text as the JWT, which would
+	// send a bare private seed to the server.
 	if jwt, err = nkeys.ParseDecoratedJWT(text); err != nil || !strings.HasPrefix(jwt, "eyJ") || strings.ContainsAny(jwt, " \r\n") {
 		return "", nil, fmt.Errorf("%s is not a NATS credentials file: it has no user JWT", path)
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// Subject carries policies to all nodes, in the client bus's internal account.
+// Subject is the subject on which programs announce their policies to all nodes, in the client bus's internal NATS account.
 const Subject = "policy"
 
 // Publish sends a policy to all nodes.

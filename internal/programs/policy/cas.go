@@ -35,9 +35,9 @@ func someOf(names []string) string {
 	return strings.Join(names, ", ")
 }
 
-// sameCAs checks that a program trusts the same CAs as most nodes. Gateways and fan-outs may trust a subset of the nodes' CAs, or
-// entirely different CAs, but not a mix of the nodes' CAs and others. A gateway with a subset or with entirely different CAs must
-// trust the same CAs as most gateways.
+// sameCAs checks that a program trusts the same CAs as most nodes, with two exceptions: a gateway or fan-out may trust a subset
+// of the nodes' CAs, or entirely different CAs. A mix of the nodes' CAs and others is always reported. A gateway that uses an
+// exception must trust the same CAs as most gateways.
 func sameCAs(setting string, p *kvpb.Policy, all []*kvpb.Policy) *difference {
 	model := typical(ofKind(all, Node), setting)
 	further := len(furtherCAs(p, model))

@@ -11,7 +11,7 @@ import (
 type Finding struct {
 	Program string // as Label returns it
 	Setting string
-	// Summary is a clause that can be followed by "on" and the program.
+	// Summary is a clause that can be followed by "on" and the program's name, such as "TLS is off".
 	Summary string
 	// Detail has the evidence and the next step, in sentences.
 	Detail string
@@ -19,8 +19,8 @@ type Finding struct {
 	Differs bool
 }
 
-// Compare returns the programs' own problems, and then their differences. A program is left out of a
-// comparison if it does not report the setting, or says that it may differ.
+// Compare returns the problems that the programs have reported themselves, followed by the differences between their settings. A
+// program is left out of the comparison of a setting if it does not report the setting, or lists it in --may-differ.
 func Compare(all []*kvpb.Policy) (findings []Finding) {
 	all = slices.SortedFunc(slices.Values(all), func(a, b *kvpb.Policy) int {
 		return cmp.Or(cmp.Compare(b.Kind, a.Kind), cmp.Compare(a.Name, b.Name)) // nodes first

@@ -9,7 +9,7 @@ const (
 	Lifetime = 5 * Interval
 )
 
-// The limits of one policy. The functions that build one stay within them.
+// These are the size limits of one announced policy. The functions that build a policy stay within them.
 const (
 	policyBytesMax = 24 << 10
 	settingsMax    = 64

@@ -1,5 +1,5 @@
-// Package policy describes and compares the rules that nodes, gateways and fan-outs take from their own
-// flags and files. Where those differ, the weakest program decides who is admitted.
+// Package policy describes and compares the rules that nodes, gateways and fan-outs take from their own flags and files. Where
+// the programs' rules differ, the least strict program decides which clients are admitted.
 //
 // Each program announces its policy to the nodes. Compare finds what differs or is not in effect, for
 // kvorum status, the console, and the nodes' logs and metrics. The comparison never changes who is admitted.
@@ -36,7 +36,7 @@ func New(kind, name string, mayDiffer []string) *kvpb.Policy {
 	return &kvpb.Policy{Kind: kind, Name: printable(name, valueBytesMax), StartedMillis: started.UnixMilli(), MayDiffer: slices.Compact(slices.Sorted(slices.Values(mayDiffer)))}
 }
 
-// Set reports a setting. An empty value means that it is not set.
+// Set adds a setting's value to the policy p. An empty value means that the setting is not set.
 func Set(p *kvpb.Policy, setting, value string) {
 	if printable(value, valueBytesMax) != value {
 		value = Digest(value)
@@ -44,7 +44,7 @@ func Set(p *kvpb.Policy, setting, value string) {
 	p.Settings = append(p.Settings, &kvpb.PolicySetting{Name: setting, Value: value})
 }
 
-// SetIf reports only whether a setting is set, and not its value.
+// SetIf adds a setting to the policy p, but records only whether it is set, and not its value.
 func SetIf(p *kvpb.Policy, setting string, set bool) {
 	value := ""
 	if set {

@@ -26,14 +26,14 @@ func RevocationsPage(source *certs.Source, ask *kvpb.RevocationsPage, replyBytes
 	return page
 }
 
-// FetchRevocations merges a node's revocation lists with those of source, so that a restart with an older list does not make a
-// revoked certificate valid again. Only lists that a CA of source has signed are merged. It sends no request if source is nil or
-// has no revocation list of its own.
+// FetchRevocations fetches a node's certificate revocation lists, and merges them with the lists of source. That way, a program
+// that restarts with an older list does not accept a revoked certificate again. Only lists that a CA of source has signed are
+// merged. No request is sent if source is nil or has no revocation list of its own.
 func FetchRevocations(source *certs.Source, ask func(*kvpb.RevocationsPage) (*kvpb.RevocationsPage, error)) error {
 	if source == nil || source.Trust().Files.CRL == "" {
 		return nil
 	}
-	// Start at the end of the program's own text, so that a node with the same lists sends no data.
+	// Ask for the bytes after the end of the program's own revocation lists, so that a node with the same lists sends no data.
 	text, own := source.Revocations()
 	for digest := own; len(text) <= revocationsBytesMax; {
 		page, err := ask(&kvpb.RevocationsPage{Digest: digest, Offset: uint64(len(text))})

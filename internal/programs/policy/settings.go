@@ -18,7 +18,8 @@ func unlessIntended(setting string) string {
 	return fmt.Sprintf(" If the difference is intended, set `--may-differ %s`.", setting)
 }
 
-// strictest returns a check that requires the value want of a program as soon as another program in its scope has that value.
+// strictest returns a check that requires a program's setting to have the value want, as soon as any other program for which
+// counts is true has that value.
 func strictest(want string, counts scope, summary, remedy string) check {
 	return func(setting string, p *kvpb.Policy, all []*kvpb.Policy) *difference {
 		i := slices.IndexFunc(all, func(other *kvpb.Policy) bool { return counts(p, other) && valueOf(other, setting) == want })

@@ -66,8 +66,8 @@ func SetTrust(p *kvpb.Policy, t certs.Trust) {
 	}
 }
 
-// withinLimits shortens a list of CAs to the limits of a policy. It drops names before it drops whole CAs, because a missing
-// revocation list is noticed only for a CA that is reported.
+// withinLimits shortens a list of CAs to the size limits of a policy. It drops the CAs' names before it drops whole CAs, because
+// a missing revocation list is noticed only for a CA that is reported.
 func withinLimits(cas []*kvpb.TrustedCA) []*kvpb.TrustedCA {
 	size := 0
 	for i, ca := range cas {
@@ -87,7 +87,7 @@ func AddReloadFailure(p *kvpb.Policy, failure error) {
 		return
 	}
 	setting, what := CertFile, "the TLS files"
-	switch flag, _, _ := strings.Cut(failure.Error(), ":"); { // package certs begins its errors with the flag
+	switch flag, _, _ := strings.Cut(failure.Error(), ":"); { // package certs begins its errors with the name of the flag
 	case strings.HasSuffix(flag, CRLFile):
 		setting, what = CRLFile, "the revocation list"
 	case strings.HasSuffix(flag, CAFile):

@@ -16,12 +16,13 @@ import (
 	"github.com/kvorum/kvorum/libs/client"
 )
 
-// Scan iterates over the entries of a request in the order of their names. It adds up the parts of an entry that spans several
-// pages. It ends after the first error, which comes with the incomplete entry that was being read, or with nil.
+// Scan iterates over the folders and keys that a sizes request selects, in the order of their names. If an entry spans several
+// pages, Scan adds up its parts. The iteration ends after the first error, which is yielded with the incomplete entry that was
+// being read, or with nil.
 func Scan(ctx context.Context, c *client.Client, first *kvpb.SizesRequest) iter.Seq2[*kvpb.Size, error] {
 	return func(yield func(*kvpb.Size, error) bool) {
 		ctx := client.OneStore(ctx)
-		var open *kvpb.Size // it may continue on the next page
+		var open *kvpb.Size // the last entry so far, which may continue on the next page
 		for req := proto.CloneOf(first); ; {
 			var page kvpb.SizesResponse
 			if err := c.Call(ctx, api.SubjectSizes, req, &page); err != nil {

@@ -1,5 +1,5 @@
 // Package advice helps users of stock NATS clients who have sent a request to a wrong subject: its errors name the subject that
-// they probably meant. It changes only the texts of errors, and none that the state machine returns.
+// the user probably meant. The package changes only the texts of errors, and never an error that the state machine returns.
 package advice
 
 import (
@@ -65,8 +65,8 @@ func beforeWildcard(tokens string) (parent string, ok bool) {
 	return tokens[:strings.LastIndex(tokens[:i], separator)+1], true
 }
 
-// pastedKey returns the key that a user meant who has pasted it into a subject with its slashes, plain or URL-encoded. Dots
-// before the first slash separate segments, as in any subject. Later dots, escaped or not, belong to the key, as in a host name.
+// pastedKey recovers a key that a user has pasted into a subject with its slashes, either plain or URL-encoded. Dots before the
+// first slash separate segments, as in any subject. Later dots, escaped or not, are part of the key, as they are in a host name.
 func pastedKey(tokens string) (key string, ok bool) {
 	segments, rest, ok := strings.Cut(strings.NewReplacer("%2F", "/", "%2f", "/").Replace(tokens), "/")
 	rest = strings.NewReplacer("%2E", ".", "%2e", ".").Replace(rest)

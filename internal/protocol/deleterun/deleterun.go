@@ -1,6 +1,6 @@
 // Package deleterun packs consecutive deletes of one revision into a single event of a backup, called a run. A page of a backup
-// has whole revisions, so without runs, a million deletes would take hundreds of megabytes of memory in the program that writes
-// or reads the page.
+// holds only whole revisions. Without runs, a revision with a million deletes would take hundreds of megabytes of memory in the
+// program that writes or reads the page.
 //
 // A run is encoded as a delete event without a key, which earlier releases refuse. Its Sub is that of its first delete, and its
 // Version is the number of deletes. Its Value has their keys, each as
@@ -20,7 +20,7 @@ import (
 // keysMax bounds the deletes of a run.
 const keysMax = 1024
 
-// Is reports whether an event is a run.
+// Is reports whether an event is a run: several deletes packed into one event.
 func Is(e *kvpb.Event) bool {
 	return e.GetType() == kvpb.Event_DELETE && len(e.GetKv().GetKey()) == 0 && len(e.GetKv().GetValue()) > 0
 }
@@ -36,7 +36,7 @@ func Count(events []*kvpb.Event) (n int64) {
 	return n
 }
 
-// Packer makes runs. The zero value is ready to use.
+// Packer packs consecutive deletes into single events, called runs. The zero value is ready to use.
 type Packer struct {
 	run  *kvpb.Event // the most recent run
 	last []byte      // the last key in that run
@@ -68,7 +68,7 @@ func deletion(like *kvpb.Event, key []byte, sub int64) *kvpb.Event {
 	}}
 }
 
-// Keys returns the keys of a run, or an error if it is malformed.
+// Keys returns the deleted keys that are packed into a run, or an error if the run is malformed.
 func Keys(run *kvpb.Event) (keys [][]byte, err error) {
 	var last []byte
 	b := run.Kv.Value

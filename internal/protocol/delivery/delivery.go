@@ -1,9 +1,10 @@
-// Package delivery defines the messages by which a node gets the events for its subscribers from a fan-out. They travel in the
-// internal NATS account. Package internal/core/fanout has the rules of both sides, and
-// docs/internals/decisions/0049-each-node-has-a-position.md the reasons.
+// Package delivery defines the messages by which a node gets the events for its subscribers from a fan-out. The messages travel
+// in the internal NATS account. Package internal/core/fanout implements both sides, and
+// docs/internals/decisions/0049-each-node-has-a-position.md gives the reasons for the design.
 //
-// A node regularly sends a Poll to all fan-outs, and each answers with an Offer. The fan-out that the poll names also sends
-// a stream of batches. The node delivers a Batch only if it continues the node's position, and otherwise opens a new stream.
+// A node regularly sends a Poll to all fan-outs, and each fan-out answers with an Offer. The fan-out that the poll names also
+// sends a stream of batches of events. The node delivers a Batch only if the batch starts at the position up to which the node
+// has delivered events. Otherwise the node opens a new stream.
 package delivery
 
 import (
@@ -16,10 +17,10 @@ import (
 const (
 	// SubjectPoll carries a Poll, as JSON.
 	SubjectPoll = "delivery.poll"
-	// SubjectElected tells the fan-outs that a new leader answers their polls of the feed. The message is empty.
+	// SubjectElected tells the fan-outs that a new leader now answers their requests for committed events. The message is empty.
 	SubjectElected = "delivery.elected"
-	// HeaderPurged is a header of a node's answers to the fan-outs' polls of the feed. It has a revision before which values may
-	// have been both purged and compacted. It is omitted if that is 0.
+	// HeaderPurged is a header in a node's answer to a fan-out's request for committed events (a poll of the feed). Its value is
+	// a revision before which values may have been both purged and compacted. The header is omitted if that revision is 0.
 	HeaderPurged = "Kv-Purged"
 )
 
@@ -29,8 +30,9 @@ func SubjectOffer(node string) string { return "delivery.offer." + hex.EncodeToS
 // SubjectBatch carries a Batch to a node: see Batch.Append.
 func SubjectBatch(node string) string { return "delivery.batch." + hex.EncodeToString([]byte(node)) }
 
-// Epoch is the epoch in all messages of streams, and in the fan-outs' answers to clients. Clients ignore an epoch below the
-// highest that they have seen. So it is constant, and above any epoch that the fan-outs of earlier releases have used.
+// Epoch is the epoch in all messages of streams, and in the fan-outs' answers to clients. Clients ignore messages whose epoch is
+// below the highest that they have seen. So Epoch is constant, and higher than any epoch that the fan-outs of earlier releases
+// have used.
 var Epoch = api.Epoch{Term: 1_000_000_000, N: 1}
 
 // Poll is a node's request to all fan-outs.
@@ -49,7 +51,8 @@ type Poll struct {
 	// Stream identifies the stream. The sequence numbers of the stream's progress messages count up from it. It is a Unix time in
 	// microseconds, so that those numbers also rise from one stream to the next.
 	Stream uint64 `json:"stream,omitempty"`
-	// After is the node's position, and Received the sum of the sizes of the stream's batches that it has delivered.
+	// After is the position up to which the node has delivered events. Received is the total Size of the batches that the node
+	// has delivered from this stream.
 	After    api.Position `json:"after"`
 	Received int64        `json:"received,omitempty"`
 	// All forbids the fan-out to omit events.
@@ -64,11 +67,12 @@ type Offer struct {
 	Through api.Position `json:"through"`
 	// LeaderRoundTrip is the fan-out's round-trip time to the leader, from the last Poll.LeaderRoundTrips.
 	LeaderRoundTrip time.Duration `json:"leader_round_trip,omitempty"`
-	// Stopping withdraws the fan-out's offers. It is sent without a poll.
+	// Stopping says that the fan-out is stopping, and withdraws its earlier offers. Such an Offer is sent without a Poll.
 	Stopping bool `json:"stopping,omitempty"`
 }
 
-// Batch describes a part of a stream: the messages for the events in (After, Through], and any tails and progress.
+// Batch describes a part of a stream from a fan-out to a node. It carries the messages for the events in (After, Through], and
+// any tail and progress messages (see api.SubjectTailRoot and api.SubjectProgress).
 type Batch struct {
 	Stream uint64
 	// Offset is the sum of the sizes of the stream's earlier batches. A size is an estimate of the bytes.
@@ -76,8 +80,10 @@ type Batch struct {
 	After, Through api.Position
 	// Omitted are the subjects of the events that have no message, because the fan-out knows of no subscriber at the node.
 	Omitted []string
-	// Following, if not 0, announces that the next batch has this size. The node hears nothing else during its transfer.
+	// Following, if not 0, announces the size of the next batch, because the node receives nothing else while that batch is in
+	// transit.
 	Following int64
-	// Compacted ends the stream: the events after After are gone. Through is then a committed position to continue from.
+	// Compacted ends the stream, because the events that follow the position After were compacted. Through is then a committed
+	// position to continue from.
 	Compacted bool
 }

@@ -29,8 +29,8 @@ func AppendHeader(dst []byte, header map[string][]string) []byte {
 // flagCompacted is the only bit of a batch's flags.
 const flagCompacted = 1
 
-// Append encodes the batch: its numbers as unsigned varints, and then each omitted subject after its length. Its messages
-// follow up to the end: see Message.Append.
+// Append appends the encoded batch to dst: first its numbers as unsigned varints, and then each omitted subject, preceded by its
+// length. The caller appends the batch's messages after that, with Message.Append.
 func (b *Batch) Append(dst []byte) []byte {
 	var flags int64
 	if b.Compacted {

@@ -13,8 +13,8 @@ import (
 // UncheckedBytes is the size up to which a request has too few elements to need a check.
 const UncheckedBytes = 2 * api.MaxListElements
 
-// Check returns an *api.Error if b, an encoding of m, exceeds api.MaxListElements or
-// api.MaxRequestElements. It leaves malformed input to the decoder, which stops there too.
+// Check returns an *api.Error if b, an encoding of m, exceeds api.MaxListElements or api.MaxRequestElements. Check stops counting
+// at malformed input without an error, because the decoder stops at the same place and reports it.
 func Check(b []byte, m proto.Message) error {
 	if len(b) <= UncheckedBytes {
 		return nil

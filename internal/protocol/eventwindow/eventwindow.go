@@ -16,7 +16,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// A chunk is full when it has chunkEvents events, or 1/chunkShare of the window's limit of bytes.
+// A Window stores its events in chunks. A chunk is full when it has chunkEvents events, or 1/chunkShare of Limits.Bytes.
 const (
 	chunkEvents = 256
 	chunkShare  = 16
@@ -42,20 +42,21 @@ func Reached[E Event](e E) api.Position {
 	return positionOf(e)
 }
 
-// Limits bound a window. Its newest chunk stays even if that alone exceeds them.
+// Limits bound the size of a Window. The window keeps its newest chunk of events even if that chunk alone exceeds the limits.
 type Limits struct {
 	Bytes  int
 	Events int // 0 for no limit
 }
 
-// Window stores events in chunks, and drops whole chunks, the oldest first. It belongs to one goroutine.
+// Window keeps the newest events of a store in memory. It stores them in chunks, and drops whole chunks, the oldest first. Only
+// one goroutine may use it.
 type Window[E Event] struct {
 	View[E]
 	limits        Limits
 	events, bytes int
 }
 
-// View is the content of a window. A copy never changes, and any goroutine may read it.
+// View is the events in a Window. A copy of a View never changes, and any goroutine may read it.
 type View[E Event] struct {
 	from   api.Position
 	full   []*chunk[E] // each chunk has events, and is never changed
@@ -67,7 +68,8 @@ type View[E Event] struct {
 type chunk[E Event] struct {
 	events []E
 	bytes  int
-	// keys lets readers of other ranges skip the chunk. The first reader of a range builds it.
+	// keys returns the chunk's set of keys, with which a reader can skip a chunk that has no key of its range. The first call
+	// builds the set.
 	keys func() *keyblock.Set
 }
 
@@ -134,7 +136,7 @@ func (w *Window[E]) dropWhile(drop func(last E) bool, dropped func([]E)) {
 		}
 	}
 	if len(w.full) < before {
-		w.full = slices.Clone(w.full) // views share the old array, which would keep the chunks in memory
+		w.full = slices.Clone(w.full) // copies of the View share the old array, which would keep the dropped chunks in memory
 	}
 }
 
@@ -172,8 +174,8 @@ func (v *View[E]) Last(key, end []byte) api.Position {
 	return v.from
 }
 
-// candidates returns the events of chunk i, or none if it is known to have no key of a range. The
-// newest events follow the full chunks.
+// candidates returns the events of chunk i, or nil if the chunk is known to have no key in the range. The index len(v.full)
+// stands for the newest chunk, which is not full yet.
 func (v *View[E]) candidates(i int, key, end []byte) []E {
 	switch {
 	case i == len(v.full):

@@ -10,8 +10,8 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// Receiver is the fan-out's side of a stream. One goroutine sends polls through it, and those polls may differ only in their
-// positions.
+// Receiver is the fan-out's side of a stream, in which a node answers one poll for events with several pages. Only one goroutine
+// may send polls through a Receiver, and those polls may differ only in their positions.
 type Receiver struct {
 	Conn *nats.Conn
 
@@ -31,8 +31,8 @@ func (r *Receiver) Close() {
 	r.inbox, r.next = nil, ""
 }
 
-// Poll returns the reply to a poll. It takes the next page of the open stream if that continues the poll's position, and
-// otherwise opens a new stream.
+// Poll returns the reply to the FeedRequest in m. If the next page of the open stream starts at the request's position, Poll
+// takes that page without sending the request. Otherwise it opens a new stream.
 func (r *Receiver) Poll(ctx context.Context, m *nats.Msg) (*nats.Msg, error) {
 	var poll kvpb.FeedRequest
 	if err := proto.Unmarshal(m.Data, &poll); err != nil {

@@ -1,9 +1,9 @@
 // Package feedstream lets a node answer one poll of the fan-out with several pages, so that an
 // event does not wait a round trip for the next poll.
 //
-// Each page is the reply to the poll that the fan-out would have sent next, and names that poll's
-// position. After a lost page the fan-out polls again. Nodes and fan-outs without streams ignore
-// the headers, and exchange one page per poll.
+// Each page is the reply to the poll that the fan-out would have sent next, and has that poll's position in a header. If a page
+// is lost, the fan-out polls again. Nodes and fan-outs of releases without streams ignore the headers, and exchange one page per
+// poll.
 package feedstream
 
 import (
@@ -19,7 +19,7 @@ import (
 const (
 	// headerStream marks a poll that accepts several pages.
 	headerStream = "Kv-Stream"
-	// headerAfter is the position that a page continues.
+	// headerAfter names the header with the position after which a page's events begin.
 	headerAfter = "Kv-Stream-After"
 	// headerNext is the headerAfter of the next page, if there will be one.
 	headerNext = "Kv-Stream-Next"
@@ -27,8 +27,9 @@ const (
 	pageOverhead = 256
 )
 
-// Sender is the node's side of a stream. The stream ends with an error, with an empty page, or
-// once the poll's MaxBytes or WaitMillis are used up, so a slow or dead fan-out costs little.
+// Sender is the node's side of a stream, in which the node answers one poll for events with several pages. The stream ends with
+// an error, with an empty page, or once the poll's MaxBytes or WaitMillis are used up. So a slow or dead fan-out costs the node
+// little.
 type Sender struct {
 	poll     *kvpb.FeedRequest
 	bytes    int64
@@ -43,8 +44,8 @@ func NewSender(h nats.Header, poll *kvpb.FeedRequest) *Sender {
 	return &Sender{poll: poll, deadline: time.Now().Add(time.Duration(poll.WaitMillis) * time.Millisecond)}
 }
 
-// Next completes the header of a page that has size bytes. It returns the poll to answer next, or
-// nil if this page is the last.
+// Next adds the stream's headers to h, the header of a page that has size bytes. It returns the poll that the node should answer
+// next, or nil if this page ends the stream.
 func (s *Sender) Next(h nats.Header, page *kvpb.FeedResponse, size int) *kvpb.FeedRequest {
 	h.Set(headerAfter, text(s.poll.After))
 	s.bytes += int64(size) + pageOverhead

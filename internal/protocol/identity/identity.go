@@ -1,6 +1,7 @@
-// Package identity decides which servers may share a bus. A restored cluster can have the same secret, token and node names as
-// the original, so only the cluster UID tells them apart. Every server announces an Identity on each route, and closes the routes
-// of other clusters before it accepts a message from them. See docs/internals/decisions/0048-routes-name-their-cluster.md.
+// Package identity decides which NATS servers may be connected by routes. A restored cluster can have the same secret, token and
+// node names as the original, so only the cluster UID tells the two apart. Every server announces an Identity on each route, and
+// closes a route to another cluster before it accepts a message from that route. See
+// docs/internals/decisions/0048-routes-name-their-cluster.md.
 package identity
 
 import (
@@ -20,7 +21,7 @@ const (
 	Local       Kind = "local" // a route inside a node's process
 )
 
-// announcedFrom is the cluster version from which every member announces itself.
+// announcedFrom is the cluster version from which every member announces its Identity on its routes.
 const announcedFrom = 8
 
 // Identity is what a server knows of its cluster.
@@ -73,8 +74,8 @@ type Source interface {
 	// Announced returns the server's identity. A change takes effect at once, and other servers learn of it with the
 	// next change of the routes.
 	Announced() Identity
-	// Met is called with another server's identity before its route is checked, so that a server without a cluster can adopt that
-	// one.
+	// Met is called with another server's identity before the route to that server is checked. A server that belongs to no
+	// cluster yet can then adopt the other server's cluster.
 	Met(other Identity)
 }
 

@@ -1,5 +1,6 @@
-// Package largepage lets a reader of the feed decline the leader's large pages. A gateway then reads those events from its own
-// node, which has already received the values through the Raft log. A fan-out without subscribers skips them.
+// Package largepage lets a program that polls the leader for committed events ask it to withhold pages with large values. A
+// gateway then reads the withheld events from its own node, which has already received the values through the Raft log. A fan-out
+// without subscribers skips those events.
 package largepage
 
 import (
@@ -25,7 +26,8 @@ func Is(page *kvpb.FeedResponse) bool {
 	return size >= bytesMin
 }
 
-// Withhold turns a large page into an empty one that does not advance beyond the poll's position, if the poll has the Header.
+// Withhold removes the events from a large page if the poll's header asks for that (see Header). The empty page then ends at the
+// poll's own position, so the reader does not advance.
 func Withhold(page *kvpb.FeedResponse, poll *kvpb.FeedRequest, header map[string][]string) {
 	if slices.Contains(header[Header], "true") && Is(page) {
 		page.Events, page.Through = nil, poll.GetAfter()

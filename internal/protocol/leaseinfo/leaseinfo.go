@@ -13,8 +13,8 @@ const attemptsMax = 3
 // Call sends one request on api.SubjectLeaseInfo.
 type Call func(*kvpb.LeaseInfoRequest, *kvpb.LeaseInfoResponse) error
 
-// Read returns a lease. If keys is set, it includes the keys that the lease had at the revision of the response. If they need
-// several pages and have more than maxBytes, it fails with too_large.
+// Read returns a lease. If keys is set, the result includes the keys that the lease had at the revision of the response. Read
+// fails with too_large if those keys need several pages and have more than maxBytes in total.
 func Read(call Call, id int64, keys bool, maxBytes int) (*kvpb.LeaseInfoResponse, error) {
 	// The first request is one that nodes of all releases understand.
 	resp := &kvpb.LeaseInfoResponse{}

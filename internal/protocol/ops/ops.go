@@ -22,18 +22,18 @@ type Traits uint
 
 // An operation without traits is a read that any node answers.
 const (
-	Leader    Traits = 1 << iota // the leader answers it
-	Separate                     // it has subscriptions of its own: see package wire
-	Fanout                       // the watch fan-out answers it
-	Prefixed                     // its subject may be followed by a prefix or a node's name
-	Waits                        // it may wait, so nodes refuse it in a batch
-	Write                        // it may change the store, so clients repeat it only with a message id
-	Once                         // it has an effect but no message id, so clients do not repeat it
-	Quick                        // its reply is small and normally fast, so clients repeat it early
+	Leader    Traits = 1 << iota // the leader answers the operation
+	Separate                     // the operation has subscriptions of its own: see package wire
+	Fanout                       // the watch fan-out answers the operation
+	Prefixed                     // the subject may be followed by a key prefix or a node's name
+	Waits                        // the operation may wait, so nodes refuse it in a batch
+	Write                        // the operation may change the store, so clients repeat it only with a message id
+	Once                         // the operation has an effect but no message id, so clients do not repeat it
+	Quick                        // the reply is small and normally fast, so clients repeat the request early
 	Batched                      // clients combine concurrent requests into one message
 	EmptyBody                    // an empty body is an empty request in JSON
-	Reserved                     // nodes keep capacity for it that bulk traffic cannot take
-	Ordered                      // a connection's requests of all such operations take effect in the order of their arrival
+	Reserved                     // nodes keep capacity for the operation that bulk traffic cannot take
+	Ordered                      // one connection's requests for operations with this trait take effect in the order of their arrival
 )
 
 // Has reports whether t contains any of the given traits.

@@ -32,5 +32,6 @@ func End(revision int64) api.Position {
 	return api.End(revision)
 }
 
-// Future is after the events of any store. A poll of the feed from there reads nothing, and returns the store's revision.
+// Future is a position after the events of any store. A FeedRequest from this position reads no events, and returns the store's
+// revision.
 var Future = api.End(1 << 62)

@@ -13,20 +13,22 @@ import (
 )
 
 const (
-	// Quick is the shortest interval between attempts, so that a request which was lost with its leader costs only a fraction of
-	// a second. Slow is longer than the time for which a node holds a request while it waits for a leader.
+	// Quick and Slow are intervals between attempts. Quick is the shortest interval, so that a request which was lost in a
+	// leader's failure is delayed by only a fraction of a second. Slow is longer than the time for which a node holds a request
+	// while it waits for a leader.
 	Quick = 200 * time.Millisecond
 	Slow  = 2500 * time.Millisecond
 	// MinTimeout is the least time that a node gets for an attempt, unless the call ends sooner.
 	MinTimeout = 5 * time.Second
 	// Window is how long a write may be repeated after an attempt that may have taken effect. It leaves the last attempt 3 s to
-	// reach the log while its message id is certainly still remembered.
+	// reach the Raft log while the cluster certainly still remembers the write's message id, and so detects the duplicate.
 	Window = api.DedupMinMillis*time.Millisecond - 3*time.Second
 	// Never is later than any deadline, but small enough that adding to it does not overflow.
 	Never time.Duration = math.MaxInt64 / 2
 
-	// The pauses after refusals double, starting at FirstPause. They are limited to NoLeaderPause while there is no leader,
-	// because an election takes a fraction of a second, and otherwise to BusyPause, because a full queue needs longer.
+	// After a node has refused a request, the client pauses. The pauses double, starting at FirstPause. While there is no leader
+	// they are limited to NoLeaderPause, because an election takes a fraction of a second. Otherwise they are limited to
+	// BusyPause, because a full queue needs longer to drain.
 	FirstPause      = 5 * time.Millisecond
 	NoLeaderPause   = 80 * time.Millisecond
 	BusyPause       = time.Second
@@ -43,11 +45,12 @@ type Policy struct {
 	Interval, Longest time.Duration
 	// Wait is how long the server may hold the request on purpose, as for a lock or a long poll.
 	Wait time.Duration
-	// Write limits repeats to the Window.
+	// Write marks a write, which may be repeated only for the duration Window after an attempt that may have taken effect.
 	Write bool
 	// Once forbids a repeat after an attempt that may have taken effect.
 	Once bool
-	// Attempts, unless it is 0, limits the number of attempts. It also ends the repeats at the first refusal.
+	// Attempts, unless it is 0, limits the number of attempts. With such a limit, a request that a node has refused is not
+	// repeated.
 	Attempts int
 }
 
@@ -69,10 +72,10 @@ type Failure struct {
 	Kind       api.Kind
 	RetryAfter time.Duration
 	Unknown    bool // the attempt may have taken effect
-	Moved      bool // its connection broke
+	Moved      bool // the attempt's connection broke
 }
 
-// Action is what a call has to do next.
+// Action is what the owner of a Call has to do next.
 type Action int
 
 // The actions of a call.
@@ -92,27 +95,27 @@ type Step struct {
 	Lost    bool          // the newest attempt is overdue, although the connection works
 }
 
-// phase is the state of the newest attempt. Without an answer, it advances through the phases from sent to overdue. Two pings
-// tell a slow connection from a lost request.
+// phase is the state of a call's newest attempt. While there is no answer, the attempt advances through the phases from sent to
+// overdue. On the way, the client pings the server twice, to tell a slow connection from a lost request.
 type phase int
 
 const (
 	sent        phase = iota
 	uploading         // the first ping is in flight: the request may not have arrived
 	arrived           // the server has the request
-	downloading       // the second ping is in flight: the reply may be ahead of its pong
+	downloading       // the second ping is in flight: the reply may still arrive before the pong
 	overdue
 	refused
 )
 
 // Call decides when the attempts of one request are sent. All times are measured from the first attempt, which has the number 1.
-// The owner ends the call at its deadline, or at the first definite answer.
+// The code that sends the attempts ends the call at its deadline, or at the first definite answer.
 type Call struct {
 	policy   Policy
 	random   *rand.Rand
 	pauses   wait.Backoff
 	interval time.Duration
-	timeout  time.Duration // of the next attempt
+	timeout  time.Duration // the Request-Timeout of the next attempt
 	phase    phase
 	due      time.Duration // when the phase ends; Never while a ping is in flight
 	pinged   time.Duration // when the last Ping was returned
@@ -132,7 +135,7 @@ func Start(p Policy, seed uint64) *Call {
 	}
 }
 
-// Next returns what to do now. Call it again after every action and every input.
+// Next returns what to do now. Call it again after every action, and after every call of Pong, Failed or Inconclusive.
 func (c *Call) Next(now, deadline time.Duration) Step {
 	switch {
 	case len(c.open) == 0 && c.hopeless(now, deadline):
@@ -147,7 +150,7 @@ func (c *Call) Next(now, deadline time.Duration) Step {
 	switch {
 	case c.exhausted(), c.outlived(now) && now >= c.expires && lost:
 		return Step{Action: GiveUp, Lost: lost}
-	case c.outlived(now): // an open attempt can still be answered
+	case c.outlived(now): // an attempt that was already sent can still be answered
 		c.phase, c.due = arrived, max(now, c.expires)
 		return Step{Until: c.due, Lost: lost}
 	case c.tooLate(now, deadline):
@@ -183,7 +186,8 @@ func (c *Call) outlived(now time.Duration) bool {
 }
 
 // tooLate reports whether the answer to another attempt could miss the deadline. A node without a leader holds an attempt for
-// most of its timeout. A call that is known to have had no effect would then end with an unknown outcome.
+// most of the attempt's timeout. Sending one would then turn a call that is known to have had no effect into a call with an
+// unknown outcome.
 func (c *Call) tooLate(now, deadline time.Duration) bool {
 	if c.last.Kind == api.KindNoLeader && c.unknown == Never {
 		return deadline-now < min(2*Quick, now/4)
@@ -206,7 +210,7 @@ func (c *Call) Pong(now time.Duration) {
 // first may still be queued, because NATS libraries deliver pongs sooner than messages.
 func AfterPong(took time.Duration) time.Duration { return min(took, time.Second) }
 
-// Failed records the failure of an open attempt. Only a failure of the newest attempt leads to a repeat.
+// Failed records the failure of an attempt that was unanswered so far. Only a failure of the newest attempt leads to a repeat.
 func (c *Call) Failed(now time.Duration, attempt int, f Failure) {
 	if f.Unknown {
 		c.unknown = min(c.unknown, c.open[attempt])
@@ -237,20 +241,20 @@ func (c *Call) upTo(d time.Duration) time.Duration {
 	return time.Duration(c.random.Int64N(int64(max(d, 0)) + 1))
 }
 
-// Inconclusive records a reply that ends the repeats, although another open attempt may still bring a better one. Such a reply is
-// a success without its results, or a refusal that says nothing about the other attempts. The call sends no more attempts, and
-// gives up when no more replies can be expected.
+// Inconclusive records a reply that ends the repeats, although another unanswered attempt may still bring a better reply. Such a
+// reply is either a success without its results, or a refusal that says nothing about the other attempts. The call then sends no
+// more attempts, and gives up when no more replies can be expected.
 func (c *Call) Inconclusive(now time.Duration, attempt int) {
 	delete(c.open, attempt)
-	c.newest++ // no open attempt is the newest now, so no failure leads to a repeat
+	c.newest++ // no unanswered attempt is the newest now, so no failure leads to a repeat
 	c.policy.Attempts, c.phase, c.due = 1, arrived, now+Slow
 }
 
-// MayHaveTakenEffect reports whether an attempt is open, or has ended with an unknown outcome.
+// MayHaveTakenEffect reports whether any attempt is still unanswered, or has ended with an unknown outcome.
 func (c *Call) MayHaveTakenEffect() bool { return len(c.open) > 0 || c.unknown != Never }
 
 // UncertainSince returns the time of the oldest attempt that may have taken effect, or Never. It ignores the newest attempt while
-// that is open.
+// that attempt is unanswered.
 func (c *Call) UncertainSince() time.Duration {
 	oldest := c.unknown
 	for attempt, at := range c.open {

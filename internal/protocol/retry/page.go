@@ -28,7 +28,7 @@ func AfterTimeout(size int) int { return max(size/4, minPage) }
 type Page struct {
 	Bytes           int
 	Took, RoundTrip time.Duration
-	Busy            bool // the connection was busy meanwhile; otherwise the server took the time
+	Busy            bool // the connection was busy meanwhile; otherwise the delay was the server's
 }
 
 // NextSize returns the size of the following pages, given the current size.
@@ -44,8 +44,8 @@ func (p Page) NextSize(size int) int {
 	return max(next, size)
 }
 
-// Poll describes a long poll for a page. Package feed passes it in the context of the Go client's RequestMsgWithContext, so that
-// its polls get the client's retries and page sizes.
+// Poll describes a long poll for a page of events. Package feed passes a Poll in the context of the Go client's
+// RequestMsgWithContext, so that the client applies its retries and page sizes to that request.
 type Poll struct {
 	Wait     time.Duration // how long the server may keep the request
 	Interval time.Duration // how long after Wait the request counts as lost

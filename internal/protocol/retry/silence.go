@@ -3,16 +3,18 @@ package retry
 import "time"
 
 const (
-	// minSilence is how long a connection without latency may be silent before the client leaves it.
+	// minSilence is how long a connection without latency may be silent before the client abandons it.
 	minSilence = 900 * time.Millisecond
-	// longSilence bounds the wait for the only server, and for an upload that shows no progress.
+	// longSilence is how long the client keeps a silent connection if it knows no other server. It also limits the extra time
+	// that is allowed for an upload of large requests that shows no progress.
 	longSilence = 30 * time.Second
-	// slowestUpload is the rate, in bytes per second, that such an upload is assumed to have.
+	// slowestUpload is the rate, in bytes per second, that is assumed for an upload of large requests that shows no progress.
 	slowestUpload = 32 << 10
 	maxDoublings  = 5
 )
 
-// Greeting is the result of a probe: a second connection to the address of a silent connection. It says which server answered.
+// Greeting says which server answered a probe. A probe is a second connection that the client opens to the address of a silent
+// connection.
 type Greeting int
 
 // The results of a probe.
@@ -37,7 +39,8 @@ func (s Silence) scaled(d time.Duration) time.Duration { return d << min(s.Inter
 
 func (s Silence) allowed() time.Duration { return s.scaled(minSilence + 4*s.RoundTrip) }
 
-// Probe reports whether the client should now probe the address. That happens early, so that the probe does not delay a failover.
+// Probe reports whether the client should now open a second connection to the silent connection's address, to see which server
+// answers. It does so early, so that the probe does not delay a failover.
 func (s Silence) Probe() bool {
 	return s.Greeting == Nobody && (s.Uploading > 0 || s.OnlyAddress) && s.For >= s.allowed()/3
 }

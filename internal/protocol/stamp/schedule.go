@@ -2,36 +2,37 @@ package stamp
 
 import "time"
 
-// Schedule decides which floor a leader announces, and which message ids it may evict. An id passes two stages:
+// Schedule decides which id floor (see Stamp.Floor) a leader announces, and which message ids the leader may evict from the ids
+// that the store remembers for deduplication. A message id passes two stages:
 //
 //	applied --- 12 s ---> below the floor --- 8 s of this leadership ---> may be evicted
 //
-// The first stage is the time in which clients repeat a write, so a floor is valid for every attempt that is sent
-// after it was announced. The second gives those attempts the time to arrive. It takes 3 s while the window is short
-// of room. These times are for a Retention of 15 s, and scale with it.
+// The first stage is the time in which clients repeat a write, so a floor is valid for every attempt that is sent after the floor
+// was announced. The second stage gives those attempts the time to arrive. It takes only 3 s while the store is short of room for
+// message ids. These times are for a Retention of 15 s, and scale with it.
 //
-// Every node measures from when it applied an id, and counts only the time in which it ran. So a restart, a pause
-// or a new leader can only make both stages longer.
+// Every node measures from the time when it applied a message id, and counts only the time in which it was running. So a restart,
+// a pause or a new leader can only make both stages longer.
 type Schedule struct {
-	// Retention is how long a message id is remembered at least.
+	// Retention is the minimum time for which the store remembers a write's message id.
 	Retention time.Duration
 
-	last, running      time.Duration // the last reading of the clock, and the time without pauses
+	last, running      time.Duration // the last reading of the clock, and the time for which the node has run without being paused
 	applied, announced history
 }
 
-// Observation is a node's situation at one time.
+// Observation is a node's state at one time, as input for Schedule.Observe.
 type Observation struct {
-	Now     time.Duration // of a monotonic clock, read after IDs
-	IDs     uint64        // how many message ids the state has ever had
-	Serving bool          // the node is a leader that serves
-	Crowded bool          // the window is short of room
+	Now     time.Duration // the time of a monotonic clock, read after IDs
+	IDs     uint64        // how many message ids the store has recorded since its creation
+	Serving bool          // the node is the leader, and serves requests
+	Crowded bool          // the store is short of room for further message ids
 }
 
-// Interval is how often nodes ask for the floor. Observe must be called at least as often.
+// Interval is how often nodes ask the leader for the id floor (see Stamp.Floor). Observe must be called at least as often.
 func (s *Schedule) Interval() time.Duration { return s.Retention / 15 }
 
-// Observe returns the floor, and how many of the store's first ids may be evicted.
+// Observe returns the id floor to announce (see Stamp.Floor), and how many of the store's oldest message ids may be evicted.
 func (s *Schedule) Observe(o Observation) (floor, evictable uint64) {
 	unit := s.Interval()
 	s.last, s.running = o.Now, s.running+min(o.Now-s.last, 2*unit)
@@ -57,7 +58,7 @@ type sample struct {
 	value uint64
 }
 
-// add appends a value, and drops the samples that at no longer needs for times from now-span on.
+// add appends a sample, and drops the samples that the method at no longer needs for times from now-span on.
 func (h *history) add(now time.Duration, value uint64, span time.Duration) {
 	*h = append(*h, sample{now, value})
 	for len(*h) > 1 && (*h)[1].time <= now-span {

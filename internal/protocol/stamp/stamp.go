@@ -1,9 +1,10 @@
-// Package stamp records what was known when a request was sent, so that a copy which arrives late can be refused. It has no I/O
-// and reads no clock. See docs/internals/decisions/0047-stamps.md.
+// Package stamp records what was known when a request was sent, so that a copy of the request that arrives late can be refused.
+// The package has no I/O and reads no clock. See docs/internals/decisions/0047-stamps.md.
 //
-// The store numbers its message ids from 1, and remembers those from its oldest one on. A floor is a number that no
-// earlier copy of a write can be below. If the oldest remembered id is above a write's floor, and the write's own id
-// is not found, the store cannot tell whether it has applied the write, and refuses it.
+// The store detects a repeated write by its message id. It numbers the message ids that it records from 1, and forgets the oldest
+// first. A write carries an id floor: if an earlier copy of the write was applied, then its message id has at least that number.
+// Suppose that the store does not find a write's message id, and has forgotten ids at or above the write's floor. It then cannot
+// tell whether it has applied the write, and refuses it.
 package stamp
 
 import (
@@ -12,14 +13,16 @@ import (
 	"strings"
 )
 
-// Header carries a Stamp when a node passes a request on. A client that sets it can only make its request older.
+// Header carries a Stamp when a node forwards a request. A client that sets this header itself can only make its request look
+// older.
 const Header = "Request-Stamp"
 
 // Stamp is what a node knew when it read a request from its client. A field that is 0 is unknown, and is not checked.
 type Stamp struct {
-	// Floor is the id floor that the node had from its leader.
+	// Floor is the id floor that the node had received from its leader. The store numbers the message ids of the writes that it
+	// applies, and no earlier copy of this request can have a number below Floor.
 	Floor uint64
-	// AuthRevision is the revision of users and roles that all connections of the node complied with.
+	// AuthRevision is the revision of users and roles that the node had enforced on all of its connections.
 	AuthRevision uint64
 }
 
@@ -42,7 +45,7 @@ func number(text string) uint64 {
 	return n
 }
 
-// Oldest returns the lower known value of each field.
+// Oldest combines two stamps. For each field it takes the lower value, ignoring a value of 0, which is unknown.
 func (s Stamp) Oldest(other Stamp) Stamp {
 	lower := func(a, b uint64) uint64 {
 		if a == 0 || b == 0 {
@@ -53,16 +56,18 @@ func (s Stamp) Oldest(other Stamp) Stamp {
 	return Stamp{lower(s.Floor, other.Floor), lower(s.AuthRevision, other.AuthRevision)}
 }
 
-// uidLength is how much of a cluster's UID a client's floor has.
+// uidLength is how many characters of the cluster's UID ForClient includes.
 const uidLength = 8
 
-// ForClient returns a floor as clients get it. It names the cluster, since its number means nothing in another.
+// ForClient formats an id floor (see Stamp.Floor) for clients. The text includes the start of the cluster's UID, because the
+// number means nothing in another cluster.
 func ForClient(uid string, floor uint64) string {
 	return uid[:min(len(uid), uidLength)] + "." + strconv.FormatUint(floor, 10)
 }
 
-// FromClient parses the floor in a client's request. For the floor of another cluster it returns a number above all ids, so that
-// the request is refused. Text that is not a floor, such as api.NoIDFloor, stands for the first id of the store.
+// FromClient parses the id floor (see Stamp.Floor) in a client's request. For a floor from another cluster it returns a number
+// above all message ids, so that the request is refused. Text that is not a floor, such as api.NoIDFloor, stands for the store's
+// first message id.
 func FromClient(uid, text string) uint64 {
 	cluster, floor, found := strings.Cut(text, ".")
 	switch {

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// The range of election timeouts. The shortest spans two heartbeats of a leader that has the default.
+// The allowed range of election timeouts. The shortest timeout covers two heartbeats of a leader that has the default timeout.
 const (
 	minElection = 500 * time.Millisecond
 	maxElection = time.Minute

@@ -17,14 +17,14 @@ type Scale time.Duration
 // Election is how long a follower goes without hearing from its leader before it calls an election.
 func (s Scale) Election() time.Duration { return cmp.Or(time.Duration(s), DefaultElection) }
 
-// Heartbeat is the interval of a leader's heartbeats. It does not grow beyond its default, so a leader
-// with a longer election timeout keeps followers that still have the default.
+// Heartbeat is the interval of a leader's heartbeats. It does not grow beyond its default, so followers that still have the
+// default election timeout do not call an election against a leader with a longer timeout.
 func (s Scale) Heartbeat() time.Duration { return min(s.Election(), DefaultElection) / 4 }
 
 // QuorumSilence plus the measured round trip is how long a leader accepts writes without hearing from a quorum.
 func (s Scale) QuorumSilence() time.Duration { return s.Election() / 2 }
 
-// DiskStall is how long a sync may take on a leader whose followers' disks are much faster.
+// DiskStall is how long a disk sync may take on a leader whose followers' disks are much faster.
 func (s Scale) DiskStall() time.Duration { return s.Election() }
 
 // LeaderWait is how long a request waits while no leader is known.
@@ -33,19 +33,19 @@ func (s Scale) LeaderWait() time.Duration { return 2 * s.Election() }
 // Request is how long a request may wait for its quorum. After that, the outcome of a write is unknown.
 func (s Scale) Request() time.Duration { return 5*time.Second + 2*s.Election() }
 
-// Lag plus twice the quorum's latency is how long a confirmed read may wait for a node's state
-// before further reads go to other nodes.
+// Lag plus twice the quorum's latency is how long a read that a quorum has confirmed may wait for the node to apply the log.
+// After that, further reads go to other nodes.
 func (s Scale) Lag() time.Duration { return s.Election() * 3 / 10 }
 
-// patient is the unit of the timeouts below: the election timeout, but at least its default. These timeouts do not delay a
-// failover, so they need not shrink with it.
+// patient returns the base unit of the timeouts that do not delay a failover: the election timeout, but at least DefaultElection.
+// Those timeouts need not shrink with a shorter election timeout.
 func (s Scale) patient() time.Duration { return max(s.Election(), DefaultElection) }
 
 // Reply is how long a request may take if its client has not sent a timeout.
 func (s Scale) Reply() time.Duration { return 4 * s.patient() }
 
-// SlowReply is Reply for a slow quorum, which needs latency for a sync and a round trip. A write can take three times that
-// latency. The result is at most Request, unless Reply is longer.
+// SlowReply is like Reply, for a slow quorum. latency is the time that the quorum needs for a disk sync and a round trip, and a
+// write can take three times that long. The result is at most Request, unless Reply is longer.
 func (s Scale) SlowReply(latency time.Duration) time.Duration {
 	return max(s.Reply(), min(4*latency, s.Request()))
 }
@@ -59,15 +59,16 @@ func (s Scale) PeerCall() time.Duration { return s.patient() }
 // Handshake bounds the TLS handshake of a connection, and again its login.
 func (s Scale) Handshake() time.Duration { return 10 * s.patient() }
 
-// RoutePing is how long the answer to a route's ping or to a probe may take. Most broken routes fail at once. The others must be
-// replaced before TCP's retransmissions have backed off to long intervals.
+// RoutePing is how long the answer to a NATS route's ping or to a probe may take. Most broken routes fail at once. A route that
+// only hangs must be replaced before TCP's retransmissions have backed off to long intervals.
 func (s Scale) RoutePing() time.Duration { return 4 * s.patient() }
 
 // RouteWrite is how long a write to a route's socket may block.
 func (s Scale) RouteWrite() time.Duration { return 5 * s.patient() }
 
-// RouteQueue bounds the log entries or snapshot data in flight on a link, as the time that their transfer takes. It must be above
-// the round-trip time to use the full bandwidth, and below RoutePing, because pings wait behind that data.
+// RouteQueue limits the log entries or snapshot data in flight on a link between two nodes. The limit is expressed as the time
+// that their transfer takes. It must be above the round-trip time to use the full bandwidth, and below RoutePing, because pings
+// wait behind that data.
 func (s Scale) RouteQueue() time.Duration { return s.patient() * 3 / 2 }
 
 // SnapshotIdle is how long the other side of a snapshot transfer may be silent.
@@ -83,8 +84,8 @@ func (s Scale) PartitionTick() time.Duration { return s.patient() / 4 }
 // AuthBarrier is how long an unreachable member delays events after authentication is enabled.
 func (s Scale) AuthBarrier() time.Duration { return 3 * s.patient() }
 
-// Pause is how long a node must have been suspended before it distrusts the requests in its sockets. It then distrusts them for
-// the same time.
+// Pause is how long a node's process must have been suspended before the node treats the requests that wait in its sockets as
+// possibly outdated. It then does so for the same length of time.
 func (s Scale) Pause() time.Duration { return 3 * s.patient() }
 
 // Survey is how long a gateway waits for the status of one node.
@@ -93,7 +94,7 @@ func (s Scale) Survey() time.Duration { return s.patient() * 3 / 2 }
 // LeaderCheck is the interval at which a gateway checks for a leader, for the streams that require one.
 func (s Scale) LeaderCheck() time.Duration { return s.patient() }
 
-// Stop bounds each step of a graceful stop: leaving the cluster, and handing over.
+// Stop bounds each step of a graceful stop: leaving the cluster, and handing over to other nodes.
 func (s Scale) Stop() time.Duration { return 5 * s.patient() }
 
 // Outage is how long a node must be without a leader to conclude that no election will succeed.

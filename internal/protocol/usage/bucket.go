@@ -2,8 +2,8 @@ package usage
 
 import "time"
 
-// Bucket is a token bucket whose capacity is one second of its rate. It can go into debt, so a write above that capacity is
-// allowed too, and delays the following writes.
+// Bucket is a token bucket that holds at most one second's worth of tokens. Its balance can become negative, so a write that
+// needs more tokens than that is allowed too, and delays the following writes.
 type Bucket struct {
 	rate, tokens float64 // a rate of 0 is no limit
 	at           time.Time

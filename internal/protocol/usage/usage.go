@@ -18,13 +18,14 @@ import (
 const (
 	// Interval is the time over which rates are measured, and between the reports of a gateway.
 	Interval = time.Second
-	// RowsMax bounds the users and the connections of a response; RowsDefault is their number without a limit.
+	// RowsMax bounds the number of users and of connections in a ClientsResponse. RowsDefault applies if the request sets no
+	// limit.
 	RowsMax, RowsDefault = 1000, 100
 	// GatewayRowsMax bounds each list in the report of a gateway.
 	GatewayRowsMax = 200
 	// TextBytesMax bounds each text in a report.
 	TextBytesMax = api.MaxUserNameBytes
-	// GatewaySuffix ends the id of a gateway. The name of a node has no dot.
+	// GatewaySuffix ends the id of a gateway. That id cannot be mistaken for the name of a node, which has no dot.
 	GatewaySuffix = ".etcd"
 	// ConsumerSuffix follows the name of a node in the id of a durable consumer.
 	ConsumerSuffix = ".kv"

@@ -40,8 +40,8 @@ func (e *FormatError) Error() string {
 }
 
 // Open returns the contents of r, decompressed if it is gzip. For other compression formats and for archives, the error is a
-// *FormatError. own is given the first bytes of the contents. If it recognizes them as the caller's own format, they are never
-// treated as an archive.
+// *FormatError. The callback own gets the first bytes of the contents. If it returns true because they are the caller's own
+// format, the contents are never treated as an archive.
 func Open(r io.Reader, own func(header []byte) bool) (contents io.Reader, compressed bool, err error) {
 	b := bufio.NewReader(r)
 	header, _ := b.Peek(headerBytes) // a read error recurs when the contents are read

@@ -1,9 +1,9 @@
 // Package descriptors keeps client connections from taking the file descriptors that a node's store needs.
 //
-// The store has an open file for each table, so no fixed number of descriptors is enough for it. A node also has several
-// listeners, so none of them can count all connections. But a new file always gets the lowest free descriptor, so the number of a
-// connection's descriptor bounds how many are still free. Refusing connections with high numbers leaves the highest descriptors
-// to the store.
+// The store has an open file for each of Badger's tables, so no fixed number of descriptors is enough for it. A node also has
+// several listeners, so no listener can count all connections. But a new file always gets the lowest free descriptor, so the
+// number of a new connection's descriptor shows how many descriptors can still be free. Refusing connections with high numbers
+// leaves the highest descriptors to the store.
 package descriptors
 
 import (
@@ -14,15 +14,15 @@ import (
 	"time"
 )
 
-// A sixteenth of the limit, at most keptMax, is kept for the store.
+// A sixteenth of the open file limit, but at most keptMax descriptors, is kept for the store.
 const (
 	keptPart = 16
 	keptMax  = 4096
 )
 
-// Free returns an upper bound for the descriptors that were left for clients after conn was accepted. It is negative if conn took
-// one of the store's descriptors. The last reserve of the clients' descriptors are for clients that have few connections. For a
-// connection without a descriptor, free is math.MaxInt32.
+// Free returns in free an upper bound for the file descriptors that remain for clients after conn was accepted. free is negative
+// if conn took a descriptor that is kept for the store, and math.MaxInt32 if conn has no descriptor. reserve is how many of the
+// clients' descriptors are set aside for clients that have few connections.
 func Free(conn net.Conn) (free, reserve int) {
 	var limit syscall.Rlimit
 	fd, ok := number(conn)
@@ -46,8 +46,8 @@ func number(conn net.Conn) (fd int, ok bool) {
 	return fd, err == nil
 }
 
-// Limit returns a listener that closes the connections that would take from the reserve, and logs
-// that once a minute. Only one goroutine may call its Accept.
+// Limit returns a listener that closes a new connection if fewer descriptors remain than the reserve that Free returns. It logs
+// such refusals once a minute. Only one goroutine may call its Accept.
 func Limit(l net.Listener, log *slog.Logger) net.Listener { return &listener{Listener: l, log: log} }
 
 type listener struct {

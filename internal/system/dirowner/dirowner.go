@@ -12,8 +12,8 @@ import (
 	"syscall"
 )
 
-// Explain adds the program's user, the owner and the remedy to err if it denies access to dir, to a
-// file in it, or to a directory above it. It returns any other error unchanged, including nil.
+// Explain extends an error that denies access to dir, to a file in dir, or to a directory above dir. It adds the program's user,
+// the file's owner and a remedy. Any other error, including nil, is returned unchanged.
 func Explain(dir string, err error) error { return explain(dir, err, os.Geteuid()) }
 
 func explain(dir string, err error, user int) error {
@@ -50,7 +50,7 @@ func deniedPath(dir string, err error) string {
 	if denied, ok := errors.AsType[*fs.PathError](err); ok && errors.Is(denied, fs.ErrPermission) {
 		return denied.Path
 	}
-	// Badger keeps only the text of most errors.
+	// Badger's errors mostly keep only the text of their cause, so search that text.
 	pattern, invalid := regexp.Compile(` (` + regexp.QuoteMeta(filepath.Clean(dir)) + `(/\S*)?): permission denied`)
 	if invalid != nil { // dir is not UTF-8
 		return ""

@@ -1,7 +1,7 @@
 // Package freeport reserves TCP ports of 127.0.0.1 for processes that will listen on them later.
 //
-// The reservation is the UDP port of the same number: it needs no file, and ends with its process at
-// the latest. Only programs that use this package respect it.
+// A TCP port is reserved by binding the UDP port of the same number. Such a reservation needs no file, and ends with its process
+// at the latest. Only programs that use this package respect it.
 package freeport
 
 import (

@@ -15,7 +15,7 @@ type hierarchy struct{ controller, fstype, file string }
 
 var hierarchies = []hierarchy{
 	{"", "cgroup2", "memory.max"},
-	{"", "cgroup2", "memory.high"}, // above it, the kernel throttles the process
+	{"", "cgroup2", "memory.high"}, // above this limit, the kernel throttles the process
 	{"memory", "cgroup", "memory.limit_in_bytes"},
 }
 
@@ -46,8 +46,8 @@ func MachineBytes(root fs.FS) uint64 {
 	return kilobytes << 10
 }
 
-// noLimitBytes is the value from which a limit counts as none. Version 1 of control groups reports no limit as an even larger
-// number.
+// noLimitBytes is the threshold at or above which a memory limit counts as no limit. Version 1 of control groups reports an
+// unlimited group with an even larger number.
 const noLimitBytes = 1 << 60
 
 // folders returns the directories of the process's control group and of its ancestors, as far as they are mounted.
@@ -61,8 +61,8 @@ func (h hierarchy) folders(groups, mounts string) (folders []string) {
 		if !found {
 			continue
 		}
-		// The mount shows the groups below top. A container's group may have the path by which the host knows it, which is not
-		// below top. That group is then the mount point itself.
+		// The mount shows the control groups below the path top. In a container, the process's group may be listed with its path
+		// on the host, which is not below top. The group's directory is then the mount point itself.
 		inside, below := strings.CutPrefix(group, strings.TrimSuffix(top, "/"))
 		if !below {
 			inside = ""

@@ -20,7 +20,8 @@ func (n Node) Identity(founders []Node) []string {
 	return []string{"--name", n.Name, "--peers", strings.Join(peers, ","), "--data-dir", n.DataDir}
 }
 
-// Args returns the flags of a node that has the founders in --peers, and the other members in --routes.
+// Args returns the flags of a node. The nodes that bootstrap the cluster (founders) go in --peers, and the other members in
+// --routes.
 func (n Node) Args(founders, members []Node) []string {
 	return slices.Concat(n.Identity(founders), n.listeners(), []string{"--routes", routes(members, n.Name), "--secret-file", n.SecretFile})
 }

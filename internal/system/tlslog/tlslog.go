@@ -1,5 +1,5 @@
-// Package tlslog logs failed TLS handshakes with their cause. Anybody who reaches a listener can
-// cause them, so it limits their rate.
+// Package tlslog logs failed TLS handshakes with their cause. Anybody who can reach a listener can make handshakes fail, so the
+// package limits the rate of its log lines.
 package tlslog
 
 import (
@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// In each window, a host and cause is logged once, and at most linesMax lines in all.
+	// In each time window, each combination of host and cause is logged once, and at most linesMax lines are logged in all.
 	window   = time.Minute
 	linesMax = 20
 	// causeBytesMax truncates a cause, which can quote the peer's certificate.
@@ -24,9 +24,9 @@ type Log struct {
 	log *slog.Logger
 
 	mu         sync.Mutex
-	start      time.Time       // of the window
-	logged     map[string]bool // in the window
-	suppressed int             // since the last line
+	start      time.Time       // when the current time window began
+	logged     map[string]bool // the hosts and causes that were logged in the current time window
+	suppressed int             // the failures that were not logged since the last line
 }
 
 // New returns the log of the named listener.
@@ -35,7 +35,7 @@ func New(log *slog.Logger, listener string) *Log {
 }
 
 var (
-	// digits matches the ports and times by which repetitions of a cause differ.
+	// digits matches the ports and times in an error text, which are ignored when two causes are compared.
 	digits = regexp.MustCompile(`[0-9]+`)
 	// httpLine is how net/http reports a failed handshake.
 	httpLine = regexp.MustCompile(`(?s)TLS handshake error from (\S+): (.*)`)

@@ -51,15 +51,16 @@ func (u *upload) Commit() error {
 	return nil
 }
 
-// create asks the server to create the object. It also succeeds if the object was created in spite of an error: the SDK repeats a
-// request whose response was lost, and the server refuses the repetition.
+// create asks the server to create the object. It also succeeds if the request returned an error although the object was created.
+// That happens when a response is lost: the SDK repeats the request, and the server refuses the repetition.
 func (u *upload) create(body *payload) error {
 	s := u.store
 	conditional := !s.unconditional.Load()
 	err := u.complete(body, conditional)
 	if conditional && refusalOf(err).isNotImplemented() {
 		err = u.complete(body, false)
-		// Some servers have conditions only for uploads in one request.
+		// Some servers support conditional writes only for single-request uploads, so a multipart upload says nothing about that
+		// support.
 		if err == nil && len(u.parts) == 0 {
 			s.unconditional.Store(true)
 		}
@@ -68,7 +69,8 @@ func (u *upload) create(body *payload) error {
 		return nil
 	}
 	ctx := u.ctx
-	if isOutage(err) { // keep the check short, because the caller waits out the outage
+	// Keep the check for the object short, because the caller retries during the outage.
+	if isOutage(err) {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, cleanupTimeout)
 		defer cancel()
@@ -93,7 +95,7 @@ func (u *upload) confirm() error {
 	}
 }
 
-// find checks as much of the object as the credentials allow.
+// find checks that the uploaded object exists and has this upload's token and size, as far as the credentials allow.
 func (u *upload) find() error {
 	stored, err := u.store.head(u.ctx, u.name)
 	switch refused := refusalOf(err); {
@@ -122,8 +124,8 @@ func (u *upload) findInListing() error {
 	return errNotStored
 }
 
-// probeConditions repeats the request that has just created the object, and warns unless the server
-// refuses it. A server that ignores the condition stores the same bytes again.
+// probeConditions tests whether the server supports conditional writes. It repeats the request that has just created the object,
+// and logs a warning unless the server refuses it. A server that ignores If-None-Match just stores the same bytes again.
 func (u *upload) probeConditions() {
 	s := u.store
 	if s.unconditional.Load() || u.complete(newPayload(u.filling), true) == nil {

@@ -25,8 +25,8 @@ const (
 	kmsKeyVariable     = "AWS_S3_SSE_KMS_KEY_ID"
 )
 
-// defaultRegion signs the first request if no region is configured. A bucket in another region
-// names that in its refusal.
+// defaultRegion is used to sign the first request if no region is configured. If the bucket is in another region, the server's
+// error response names that region.
 const defaultRegion = "us-east-1"
 
 // loadConfig reads the environment and the files in ~/.aws. It does not fetch credentials.
@@ -64,13 +64,14 @@ func (s *Store) configure(ctx context.Context) error {
 	s.region.Store(&cfg.Region)
 	s.api = awss3.NewFromConfig(cfg, func(o *awss3.Options) {
 		err = setAddressing(o)
-		o.Credentials = s.credentials // without the SDK's cache, which would keep refused ones
+		o.Credentials = s.credentials // bypasses the SDK's cache, which would keep credentials that the server has refused
 		o.HTTPClient = regionObserver{HTTPClient: wholeDocuments{cfg.HTTPClient}, region: &s.region}
 		signer := portableSigner{HTTPSignerV4: o.HTTPSignerV4}
 		if o.BaseEndpoint != nil {
 			// The region is not part of the host name, and may have characters that the SDK refuses.
 			signer.region, o.Region = &s.region, defaultRegion
-			// These settings choose among AWS's endpoints. The SDK refuses them beside an explicit one.
+			// The FIPS and dual-stack settings choose among AWS's own endpoints. The SDK refuses them together with an explicit
+			// endpoint.
 			o.EndpointOptions.UseFIPSEndpoint = aws.FIPSEndpointStateDisabled
 			o.EndpointOptions.UseDualStackEndpoint = aws.DualStackEndpointStateDisabled
 		}
@@ -95,8 +96,9 @@ func setAddressing(o *awss3.Options) error {
 		if endpoint.Scheme == "https" && endpoint.Host == "s3.amazonaws.com" && strings.Trim(endpoint.Path, "/") == "" {
 			o.BaseEndpoint = nil // the global name stands for the endpoint of the bucket's region
 		} else {
-			// Private servers rarely have a wildcard DNS name. Alibaba Cloud, and AWS's endpoints for
-			// FIPS and for acceleration, have no path style.
+			// Put the bucket in the URL's path, because private servers rarely have a wildcard DNS name. The exceptions are
+			// Alibaba Cloud, which does not support path-style URLs, and AWS, whose endpoints for FIPS and for transfer
+			// acceleration do not.
 			o.UsePathStyle = !isAmazonS3(*o.BaseEndpoint) && !strings.HasSuffix(endpoint.Hostname(), ".aliyuncs.com")
 		}
 	}
@@ -119,7 +121,7 @@ func isAmazonS3(endpoint string) bool {
 	return err == nil && amazonS3Pattern.MatchString(u.Hostname()) && !strings.Contains(u.Hostname(), ".elb.")
 }
 
-// encryption is the server-side encryption that uploads ask for. Zero leaves it to the bucket.
+// encryption is the server-side encryption that uploads ask for. With the zero value, the bucket's default applies.
 type encryption struct {
 	algorithm types.ServerSideEncryption
 	kmsKey    *string

@@ -21,7 +21,7 @@ import (
 const (
 	// renewBefore is how long before their expiry temporary credentials are renewed.
 	renewBefore = time.Minute
-	// rereadAfter is how long keys from a file are used before it is read again.
+	// rereadAfter is how long access keys from a credentials file are used before the file is read again.
 	rereadAfter = time.Second
 )
 
@@ -36,8 +36,8 @@ func (e credentialsError) Error() string {
 // RetryableError tells the SDK not to repeat the request. The credential sources have retried already.
 func (credentialsError) RetryableError() bool { return false }
 
-// provider is the SDK's credential chain, for a process that runs for months: it follows changes
-// of the credentials file, and fetches new credentials after a refusal.
+// provider wraps the SDK's credential chain for a process that runs for months. It notices changes of the credentials file, and
+// fetches new credentials after the server has refused a request.
 type provider struct {
 	mu       sync.Mutex
 	source   aws.CredentialsProvider // nil: load the configuration again
@@ -93,12 +93,12 @@ func loadSource(ctx context.Context) (aws.CredentialsProvider, error) {
 		// The SDK's chain requires a role, but MinIO can take the permissions from the token.
 		return cached(stscreds.NewWebIdentityRoleProvider(tokens, "", stscreds.IdentityTokenFile(tokenFile))), nil
 	}
-	// The SDK creates the chain's STS clients before it reads AWS_ENDPOINT_URL, so they would send
-	// a private server's token to AWS.
+	// Give the credential chain STS clients with the right endpoint. The SDK creates its own clients before it reads
+	// AWS_ENDPOINT_URL, so they would send a private server's token to AWS.
 	cfg, err = loadConfig(ctx,
 		config.WithWebIdentityRoleCredentialOptions(func(o *stscreds.WebIdentityRoleOptions) { o.Client = tokens }),
 		config.WithAssumeRoleCredentialOptions(func(o *stscreds.AssumeRoleOptions) {
-			signing, ok := o.Client.(*sts.Client) // it has the credentials of the source profile
+			signing, ok := o.Client.(*sts.Client) // this client has the credentials of the source profile
 			if ok {
 				o.Client = sts.New(signing.Options(), func(o *sts.Options) { o.BaseEndpoint = tokens.Options().BaseEndpoint })
 			}
@@ -118,7 +118,7 @@ func loadSource(ctx context.Context) (aws.CredentialsProvider, error) {
 	return cfg.Credentials, nil
 }
 
-// newSTSClient returns the client that exchanges web identities.
+// newSTSClient returns the STS client that exchanges web identity tokens for temporary credentials.
 func newSTSClient(cfg aws.Config) *sts.Client {
 	return sts.NewFromConfig(cfg, func(o *sts.Options) {
 		// Unlike MinIO and Ceph, Amazon S3 does not serve STS at its own endpoint, which AWS_ENDPOINT_URL may name.
@@ -126,7 +126,7 @@ func newSTSClient(cfg aws.Config) *sts.Client {
 			o.BaseEndpoint = nil
 		}
 		if o.BaseEndpoint != nil {
-			o.Region = defaultRegion // the request is not signed, and the SDK refuses some names
+			o.Region = defaultRegion // the request is not signed, and the SDK refuses some region names
 		}
 	})
 }

@@ -37,7 +37,8 @@ func (s *Store) openFailed(ctx context.Context, name string, err error) error {
 	code := refusalOf(err).code
 	unreadable := code == "InvalidObjectState" || strings.HasPrefix(code, "KMS.")
 	if code == "AccessDenied" {
-		// With the permission to list only a prefix, servers deny requests for missing objects too.
+		// If the credentials may list only a prefix, servers answer AccessDenied for missing objects too. A listing tells the
+		// cases apart.
 		listed, listErr := s.isListed(ctx, name)
 		if listErr == nil && !listed {
 			return fmt.Errorf("%s: %w", s.Path(name), fs.ErrNotExist)
@@ -77,7 +78,7 @@ func (d *download) Read(p []byte) (n int, err error) {
 	return 0, err
 }
 
-// tryRead first requests the rest of the object if the last read has failed.
+// tryRead reads from the object's body. If the previous read has failed, it first requests the rest of the object again.
 func (d *download) tryRead(p []byte) (int, error) {
 	if d.broken {
 		s := d.store

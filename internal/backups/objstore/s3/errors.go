@@ -51,7 +51,7 @@ func (s *Store) failed(ctx context.Context, name string, err error) error {
 	case r.status == http.StatusPreconditionFailed:
 		return s.errExists(name)
 	case r.status == http.StatusBadRequest, r.status == http.StatusUnauthorized, r.status == http.StatusForbidden:
-		s.credentials.expire() // they may have been renewed
+		s.credentials.expire() // the credentials may have been renewed, so load them again
 	}
 	missing, ok := errors.AsType[credentialsError](err)
 	switch {

@@ -19,8 +19,8 @@ const (
 	lockBytesMax = 1024
 	lockTTLMax   = 30 * time.Second
 	lockPollMin  = 10 * time.Millisecond
-	// lockStaleAfter is the age at which a lock is ignored without waiting. A write-once bucket
-	// keeps the object. The age compares two clocks, so it is far above lockTTLMax.
+	// lockStaleAfter is the age at which a lock object is ignored without waiting, since a write-once bucket keeps the object.
+	// The age compares the server's clock with the local one, so this limit is far above lockTTLMax.
 	lockStaleAfter = time.Hour
 )
 
@@ -31,9 +31,8 @@ type lease struct {
 	TTLMillis int64  `json:"ttl_millis"`
 }
 
-// Lock implements objstore.Store. S3 has no locks, so the result is not exclusive: Lock fails only
-// while a writer of release 0.4.0 runs. The caller relies on conditional writes instead, so its
-// next upload checks that the server has them.
+// Lock implements objstore.Store. S3 has no locks, so the returned lock is not exclusive: Lock fails only while a writer of
+// release 0.4.0 runs. The caller relies on conditional writes instead, so the next upload tests whether the server supports them.
 func (s *Store) Lock(ctx context.Context) (objstore.Lock, error) {
 	if err := s.awaitOldWriter(ctx); err != nil {
 		return nil, err
@@ -67,12 +66,12 @@ func (s *Store) awaitOldWriter(ctx context.Context) error {
 			return fmt.Errorf("%s: %w", s.Path(""), objstore.ErrLocked)
 		}
 	}
-	_ = s.Remove(ctx, lockName) // if it stays, the next start waits again
+	_ = s.Remove(ctx, lockName) // if the lock object stays, the next start waits again
 	return nil
 }
 
-// readLease returns nil unless there is a lock object that may be in use. It returns the zero lease
-// if that is malformed.
+// readLease returns the content of the lock object, or nil if there is no lock object that may be in use. It returns the zero
+// lease if the content is malformed.
 func (s *Store) readLease(ctx context.Context) (*lease, error) {
 	body, err := s.open(ctx, lockName)
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, objstore.ErrUnreadable) {

@@ -15,7 +15,7 @@ import (
 	"github.com/kvorum/kvorum/internal/input/textfile"
 )
 
-// adaptEnvironment rewrites variables of this process, because the SDK has no options for them.
+// adaptEnvironment rewrites some AWS environment variables of this process, because the SDK has no options to override them.
 func adaptEnvironment() (err error) {
 	// Unset empty variables. The SDK would let them override the endpoint in a profile's services section, and connect to AWS.
 	for _, name := range []string{"AWS_ENDPOINT_URL", "AWS_ENDPOINT_URL_S3"} {
@@ -23,8 +23,8 @@ func adaptEnvironment() (err error) {
 			err = errors.Join(err, os.Unsetenv(name))
 		}
 	}
-	// A missing profile is an error only if the credentials are to come from it. The SDK tolerates
-	// one that AWS_DEFAULT_PROFILE names.
+	// A missing profile should be an error only if the credentials are to come from it. Otherwise move its name to
+	// AWS_DEFAULT_PROFILE, where the SDK tolerates a missing profile.
 	profile := os.Getenv("AWS_PROFILE")
 	hasID, _ := keyVariables()
 	if profile == "default" || (profile != "" && (hasID || os.Getenv("AWS_WEB_IDENTITY_TOKEN_FILE") != "")) {
@@ -33,21 +33,21 @@ func adaptEnvironment() (err error) {
 	return err
 }
 
-// keyVariables reports which halves of a key the environment has, under their current or former names.
+// keyVariables reports whether the environment has an access key id and a secret key, under their current or former names.
 func keyVariables() (hasID, hasSecret bool) {
 	return os.Getenv("AWS_ACCESS_KEY_ID")+os.Getenv("AWS_ACCESS_KEY") != "", os.Getenv("AWS_SECRET_ACCESS_KEY")+os.Getenv("AWS_SECRET_KEY") != ""
 }
 
-// credentialsFiles returns the files in which the SDK looks for the section [NAME] of a profile.
-// They include the config file if that has no [profile NAME]. Otherwise the SDK would skip a
-// section [NAME] there, and send the backup to AWS instead of that section's endpoint.
+// credentialsFiles returns the files in which the SDK looks for a profile's section [NAME]. The list includes the config file if
+// that file has no section [profile NAME]. Otherwise the SDK would skip a section [NAME] in the config file, and send the backup
+// to AWS instead of that section's endpoint.
 func credentialsFiles(ctx context.Context, files *decodedFiles) []string {
 	credentialsFile := cmp.Or(os.Getenv("AWS_SHARED_CREDENTIALS_FILE"), config.DefaultSharedCredentialsFilename())
 	profile := cmp.Or(os.Getenv("AWS_PROFILE"), os.Getenv("AWS_DEFAULT_PROFILE"), "default")
 	_, err := config.LoadSharedConfigProfile(ctx, profile, func(o *config.LoadSharedConfigOptions) {
 		o.ConfigFiles, o.CredentialsFiles = []string{files.path(configFile())}, []string{}
 	})
-	// The error of a missing source profile wraps this one, and says that the profile itself exists.
+	// If only a role's source profile is missing, an AssumeRoleError wraps the NotExistError. The profile itself then exists.
 	_, missing := errors.AsType[config.SharedConfigProfileNotExistError](err)
 	_, hasRole := errors.AsType[config.SharedConfigAssumeRoleError](err)
 	if missing && !hasRole {
@@ -60,16 +60,16 @@ func configFile() string {
 	return cmp.Or(os.Getenv("AWS_CONFIG_FILE"), config.DefaultSharedConfigFilename())
 }
 
-// decodedFiles lets the SDK read files that have a byte order mark. It would skip their first
-// section, and use another identity or endpoint. The SDK takes only paths, so it gets the path of a
-// pipe, which leaves no copy of a secret on disk.
+// decodedFiles lets the SDK read configuration files that have a byte order mark. By itself, the SDK would skip their first
+// section, and use another identity or endpoint. The SDK takes only paths, so the decoded text is passed through a pipe, which
+// leaves no copy of a secret on disk.
 type decodedFiles struct{ pipes []*os.File }
 
 // path returns a path from which the text of a file can be read once.
 func (d *decodedFiles) path(file string) string {
 	raw, err := os.ReadFile(file)
 	if err != nil {
-		return file // the SDK decides whether that matters
+		return file // the SDK decides whether an unreadable file is an error
 	}
 	text, err := textfile.Decode(raw)
 	if err != nil || bytes.Equal(text, raw) {

@@ -17,7 +17,7 @@ type payload struct {
 
 func newPayload(data []byte) *payload { return &payload{Reader: bytes.NewReader(data)} }
 
-// trafficObserver tells the store that the server has answered, and that an upload advances.
+// trafficObserver is an HTTP client that records in the Store that the server has answered, and reports an upload's progress.
 type trafficObserver struct {
 	aws.HTTPClient
 	store *Store

@@ -25,10 +25,10 @@ const (
 	backoffMax  = time.Second
 	// outageMax is how long an essential request is still repeated after the SDK's attempts have failed.
 	outageMax = 10 * time.Minute
-	// commitsWithoutOutage is how many other objects must be created while a request keeps failing to show that the store is
-	// available.
+	// commitsWithoutOutage is the number of other objects that must be created while one request keeps failing, before the store
+	// counts as available in spite of that request.
 	commitsWithoutOutage = 2
-	// A wait is logged after attemptsQuiet attempts or a timeout, and then every noticeEvery.
+	// Waiting for the store is logged after attemptsQuiet attempts or after a timeout, and from then on once per noticeEvery.
 	attemptsQuiet = 4
 	noticeEvery   = 30 * time.Second
 )
@@ -60,11 +60,12 @@ func (s *Store) backoffAfter(attempt int, cause error) time.Duration {
 	return rand.N(min(backoffMin<<min(attempt, attemptsMax), s.backoffMax))
 }
 
-// outlastOutage repeats try while the store is unavailable, for outageMax after the first failure. It does
-// not wait for a store that has never answered, because its address is probably wrong.
+// outlastOutage repeats try while the store is unavailable, for up to outageMax after the first failure. It does not wait for a
+// store that has never answered, because that store's address is probably wrong.
 //
-// Nor does it wait for a request that keeps failing while the store accepts other objects. The segments of a
-// continuous backup would run out of numbers, and then wait for a base that cannot be saved.
+// It also gives up on a request that keeps failing while the store accepts other objects. Otherwise a continuous backup would use
+// up the segment numbers that are free during the upload of a base (a full backup), and then wait for a base that cannot be
+// saved.
 func (s *Store) outlastOutage(ctx context.Context, try func() error) error {
 	err := try()
 	commits, available := s.commits.Load(), false
@@ -79,7 +80,8 @@ func (s *Store) outlastOutage(ctx context.Context, try func() error) error {
 }
 
 func isOutage(err error) bool {
-	if r := refusalOf(err); r.isClientError() { // the SDK also retries some refusals, such as those of a token
+	// The SDK also retries some 4xx responses that are not outages, such as the refusal of a token.
+	if r := refusalOf(err); r.isClientError() {
 		return r.status == http.StatusTooManyRequests || r.code == "RequestTimeout"
 	}
 	_, retried := errors.AsType[*retry.MaxAttemptsError](err)
@@ -99,8 +101,8 @@ func call[In, Out any](ctx context.Context, s *Store, op operation[In, Out], in 
 	return out, err
 }
 
-// send sends a request to the bucket's region, with the SDK's retries. If the refusal names another
-// region, it repeats the request there. body is the request's body, or nil.
+// send sends a request to the bucket's region, with the SDK's retries. If the server's error response names another region, send
+// repeats the request there. body is the request's body, or nil.
 func send[In, Out any](ctx context.Context, s *Store, op operation[In, Out], in *In, body *payload) (*Out, error) {
 	for repeated := false; ; repeated = true {
 		if body != nil {

@@ -2,7 +2,7 @@
 // configured like the AWS command line: by environment variables, the files in ~/.aws, and workload
 // identity.
 //
-// It sends only requests that all providers accept. Package s3test has their rules, with sources.
+// The package sends only requests that all S3 providers accept. Package s3test has the providers' rules, with their sources.
 package s3
 
 import (
@@ -52,7 +52,7 @@ type Store struct {
 	commits       atomic.Int64              // counts the created objects
 	noticedAt     atomic.Pointer[time.Time] // when a wait was last logged
 
-	backoffMax, outageMax time.Duration // the constants, which tests shorten
+	backoffMax, outageMax time.Duration // copies of the constants with these names, which tests shorten
 }
 
 // URL is a location of the form s3://BUCKET/KEY. As in the AWS command line, KEY is not escaped.
@@ -67,7 +67,7 @@ var bucketPattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{1,61}[A-Za-z0
 // ParseURL splits and checks a location for which IsURL is true.
 func ParseURL(location string) (u URL, err error) {
 	u.Bucket, u.Key, _ = strings.Cut(strings.TrimPrefix(location, scheme), "/")
-	if strings.ContainsAny(u.Bucket, ":@") { // not quoted: it may be a secret
+	if strings.ContainsAny(u.Bucket, ":@") { // the error does not quote the location, which may contain a secret
 		return u, errors.New("an S3 location is s3://BUCKET/PREFIX, without a host or credentials: set AWS_ENDPOINT_URL, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
 	}
 	_, notAddress := netip.ParseAddr(u.Bucket)
@@ -129,7 +129,8 @@ func (s *Store) List(ctx context.Context) (all []objstore.Object, err error) {
 	return all, nil
 }
 
-// isListed reports whether a listing shows an object. A key precedes all others that begin with it.
+// isListed reports whether a listing shows an object. One result is enough, because a key sorts before all keys that begin with
+// it.
 func (s *Store) isListed(ctx context.Context, name string) (bool, error) {
 	page, err := call(ctx, s, s.api.ListObjectsV2, &awss3.ListObjectsV2Input{Bucket: &s.bucket, Prefix: s.key(name), MaxKeys: aws.Int32(1)}, nil)
 	switch {

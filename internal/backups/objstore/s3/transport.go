@@ -61,10 +61,10 @@ func (c idleConn) Write(p []byte) (int, error) {
 	return c.Conn.Write(p)
 }
 
-// portableSigner signs only what every provider verifies in the same way.
+// portableSigner adjusts a request before it signs it, so that the signature covers only what every S3 provider verifies alike.
 type portableSigner struct {
 	awss3.HTTPSignerV4
-	region *atomic.Pointer[string] // replaces the SDK's, unless it is nil
+	region *atomic.Pointer[string] // unless nil, replaces the region that the SDK passes
 }
 
 func (s portableSigner) SignHTTP(ctx context.Context, c aws.Credentials, r *http.Request, payloadHash, service, region string, at time.Time, options ...func(*v4.SignerOptions)) error {
@@ -75,7 +75,7 @@ func (s portableSigner) SignHTTP(ctx context.Context, c aws.Credentials, r *http
 	query := r.URL.Query()
 	query.Del("x-id")
 	r.URL.RawQuery = strings.ReplaceAll(query.Encode(), "+", "%20")
-	// A listing requests /BUCKET/, which is within the path that a proxy may route to the bucket.
+	// End a listing's path with a slash, as in /BUCKET/, because a proxy may route only the paths below /BUCKET/ to the bucket.
 	if isListing(r) && !strings.HasSuffix(r.URL.Path, "/") {
 		r.URL.Path, r.URL.RawPath = r.URL.Path+"/", ""
 	}
@@ -85,15 +85,16 @@ func (s portableSigner) SignHTTP(ctx context.Context, c aws.Credentials, r *http
 	return s.HTTPSignerV4.SignHTTP(ctx, c, r, payloadHash, service, region, at, options...)
 }
 
-// regionObserver records the region that a server names when it refuses a request for another one.
-// The SDK does not follow such answers, and asking for a bucket's location needs a permission on
-// the whole bucket.
+// regionObserver is an HTTP client that learns the bucket's region from the error response to a request that was meant for the
+// wrong region. The SDK does not follow such responses, and asking for a bucket's location would need a permission on the whole
+// bucket.
 type regionObserver struct {
 	aws.HTTPClient
 	region *atomic.Pointer[string]
 }
 
-// regionPattern keeps a server from choosing another host: the region becomes part of AWS's host names.
+// regionPattern matches valid region names. The region becomes part of AWS's host names, so an unchecked name would let a server
+// redirect requests to another host.
 var regionPattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9_-]{0,62}$`)
 
 func (o regionObserver) Do(r *http.Request) (*http.Response, error) {
@@ -103,7 +104,7 @@ func (o regionObserver) Do(r *http.Request) (*http.Response, error) {
 	}
 	var start bytes.Buffer
 	var document struct{ Region string }
-	_ = xml.NewDecoder(io.TeeReader(io.LimitReader(response.Body, errorBytesMax), &start)).Decode(&document) // most name no region
+	_ = xml.NewDecoder(io.TeeReader(io.LimitReader(response.Body, errorBytesMax), &start)).Decode(&document) // most error documents name no region
 	response.Body = struct {
 		io.Reader
 		io.Closer

@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	// partBytes is the size of all parts but the last; S3 requires at least 5 MiB. An upload has
-	// two in memory. With S3's limit of partsMax, an object has at most 156 GiB.
+	// partBytes is the size of all parts of a multipart upload but the last; S3 requires at least 5 MiB. An upload keeps two
+	// parts in memory. With S3's limit of partsMax parts, an object has at most 156 GiB.
 	partBytes = 16 << 20
 	partsMax  = 10_000
 
@@ -26,15 +26,15 @@ const (
 	contentType = "application/octet-stream"
 )
 
-// Create implements objstore.Store. The commit is a conditional write. The check here fails
-// early, and is the only one on servers without conditional writes.
+// Create implements objstore.Store. Upload.Commit later creates the object with a conditional write. The check for an existing
+// object here makes the upload fail early, and is the only check on servers without conditional writes.
 func (s *Store) Create(ctx context.Context, name string) (objstore.Upload, error) {
 	_, err := s.head(ctx, name)
 	if err == nil {
 		return nil, s.errExists(name)
 	}
-	// Credentials that can only write get 403. Responses to HEAD have no body, so the write
-	// explains that and other refusals better.
+	// Go on after any 4xx response: credentials that can only write get 403 here. Responses to HEAD have no body, so the later
+	// write gives a better error message for a real refusal.
 	if !refusalOf(err).isClientError() {
 		return nil, s.failed(ctx, name, err)
 	}
@@ -49,8 +49,8 @@ func (s *Store) head(ctx context.Context, name string) (*awss3.HeadObjectOutput,
 // upload sends one part in the background while the next is filled. An object of a single part
 // takes one request.
 //
-// The SDK's uploaders are not used, because they send no Content-MD5 with parts, and cannot complete
-// an upload without the condition once the server has refused that.
+// The SDK's uploaders are not used for two reasons. They send no Content-MD5 with parts, and they cannot complete an upload
+// without If-None-Match once the server has refused that header.
 type upload struct {
 	ctx         context.Context
 	cancel      context.CancelFunc
@@ -58,11 +58,11 @@ type upload struct {
 	name, token string
 
 	filling, sending []byte
-	id               *string    // of the multipart upload, while there is one
-	sent             chan error // of the part in the background; nil for none
+	id               *string    // the id of the multipart upload, while there is one
+	sent             chan error // gets the result of the part that is being sent in the background; nil for none
 	parts            []types.CompletedPart
-	err              error // of the first part that failed
-	size             int64 // of all that was written
+	err              error // the error of the first part that failed
+	size             int64 // the total bytes that were written
 	committed        bool
 }
 
@@ -146,7 +146,7 @@ func (u *upload) Abandon() {
 	if u.id != nil {
 		ctx, cancel := cleanupContext(u.ctx)
 		defer cancel()
-		_ = u.store.abort(ctx, u.name, u.id) // if this fails, a later AbortUploads removes it
+		_ = u.store.abort(ctx, u.name, u.id) // if this fails, a later AbortUploads removes the upload
 		u.id = nil
 	}
 }

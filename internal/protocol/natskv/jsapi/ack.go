@@ -26,8 +26,8 @@ type Delivery struct {
 	First            int64  // the consumer sequence of the entry's first delivery
 }
 
-// Append appends the part of a reply subject that follows AckPrefix, in JetStream's longer form. That form has an account hash
-// and a last token which clients ignore. Here they carry Incarnation and First.
+// Append appends the part of a delivery's reply subject that follows AckPrefix. It uses the longer of JetStream's two forms,
+// which has two tokens that clients ignore: an account hash and a last token. Here those tokens carry Incarnation and First.
 func (d Delivery) Append(b []byte, e *Entry, deliveries, sequence, pending int64) []byte {
 	return fmt.Appendf(b, "%s.%s%s.%s.%d.%d.%d.%d.%d.%d",
 		d.Incarnation, keymap.StreamPrefix, d.Bucket, d.Consumer, deliveries, e.Position.Revision, sequence, e.Nanos, pending, d.First)
@@ -39,17 +39,17 @@ type AckKind int
 // The kinds of acknowledgements.
 const (
 	AckDone     AckKind = iota // +ACK, or an empty body
-	AckNext                    // +NXT: AckDone and a pull
-	AckNegative                // -NAK: deliver it again
-	AckProgress                // +WPI: restart the wait
-	AckTerm                    // +TERM: do not deliver it again
+	AckNext                    // +NXT: like AckDone, and also a pull request for more entries
+	AckNegative                // -NAK: deliver the entry again
+	AckProgress                // +WPI: restart the ack wait timer
+	AckTerm                    // +TERM: do not deliver the entry again
 )
 
 // Ack is a client's reply to a delivery.
 type Ack struct {
 	Delivery
 	Kind  AckKind
-	Delay time.Duration // of AckNegative
+	Delay time.Duration // for AckNegative, the time until the entry is delivered again
 	Pull  []byte        // the pull request of AckNext; points into the body
 }
 

@@ -28,12 +28,12 @@ const (
 
 const (
 	minHeartbeat = 100 * time.Millisecond
-	// defaultInactive is how long a consumer without a client is kept, as in JetStream. maxInactive bounds the time that a client
-	// may ask for instead, and also the wait of a pull.
+	// defaultInactive is how long a consumer without a client is kept, as in JetStream. maxInactive limits the inactive_threshold
+	// that a client may set instead, and also how long a pull request may wait.
 	defaultInactive = 5 * time.Second
 	maxInactive     = 10 * time.Minute
-	// maxDurableInactive is both the default and the maximum of that time for a durable consumer, which JetStream would keep for
-	// ever.
+	// maxDurableInactive is both the default and the maximum time for which a durable consumer without a client is kept.
+	// JetStream would keep such a consumer for ever.
 	maxDurableInactive = 24 * time.Hour
 	defaultAckWait     = 30 * time.Second
 	minAckWait         = 10 * time.Millisecond
@@ -179,8 +179,8 @@ func (c *ConsumerConfig) filters(bucket string) (filters []keymap.Filter, err er
 // Push reports whether entries are sent without being asked for.
 func (c *ConsumerConfig) Push() bool { return c.DeliverSubject != "" }
 
-// Ordered reports whether these are the settings of an ordered push consumer, whose client
-// replaces it when it sees a gap.
+// Ordered reports whether these are the settings of an ordered push consumer. A client replaces such a consumer when it sees a
+// gap in the sequence numbers.
 func (c *ConsumerConfig) Ordered() bool {
 	return c.FlowControl && c.MaxDeliver == 1 && c.Durable == "" && !c.Acknowledged()
 }
@@ -220,12 +220,12 @@ type Pull struct {
 	Expires   time.Duration `json:"expires"`
 	NoWait    bool          `json:"no_wait"`
 	Heartbeat time.Duration `json:"idle_heartbeat"`
-	// OneShot replaces NoWait in a pull that also has expires. Such a pull waits for the first entry, and ends once it has
-	// received the entries that exist.
+	// OneShot is set instead of NoWait if a pull request has both no_wait and expires. Such a request waits for the first entry,
+	// and ends once it has received the entries that exist.
 	OneShot bool `json:"-"`
 }
 
-// ParsePull reads a pull, which may also be a bare number.
+// ParsePull parses a pull request, which is JSON or just the number of entries.
 func ParsePull(body []byte) (p Pull, err error) {
 	if p.Batch, err = strconv.ParseInt(string(bytes.TrimSpace(body)), 10, 64); err != nil {
 		p.Batch = 0

@@ -15,8 +15,9 @@ const MaxRequestBytes = 64 << 10
 // Type returns the type of a response, such as that for "stream_info".
 func Type(name string) string { return "io.nats.jetstream.api.v1." + name + "_response" }
 
-// Decode parses a JSON request into the struct that into points to. A field that the struct lacks is refused with the code
-// unsupported, unless its value is empty. Ignoring the field would let the client believe that the feature works.
+// Decode parses a JSON request into the struct that into points to. If the request has a non-empty field that the struct lacks,
+// Decode returns an error with the Code given as unsupported. Ignoring the field would let the client believe that the feature
+// works.
 func Decode(body []byte, into any, unsupported Code) error {
 	if len(body) > MaxRequestBytes {
 		return BadRequest.Errorf("the request has %d bytes, more than %d", len(body), MaxRequestBytes)

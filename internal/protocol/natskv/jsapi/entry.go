@@ -16,9 +16,11 @@ const (
 
 	markerDelete = "KV-Operation: DEL\r\n"
 	markerPurge  = "KV-Operation: PURGE\r\nNats-Rollup: sub\r\n"
-	// Older clients treat a marker without KV-Operation as a put.
+	// The marker of an expiry also has the headers of a purge, because older clients treat a marker without KV-Operation as a
+	// put.
 	markerExpiry = "Nats-Marker-Reason: MaxAge\r\n" + markerPurge
-	// Elixir's client lists a key whose last entry is a purge, with an empty value.
+	// This form marks an expiry as a delete. It is for Elixir's client, which lists a key whose last entry is a purge as if the
+	// key existed with an empty value.
 	markerExpiryAsDelete = "Nats-Marker-Reason: MaxAge\r\n" + markerDelete
 )
 
@@ -51,7 +53,8 @@ func EntryOf(bucket string, e *kvpb.Event) Entry {
 	return entry
 }
 
-// ExpiryAsDelete returns the entry, or for an expiry one that is marked as a delete instead of a purge.
+// ExpiryAsDelete returns a copy of an expiry's entry that is marked as a delete instead of a purge. Other entries are returned as
+// they are.
 func (e *Entry) ExpiryAsDelete() *Entry {
 	if e.marker != markerExpiry {
 		return e

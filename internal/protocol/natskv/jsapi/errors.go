@@ -21,7 +21,7 @@ type Code struct{ Status, Number int }
 var (
 	BadRequest        = Code{400, 10003}
 	Forbidden         = Code{403, 10003} // JetStream has no number for it
-	Unavailable       = Code{503, 10008} // the only one after which all clients retry a watch
+	Unavailable       = Code{503, 10008} // the only error after which all client libraries retry a watch
 	ConsumerInvalid   = Code{400, 10012}
 	ConsumerNotFound  = Code{404, 10014}
 	InvalidJSON       = Code{400, 10025}
@@ -125,7 +125,7 @@ func (e *Error) Header() []byte {
 		return Status(404, "Message Not Found")
 	case e.Has(StreamNotFound): // 404 would mean that only the key is missing
 		return Status(503, e.Description)
-	case e.Status == 503: // clients would report "no responders", and drop the reason
+	case e.Status == 503: // for status 503, clients would report "no responders" and drop the description
 		return Status(500, e.Description)
 	}
 	return Status(e.Status, e.Description)

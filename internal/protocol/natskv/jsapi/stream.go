@@ -52,7 +52,7 @@ func ParseSettings(bucket string, body []byte) (*kvpb.BucketSettings, error) {
 		return nil, err
 	}
 	c.Pedantic, c.AllowMsgTTL = false, c.AllowMsgTTL || c.MarkerTTL > 0
-	c.MaxAge, c.MarkerTTL = c.MaxAge.Truncate(time.Millisecond), c.MarkerTTL.Truncate(time.Millisecond) // as stored
+	c.MaxAge, c.MarkerTTL = c.MaxAge.Truncate(time.Millisecond), c.MarkerTTL.Truncate(time.Millisecond) // buckets store milliseconds
 	maps.DeleteFunc(c.Metadata, func(name, _ string) bool { return strings.HasPrefix(name, "_nats.") })
 	maxBytes := max(0, c.MaxBytes)
 	c.complete(bucket)
@@ -125,7 +125,7 @@ type StreamInfo struct {
 	Domain  string       `json:"domain,omitempty"`
 	Cluster *ClusterInfo `json:"cluster,omitempty"`
 	Now     time.Time    `json:"ts"`
-	// Total, Offset and Limit describe the page in State.Counts.
+	// Total, Offset and Limit describe which page of the per-subject counts is in State.Counts.
 	Total  int64 `json:"total,omitempty"`
 	Offset int64 `json:"offset,omitempty"`
 	Limit  int64 `json:"limit,omitempty"`
@@ -143,7 +143,7 @@ type PeerInfo struct {
 	Name    string        `json:"name"`
 	Current bool          `json:"current"`
 	Offline bool          `json:"offline,omitempty"`
-	Active  time.Duration `json:"active"` // since it was heard; 0 if that is unknown
+	Active  time.Duration `json:"active"` // the time since the follower was last heard from; 0 if that is unknown
 	Lag     uint64        `json:"lag,omitempty"`
 }
 

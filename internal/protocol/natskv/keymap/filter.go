@@ -37,7 +37,7 @@ func ParseFilter(bucket, subject string) (Filter, bool) {
 			continue
 		}
 		var ok bool
-		// The store would take an escaped wildcard for a real one.
+		// Refuse a token that decodes to "*" or ">", because the store would take that escaped wildcard for a real one.
 		pattern, ok = appendSegment(pattern, token)
 		if !ok || token == ">" || string(pattern[start:]) == "*" || string(pattern[start:]) == ">" {
 			return Filter{}, false
@@ -57,7 +57,7 @@ func All(bucket string) Filter {
 // Single reports whether the filter has no wildcard.
 func (f Filter) Single() bool { return len(f.Prefix) == len(f.Pattern) }
 
-// Range returns the keys that a user must be allowed to read.
+// Range returns the key range that a user must be allowed to read in order to use the filter.
 func (f Filter) Range() (key, end []byte) {
 	if f.Single() {
 		return []byte(f.Prefix), nil
@@ -88,8 +88,9 @@ func Enclosing(filters []Filter) Filter {
 	return Filter{Pattern: prefix + ">", Prefix: prefix}
 }
 
-// BucketsOf reports which buckets can have keys that match a subject with wildcards. If none can, some is false. Otherwise only
-// names the one bucket that can, or is empty for all buckets. An empty subject matches all.
+// BucketsOf reports which buckets can have keys that match a subject with wildcards. The result some is false if no bucket can.
+// Otherwise the result only is the name of the single bucket that can, or is empty if every bucket can. An empty subject matches
+// every bucket.
 func BucketsOf(subject string) (only string, some bool) {
 	tokens := strings.Split(subject, ".")
 	switch {

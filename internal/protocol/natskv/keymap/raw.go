@@ -2,15 +2,15 @@ package keymap
 
 import "strings"
 
-// rawMark ends the stored segment of a raw token, which is a token with an unescaped byte that some clients send but others
-// reject.
+// rawMark is the suffix of a stored key segment that comes from a raw token. A raw token is a subject token with an unescaped
+// byte, such as a colon, that some KeyValue clients send but others reject.
 //
-// For example, user:1 and user=x3A1 are different KeyValue keys, and the stored segment user:1 belongs to the second. So the
-// first is stored as user:1=xRAW. A token may itself end in marks. To keep the mapping one to one, those are doubled if the text
-// before them could be raw. An odd number of marks then means a raw token.
+// For example, user:1 and user=x3A1 are different KeyValue keys, and the second is stored as the segment user:1. So the first is
+// stored as user:1=xRAW. A token may itself end in one or more copies of rawMark. To keep the mapping one to one, those copies
+// are doubled if the text before them could be a raw token. An odd number of copies then means a raw token.
 const rawMark = "=xRAW"
 
-// cutMarks removes the marks from the end of a segment and counts them, if the text before them could be a raw token.
+// cutMarks removes all copies of rawMark from the end of a segment and counts them, if the text before them could be a raw token.
 func cutMarks(segment string) (text string, marks int) {
 	text = segment
 	for strings.HasSuffix(text, rawMark) {
@@ -22,7 +22,7 @@ func cutMarks(segment string) (text string, marks int) {
 	return text, marks
 }
 
-// raw reports whether text needs escapes for some clients, but can be in a subject without them.
+// raw reports whether text is a raw token: it has a byte that some KeyValue clients reject, but is valid in a subject as it is.
 func raw(text string) bool {
 	for i := range len(text) {
 		if !plain(text[i]) {
