@@ -26,8 +26,8 @@ const (
 )
 
 // complete prints the completions for the last word of the command line in args[0], one per line, with a description after a tab.
-// The bash script also passes args[1], the part of that word which bash will replace, and gets escaped replacements without
-// descriptions. ExitNo tells the shell to offer file names.
+// The bash script also passes args[1], the part of that word which bash will replace. The completions are then printed as escaped
+// replacements for that part, without descriptions. The exit code ExitNo tells the shell to offer file names.
 func complete(ctx context.Context, out io.Writer, args []string) error {
 	words, quote := shell.Split(args[0])
 	if len(words) < 2 {
@@ -88,9 +88,9 @@ func kindOf(owner, placeholder string) argumentKind {
 	return max(argumentKinds[placeholder], argumentKinds[owner+" "+placeholder])
 }
 
-// analyseLine parses the words before the one that is being typed, and sets the session's connection flags from them. It returns
-// the candidates that are known without a cluster, and the kind of name to look up for further candidates. flag is the "--name="
-// with which typed begins, if any.
+// analyseLine parses the words of a command line before the word that is being typed, and sets the session's connection flags
+// from them. It returns the completions that are known without a cluster, and the kind of name to look up in the cluster for
+// further completions. If typed has the form "--name=value", the result flag is "--name=".
 func analyseLine(s *command.Session, before []string, typed string) (candidates []string, kind argumentKind, flag string) {
 	root := s.GlobalFlags("")
 	root.SetInterspersed(false)

@@ -24,7 +24,7 @@ func completionCommand() *command.Command {
 		command.Verb{Name: "fish", Summary: "print the script for fish", Run: script(fishScript)})
 }
 
-// services are the other programs. The scripts take their flags from their help.
+// services are Kvorum's other programs. The completion scripts take these programs' flags from their --help output.
 const services = "kvorum-node kvorum-watch kvorum-etcd kvorum-console"
 
 // The scripts get their candidates from "kvorum __complete": see complete. eval expands an alias or a ~ in the program's name.
@@ -47,8 +47,8 @@ _kvorum_service() {
 }
 complete -o default -F _kvorum_service ` + services + "\n"
 
-// If zshScript is installed as a file in $fpath, zsh runs all of it as the completion function at the first completion. Its last
-// lines handle that case.
+// If zshScript is installed as a file in $fpath, zsh runs the whole file as the completion function at the first completion. The
+// script's last lines handle that case.
 const zshScript = "#compdef kvorum " + services + `
 _kvorum() {
   local out line typed="${words[1,CURRENT-1]} $QIPREFIX$PREFIX"

@@ -24,8 +24,9 @@ func programIndex(c *command.Command, line cmdline.Line) int {
 	return at
 }
 
-// checkSeparator refuses a line on which kvorum would parse flags that are meant for its COMMAND. It skips register, which itself
-// refuses any COMMAND without "--", because the word could also be part of an unquoted VALUE.
+// checkSeparator refuses a command line without "--" on which kvorum would parse flags that are meant for the COMMAND that it
+// runs. It skips kvorum register, which itself refuses any COMMAND without "--", because such a word could also be part of an
+// unquoted VALUE.
 func checkSeparator(c *command.Command, line cmdline.Line) error {
 	at := programIndex(c, line)
 	if at < 0 || c.Name == "register" || line.FlagAfter(at) == "" {

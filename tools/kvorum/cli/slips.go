@@ -32,8 +32,8 @@ var emptyArguments = []struct {
 	{"role revoke", 1, "to", "KEY is empty, so the range begins with the first key"},
 }
 
-// warnOfSlips warns of what empty shell variables may have done to a command line. Refusing it would break
-// scripts that earlier releases have accepted.
+// warnOfSlips prints warnings for a command line that empty shell variables may have changed by accident. It only warns, because
+// refusing the line would break scripts that earlier releases have accepted.
 func warnOfSlips(s *command.Session, c *command.Command, fs *pflag.FlagSet, line cmdline.Line) {
 	if supervisor.Marked() { // the parent process has already printed the warnings
 		return

@@ -15,8 +15,8 @@ func (l *layout) settings(n int) (nodes []process.Node) {
 	return nodes
 }
 
-// founders returns the nodes that bootstrap the cluster. Every node gets them in --peers, and a node that is not among them joins
-// their cluster.
+// founders returns the nodes that bootstrap the cluster. Every node gets this list in --peers, and a node that is not in the list
+// joins the existing cluster.
 func (l *layout) founders() []process.Node { return l.settings(len(l.ports) - l.joined) }
 
 // identity returns the flags that identify node i: its name, its data directory and the founders.

@@ -8,10 +8,11 @@ import (
 	"github.com/kvorum/kvorum/internal/system/freeport"
 )
 
-// choosePorts assigns the ports of the nodes from index from on, which must not be running. It fails if a requested client port
-// is in use. Their other ports are replaced with free ones if they are unset or cannot be reserved.
+// choosePorts assigns the ports of the nodes whose index is at least from. Those nodes must not be running. It fails if a
+// requested client port is in use. A node's peer, route and etcd ports are replaced with free ones if they are unset or cannot be
+// reserved.
 func (l *layout) choosePorts(opts options, from int) error {
-	var open []net.Listener // kept until all are chosen, so that none is chosen twice
+	var open []net.Listener // kept open until all ports are chosen, so that no port is chosen twice
 	defer func() {
 		for _, o := range open {
 			o.Close()
@@ -74,7 +75,7 @@ func address(port int) string { return freeport.Address(port) }
 // listen returns the address on which a process listens for clients at a port.
 func (l *layout) listen(port int) string { return net.JoinHostPort(l.host, strconv.Itoa(port)) }
 
-// reach returns the address at which clients on this machine reach such a listener.
+// reach returns the address at which clients on this machine reach a process that listens on l.listen(port).
 func (l *layout) reach(port int) string {
 	if ip := net.ParseIP(l.host); ip != nil && ip.IsUnspecified() {
 		return address(port)

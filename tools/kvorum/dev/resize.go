@@ -81,8 +81,8 @@ func (l *layout) settle(ctx context.Context, stderr io.Writer) error {
 	return err
 }
 
-// remove removes node i from the cluster, waits until its process has exited, and deletes its data. It repeats the request
-// meanwhile, because a node that was about to join may still do so.
+// remove removes node i from the cluster, waits until its process has exited, and deletes its data. While it waits, it repeats
+// the removal request, because a node that was about to join may still join.
 func (l *layout) remove(ctx context.Context, c *client.Client, i int) error {
 	for there := true; there; there = l.hasProcess(name(i)) {
 		err := c.Call(ctx, api.SubjectMemberRemove, &kvpb.MemberRemoveRequest{Name: name(i)}, new(kvpb.MembersResponse))

@@ -77,7 +77,7 @@ func run(ctx context.Context, opts options, stdout, stderr io.Writer) error {
 			if err := l.change(opts, n); err != nil {
 				return err
 			}
-			c.renew(serving()) // this also restarts a fan-out that has exited, because ready waits for one
+			c.renew(serving()) // this also restarts a fan-out that has exited, because the function ready waits for a fan-out
 			return c.begin(ctx, ready(stderr))
 		})
 	}

@@ -50,8 +50,8 @@ func (l *layout) tlsFlags(process string) []string {
 }
 
 // saveSecrets creates the CA and root's password unless they exist. It issues a new certificate for each process that is about to
-// start: the nodes from index fresh on and, if fresh is 0, the fan-outs and the gateway. So each start renews the certificates,
-// with the machine's current addresses.
+// start. Those are the nodes whose index is at least fresh and, if fresh is 0, also the fan-outs and the gateway. So each start
+// renews the certificates, with the machine's current addresses.
 func (l *layout) saveSecrets(fresh int) error {
 	if !l.secure {
 		return nil

@@ -51,7 +51,7 @@ func (c *cluster) stop() {
 	for left > 0 {
 		select {
 		case ch := <-c.exits:
-			ch.log.Copy(c.stderr, slog.LevelError) // errors only: children that stop together warn about each other
+			ch.log.Copy(c.stderr, slog.LevelError) // only errors, because child processes that stop together log warnings about each other
 			c.ended(ch)
 			left--
 		case <-force.C:

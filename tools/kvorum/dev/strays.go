@@ -15,7 +15,7 @@ type stray struct {
 	pid  int
 }
 
-// strays returns the strays among processes, which has the command line of each process id.
+// strays returns the cluster's processes that were started by hand (see stray). processes maps process ids to command lines.
 func (l *layout) strays(processes map[int][]string) (found []stray) {
 	var names []string
 	for i := range l.ports {
@@ -50,7 +50,7 @@ func named(strays []stray, name string) bool {
 	return slices.ContainsFunc(strays, func(s stray) bool { return s.name == name })
 }
 
-// describe names strays and says how to stop them.
+// describe returns a message that names processes which were started by hand, and says how to stop them.
 func describe(strays []stray) string {
 	var names, pids []string
 	for _, s := range strays {

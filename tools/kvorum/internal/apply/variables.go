@@ -9,9 +9,9 @@ import (
 	"github.com/kvorum/kvorum/tools/kvorum/internal/keyfile"
 )
 
-// MatchVariables renames the entries of a .env file to the current keys that have the same
-// variable, so that DB_HOST updates db/host. A key that the file names exactly is not a
-// candidate for other entries, so http_proxy and HTTP_PROXY can both exist.
+// MatchVariables renames each entry of a .env file to the existing key that maps to the same variable name, so that DB_HOST
+// updates db/host. If the file has an entry with exactly a key's name, that key is not matched to any other entry. So http_proxy
+// and HTTP_PROXY can both exist.
 func MatchVariables(prefix string, current *client.Snapshot, entries []keyfile.Entry) error {
 	named := map[string]bool{}
 	for _, e := range entries {
@@ -41,8 +41,8 @@ func MatchVariables(prefix string, current *client.Snapshot, entries []keyfile.E
 	return nil
 }
 
-// OmittedVariables returns the current keys of protected variables that the entries lack. A dump
-// in .env leaves them out, so pruning after a round trip would delete them.
+// OmittedVariables returns the existing keys that map to protected variables, such as PATH, and that the entries lack. kvorum
+// dump leaves those keys out of a .env file, so applying that file with --prune would otherwise delete them.
 func OmittedVariables(prefix string, current *client.Snapshot, entries []keyfile.Entry) (omitted []keyfile.Entry) {
 	for kv := range current.List(prefix) {
 		key := kv.Key[len(prefix):]

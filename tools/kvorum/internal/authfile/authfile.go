@@ -1,5 +1,5 @@
-// Package authfile reads a YAML file of users and roles, and the passwords that it refers to.
-// Errors name their line, and quote nothing that may be a password in the wrong place.
+// Package authfile reads a YAML file of users and roles, and the passwords that the file refers to. Errors give the line number,
+// and quote no text that might be a misplaced password.
 package authfile
 
 import (
@@ -41,7 +41,8 @@ type Role struct {
 	Permissions []*kvpb.Permission
 }
 
-// Parse reads the content of a file. Relative password files are in its directory.
+// Parse parses data, the content of the file at path. Relative paths of password files are resolved against that file's
+// directory.
 func Parse(path string, data []byte) (*File, error) {
 	top, err := keyfile.ParseTree(path, data)
 	if err != nil {
@@ -59,7 +60,7 @@ func Parse(path string, data []byte) (*File, error) {
 	})
 }
 
-// Errorf returns an error at the line of a node.
+// Errorf returns an error that begins with the file and line of a YAML node.
 func Errorf(n keyfile.Node, format string, args ...any) error {
 	return api.Errorf(api.KindBadRequest, "%s: %s", n.Place, fmt.Sprintf(format, args...))
 }
@@ -77,7 +78,7 @@ func each(n keyfile.Node, kind yaml.Kind, visit func(keyfile.Node) error) error 
 	return nil
 }
 
-// warn adds a warning of package userinput, if there is one.
+// warn adds a warning from package userinput to f.Warnings, unless the warning is empty.
 func (f *File) warn(n keyfile.Node, warning string) {
 	if warning != "" {
 		f.Warnings = append(f.Warnings, n.Place+": "+warning)

@@ -13,15 +13,15 @@ import (
 
 var (
 	yamlBoolean = regexp.MustCompile(`(?i)^(true|false|yes|no|on|off)$`)
-	// misspelledPrefix matches a prefix without the space that YAML needs, or with the flag of the command line.
+	// misspelledPrefix matches "prefix:" without the space that YAML needs, and the command line's syntax for a prefix.
 	misspelledPrefix = regexp.MustCompile(`^prefix[:=]|\s--prefix`)
-	// keySeparator matches what stands between two keys that were meant as two items. Without a slash
-	// beside it, a comma or a space can be part of a name, as in /Acme, Inc/.
+	// keySeparator matches a separator that suggests that one list item was meant as two keys. A comma or a space counts mainly
+	// beside a slash, because elsewhere it can be part of a name, as in /Acme, Inc/.
 	keySeparator = regexp.MustCompile(`/[,\s]|[,\s]["'-]?/|,$|^[^/]*,\s`)
 )
 
-// checkUnquotedKey refuses the mistakes that are valid YAML, and would replace the intended
-// permissions with one for a key that nobody has. In quotes, any key is allowed.
+// checkUnquotedKey refuses typing mistakes in a permission that are still valid YAML. Such a mistake would replace the intended
+// permissions with a permission for a key that nobody has. A key in quotes is always allowed.
 func checkUnquotedKey(n keyfile.Node) error {
 	switch {
 	case n.Quoted:
@@ -45,8 +45,8 @@ func commaWarning(n keyfile.Node) string {
 	return "the item is one key that contains a comma: quote it if that is intended, or give each key its own dash"
 }
 
-// CanExpress reports whether a file can name the keys of a permission. It has no form for other
-// ranges than prefixes, for a single key that ends with a slash, and for bytes that are not UTF-8.
+// CanExpress reports whether a file of users and roles can express the keys of a permission. The file has no syntax for a range
+// that is not a prefix, for a single key that ends with a slash, or for bytes that are not UTF-8.
 func CanExpress(p *kvpb.Permission) bool {
 	key, end := p.GetKey(), p.GetRangeEnd()
 	switch {

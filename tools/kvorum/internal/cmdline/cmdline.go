@@ -19,12 +19,12 @@ type Line struct {
 
 // Flag is one use of a flag.
 type Flag struct {
-	Word     string      // as it was given, without a value after "="
+	Word     string      // the flag as it was typed, without a value after "="
 	Known    *pflag.Flag // nil if the flag set does not have it
 	Value    string
 	HasValue bool
 	Separate bool // the value is the next word
-	After    int  // the number of Args before it
+	After    int  // the number of Args before the flag
 }
 
 // Split splits words. Negative numbers are arguments.
@@ -77,8 +77,8 @@ func (l Line) Has(name string) bool {
 	return slices.ContainsFunc(l.Flags, func(f Flag) bool { return f.Known != nil && f.Known.Name == name })
 }
 
-// Warning returns a warning if a flag looks as if its value came from an empty shell variable, and otherwise "". A quoted empty
-// variable gives an empty value. An unquoted one makes the flag take the next word as its value.
+// Warning returns a warning if a flag looks as if its value came from an empty shell variable, and otherwise "". An empty
+// variable in quotes gives the flag an empty value. Without quotes, it makes the flag take the next word as its value.
 func (f Flag) Warning(fs *pflag.FlagSet) string {
 	if f.Known == nil || !f.HasValue {
 		return ""

@@ -65,7 +65,7 @@ type Session struct {
 	Certs       *certs.Source  // the certificates of Client; nil without TLS files
 	Token       *token.Source  // nil unless the session logs in with a token
 	Passwords   passwords
-	Alone       bool // the command reads what one node has, without a quorum
+	Alone       bool // the command reads from a single node, without a quorum
 }
 
 // Command is one of kvorum's commands.
@@ -80,7 +80,7 @@ type Command struct {
 	Local               bool // takes no global flags
 	Signals             bool // handles signals itself; otherwise the first signal cancels the context
 	ReadsAll            bool // reads all keys unless its arguments select some
-	Lenient             bool // a flag of another verb causes only a warning, because a release accepted it
+	Lenient             bool // a flag that belongs to another verb causes only a warning, because an earlier release accepted it
 	LenientDefaults     bool // like Lenient, but only if the flag is given its default value
 	Verbs               []Verb
 	Run                 RunFunc
@@ -92,8 +92,8 @@ type RunFunc func(ctx context.Context, s *Session, args []string) error
 // ExitCode carries the exit code of kvorum dev, or of a command under a lock.
 type ExitCode = supervisor.ExitCode
 
-// Interruptible returns a context that the first signal cancels. A second one terminates
-// the process, except SIGHUP: both the shell and the kernel send it when a terminal closes.
+// Interruptible returns a context that the first stop signal cancels. A second signal terminates the process, unless it is
+// SIGHUP, which both the shell and the kernel send when a terminal closes.
 func Interruptible(ctx context.Context) (context.Context, context.CancelFunc) {
 	signals := svc.StopSignals()
 	ctx, stop := signal.NotifyContext(ctx, signals...)
@@ -115,7 +115,7 @@ func (s *Session) GlobalFlags(name string) *pflag.FlagSet {
 		s.Server = cmp.Or(os.Getenv(ServerVariable), os.Getenv(natsVariable), s.Server)
 	}
 	fs.StringVar(&s.Server, "server", s.Server, "NATS `URLs` of the cluster, separated by commas; also $"+ServerVariable+" or $"+natsVariable)
-	fs.Lookup("server").DefValue = svc.RedactURLs(s.Server) // the help prints the default
+	fs.Lookup("server").DefValue = svc.RedactURLs(s.Server) // the help prints the default, so remove any credentials from it
 	fs.DurationVar(&s.Timeout, "timeout", s.Timeout, "timeout of each request, including retries; the default is extended while data moves")
 	fs.StringVarP(&s.Output, "output", "o", s.Output, "output `format`: json or table")
 	s.Login.flags(fs)

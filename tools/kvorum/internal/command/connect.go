@@ -30,8 +30,8 @@ func (s *Session) Connect(ctx context.Context, opts ...client.Option) (*client.C
 	return c, err
 }
 
-// Await connects and then calls first. It retries both while the cluster is unavailable, so a command can start before its
-// cluster does.
+// Await connects, and then calls the function first. It retries both steps while the cluster is unavailable, so a command can
+// start before its cluster does.
 func (s *Session) Await(ctx context.Context, first func(*client.Client) error, opts ...client.Option) error {
 	for logged := ""; ; {
 		var err error
@@ -134,8 +134,8 @@ func (s *Session) ConnectionOptions(ctx context.Context) ([]client.Option, error
 	if l.credentialCount() > 0 {
 		s.Server = credentials.ReplaceAllString(s.Server, "$1") // credentials in the URLs would override the flags
 	}
-	// Give the connection its own name, so that nodes do not attribute it to another program on this host that has leaked
-	// connections.
+	// Give the connection its own name. Otherwise nodes could count it as a connection of another program on this host, which may
+	// have leaked connections.
 	opts = append([]nats.Option{nats.Name("kvorum cli " + api.SelfFailover)}, opts...)
 	return append([]client.Option{client.NATS(opts...)}, l.Hub.Client()...), nil
 }

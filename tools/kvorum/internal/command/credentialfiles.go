@@ -14,10 +14,10 @@ import (
 	"github.com/kvorum/kvorum/libs/svc"
 )
 
-// reloading reads a file, and returns a function that reads it again if it has changed. That function
-// returns the first content for a pipe, and while the file is missing or invalid.
+// reloading reads a file, and returns a function that yields the file's content, reading it again if it has changed. That
+// function falls back to the content of the first read if the file is a pipe, or while it is missing or invalid.
 func reloading[T any](path string, read func(string) (T, error)) (func() T, error) {
-	before, _ := os.Stat(path) // nil if read fails too
+	before, _ := os.Stat(path) // nil on an error, in which case read fails too
 	first, err := read(path)
 	return func() T {
 		if now, err := os.Stat(path); err == nil && now.Mode().IsRegular() && (!os.SameFile(now, before) || !now.ModTime().Equal(before.ModTime())) {
@@ -37,8 +37,8 @@ func secretLogin(path string) (nats.Option, error) {
 
 // NkeyLogin returns the option that logs in with an nkey. A changed file is read again for each new connection.
 //
-// nats.go has no callback for the public key. So the key is replaced in the connection's options from
-// ReconnectToServerCB, which runs before each attempt to reconnect, under the lock that guards them.
+// nats.go has no callback for the public key. So the key is replaced directly in the connection's options, from
+// ReconnectToServerCB. That callback runs before each attempt to reconnect, under the lock that guards the options.
 func NkeyLogin(path string) (nats.Option, error) {
 	current, err := reloading(path, readNkey)
 	return func(o *nats.Options) error {

@@ -15,8 +15,8 @@ import (
 const readableMax = 5
 
 // ExplainDenied extends the permission error of a command that reads all keys by default. It lists the keys that the user may
-// read, and suggests a command for them. The command does not simply read those keys instead, because a partial result would look
-// like the whole store.
+// read, and suggests a command line that selects them. The command does not simply read those keys instead, because a partial
+// result would look like the whole store.
 func ExplainDenied(ctx context.Context, s *Session, name string, args []string, err error) error {
 	if !errors.Is(err, client.ErrPermissionDenied) || s.Client == nil {
 		return err

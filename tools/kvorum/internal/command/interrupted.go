@@ -8,9 +8,9 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 )
 
-// ExplainInterruption rewords the error of a command whose context a signal has ended. The client
-// reports an abandoned request as a timeout, which would blame the cluster. What the command has
-// added to the error stays, such as the number of keys that it had deleted.
+// ExplainInterruption rewords the error of a command that a signal has interrupted. The client reports an abandoned request as a
+// timeout, which would blame the cluster. Details that the command has added to the error are kept, such as the number of keys
+// that it had deleted.
 func ExplainInterruption(ctx context.Context, err error) error {
 	if err == nil || ctx.Err() == nil {
 		return err
@@ -22,7 +22,7 @@ func ExplainInterruption(ctx context.Context, err error) error {
 		}
 		return errors.New(strings.Replace(text, OneLine(timeout), reason, 1))
 	}
-	if errors.Is(err, context.Canceled) && api.KindOf(err) == api.KindUnavailable { // the last attempt may still say what is wrong
+	if errors.Is(err, context.Canceled) && api.KindOf(err) == api.KindUnavailable { // the error of the last attempt may still say what is wrong
 		return errors.New(strings.Replace(text, string(api.KindUnavailable), reason, 1))
 	}
 	if errors.Is(err, context.Canceled) && api.KindOf(err) == "" {

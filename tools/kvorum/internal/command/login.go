@@ -71,8 +71,8 @@ func (l *login) check() error {
 	return nil
 }
 
-// useLegacyPassword switches to the password that earlier releases set from the password file,
-// and reports whether there is one that has not been tried.
+// useLegacyPassword switches the login to the password as earlier releases read it from the password file (see
+// textfile.Password). It reports false if there is no such password, or if it has been tried already.
 func (l *login) useLegacyPassword() bool {
 	name, password, _ := strings.Cut(l.User, ":")
 	if l.LegacyPassword == "" || l.LegacyPassword == password {
@@ -82,13 +82,15 @@ func (l *login) useLegacyPassword() bool {
 	return true
 }
 
-// passwords has the passwords with which the session reconnects. Changing one's own password closes the connection, and the
-// client cannot know yet whether the change was applied. So it then tries the old and the new password in turn.
+// passwords has the passwords with which the session reconnects. When users change their own password, the server closes the
+// connection before the client knows whether the change was applied. So the client then tries the old and the new password
+// alternately.
 type passwords struct {
 	mu    sync.Mutex
 	all   []string
 	tries int
-	// file is the password file, which is read for each connection. If its password differs from initial, that password is used.
+	// file is the password file, which is read again for each connection. initial is the password that it had at first. If the
+	// file now has another password, that one is used.
 	file, initial string
 }
 

@@ -31,13 +31,14 @@ func VariableOf(flag string) string {
 	return variablePrefix + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
 }
 
-// ApplyVariables sets the flags that select no credentials from the environment, unless one of the
-// flag sets has them from the command line.
+// ApplyVariables sets --timeout, --password-file, --inbox-prefix, --subject-prefix and --context from their environment
+// variables, unless they are on the command line. login.applyEnvironment handles the other credentials.
 func ApplyVariables(s *Session, root, fs *pflag.FlagSet) error {
 	given := func(name string) bool { return root.Changed(name) || fs.Changed(name) }
 	s.Login.serverGiven = given("server")
 	names := []string{"timeout", "password-file", "inbox-prefix", "subject-prefix"}
-	// Use the context from the environment only with its own servers, so that its credentials are not sent to other servers.
+	// Take the nats CLI context from the environment only if no other servers are given, so that the context's credentials are
+	// not sent to other servers.
 	if !s.Login.serverGiven && os.Getenv(ServerVariable) == "" {
 		names = append(names, "context")
 	}
@@ -53,12 +54,12 @@ func ApplyVariables(s *Session, root, fs *pflag.FlagSet) error {
 	return nil
 }
 
-// applyEnvironment takes the credentials and TLS files that the command line has not set from the environment. The secret gives
-// full access, so it applies only if there are no other credentials, including those in the server's URL, and never on a hub. A
-// client certificate counts as such a credential only if it is on the command line.
+// applyEnvironment takes from the environment the credentials and TLS files that the command line has not set. The cluster secret
+// gives full access, so it is taken only if there are no other credentials, including those in the server's URL, and never for a
+// connection through a NATS hub. A client certificate counts as another credential only if it is on the command line.
 func (l *login) applyEnvironment(server string) {
 	if l.context != "" {
-		return // a context has its own credentials and TLS files
+		return // a nats CLI context has its own credentials and TLS files
 	}
 	l.TLS.CA = cmp.Or(l.TLS.CA, os.Getenv(caFileVariable))
 	if l.TLS.Cert != "" || l.TLS.Key != "" {

@@ -52,7 +52,7 @@ func (s Selection) Hint(ctx context.Context, matches suggest.Matcher) string {
 	return ": did you mean " + form + "?"
 }
 
-// Report prints that the selection matches nothing, and returns whether a similar one does.
+// Report prints that the selection matches nothing, and returns whether a similar selection matches something.
 func (s Selection) Report(ctx context.Context, to *Session, matches suggest.Matcher) (similar bool) {
 	hint := s.Hint(ctx, matches)
 	to.Logf("%s%s", s.NoMatch(), hint)
@@ -77,7 +77,7 @@ func ReportNoKeys(ctx context.Context, s *Session, prefix string) {
 	}
 }
 
-// ReportingNone passes on a list of the keys under a prefix, and calls ReportNoKeys if it is empty.
+// ReportingNone yields the elements of list, the keys under a prefix, and calls ReportNoKeys if there are none.
 func ReportingNone(ctx context.Context, s *Session, prefix string, list iter.Seq2[client.KeyValue, error]) iter.Seq2[client.KeyValue, error] {
 	return func(yield func(client.KeyValue, error) bool) {
 		empty := true

@@ -45,7 +45,7 @@ func (s *Session) HintPrefix(key string) {
 	}
 }
 
-// Warn prints a warning of package userinput, if there is one.
+// Warn prints a warning, such as one from package userinput, unless it is empty.
 func (s *Session) Warn(warning string) {
 	if warning != "" {
 		s.Logf("warning: %s", warning)

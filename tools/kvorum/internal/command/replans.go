@@ -1,12 +1,12 @@
 package command
 
-// stalledReplansMax bounds the retries whose plan is no smaller than an earlier plan.
+// stalledReplansMax bounds how often a command plans again although its plan has no fewer changes than an earlier plan.
 const stalledReplansMax = 10
 
 // Replans bounds how often a command plans again because another client has changed what it was about to change.
 //
 // Concurrent runs of the same command do each other's work, so their plans shrink. With --parts, one run can lose the race for
-// every part. So a plan that is smaller than all earlier ones does not count against the limit.
+// every transaction. So a plan with fewer changes than all earlier plans does not count against the limit.
 type Replans struct {
 	smallest int // the fewest changes of any plan so far, or 0
 	stalled  int

@@ -32,8 +32,8 @@ const defaultInterval = 10 * time.Minute
 type Config struct {
 	Dir         string
 	Prefix      string         // replaces the prefix of every resource
-	Interval    *time.Duration // between scans of conf.d, and renderings while no key changes; 0 for never
-	SyncOnly    *bool          // no commands are run
+	Interval    *time.Duration // how often conf.d is scanned, and templates are rendered even if no key changes; 0 for never
+	SyncOnly    *bool          // the check and reload commands are not run
 	Debounce    filesync.Debounce
 	HookTimeout time.Duration
 	AllowEmpty  bool
@@ -109,7 +109,7 @@ func (rs *Resources) unchangedOr(r *resource) *resource {
 	return r
 }
 
-// report logs the notices of a scan that the previous one did not have.
+// report logs those notices of a scan of conf.d that the previous scan did not have.
 func (rs *Resources) report(notices ...string) {
 	for _, notice := range notices {
 		if !slices.Contains(rs.notices, notice) {
@@ -150,7 +150,7 @@ func resourceNames(dir string) (names []string, err error) {
 		case err != nil:
 			return err
 		case e.IsDir() && strings.HasPrefix(e.Name(), ".."):
-			return fs.SkipDir // a mounted ConfigMap has a second copy of every file there
+			return fs.SkipDir // in a mounted Kubernetes ConfigMap, these directories have a second copy of every file
 		case !e.IsDir() && strings.HasSuffix(name, ".toml"):
 			names = append(names, name)
 		}

@@ -89,8 +89,8 @@ func seq(first, last int) ([]int, error) {
 	return numbers, nil
 }
 
-// reverse and the sort functions change their argument in place, as confd's do. Like confd, reverse ignores all types but these
-// two.
+// reverse and the sort functions change their argument in place, as confd's do. As in confd, reverse leaves any other type than
+// []string and []pair unchanged.
 func reverse(list any) any {
 	switch list := list.(type) {
 	case []string:

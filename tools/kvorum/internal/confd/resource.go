@@ -36,16 +36,16 @@ type resource struct {
 	name              string // the path of its definition, relative to conf.d
 	definition        definition
 	source            string   // the path of the template
-	root              string   // the prefix that the template does not see, without a final slash
+	root              string   // the key prefix that is removed before the template sees a key, without a final slash
 	prefixes          []string // the prefixes to read, each beginning with root
 	file              filesync.Single
 	allowEmpty        bool
 	syncOnly          bool
 	logf              func(format string, args ...any)
 	updated           bool  // at least one update has succeeded or written the file
-	warnedOfNeighbour bool  // see selects
-	populated         int64 // the last revision at which it had keys
-	newStore          bool  // its keys are missing because the store is new, not because they were deleted
+	warnedOfNeighbour bool  // the notice of the method selects has been logged
+	populated         int64 // the last revision at which the resource had keys
+	newStore          bool  // the resource's keys are missing because the store is new, not because they were deleted
 }
 
 // definition is the table "template" of a resource's file.
@@ -115,8 +115,9 @@ func (r *resource) lock(ctx context.Context) (unlock func(), err error) {
 	return r.file.Lock(ctx, func() { r.logf("waiting for another kvorum sync that is updating %s", r.file.Path) })
 }
 
-// awaitsKeys reports whether the store was found empty or at an earlier revision, and has had
-// none of the resource's keys since. Writes to other keys do not show that it is ready.
+// awaitsKeys reports whether the store seems to be new and not yet filled. That is the case if the store was found empty or back
+// at an earlier revision, and has had none of the resource's keys since then. Writes to other keys do not show that the store is
+// ready.
 func (r *resource) awaitsKeys(keys keyset.Set) bool {
 	if slices.ContainsFunc(r.prefixes, func(prefix string) bool { return keyset.Has(keys, prefix) }) {
 		r.populated, r.newStore = keys.Revision(), false
@@ -159,7 +160,7 @@ func (r *resource) update(ctx context.Context, keys keyset.Set) error {
 	return err
 }
 
-// render reads the template each time, because another resource may write it.
+// render renders the resource's template. It reads the template file each time, because another resource may write that file.
 func (r *resource) render(ctx context.Context, keys keyset.Set) ([]byte, error) {
 	text, err := textfile.ReadRaw(r.source)
 	if err != nil {

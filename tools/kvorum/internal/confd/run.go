@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	// turnTimeout is how long a resource waits for another. Resources are updated one at a time,
-	// because they often reload the same program, but one that hangs must not block the others.
+	// turnTimeout is how long the update of one template resource waits for the update of another. Resources are updated one at a
+	// time, because they often reload the same program, but an update that hangs must not block the others.
 	turnTimeout = 5 * time.Second
 	// reopenPause is the pause before another attempt to read a resource's keys.
 	reopenPause = time.Second
@@ -28,15 +28,15 @@ var errDisconnected = api.Errorf(api.KindUnavailable, "the connection is closed"
 
 // Once updates each resource once, in order. It continues after a resource has failed, unless the cluster is unavailable.
 //
-// A reload that is still due from an earlier run is retried, but its failure does not fail Once. confd succeeds once the files
-// are up to date, and containers rely on that: they repeat the command until it succeeds, and only then start the server that the
-// reload needs.
+// A reload that is still due from an earlier run is retried, but its failure does not make Once fail. confd succeeds once the
+// files are up to date, and containers rely on that: they repeat the command until it succeeds, and only then start the server
+// that is to be reloaded.
 func (rs *Resources) Once(ctx context.Context, c *client.Client) error {
 	failed := rs.invalid
 	for _, r := range rs.valid {
 		err := r.once(ctx, c)
 		if api.KindOf(err).Retryable() {
-			return err // the others would wait for the same timeout
+			return err // the other resources would wait for the same timeout
 		}
 		switch {
 		case ctx.Err() != nil:
@@ -105,7 +105,7 @@ type workers struct {
 }
 
 // adjust stops the workers of resources that are gone, and starts workers for new resources, in order. It does not wait for a
-// worker to stop, because the file's lock keeps that worker's successor waiting.
+// worker to stop, because the lock on the output file makes a new worker for the same file wait.
 func (p *workers) adjust(ctx context.Context, resources []*resource) {
 	for r, stop := range p.stops {
 		if !slices.Contains(resources, r) {
@@ -196,8 +196,8 @@ func (w *worker) updateInTurn(ctx context.Context, keys keyset.Set) error {
 	return w.update(ctx, keys)
 }
 
-// permitted returns the prefixes to read. In a resource's keys, the entry /app selects all keys that begin with /app. But a role
-// usually grants only /app/, so after a denial that prefix is read instead.
+// permitted returns the prefixes to read for the resource. In the resource's setting "keys", the entry /app selects all keys that
+// begin with /app. But a role usually grants only /app/, so if reading /app is denied, /app/ is read instead.
 func (r *resource) permitted(ctx context.Context, c *client.Client) ([]string, error) {
 	prefixes := slices.Clone(r.prefixes)
 	for i, prefix := range prefixes {

@@ -9,8 +9,8 @@ import (
 	"github.com/kvorum/kvorum/tools/kvorum/internal/keyset"
 )
 
-// visible returns the keys as the template sees them: without the root, and with names cleaned by cleanName. If several keys have
-// the same clean name, the key that already had that name wins.
+// visible returns the keys as the template sees them: without the prefix r.root, and with their names normalized by cleanName. If
+// several keys have the same normalized name, the key that already had that name wins.
 func (r *resource) visible(keys keyset.Set) store {
 	var clean, cleaned []client.KeyValue
 	asWritten := map[string]client.KeyValue{}
@@ -36,11 +36,11 @@ func cleanName(name string) string {
 	return "/" + strings.Join(segments, "/")
 }
 
-// selects reports whether the resource's keys include a key that was read for it.
+// selects reports whether the resource's setting "keys" selects a key that was read for the resource.
 //
-// In confd, the entry "/app" selects /app and what is below /app/. With Consul it also selects
-// /apple, and with etcd it does not. Leaving out a key could silently turn it into a template's
-// default, so /apple is selected, with a notice. The entry "/app/" excludes it.
+// In confd, the entry "/app" selects /app and the keys below /app/. With Consul as the backend it also selects /apple, and with
+// etcd it does not. Leaving out a key could silently make a template use its default, so /apple is selected here, with a notice.
+// The entry "/app/" excludes /apple.
 func (r *resource) selects(key string) bool {
 	loose := ""
 	for i, prefix := range r.prefixes {

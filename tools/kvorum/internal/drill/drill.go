@@ -1,8 +1,9 @@
 // Package drill proves that a backup restores: it runs `kvorum-node restore --dry-run` in a
 // temporary directory.
 //
-// That directory holds the decrypted data, which is removed however the command ends. kvorum-node removes the data if this
-// process is killed, this process does if kvorum-node is killed, and the next drill does if both are.
+// The temporary directory holds the decrypted data, which is removed however the command ends. If this process is killed,
+// kvorum-node removes the data. If kvorum-node is killed, this process removes it. If both are killed, the next trial restore
+// removes it.
 package drill
 
 import (
@@ -73,8 +74,8 @@ func lockDir(path string, flags int) (*os.File, error) {
 	return f, nil
 }
 
-// removeAbandoned removes the directories of this user's drills that are no longer running. It skips empty directories, because a
-// new drill may be about to lock them.
+// removeAbandoned removes the temporary directories of this user's trial restores that are no longer running. It skips empty
+// directories, because a new trial restore may be about to lock them.
 func removeAbandoned(temp string) {
 	entries, _ := os.ReadDir(temp) // if temp is unusable, the drill itself reports that
 	for _, e := range entries {

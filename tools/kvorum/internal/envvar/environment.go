@@ -20,7 +20,7 @@ func (e *EmptyError) Error() string {
 type Environment struct {
 	Rules
 	Prefixes   []string // later ones override earlier ones
-	Command    []string // its arguments count toward the system's size limit, with the variables
+	Command    []string // the command line, which counts toward the system's size limit together with the variables
 	AllowEmpty bool
 	Logf       func(format string, args ...any)
 	skipped    []string // the protected variables in the last warning

@@ -12,9 +12,9 @@ import (
 // The pause after an error doubles from firstPause to longestPause.
 const firstPause, longestPause = 500 * time.Millisecond, 8 * time.Second
 
-// Follow sends the variables after each change of the prefixes, until ctx ends. A slow receiver
-// gets only the newest, so updates must have a buffer of one. Unusable keys are logged and not
-// sent. After any other error, such as a revoked permission, it starts over with a new connection.
+// Follow sends the variables to updates after each change below the prefixes, until ctx ends. updates must have a buffer of one,
+// so that a slow receiver gets only the newest variables. If the keys cannot be turned into variables, Follow logs that and sends
+// nothing. After any other error, such as a revoked permission, it starts over with a new connection.
 func (e *Environment) Follow(ctx context.Context, connect func(context.Context) (*client.Client, error), updates chan []string) {
 	retry, failure := wait.Backoff{First: firstPause, Max: longestPause}, ""
 	for {

@@ -13,8 +13,8 @@ import (
 	"github.com/kvorum/kvorum/tools/kvorum/internal/hook"
 )
 
-// stage applies files to the staged copy of the output, which the check command inspects. If complete is set, it first empties
-// that copy. Nothing is synced, because the copy need not survive a crash.
+// stage applies file changes to the staging directory: a copy of the next output, which the --check command inspects. If complete
+// is set, stage first empties that directory. Nothing is synced to disk, because the copy need not survive a crash.
 func (d *dir) stage(files []file, complete bool) error {
 	if complete {
 		if err := d.reset(stagedPath); err != nil {
@@ -23,7 +23,7 @@ func (d *dir) stage(files []file, complete bool) error {
 	}
 	for _, f := range files {
 		for at := f.name; f.delete && at != "." && d.root.Remove(path.Join(stagedPath, at)) == nil; {
-			at = path.Dir(at) // up to the first directory that is not empty
+			at = path.Dir(at) // remove the parents too, up to the first directory that is not empty
 		}
 	}
 	for _, f := range files {
@@ -36,8 +36,9 @@ func (d *dir) stage(files []file, complete bool) error {
 	return nil
 }
 
-// check runs a command on the staged copy. Meanwhile, the copy has symbolic links to the directory's other files, so it looks as
-// the directory will after the plan. The links are removed afterwards, so that stage never writes through one.
+// check runs the --check command on the staging directory, a copy of the next output. While the command runs, that copy has
+// symbolic links to the real directory's other files, so it looks as the real directory will after the plan. The links are
+// removed afterwards, so that stage never writes through a link.
 func (d *dir) check(ctx context.Context, command hook.Command, p *plan) error {
 	if command.Line == "" {
 		return nil
@@ -53,7 +54,7 @@ func (d *dir) check(ctx context.Context, command hook.Command, p *plan) error {
 	return err
 }
 
-// linker adds the files that sync does not manage to the staged copy.
+// linker adds links to the staging directory for the files that kvorum sync does not manage.
 type linker struct {
 	*dir
 	plan      *plan
@@ -106,7 +107,8 @@ func (l *linker) add(at string, e fs.DirEntry) error {
 		return l.link(at)
 	}
 	if e.Type() == fs.ModeSymlink {
-		// A link within the directory must lead to the new version of its target.
+		// A relative link within the directory must lead to the new version of its target, so copy the link instead of pointing
+		// to it.
 		if to, err := l.root.Readlink(at); err == nil && !path.IsAbs(to) && filepath.IsLocal(path.Join(path.Dir(at), to)) {
 			target = to
 		}

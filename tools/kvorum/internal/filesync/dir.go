@@ -11,7 +11,7 @@ import (
 	"github.com/kvorum/kvorum/tools/kvorum/internal/keydir"
 )
 
-// Paths below the directory.
+// These paths are relative to the directory that kvorum sync writes.
 const (
 	statePath   = keydir.StateName
 	lockPath    = statePath + "/lock"
@@ -28,7 +28,7 @@ type dir struct {
 	device     uint64 // the device that holds statePath
 	attributes keydir.Attributes
 	journal    *journal
-	// beforeStep is called before each change that is visible in the directory. Tests fail there.
+	// beforeStep is called before each change that is visible in the directory. Tests use it to inject failures.
 	beforeStep func() error
 }
 

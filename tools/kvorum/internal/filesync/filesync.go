@@ -1,12 +1,13 @@
 // Package filesync keeps the files of a directory at one revision of a prefix: a file for each
 // key, or rendered templates.
 //
-// An update is planned and checked, written to temporary files, committed to a journal, installed by renames, and followed by one
-// reload. A failure before the commit changes nothing. If the process is killed after the commit, the next start completes the
-// update and its reload, even without the cluster. The journal also records the files whose content came from their key, and sync
-// deletes no other files.
+// An update is first planned and checked. Its files are then written under temporary names, committed to a journal, and installed
+// by renames. One reload follows. A failure before the commit changes nothing. If the process is killed after the commit, the
+// next start completes the update and its reload, even without the cluster. The journal also records the files whose content came
+// from their key, and kvorum sync deletes no other files.
 //
-// Syncer does all that for a directory. Single updates one file without a journal, and Schedule decides when either of them runs.
+// Syncer makes such updates for a directory. Single updates one file without a journal, and Schedule decides when either of them
+// runs.
 package filesync
 
 import (
@@ -44,7 +45,7 @@ type Template struct {
 type Syncer struct {
 	Config
 	dir       *dir
-	installed keyset.Set // the keys of the last update; nil at the start and after a failure, to compare all files
+	installed keyset.Set // the keys of the last update; nil at the start and after a failure, so that all files are compared
 }
 
 // Open locks the directory.

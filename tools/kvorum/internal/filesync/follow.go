@@ -23,7 +23,7 @@ type Source interface {
 	Wait(ctx context.Context) error
 }
 
-// Debounce delays an update until the keys have not changed for Min, but at most by Max.
+// Debounce delays an update until the keys have not changed for the duration Min. The delay is at most Max.
 type Debounce struct{ Min, Max time.Duration }
 
 // ParseDebounce parses MIN:MAX. Without MAX, it is four times MIN. The empty text is no delay.
@@ -46,7 +46,7 @@ func ParseDebounce(text string) (d Debounce, err error) {
 // Schedule decides when files are updated.
 type Schedule struct {
 	Debounce Debounce
-	Interval time.Duration // between updates while no key changes; 0: none
+	Interval time.Duration // the time between updates while no key changes; 0 for no such updates
 	Logf     func(format string, args ...any)
 }
 

@@ -17,10 +17,11 @@ const syncBatch = 64
 
 func tempName(sequence uint64, i int) string { return fmt.Sprintf("%s/%d.%d", tempPath, sequence, i) }
 
-// repair completes an update that was interrupted after its commit, and discards one that was
-// interrupted before.
+// repair completes an update that was interrupted after its commit record was written to the journal, and discards an update that
+// was interrupted before that.
 func (d *dir) repair() error {
-	// Rewrite the journal first. After a failed append it may contain a commit, whose temporary files are removed below.
+	// Rewrite the journal first. After a failed append, the file may contain a commit record whose temporary files are removed
+	// below.
 	if err := d.journal.compact(); err != nil {
 		return err
 	}
@@ -68,7 +69,8 @@ func (d *dir) commit(p *plan) error {
 	return d.journal.append(record{Commit: &p.commit})
 }
 
-// install carries out the pending commit. It can be repeated after a crash at any point.
+// install carries out the journal's pending commit: it deletes files and renames the new ones into place. It can be repeated
+// after a crash at any point.
 func (d *dir) install() error {
 	c := d.journal.pending
 	for _, f := range c.Delete {
@@ -114,8 +116,8 @@ func (d *dir) rename(temp, target string) error {
 	return replace(d.root, temp, target)
 }
 
-// removeEmptyDirs removes the directories that sync created and that a commit has emptied or
-// replaces with a file. It returns those that are gone.
+// removeEmptyDirs removes the directories that kvorum sync created, and that the commit c has emptied or replaces with a file. It
+// returns the directories that are gone.
 func (d *dir) removeEmptyDirs(c *commit) (removed []name) {
 	candidates, needed := parentsOf(c.Delete), parentsOf(c.Write)
 	for _, f := range c.Write {

@@ -32,7 +32,8 @@ func (n *name) UnmarshalText(text []byte) error {
 	return err
 }
 
-// owned is a file that sync manages, with the SHA-256 of the content that sync wrote. sync never deletes a file without a Sum.
+// owned is a file that kvorum sync manages. Sum is the SHA-256 of the content that was written to it. A file without a Sum is
+// never deleted.
 type owned struct {
 	Name name   `json:"name"`
 	Sum  string `json:"sum,omitempty"`
@@ -44,8 +45,8 @@ type commit struct {
 	Sequence uint64  `json:"sequence"`
 	Write    []owned `json:"write,omitempty"`
 	Delete   []owned `json:"delete,omitempty"`
-	Release  []name  `json:"release,omitempty"` // files that stay, and are no longer owned
-	Adopt    []owned `json:"adopt,omitempty"`   // files that already have their content; earlier releases ignore it
+	Release  []name  `json:"release,omitempty"` // files that stay, but that kvorum sync no longer manages
+	Adopt    []owned `json:"adopt,omitempty"`   // files that already have the right content, and are managed from now on; earlier releases ignore this field
 	Mkdir    []name  `json:"mkdir,omitempty"`
 }
 
@@ -55,7 +56,7 @@ type record struct {
 	Commit    *commit `json:"commit,omitempty"`
 	Installed bool    `json:"installed,omitempty"` // the last commit is complete
 	Rmdir     []name  `json:"rmdir,omitempty"`
-	ReloadDue *bool   `json:"reload_due,omitempty"` // a commit that changes files sets it too
+	ReloadDue *bool   `json:"reload_due,omitempty"` // a commit that changes files also makes a reload due
 }
 
 // journal is the durable state of a directory. Updates only append to it, so their cost does not depend on the number of files.
@@ -65,7 +66,7 @@ type journal struct {
 	records int
 
 	sequence  uint64
-	files     map[name]string // the sums of the files that sync may delete
+	files     map[name]string // the SHA-256 of each file that kvorum sync may delete
 	dirs      map[name]bool   // the directories that sync created
 	pending   *commit         // the last commit, unless it is completely installed
 	reloadDue bool
@@ -126,8 +127,8 @@ func (j *journal) apply(r record) {
 	}
 }
 
-// append writes a record and applies it. Only commits are synced: if a crash loses another record, its step is repeated, which is
-// harmless.
+// append writes a record and applies it. Only commit records are synced to disk. If a crash loses any other record, the step that
+// it recorded is repeated, which is harmless.
 func (j *journal) append(r record) error {
 	if err := j.compact(); err != nil {
 		return err

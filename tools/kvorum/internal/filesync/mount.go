@@ -11,8 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// mounted reports whether a path is a mount point, such as /etc/hosts in a container. If that
-// cannot be determined, the installation finds out.
+// mounted reports whether a path is a mount point, such as /etc/hosts in a container. It reports false if that cannot be
+// determined; the rename or removal of the file then detects a mount point.
 func mounted(path string) bool {
 	is, err := mountinfo.Mounted(path)
 	return is && err == nil
@@ -28,8 +28,8 @@ func checkAccess(path string) error {
 // isMountPoint reports whether a rename or removal failed because its target is a mount point.
 func isMountPoint(err error) bool { return errors.Is(err, syscall.EBUSY) }
 
-// replace moves temp to target. A mount point cannot be replaced, so it is overwritten. Until
-// that is durable, temp remains, so that the call can be repeated after a crash.
+// replace moves temp to target. A mount point cannot be replaced by a rename, so its content is overwritten instead. temp remains
+// until the new content is durable, so that the call can be repeated after a crash.
 func replace(root *os.Root, temp, target string) error {
 	if err := root.Rename(temp, target); !isMountPoint(err) {
 		return err
@@ -40,8 +40,8 @@ func replace(root *os.Root, temp, target string) error {
 	return root.Remove(temp)
 }
 
-// overwrite gives target the owner, mode and content of temp. It first extends the file, so that
-// a full disk leaves the old content, and truncates last, so that readers never find it empty.
+// overwrite gives target the owner, mode and content of temp. It first extends the file, so that a full disk leaves the old
+// content intact. It truncates the file last, so that readers never find it empty.
 func overwrite(root *os.Root, temp, target string) error {
 	data, readErr := root.ReadFile(temp)
 	want, statErr := root.Stat(temp)

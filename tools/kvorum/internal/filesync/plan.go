@@ -12,12 +12,12 @@ import (
 	"github.com/kvorum/kvorum/tools/kvorum/internal/keydir"
 )
 
-// file is a change of the output.
+// file is one file that is to be written or deleted.
 type file struct {
 	name      string
 	data      []byte
 	delete    bool
-	permanent bool // sync never deletes it
+	permanent bool // kvorum sync never deletes this file
 }
 
 // plan is a commit that was checked against the directory.
@@ -121,7 +121,7 @@ func (d *dir) planWrite(p *plan, f file) error {
 	return d.checkWritable(p, path.Dir(at))
 }
 
-// emptied reports whether sync created a directory, and everything in it is deleted by the plan.
+// emptied reports whether kvorum sync created a directory, and the plan deletes everything in it.
 func (d *dir) emptied(p *plan, dir string) bool {
 	return d.journal.dirs[name(dir)] && keydir.Walk(d.root, dir, func(below string, e fs.DirEntry) error {
 		if p.deleted[below] || (e.IsDir() && d.journal.dirs[name(below)]) {
@@ -143,7 +143,7 @@ func (d *dir) checkWritable(p *plan, dir string) error {
 	}
 	foreign := deviceOf(info) != d.device
 	for at := dir; at != "." && !foreign; at = path.Dir(at) {
-		foreign = mounted(filepath.Join(d.path, at)) // a bind mount has the device of its source
+		foreign = mounted(filepath.Join(d.path, at)) // a bind mount has the same device as its source, so check for mount points too
 	}
 	if foreign {
 		return fmt.Errorf("%q is on a different file system or mount from %s: run a separate sync for it", dir, d.path)

@@ -19,12 +19,13 @@ import (
 // lockPause is the pause between attempts to lock a file that another process is updating.
 const lockPause = 100 * time.Millisecond
 
-// Single is a file that is updated on its own, in a directory that sync does not own. A single rename needs no journal. The state
-// is in hidden files beside the file, which exist only during an update and while a reload is due.
+// Single is a file that is updated on its own, in a directory that kvorum sync does not own. The update is a single rename, which
+// needs no journal. Its state is kept in hidden files in the same directory, which exist only during an update and while a reload
+// is due.
 type Single struct {
 	Path       string // absolute
 	Attributes keydir.Attributes
-	// Check returns the command that validates a new version, which is beside the file.
+	// Check returns the command that validates a new version of the file. path names that version, in the same directory.
 	Check  func(path string) (hook.Command, error)
 	Reload hook.Command
 }
@@ -46,8 +47,8 @@ func (s *Single) Lock(ctx context.Context, waiting func()) (unlock func(), err e
 		if err != nil {
 			return nil, fmt.Errorf("cannot write %s: %w", s.Path, err)
 		}
-		// The previous holder removes the lock file, possibly after it was opened here. So check that the path still refers to
-		// it.
+		// The lock's previous holder removes the lock file, possibly after it was opened here. So check that the path still
+		// refers to the opened file.
 		if err = syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err == nil && isAt(f, path) {
 			_ = os.Remove(filepath.Join(dir, s.sibling("new"))) // left behind by a killed process
 			return func() { _, _ = os.Remove(path), f.Close() }, nil

@@ -11,11 +11,13 @@ import (
 	"github.com/kvorum/kvorum/libs/client"
 )
 
-// errBaseOutdated rejects a base whose chain could not be continued. The old chain has no gap, and goes on.
+// errBaseOutdated rejects a new base (full backup) because the cluster no longer has the changes after it. The backup then
+// continues its old chain, which has no gap.
 var errBaseOutdated error = api.Errorf(api.KindUnavailable, "the cluster no longer has the history since the new base: keep it for longer than an upload takes")
 
-// upload is a base that a goroutine saves in the background, while the recorder continues the old chain. It survives failed
-// attempts of the recorder. Once it is saved, the recorder reads the changes since the base again, for the new chain.
+// upload is a new base (full backup) that a goroutine saves in the background, while the recorder keeps appending changes to the
+// old chain. The upload continues even if an attempt of the recorder fails. Once the base is saved, the recorder reads the
+// changes since the base again, for the new chain.
 type upload struct {
 	writer *segments.Writer
 	cancel context.CancelFunc
@@ -25,7 +27,7 @@ type upload struct {
 	err   error
 }
 
-// startUpload starts a base as of the backup's last revision.
+// startUpload starts saving a new base (full backup) in the background, as of the backup's last revision.
 func (r *recorder) startUpload(ctx context.Context, w *segments.Writer) error {
 	at := w.Last()
 	uploading, cancel := context.WithCancel(ctx)
@@ -46,8 +48,8 @@ func (r *recorder) startUpload(ctx context.Context, w *segments.Writer) error {
 	return nil
 }
 
-// advanceUpload checks on the background base. Once that is saved, each call uses up some of the old chain's spare segment
-// numbers (see segments.Writer.Pad). It returns errBaseDue if the base has failed.
+// advanceUpload checks on the base that is being saved in the background. Once that base is saved, each call uses up some of the
+// segment numbers that remain for the old chain (see segments.Writer.Pad). It returns errBaseDue if saving the base has failed.
 func (r *recorder) advanceUpload(ctx context.Context) error {
 	u := r.upload
 	select {
@@ -58,14 +60,15 @@ func (r *recorder) advanceUpload(ctx context.Context) error {
 	if u.err != nil || u.saved.ClusterUID != r.uid {
 		return errBaseDue
 	}
-	r.journal.learnEnd(u.saved.NextEntry) // so that every time before the base can be restored
+	// The old chain gets the journal entries that the base includes, so that every time before the base can be restored.
+	r.journal.learnEnd(u.saved.NextEntry)
 	if err := r.writePending(ctx); err != nil {
 		return err
 	}
 	return u.writer.Pad()
 }
 
-// finishUpload waits for the base, and begins its chain.
+// finishUpload waits until the base in the background is saved, and begins a new chain with it.
 func (r *recorder) finishUpload(ctx context.Context) error {
 	defer r.dropUpload()
 	u := r.upload
@@ -99,9 +102,9 @@ func (r *recorder) dropUpload() {
 	}
 }
 
-// releaseBaseHistory lets the nodes remove the history since the last base in the background, unless that
-// is still being saved. The new chain needs it until it has caught up: the feed's own position is not
-// enough, because journal entries are fetched after the events around them.
+// releaseBaseHistory lets the nodes remove the history that was held for the last background base, unless that base is still
+// being saved. The new chain needs this history until it has caught up. The position of the recorder's polls for events does not
+// protect enough, because journal entries are fetched later than the events around them.
 func (r *recorder) releaseBaseHistory() {
 	if r.upload == nil && r.release != nil {
 		r.release()

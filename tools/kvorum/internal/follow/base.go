@@ -16,7 +16,7 @@ import (
 	"github.com/kvorum/kvorum/libs/client"
 )
 
-// baseRetryMax bounds the pause after the upload of a scheduled base has failed. Each attempt reads all keys.
+// baseRetryMax bounds the pause after the upload of a scheduled base (full backup) has failed. Each attempt reads all keys.
 const baseRetryMax = 10 * time.Minute
 
 // Base describes a full backup that a SaveFunc is to write.
@@ -33,12 +33,13 @@ type SaveFunc func(ctx context.Context, b Base) (backup.Summary, error)
 // ErrInterrupted says that a full backup was not completed.
 var ErrInterrupted = errors.New("interrupted: nothing was saved")
 
-// errBaseDue ends an attempt, so that the next one starts a base, or completes the one in the background.
+// errBaseDue ends an attempt of the recorder, so that the next attempt starts a new base (full backup), or completes the base in
+// the background.
 var errBaseDue = errors.New("a new base is due")
 
-// wantsBase reports whether an up-to-date backup, whose last page is last, should begin a new chain. That is the case when the
-// schedule says so, and after an upgrade of the cluster, because a chain can record only those parts of the journal that its base
-// did.
+// wantsBase reports whether an up-to-date backup, whose last page is last, should begin a new chain with a new base (full
+// backup). That is the case when BaseEvery says so. It is also the case after an upgrade of the cluster has added the journal, or
+// leases in the journal, because a chain can record only those parts of the journal that its base did.
 func (r *recorder) wantsBase(last *kvpb.BackupPage) bool {
 	if r.upload != nil {
 		return false
@@ -50,10 +51,11 @@ func (r *recorder) wantsBase(last *kvpb.BackupPage) bool {
 	return scheduled || ((lacksJournal || lacksLeases) && r.dest.BaseDue(0))
 }
 
-// writeBase begins a new chain. Where possible, the base is as of the backup's last revision, so that no
-// revision is missing between the chains. The first base, and one after a gap, is as of the newest.
+// writeBase begins a new chain with a base (full backup). Where possible, the base is as of the backup's last revision, so that
+// no revision is missing between the chains. The first base, and a base after a gap in the history, is as of the cluster's newest
+// revision.
 //
-// If a chain of segments can go on meanwhile, writeBase only starts the base: see background.go.
+// If the backup is in segments and its old chain can continue meanwhile, writeBase only starts the upload: see background.go.
 func (r *recorder) writeBase(ctx context.Context) error {
 	var at *kvpb.BackupPage
 	if (r.baseDue || r.dest.NeedsBase()) && !r.gap {
@@ -65,7 +67,8 @@ func (r *recorder) writeBase(ctx context.Context) error {
 	}
 	base := Base{Revision: at.GetRevision(), Progress: r.progress}
 	if errors.Is(r.failure, objstore.ErrRemote) {
-		base.Progress = r.partialProgress // every upload might fail at its end, which must count as a stall
+		// After a failure of the object store, every upload might fail at its end, which must count as a stall.
+		base.Progress = r.partialProgress
 	}
 	base.Create = func() (Draft, error) {
 		draft, err := r.dest.newBase()
@@ -75,7 +78,7 @@ func (r *recorder) writeBase(ctx context.Context) error {
 		if err := r.checkUID(written.ClusterUID); err != nil || !optional || !hasJournal(at) {
 			return err
 		}
-		// The old chain gets the entries that the base includes, so that every time can be restored.
+		// The old chain gets the journal entries that the base includes, so that every time can be restored.
 		r.pending, r.journal = pendingEvents{}, pendingEntries{end: written.NextEntry}
 		return r.writePending(ctx)
 	}
@@ -125,8 +128,9 @@ func (d *datedDraft) AddEncoded(page []byte) error {
 	return d.Draft.AddEncoded(append(slices.Clip(page), d.timestamp...))
 }
 
-// dated wraps draft so that the base gets the time of the page at. It returns draft unchanged if at is nil. A base of the same
-// revision can include later journal entries, such as the grant of a lease. It then gets the time of the last such entry.
+// dated wraps draft so that the base gets the timestamp of at, the backup's last page. It returns draft unchanged if at is nil.
+// Although the base has the same revision as that page, it can include later journal entries, such as the grant of a lease. The
+// base then gets the time of the last such entry.
 func (r *recorder) dated(ctx context.Context, draft Draft, at *kvpb.BackupPage) Draft {
 	if at == nil {
 		return draft

@@ -28,7 +28,6 @@
 //  3. It records changes (record.go). Once a second, it merges the events that have arrived with
 //     the entries of the journal (journal.go, metadata.go), and appends them as pages (write.go).
 //
-// A silent feed does not prove that the backup is up to date, because a partitioned node is silent
-// too. So the backup also reads the cluster's revision linearizably, and counts as idle only when it
-// has reached that revision (progress.go).
+// Receiving no events does not prove that the backup is up to date, because a partitioned node sends none either. So the backup
+// also reads the cluster's revision linearizably, and counts as idle only when it has reached that revision (progress.go).
 package follow

@@ -13,8 +13,8 @@ import (
 	"github.com/kvorum/kvorum/libs/monitor"
 )
 
-// baseFailuresMax is the number of bases that fail in a row before the backup is unhealthy. The
-// alert KvorumBackupBaseFails has the same number.
+// baseFailuresMax is the number of bases (full backups) that must fail in a row before the backup is unhealthy. The alert
+// KvorumBackupBaseFails has the same number.
 const baseFailuresMax = 3
 
 // health is the state of a continuous backup for probes and metrics, which other goroutines serve.
@@ -24,7 +24,7 @@ type health struct {
 
 	mu           sync.Mutex
 	advanced     time.Time // when the backup last made progress; zero until it is open
-	baseFailures int       // since the last base that was saved
+	baseFailures int       // failed attempts to save a base since the last success
 	// A restore would now end at savedRevision, with every change that was acknowledged before savedUntil.
 	savedRevision int64
 	savedUntil    time.Time

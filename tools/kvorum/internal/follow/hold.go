@@ -1,7 +1,8 @@
 package follow
 
-// The nodes keep compacted history only for a follower that keeps polling. A backup reads no events while it waits for its
-// destination. So it polls in the background, only to tell the nodes which history it needs.
+// The nodes keep compacted history for a reader of the event feed only while that reader keeps polling. A backup reads no events
+// while it waits for its storage. So it polls in the background, only to tell the nodes which history it needs. In this file,
+// "follower" means such a reader, not a Raft follower.
 
 import (
 	"context"
@@ -17,16 +18,18 @@ import (
 )
 
 const (
-	// holdEvery is the interval of those polls. A poll takes effect even if its answer takes longer.
+	// holdEvery is the interval of the background polls that make the nodes keep history. A poll takes effect even if its answer
+	// takes longer.
 	holdEvery = 2 * time.Second
 	// farFuture is a revision that no compaction reaches.
 	farFuture = math.MaxInt64 / 2
 )
 
-// newFollower returns a connection whose polls carry a new, unique follower name.
+// newFollower returns a connection whose polls for events carry a new, unique name, by which the nodes recognize this reader.
 func newFollower(c feed.Conn, prefix string) feed.Conn { return feed.Named(c, prefix+rand.Text()) }
 
-// hold tells the nodes that a follower needs the history after a revision, and reports whether that is gone.
+// hold tells the nodes that a reader of the event feed needs the history after a revision. It reports whether that history is
+// already gone.
 func hold(ctx context.Context, follower feed.Conn, revision int64) (compacted bool) {
 	ctx, cancel := context.WithTimeout(ctx, holdEvery)
 	defer cancel()
@@ -53,7 +56,7 @@ func HoldHistory(ctx context.Context, c feed.Conn, revision int64) (release func
 	stop := repeat(ctx, func(ctx context.Context) { hold(ctx, follower, revision) })
 	return func() {
 		stop()
-		// Release the history now. Otherwise a defragmentation would wait until the nodes forget the follower.
+		// Release the history now. Otherwise a defragmentation would wait until the nodes forget this reader of the feed.
 		hold(ctx, follower, farFuture)
 	}
 }
@@ -64,13 +67,15 @@ type need struct {
 	polledAt time.Time
 }
 
-// holdFrom calls hold for the recorder's own follower, and records the revision so that holdWhileBlocked can repeat the call.
+// holdFrom tells the nodes that the recorder needs the history after a revision, and reports whether that history is already
+// gone. It records the revision so that holdWhileBlocked can repeat the request.
 func (r *recorder) holdFrom(ctx context.Context, revision int64) (compacted bool) {
 	r.needs.Store(&need{revision, time.Now()})
 	return hold(ctx, r.feed, revision)
 }
 
-// holdWhileBlocked repeats the last hold, unless the feed has been polled recently. It runs in its own goroutine.
+// holdWhileBlocked tells the nodes again which history the recorder needs, unless the recorder has polled for events recently. It
+// runs in its own goroutine.
 func (r *recorder) holdWhileBlocked(ctx context.Context) {
 	n := r.needs.Load()
 	if n != nil && time.Since(n.polledAt) >= holdEvery {

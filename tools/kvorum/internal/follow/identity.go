@@ -22,8 +22,8 @@ const sampleKeys = 64
 // errNewUID ends an attempt when the cluster reports a UID for the first time, as after an upgrade.
 var errNewUID = errors.New("the cluster has a UID now")
 
-// errNoUID delays an encrypted backup until the cluster has a UID, which a new one gets shortly after its
-// start. Without a UID, a restarted backup would have to compare a sample of keys, which it cannot decrypt.
+// errNoUID delays an encrypted backup until the cluster has a UID, which a new cluster gets shortly after its start. Without a
+// UID, a restarted backup would have to identify the cluster by a sample of the backup's keys, which it cannot decrypt.
 var errNoUID error = api.Errorf(api.KindUnavailable, "an encrypted continuous backup requires cluster version 2: finish the upgrade of all nodes")
 
 func errOtherCluster(format string, args ...any) error {
@@ -47,9 +47,8 @@ func (r *recorder) checkUID(uid string) error {
 
 // identify fails unless the backup is empty or belongs to the cluster. It sets r.uid and r.identifiedAt.
 //
-// The cluster's id is not enough, because clusters with the same node names share it, and a restore
-// keeps it. The UID tells those apart. A backup that began before the cluster had one is compared by
-// its contents.
+// The cluster's id is not enough, because clusters with the same node names share an id, and a restore keeps it. The cluster UID
+// tells such clusters apart. If the backup began before the cluster had a UID, a sample of its keys is compared with the cluster.
 func (r *recorder) identify(ctx context.Context) error {
 	cluster, err := r.askAnyCluster(ctx, &kvpb.BackupRequest{WithoutKeys: true})
 	if err != nil {
@@ -87,7 +86,7 @@ func (r *recorder) compareSample(ctx context.Context) error {
 		var resp kvpb.RangeResponse
 		err := r.cluster.Call(ctx, api.SubjectRange, &kvpb.RangeRequest{Key: []byte(key), Revision: revision}, &resp)
 		if errors.Is(err, client.ErrCompacted) {
-			r.gap = true // nothing can be compared, so nothing is appended
+			r.gap = true // nothing can be compared, so start a new base instead of appending
 			return nil
 		}
 		if err != nil {

@@ -9,11 +9,12 @@ import (
 	"github.com/kvorum/kvorum/libs/client"
 )
 
-// pendingEntries has the entries of the cluster's journal that the backup lacks. The feed does not
-// deliver entries. It only says how many there are, and the backup fetches them.
+// pendingEntries has the entries of the cluster's journal that the backup lacks. The journal lists the changes that events do not
+// show, such as those of users and leases. The event feed does not deliver its entries, but only says how many there are, so the
+// backup fetches them separately.
 type pendingEntries struct {
-	// end is the highest NextEntry that the cluster has reported: all entries before it exist. A page
-	// of the feed raises it before its events become pending, so no event is written ahead of an
+	// end is the highest NextEntry that the cluster has reported: all journal entries before that number exist. When a page of
+	// the feed arrives, end is raised before the page's events are queued for writing. So no event is written ahead of a journal
 	// entry that precedes it.
 	end uint64
 	// fetched has consecutive entries. Invariant: the first one is number dest.Last().NextEntry.
@@ -22,14 +23,14 @@ type pendingEntries struct {
 	oneByOne bool
 }
 
-// hasJournal reports whether the chain that ends with a page records the journal.
+// hasJournal reports whether the backup's chain that ends with the page last records the cluster's journal.
 func hasJournal(last *kvpb.BackupPage) bool { return last.GetNextEntry() != 0 }
 
 // learnEnd raises end to the NextEntry of a reply. It never lowers end, because the reply may come from a node that lags.
 func (j *pendingEntries) learnEnd(nextEntry uint64) { j.end = max(j.end, nextEntry) }
 
-// due returns the entries for the next page, given the newest revision whose events have all arrived.
-// They are either one entry that needs its own page, or any number of others.
+// due returns the journal entries for the backup's next page. arrived is the newest revision whose events have all arrived. The
+// result is either one entry that needs its own page, or any number of entries that do not.
 func (j *pendingEntries) due(arrived int64) []*kvpb.JournalEntry {
 	for n, e := range j.fetched {
 		tooEarly := e.Revision > arrived
@@ -41,11 +42,11 @@ func (j *pendingEntries) due(arrived int64) []*kvpb.JournalEntry {
 	return j.fetched
 }
 
-// needsOwnPage reports whether a restore must apply an entry between two revisions. Other entries only
-// concern leases and markers, and share a page with each other and with the events around them.
+// needsOwnPage reports whether a restore must apply a journal entry between two revisions. The other entries only concern leases
+// and bucket markers, and can share a page with each other and with the events around them.
 func needsOwnPage(e *kvpb.JournalEntry) bool { return len(e.Command) > 0 || e.Swept || e.Auth != nil }
 
-// fetchEntries fetches the next entries if the backup lacks some, and none are pending.
+// fetchEntries fetches the next journal entries if the backup lacks some, and no fetched entries are waiting to be written.
 func (r *recorder) fetchEntries(ctx context.Context) error {
 	j, last := &r.journal, r.dest.Last()
 	if len(j.fetched) > 0 || !hasJournal(last) || last.NextEntry >= j.end {
@@ -71,12 +72,12 @@ func (r *recorder) fetchEntries(ctx context.Context) error {
 	return nil
 }
 
-// addEntries adds the entries that due has returned to a page that has the events before them.
+// addEntries adds the journal entries that pendingEntries.due has returned to a page that has the events before them.
 func addEntries(p *kvpb.BackupPage, entries []*kvpb.JournalEntry) {
 	for _, e := range entries {
 		if needsOwnPage(e) {
 			p.Entry, p.Auth = e, e.Auth
-			e.Auth = nil // the format has users and roles in the page
+			e.Auth = nil // the backup format stores users and roles in the page, not in the entry
 		} else {
 			p.Entries = append(p.Entries, e)
 			if e.Lease.GetTtlMillis() != 0 { // older programs ignore Entries, and find the grant here

@@ -12,13 +12,14 @@ import (
 )
 
 const (
-	// metadataEvery is how often the metadata is written while nothing else calls for it.
+	// metadataEvery is how often the cluster's members, leases, users and roles are written to the backup if nothing else
+	// requires it.
 	metadataEvery = time.Hour
 	// ttlUnknown is the value in recorder.leaseTTLs for a lease that ended before the backup could ask for its time to live. It
 	// is never written to the backup: a restore chooses a time to live for such a lease.
 	ttlUnknown = -1
-	// pastLastEntry is a journal entry that never exists. The answer to a request for it has the
-	// cluster's position and members, and no keys, leases or users.
+	// pastLastEntry is the number of a journal entry that never exists. The answer to a BackupRequest for it has the cluster's
+	// position and members, but no keys, leases or users.
 	pastLastEntry = math.MaxUint64
 )
 
@@ -50,10 +51,10 @@ func (r *recorder) writeMetadata(ctx context.Context) error {
 // addLeasesOfEvents adds the leases that a page's events name and the backup lacks. It is for chains
 // whose journal has no leases.
 //
-// An event has only the id of its lease, and the lease may have ended since. The only way to learn its
-// time to live then is to fetch all leases as of the event's revision. For example, if revision 7
-// names the new lease A and revision 9 the new lease B, the request for revision 9 returns B, and also
-// A if that still existed. So the search goes backwards, and usually needs one request.
+// An event has only the id of its lease, and the lease may have ended since. The only way to learn the lease's time to live then
+// is to fetch all leases as of the event's revision. The search goes backwards through the events, so it usually needs only one
+// request. For example, if revision 7 names the new lease A and revision 9 the new lease B, the request for revision 9 returns B,
+// and also A if A still existed.
 func (r *recorder) addLeasesOfEvents(ctx context.Context, p *kvpb.BackupPage) error {
 	for _, e := range slices.Backward(p.Events) {
 		lease := e.Kv.Lease

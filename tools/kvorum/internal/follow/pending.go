@@ -13,16 +13,16 @@ const eventBytes = 64
 
 // pendingEvents has the events that the feed has delivered and the backup lacks.
 //
-// The feed may split a revision across its pages, but the backup must not. For example, after the
-// events 7.0, 8.0, 8.1 and 9.0 (revision.place) have arrived, and revision 9 has more, complete is 3.
-// The first three events can be written, and 9.0 waits for the rest of its revision.
+// The feed may split a revision's events across its pages, but the backup must not. For example, the events 7.0, 8.0, 8.1 and 9.0
+// (written as revision.index) have arrived, and revision 9 has more events. The field complete is then 3: the first three events
+// can be written, and 9.0 waits for the rest of its revision.
 type pendingEvents struct {
 	// events are in the feed's order. The first one follows the backup's last revision.
 	events []*kvpb.Event
 	// complete is the number of events whose revisions have arrived whole.
 	// Invariant: complete is 0, or events[complete-1] is the last event of its revision.
 	complete int
-	// bytes estimates the size of the events that were added since remove last left no complete one.
+	// bytes estimates the size of the events that were added since all complete events were last removed.
 	bytes  int
 	packer deleterun.Packer
 }
@@ -40,7 +40,7 @@ func (p *pendingEvents) add(e *kvpb.Event, pack bool) {
 	}
 }
 
-// lastComplete returns the newest revision that has arrived whole, or written if there is none.
+// lastComplete returns the newest pending revision whose events have all arrived, or the argument written if there is none.
 func (p *pendingEvents) lastComplete(written int64) int64 {
 	if p.complete == 0 {
 		return written

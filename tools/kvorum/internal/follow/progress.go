@@ -15,22 +15,23 @@ const (
 	confirmEvery = 5 * time.Second
 	// reportEvery is how often the backup reports to the cluster that it is up to date.
 	reportEvery = time.Minute
-	// reportTimeout bounds such a report.
+	// reportTimeout bounds the request that reports to the cluster that the backup is up to date.
 	reportTimeout = 2 * time.Second
 	// stalledEvery is how often a backup that makes no progress logs an error.
 	stalledEvery = 30 * time.Second
-	// baseLateMax is how long a scheduled base may be overdue while the backup is reported as good.
+	// baseLateMax is how long a scheduled base (full backup) may be overdue before the backup stops reporting success to the
+	// cluster.
 	baseLateMax = time.Hour
-	// StallTimeoutMin leaves room for a confirmation and the write after it.
+	// StallTimeoutMin is the shortest stall timeout. It leaves time to read the cluster's revision, and for the write after that.
 	StallTimeoutMin = 3 * writeEvery
 )
 
 // errStalled is the cause with which the stall timeout cancels a followed backup.
 var errStalled = errors.New("stalled")
 
-// confirmation is the result of a linearizable read of the cluster's position. A backup that has reached
-// this position has every change that was acknowledged before the read began. An empty page of the feed
-// does not prove that, because a partitioned node keeps sending those.
+// confirmation is the result of a linearizable read of the cluster's position. A backup that has reached this position has every
+// change that was acknowledged before the read began. An empty page of events does not prove that, because a partitioned node
+// keeps sending empty pages.
 type confirmation struct {
 	at        time.Time // when the read began; zero for no confirmation
 	revision  int64
@@ -55,13 +56,14 @@ func watchdog(ctx context.Context, timeout time.Duration) (watched context.Conte
 	return watched, func() { timer.Reset(timeout) }, func() { timer.Stop(); cancel(nil) }
 }
 
-// confirmInterval returns the time between confirmations. Several fit into the stall timeout.
+// confirmInterval returns the time between linearizable reads of the cluster's position. Several reads fit into the stall
+// timeout.
 func (r *recorder) confirmInterval() time.Duration {
 	return min(confirmEvery, cmp.Or(r.StallTimeout/4, confirmEvery))
 }
 
-// confirm sends a confirmation at each interval until ctx ends. It ignores failed reads: without
-// confirmations, an idle backup makes no progress, and that is reported.
+// confirm reads the cluster's position linearizably at each interval, and sends the result to the channel, until ctx ends. It
+// ignores failed reads: without these results an idle backup makes no progress, and that stall is reported.
 func confirm(ctx context.Context, c Cluster, journal bool, every time.Duration, to chan<- confirmation) {
 	ticker := time.NewTicker(every)
 	defer ticker.Stop()
@@ -94,8 +96,8 @@ func readPosition(ctx context.Context, c Cluster, journal bool) (confirmation, e
 	return confirmation{revision: resp.Revision, at: asked}, err
 }
 
-// partialProgress counts a part of a long write as progress, unless an attempt has failed since the
-// backup was last up to date. The backup might otherwise repeat that part for ever and never stall.
+// partialProgress counts a part of a long write as progress, unless an attempt has failed since the backup was last up to date.
+// Otherwise the backup might repeat that part for ever without reaching its stall timeout.
 func (r *recorder) partialProgress() {
 	if r.failure == nil {
 		r.progress()
@@ -116,8 +118,9 @@ func (r *recorder) stallCause() error {
 	return cmp.Or(r.dest.Failure(), r.failure, r.cluster.Conn().LastError(), errors.New("no quorum is reachable"))
 }
 
-// reportIfSaved tells the cluster that the backup is good, once everything up to r.unreported is saved. It sends no report while
-// bases keep failing or are overdue, so that the cluster's alert fires even if nobody scrapes this process.
+// reportIfSaved reports a successful backup to the cluster, once everything up to the position in r.unreported is saved. It sends
+// no report while new bases (full backups) keep failing or are overdue. So the cluster's alert for old backups fires even if
+// nobody scrapes this process's metrics.
 func (r *recorder) reportIfSaved(ctx context.Context) {
 	if r.unreported.reachedBy(r.dest.Saved()) && !r.health.basesFail() && !r.baseOverdue() {
 		r.unreported, r.reportedAt = confirmation{}, time.Now()
@@ -125,14 +128,15 @@ func (r *recorder) reportIfSaved(ctx context.Context) {
 	}
 }
 
-// baseOverdue reports whether the scheduled base is more than baseLateMax late. A base that stalls or fills the disk ends the
-// process, which resets the count of failures. Unlike that count, this check works across restarts.
+// baseOverdue reports whether the scheduled base (full backup) is more than baseLateMax late. Unlike the count of failed bases,
+// this check works across restarts. That matters because a base that stalls or fills the disk ends the process, which resets the
+// count.
 func (r *recorder) baseOverdue() bool {
 	return r.BaseEvery > 0 && r.dest.BaseDue(r.BaseEvery+baseLateMax)
 }
 
-// ReportSaved updates the cluster's metric of the last backup. A failure does not affect
-// the backup: older nodes refuse the report, and a missing one shows in the alert.
+// ReportSaved updates the cluster's metric of the last backup. A failure does not affect the backup and is ignored: nodes of
+// earlier releases refuse the report, and the alert on that metric shows a missing report.
 func ReportSaved(ctx context.Context, c Cluster) {
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()

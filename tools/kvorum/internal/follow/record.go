@@ -18,7 +18,8 @@ const (
 	markEvery = 10 * time.Second
 	// pendingMax is the size of pending events, in bytes, above which they are written at once.
 	pendingMax = 4 << 20
-	// packFrom is the index within a revision from which its deletes are packed into runs: see package deleterun.
+	// packFrom is the index of an event within its revision from which deletes are packed several to an event: see package
+	// deleterun.
 	packFrom = 10_000
 	// packVersion is the first cluster version whose releases all read packed deletes.
 	packVersion = 6
@@ -27,8 +28,8 @@ const (
 // record appends the cluster's changes to the backup, which must have a base. It never returns nil:
 // it ends with ctx, with a failure, or with errBaseDue.
 //
-// Two goroutines wait for the cluster, one for the feed and one for confirmations. They only pass
-// on what they receive, and the calling goroutine does all the work.
+// Two goroutines wait for the cluster: one polls for events, and one reads the cluster's position linearizably. They only pass on
+// what they receive, and the calling goroutine does all the work.
 func (r *recorder) record(ctx context.Context) error {
 	last := r.dest.Last()
 	r.pending, r.journal, r.unreached = pendingEvents{}, pendingEntries{}, confirmation{}
@@ -81,8 +82,8 @@ func (r *recorder) record(ctx context.Context) error {
 	return errBaseDue
 }
 
-// receive adds the events of a page of the feed to the pending ones. It writes them before the next
-// tick if they take too much memory, or if users or roles have changed.
+// receive adds the events of a page from the feed to r.pending. It writes the pending events at once, without waiting for the
+// next tick, if they take too much memory or if users or roles have changed.
 func (r *recorder) receive(ctx context.Context, p *kvpb.FeedResponse) error {
 	if err := r.checkUID(p.ClusterUid); err != nil {
 		return err
@@ -119,8 +120,8 @@ func (r *recorder) receive(ctx context.Context, p *kvpb.FeedResponse) error {
 	return nil
 }
 
-// tick writes the pending changes. If the backup has then reached a confirmation, it is up to date,
-// and tick also does the periodic work.
+// tick writes the pending changes. If the backup has then reached the cluster's position in r.unreached, it is up to date, and
+// tick also does the periodic work.
 func (r *recorder) tick(ctx context.Context) error {
 	if err := r.writePending(ctx); err != nil {
 		return err
@@ -146,7 +147,7 @@ func (r *recorder) tick(ctx context.Context) error {
 	} else if reached.leasesJournaled && r.leasesJournaledAt == 0 {
 		r.leasesJournaledAt = reached.revision
 	}
-	// A restore to a time needs to know that nothing else happened until then.
+	// Write a page that only advances the backup's time. A restore to a time needs to know that nothing else happened until then.
 	if reached.at.UnixMilli() >= last.TimeMillis+markEvery.Milliseconds() {
 		mark := r.nextPage()
 		mark.TimeMillis = reached.at.UnixMilli()
@@ -167,7 +168,8 @@ func (r *recorder) tick(ctx context.Context) error {
 	return nil
 }
 
-// maintainChains advances a base in the background, and prunes once its chain has caught up.
+// maintainChains advances the base that is being saved in the background. Without one, it prunes old chains, which takes effect
+// once the newest chain has caught up.
 func (r *recorder) maintainChains(ctx context.Context) error {
 	if r.upload != nil {
 		return r.advanceUpload(ctx)

@@ -25,13 +25,13 @@ type Cluster interface {
 
 // recorder is the state of a running continuous backup. The goroutine that calls Run owns it.
 //
-// The recorder does not store where the backup ends: dest.Last() is the only source of that. So an
-// attempt that fails drops what it has not written, and the next one continues from dest.Last().
+// The recorder does not store where the backup ends: only dest.Last() says that. So an attempt that fails drops what it has not
+// written, and the next attempt continues from dest.Last().
 type recorder struct {
 	Options
 	cluster Cluster
-	// feed is the connection to the cluster under a follower's name. For a limited time, the nodes
-	// keep the events after its last poll even if they are compacted.
+	// feed is the connection for polling the cluster's events, under a name that identifies this reader. For a limited time, the
+	// nodes keep the events after the position of the reader's last poll, even if they are compacted.
 	feed   feed.Conn
 	path   string // the location of dest, as the user has given it
 	dest   destination
@@ -42,8 +42,8 @@ type recorder struct {
 
 	// uid is the cluster's UID, which every reply must have. It is empty below cluster version 2.
 	uid string
-	// identifiedAt is the cluster's revision at the start of this attempt. A base of the newest
-	// revision that this attempt writes is at least that new.
+	// identifiedAt is the cluster's revision at the start of the current attempt. If this attempt writes a base (full backup) as
+	// of the newest revision, that revision is at least identifiedAt.
 	identifiedAt int64
 
 	// gap is set while the backup cannot be continued without missing revisions. The next attempt
@@ -51,22 +51,22 @@ type recorder struct {
 	gap bool
 	// baseDue is set when the next attempt is to write a base of the backup's last revision.
 	baseDue bool
-	// baseAfter is the time before which BaseEvery makes no base due, because an upload has failed.
+	// baseAfter is set after the upload of a base has failed. Until that time, BaseEvery does not make another base due.
 	baseAfter time.Time
 	// upload is the base in the background, or nil.
 	upload *upload
-	// release ends the hold on the history since the last such base, or is nil.
+	// release lets the nodes remove the history that was held for the last background base. It is nil if none is held.
 	release func()
-	// needs is shared with the goroutine of holdWhileBlocked.
+	// needs says which history the nodes must keep. It is shared with the goroutine of holdWhileBlocked.
 	needs atomic.Pointer[need]
-	// eventsTimed says that the last written event has a time. Times came with the same cluster
-	// version as the journal, so the cluster then has a journal.
+	// eventsTimed says that the last written event has a timestamp. Timestamps were added in the same cluster version as the
+	// journal, so the cluster then has a journal.
 	eventsTimed bool
-	// leasesJournaledAt is a revision at which the cluster's journal had leases although the chain's
-	// has none. It is 0 if the chain has them, or no such revision is known.
+	// leasesJournaledAt is a revision at which the cluster's journal recorded leases, although the backup's current chain does
+	// not record them in its journal entries. It is 0 if the chain does, or if no such revision is known.
 	leasesJournaledAt int64
 
-	// pending and journal have what has arrived and is not written yet.
+	// pending has the events, and journal the journal entries, that have arrived and are not written yet.
 	pending pendingEvents
 	journal pendingEntries
 	// packDeletes is set once the cluster is known to have packVersion.
@@ -77,8 +77,8 @@ type recorder struct {
 	term         uint64
 	authRevision uint64
 
-	// leaseTTLs maps the id of each lease that was written with or after the last metadata to its
-	// time to live in milliseconds, or to ttlUnknown. No value is 0.
+	// leaseTTLs maps lease ids to their time to live in milliseconds, or to ttlUnknown. It has the leases that were written to
+	// the backup by or after the last call of writeMetadata. No value is 0.
 	leaseTTLs map[int64]int64
 	// metadataAt is when the metadata was last written.
 	metadataAt time.Time
@@ -90,9 +90,10 @@ type recorder struct {
 	advancedAt time.Time
 	// failure is the last retryable error since the backup was last up to date, or nil.
 	failure error
-	// unreached holds a confirmation until dest.Last() has everything that it confirms. If a report is due then, the confirmation
-	// moves to unreported until dest.Saved() has that too. Each field is zero while it holds none. A newer confirmation never
-	// replaces a waiting one, because a busy backup might then never reach any.
+	// unreached and unreported hold positions of the cluster that the backup has yet to reach. unreached holds a position until
+	// dest.Last() has reached it. If a report to the cluster is due then, the position moves to unreported until dest.Saved() has
+	// reached it too. Each field is zero while it holds no position. A newer position never replaces a waiting one, because a
+	// busy backup might then never reach any.
 	unreached, unreported confirmation
 	// reportedAt is when the cluster was last told that the backup is good.
 	reportedAt time.Time

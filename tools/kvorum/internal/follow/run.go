@@ -28,7 +28,7 @@ type Options struct {
 	MetricsListen string // the address for metrics and probes
 }
 
-// SegmentEveryMin is the interval at which changes are collected.
+// SegmentEveryMin is the shortest interval between segments. It equals the interval at which changes are written.
 const SegmentEveryMin = writeEvery
 
 // Run keeps the backup at path, a directory or S3 prefix, up to date until ctx ends, and returns the last
@@ -43,7 +43,8 @@ func Run(ctx context.Context, c Cluster, path string, o Options, stderr io.Write
 		return 0, err
 	}
 	defer stopServing()
-	// The wait for a crashed writer's lease is bounded, and may be longer than the stall timeout.
+	// Opening may wait for the lease of a crashed writer of this backup. That wait is bounded, but may be longer than the stall
+	// timeout.
 	dest, err := openDestination(ctx, path, o, log, progress)
 	if err != nil && errors.Is(context.Cause(ctx), errStalled) {
 		return 0, fmt.Errorf("%s could not be opened within %v (--stall-timeout)", path, o.StallTimeout)
@@ -66,8 +67,8 @@ func Run(ctx context.Context, c Cluster, path string, o Options, stderr io.Write
 	return r.keepTrying(ctx)
 }
 
-// keepTrying repeats attempts until ctx ends or an error is final. It returns the backup's last
-// revision, and no error, if ctx ends after a base was saved and nothing has gone wrong for good.
+// keepTrying repeats attempts until ctx ends or an error is permanent. If ctx ends after a base (full backup) was saved, and
+// there was no permanent error, it returns the backup's last revision and no error.
 func (r *recorder) keepTrying(ctx context.Context) (revision int64, err error) {
 	for {
 		r.health.recordSaved(r.dest.Saved(), confirmation{})
@@ -84,8 +85,8 @@ func (r *recorder) keepTrying(ctx context.Context) (revision int64, err error) {
 		case errors.Is(err, errNewUID), errors.Is(err, feed.ErrReplaced):
 			// The next attempt finds out whether this is still the same cluster.
 		case r.dest.Last() == nil && (err != errNoUID || ctx.Err() != nil):
-			// A backup without a base fails at once, because its settings are probably wrong. It only
-			// waits for a new cluster to get its UID.
+			// A backup that has no base yet fails at once, because its settings are probably wrong. The exception is errNoUID,
+			// after which it waits for a new cluster to get its UID.
 			return 0, err
 		case errors.Is(err, errBaseDue):
 			r.baseDue = true

@@ -10,11 +10,12 @@ import (
 // writePending appends the complete revisions that have arrived, and the journal entries between
 // them, and syncs the backup.
 //
-// The journal has the changes that events do not show. Most entries, such as a change of users or of a
-// retention rule, must be restored between two revisions. A restore applies a page's Entry after its
-// events, so such an entry ends its page, and is the only entry there (see needsOwnPage). Entries about
-// leases and markers carry their revision, so any number of them share a page's Entries. For example, the
-// revisions 7 to 11 have arrived, and the journal has
+// The journal has the changes that events do not show. Most journal entries, such as a change of users or of a retention rule,
+// must be restored between two revisions. A restore applies a page's field Entry after the page's events, so such an entry ends
+// its page, and is the only entry there (see needsOwnPage). Entries about leases and bucket markers carry their revision, so any
+// number of them can share a page's field Entries.
+//
+// For example, the revisions 7 to 11 have arrived, and the journal has
 //
 //	entry 3, at revision 7:  a lease was granted
 //	entry 4, at revision 8:  another lease was granted
@@ -32,7 +33,7 @@ import (
 // Entry 7 stays pending until revision 12 has arrived.
 func (r *recorder) writePending(ctx context.Context) (err error) {
 	defer func() {
-		// The error of a sync replaces any other, because the other one might be retried.
+		// An error of Sync replaces any other error, because the caller might retry after the other error.
 		if syncErr := r.dest.Sync(); syncErr != nil {
 			err = syncErr
 		}
@@ -54,9 +55,9 @@ func (r *recorder) writePending(ctx context.Context) (err error) {
 	}
 }
 
-// appendChanges appends one page with the first pending events and the first pending journal entries,
-// and removes both from what is pending. It removes them even if Append fails: an error ends the attempt,
-// and the next one reads everything after dest.Last() again.
+// appendChanges appends one page with the first eventCount pending events and the given pending journal entries, and removes both
+// from their queues. It removes them even if Append fails: an error ends the attempt, and the next attempt reads everything after
+// dest.Last() again.
 func (r *recorder) appendChanges(ctx context.Context, eventCount int, entries []*kvpb.JournalEntry) error {
 	p := r.nextPage()
 	p.Events = r.pending.events[:eventCount]
@@ -88,14 +89,15 @@ func (r *recorder) nextPage() *kvpb.BackupPage {
 		Revision: last.Revision, TimeMillis: last.TimeMillis, ClusterId: last.ClusterId, ClusterUid: r.uid, Term: r.term,
 		NextEntry: last.NextEntry, LeasesJournaled: last.LeasesJournaled,
 	}
-	if !hasJournal(p) { // such a cluster's changes have no times, so use their arrival time
+	// A cluster whose version has no journal does not timestamp its changes, so use their arrival time.
+	if !hasJournal(p) {
 		p.TimeMillis = max(p.TimeMillis, r.heardAt.UnixMilli())
 	}
 	return p
 }
 
-// advanceTime raises the time of a page to that of a change in it, but not beyond this machine's time.
-// Bases are scheduled by the times of pages, so a cluster whose clock is ahead must not move those.
+// advanceTime raises the timestamp of a page to the time of a change in it, but not beyond this machine's current time. New bases
+// are scheduled by the pages' timestamps, so a cluster whose clock is ahead must not push the timestamps into the future.
 func advanceTime(p *kvpb.BackupPage, changeNanos int64) {
 	p.TimeMillis = max(p.TimeMillis, min(time.Unix(0, changeNanos).UnixMilli(), time.Now().UnixMilli()))
 }

@@ -17,8 +17,8 @@ import (
 // maxOutputBytes bounds the output that an error quotes.
 const maxOutputBytes = 2048
 
-// wrapper is a shell script that runs the command and reports its exit code through a pipe. wait(2) is not reliable for that,
-// because a supervised job reaps all children of this process.
+// wrapper is a shell script that runs the command and reports its exit code through a pipe. wait(2) cannot reliably get the exit
+// code, because a supervisor.Job reaps all children of this process.
 const wrapper = `/bin/sh -c "$1" 3>&-; echo $? >&3`
 
 // Command is a line for /bin/sh. An empty line succeeds without running anything.
@@ -26,11 +26,11 @@ type Command struct {
 	Name    string // for messages
 	Line    string
 	Timeout time.Duration
-	// Output, if set, becomes the command's stdout and stderr. A daemon that the command starts
-	// inherits it, and can write to it after this process has ended. Otherwise the output is
-	// captured in a temporary file, to be quoted in an error.
+	// Output, if set, becomes the command's stdout and stderr. A daemon that the command starts inherits this file, and can write
+	// to it after this process has ended. Without Output, the output is captured in a temporary file, to be quoted in an error.
 	Output *os.File
-	// If Logf is set, that temporary file is kept while a daemon still has it open, and Logf reports its name.
+	// If Logf is set, the temporary file with the captured output is kept while a daemon still has it open, and Logf reports its
+	// name.
 	Logf func(format string, args ...any)
 }
 
@@ -86,8 +86,8 @@ func (c Command) capture() (*os.File, error) {
 	case c.Logf == nil:
 		_ = os.Remove(f.Name()) // the open file stays readable
 	default:
-		// Every process that inherits the file shares this lock, so it lasts until the last one closes it.
-		_ = tryLock(f) // without locks, release removes the file
+		// Every process that inherits the file shares this lock, so the lock lasts until the last such process closes the file.
+		_ = tryLock(f) // if the file system has no locks, release removes the file
 	}
 	return f, err
 }

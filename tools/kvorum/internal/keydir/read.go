@@ -15,8 +15,8 @@ import (
 	"github.com/kvorum/kvorum/tools/kvorum/internal/keyfile"
 )
 
-// volumeLink is the link through which Kubernetes switches a mounted ConfigMap or Secret to the
-// directory with its next version. The names of those directories begin with two dots too.
+// volumeLink is the symbolic link through which Kubernetes switches a mounted ConfigMap or Secret to the directory with its next
+// version. The names of the versions' directories begin with two dots too.
 const volumeLink = "..data"
 
 // Read returns the files of a directory byte for byte, sorted by name. It skips .git, a volume's lost+found and the state of
@@ -40,7 +40,7 @@ type reader struct {
 	bytes   int
 }
 
-// directory reads the files below dir. Their keys begin with the path keys instead of dir.
+// directory reads the files below dir. In their keys, the path dir is replaced with the path given as keys.
 func (r *reader) directory(dir, keys string) error {
 	version, _ := r.root.Readlink(path.Join(dir, volumeLink)) // empty in an ordinary directory
 	if !strings.HasPrefix(version, "..") || version == ".." || strings.Contains(version, "/") {
@@ -61,7 +61,7 @@ func (r *reader) directory(dir, keys string) error {
 		}
 		return cmp.Or(err, fs.SkipDir)
 	})
-	if now, _ := r.root.Readlink(path.Join(dir, volumeLink)); version != "" && now != version { // files may be missing
+	if now, _ := r.root.Readlink(path.Join(dir, volumeLink)); version != "" && now != version { // files may have been missed during the switch
 		return fmt.Errorf("%q was updated while it was read: try again", filepath.Join(r.root.Name(), dir))
 	}
 	return err

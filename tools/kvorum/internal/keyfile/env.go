@@ -13,9 +13,9 @@ import (
 // This file has its own .env parser. The libraries for Go either expand $NAME or cut a value at any #, and all of them keep the
 // last of two equal names. Each of those behaviours would store a wrong value without an error.
 //
-// The parser accepts the dialects of shells, Node, Python, Ruby and Compose. Syntax that only some dialects have is read as those
-// dialects read it. It is refused if it would run or split a command, or if other dialects give it another meaning. A value that
-// the dialects expand or unescape differently gets a notice.
+// The parser accepts the .env dialects of shells, Node, Python, Ruby and Compose. Syntax that only some dialects have is read as
+// those dialects read it. Such syntax is refused if a shell would run or split a command because of it, or if other dialects give
+// it another meaning. The parser adds a notice for a value that the dialects expand or unescape differently.
 
 var (
 	envName = regexp.MustCompile(`^(export[ \t]+)?([A-Za-z_][\w./-]*)(?:[ \t]*(=)|(:)[ \t]|[ \t]*(?:[ \t]#.*)?$)`)

@@ -17,7 +17,7 @@ var (
 // envValue is the value of a variable in a .env file.
 type envValue struct {
 	text     []byte
-	disputed bool // dialects read it differently
+	disputed bool // the .env dialects read this value differently
 }
 
 func isQuoted(s string) bool {

@@ -14,8 +14,8 @@ var (
 	iniColon = regexp.MustCompile(`^[^=\s]+:\s|^[^=]*$`)
 	// iniBareComment matches a name without a value, and a comment, which may contain a delimiter.
 	iniBareComment = regexp.MustCompile(`^([^\s=:]+)\s+[;#].*`)
-	// iniMarker matches what some dialect takes for the beginning of a comment. For git and PHP, no space
-	// needs to precede it, but one inside a word, as in a URL, is too common to be doubtful.
+	// iniMarker matches a ; or # that some INI dialect takes for the beginning of a comment. git and PHP need no space before
+	// that character. But a ; or # inside a word, as in a URL, is too common to deserve a notice, and is not matched.
 	iniMarker = regexp.MustCompile(`(^|\s)[;#]|[;#]\s|^("[^"]*"|'[^']*')[;#]`)
 )
 
@@ -104,7 +104,7 @@ func (p *iniParser) parse() error {
 				p.noteLine(iniRepeatedNotice, name, i+1)
 			} else {
 				v.line, keys = i+1, append(keys, key)
-				if err := p.checkMap(v.line, key, 1); err != nil { // each key has a copy of its section's name
+				if err := p.checkMap(v.line, key, 1); err != nil { // checks the key's length, since each key contains its section's name
 					return err
 				}
 			}
@@ -231,8 +231,8 @@ func losesTail(written, value string) bool {
 	return false
 }
 
-// continuedLine joins lines that end with a backslash. That of a Windows path does not count: white space must
-// precede the backslash, or begin the next line.
+// continuedLine joins lines that end with a backslash. So that the final backslash of a Windows path does not join lines, white
+// space must precede the backslash, or begin the next line.
 func continuedLine(lines []string) (text string, n int) {
 	var out strings.Builder
 	for ; ; n++ {
@@ -245,7 +245,8 @@ func continuedLine(lines []string) (text string, n int) {
 	}
 }
 
-// indentedLines returns what the next lines add to the value of an entry that is not indented itself, and their number.
+// indentedLines returns the text that the following indented lines add to an entry's value, and the number of those lines. They
+// add nothing if the entry is indented itself.
 func indentedLines(entry string, next []string) (text string, n int) {
 	var out strings.Builder
 	for i := 0; i < len(next) && !isIndented(entry); i++ {

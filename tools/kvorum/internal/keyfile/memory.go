@@ -20,7 +20,7 @@ var errHeapFull = errors.New("the heap is full")
 // heapBoundReader fails once the live heap exceeds maxHeapBytes.
 type heapBoundReader struct {
 	in     io.Reader
-	cycles uint64 // the last garbage collection whose measurement predates this reader
+	cycles uint64 // the number of the last garbage collection whose measurement may predate this reader
 	full   bool
 }
 

@@ -14,8 +14,8 @@ type member struct {
 	members []member // nil if the member has a value
 }
 
-// nest turns the path segments of keys into nested maps. Names keep their slashes where that is impossible: below a key that has
-// a value itself, and at the nesting limit.
+// nest turns the path segments of keys into nested maps. Where a nested map is impossible, the rest of the key stays one name
+// with slashes. That happens below a key that has a value itself, and at the nesting limit.
 func nest(prefix string, entries []Entry) ([]member, error) {
 	for _, e := range entries {
 		if !utf8.ValidString(e.Key) {

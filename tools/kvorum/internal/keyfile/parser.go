@@ -13,7 +13,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 )
 
-// maxExamples bounds the keys or values that a notice names, unless it reports a loss.
+// maxExamples bounds the keys or values that a notice names. Notices about lost data name all of their keys.
 const maxExamples = 3
 
 // examples has the first keys or values to which a notice applies, and the number of further ones.
@@ -28,7 +28,7 @@ type parser struct {
 	text        []byte // UTF-8
 	entries     []Entry
 	lines       map[string]int      // the line of each key so far
-	noted       map[string]examples // by notice
+	noted       map[string]examples // the examples for each notice, by the notice's text
 	keys, bytes int
 
 	escapeSlashes bool

@@ -15,8 +15,8 @@ import (
 	"github.com/kvorum/kvorum/internal/input/syntax"
 )
 
-// parseTOML parses a TOML file. Unlike for YAML, numbers are stored in decimal, so 1_000 becomes 1000, because TOML defines the
-// value of each spelling.
+// parseTOML parses a TOML file. Numbers are stored in decimal, so 1_000 becomes 1000. Unlike YAML, TOML defines the value of
+// every spelling of a number.
 func (p *parser) parseTOML() error {
 	if syntax.TOMLItems(p.text) > syntax.MaxTOMLItems {
 		return p.tooLarge(0, syntax.MaxTOMLItems, "keys, tables and arrays in a TOML file")

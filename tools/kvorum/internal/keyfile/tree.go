@@ -12,23 +12,23 @@ import (
 
 // Node is a map, a list or a scalar of a YAML document. For null, Kind is 0.
 type Node struct {
-	Name     string // in its map
+	Name     string // the node's name in its parent map
 	Place    string // where it was read, for messages
 	Kind     yaml.Kind
-	Text     string // of a scalar
+	Text     string // the text of a scalar
 	Quoted   bool   // the scalar is in single or double quotes
 	Wrapped  bool   // the scalar has no quotes, and YAML has joined it from several lines
 	Children []Node
 }
 
-// unwanted matches the parts of the parser's errors that quote a value which begins with ! or *,
-// or that name a flag of kvorum apply.
+// unwanted matches the parts of the parser's errors that ParseTree removes. Those parts quote a value that begins with ! or *, or
+// name a flag of kvorum apply.
 var unwanted = regexp.MustCompile(` "!.*"| '.+' referenced|: choose one with --document.*`)
 
 // yamlLineBreak matches what the library counts as the end of a line.
 var yamlLineBreak = regexp.MustCompile(`\r\n|[\r\n\x{85}\x{2028}\x{2029}]`)
 
-// ParseTree returns the top of a YAML file that is not made of keys. Its errors quote no value.
+// ParseTree parses a YAML file into a tree of nodes instead of keys and values, and returns its root. Its errors quote no value.
 func ParseTree(name string, data []byte) (Node, error) {
 	y := &yamlParser{parser: &parser{name: name}}
 	tree, err := y.tree(data)

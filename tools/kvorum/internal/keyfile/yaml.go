@@ -82,7 +82,7 @@ func (y *yamlParser) resolve(n *yaml.Node) (*yaml.Node, error) {
 	if n.Kind == yaml.AliasNode {
 		n = n.Alias
 	}
-	if len(n.Value) > 2*api.MaxRequestBytes { // the largest value fits in base64
+	if len(n.Value) > 2*api.MaxRequestBytes { // twice the limit, so that the largest value fits even in base64
 		return nil, y.tooLarge(n.Line, api.MaxRequestBytes, "bytes in a value")
 	}
 	switch n.ShortTag() {

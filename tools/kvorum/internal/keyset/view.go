@@ -44,9 +44,9 @@ func (v *View) Close() {
 	}
 }
 
-// Keys returns the keys at one revision. With one prefix, that is the newest snapshot of its watch, which may lag behind the
-// store. With several prefixes, it reads the keys again, because their watches advance independently, so their snapshots could
-// show only part of a transaction.
+// Keys returns the keys at one revision. With one prefix, it returns the newest snapshot of that prefix's watch, which may lag
+// behind the store. With several prefixes, it reads the keys from the cluster again: their watches advance independently, so
+// their snapshots together could show only part of a transaction.
 func (v *View) Keys(ctx context.Context) (Set, error) {
 	v.look()
 	if len(v.views) == 1 {

@@ -18,7 +18,8 @@ import (
 	"github.com/kvorum/kvorum/libs/client"
 )
 
-// These bound the entries that are unacknowledged at the target, all of which must cross the link within the timeout.
+// These limits bound the entries that JetStream has not acknowledged yet. All of those entries must be transferred within the
+// timeout.
 const (
 	pageEntries = 256
 	pageBytes   = 512 << 10
@@ -44,7 +45,7 @@ type export struct {
 // lifetime says how the last entry of a key is copied.
 type lifetime struct {
 	last api.Position
-	ttl  string // for Nats-TTL; empty: the key is skipped
+	ttl  string // the value of the header Nats-TTL; if it is empty, the key is skipped
 }
 
 // findLifetimes fills e.lifetimes and e.permanent. It also proves that the user may read the whole bucket, before the target is
@@ -191,8 +192,8 @@ func (e *export) message(event *kvpb.Event) *nats.Msg {
 	return m
 }
 
-// checkUnchanged fails if the copy lacks a write that was made meanwhile. Expiries do not count:
-// the copies expire too.
+// checkUnchanged fails if the bucket was written to during the export, because the copy lacks that write. Expiries do not count,
+// because the copied keys expire too.
 func (e *export) checkUnchanged(ctx context.Context, id uint64) error {
 	errChanged := errors.New("it was written to during the export: stop its writers")
 	var now kvpb.BucketResponse

@@ -1,7 +1,8 @@
 // Package kvexport copies a bucket of Kvorum into a new bucket of JetStream's KeyValue store.
 //
-// The copy has the settings, history and markers as of one revision. Its own revisions begin above that revision. So a watch that
-// resumes at JetStream from a revision of Kvorum misses no entry, and an update that expects such a revision fails.
+// The copy has the bucket's settings, history and delete markers as of one revision of Kvorum. The revisions in JetStream begin
+// above that revision. So a watch that resumes at JetStream from a revision of Kvorum misses no entry, and an update that expects
+// a revision of Kvorum fails.
 package kvexport
 
 import (
@@ -43,7 +44,7 @@ func (t *Target) use(nc *nats.Conn) (err error) {
 	return err
 }
 
-// reconnect replaces a connection that the target has closed because of a message.
+// reconnect opens a new connection if the target server has closed the old one because of a message that it did not accept.
 func (t *Target) reconnect() error {
 	old := t.js.Conn()
 	if old.IsConnected() {
@@ -63,8 +64,8 @@ func (t *Target) Close() { t.js.Conn().Close() }
 // Result counts what an export did.
 type Result struct {
 	Bucket   string `json:"bucket"`
-	Revision int64  `json:"revision"` // of Kvorum
-	Copied   int64  `json:"copied"`   // entries
+	Revision int64  `json:"revision"` // the revision of Kvorum that was exported
+	Copied   int64  `json:"copied"`   // the number of copied entries
 	// Skipped counts the keys with a lease or TTL that the bucket cannot have in JetStream.
 	Skipped int64 `json:"skipped"`
 	// Expiring counts the keys that have no TTL in Kvorum, and get the bucket's in JetStream.
@@ -113,9 +114,9 @@ func (t *Target) Run(ctx context.Context, c *client.Client, bucket string) (Resu
 }
 
 func (t *Target) create(ctx context.Context, config jsapi.StreamConfig, createdNanos int64) (jetstream.Stream, error) {
-	// Creating a stream also succeeds if one exists with the same settings.
+	// Check for an existing stream first, because CreateStream also succeeds if one exists with the same settings.
 	switch existing, err := t.js.Stream(ctx, config.Name); {
-	case err == nil && existing.CachedInfo().Created.UnixNano() == createdNanos: // deleting it would delete the original
+	case err == nil && existing.CachedInfo().Created.UnixNano() == createdNanos: // the stream is the source bucket itself, so deleting it would delete the original
 		return nil, errors.New("the target is this Kvorum cluster, or was restored from its backup: give the URL and the domain of JetStream")
 	case err == nil:
 		return nil, errors.New("the target has a bucket of this name: delete it first")

@@ -27,12 +27,12 @@ type Outcome struct {
 	Result
 	Err error
 
-	source *Source // as it was before the last copy
+	source *Source // the source bucket as it was before the last copy
 }
 
-// RunAll imports the account's buckets one after the other, and continues after one that fails, unless
-// Kvorum or the source is unreachable. Then it checks all of them for changes. With Options.UntilIdle it
-// imports changed and new buckets again, until none has had a write for that long.
+// RunAll imports the account's buckets one after the other. It continues after a bucket fails, unless Kvorum or the source is
+// unreachable. Afterwards it checks all source buckets for changes. With Options.UntilIdle it imports changed and new buckets
+// again, until no bucket has had a write for that long.
 //
 // options returns the Options for a bucket or, for the name "", for the whole run.
 func (a Account) RunAll(ctx context.Context, c *client.Client, options func(bucket string) Options) ([]*Outcome, error) {
@@ -59,7 +59,7 @@ func (a Account) RunAll(ctx context.Context, c *client.Client, options func(buck
 			if err := a.outage(ctx, out.Err); err != nil {
 				return all, fmt.Errorf("bucket %s: %w", bucket, err)
 			}
-			if idle > 0 { // the run may last until it is interrupted
+			if idle > 0 { // warn now, because the run may last until it is interrupted
 				options(bucket).Warn(fmt.Sprintf("%v; the import continues without this bucket", out.Err))
 			}
 		}

@@ -23,14 +23,15 @@ func (s *Source) settings() (*kvpb.BucketSettings, error) {
 		return nil, fmt.Errorf("the bucket is a mirror: import it from its origin, the stream %q", from.Mirror.Name)
 	}
 	maxBytes := from.MaxBytes
-	if from.Discard != jetstream.DiscardNew { // a quota refuses writes, and never removes entries
+	if from.Discard != jetstream.DiscardNew { // Kvorum's quota refuses writes, and never removes old entries as the source does
 		maxBytes = -1
 	}
 	config, err := json.Marshal(jsapi.StreamConfig{
 		Name: from.Name, Subjects: jsapi.Subjects(s.bucket, from.Subjects), Description: from.Description, Metadata: from.Metadata,
 		History: from.MaxMsgsPerSubject, MaxAge: from.MaxAge, MaxBytes: maxBytes, MaxMsgSize: from.MaxMsgSize, MarkerTTL: from.SubjectDeleteMarkerTTL,
 		AllowMsgTTL: from.AllowMsgTTL, AllowDirect: from.AllowDirect, AllowRollup: from.AllowRollup, DenyDelete: from.DenyDelete,
-		// Most of these have no effect, but a program that creates its bucket at every start expects them unchanged.
+		// Most of the following settings have no effect in Kvorum, but a program that creates its bucket at every start expects
+		// them unchanged.
 		Replicas: from.Replicas, DuplicateWindow: from.Duplicates,
 		Discard: jsonName(from.Discard), Storage: jsonName(from.Storage), Compression: jsonName(from.Compression),
 	})

@@ -15,7 +15,8 @@ import (
 )
 
 const (
-	// writers is how many writes are in flight, and writerQueue how many entries wait for each.
+	// writers is the number of goroutines that write entries concurrently, and writerQueue is how many entries may wait for each
+	// of them.
 	writers     = 64
 	writerQueue = 4
 	// maxAttempts bounds how often an entry is written to a key that others keep changing.
@@ -25,13 +26,13 @@ const (
 // job is one entry to write.
 type job struct {
 	state    *keyState
-	revision uint64 // in the source; 0 for the delete of a vanished key
+	revision uint64 // the entry's revision in the source; 0 for the delete of a key that the source no longer has
 	note     string
 	request  *kvpb.BucketWriteRequest
 	entry    *entry // nil if revision is 0
 }
 
-// copier writes entries. All entries of a key go to the same writer.
+// copier writes entries to Kvorum with several goroutines. All entries of a key go to the same goroutine.
 type copier struct {
 	*target
 	queues                   [writers]chan job

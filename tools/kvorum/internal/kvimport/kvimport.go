@@ -1,8 +1,8 @@
 // Package kvimport copies buckets of JetStream's KeyValue store into Kvorum.
 //
-// It keeps no state of its own. The note of each entry that it writes names the source bucket
-// and the entry's revision there, and every write is conditional on the key's previous entry.
-// So an import can be interrupted and repeated, and it recognizes keys that others have written.
+// The import keeps no state of its own. Each entry that it writes has a note that names the source bucket and the entry's
+// revision there, and every write is conditional on the key's previous entry. So an import can be interrupted and repeated, and
+// it recognizes keys that other clients have written.
 //
 // The entries of one key keep their order. Different keys are written concurrently.
 package kvimport
@@ -15,11 +15,11 @@ import (
 	"github.com/kvorum/kvorum/libs/client"
 )
 
-// Policy says how a conflict is resolved: a key that somebody has written in Kvorum and that differs from the source, or an
-// imported key that the source no longer has.
+// Policy says how a conflict is resolved. A conflict is either a key that somebody has written in Kvorum and that differs from
+// the source, or an imported key that the source no longer has.
 type Policy string
 
-// The policies.
+// The policies for conflicts.
 const (
 	Fail      Policy = "fail"
 	Keep      Policy = "keep"

@@ -70,7 +70,7 @@ func (t *target) check(key []byte, e *entry) error {
 func (t *target) countLosses(lost *losses.Tally, key []byte, e *entry) {
 	put := e.operation() == kvpb.BucketWriteRequest_PUT
 	for name := range e.header {
-		// These are instructions for the write, or are converted.
+		// The headers that are named here are not lost: they are instructions for the write, or are converted.
 		if name != "KV-Operation" && name != jetstream.MsgTTLHeader && name != jetstream.MsgRollup && name != jetstream.MarkerReasonHeader &&
 			!strings.HasPrefix(name, "Nats-Expected-") {
 			lost.Add("entries whose headers were omitted", 1, key)

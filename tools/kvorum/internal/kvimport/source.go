@@ -107,8 +107,9 @@ func (s *Source) changed(ctx context.Context) (bool, error) {
 	return info.State.LastSeq != s.info.State.LastSeq, nil
 }
 
-// scan visits the entries in order until it has caught up, and no new entry has arrived for idle. It does not stop at the
-// revision that was the newest at the start, because it would then miss keys that are overwritten before they are read.
+// scan visits the source's entries in order. It ends when it has read all entries and no new entry has arrived for the duration
+// idle. It does not stop at the revision that was the newest at the start, because it would then miss keys that are overwritten
+// before they are read.
 func (s *Source) scan(ctx context.Context, idle time.Duration, visit func(e *entry, pending uint64) error) error {
 	r := &reader{Source: s}
 	defer r.close()
@@ -150,8 +151,8 @@ type reader struct {
 	*Source
 	consumer  jetstream.Consumer // nil: the next fetch creates one
 	delivered uint64             // the number of messages from that consumer
-	revision  uint64             // of the last entry
-	pending   uint64             // the entries after it, as the consumer has last reported
+	revision  uint64             // the revision of the last entry that was read
+	pending   uint64             // the number of entries after that one, as the consumer has last reported
 }
 
 func (r *reader) fetch(ctx context.Context) (entries []*entry, pending uint64, err error) {
@@ -223,6 +224,6 @@ func (r *reader) close() {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
-	_ = r.js.DeleteConsumer(ctx, r.stream(), r.consumer.CachedInfo().Name) // otherwise it expires
+	_ = r.js.DeleteConsumer(ctx, r.stream(), r.consumer.CachedInfo().Name) // if this fails, the consumer expires
 	r.consumer = nil
 }

@@ -33,21 +33,21 @@ type target struct {
 	includeEphemeral bool
 }
 
-// keyState is what is known of a key in Kvorum. While entries are copied, it belongs to the
-// key's writer.
+// keyState is what the import knows of a key in Kvorum. While entries are copied, only the goroutine that writes the key may use
+// it.
 type keyState struct {
 	revision  int64             // the revision that the next write expects
 	through   uint64            // the source's entries up to this revision need no copy
-	digest    [sha256.Size]byte // of the value; zero for a marker
-	foreign   bool              // its last entry was not imported from this source
-	expiry    time.Time         // when its entry expires at the source; zero for never
-	kept      bool              // it has a conflict, and the policy keeps Kvorum's state
-	protected bool              // it is foreign and has a lease or TTL, so it must not be written
+	digest    [sha256.Size]byte // the hash of the value; zero for a delete marker
+	foreign   bool              // the key's last entry was not imported from this source
+	expiry    time.Time         // when the key's entry expires at the source; zero for never
+	kept      bool              // the key has a conflict, and the policy keeps Kvorum's state
+	protected bool              // another client wrote the key with a lease or TTL, so the import must not write it
 	skipped   bool              // an entry was not written because the key is protected
-	vanished  bool              // it was imported, and the source has no entry for it now
+	vanished  bool              // the key was imported, and the source has no entry for it now
 
-	sourceRevision uint64 // of the source's last entry, during compare
-	equal          bool   // that entry has the same value, or both are markers
+	sourceRevision uint64 // the revision of the source's last entry for the key, during compare
+	equal          bool   // the source's last entry has the same value as the key in Kvorum, or both are delete markers
 }
 
 // stateOf describes a key by its last entry, which may be nil.
@@ -139,7 +139,7 @@ func (t *target) readKeys(ctx context.Context) error {
 // compare reads the source once, checks its entries, and applies the policy to the keys that Kvorum has already.
 func (t *target) compare(ctx context.Context, src *Source, o Options) error {
 	var read, refused uint64
-	var refusal error // the first
+	var refusal error // the error of the first entry that cannot be imported
 	err := src.scan(ctx, 0, func(e *entry, pending uint64) error {
 		read++
 		o.Progress(true, read, pending)

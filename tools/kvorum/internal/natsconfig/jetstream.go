@@ -6,7 +6,8 @@ import "strings"
 // client's permissions.
 const jetStreamRisk = "With JetStream, even a client that is denied the store's subjects can write keys and forge events."
 
-// ownAccounts returns the accounts in which the store's subjects exist, or nil for a hub without accounts.
+// ownAccounts returns the NATS accounts in which the store's subjects exist, or nil if the user's NATS cluster (the hub) has no
+// accounts.
 func (c *Config) ownAccounts() []string {
 	if c.LinkAccount == "" {
 		return nil

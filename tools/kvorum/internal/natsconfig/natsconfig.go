@@ -20,14 +20,15 @@ import (
 // minPayloadBytes is the smallest --leaf-max-payload-bytes of a node.
 const minPayloadBytes = 64 << 10
 
-// Config describes how a hub reaches one store. Errors name the flags of kvorum nats-config.
+// Config describes how a hub, which is the user's own NATS cluster, reaches one store over leaf node links. Errors name the flags
+// of kvorum nats-config.
 type Config struct {
 	Leafs       []string // the nodes' leaf ports: HOST:PORT or a URL, which may have a login
-	LinkAccount string   // the hub's account for the link; empty: the hub has no accounts
+	LinkAccount string   // the hub's account for the leaf node link; empty if the hub has no accounts
 	LinkKey     string   // that account's public key in operator mode; empty in account mode
 	Accounts    []string // the accounts that import the store
-	Prefix      string   // of the imported subjects; empty: none
-	Domain      string   // of the NATS KeyValue API, if the accounts import that too
+	Prefix      string   // the prefix of the imported subjects; empty for none
+	Domain      string   // the JetStream domain of the NATS KeyValue API, if the accounts import that API too
 	MaxPayload  uint64
 	// KeepJetStream leaves JetStream on for the clients that reach the store.
 	KeepJetStream bool
@@ -72,7 +73,8 @@ func (c *Config) check() error {
 	return nil
 }
 
-// leafURL returns the URL of a remote. The error does not repeat the address, which may have a password.
+// leafURL returns the URL for the hub's leaf node connection to a node. The error does not repeat the address, which may have a
+// password.
 func leafURL(address string) (string, error) {
 	if !strings.Contains(address, "://") {
 		address = "nats://" + address

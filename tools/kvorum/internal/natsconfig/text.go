@@ -9,7 +9,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 )
 
-// export is a subject that the link's account exports.
+// export is a subject of the store that the NATS account of the leaf node link exports to the hub's other accounts.
 type export struct{ kind, name, subject string }
 
 var events = []export{
@@ -23,7 +23,8 @@ const discovery = "discovery"
 
 func (c *Config) exports() []export {
 	all := append([]export{{"service", "kv", "kv.>"}}, events...)
-	if c.Prefix != "" { // without a prefix, it would mix with the discovery of the account's own services
+	// Without a prefix, the store's service discovery would mix with that of the importing account's own services.
+	if c.Prefix != "" {
 		all = append(all, export{"service", discovery, "$SRV.>"})
 	}
 	if c.Domain != "" {
@@ -75,7 +76,8 @@ func list(values []string) string {
 	return "[" + strings.Join(quoted, ", ") + "]"
 }
 
-// size writes a number of bytes for the hub, where MB means MiB, and for the nodes.
+// size formats a number of bytes twice: for the NATS server's configuration, where MB means MiB, and for the flags of Kvorum's
+// nodes.
 func size(n uint64) (hub, node string) {
 	text := strconv.FormatUint(n, 10)
 	if n%(1<<20) == 0 {
@@ -162,8 +164,8 @@ func (c *Config) accounts(w *writer) {
 	w.line("}")
 }
 
-// nscCommands writes the exports and imports of operator mode, where they are part of the accounts'
-// JWTs. The exports are private: any account of the operator could import a public one.
+// nscCommands writes the nsc commands that add the exports and imports in operator mode, where they are part of the accounts'
+// JWTs. The exports are private, because any account of the operator could import a public export.
 func (c *Config) nscCommands(w *writer) {
 	if len(c.Accounts) == 0 && c.KeepJetStream {
 		return

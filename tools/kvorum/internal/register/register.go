@@ -39,10 +39,10 @@ type registration struct {
 	state   string // the state that was logged last
 }
 
-// Keep checks and repairs the registration at every interval until ctx ends, and then removes it. The first registration replaces
-// an existing key, which a crashed predecessor may have left. Later registrations do not replace a newer value, so that two
-// processes with the same key do not keep overwriting each other. They do replace an older value, which a restore has brought
-// back.
+// Keep checks and repairs the registered key at every interval until ctx ends, and then removes the key. The first registration
+// replaces an existing key, which a crashed predecessor may have left. Later registrations do not replace a value that another
+// client has written since, so that two processes with the same key do not keep overwriting each other. They do replace an older
+// value that a restore of the store has brought back.
 //
 // Keep fails only if the first registration is refused, or after LoginTimeout. It logs all other errors and retries.
 func Keep(ctx context.Context, c *client.Client, config Config) error {

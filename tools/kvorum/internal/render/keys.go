@@ -10,7 +10,7 @@ import (
 
 // keys implements the template functions that read keys.
 type keys struct {
-	prefixes []string // relative keys are below the first
+	prefixes []string // the prefixes that a template may read; relative keys are below the first prefix
 	set      keyset.Set
 }
 
@@ -61,8 +61,8 @@ func (k *keys) exists(key string) (bool, error) {
 	return found, err
 }
 
-// listed resolves a directory that is to be listed. The name may come from a key, so it is never expanded as a pattern. But if
-// the directory has no keys and its name looks like a pattern, that is an error.
+// listed resolves the argument of list or dirs to a directory of keys. The argument may come from a key, so it is never expanded
+// as a pattern. But if the directory has no keys and its name looks like a pattern, listed returns an error.
 func (k *keys) listed(arg string) (string, error) {
 	dir, err := k.resolveDir(arg)
 	if err == nil && strings.Contains(arg+"/", "*/") && !keyset.Has(k.set, dir) {

@@ -61,7 +61,8 @@ func (o *output) Write(p []byte) (int, error) {
 	return o.data.Write(p)
 }
 
-// guard pipes everything that is printed through notNull: text/template prints nil as "<no value>".
+// guard rewrites a parsed template so that every printed value passes through notNull. Otherwise text/template would print nil as
+// "<no value>".
 func guard(list *parse.ListNode) {
 	if list == nil {
 		return

@@ -6,8 +6,8 @@ import (
 )
 
 // Split returns the words of an unfinished command line, without their quotes. The last word is the one being typed, and is empty
-// after a space. open is the quote character that is still open in that word, or 0. In earlier words without single quotes or
-// backslashes, exported variables and a leading ~/ are expanded. No command is run.
+// after a space. open is the quote character that is still open in the last word, or 0. In the other words, Split expands
+// exported variables and a leading ~/, unless the word has single quotes or backslashes. No command is run.
 func Split(line string) (words []string, open byte) {
 	var word []byte
 	started, literal := false, false

@@ -17,9 +17,9 @@ const (
 	childrenPage = 50
 )
 
-// Children returns the completions of prefix: the readable keys that begin with it, each cut off after its next slash. If the
-// list is incomplete, it includes prefix itself. Otherwise a shell would insert the common beginning of the listed keys, which
-// the remaining keys may not share.
+// Children returns the shell completions of prefix: the readable keys that begin with prefix, each cut off after its next slash.
+// If the list is incomplete, prefix itself is added to it. Without that, a shell would insert the common beginning of the listed
+// keys, which the unlisted keys may not share.
 func Children(ctx context.Context, c *client.Client, prefix string) []string {
 	from, to := prefix, string(keyspace.PrefixEnd([]byte(prefix)))
 	found, err := childrenIn(ctx, c, prefix, from, to)

@@ -45,9 +45,9 @@ func Versions(c *client.Client) Matcher {
 	}
 }
 
-// Alternative returns the first similar selection that matches and that the user may read. It tries a prefix instead of a key and
-// the reverse, the name without a trailing *, and the name with or without a leading slash. It gives up after any error other
-// than a denied permission, since a suggestion is optional.
+// Alternative returns the first selection similar to the given one that matches something and that the user may read. It tries a
+// prefix instead of a key and the reverse, the name without a trailing *, and the name with or without a leading slash. It gives
+// up after any error other than a denied permission, since a suggestion is optional.
 func Alternative(ctx context.Context, given Selection, matches Matcher) (Selection, bool) {
 	for _, s := range similar(given) {
 		if s == given {

@@ -13,8 +13,8 @@ import (
 const (
 	// gracePeriod is the time between SIGTERM and SIGKILL.
 	gracePeriod = 5 * time.Second
-	// lingerTimeout is how long the command's descendants, such as a filter of its output,
-	// have to exit after it before they count as background processes.
+	// lingerTimeout is how long the command's descendants, such as a filter of its output, may keep running after the command has
+	// exited, before they count as background processes.
 	lingerTimeout = 200 * time.Millisecond
 	pollInterval  = 20 * time.Millisecond
 )
@@ -25,7 +25,7 @@ type Job struct {
 	// Urgent, if set, ends the grace period of Stop as soon as it returns true.
 	Urgent func() bool
 
-	pid         int           // of the command, and of its process group if it has its own
+	pid         int           // the command's process id, which is also the id of its process group if it has its own
 	group       bool          // the command has its own process group
 	exited      chan struct{} // closed when the command has exited and status is set
 	childless   chan struct{} // closed when this process has no children left
@@ -74,8 +74,8 @@ func (j *Job) reap() {
 // Exited is closed when the command itself has exited. Descendants may still run.
 func (j *Job) Exited() <-chan struct{} { return j.exited }
 
-// Stop sends SIGTERM to all processes, and SIGKILL after 5 s. It returns when all have
-// exited, and so waits for those that it may not signal, such as another user's.
+// Stop sends SIGTERM to all processes of the job, and SIGKILL after 5 s. It returns when all of them have exited, so it also
+// waits for processes that it is not permitted to signal, such as another user's.
 //
 // In the job of a Relay, the descendants get SIGTERM only after the command has exited, and
 // SIGKILL follows after the relay's timeout.
@@ -123,9 +123,9 @@ func (j *Job) stop(grace time.Duration) {
 	}
 }
 
-// Finish returns the command's ExitCode, or nil for 0. Call it after Exited or Stop. If
-// the command was interrupted or died of a signal, its remaining descendants are stopped.
-// Otherwise they keep running, and background reports whether there are any.
+// Finish returns the command's ExitCode, or nil for 0. Call it after Exited is closed or Stop has returned. If the command was
+// interrupted or died of a signal, its remaining descendants are stopped. Otherwise they keep running, and the result background
+// says whether there are any.
 func (j *Job) Finish(interrupted bool) (background bool, err error) {
 	if !j.finished() && (j.status.Signaled() || interrupted) {
 		j.Stop()

@@ -15,14 +15,14 @@ import (
 // by starting its own process group or session.
 func becomeSubreaper() { _ = unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) }
 
-// processAttributes returns the command's attributes. With Pdeathsig, the kernel sends it SIGTERM if the supervisor is killed,
-// even if the parent is killed too.
+// processAttributes returns the command's process attributes. With Pdeathsig, the kernel sends SIGTERM to the command if the
+// supervisor process is killed, even if the kvorum process that started the supervisor is killed too.
 func processAttributes(group bool) *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Setpgid: group, Pdeathsig: syscall.SIGTERM}
 }
 
-// finished reports whether all processes have exited: each descends from a child of
-// this process.
+// finished reports whether all processes of the job have exited. Each of them descends from a child of this process, so that is
+// the case once this process has no children.
 func (j *Job) finished() bool {
 	select {
 	case <-j.childless:
@@ -32,8 +32,8 @@ func (j *Job) finished() bool {
 	}
 }
 
-// terminate sends SIGTERM once to each process. If a process then starts children to clean up, they get no SIGTERM until they are
-// orphaned.
+// terminate sends SIGTERM once to each process. If a process then starts children to clean up, those children get no SIGTERM
+// until they are orphaned.
 func (j *Job) terminate() {
 	children := j.processes()
 	for next := children[os.Getpid()]; len(next) > 0; next = next[1:] {
@@ -70,7 +70,7 @@ func (j *Job) processes() map[int][]int {
 		if err != nil {
 			continue // it has exited
 		}
-		// PID (NAME) STATE PARENT ..., where NAME may have parentheses.
+		// The file's format is PID (NAME) STATE PARENT ..., where NAME may contain parentheses.
 		var state string
 		var parent int
 		if _, err := fmt.Sscan(string(stat[bytes.LastIndexByte(stat, ')')+1:]), &state, &parent); err != nil {

@@ -4,7 +4,7 @@ package supervisor
 
 import "syscall"
 
-// becomeSubreaper does nothing: processes that leave the command's group escape.
+// becomeSubreaper does nothing outside Linux, so processes that leave the command's process group cannot be stopped.
 func becomeSubreaper() {}
 
 func processAttributes(group bool) *syscall.SysProcAttr { return &syscall.SysProcAttr{Setpgid: group} }

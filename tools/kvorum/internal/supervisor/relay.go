@@ -29,9 +29,9 @@ func relayedSignals() []os.Signal {
 	return signals
 }
 
-// Relay handles signals in a supervisor that should be invisible to its command. Whereas Listen stops the job at a signal, a
-// Relay sends each signal unchanged, and only to the command. The exception is the first SIGTERM, which is left to Job.Stop, so
-// that the supervisor can first release what it holds.
+// Relay handles signals in a supervisor process that should be invisible to its command. Whereas Listen stops the job at a
+// signal, a Relay passes each signal on unchanged, and only to the command. The exception is the first SIGTERM, which Job.Stop
+// sends later, so that the supervisor can first release what it holds, such as a registered key.
 type Relay struct {
 	stopTimeout time.Duration
 	stopping    context.Context
@@ -43,8 +43,9 @@ type Relay struct {
 	interrupted bool // job has received SIGINT or SIGQUIT
 }
 
-// NewRelay starts handling signals. The returned context is canceled when the job must be stopped and no other may be started:
-// after SIGTERM, when the parent is gone, and after SIGINT or SIGQUIT while no command is running that could handle them.
+// NewRelay starts handling signals. The returned context is canceled when the job must be stopped and no other job may be
+// started. That happens after SIGTERM, when the parent process is gone, and after SIGINT or SIGQUIT while no command is running
+// that could handle them.
 func NewRelay(ctx context.Context, stopTimeout time.Duration) (*Relay, context.Context) {
 	r := &Relay{stopTimeout: stopTimeout}
 	r.stopping, r.stop = context.WithCancel(ctx)
@@ -68,7 +69,7 @@ func (r *Relay) run(own <-chan os.Signal, forwarded <-chan syscall.Signal) {
 			case !ok:
 				r.stop()
 				return
-			case sig == syscall.SIGPIPE: // it concerns the parent's own output
+			case sig == syscall.SIGPIPE: // this signal concerns the parent process's own output
 			case sig == syscall.SIGTERM && !terminated:
 				terminated = true
 			default:

@@ -36,8 +36,8 @@ type ExitCode int
 
 func (e ExitCode) Error() string { return fmt.Sprintf("exit %d", int(e)) }
 
-// IsSupervisor reports whether Spawn started this process. It clears the mark so that the
-// command does not inherit it, and therefore returns true only once.
+// IsSupervisor reports whether Spawn started this process. It unsets the environment variable that marks the supervisor, so that
+// the command does not inherit it, and therefore returns true only once.
 func IsSupervisor() bool {
 	defer os.Unsetenv(variable)
 	return Marked()
@@ -94,7 +94,7 @@ func spawn(ctx context.Context, args []string, forwarded []os.Signal, stdin io.R
 			if state := cmd.ProcessState; state.Exited() {
 				return exitError(state.Sys().(syscall.WaitStatus), err)
 			}
-			newJob(0, false, stderr).stop(0) // this process has inherited the orphans
+			newJob(0, false, stderr).stop(0) // this process has inherited the killed supervisor's descendants, so stop them
 			return errors.New("the supervisor process was killed: the command was terminated")
 		case got := <-signals:
 			sig = got.(syscall.Signal)
@@ -106,8 +106,8 @@ func spawn(ctx context.Context, args []string, forwarded []os.Signal, stdin io.R
 	}
 }
 
-// raiseInterrupt terminates this process with SIGINT, like the command: a shell aborts a
-// script on Ctrl-C only if its child died of the signal. It returns if SIGINT is ignored.
+// raiseInterrupt terminates this process with SIGINT, as the command was terminated. A shell aborts a script on Ctrl-C only if
+// its child died of that signal. raiseInterrupt returns if SIGINT is ignored.
 func raiseInterrupt() {
 	signal.Reset(syscall.SIGINT)
 	_ = syscall.Kill(os.Getpid(), syscall.SIGINT)
@@ -129,11 +129,11 @@ func exitError(status syscall.WaitStatus, waitErr error) error {
 
 // Listen starts handling signals in the supervisor, and returns two contexts.
 //
-// Use waiting until the command starts. Any stop signal cancels it, and if the parent forwarded the signal, the cause is that
-// signal's ExitCode.
+// Use the context waiting until the command starts. Any stop signal cancels it. If the parent process forwarded the signal, the
+// context's cause is that signal's ExitCode.
 //
-// running is canceled when the job must be stopped. Keyboard signals such as Ctrl-C do not cancel it, because the command
-// receives them itself, and may continue.
+// The context running is canceled when the job must be stopped. Keyboard signals such as Ctrl-C do not cancel it, because the
+// command receives them itself, and may continue.
 func Listen(ctx context.Context) (waiting, running context.Context) {
 	waiting, stopWaiting := context.WithCancelCause(ctx)
 	running, stopRunning := context.WithCancel(ctx)

@@ -40,8 +40,9 @@ func Transpose(cells [][]string) [][]string {
 // to fit.
 func Align(cells [][]string, width int) []string { return align(cells, width) }
 
-// Table is like Align, but never truncates what identifies a row: the first column, and the column KEY. If a key would leave too
-// little room for the other cells, it gets a line of its own. Without a column KEY, that applies to the first column.
+// Table is like Align, but never truncates the cells that identify a row: the first column, and the column KEY. If a key would
+// leave too little room for the other cells, the key is printed on a line of its own. In a table without a column KEY, the first
+// column is treated that way.
 func Table(cells [][]string, width int) (lines []string) {
 	if width == 0 {
 		return Align(cells, 0)

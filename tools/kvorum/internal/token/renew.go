@@ -10,11 +10,11 @@ import (
 )
 
 const (
-	// pauseMin is the shortest time between two runs of the command.
+	// pauseMin is the shortest time between two runs of the --token-command.
 	pauseMin = time.Second
-	// pauseMax bounds the backoff while the command gives no valid token.
+	// pauseMax bounds the backoff while the --token-command gives no valid token.
 	pauseMax = 15 * time.Second
-	// freshFor is how long after a run of the command a login does not trigger another run.
+	// freshFor is how long after a run of the --token-command a login does not trigger another run.
 	freshFor = 2 * time.Second
 )
 
@@ -32,7 +32,7 @@ func renewing(ctx context.Context, produce func(context.Context) ([]byte, error)
 		if err != nil {
 			return fmt.Errorf("%s: %w", s.origin, err)
 		}
-		if t, err := parse(raw); err == nil && t.expiry.IsZero() && !s.get().expiry.IsZero() { // such as jq's null
+		if t, err := parse(raw); err == nil && t.expiry.IsZero() && !s.get().expiry.IsZero() { // for example, jq prints null for a missing token
 			return fmt.Errorf("%s: the command's output is no longer a JWT with an expiry time", s.origin)
 		}
 		return s.set(raw)
@@ -40,7 +40,7 @@ func renewing(ctx context.Context, produce func(context.Context) ([]byte, error)
 	if err := renew(ctx); err != nil {
 		return nil, err
 	}
-	// Releasing a lock after an interrupt still needs a token.
+	// Keep renewing after ctx has ended, because releasing a lock after an interrupt still needs a token.
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	var wg sync.WaitGroup
 	wg.Go(func() { s.keepFresh(ctx, renew, login) })
@@ -73,7 +73,7 @@ func (s *Source) keepFresh(ctx context.Context, renew func(context.Context) erro
 }
 
 // awaitNeed waits until a renewal is due, or the client logs in again. A new login can mean that the server has refused the token
-// early, because its expiry is unknown here, a clock is wrong, or its signing key was withdrawn.
+// earlier than expected: the token's expiry is unknown here, a clock is wrong, or the token's signing key was withdrawn.
 func awaitNeed(ctx context.Context, due <-chan time.Time, login wait.Signal) {
 	for began := time.Now(); ; {
 		select {

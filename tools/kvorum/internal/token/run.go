@@ -42,7 +42,8 @@ func run(ctx context.Context, command string, env []string) ([]byte, error) {
 	stdout, stderr := &head{max: 2 * api.MaxTokenBytes}, &head{max: errorBytesMax}
 	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", wrapper, "sh", command)
 	cmd.Env, cmd.Stdout, cmd.Stderr, cmd.ExtraFiles, cmd.WaitDelay = env, stdout, stderr, []*os.File{w}, outputDelay
-	// Without a terminal, a prompt fails instead of waiting for the terminal that the job uses.
+	// Run the token command without a terminal, so that a prompt fails instead of waiting for the terminal that a supervised
+	// command uses.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	failure := cmd.Run()

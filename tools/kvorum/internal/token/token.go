@@ -22,10 +22,10 @@ type Logf func(format string, args ...any)
 
 // Source has the newest token. Its methods may be called from any goroutine.
 type Source struct {
-	origin string // the flag, for messages
-	advice string // for an expired token
+	origin string // the flag that names the token's source, for messages
+	advice string // what to do about an expired token, for messages
 	logf   Logf
-	// refresh precedes each login. It must not block, because the server is already waiting.
+	// refresh is called before each login. It must not block, because the server is already waiting.
 	refresh func()
 	stop    func()
 

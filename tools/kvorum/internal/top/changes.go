@@ -16,8 +16,8 @@ import (
 	"github.com/kvorum/kvorum/tools/kvorum/internal/term"
 )
 
-// Each sample reads one page of recent changes, whatever the write rate. The page starts at most maxRevisions back, and has up to
-// pageBytes, but at least one change. The last maxPages pages are kept.
+// Each sample reads one page of recent changes, whatever the write rate. The page starts at most maxRevisions revisions back, and
+// has up to pageBytes bytes, but at least one change. The last maxPages pages are kept.
 const (
 	maxRevisions = 500
 	pageBytes    = 64 << 10
@@ -37,13 +37,13 @@ type changeRate struct {
 
 // changeSampler estimates the rates of changes from a sample of the change feed.
 type changeSampler struct {
-	at       time.Time // of the previous sample
-	revision int64     // at that time
+	at       time.Time // the time of the previous sample
+	revision int64     // the cluster's revision at the previous sample
 	pages    []changePage
 	denied   bool
 }
 
-// changePage holds the keys sampled in one interval. Each represents weight changes.
+// changePage holds the keys that were sampled in one interval. Each sampled key stands for weight changes.
 type changePage struct {
 	keys   []string
 	weight float64
@@ -109,7 +109,7 @@ func (s *changeSampler) busiest() []changeRate {
 	for _, prefix := range byLength {
 		n, least := counts[prefix], minShare*total
 		if prefix == "" {
-			least = total / 1000 // above any rounding error
+			least = total / 1000 // a small minimum that is above any rounding error
 		}
 		if n < least {
 			continue

@@ -32,7 +32,7 @@ func (p *Report) Lines(width, height int) []term.Line {
 		return fitted(append(lines, beside(requests, func(room int) []term.Line { return table(p.changeCells(), room) }, width)...), width, height)
 	}
 	requests, changes := table(p.operationCells(), width), table(p.changeCells(), width)
-	if len(requests)+1+len(changes) > left { // each gets half, or what the other does not need
+	if len(requests)+1+len(changes) > left { // each table gets half of the lines, or those that the other does not need
 		requests = requests[:min(len(requests), max(left/2, left-1-len(changes)))]
 	}
 	return fitted(append(append(append(lines, requests...), term.Line{}), changes...), width, height)

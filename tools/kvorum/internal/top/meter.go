@@ -29,9 +29,9 @@ type Report struct {
 
 type memberReport struct {
 	Name     string   `json:"name"`
-	Role     string   `json:"role"` // or roleUnreachable
+	Role     string   `json:"role"` // the member's Raft role, or roleUnreachable
 	Ready    bool     `json:"ready"`
-	Lag      uint64   `json:"lag"`                           // log entries
+	Lag      uint64   `json:"lag"`                           // in log entries
 	Requests *float64 `json:"requests_per_second,omitempty"` // nil if unknown
 	State    uint64   `json:"state_bytes"`
 	Log      uint64   `json:"log_bytes"`
@@ -52,7 +52,7 @@ type meter struct {
 	requests requestCounters
 	changes  changeSampler
 	last     *Report
-	statuses []client.NodeStatus // of last
+	statuses []client.NodeStatus // the statuses from which last was built
 
 	judge   Judge
 	verdict diagnosis.Verdict
@@ -73,7 +73,7 @@ func (m *meter) sample(ctx context.Context) (*Report, error) {
 	p := newReport(all)
 	p.Time = time.Now()
 	stats, fanout := fetchStats(ctx, m.c, p.Members)
-	if !fanout && slices.ContainsFunc(stats, func(s *nodeStats) bool { return s != nil }) { // else the connection is lost
+	if !fanout && slices.ContainsFunc(stats, func(s *nodeStats) bool { return s != nil }) { // if no node has answered either, the connection is lost
 		p.Problems = append(p.Problems, "no watch fan-out is reachable: watches receive no events, except through etcd gateways")
 	}
 	p.Operations = m.requests.count(p.Members, stats)

@@ -85,7 +85,7 @@ func (r requestCounters) count(members []memberReport, now []*nodeStats) []opera
 		members[i].Requests = new(float64)
 		seconds := s.at.Sub(before.at).Seconds()
 		for _, e := range s.Endpoints {
-			if before.Started.Equal(s.Started) { // otherwise it restarted
+			if before.Started.Equal(s.Started) { // otherwise the node has restarted, and its counters began again
 				for _, b := range before.Endpoints {
 					if b.Name == e.Name {
 						e.Requests, e.Errors, e.Took = e.Requests-b.Requests, e.Errors-b.Errors, e.Took-b.Took

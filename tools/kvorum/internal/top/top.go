@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	refreshInterval = 2 * time.Second // of Live
-	onceInterval    = time.Second     // over which Once measures rates
+	refreshInterval = 2 * time.Second // how often Live refreshes its report
+	onceInterval    = time.Second     // the period over which Once measures rates
 )
 
 // Once returns a single report.
@@ -47,7 +47,7 @@ func Live(ctx context.Context, c *client.Client, judge Judge, in io.Reader, out 
 	reports, ticker := make(chan *Report), time.NewTicker(refreshInterval)
 	defer ticker.Stop()
 	go func() {
-		defer t.Close() // if this panics
+		defer t.Close() // restores the terminal if this goroutine panics
 		for ctx.Err() == nil {
 			select {
 			case reports <- m.sampleOrStale(ctx):

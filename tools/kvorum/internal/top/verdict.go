@@ -8,7 +8,8 @@ import (
 	"github.com/kvorum/kvorum/libs/client"
 )
 
-// verdictKept is how long a verdict is reused. A new verdict needs requests, which would add to the load that the reports show.
+// verdictKept is how long the verdict of kvorum status is reused. A new verdict needs requests, which would add to the load that
+// the reports show.
 const verdictKept = 10 * time.Second
 
 // Judge returns the verdict of kvorum status on the members' statuses.

@@ -54,9 +54,9 @@ func authStatus(ctx context.Context, s *command.Session, c *client.Client, _ []s
 	return s.Print(st, append(lines, ownLimitLines(st)...)...)
 }
 
-// enableUsers creates the user root if necessary, grants it the role root, and enables authentication. Enabling closes all
-// anonymous connections. So unless the flags give another credential, it first reconnects as root, which the nodes accept
-// unchecked until then.
+// enableUsers creates the user root if necessary, grants it the role root, and enables authentication. Enabling authentication
+// closes all anonymous connections. So unless the flags give another credential, enableUsers first reconnects as root. The nodes
+// accept that login unchecked while authentication is still disabled.
 func enableUsers(ctx context.Context, s *command.Session, c *client.Client, _ []string) error {
 	all, err := c.Users(ctx)
 	if err != nil {
@@ -81,7 +81,7 @@ func enableUsers(ctx context.Context, s *command.Session, c *client.Client, _ []
 		}
 	}
 	if legacy := s.Login.LegacyPassword; there && legacy != "" {
-		s.Passwords.Set(password, legacy) // try both, since any login succeeds until the change is applied
+		s.Passwords.Set(password, legacy) // try both passwords, since any login succeeds until authentication is enabled
 	}
 	changes := []*client.AuthChange{client.GrantRole(rootName, rootName), client.EnableUsers()}
 	var resp *kvpb.AuthChangeResponse

@@ -46,13 +46,13 @@ func applyVerb(flags *pflag.FlagSet) command.Verb {
 type authRun struct {
 	s          *command.Session
 	file       *authfile.File
-	plan       authPlan // has no steps; each attempt fills a copy
+	plan       authPlan // a template without steps; each attempt fills a copy
 	dry, parts bool
 	done       int // the changes that were made so far
 }
 
-// outdatedPlan has the errors with which the cluster refuses a plan because another client has
-// changed users or roles since. The refused request has changed nothing.
+// outdatedPlan has the kinds of errors with which the cluster refuses a plan because another client has changed users or roles
+// since the plan was made. The refused request has changed nothing.
 var outdatedPlan = []api.Kind{
 	api.KindUserExists, api.KindRoleExists, api.KindUserNotFound, api.KindRoleNotFound, api.KindRoleNotGranted, api.KindRangeNotGranted,
 }

@@ -23,7 +23,7 @@ type authPlan struct {
 	prune, resetPasswords bool
 	protected             []string // users who are never changed
 	logf                  func(format string, args ...any)
-	// Revocations are applied first, so no state in between allows more than the old or the new one.
+	// Revocations are applied before grants, so no intermediate state allows more than the old or the new permissions do.
 	revocations, grants []step
 }
 

@@ -84,7 +84,7 @@ func clientLines(resp *kvpb.ClientsResponse, width int) []string {
 		connections = append(connections, command.KeyText(c.Id)+"\t"+usageCells(c.Usage))
 	}
 	lines := append(term.Align(term.Cells("USER\tCONNS\t"+usageHeading, users), width), "")
-	for i, line := range term.Align(term.Cells("CONNECTION\t"+usageHeading, connections), 0) { // an id is never cut
+	for i, line := range term.Align(term.Cells("CONNECTION\t"+usageHeading, connections), 0) { // width 0, so that a connection's id is never truncated
 		lines = append(lines, line)
 		if i > 0 {
 			lines = append(lines, term.Truncate(connectionText(resp.Connections[i-1]), width))

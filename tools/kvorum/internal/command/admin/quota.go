@@ -99,7 +99,7 @@ func awaitCount(ctx context.Context, c *client.Client, q client.Quota) (client.Q
 	return q, nil
 }
 
-// findQuota returns the quota of a prefix, but not a bucket's.
+// findQuota returns the quota of a prefix. It ignores the quotas that come from a KeyValue bucket's settings.
 func findQuota(ctx context.Context, c *client.Client, prefix string) (q client.Quota, found bool, err error) {
 	all, err := c.Quotas(ctx)
 	if i := slices.IndexFunc(all, func(q client.Quota) bool { return q.Prefix == prefix && !q.Bucket }); i >= 0 {

@@ -74,8 +74,8 @@ func StatusCommand() *command.Command {
 	}
 }
 
-// noAnswer explains the error of a request to a single node, which may not exist or may be down. It matches the message instead
-// of the kind, because the kind is timeout if the deadline passes during the last attempt.
+// noAnswer explains the error of a request to a single node, which may not exist or may be down. It matches the error's text
+// instead of its api.Kind, because the kind is timeout if the deadline passes during the last attempt.
 func noAnswer(node string, err error) error {
 	if strings.Contains(err.Error(), "nothing answers") {
 		return api.Errorf(api.KindUnavailable, "no response from a node named %q: `kvorum status` shows all members", node)
@@ -131,7 +131,7 @@ func statusTable(s *command.Session, all []client.NodeStatus, wide bool) error {
 			reasons = append(reasons, line)
 		}
 		for _, t := range n.Status.GetTasks() {
-			if !diagnosis.IsStalledRemoval(t) { // the verdict reports it
+			if !diagnosis.IsStalledRemoval(t) { // the verdict already reports a stalled removal
 				reasons = append(reasons, taskLine(n.Status.GetNode(), t))
 			}
 		}

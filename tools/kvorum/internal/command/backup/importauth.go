@@ -8,9 +8,9 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// normalizePermissions returns the users and roles of an etcd in the form that Kvorum
-// accepts, with the same rights. etcd 3.4 stores permissions for empty ranges, which grant
-// nothing, and can store several for one range, which add up.
+// normalizePermissions converts the users and roles from an etcd cluster into the form that Kvorum accepts, with the same rights.
+// etcd 3.4 stores permissions for empty ranges, which grant nothing and are dropped here. It can also store several permissions
+// for one range, which are merged here.
 func normalizePermissions(a *kvpb.BackupAuth, warnings io.Writer) *kvpb.BackupAuth {
 	if a == nil {
 		return nil
@@ -39,8 +39,7 @@ func normalizePermissions(a *kvpb.BackupAuth, warnings io.Writer) *kvpb.BackupAu
 	return out
 }
 
-// emptyRange reports whether a permission covers no key in etcd, where an empty key sorts
-// after all others.
+// emptyRange reports whether a permission covers no key in etcd. In etcd's permissions, an empty key sorts after all other keys.
 func emptyRange(p *kvpb.Permission) bool {
 	bounded := len(p.RangeEnd) > 0 && !bytes.Equal(p.RangeEnd, []byte{0})
 	return len(p.Key) == 0 || (bounded && bytes.Compare(p.Key, p.RangeEnd) >= 0)

@@ -48,7 +48,7 @@ type imported struct {
 }
 
 func createImported(ctx context.Context, path string, warnings io.Writer) (*imported, error) {
-	// The file must outlive ctx, because Ctrl-C tells a live import to finish it.
+	// The file must outlive ctx, because Ctrl-C tells an import from a running etcd to finish the file.
 	f, err := backups.Create(context.WithoutCancel(ctx), path, nil)
 	return &imported{File: f, ctx: ctx, warnings: warnings}, err
 }

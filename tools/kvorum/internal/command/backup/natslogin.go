@@ -92,7 +92,7 @@ func (j *jetStreamLogin) connect(ctx context.Context, s *command.Session, url, c
 	case j.user != "":
 		if !given {
 			var err error
-			prompt := &command.Session{Streams: s.Streams, ErrTerminal: s.ErrTerminal} // a new session, because s would keep the password for Kvorum
+			prompt := &command.Session{Streams: s.Streams, ErrTerminal: s.ErrTerminal} // a new session, because s would keep this password and use it for Kvorum
 			if password, err = prompt.Password(ctx, "Password for "+name+" at the "+j.role+": ", j.passwordFile, "--"+j.role+"-password-file"); err != nil {
 				return nil, err
 			}

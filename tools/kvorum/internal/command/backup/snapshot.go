@@ -140,7 +140,7 @@ func writePages(s *command.Session, ctx context.Context, c *client.Client, how s
 		if err := done.AddEncoded(page); err != nil {
 			return err
 		}
-		if how.hold && done.Bytes == 0 && done.Keys < done.Count { // the first of several pages
+		if how.hold && done.Bytes == 0 && done.Keys < done.Count { // this is the first of several pages, so the backup may take long
 			release = follow.HoldHistory(ctx, c, done.Revision)
 		}
 		if err := w.AddEncoded(page); err != nil {

@@ -11,7 +11,7 @@ import (
 	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
 )
 
-// listSnapshot prints what a backup can restore: a row for each base, and one for each gap.
+// listSnapshot prints what a backup can restore: a row for each base (full backup), and one for each gap in the revisions.
 func listSnapshot(ctx context.Context, s *command.Session, location string, identities []string) error {
 	source, err := backups.Open(ctx, location, identities)
 	if err != nil {
@@ -44,7 +44,7 @@ func listSnapshot(ctx context.Context, s *command.Session, location string, iden
 	if err == nil && damaged > 0 {
 		err = fmt.Errorf("%d of %d bases cannot be restored to their end", damaged, len(all))
 	}
-	// Older bases may be archived on purpose, but a disaster needs the newest one.
+	// Older bases may be in archive storage on purpose, but recovery from a disaster needs the newest base.
 	if err == nil && len(all) > 0 && all[len(all)-1].Unreadable != "" {
 		err = errors.New("the newest base cannot be read")
 	}

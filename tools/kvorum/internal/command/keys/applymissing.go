@@ -9,8 +9,8 @@ import (
 	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
 )
 
-// createRemaining completes a plan of apply --missing that has failed because another client created
-// some of its keys. It creates those that are still missing.
+// createRemaining completes a plan of apply --missing that has failed because another client created some of its keys. It creates
+// the keys that are still missing.
 func createRemaining(ctx context.Context, s *command.Session, failed *changeset.Plan, parts bool, committed func(int64, []changeset.Change) error) error {
 	var replans command.Replans
 	for {

@@ -69,7 +69,7 @@ func DelCommand() *command.Command {
 				if err != nil && !*dry && (len(args) > 1 || d.total.Deleted > 0) {
 					err = fmt.Errorf("%s, after %d keys were deleted: %w", command.KeyText(key), d.total.Deleted, err)
 				}
-				if err != nil && *prefix && !*dry && !api.KindOf(err).Retryable() { // after a retryable error, the hint's own read would time out too
+				if err != nil && *prefix && !*dry && !api.KindOf(err).Retryable() { // after a retryable error, the read in hintIfEmptied would time out too
 					d.hintIfEmptied(ctx, args[:i])
 				}
 				if err != nil && len(d.total.Prev) > 0 {
@@ -106,10 +106,10 @@ type deletion struct {
 
 	total    client.DeleteResult
 	before   int64     // the revision before the first key was deleted
-	resumeAt time.Time // when the next part may begin; zero before the first
+	resumeAt time.Time // with --parts, when the next delete may begin; zero before the first
 }
 
-// add counts the result of a request, and reads the previous values that it omits.
+// add adds the result of a delete request to the total. With --prev, it reads the previous values if the reply has omitted them.
 func (d *deletion) add(ctx context.Context, span client.Span, res *client.DeleteResult) (err error) {
 	if d.prev && res.Omitted {
 		res.Deleted = max(res.Deleted, 1) // the reply for a single key omits the count too
@@ -173,7 +173,8 @@ func (d *deletion) deletePrefix(ctx context.Context, prefix string, parts bool) 
 	return d.deleteParts(ctx, span)
 }
 
-// One step of --parts deletes partKeys keys, or fewer if their size reaches partBytes. Even a full disk has room for such a step.
+// One step of --parts deletes partKeys keys, or fewer if their size reaches partBytes. Even a full disk has room for the write of
+// such a step.
 const (
 	partKeys  = 10_000
 	partBytes = 512 << 10

@@ -12,11 +12,11 @@ import (
 	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
 )
 
-// nameSeparators are the characters that separate the words of a key. A prefix that ends with one is probably deliberate: /tmp-
-// is meant to match /tmp-1. But a user who types /app may not have thought of /application.
+// nameSeparators are the characters that separate the words of a key. A prefix that ends with such a character is probably
+// deliberate: /tmp- is meant to match /tmp-1. But a user who types /app may not have thought of /application.
 const nameSeparators = "/-_.:"
 
-// siblingsTimeout bounds how long the warning about other keys can delay a deletion.
+// siblingsTimeout bounds how long the check in warnOfSiblings can delay a deletion.
 const siblingsTimeout = 2 * time.Second
 
 func endsInWord(prefix string) bool {

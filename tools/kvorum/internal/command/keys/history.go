@@ -61,7 +61,8 @@ func HistoryCommand() *command.Command {
 				case *from > 0 || printed:
 					return fmt.Errorf("%w; %s", err, retainHint)
 				}
-				// A store that was restored lacks the changes of the compacted revision itself.
+				// Start again at the compacted revision, or after it if that has failed: a store that was restored from a backup
+				// lacks the changes of that revision.
 				first = max(e.Compacted, first+1)
 			}
 		},

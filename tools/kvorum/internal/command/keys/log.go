@@ -116,7 +116,8 @@ func (q logQuery) print(ctx context.Context, s *command.Session) (last *client.V
 	}
 }
 
-// selectFrom returns the events of a page that the query selects. printed events already count toward its limit.
+// selectFrom returns the events of a page that the query selects. printed is the number of events that were already printed,
+// which count toward the query's limit.
 func (q logQuery) selectFrom(page []client.Event, printed int64) (events []client.Event) {
 	for _, e := range page {
 		if q.isOlder(e) || (q.limit > 0 && printed+int64(len(events)) == q.limit) {

@@ -95,7 +95,7 @@ func removeRule(ctx context.Context, c *client.Client, prefix string) error {
 	}))
 }
 
-// printRules prints the rules that overlap a prefix.
+// printRules prints the retention rules that overlap a prefix.
 func printRules(ctx context.Context, s *command.Session, c *client.Client, prefix string) error {
 	rules, err := c.RetentionRules(ctx)
 	if err != nil {
@@ -123,7 +123,8 @@ func printRules(ctx context.Context, s *command.Session, c *client.Client, prefi
 	return command.PrintAll(s, messages, "PREFIX\tVERSIONS\tFOR\tSINCE\tRETAINED\tSIZE\tSOURCE", rows)
 }
 
-// purgeVersions removes retained versions, and says if the uncompacted history still has them.
+// purgeVersions removes the earlier versions that retention rules keep, and prints a notice if the uncompacted history still has
+// them.
 func purgeVersions(ctx context.Context, s *command.Session, c *client.Client, what command.Selection, compact bool) error {
 	res, err := c.Purge(ctx, what.Span())
 	if err != nil {

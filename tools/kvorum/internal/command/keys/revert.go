@@ -80,7 +80,7 @@ type revert struct {
 	pending      []changeset.Change // the changes for the next transaction
 	bytes        int                // the size of pending
 	keys, done   int                // the number of keys that differ, and of keys that were changed
-	revision     int64              // of the last transaction
+	revision     int64              // the revision of the last transaction
 	undoBytes    int                // the size of a transaction that would undo all changes
 }
 
@@ -136,7 +136,7 @@ func (r *revert) commit(ctx context.Context) error {
 		r.warnOfExpiry(changes...)
 		return printChanges(r.Session, changes...)
 	})
-	if r.dry && errors.Is(err, client.ErrPermissionDenied) { // a user who may only read can preview
+	if r.dry && errors.Is(err, client.ErrPermissionDenied) { // a user who may only read can still preview the changes
 		r.Logf("without --dry-run, this would fail: %v", err)
 		return nil
 	}

@@ -38,12 +38,12 @@ func WaitCommand() *command.Command {
 	}
 }
 
-// rereadAfter is how often kvorum wait reads its key even without an event. So it works without a watch fan-out, and notices
-// outages.
+// rereadAfter is how often kvorum wait reads its key even without an event. These reads let the command work without a watch
+// fan-out, and notice outages.
 const rereadAfter = 2 * time.Second
 
-// awaitKey waits until holds returns true for the key. Only linearizable reads decide that, and watch events merely trigger the
-// next read. After the timeout, it reads one last time.
+// awaitKey waits until the function holds returns true for the key. holds gets only the results of linearizable reads; watch
+// events merely trigger the next read. After the timeout, awaitKey reads the key one last time.
 func awaitKey(ctx context.Context, s *command.Session, key string, holds func(kv client.KeyValue, exists bool) bool) error {
 	limit, waiting := s.Timeout, ctx
 	// Only --timeout on the command line limits the wait. A timeout from the environment applies to single requests.

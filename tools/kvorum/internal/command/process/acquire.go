@@ -15,8 +15,9 @@ import (
 // releasePatience bounds the time spent releasing a lock or closing a session. If that fails, the lease expires by itself.
 const releasePatience = 3 * time.Second
 
-// acquire calls take with a new session until it succeeds, and returns that session, which the caller must close. After an
-// outage, an expired lease or a restore, it starts over until limited ends. The first attempt is bounded only by ctx.
+// acquire calls take, which takes a lock or wins an election, with a new session until it succeeds. It returns that session,
+// which the caller must close. After an outage, an expired lease or a restore of the store, it starts over until the context
+// limited ends. The first attempt is bounded only by ctx.
 func acquire(ctx, limited context.Context, s *command.Session, ttl time.Duration, take func(context.Context, *client.Session) error) (*client.Session, error) {
 	w := waiter{s: s, ttl: ttl, take: take}
 	for attempt, logged := ctx, ""; ; attempt = limited {
@@ -54,8 +55,8 @@ type waiter struct {
 
 	// clusterUID identifies the store in which the waiter has queued. It is empty until a server has reported it.
 	clusterUID string
-	// removed is the error with which the waiter lost its place although its lease cannot have expired. Either
-	// somebody has cancelled the wait, or the store was restored. The next session's UID tells which.
+	// removed is the error with which the waiter lost its place in the lock's queue although its lease cannot have expired.
+	// Either somebody has cancelled the wait, or the store was restored. The cluster UID of the next session tells which.
 	removed error
 }
 
@@ -63,7 +64,7 @@ type waiter struct {
 func (w *waiter) contend(ctx context.Context, held *client.Session) error {
 	switch {
 	case w.clusterUID != "" && w.clusterUID != held.ClusterUID():
-		// The new store may not know the holder, which can keep working until its lease would have expired.
+		// The new store may not know the lock's former holder, which can keep working until its lease would have expired.
 		w.s.Logf("the store was restored or set up anew: queueing again in %s, when the former holder has stopped", w.ttl)
 		if !wait.Sleep(ctx, w.ttl) {
 			return ctx.Err()
@@ -73,7 +74,7 @@ func (w *waiter) contend(ctx context.Context, held *client.Session) error {
 	}
 	err := w.take(ctx, held)
 	w.clusterUID, w.removed = held.ClusterUID(), nil
-	// The margin allows for a server whose clock runs faster than this machine's.
+	// Require a margin of the lease's TTL, which allows for a server whose clock runs faster than this machine's.
 	cannotHaveExpired := held.Left() > w.ttl/killAt
 	if kind := api.KindOf(err); cannotHaveExpired && (kind == api.KindLeaseNotFound || kind == api.KindNotHeld) {
 		w.removed = err
@@ -115,8 +116,8 @@ func closeSession(ctx context.Context, held *client.Session) {
 	_ = held.Close(ctx) // if this fails, the lease expires
 }
 
-// awaitRenewal waits until a new holder's session has at least a third of its TTL left. After an outage or a suspension it may
-// have less, and a command that started now would be stopped at once.
+// awaitRenewal waits until the session of a lock's new holder has at least a third of its TTL left. After an outage or a
+// suspension of this process it may have less, and a command that started then would be stopped at once.
 func awaitRenewal(ctx context.Context, lock claim, held *client.Session, ttl time.Duration) error {
 	for lock.Err() == nil && held.Left() < ttl/3 {
 		if !wait.Sleep(ctx, min(lookAtLease, ttl/killAt)) {

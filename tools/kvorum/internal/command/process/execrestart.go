@@ -46,7 +46,7 @@ func (e *execution) restarting(ctx context.Context) error {
 }
 
 // awaitChange waits for variables that differ from env, and returns them. changed is false if the command exits or ctx ends
-// first. If the command's program is missing, as during an upgrade, it also waits until that is back.
+// first. If the command's executable is missing, as during an upgrade, awaitChange also waits until it exists again.
 func (e *execution) awaitChange(ctx context.Context, job *supervisor.Job, env []string, updates <-chan []string) (next []string, changed bool) {
 	for missing := false; ; {
 		var retry <-chan time.Time

@@ -13,14 +13,14 @@ import (
 	"github.com/kvorum/kvorum/tools/kvorum/internal/supervisor"
 )
 
-// tryOnce is the value of the wait that stands for --no-wait.
+// tryOnce is the waiting time that stands for --no-wait.
 const tryOnce time.Duration = -1
 
 // lookAtLease is the longest interval between two checks of the time that the lock's lease has left.
 const lookAtLease = 250 * time.Millisecond
 
 // If the session cannot be renewed, the command under a lock gets SIGTERM when 1/askAt of the TTL is left, and SIGKILL at the
-// latest when 1/killAt is left. So it has ended before the next holder begins.
+// latest when 1/killAt is left. So the command has ended before the lock's next holder begins.
 const (
 	askAt  = 5
 	killAt = 10
@@ -131,8 +131,9 @@ func lockWithin(s *command.Session, ctx, limited context.Context, lock claim, na
 	return err
 }
 
-// notAcquired reports why the command was not run. It returns command.ErrNo only if the lock was held, or the wait has timed out
-// and the cluster still answers. lock is the last claim, or nil if there was no session.
+// notAcquired reports why the command was not run. It returns command.ErrNo only if somebody else held the lock, or if the wait
+// has timed out and the cluster still answers. lock is the last lock or semaphore slot that was requested, or nil if there was no
+// session.
 func notAcquired(s *command.Session, ctx context.Context, lock claim, name string, wait time.Duration, cause error) error {
 	if ctx.Err() != nil {
 		fmt.Fprintln(s.Err, "kvorum: interrupted while waiting: the command was not run")
@@ -178,8 +179,8 @@ func holder(value []byte, lease int64) string {
 	return fmt.Sprintf("the lease %016x", uint64(lease))
 }
 
-// runUnder runs a command while a lock is held. If the lock is lost or ctx ends, it stops the command and waits for its
-// descendants too. The context typed ends when the user interrupts the command, for example with Ctrl-C.
+// runUnder runs a command while a lock is held. If the lock is lost or ctx ends, it stops the command, and waits for the command
+// and its descendants. The second context, typed, ends when the user interrupts the command, for example with Ctrl-C.
 func runUnder(s *command.Session, typed, ctx context.Context, lock claim, held *client.Session, ttl time.Duration, args []string) error {
 	j, err := startJob(s, supervisor.Start, args[1:], append(lock.variables(), fmt.Sprintf("KVORUM_LEASE=%016x", uint64(held.Lease()))))
 	if err != nil {

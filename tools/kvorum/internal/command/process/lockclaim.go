@@ -34,7 +34,8 @@ func newClaim(ctx context.Context, s *command.Session, held *client.Session, nam
 	return slotClaim{client.NewSemaphore(held, name, limit, client.SemaphoreHolder(who)), s.Client, name, held.Lease(), limit}
 }
 
-// lockClaim is the claim of a plain lock. It uses an election, because that is a lock with a value, which identifies the holder.
+// lockClaim is a claim on a plain lock. It uses an election, because an election is a lock with a value, and that value can
+// identify the holder.
 type lockClaim struct {
 	*client.Election
 	name  string
@@ -70,8 +71,8 @@ type slotClaim struct {
 	limit  int
 }
 
-// variables sets no KVORUM_FENCE. Several slots are valid at once, so a resource must not reject a lower number as it would a
-// stale fencing token.
+// variables sets no KVORUM_FENCE for a semaphore. Several holders are valid at once, so a protected resource must not reject a
+// holder with a lower number, as it would reject a stale fencing token.
 func (l slotClaim) variables() []string {
 	return []string{fmt.Sprintf("KVORUM_SLOT_REVISION=%d", l.Fence()), "KVORUM_LOCK_KEY=" + l.Key()}
 }

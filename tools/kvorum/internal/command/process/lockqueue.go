@@ -12,7 +12,7 @@ import (
 	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
 )
 
-// readQueue returns the contenders for a name, in their order.
+// readQueue returns the keys of the holders and waiters of the lock or semaphore queue with this name, in queue order.
 func readQueue(ctx context.Context, c *client.Client, name string) (queue []client.KeyValue, _ error) {
 	for kv, err := range c.List(ctx, client.Prefix(name+"/")) {
 		if err != nil {

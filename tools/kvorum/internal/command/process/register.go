@@ -52,9 +52,9 @@ func RegisterCommand() *command.Command {
 	}
 }
 
-// loginTimeout is how long register retries a refused login, which leaves time to update the password file after a rotation. It
-// then exits, so that its service manager notices. The timeout does not apply if register runs a command, which an exit would
-// stop.
+// loginTimeout is how long kvorum register retries a refused login, which leaves time to update the password file after a
+// rotation. After that time kvorum exits, so that its service manager notices. The timeout does not apply if register runs a
+// command, because exiting would stop that command.
 const loginTimeout = 30 * time.Second
 
 // keepRegistered connects, however long that takes, and keeps the key until ctx ends.

@@ -80,9 +80,9 @@ func (o *syncOptions) run(ctx context.Context, s *command.Session, args []string
 	return o.runDir(ctx, s, config, debounce)
 }
 
-// reloadOutput returns the file that reload commands and their daemons write to, or nil if their
-// output must be captured. A script that reads the stderr of --once through a pipe or socket waits
-// until every writer has closed it, which a daemon would never do.
+// reloadOutput returns the file that reload commands, and daemons that they start, write to. It returns nil if their output must
+// be captured instead. That is the case with --once if stderr is a pipe or socket: a script that reads it waits until every
+// writer has closed it, which a daemon would never do.
 func (o *syncOptions) reloadOutput() *os.File {
 	info, err := os.Stderr.Stat()
 	if err != nil || (o.once && info.Mode()&(os.ModeNamedPipe|os.ModeSocket) != 0) {
@@ -186,7 +186,7 @@ func (o *syncOptions) runDir(ctx context.Context, s *command.Session, config fil
 	})
 }
 
-// untilInterrupted runs follow, and again on a new connection after each temporary error.
+// untilInterrupted calls follow, and calls it again with a new connection after each temporary error.
 func untilInterrupted(ctx context.Context, s *command.Session, follow func(context.Context, *client.Client) error) error {
 	err := s.WhileUnavailable(ctx, func() error {
 		if s.Client != nil {
