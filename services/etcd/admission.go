@@ -25,17 +25,17 @@ const (
 	// callBytes is the overhead charged for each call.
 	callBytes = 4 << 10
 
-	// windowBytes is how much of a busy sender's calls is passed on to the nodes at a time. It is below
-	// the sender's share of a node, which would refuse the excess.
+	// windowBytes bounds the bytes of a busy sender's calls that the gateway passes on to the nodes at a time. It is below a
+	// sender's share of a node, because the node would refuse the excess.
 	windowBytes = 16 << 20
 
-	// bytesShare is the number of bytes that a single sender can take from each pool. The share of the keys pool can be larger:
-	// see sharesOf.
+	// bytesShare is the number of bytes that a single sender can take from each pool of admission. Its share of the pool
+	// admission.keys can be larger: see sharesOf.
 	bytesShare = 64 << 20
 
-	// uploadBytesMax bounds the large writes in progress. It keeps the leader's queue short, which matters because the gateway
-	// retries a write whose reply is late. The writes of three gateways fit into the leader's limit for writes in progress, where
-	// a retry waits for the result of its first copy.
+	// uploadBytesMax bounds the bytes of the large writes in progress. That keeps the leader's queue short, which matters because
+	// the gateway retries a write whose reply is late. With this bound, the writes of three gateways fit into the leader's limit
+	// for writes in progress. While a write is in progress there, its retry waits for the result of the first attempt.
 	uploadBytesMax = 4 << 20
 
 	// nodeBytes is the memory that a node with large values needs when it shares a container with the gateway.
@@ -44,11 +44,11 @@ const (
 
 // admission bounds the unary calls in progress, in bytes.
 //
-// Reads and writes of keys that exceed their sender's window wait, as they would in etcd's proposal queue. The gateway has
-// already received these requests, so waiting takes memory. A call is refused only if its sender would exceed its share of that
-// memory.
+// If a sender has more than windowBytes of reads and writes of keys in progress, its further calls wait, as they would in etcd's
+// proposal queue. The gateway has already received these requests, so waiting takes memory. A call is refused only if its sender
+// would exceed its share of that memory.
 type admission struct {
-	keys   *fair.Pool // reads and writes of keys, including those that wait for the window
+	keys   *fair.Pool // reads and writes of keys, including those that wait to be passed on
 	waits  *fair.Pool // calls that wait for a lock or to win an election
 	other  *fair.Pool // releases of locks, leases, health checks, logins and administration
 	window *fair.Gate
@@ -65,7 +65,7 @@ func newAdmission(memory int64) admission {
 	}
 }
 
-// shares are the bytes that a gateway's calls may take.
+// shares are the limits on the memory of a gateway's calls, in bytes.
 type shares struct {
 	keys     int64 // for one sender's calls whose requests have been received
 	waiting  int64 // for one sender's large writes that wait before they are received
@@ -95,8 +95,8 @@ func sharesOf(memory int64, inNode bool) shares {
 	return s
 }
 
-// newTurns returns a queue that lets large writes with the given total size proceed at a time. Slow uploads can exceed that size,
-// which is safe because admission still bounds what reaches the nodes.
+// newTurns returns a queue that lets large writes proceed while their total size is within bytes. Slow uploads can exceed that
+// size, which is safe because the type admission still bounds what reaches the nodes.
 func newTurns(bytes int64) *fair.Uploads {
 	return fair.NewUploads(bytes).WithSpare(min(fair.BurstBytes(), hostmem.SurplusBytes()))
 }
@@ -115,7 +115,8 @@ func newUploads(memory int64, st *store.Store, m *metrics) *uploads.Limit {
 	}
 }
 
-// serve runs a handler when its turn comes, unless the call's sender has more than its share in progress.
+// serve runs the handler of a call, unless the call's sender has more than its share in progress. A busy sender's reads and
+// writes of keys may first wait: see windowBytes.
 func (a *admission) serve(ctx context.Context, call *fair.Call, req any, handler grpc.UnaryHandler) (any, error) {
 	identify(ctx, call)
 	pool, sender, size := a.poolOf(req), call.Sender, int64(proto.Size(req.(proto.Message))+callBytes)

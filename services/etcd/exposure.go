@@ -20,8 +20,8 @@ func (c *Config) exposedAt(address net.Addr) string {
 	return address.String()
 }
 
-// warnIfOpen logs a warning if clients need not authenticate, until ctx ends. It does so once per connection
-// to a node, because disabling users closes the connection.
+// warnIfOpen logs a warning if clients need not authenticate, until ctx ends. It checks once for each new connection to a node.
+// That is enough, because disabling authentication closes the gateway's connection.
 func warnIfOpen(ctx context.Context, st *store.Store, address string, log *slog.Logger) {
 	var asked uint64
 	for more := true; more; more = wait.Idle(ctx, time.Second) {

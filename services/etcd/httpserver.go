@@ -15,8 +15,8 @@ const mixedStreamsMax = 1 << 16
 
 type tlsStateKey struct{}
 
-// newHTTPServer serves the HTTP listener of a mux.Split. That has already terminated TLS, so net/http sees
-// unencrypted connections, and each request gets its TLS state back here.
+// newHTTPServer returns the server for the HTTP listener of a mux.Split. The Split has already terminated TLS, so net/http sees
+// unencrypted connections. The server therefore restores each request's TLS state itself.
 func newHTTPServer(handler http.Handler, log *slog.Logger) *http.Server {
 	var versions http.Protocols
 	versions.SetHTTP1(true)

@@ -6,11 +6,12 @@ import (
 	"github.com/kvorum/kvorum/libs/svc"
 )
 
-// Behind a NATS hub, the store sees every request as made by the user of the hub's link, and
-// ignores tokens. So the gateway cannot tell its clients apart, and its listener must keep
-// strangers out.
+// A gateway can connect to a NATS hub: an external NATS server that is linked to the cluster by a leaf node connection. The store
+// then sees every request as made by the user of that link, and ignores tokens. So the gateway cannot tell its clients apart, and
+// its listener must keep strangers out.
 
-// checkHub rejects settings that would give strangers the permissions of the hub's link, or send the gateway's key to the hub.
+// checkHub validates the settings for connecting through an external NATS server (a hub). It rejects settings that would give
+// strangers the permissions of the hub's link to the cluster, or would send the gateway's key to the hub.
 func (c *Config) checkHub() error {
 	if err := c.Hub.Check(); err != nil {
 		return svc.Usagef("%v", err)

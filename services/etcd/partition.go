@@ -13,15 +13,16 @@ import (
 	"github.com/kvorum/kvorum/internal/flow/wait"
 )
 
-// A gateway inside a partitioned node cannot move to another node, so its clients must move. A partitioned etcd member answers
-// with a context error after seven seconds, and clientv3 then retries at the next endpoint even if the write was applied. The
-// gateway makes the client retry only requests that have certainly had no effect.
+// A gateway inside a partitioned node cannot switch to another node, so its clients must switch to another gateway. For
+// comparison, a partitioned etcd member answers with a context error after seven seconds, and clientv3 then retries at the next
+// endpoint even if the write was applied. This gateway makes the client retry only requests that have certainly had no effect.
 
 // errTryElsewhere has the code and the exact text that clientv3 takes for a write that was never sent.
 var errTryElsewhere = status.Error(codes.Unavailable, "there is no connection available")
 
-// redirectPause is the delay before a call is refused. clientv3 makes 100 attempts, 25 ms apart if it has a single endpoint. With
-// this delay, such a client waits for the partition to heal for as long as it would wait for a leader.
+// redirectPause is the delay before a partitioned gateway refuses a call. clientv3 makes 100 attempts, 25 ms apart if it has a
+// single endpoint. With this delay, a client with a single endpoint waits for the partition to heal for as long as it would wait
+// for a leader.
 const redirectPause = 50 * time.Millisecond
 
 // redirect sends the calls that a partitioned node cannot serve to the client's other endpoints.
@@ -46,9 +47,9 @@ func isLinearizableRange(req any) bool {
 
 func (l *leadership) isPartitioned() bool { return l.partitioned != nil && l.partitioned() }
 
-// cutOff reports whether a late keep-alive should end its stream, so that the client opens a new stream at another endpoint.
-// Detecting a partial partition takes too long to save the lease, so a node that has had no leader for a while also counts as cut
-// off.
+// cutOff reports whether a lease keep-alive whose reply is late should end its stream, so that the client opens a new stream at
+// another endpoint. That is the case if the node is partitioned. Detecting a partial partition takes too long to save the lease,
+// so a node that has had no leader for a while also counts as cut off.
 func (l *leadership) cutOff() bool {
 	switch {
 	case l.partitioned == nil:

@@ -21,8 +21,9 @@ import (
 	"github.com/kvorum/kvorum/services/etcd/internal/store"
 )
 
-// refusedPolicyPause is the interval between policy reports while the node refuses them and the gateway has not reconnected.
-// Nodes of earlier releases refuse them, and so does every node if authentication is enabled and the gateway has no key.
+// refusedPolicyPause is how long the gateway stops reporting its settings (policy) after the node has refused a report, unless
+// the gateway reconnects. Nodes of earlier releases refuse these reports. So does every node if authentication is enabled and the
+// gateway has no key.
 const refusedPolicyPause = 10 * time.Minute
 
 // policy returns what the gateway enforces now.
@@ -36,7 +37,8 @@ func (c *Config) policy(name string) *kvpb.Policy {
 	return p
 }
 
-// reportPolicy sends the policy of a gateway with a process of its own to a node, until ctx ends.
+// reportPolicy regularly sends the gateway's settings (policy) to a node, until ctx ends. It is for a gateway that runs in its
+// own process.
 func reportPolicy(ctx context.Context, cfg Config, st *store.Store, id string, address net.Addr) {
 	host, _ := os.Hostname() // if this fails, the address alone names the gateway
 	var refused time.Time
@@ -54,10 +56,11 @@ func reportPolicy(ctx context.Context, cfg Config, st *store.Store, id string, a
 	}
 }
 
-// followRevocations merges the revocation lists of the gateway's node with its own, once for each connection. It returns
-// when a node has sent or refused them for the first time, and goes on in the background until ctx ends.
+// followRevocations merges the certificate revocation lists of the connected node with the gateway's own, once for each
+// connection to a node. It returns when a node has sent or refused the lists for the first time, and continues in the background
+// until ctx ends.
 func followRevocations(ctx context.Context, cfg Config, st *store.Store) {
-	var merged uint64 // the number of the connection, from 1
+	var merged uint64 // the last connection whose lists were merged, counted from 1
 	merge := func() {
 		connection := st.Client.Conn().Stats().Reconnects + 1
 		if connection == merged {
@@ -79,7 +82,8 @@ func followRevocations(ctx context.Context, cfg Config, st *store.Store) {
 	}()
 }
 
-// awaitRevocations asks for a page until a node sends it, the node or a hub refuses, or ctx ends.
+// awaitRevocations asks for a page of the certificate revocation lists. It retries until a node sends the page, until the node or
+// a NATS server in between refuses the request, or until ctx ends.
 func awaitRevocations(ctx context.Context, st *store.Store, ask *kvpb.RevocationsPage, log *slog.Logger) (*kvpb.RevocationsPage, error) {
 	for {
 		resp := new(kvpb.GatewayResponse)

@@ -15,8 +15,8 @@ import (
 	"github.com/kvorum/kvorum/services/etcd/internal/authn"
 )
 
-// metadataSender carries the name of the client's connection when the gateway calls itself. Its
-// name is random, so that clients cannot set it.
+// metadataSender is the gRPC metadata key that carries the name of the client's connection when the gateway calls itself. The key
+// is random, so that clients cannot set it.
 var metadataSender = "kvorum-sender-" + strings.ToLower(rand.Text())
 
 // loopNetwork is the network of the gateway's connection to itself.
@@ -41,8 +41,8 @@ func identify(ctx context.Context, call *fair.Call) {
 }
 
 // uploader returns the sender of a call whose request has not been received yet. The call's token is not verified at this point,
-// so a client can claim another user's share of the waiting writes. The result must be used only for scheduling, never for
-// access.
+// so a client can pose as another user and use that user's share of the waiting writes. The result must be used only for
+// scheduling, never for authorization.
 func uploader(ctx context.Context) fair.Sender {
 	return fair.Named(cmp.Or(userOf(authn.TokenFrom(ctx)), newCall(ctx).Sender.Name))
 }

@@ -18,10 +18,11 @@ import (
 )
 
 const (
-	// apiLevel tells clients that keys can have a time to live, and expiry markers.
+	// apiLevel is the JetStream API level that the service reports. It tells clients that keys can have a time to live, and
+	// expiry markers.
 	apiLevel = 1
-	// listPage is how many buckets a page of STREAM.LIST has. With the largest settings, it fits in
-	// the default max_payload of a hub.
+	// listPage is how many buckets a page of STREAM.LIST has. Even if all have the largest settings, a page fits in the default
+	// max_payload of a NATS server.
 	listPage = 48
 	// throttledMax bounds how long a step of a deletion or purge waits for its user's rate limit.
 	throttledMax = time.Minute
@@ -54,7 +55,7 @@ func (r *request) infoOf(b *kvpb.Bucket) jsapi.StreamInfo {
 		info.Domain = r.Domain
 	}
 	if info.Config.Replicas > 1 { // NATS's health checks examine replicas only if a bucket has several
-		if nodes, err := r.members.Survey(r.ctx); err == nil { // after a failure the replicas are missing, so those checks fail
+		if nodes, err := r.members.Survey(r.ctx); err == nil { // after a failure, the info lists no replicas, so the health checks fail
 			info.Cluster = nodes.Cluster(info.Config.Replicas)
 		}
 	}
@@ -76,9 +77,9 @@ func (r *request) bucketInfo(body []byte) (any, error) {
 	return info, err
 }
 
-// createBucket creates a bucket. If the store is still empty, it first waits briefly for the newest cluster version. A new
-// cluster raises its version in steps just after it becomes ready, and earlier versions do not store everything that a write can
-// ask for, such as "Nats-TTL: never".
+// createBucket creates a bucket. If the store is still empty, it first waits briefly for the newest cluster version. That is
+// because a new cluster raises its version in steps just after it becomes ready. The earlier versions do not store everything
+// that a write can ask for, such as "Nats-TTL: never".
 func (r *request) createBucket(body []byte) (any, error) {
 	ctx, cancel := context.WithTimeout(r.ctx, r.timing.LeaderWait())
 	defer cancel()
@@ -109,8 +110,8 @@ func (r *request) setBucket(body []byte, update bool) (any, error) {
 	return info, nil
 }
 
-// deleteBucket deletes a bucket. Like purgeBucket, it answers after the last step, and continues even if its client stops
-// waiting.
+// deleteBucket deletes a bucket, which can take several requests to the store. Like purgeBucket, it answers after the last
+// request, and continues even if its client stops waiting.
 func (r *request) deleteBucket([]byte) (any, error) {
 	ask := &kvpb.BucketDeleteRequest{Bucket: r.bucket, Bulk: r.hasVersion8()}
 	for {

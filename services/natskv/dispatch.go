@@ -22,10 +22,10 @@ const (
 
 // operation is a request below $JS.API.
 type operation struct {
-	subject string // followed by a stream if it ends in a dot
+	subject string // followed by the name of a stream if it ends in a dot
 	name    string // in metrics, and in the type of the response
 	status  bool   // errors are sent as a status header instead of JSON
-	// ordered says that the reply must keep its order with a consumer's entries.
+	// ordered says that the reply must stay in order with the entries that are sent to a consumer.
 	ordered bool
 	// serve handles the request. It must not block, nor retain the body. If it returns an error, it has not replied, and the
 	// caller sends the error.
@@ -200,7 +200,8 @@ func (r *request) slowly(serve slowHandler, body []byte) error {
 	return nil
 }
 
-// admitSlow counts the request toward its sender's limit of slow requests. The caller must subtract it when it ends.
+// admitSlow counts the request toward its sender's limit of requests that run in a goroutine of their own (r.slow). The caller
+// must subtract the request from r.slow when it ends.
 func (r *request) admitSlow() error {
 	if own, ok := r.slow.Take(r.sender, 1); !ok {
 		return jsapi.Unavailable.Errorf("this client has %d bucket requests in progress on this node, more than its share: try again later", own)
@@ -208,9 +209,9 @@ func (r *request) admitSlow() error {
 	return nil
 }
 
-// awaitSupported waits briefly for a cluster version that has buckets. A new cluster reports that it
-// is ready a moment before it has raised its version, and clients do not repeat a refused request.
-// Only requests about buckets need to wait, because such a cluster has no bucket yet.
+// awaitSupported waits briefly for a cluster version that has buckets. A new cluster reports that it is ready a moment before it
+// has raised its version, and clients do not repeat a refused request. Only requests that manage buckets need to wait: a cluster
+// that new has no bucket yet whose keys could be read or written.
 func (r *request) awaitSupported() error {
 	ctx, cancel := context.WithTimeout(r.ctx, 2*r.timing.LeaderWait())
 	defer cancel()
@@ -270,7 +271,7 @@ func (r *request) fail(err error) {
 
 var (
 	errExcess = jsapi.Unavailable.Errorf("this client has more requests waiting than its share: wait for their replies, then try again")
-	// A flood is refused without encoding an error for each request.
+	// The error is encoded in advance, so that a flood is refused without encoding it for each request.
 	excessHeader, excessBody = errExcess.Header(), errExcess.Body("")
 )
 

@@ -3,8 +3,8 @@
 //
 // It implements as much of JetStream's protocol as that API uses, and refuses the rest with a reason. Requests arrive on a route
 // to the node's own NATS server (decision 36). So each request is handled by the node to which its client or leaf node is
-// connected, and its account identifies the sender. The store authorizes every request. The changes in memory are shared by all
-// users, so a consumer checks its user's permission itself before each batch of deliveries.
+// connected, and the request's NATS account identifies the sender. The store authorizes every request. Recent changes are kept in
+// memory and shared by all users, so a consumer checks its user's permission itself before each batch of deliveries.
 //
 // # The way of a request
 //
@@ -21,9 +21,9 @@
 //
 // # State
 //
-// Buckets and their entries are part of the replicated state. This package stores nothing on disk. A service lasts as long as the
-// node, and a session as long as one route. The session owns the consumers, so they end with the route, and clients recreate
-// them.
+// Buckets and their entries are part of the replicated state. This package stores nothing on disk. The type service lasts as long
+// as the node, and the type session lasts as long as one route to the node's NATS server. The session owns the consumers, so they
+// end when the route closes, and clients recreate them.
 //
 // # Packages
 //

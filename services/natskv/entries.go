@@ -43,7 +43,8 @@ func (r *request) write(subject string, header, data []byte) error {
 	answer := func(reply *nats.Msg, err error) {
 		var written kvpb.BucketWriteResponse
 		if err := backend.Decode(reply, err, &written); err != nil {
-			// Match the text: other bad requests are refused before authorization, and must not reveal the bucket's settings.
+			// Match the error's text. Other errors of this kind are returned before authorization, and the reply to them must not
+			// reveal the bucket's settings.
 			if hasTTL && api.KindOf(err) == api.KindBadRequest && strings.Contains(err.Error(), ttlNotAllowed) && !r.Node.AllowsTTL(r.bucket) {
 				err = jsapi.TTLDisabled.Errorf("per-message TTL is disabled")
 			}

@@ -10,8 +10,8 @@ import (
 	"github.com/kvorum/kvorum/services/natskv/internal/consumer"
 )
 
-// Metrics is a prometheus.Collector. It lasts as long as the process, whereas the service starts
-// again when its node rebuilds itself.
+// Metrics is a prometheus.Collector. It lasts as long as the process, whereas the KeyValue service is restarted when its node
+// rebuilds corrupt data.
 type Metrics struct {
 	requests          *prometheus.CounterVec
 	succeeded         sync.Map // of prometheus.Counter, by *operation

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// writeBytes is the overhead of a write in the backlog.
+	// writeBytes is the overhead that each write without a reply subject adds to service.Backlog.
 	writeBytes = 256
 	// lossReportPause is the least time between two log lines about lost writes.
 	lossReportPause = 10 * time.Second
@@ -34,13 +34,13 @@ type plainWrites struct {
 	lastError         error
 }
 
-// Backlog returns the bytes of unfinished plain writes, for the flow control of the node's NATS server.
+// Backlog returns the bytes of the unfinished writes without a reply subject, for the flow control of the node's NATS server.
 func (s *service) Backlog() int64 { return s.plain.bytes.Load() }
 
 func (r *request) isPlainWrite() bool { return r.op == opWrite && r.reply == "" }
 
-// countedUntil adds a plain write to the backlog, and returns a wrapper of done that removes it again. For other requests it
-// returns done.
+// countedUntil adds a write without a reply subject to the bytes that Backlog reports, and returns a wrapper of done that
+// subtracts the write again. For other requests it returns done.
 func (r *request) countedUntil(done func(*nats.Msg, error), bytes int) func(*nats.Msg, error) {
 	if !r.isPlainWrite() {
 		return done
@@ -54,8 +54,8 @@ func (r *request) countedUntil(done func(*nats.Msg, error), bytes int) func(*nat
 	}
 }
 
-// countFailure counts a failed plain write as lost or unconfirmed. It is called for every request that fails. A write whose
-// expected revision did not match does not count.
+// countFailure counts a failed write without a reply subject as lost or unconfirmed. It is called for every request that fails. A
+// write whose expected revision did not match is not counted.
 func (r *request) countFailure(err error) {
 	if !r.isPlainWrite() || jsapi.ErrorOf(err).Has(jsapi.WrongLastSequence) {
 		return

@@ -38,8 +38,9 @@ func (r *request) purgeBucket(body []byte) (any, error) {
 		return nil, jsapi.BadRequest.Unsupported("keep in a purge of more than one key")
 	}
 	ask := &kvpb.BucketPurgeRequest{Bucket: r.bucket, Filter: []byte(filter.Pattern), Keep: purge.Keep, Before: purge.Before}
-	// The revision is read before the first step, because the client may time out while that step is in the log.
-	// The node reads it in its own name, so that it does not count against the user's rate limit.
+	// Read the store's revision at the arrival of the purge, for purgeInTurn. It is read before the purge's first step, because
+	// the client may time out while that step is in the log. The read is made as the system principal, so that it does not count
+	// against the user's rate limit.
 	var arrival kvpb.BucketListResponse
 	to := r.to(api.SubjectBucketList, false)
 	to.Principal = auth.System
@@ -50,9 +51,9 @@ func (r *request) purgeBucket(body []byte) (any, error) {
 	return jsapi.Success{Type: r.responseType(), Success: true, Purged: &purged}, err
 }
 
-// purgeInTurn calls purge, and retries while the store refuses it: a bucket can have only one multi-step purge at a time. A purge
-// that has waited removes nothing that was written after the revision arrival, because its client may have timed out and written
-// again.
+// purgeInTurn calls purge, and retries while the store refuses it, because a bucket can have only one multi-step purge at a time.
+// arrival is the store's revision when the request arrived. A purge that has had to wait removes nothing that was written after
+// arrival, because its client may have timed out and written again.
 func (r *request) purgeInTurn(ask *kvpb.BucketPurgeRequest, begun bool, arrival int64) (int64, error) {
 	purged, err := r.purge(ask, begun)
 	if !removals.Refused(err) {
@@ -61,7 +62,8 @@ func (r *request) purgeInTurn(ask *kvpb.BucketPurgeRequest, begun bool, arrival 
 	ask.Before = min(cmp.Or(ask.Before, arrival+1), arrival+1)
 	waiting, cancel := context.WithTimeout(r.ctx, purgeWaitMax)
 	defer cancel()
-	// Each attempt is a log entry that examines thousands of keys. So the waiting purges form a queue, and only the first tries.
+	// Each attempt is a log entry that examines thousands of keys. So the waiting purges of a bucket form a queue, and only the
+	// first in the queue makes attempts.
 	ended := make(chan struct{})
 	defer close(ended)
 	defer r.lastWaiting.CompareAndDelete(r.bucket, ended)
@@ -73,13 +75,15 @@ func (r *request) purgeInTurn(ask *kvpb.BucketPurgeRequest, begun bool, arrival 
 	}
 	wait.Poll(waiting, purgePoll, func() bool {
 		purged, err = r.purge(ask, true)
-		// With Before, it is also safe to repeat an attempt whose outcome is unknown, as after a change of the leader.
+		// Because ask.Before is set, it is also safe to repeat an attempt whose outcome is unknown, as after a change of the
+		// leader.
 		return !removals.Refused(err) && api.KindOf(err) != api.KindTimeout
 	})
 	return purged, err
 }
 
-// purge runs the steps of a purge, and returns how many entries they have removed. begun is as for step.
+// purge runs the steps of a purge, and returns how many entries they have removed. begun says that part of the client's request
+// has already taken effect: see request.step.
 func (r *request) purge(ask *kvpb.BucketPurgeRequest, begun bool) (purged int64, err error) {
 	counted := false // a response has already counted all entries, including those of adopted keys
 	for ask.Bulk = r.hasVersion8(); ; {
@@ -108,7 +112,7 @@ func (r *request) purge(ask *kvpb.BucketPurgeRequest, begun bool) (purged int64,
 			return max(0, purged), nil
 		}
 		ask.From = step.Next
-		// Keep entries that are written from now on, also if the bucket is deleted and created again.
+		// Keep the entries that are written from now on, even if the bucket is deleted and created again.
 		if ask.Keep == 0 && (ask.Before == 0 || ask.Before > step.Revision) {
 			ask.Before = step.Revision + 1
 		}

@@ -28,10 +28,10 @@ func (r *request) rollup(to backend.Request, marker *kvpb.BucketWriteRequest, pa
 	return nil
 }
 
-// markAndPurge writes a marker, and removes the entries that match a pattern and precede it.
+// markAndPurge writes a purge marker, and then removes the entries that match a pattern and were written before the marker.
 func (r *request) markAndPurge(to backend.Request, marker *kvpb.BucketWriteRequest, pattern string) (reply *nats.Msg, err error) {
-	// Check the permission first. No entry precedes revision 1, so this purge removes nothing, but it is refused if the real one
-	// would be.
+	// Check the permission first, with a trial purge. No entry precedes revision 1, so the trial removes nothing, but it is
+	// refused if the real purge would be.
 	purge := &kvpb.BucketPurgeRequest{Bucket: r.bucket, Filter: []byte(pattern), Before: 1}
 	if err := r.step(api.SubjectBucketPurge, false, purge, new(kvpb.BucketPurgeResponse)); err != nil {
 		return nil, err

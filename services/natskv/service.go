@@ -24,11 +24,11 @@ import (
 )
 
 const (
-	// windowBytes bounds the newest changes that are kept for watches.
+	// windowBytes bounds the memory of the newest changes, which are kept for watches.
 	windowBytes = 32 << 20
 	// slowRequestsMax bounds a single sender's slow requests in progress: those other than writes, gets and consumer requests.
 	slowRequestsMax = 1024
-	// reopenPause precedes an attempt to open the route again.
+	// reopenPause is the delay before each attempt to reopen the route to the node's NATS server.
 	reopenPause = 250 * time.Millisecond
 	// flushWithin is how long a stopping service waits for its last replies to be sent.
 	flushWithin = 250 * time.Millisecond
@@ -109,7 +109,8 @@ func Start(ctx context.Context, cfg Config) (await func(), err error) {
 	return wg.Wait, nil
 }
 
-// run runs sessions until ctx ends. It opens a new route whenever one closes, for example after a change of the CA.
+// run runs one session after another until ctx ends. Whenever the route to the node's NATS server closes, for example after a
+// change of the CA, run opens a new route with a new session.
 func (s *service) run(ctx context.Context, current *session) {
 	for err := current.run(); ctx.Err() == nil; {
 		if !wait.Sleep(ctx, reopenPause) {
@@ -127,7 +128,7 @@ func (s *service) run(ctx context.Context, current *session) {
 	}
 }
 
-// session is one route, and the consumers that deliver on it.
+// session is one route to the node's own NATS server, together with the consumers that deliver their entries on that route.
 type session struct {
 	*service
 	ctx       context.Context
@@ -198,7 +199,8 @@ func (s *service) purged() int64 {
 	return 0
 }
 
-// hasVersion8 reports whether the cluster version supports duplicate ids, id floors and bulk steps.
+// hasVersion8 reports whether the cluster version is at least 8. That version supports clients' duplicate ids, the refusal of
+// late writes by their stamps, and bulk steps in deletions and purges.
 func (s *service) hasVersion8() bool { return s.hasVersion(roster.Version8) }
 
 // hasVersion reports whether the cluster has at least this version. ClusterVersion is optional for a Node.
@@ -237,8 +239,8 @@ func (n consumerNode) Exceeded(account string, size int) int {
 	return 0
 }
 
-// localFeed reads events only from this node, so that they are never newer than the permissions against which the node checks
-// them.
+// localFeed reads events only from this node, so that the events are never newer than the permissions with which this node
+// authorizes their delivery.
 type localFeed struct{ node Node }
 
 func (f localFeed) RequestMsgWithContext(ctx context.Context, m *nats.Msg) (*nats.Msg, error) {

@@ -24,7 +24,7 @@ const (
 	jsonExpansion = len(`\u0000`)
 )
 
-// addSubjects adds a page of the subjects that match a filter to an info, with their numbers of entries.
+// addSubjects adds to a stream's info one page of the subjects that match ask.SubjectsFilter, each with its number of entries.
 func (r *request) addSubjects(info *jsapi.StreamInfo, ask jsapi.InfoRequest) error {
 	filter, ok := keymap.ParseFilter(r.bucket, ask.SubjectsFilter)
 	if !ok {
@@ -83,8 +83,8 @@ func (r *request) countSubjects(filter keymap.Filter, hideExpired bool) (map[str
 			if hideExpired && e.GetEvent().GetExpired() {
 				continue
 			}
-			// Replace invalid UTF-8 as JSON does. Subjects that become equal must count once, because clients request pages until
-			// they have the total.
+			// Replace invalid UTF-8 as JSON encoding does. Subjects that become equal must be counted as one, because clients
+			// request pages until they have received the reported total of subjects.
 			subject := string([]rune(keymap.Subject(r.bucket, kv.GetKey())))
 			counts[subject]++
 			if counts[subject] == 1 {

@@ -18,13 +18,14 @@ const (
 	// absentSurveys is how many consecutive surveys must miss the fan-out's cluster before the fan-out switches to another
 	// cluster.
 	absentSurveys = 3
-	// quietSurveys is how many surveys are skipped while no server of another cluster is in contact.
+	// quietSurveys is how many surveys of the configured addresses are skipped while no server of another cluster has contacted
+	// the fan-out.
 	quietSurveys = 30
 )
 
-// affiliation is the cluster that a fan-out serves. Its bus refuses routes to all other clusters. A fan-out stores no data that
-// could name its cluster, so it adopts the first cluster that it meets. It switches to another cluster at its configured
-// addresses only if
+// affiliation records which cluster a fan-out serves. The fan-out's bus refuses routes to all other clusters. A fan-out stores no
+// data that could name its cluster, so it adopts the first cluster that it meets. It switches to another cluster at its
+// configured addresses only if
 //
 //   - no node of its own is left, as after a restore, or
 //   - its own has never had a majority of those addresses, and the other has more of them.
@@ -60,7 +61,8 @@ func (a *affiliation) Met(other identity.Identity) {
 	}
 }
 
-// moveTo changes the cluster. No replica may run meanwhile, or it would publish one cluster's events in the other.
+// moveTo changes the cluster that the fan-out serves. The fan-out must not be following a store meanwhile, or it would publish
+// one cluster's events in the other cluster.
 func (a *affiliation) moveTo(other identity.Identity) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -68,7 +70,8 @@ func (a *affiliation) moveTo(other identity.Identity) {
 	a.changed.Notify()
 }
 
-// awaitOther announces the fan-out's cluster, and returns another one that it must serve instead, or nil when ctx ends.
+// awaitOther announces the fan-out's cluster on the bus, and waits until the fan-out must serve another cluster instead. It
+// returns that cluster, or nil when ctx ends.
 func (a *affiliation) awaitOther(ctx context.Context, cfg Config, bus *natsbus.ClientBus) *identity.Identity {
 	ticker := time.NewTicker(surveyEvery)
 	defer ticker.Stop()
@@ -101,8 +104,8 @@ func (a *affiliation) awaitOther(ctx context.Context, cfg Config, bus *natsbus.C
 	}
 }
 
-// choose evaluates the servers that a survey has found, and returns the cluster to switch to, or nil. routed says whether the
-// fan-out has a route to a node of its own cluster.
+// choose evaluates the servers that were found at the configured addresses, and returns the cluster to switch to, or nil. routed
+// says whether the fan-out has a route to a node of its own cluster.
 func (a *affiliation) choose(found []identity.Identity, configured int, routed bool) (best *identity.Identity) {
 	own, ours, others := a.Announced(), 0, map[string]int{}
 	for _, server := range found {

@@ -16,7 +16,7 @@ type metrics struct {
 	monitor  *monitor.Monitor
 	requests *monitor.Requests
 	bus      *natsbus.ClientBus
-	// state is nil until the replica follows the store.
+	// state is nil until this replica of the fan-out has begun to follow the store.
 	state             atomic.Pointer[func() (through api.Position, publishes bool)]
 	committed, events atomic.Int64
 }
@@ -42,7 +42,7 @@ func (m *metrics) ready(context.Context) error {
 	return nil
 }
 
-// replicaSample is a replica as one scrape sees it.
+// replicaSample is the state of this replica of the fan-out at one scrape.
 type replicaSample struct {
 	publishes            bool
 	committed, published int64 // revisions

@@ -11,11 +11,12 @@ import (
 	"github.com/kvorum/kvorum/services/watch/internal/follow"
 )
 
-// relayedMax bounds the questions of each kind that wait for the leader's answer.
+// relayedMax bounds, for each subject, the relayed requests that wait for the leader's answer.
 const relayedMax = 64
 
-// relayToLeader forwards requests from nodes that have no route to the leader, until the bus closes. The clients of such a node
-// still get events and history from the fan-out, so the node must learn whose credentials have changed.
+// relayToLeader forwards a node's requests for the leader's stamp and users (see package stamp) if that node has no route to the
+// leader. It does so until the bus closes. The clients of such a node still get events and history from the fan-out, so the node
+// must learn whose credentials have changed.
 func relayToLeader(bus *natsbus.ClientBus) error {
 	nc, err := bus.Internal()
 	if err != nil {
@@ -40,7 +41,8 @@ func relayToLeader(bus *natsbus.ClientBus) error {
 	return nil
 }
 
-// relay answers a question with the leader's reply, or with "no responders". If that fails, the node asks again.
+// relay forwards a node's request to the leader, and answers with the leader's reply, or with "no responders". If that fails, the
+// node asks again.
 func relay(nc *nats.Conn, subject string, m *nats.Msg, limit *follow.AdaptiveTimeout) {
 	ctx, done := limit.Apply(context.Background(), follow.Timeout)
 	defer done()

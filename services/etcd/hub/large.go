@@ -16,11 +16,11 @@ import (
 	"github.com/kvorum/kvorum/services/etcd/internal/budget"
 )
 
-// large bounds the memory of revisions that take more than one page of a late watch.
+// large bounds the memory that watches use for large revisions: those whose events take more than one page of the history.
 //
 // A client resumes after the last revision for which it has an event, so a revision must be sent as one response. A client that
-// accepts fragments gets the revision page by page. For other clients the whole revision is encoded, for one watch at a time.
-// gRPC keeps such a response until the client has read it, and its memory counts against the limit until then.
+// accepts fragments gets the revision page by page. For other clients, the whole revision is encoded into one response, for one
+// watch at a time. gRPC keeps that response until the client has read it, and its memory counts against bytesMax until then.
 type large struct {
 	revisionBytes, bytesMax int
 	patience                time.Duration
@@ -56,12 +56,12 @@ func newLarge() large {
 
 var errNoMemory = errors.New("the revision does not fit into memory")
 
-// revision reads one revision for a watch.
+// revision reads the events of one large revision for a watch, page by page.
 type revision struct {
 	watch      *watch
 	number     int64
 	generation uint64
-	compacted  bool          // its previous values are compacted, so an earlier encoding must not be used
+	compacted  bool          // the events' previous values are compacted, so an earlier encoding must not be used
 	events     []*kvpb.Event // read, but not yet passed to the watch; never empty
 	after      api.Position
 }
@@ -114,10 +114,11 @@ func (r *revision) each(ctx context.Context, fn func(part *Batch, more bool) err
 	return fn(newBatch(r.events, r.watch.prev), false)
 }
 
-// readRevision reads the rest of a revision whose first page a late watch has read, and returns the message for the watch.
+// readRevision reads the rest of a large revision, after a watch that is catching up has read its first page. It returns the
+// message for the watch.
 func (w *watch) readRevision(ctx context.Context, r *revision) Message {
 	var b *Batch
-	first := *r // only the first page is kept while the watch waits for its turn to encode
+	first := *r // only the first page is kept while the watch waits for large.encoding
 	err := r.gather(ctx)
 	switch {
 	case err != nil:

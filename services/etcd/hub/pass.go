@@ -10,15 +10,16 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// Passer is a Source that distinguishes the hub's own reads of the history from the reads of its late watches.
+// Passer is a Source that distinguishes the watch hub's own reads of the history from the reads of watches that are catching up.
 type Passer interface {
-	// FollowPage reads a page like Page, but at the hub's own position in the feed. Like Follow, it may return events that have
-	// been compacted meanwhile.
+	// FollowPage reads a page like Source.Page, but as part of the watch hub's own reading of the event feed. Like Source.Follow,
+	// it may return events that have been compacted meanwhile.
 	FollowPage(ctx context.Context, r *kvpb.FeedRequest) (*kvpb.FeedResponse, error)
 }
 
-// releaseHistory tells the nodes that the hub has stopped following, by polling for a position beyond every revision. Otherwise
-// they would keep compacted history for the hub, and delay a defragmentation, until they noticed that it had gone.
+// releaseHistory tells the nodes that the watch hub has stopped following the event feed, by polling for a position beyond every
+// revision. Otherwise the nodes would keep compacted history for the hub, and delay a defragmentation, until they noticed that
+// the hub had gone.
 func (h *Hub) releaseHistory(ctx context.Context) {
 	const beyond = 1 << 62
 	source, ok := h.source.(Passer)
@@ -27,15 +28,16 @@ func (h *Hub) releaseHistory(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, pauseMax)
 	defer cancel()
-	// After a failure, the nodes stop waiting for the hub by themselves.
+	// The error is ignored: the nodes eventually stop keeping history for the watch hub anyway.
 	_, _ = source.FollowPage(ctx, &kvpb.FeedRequest{After: position.Wire(api.End(beyond))})
 }
 
-// errLarge interrupts the feed inside a revision that is too large to keep.
+// errLarge interrupts the reading of the event feed inside a revision that is too large to keep in memory.
 var errLarge = errors.New("the revision is large")
 
-// pass moves the hub past the large revision that h.partial begins. It reads the remaining events without previous values, and
-// keeps none of them. The watches that match an event become late, and read the revision themselves. pass returns the revision.
+// pass moves the watch hub past a revision that is too large to keep in memory, whose first events are in h.partial. It reads the
+// remaining events without previous values, and keeps none of them. Each watch that matches an event becomes a late watch, which
+// reads the revision from the store itself. pass returns the revision.
 func (h *Hub) pass(ctx context.Context) (int64, error) {
 	events := h.partial
 	h.partial = nil
@@ -44,8 +46,8 @@ func (h *Hub) pass(ctx context.Context) (int64, error) {
 	if err := h.passed(after.Revision, events, false); err != nil {
 		return 0, err
 	}
-	// Most large revisions delete a range, and the watches on that range are late by now. So read only the ranges that are still
-	// watched: nodes skip events much faster than they send them.
+	// Most large revisions delete a key range, and the watches on that range have already been switched to reading the store
+	// themselves. So read only the ranges that live watches still cover: nodes skip events much faster than they send them.
 	h.mu.Lock()
 	watched := h.index.cover(string(last.Kv.Key))
 	h.mu.Unlock()
@@ -57,7 +59,8 @@ func (h *Hub) pass(ctx context.Context) (int64, error) {
 	return after.Revision, h.passed(after.Revision, nil, true)
 }
 
-// passRange reads the events of a key range from a position to the end of its revision, and gives them to passed.
+// passRange reads the events of a key range from a position to the end of that position's revision, and calls Hub.passed with
+// them.
 func (h *Hub) passRange(ctx context.Context, after api.Position, keys scope) error {
 	read := h.source.Page
 	if source, ok := h.source.(Passer); ok {
@@ -85,8 +88,9 @@ func (h *Hub) passRange(ctx context.Context, after api.Position, keys scope) err
 	return nil
 }
 
-// passed makes the watches late that match the given events of a large revision. whole says that no more events follow, and
-// advances the hub to the revision.
+// passed handles some events of a revision that is too large to keep in memory. Each watch that matches one of the events becomes
+// a late watch, which reads the revision from the store itself. whole says that the revision has no more events, and advances the
+// hub to the revision.
 func (h *Hub) passed(revision int64, events []*kvpb.Event, whole bool) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()

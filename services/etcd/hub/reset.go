@@ -5,7 +5,7 @@ import "errors"
 // refusedReplaced is why watches end when their store is replaced.
 const refusedReplaced = "kvorum: the store was set up anew or restored"
 
-// errReset stops the hub from following a store that was replaced.
+// errReset stops the watch hub from following a store that was recreated or restored from a backup.
 var errReset = errors.New("the store was replaced")
 
 // Generation counts the calls of Reset. Revisions of different generations are unrelated.
@@ -18,9 +18,9 @@ func (h *Hub) Revision() int64 {
 	return h.at
 }
 
-// Reset discards the hub's state after the store has been replaced. revision is the current revision of the new store. All
-// watches are canceled as compacted, so their clients list again; their streams stay open. forget must reset the values that
-// Source.Seen returns. A Source calls Reset before it returns any data of the new store.
+// Reset discards the watch hub's state after the store has been recreated or restored. revision is the current revision of the
+// new store. All watches are canceled as compacted, so their clients list their keys again; the gRPC streams stay open. forget
+// must reset the values that Source.Seen returns. A Source calls Reset before it returns any data of the new store.
 func (h *Hub) Reset(revision int64, forget func()) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -9,13 +9,14 @@ import (
 
 // Resumer is a Source that can let a watch resume across a compaction.
 type Resumer interface {
-	// Resumable reports true only if it is certain that the range had no event in the
-	// revisions [from, compacted). After an error it is asked again.
+	// Resumable reports true only if it is certain that the key range had no event in the revisions [from, compacted). After an
+	// error, the watch hub calls it again.
 	Resumable(ctx context.Context, key, end string, from, compacted int64) (bool, error)
 }
 
-// overtaken handles a late watch whose next revision is compacted. It advances the watch to the compacted revision if the watch
-// has missed no event, and cancels it otherwise. As in etcd, the cancellation has no header revision.
+// overtaken handles a watch that is catching up and whose next revision has been compacted. It advances the watch to the
+// compacted revision if the watch has missed no event, and cancels the watch otherwise. As in etcd, the cancellation has no
+// header revision.
 func (w *watch) overtaken(ctx context.Context, compacted int64) Message {
 	resumable, err := w.resumable(ctx, compacted)
 	if err != nil {

@@ -12,8 +12,8 @@ func (s *Stream) Len() int {
 	return len(s.watches)
 }
 
-// Shed cancels up to n watches with a reason: those with the highest ids, which are the newest
-// unless the client chose them.
+// Shed cancels up to n watches with the given reason. It picks the watches with the highest ids, which are the newest unless the
+// client chose the ids.
 func (s *Stream) Shed(n int, reason string) {
 	s.hub.mu.Lock()
 	defer s.hub.mu.Unlock()

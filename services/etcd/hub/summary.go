@@ -7,8 +7,9 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// summaries hold the keys of the events that have been dropped from the window. A client resumes a watch after its last event,
-// which may be old. If the summaries show that no dropped event since then matches the watch, the history need not be read.
+// summaries hold the keys of the events that the watch hub has dropped from its in-memory window of recent events. A client
+// resumes a watch after the last event that it received, which may be old. If the summaries show that no later dropped event
+// matches the watch, the store's history need not be read.
 type summaries struct {
 	list  []summary // the oldest first
 	floor int64     // the summaries cover the dropped events of all revisions after this one
@@ -18,7 +19,7 @@ type summaries struct {
 // summary holds the keys of a run of consecutive events.
 type summary struct {
 	keys    *keyblock.Set
-	changed []int64 // the last revision of each key, by its rank
+	changed []int64 // the last revision of each key, indexed by the key's rank in keys
 	last    int64   // the revision of the last event
 }
 
@@ -41,7 +42,8 @@ func (all *summaries) add(events []*kvpb.Event) {
 	}
 }
 
-// unchanged reports whether it is certain that no event in a key range, at or after revision, was dropped from the window.
+// unchanged reports whether it is certain that none of the events that were dropped from memory is in the key range and at or
+// after revision.
 func (all *summaries) unchanged(revision int64, key, end []byte) bool {
 	if revision <= all.floor {
 		return false

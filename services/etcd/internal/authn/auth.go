@@ -65,9 +65,9 @@ func (s *Server) AuthStatus(ctx context.Context, _ *pb.AuthStatusRequest) (*pb.A
 	return &pb.AuthStatusResponse{Header: s.store.Header(from, from.Revision), Enabled: resp.Enabled, AuthRevision: resp.AuthRevision}, nil
 }
 
-// AuthEnable enables authentication, which makes the nodes close all connections, including this gateway's. If the request is
-// retried after that, the nodes refuse it because it has no token, so AuthEnable checks whether it has taken effect. Before it
-// returns, it waits until the nodes recognize the gateway again.
+// AuthEnable enables authentication, which makes the nodes close all connections, including this gateway's. If the gateway
+// retries the request after that, the nodes refuse the retry because it has no token. In that case, AuthEnable checks whether the
+// first attempt has taken effect. Before it returns, it waits until the nodes recognize the gateway again.
 func (s *Server) AuthEnable(ctx context.Context, _ *pb.AuthEnableRequest) (*pb.AuthEnableResponse, error) {
 	if !s.keyed {
 		return nil, ErrNoKey

@@ -21,15 +21,14 @@ import (
 	"github.com/kvorum/kvorum/services/etcd/internal/sessions"
 )
 
-// A call is made as the user of its token from Authenticate, or else of its client certificate. The nodes
-// authorize each request by the token in its context (client.TokenOf).
+// A call is made as the user whose token from Authenticate it presents, or else as the user of its client certificate. The nodes
+// authorize each request by the token in the request's context (client.TokenOf).
 
 const (
 	// longToken replaces a token that is longer than api.MaxTokenBytes. Like any other token, it is ignored while authentication
 	// is disabled.
 	longToken = "--"
-	// NoToken stands for an empty or refused token. The nodes refuse it, whereas they would
-	// take "" for an anonymous call.
+	// NoToken stands for an empty or refused token. The nodes refuse NoToken, whereas they would take "" for an anonymous call.
 	NoToken = "-"
 	// MetadataProxied is present in a call that a proxy has translated from a JSON request.
 	MetadataProxied = "grpcgateway-accept"
@@ -114,13 +113,14 @@ func (l *Logins) CallUnary(ctx context.Context, req any, info *grpc.UnaryServerI
 	return handler(ctx, req)
 }
 
-// callExpiring runs a handler for a caller with a workload token. A lock or campaign stops waiting when the token expires. Other
-// calls are retried with a new session token if the nodes refuse the cached one: a change of the user's credentials revokes the
-// session token, but not the workload token.
+// callExpiring runs a handler for a caller with a workload token (a JWT of an external issuer). A lock or campaign stops waiting
+// when that token expires. Other calls are retried with a new session token if the nodes refuse the cached session token. That
+// can succeed, because a change of the user's credentials revokes the session token, but not the workload token.
 func (l *Logins) callExpiring(ctx context.Context, session sessions.Session, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
 	if info.FullMethod == pb.Auth_UserChangePassword_FullMethodName {
-		// The holder of a workload token must not set a password, which would outlive the token. The gateway checks this because
-		// a leader that does not list the token's issuer would mistake the session token for that of a password login.
+		// The holder of a workload token must not set a password, which would outlive the token. The gateway checks this itself,
+		// because a leader whose --issuers-file does not list the token's issuer would mistake the session token for that of a
+		// password login.
 		handler = l.forRoot(handler)
 	}
 	if callsItself(info.FullMethod) {
@@ -153,7 +153,8 @@ func (l *Logins) forRoot(handler grpc.UnaryHandler) grpc.UnaryHandler {
 }
 
 // callsItself reports whether a method belongs to the Lock or Election service. The gateway implements these services as a client
-// of itself, and they report a refused token as a different error. So such a call cannot be retried with a new token.
+// of itself, and they report a refused token as a different error. So a call of these services cannot be retried with a new
+// token.
 func callsItself(method string) bool { return !strings.HasPrefix(method, "/etcdserverpb.") }
 
 // StreamContext returns the context in which a stream acts for its caller. It ends when a workload

@@ -10,7 +10,7 @@
 //     finds that in its cache (caller.go, session.go).
 //  3. The handler of Put sends its request with the session token, and the nodes permit or refuse it.
 //
-// A client with a certificate presents no token, so the gateway logs it in by the certificate's name
-// (logins.go). A handler that would answer without a request that the nodes can refuse first calls
-// the store's NeedLogin or NeedRoot.
+// A client with a certificate presents no token, so the gateway logs it in by the certificate's name (logins.go). Some handlers
+// answer without sending the nodes a request that they could refuse. Such a handler first checks the caller with the store's
+// NeedLogin or NeedRoot.
 package authn

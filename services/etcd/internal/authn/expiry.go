@@ -8,13 +8,13 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// errExpired ends the streams and waiting calls of a workload token. Its code makes clients
-// open their streams again, which succeeds if they have a new token by then.
+// errExpired ends the streams and waiting calls whose workload token has expired. Its gRPC code makes clients open their streams
+// again, which succeeds if they have a new token by then.
 var errExpired = status.Error(codes.Unavailable, "kvorum: the token has expired: call again with a new one")
 
-// endAt returns a context that is canceled with errExpired at expiry. A zero expiry returns ctx unchanged. The context has no
-// deadline, because a deadline would replace the timeouts of the requests that are made with it. FollowIssuers may cancel it
-// earlier.
+// endAt returns a context that is canceled with errExpired at expiry, or earlier by FollowIssuers. A zero expiry returns ctx
+// unchanged. The context has no deadline, because a deadline would replace the timeouts of the requests that are made with the
+// context.
 func (l *Logins) endAt(ctx context.Context, expiry time.Time) (_ context.Context, release func()) {
 	if expiry.IsZero() {
 		return ctx, func() {}

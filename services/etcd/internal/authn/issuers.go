@@ -14,8 +14,8 @@ import (
 const (
 	// issuersEvery is how often the gateway asks whether the issuers have changed, while workload tokens are in use.
 	issuersEvery = 2 * time.Second
-	// checksPerChange is how often the tokens are checked after a change. The second check is for
-	// the logins that were in progress during the first.
+	// checksPerChange is how many times the workload tokens in use are verified again after the list of issuers changes. The
+	// second check is for the logins that were in progress during the first.
 	checksPerChange = 2
 )
 
@@ -28,7 +28,8 @@ type workloadCall struct {
 }
 
 // FollowIssuers verifies the workload tokens in use again whenever the nodes' list of issuers changes, until ctx ends. This is
-// needed because a session token does not name its issuer, so the nodes would accept it until it expires.
+// needed because the session token that a workload token was exchanged for does not name the issuer. The nodes would therefore
+// accept the session token until it expires.
 func (l *Logins) FollowIssuers(ctx context.Context, digest func(context.Context) (string, error)) {
 	known, due := "", checksPerChange
 	for range wait.Every(ctx, issuersEvery) {

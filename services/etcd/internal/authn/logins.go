@@ -21,14 +21,14 @@ import (
 type Logins struct {
 	store *store.Store
 
-	// mu guards byUser, which has the logins of users with client certificates. It has at most one
-	// for each past or present user, because a name that the nodes refuse is removed again.
+	// mu guards byUser, which has the logins of users with client certificates. byUser has at most one entry for each past or
+	// present user, because a name that the nodes refuse is removed again.
 	mu     sync.Mutex
 	byUser map[string]*login
 
 	// sessions maps the tokens that clients present to their session tokens.
 	sessions sessions.Cache
-	// workloadCalls has a *workloadCall for each stream and waiting call of a workload token.
+	// workloadCalls has a *workloadCall for each stream or waiting call that was made with a workload token.
 	workloadCalls sync.Map
 }
 
@@ -109,8 +109,8 @@ func loginAsGateway(ctx context.Context, st *store.Store, req *kvpb.LoginRequest
 	}
 }
 
-// enter returns a context that acts for a certificate's user, or anonymously while authentication is disabled.
-// The error is for the client.
+// enter returns a context that acts as the user of a client certificate, or anonymously while authentication is disabled. An
+// error is a gRPC error that can be returned to the client.
 func (l *Logins) enter(ctx context.Context, user string) (context.Context, error) {
 	one := l.of(user)
 	one.mu.Lock()

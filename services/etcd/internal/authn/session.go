@@ -16,15 +16,16 @@ import (
 	"github.com/kvorum/kvorum/services/etcd/internal/sessions"
 )
 
-// A gRPC call presents its token once and may last for months. So it runs with a session
-// token, which the nodes issue for a valid token, and which can be revoked but does not expire.
-// The exception is a workload token: its session token expires with it, and its calls end then.
+// A gRPC call presents its token once and may last for months. So the gateway exchanges the client's token for a session token,
+// which the nodes issue, and which can be revoked but does not expire. The exception is a workload token (a JWT of an external
+// issuer): its session token expires when the workload token does, and the calls that use it end then.
 
-// sessionRetry is how long the gateway forwards a client's own token after the nodes have issued no session token for it.
+// sessionRetry is how long the gateway forwards a client's own token to the nodes after they have declined to exchange it for a
+// session token. After that, the gateway asks again.
 const sessionRetry = time.Second
 
-// MetadataSession carries the session token when the gateway calls itself. The name is random so that clients cannot set it:
-// requests to the JSON API arrive through the same in-memory connection.
+// MetadataSession is the gRPC metadata key that carries the session token when the gateway calls itself. The key is random so
+// that clients cannot set it: requests to the JSON API arrive through the same in-memory connection.
 var MetadataSession = "kvorum-session-" + strings.ToLower(rand.Text())
 
 // sessionOf returns the session for the token that a call presents; its Token is "" if there is none.
@@ -46,7 +47,7 @@ func (l *Logins) sessionOf(ctx context.Context, renew bool) (sessions.Session, e
 	case refused && token == longToken:
 		return sessions.Session{}, errLongToken
 	case refused:
-		return sessions.Session{Token: NoToken}, nil // the handler reports it, in etcd's order of errors
+		return sessions.Session{Token: NoToken}, nil // the handler reports the refusal, in etcd's order of errors
 	case err != nil:
 		return sessions.Session{}, convert.Error(ctx, err)
 	}
@@ -69,7 +70,8 @@ func (l *Logins) session(ctx context.Context, token string) (sessions.Session, e
 	return s, err
 }
 
-// Extending makes each request on a stream count as a use of the stream's token.
+// Extending wraps a stream so that each request on it counts as a use of the stream's token, which extends the lifetime of a
+// token that is not a JWT.
 func (l *Logins) Extending(ss grpc.ServerStream) grpc.ServerStream {
 	if token := TokenFrom(ss.Context()); token != "" {
 		return extendingStream{ss, &l.sessions, token}

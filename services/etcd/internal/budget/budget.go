@@ -28,10 +28,11 @@ import (
 const (
 	// keyOverheadBytes is a decoded mvccpb.KeyValue and the pointers to it.
 	keyOverheadBytes = 144
-	// These are the numbers of copies of a response in memory. For gRPC, there are the pages and the marshaled form. The JSON API
-	// also receives, decodes and encodes the response.
+	// These are the numbers of copies of a response that are in memory at once. For gRPC, the copies are the pages that were read
+	// and the marshaled response. The JSON API makes more copies, because it also receives, decodes and encodes the gRPC
+	// response.
 	grpcCopies, jsonCopies = 2, 6
-	// metadataJSON identifies the HTTP request that a call serves.
+	// metadataJSON is the gRPC metadata key that identifies the HTTP request of the JSON API that a call serves.
 	metadataJSON = "kvorum-json-request"
 	// A sender whose unread responses exceed 1/unreadShare of the budget must wait before it gets another response.
 	unreadShare = 8
@@ -40,15 +41,15 @@ const (
 // errNoRoom means that other calls hold the budget.
 var errNoRoom = rpctypes.ErrGRPCRequestTooManyRequests
 
-// Budget bounds the memory of all responses that are gathered from several pages. Their sizes
-// are not known in advance, so calls claim memory page by page. To rule out deadlock, only the
-// call that has the turn may wait while it holds pages.
+// Budget bounds the memory of all responses that are gathered from several pages. Their sizes are not known in advance, so calls
+// claim memory page by page. To rule out deadlock, only one call at a time may wait for more memory while it holds pages: the
+// call that holds the semaphore turn.
 type Budget struct {
 	memory   int64 // the hard limit of the process, which may also run a node
 	limit    int64
 	patience time.Duration // how long a call waits for clients to read earlier responses
 	used     atomic.Int64
-	unread   fair.Usage // the part of used whose calls have returned
+	unread   fair.Usage // the part of used that belongs to responses which clients have not read yet
 	turn     *fair.Semaphore
 	requests sync.Map // contexts of HTTP requests, by metadataJSON
 	garbage  Garbage
@@ -120,7 +121,7 @@ func (b *Budget) jsonRequest(ctx context.Context) context.Context {
 	return nil
 }
 
-// Claim is the context of a call, with its part of the budget.
+// Claim is the context of a call. It records how much of the Budget the call holds.
 type Claim struct {
 	context.Context
 	budget  *Budget // nil for no limit
@@ -146,8 +147,9 @@ func claimOf(ctx context.Context) *Claim {
 	return &Claim{Context: ctx}
 }
 
-// Gather calls read, which charges its pages to the call's claim. If the budget is exhausted, Gather drops the pages, waits for
-// the turn, and calls read again. There is no limit for a context that does not come from Serve.
+// Gather calls read, which charges the pages that it reads to the call's Claim. If the budget is exhausted, Gather drops the
+// pages, waits until the call holds the semaphore Budget.turn, and calls read again. There is no limit for a context that does
+// not come from Serve.
 func Gather[T any](ctx context.Context, read func(*Claim) (*T, error)) (*T, error) {
 	c := claimOf(ctx)
 	for before := c.held; ; {
@@ -162,8 +164,8 @@ func Gather[T any](ctx context.Context, read func(*Claim) (*T, error)) (*T, erro
 	}
 }
 
-// Take charges a page to the claim. The caller must return any error to Gather. whole says that the page holds a complete range;
-// such pages are not charged until they add up to api.MaxAnswerBytes.
+// Take charges a page to the claim. The caller must return any error to Gather. whole says that the page holds a complete range.
+// A call's complete ranges are not charged until they add up to api.MaxAnswerBytes.
 func (c *Claim) Take(bytes, keys int, whole bool) error {
 	b, copies := c.budget, grpcCopies
 	if b == nil || (whole && c.exempt < api.MaxAnswerBytes) {
@@ -185,7 +187,7 @@ func (c *Claim) Take(bytes, keys int, whole bool) error {
 	if c.held > b.limit {
 		return api.Errorf(api.KindTooLarge, "the response needs more than %d bytes of memory: set a limit, use RangeStream, or give the server more memory", b.limit)
 	}
-	// The budget stays overdrawn during the wait, so other calls drop their pages.
+	// The budget stays overdrawn while this call waits, which makes other calls drop their pages.
 	before := b.used.Load()
 	allReleased := func() bool { return before > c.held && b.used.Load() == c.held }
 	if !c.acquireTurn(false) || !b.garbage.Await(c, b.patience, c.fits, allReleased) {
@@ -194,20 +196,20 @@ func (c *Claim) Take(bytes, keys int, whole bool) error {
 	return nil
 }
 
-// fits reports whether the budget covers all claims, and the process has room to marshal this one.
+// fits reports whether the budget covers all claims, and the process has room to marshal this claim's response.
 func (c *Claim) fits() bool {
 	live := []runtimemetrics.Sample{{Name: "/gc/heap/live:bytes"}}
 	runtimemetrics.Read(live)
 	return c.budget.used.Load() <= c.budget.limit && int64(live[0].Value.Uint64())+c.held/grpcCopies <= c.budget.memory
 }
 
-// withinShare reports whether the sender has read enough of its earlier responses to get another.
+// withinShare reports whether the call's sender has read enough of its earlier responses to get another response.
 func (c *Claim) withinShare() bool {
 	return c.budget.unread.Of(fair.SenderOf(c)) <= c.budget.limit/unreadShare
 }
 
-// awaitTurn waits for the turn after a call has found the budget exhausted, and reports whether the call should try again. It
-// does not hold the turn while it waits for the call's sender to read earlier responses.
+// awaitTurn waits for the semaphore Budget.turn after a call has found the budget exhausted, and reports whether the call should
+// try again. It does not hold the semaphore while it waits for the call's sender to read earlier responses.
 func (c *Claim) awaitTurn() bool {
 	if c.hasTurn || c.held > 0 {
 		return false
@@ -222,7 +224,8 @@ func (c *Claim) awaitTurn() bool {
 	return false
 }
 
-// acquireTurn takes the turn if it is free. With queue, it waits for as long as the call lasts.
+// acquireTurn acquires the semaphore Budget.turn, and reports whether the call holds it. If queue is set, it waits for as long as
+// the call lasts. Otherwise it succeeds only if the semaphore is free.
 func (c *Claim) acquireTurn(queue bool) bool {
 	ctx, cancel := context.WithCancel(c)
 	defer cancel()

@@ -13,9 +13,10 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// Store is the cluster.
+// Store sends the Registry's requests to the cluster.
 type Store interface {
-	// Identify returns the user of a token, or of calls without one, and its limits.
+	// Identify returns the user whom a token identifies, and that user's limits. For the empty token, it returns the user as whom
+	// calls without a token are made.
 	Identify(ctx context.Context, token string) (*kvpb.AuthStatusResponse, error)
 	Report(ctx context.Context, r *kvpb.GatewayRequest) (*kvpb.GatewayResponse, error)
 }

@@ -16,7 +16,8 @@ import (
 // ID returns the id of the gateway in its reports.
 func (r *Registry) ID() string { return r.id }
 
-// Run reports once a second while there are connections, and acts on the responses, until ctx ends.
+// Run reports the clients' usage to the nodes once a second while there are connections, and acts on the responses, until ctx
+// ends.
 func (r *Registry) Run(ctx context.Context) {
 	for {
 		select {

@@ -19,8 +19,8 @@ const (
 // closeDead closes the dead connections of a user who has reached a limit. It returns when the user's remaining connections have
 // shown that they are alive, or when ctx ends. Concurrent callers share one check.
 //
-// After a network outage, clients reconnect while the gateway still has their old connections. Those
-// must not count against a limit. gRPC cannot ping a chosen connection, so the check asks TCP.
+// After a network outage, clients reconnect while the gateway still has their old connections. The old connections must not count
+// against a limit. gRPC cannot ping a chosen connection, so the check uses TCP keepalive probes.
 func (r *Registry) closeDead(ctx context.Context, u *user) {
 	r.mu.Lock()
 	done := u.checked

@@ -18,7 +18,7 @@ func silence(c *net.TCPConn) time.Duration {
 		})
 	}
 	switch {
-	case err != nil || info == nil: // it has closed, and no longer counts anyway
+	case err != nil || info == nil: // the connection has closed, and no longer counts anyway
 		return 0
 	case info.State == unix.BPF_TCP_CLOSE: // the peer has sent a reset, and gRPC is about to close it
 		return math.MaxInt64

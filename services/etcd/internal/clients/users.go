@@ -25,7 +25,7 @@ type user struct {
 	revision    uint64 // the auth revision at which limits was read
 	connections int64
 	streams     map[*Stream]struct{}
-	throttled   kvpb.Throttled // since the last report
+	throttled   kvpb.Throttled // the user's refused connections and watches since the last report
 	checked     chan struct{}  // closed when the current check of its connections has ended; nil without one
 }
 
@@ -82,7 +82,7 @@ func (r *Registry) Call(ctx context.Context, address, token string) (*Conn, erro
 	}
 	next := &login{token: token, revision: revision}
 	u, err := r.identify(ctx, token)
-	if err != nil { // the call itself will report it
+	if err != nil { // the client's call will report this error itself
 		next.retry = time.Now().Add(usage.Interval)
 	}
 	if r.crowded(c, u) {
@@ -95,7 +95,7 @@ func (r *Registry) Call(ctx context.Context, address, token string) (*Conn, erro
 	return c, nil
 }
 
-// crowded reports whether enter would refuse a connection.
+// crowded reports whether Registry.enter would refuse a connection because its user has reached the limit of connections.
 func (r *Registry) crowded(c *Conn, u *user) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -122,7 +122,7 @@ func (r *Registry) enter(ctx context.Context, c *Conn, u *user) error {
 			u.throttled.Connections++
 			return usage.Exceeded(u.name, limit, "connections to each gateway", usage.Interval)
 		}
-		r.users[u.name] = u // it may have been dropped meanwhile
+		r.users[u.name] = u // the user may have been dropped from the map meanwhile
 		c.assign(u)
 	}
 	return nil
@@ -143,7 +143,7 @@ type Stream struct {
 	user     *user // nil for an anonymous client; guarded by registry.mu
 }
 
-// Watching registers a stream until its Close.
+// Watching registers a gRPC stream of watches, so that its watches count toward its user's limit until Stream.Close is called.
 func (r *Registry) Watching(address, token string, w Watches) *Stream {
 	s := &Stream{registry: r, watches: w, conn: r.find(address), token: token}
 	r.mu.Lock()

@@ -35,8 +35,9 @@ func (s *Server) list(ctx context.Context, members []*kvpb.Member) (all []*pb.Me
 	return all
 }
 
-// clientURLs returns the advertised URLs or, without any, the address that the client used to reach the gateway. It prefers the
-// address in the request to the local one, because the client may use a forwarded port, or a name for several gateways.
+// clientURLs returns the gateway's advertised URLs. If there are none, it returns the address that the client used to reach the
+// gateway. It prefers the address that the request names to the connection's local address, because the client may use a
+// forwarded port, or one name for several gateways.
 func (s *Server) clientURLs(ctx context.Context) []string {
 	if len(s.Advertise) > 0 {
 		return s.Advertise

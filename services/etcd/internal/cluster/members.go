@@ -73,8 +73,10 @@ type change struct {
 }
 
 // change makes a membership change if etcd would accept it, and returns the new member list. If the leader refuses, etcd's checks
-// are repeated, so that the client gets etcd's error where one applies, and otherwise Kvorum's. A request without a reply may
-// have taken effect, for example if it removed the connected node. The member list then shows whether it did.
+// are repeated, so that the client gets etcd's error where one applies, and otherwise Kvorum's.
+//
+// A request that gets no reply may have taken effect, for example if it removed the node that the gateway is connected to. change
+// then reads the member list to find out.
 func (s *Server) change(ctx context.Context, c change) ([]*kvpb.Member, *pb.ResponseHeader, error) {
 	// A slow cluster gets extra time for the checks and the change. Without a leader, the call ends after memberPatience.
 	soon, cancel := context.WithTimeout(ctx, memberPatience+2*s.Store.Timing.Request())

@@ -65,7 +65,7 @@ func CheckDeleteRange(r *pb.DeleteRangeRequest) error {
 }
 
 // CheckTxn validates a transaction, which may have at most opsMax comparisons, and as many operations in each branch. The limit
-// for a nested transaction is what remains after its parent's longest list.
+// for a nested transaction is opsMax minus the length of its parent's longest list of comparisons or operations.
 func CheckTxn(r *pb.TxnRequest, opsMax int) error {
 	left := opsMax - max(len(r.Compare), len(r.Success), len(r.Failure))
 	if left < 0 {

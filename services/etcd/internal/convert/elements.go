@@ -40,8 +40,9 @@ func (c codec) Unmarshal(data mem.BufferSlice, v any) error {
 	return err
 }
 
-// txnTarget lets the codec refuse a transaction with etcd's error. gRPC reports any error of the
-// codec itself as an internal one.
+// txnTarget wraps the request into which the codec decodes a transaction, so that the codec can refuse the transaction with
+// etcd's error, in err. The codec cannot simply return that error, because gRPC reports any error of a codec as an internal
+// error.
 type txnTarget struct {
 	request any
 	err     error

@@ -77,7 +77,7 @@ func Error(ctx context.Context, err error) error {
 	if known, ok := kindErrors[e.Kind]; ok {
 		return known
 	}
-	if e.Kind == api.KindQuotaExceeded { // not ErrGRPCNoSpace, which clients take for an alarm of the whole cluster
+	if e.Kind == api.KindQuotaExceeded { // not ErrGRPCNoSpace, which clients take for a cluster-wide alarm
 		return status.Error(codes.ResourceExhausted, "kvorum: "+e.Error())
 	}
 	if code, ok := kindCodes[e.Kind]; ok {

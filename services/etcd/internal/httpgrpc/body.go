@@ -9,8 +9,8 @@ import (
 	"github.com/kvorum/kvorum/internal/flow/wait"
 )
 
-// body is a request body that can be read only a window ahead of the messages that the call has
-// received. gRPC would otherwise buffer everything that a client sends to a blocked stream.
+// body is a request body with flow control: reads block while they are more than a fixed number of bytes ahead of the messages
+// that the gRPC handler has received. gRPC would otherwise buffer everything that a client sends to a blocked stream.
 type body struct {
 	io.ReadCloser
 	credit   atomic.Int64

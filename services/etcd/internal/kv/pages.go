@@ -46,7 +46,7 @@ func (s *Server) readAll(ctx context.Context, r *kvpb.RangeRequest) (*pb.RangeRe
 	return resp, err
 }
 
-// gather reads a range within the budget.
+// gather reads all pages of a range, within the gateway's memory budget for responses (see package budget).
 func (s *Server) gather(ctx context.Context, r *kvpb.RangeRequest) (*pb.RangeResponse, error) {
 	return budget.Gather(ctx, func(c *budget.Claim) (*pb.RangeResponse, error) { return ReadPages(s.Store, r, 0).all(ctx, c) })
 }
@@ -57,7 +57,7 @@ type Pages struct {
 	next  *kvpb.RangeRequest
 	left  int64 // how many keys the limit still allows
 
-	// From the first page on:
+	// The following fields are set once the first page has been read.
 	Header *pb.ResponseHeader // has the store's revision at the time of the first page
 	uid    string             // the cluster UID
 	count  int64              // the number of keys in the whole range

@@ -16,7 +16,8 @@ import (
 )
 
 // The store returns at most api.MaxAnswerBytes of results for a transaction. If the first reply was lost and the transaction is
-// retried, it may return only api.DedupResultBytes. The functions in this file read the omitted results from the store's history.
+// retried, the store may return only api.DedupResultBytes of results. The functions in this file read the omitted results from
+// the store's history.
 
 // readTxn serves a read-only transaction whose results are too large for one reply. The store evaluates the comparisons and only
 // counts the keys of each range. The keys are then read separately, at the same revision.

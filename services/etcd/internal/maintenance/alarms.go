@@ -67,7 +67,8 @@ func (s *Server) setNoSpace(ctx context.Context, v *store.Survey, id uint64, rai
 }
 
 // disarmEnded reports whether a node's NOSPACE alarm was listed to a client and has since cleared itself. It reports each alarm
-// only once. In etcd the alarm would have stayed, so clients expect it in the response when they disarm it.
+// only once. In etcd, the alarm would have stayed until it was disarmed, so clients expect the response to their disarm request
+// to list the alarm.
 func (s *Server) disarmEnded(v *store.Survey, id uint64) bool {
 	if !slices.ContainsFunc(v.Nodes, func(n *kvpb.StatusResponse) bool { return n.NodeId == id && !lacksSpace(n) }) {
 		return false

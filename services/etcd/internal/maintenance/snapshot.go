@@ -26,11 +26,11 @@ const (
 	snapshotBlob = 32 << 10
 )
 
-// Snapshot sends the store's content as an etcd database. It is written to a file first,
-// because clients are told the size.
+// Snapshot sends the store's content as an etcd database. The database is written to a file first, because clients are told its
+// size in advance.
 //
-// Without a leader it sends what the connected node has applied, as an etcd member does. It
-// never fails with Unavailable, which clientv3 would silently retry a hundred times.
+// Without a leader, Snapshot sends what the connected node has applied, as an etcd member does. It never fails with Unavailable,
+// which clientv3 would silently retry a hundred times.
 func (s *Server) Snapshot(_ *pb.SnapshotRequest, stream pb.Maintenance_SnapshotServer) error {
 	ctx := stream.Context()
 	err := s.store.NeedBackup(ctx)
@@ -61,9 +61,9 @@ func (s *Server) writeCurrent(ctx context.Context) (*etcddb.File, error) {
 	}
 }
 
-// writeLocal writes a snapshot of the connected node's revision, which needs no quorum. That
-// node authorizes the caller. If any reachable node leads, a current snapshot is possible, and
-// writeLocal returns cause instead.
+// writeLocal writes a snapshot of the connected node's revision, which needs no quorum. That node authorizes the caller. If any
+// reachable node is the leader, a current snapshot is possible, so writeLocal writes nothing and returns cause, the error of the
+// linearizable attempt.
 func (s *Server) writeLocal(ctx context.Context, cause error) (*etcddb.File, error) {
 	v, err := s.store.Survey(ctx)
 	if err != nil || v.Leader != nil {
@@ -80,7 +80,8 @@ func (s *Server) writeLocal(ctx context.Context, cause error) (*etcddb.File, err
 	return f, convert.Error(ctx, err)
 }
 
-// write waits for its turn and writes a snapshot. The caller must abandon the file.
+// write writes a snapshot to a temporary file, after waiting until fewer than snapshotsMax are being written. The caller must
+// call Abandon on the file to remove it.
 func (s *Server) write(ctx context.Context, ask *kvpb.BackupRequest) (*etcddb.File, error) {
 	select {
 	case s.snapshots <- struct{}{}:

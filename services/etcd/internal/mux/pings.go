@@ -7,16 +7,16 @@ import (
 )
 
 // A grpc-go client estimates the best flow control window by sending a PING after each response, unless an earlier PING is still
-// unacknowledged. That doubles the packets and system calls of small calls. So the gateway delays the acknowledgement while the
-// traffic is too low for the window to matter.
+// unacknowledged. That doubles the packets and system calls of small calls. So the gateway delays acknowledging these PINGs while
+// the traffic is too low for the size of the window to matter.
 const (
-	// estimateAck is the frame that acknowledges such a PING. Keep-alive pings, and the pings of other implementations, have
-	// other payloads.
+	// estimateAck is the frame that acknowledges a PING by which grpc-go estimates the flow control window. Keep-alive pings, and
+	// the pings of other implementations, have other payloads.
 	estimateAck = "\x00\x00\x08\x06\x01\x00\x00\x00\x00" + "\x02\x04\x10\x10\x09\x0e\x07\x07"
-	// The delay ends once ackAfterBytes of other frames have been written. A client enlarges its window only if it receives 42
-	// KiB in one round trip.
+	// A delayed estimateAck is sent once ackAfterBytes of other frames have been written. That is early enough, because a client
+	// enlarges its flow control window only if it receives 42 KiB in one round trip.
 	ackAfterBytes = 16 << 10
-	// ackDelayMax bounds the delay. After half of it, the answer goes out with the next frame.
+	// ackDelayMax bounds the delay of an estimateAck. After half of that time, the acknowledgement is sent with the next frame.
 	ackDelayMax = time.Second
 )
 
@@ -26,9 +26,9 @@ type pingDelayer struct {
 
 	mu       sync.Mutex
 	frames   frameScanner
-	answered time.Time   // when the last answer was written
-	bytes    int         // written since then
-	heldAt   time.Time   // zero unless an answer is delayed, which implies frames.between()
+	answered time.Time   // when the last estimateAck was written
+	bytes    int         // the bytes written since the last estimateAck
+	heldAt   time.Time   // zero unless an estimateAck is being delayed, which implies frames.between()
 	timer    *time.Timer // ends the delay on a silent connection
 }
 
@@ -50,7 +50,7 @@ func (d *pingDelayer) Write(p []byte) (int, error) {
 	return d.out.Write(p)
 }
 
-// release writes the delayed answer, and then p.
+// release writes the delayed estimateAck, and then p.
 func (d *pingDelayer) release(p []byte) (int, error) {
 	d.timer.Stop()
 	d.heldAt, d.answered, d.bytes = time.Time{}, time.Now(), len(p)

@@ -18,9 +18,10 @@ const HelloTimeout = 20 * time.Second
 // hello is the start of the HTTP/2 connection preface, which gRPC clients send first. No HTTP/1 method starts with it.
 const hello = "PRI"
 
-// Split lets gRPC and HTTP/1 share a port, and distinguishes connections by their first bytes. gRPC keeps its own transport,
-// which is faster than net/http's. An HTTP/2 connection goes to net/http only if it may mix gRPC with other requests. ALPN alone
-// cannot decide, because HAProxy's health check negotiates h2 and then speaks HTTP/1.
+// Split lets gRPC and HTTP/1 share a port, and distinguishes connections by their first bytes. gRPC connections are served by
+// grpc-go's own transport, which is faster than net/http's. An HTTP/2 connection goes to net/http only if it may mix gRPC with
+// other requests. The protocol negotiated by ALPN is not enough to route a connection, because HAProxy's health check negotiates
+// h2 and then speaks HTTP/1.
 type Split struct {
 	tls        Terminator
 	GRPC, HTTP *lane
@@ -30,7 +31,7 @@ type Split struct {
 // Traffic counts the bytes received from and sent to gRPC clients.
 type Traffic struct{ Received, Sent atomic.Int64 }
 
-// lane is the listener of one of the two protocols.
+// lane is the listener that a Split provides for one of its two protocols, gRPC or HTTP.
 type lane struct {
 	net.Listener // shared by both lanes
 	accepted     chan accepted
@@ -121,7 +122,7 @@ type conn struct {
 	bytes *Traffic
 }
 
-// RemoteAddr returns an address that is formatted once, since every call asks for its text.
+// RemoteAddr returns an address whose text is formatted only once, because every gRPC call asks for that text.
 func (c *conn) RemoteAddr() net.Addr {
 	addr := c.Conn.RemoteAddr()
 	return formattedAddr{addr, addr.String()}

@@ -57,8 +57,8 @@ func isMixed(c net.Conn) bool {
 // handshakeRecord is the first byte that a TLS client sends. No HTTP request starts with it.
 const handshakeRecord = 0x16
 
-// accept returns the connection to read requests from: a *tls.Conn, unless plain connections
-// are allowed and this is one.
+// accept performs the TLS handshake on c, and returns the connection to read requests from. That is a *tls.Conn, unless TLS is
+// disabled, or plain connections are allowed and c is plain.
 func (t Terminator) accept(c net.Conn) (net.Conn, error) {
 	if t.config == nil {
 		return c, nil

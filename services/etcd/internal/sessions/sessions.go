@@ -9,11 +9,11 @@ import (
 	"time"
 )
 
-// Max bounds a Cache. Beyond it the least recently used token is dropped, and falls back to
-// the expiry with which it was issued.
+// Max bounds the number of tokens in a Cache. Beyond it, the least recently used token is dropped. That token loses any extension
+// of its lifetime, and is valid only until the expiry with which it was issued.
 const Max = 1 << 15
 
-// MaxBytes bounds the tokens in a Cache in the same way.
+// MaxBytes bounds the total size of the tokens in a Cache. Beyond it, tokens are dropped as for Max.
 const MaxBytes = 64 << 20
 
 // Session is what a client's token was exchanged for.

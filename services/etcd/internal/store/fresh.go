@@ -17,9 +17,9 @@ import (
 	"github.com/kvorum/kvorum/services/etcd/internal/convert"
 )
 
-// Clients treat a gateway as an etcd member, which never answers from an older state than it has shown to any
-// client. The node that serves a serializable read may lag, so the request names the revision to wait for, or
-// becomes linearizable. Without a quorum it then fails rather than return stale data.
+// Clients treat a gateway as an etcd member, which never answers from an older state than it has shown to any client. But the
+// node that serves a serializable read may lag. So the gateway's request either names the revision that the node must wait for,
+// or is made linearizable. Without a quorum, such a read fails rather than return stale data.
 
 // CatchUpPatience is how long a serializable read waits for its node to reach the newest revision that this gateway has seen.
 // After that, the read is also sent as a linearizable read, and the first reply is used.
@@ -35,9 +35,9 @@ func raise(a *atomic.Int64, to int64) {
 	}
 }
 
-// Refused processes an error from the nodes before it is returned to a client. It records the compacted revision in the error, so
-// that no later response contradicts it. If the nodes refuse the gateway because it has no key, Refused returns an error that
-// says so, instead of blaming the client's token.
+// Refused processes an error from the nodes before it is returned to a client. If the error names a compacted revision, Refused
+// records that revision, so that no later response contradicts it. If the nodes refuse the gateway because the gateway has no
+// key, Refused returns an error that says so, instead of blaming the client's token.
 func (s *Store) Refused(err error) error {
 	if e, ok := errors.AsType[*api.Error](err); ok {
 		raise(&s.compacted, e.Compacted)
@@ -135,7 +135,8 @@ func eachRange(t *kvpb.TxnRequest, f func(*kvpb.RangeRequest)) {
 var errAnonymousLink = api.Errorf(api.KindUnavailable,
 	"the NATS hub or the store requires authentication: check --creds or the credentials in --nats, and that the hub's link logs in as a user")
 
-// Unauthenticated explains why the store does not accept a gateway without a key.
+// Unauthenticated returns the error that explains why the store does not accept a gateway without a key. onHub says that the
+// gateway connects through an external NATS server.
 func Unauthenticated(onHub bool) error {
 	if onHub {
 		return errAnonymousLink

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// hedge calls first and, if that takes longer than delay, also second. It returns the outcome of the
-// one that ends first, after the other has been cancelled and has returned.
+// hedge calls first and, if that takes longer than delay, also calls second. It returns the result of the call that ends first,
+// after the other call has been cancelled and has returned.
 func hedge[T any](ctx context.Context, delay time.Duration, first, second func(context.Context) (T, error)) (T, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

@@ -35,7 +35,7 @@ func (id *identity) known() string {
 	return uid
 }
 
-// generation returns the hub's generation, or 0 if there is no hub yet.
+// generation returns how many times the watch hub has been reset for a replaced store, or 0 if there is no hub yet.
 func (id *identity) generation() uint64 {
 	if h := id.watches.Load(); h != nil {
 		return h.Generation()
@@ -77,8 +77,8 @@ func (s *Store) forget(revision int64) {
 	go s.Status(context.Background(), "") //nolint:errcheck // for the ids in headers, which any later status updates too
 }
 
-// replaced forgets the store after a replacement that the cluster UID did not reveal. It does nothing if the hub has been reset
-// since the given generation.
+// replaced forgets the store's revisions after the store was restored or recreated without a change of the cluster UID. It does
+// nothing if the watch hub has been reset since the given generation (see hub.Hub.Generation).
 func (s *Store) replaced(generation uint64, revision int64) {
 	s.id.mu.Lock()
 	defer s.id.mu.Unlock()
@@ -100,7 +100,8 @@ func (s *Store) raiseFor(uid string, a *atomic.Int64, to int64) {
 	}
 }
 
-// ObserveHub raises the gateway's newest revision to that of a hub message, unless the message came from a previous store.
+// ObserveHub raises the gateway's newest revision to that of a message from the watch hub, unless the message came from a store
+// that has since been replaced.
 func (s *Store) ObserveHub(m hub.Message) {
 	if m.Revision <= s.revision.Load() {
 		return
@@ -112,7 +113,7 @@ func (s *Store) ObserveHub(m hub.Message) {
 	}
 }
 
-// suspect starts verify in the background, at most once per verifyEvery.
+// suspect starts a check in the background of whether the store was replaced (see Store.verify), at most once per verifyEvery.
 func (s *Store) suspect() {
 	last, now := s.id.verified.Load(), time.Now().UnixNano()
 	if s.id.watches.Load() != nil && time.Duration(now-last).Abs() >= verifyEvery && s.id.verified.CompareAndSwap(last, now) {
@@ -131,10 +132,10 @@ func (s *Store) VerifyAfterReconnect(ctx context.Context) {
 	}
 }
 
-// verify checks whether the store was replaced, and reports whether the check was conclusive. The cluster UID is not enough,
-// because a restore of all volumes keeps it. A lower revision is not enough either, because it may come from a lagging node or a
-// deposed leader. So verify concludes that the store was replaced only if a linearizable read lacks a revision that the gateway
-// had seen before the read began.
+// verify checks whether the store was replaced, and reports whether the check was conclusive. Comparing the cluster UID is not
+// enough, because a restore of all volumes keeps the UID. A reply with a lower revision is no proof either, because it may come
+// from a lagging node or a deposed leader. So verify concludes that the store was replaced only if a linearizable read lacks a
+// revision that the gateway had seen before the read began.
 func (s *Store) verify(ctx context.Context) (decided bool) {
 	ctx, cancel := context.WithTimeout(client.Acting(ctx, ""), s.Timing.Survey())
 	defer cancel()

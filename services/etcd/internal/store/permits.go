@@ -11,8 +11,8 @@ import (
 	"github.com/kvorum/kvorum/services/etcd/internal/convert"
 )
 
-// The nodes authorize each request made for a user. Where a call needs no such request, or
-// reveals something before it, the gateway checks the caller here. Errors are gRPC errors.
+// The nodes authorize each request that the gateway makes for a user. Some calls need no such request, or would reveal something
+// before making it. For those, the gateway checks the caller with the functions in this file. Their errors are gRPC errors.
 
 // NeedLogin refuses anonymous callers while authentication is enabled.
 func (s *Store) NeedLogin(ctx context.Context) error {

@@ -11,8 +11,8 @@ import (
 
 var _ hub.Resumer = source{}
 
-// Resumable implements hub.Resumer. A compaction that a client of this gateway asked for
-// cancels watches as it does in etcd.
+// Resumable implements hub.Resumer. It reports false if a client of this gateway has requested a compaction beyond from, so that
+// such a compaction cancels watches as it does in etcd.
 func (s source) Resumable(ctx context.Context, key, end string, from, compacted int64) (bool, error) {
 	if from < s.compactedByClient.Load() {
 		return false, nil
@@ -21,15 +21,16 @@ func (s source) Resumable(ctx context.Context, key, end string, from, compacted 
 	if err == nil && !unchanged && end == "" {
 		unchanged, err = s.keyOlderThan(ctx, key, from, compacted)
 	}
-	// KindCompacted: there has been another compaction, which the next attempt will know.
+	// KindCompacted means that there has been another compaction. The next attempt will use the new compacted revision.
 	if kind := api.KindOf(err); kind.Retryable() || kind == api.KindCompacted {
 		return false, err
 	}
 	return unchanged, nil
 }
 
-// noRecentEvents consults the events that a node keeps in memory regardless of compaction.
-// They include deletes, which leave no trace in the compacted state.
+// noRecentEvents reports whether a key range is known to have had no event in the revisions [from, compacted). It consults the
+// events that a node keeps in memory regardless of compaction. Those events include deletes, which leave no trace in the
+// compacted state.
 func (s source) noRecentEvents(ctx context.Context, key, end string, from, compacted int64) (bool, error) {
 	after := api.End(from - 1)
 	page, err := s.Page(ctx, &kvpb.FeedRequest{

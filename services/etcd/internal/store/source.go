@@ -17,8 +17,8 @@ import (
 type source struct {
 	*Store
 	log *slog.Logger
-	// following is the connection for the hub's own long polls. The nodes keep the events that it still needs across a
-	// compaction.
+	// following is the connection for the watch hub's own long polls. It names the hub to the nodes, so that they keep the events
+	// that the hub still needs across a compaction.
 	following feed.Conn
 }
 
@@ -53,7 +53,7 @@ func (s source) Follow(ctx context.Context, after api.Position, handle func(*kvp
 	f.PrevKV, f.ClusterUID = true, s.id.known()
 	err := f.Follow(ctx, func(p *kvpb.FeedResponse) error {
 		s.Observe(p.ClusterUid, p.Revision)
-		if p.Revision < p.Through.GetRevision() { // Observe can miss this: the hub may be ahead of every revision returned to clients
+		if p.Revision < p.Through.GetRevision() { // Observe can miss this: the watch hub may be ahead of every revision returned to clients
 			s.suspect()
 		}
 		s.answerer.Store(&client.Answerer{Node: p.Node, Term: p.Term})
@@ -65,7 +65,8 @@ func (s source) Follow(ctx context.Context, after api.Position, handle func(*kvp
 	return err
 }
 
-// Page reads a page of events with the gateway's own identity. The hub checks that a client may read the events that it receives.
+// Page reads a page of events with the gateway's own identity, not the client's. The watch hub checks that each client may read
+// the events that it is sent.
 func (s source) Page(ctx context.Context, r *kvpb.FeedRequest) (*kvpb.FeedResponse, error) {
 	resp := new(kvpb.FeedResponse)
 	if err := s.Client.Call(client.Acting(ctx, ""), api.SubjectFeed, r, resp); err != nil {

@@ -29,12 +29,12 @@ type Store struct {
 	Client *client.Client
 	Timing timing.Scale
 	Keyed  bool   // the gateway has a key for the nodes
-	OnHub  bool   // all clients act as the user of the hub's link
+	OnHub  bool   // the gateway connects through an external NATS server, and all clients act as its link's user
 	Node   string // the name of the node in whose process the gateway runs; "" if it has its own
 	// ExtraBytes is how far --max-request-bytes is above its default.
 	ExtraBytes int
-	// Guarded says that the latest replies showed authentication to be enabled. It is only a hint for whether to ask the nodes
-	// for authorization.
+	// Guarded says that the latest replies showed authentication to be enabled. It is only a hint, by which the gateway decides
+	// whether to ask the nodes for authorization.
 	Guarded  atomic.Bool
 	id       identity
 	cluster  atomic.Pointer[cluster]
@@ -85,8 +85,9 @@ func (s *Store) Exchange(ctx context.Context, subject string, req, resp proto.Me
 	return from, s.Refused(err)
 }
 
-// Bounded returns a context in which a request ends after the request timeout at the latest. It hides a later deadline, because
-// client.Client applies that timeout to calls without a deadline, and needs no timer if the first attempt succeeds.
+// Bounded returns a context in which a request ends after the request timeout at the latest. It does that by hiding a later
+// deadline of ctx, because client.Client applies the request timeout to calls without a deadline. Unlike context.WithTimeout,
+// this needs no timer if the first attempt succeeds.
 func (s *Store) Bounded(ctx context.Context) context.Context {
 	if d, ok := ctx.Deadline(); ok && time.Until(d) > s.Timing.Request() {
 		return noDeadline{ctx}
@@ -145,8 +146,9 @@ func (s *Store) HeaderAt(revision int64) *pb.ResponseHeader {
 	return s.Header(*s.answerer.Load(), revision)
 }
 
-// Status asks a node for its status. If node is "", it asks the node that the gateway runs in or is connected to. Behind a NATS
-// hub it asks all members and takes the first reply, because a request to an arbitrary node could reach one that hangs.
+// Status asks a node for its status. If node is "", it asks the node that the gateway runs in or is connected to. If the gateway
+// is connected to an external NATS server instead, Status asks all members and takes the first reply, because a request to an
+// arbitrary node could reach a node that hangs.
 func (s *Store) Status(ctx context.Context, node string) (*kvpb.StatusResponse, error) {
 	if node = cmp.Or(node, s.Node); node != "" {
 		return s.askStatus(ctx, node)

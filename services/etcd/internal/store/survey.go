@@ -60,8 +60,8 @@ func newSurvey(first *kvpb.StatusResponse, others []*kvpb.StatusResponse) *Surve
 	return v
 }
 
-// Others concurrently asks the other members that the node first can reach for their status, and omits those that do not answer.
-// Standbys are not asked, because their lag and their alarms do not concern clients.
+// Others returns the statuses of the other members that are reachable according to the status first. It asks them concurrently,
+// and omits those that do not answer. Standbys are not asked, because their lag and their alarms do not concern clients.
 func (s *Store) Others(ctx context.Context, first *kvpb.StatusResponse) []*kvpb.StatusResponse {
 	ctx, cancel := context.WithTimeout(ctx, s.Timing.Survey())
 	defer cancel()
@@ -79,8 +79,8 @@ func (s *Store) Others(ctx context.Context, first *kvpb.StatusResponse) []*kvpb.
 // Teller returns the status that represents the cluster: the leader's if there is one, and otherwise the first node's.
 func (v *Survey) Teller() *kvpb.StatusResponse { return cmp.Or(v.Leader, v.Nodes[0]) }
 
-// Member returns the status of the node that the gateway represents: its own if it runs
-// inside one, otherwise the leader.
+// Member returns the status of the node that the gateway represents: the node in whose process the gateway runs, or otherwise the
+// leader.
 func (s *Store) Member(v *Survey) *kvpb.StatusResponse {
 	if s.Node == "" {
 		return v.Teller()
@@ -105,8 +105,8 @@ func (s *Store) HeaderNow(ctx context.Context) (*pb.ResponseHeader, error) {
 }
 
 // Confirm checks that the cluster can serve a read; a linearizable read needs a quorum. It reads one key with the gateway's own
-// identity. While authentication is enabled, that read is refused, but the refusal counts as success: a node checks permissions
-// against the state that it would read, so it refuses only once it could have answered.
+// identity. While authentication is enabled, the nodes refuse that read, but the refusal counts as success. A node checks
+// permissions against the state that it would read, so it refuses only once it could have answered.
 func (s *Store) Confirm(ctx context.Context, serializable bool) error {
 	req := &kvpb.RangeRequest{Key: []byte{0}, Limit: 1, KeysOnly: true, Serializable: serializable}
 	_, err := s.Call(client.Acting(ctx, ""), api.SubjectRange, req, new(kvpb.RangeResponse))

@@ -6,11 +6,11 @@ import (
 	"time"
 )
 
-// cutoff is the minimum time that must remain before a call's deadline for its turn to be useful. It is zero until a call fails
-// during its turn.
+// cutoff tracks how much time must remain before a call's deadline for it to be worth starting to read the call's large request.
+// It is zero until a call fails after its request was read.
 //
-// If calls wait for about as long as their timeout, each gets its turn just before its deadline. Without
-// the cutoff, nearly all would then fail, while the nodes are busy with writes that nobody awaits.
+// If calls wait for about as long as their timeout, each gets its upload slot just before its deadline. Without the cutoff,
+// nearly all would then fail, while the nodes are busy with writes that nobody awaits.
 type cutoff struct {
 	mu   sync.Mutex
 	left time.Duration

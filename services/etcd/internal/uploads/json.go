@@ -9,10 +9,11 @@ import (
 	"github.com/kvorum/kvorum/internal/flow/fair"
 )
 
-// LimitJSON makes large puts and transactions of the JSON API wait in their sockets for a turn. Each then becomes a gRPC call
-// that needs a second turn, so turns must not be shared with a Limit.
+// LimitJSON makes large puts and transactions of the JSON API wait in their sockets until they get an upload slot from turns.
+// Each of them then becomes a gRPC call, which needs a second upload slot. So turns must not be the same queue as that of a
+// Limit.
 //
-// HTTP/2 is exempt: in net/http, unread requests use up the window that their whole connection needs.
+// HTTP/2 is exempt: in net/http, unread requests use up the flow control window of their whole connection.
 func LimitJSON(turns *fair.Uploads, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		write := strings.HasSuffix(r.URL.Path, "/kv/put") || strings.HasSuffix(r.URL.Path, "/kv/txn")
@@ -29,7 +30,7 @@ func LimitJSON(turns *fair.Uploads, next http.Handler) http.Handler {
 	})
 }
 
-// jsonBody reports the arrival of a request.
+// jsonBody is a request body that tells its upload slot when the whole request has arrived.
 type jsonBody struct {
 	io.ReadCloser
 	turn *fair.Upload
@@ -44,7 +45,8 @@ func (b *jsonBody) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// jsonResponse ends the turn before it writes, which blocks for as long as the client does not read.
+// jsonResponse releases the request's upload slot before it writes the response, because a write blocks for as long as the client
+// does not read.
 type jsonResponse struct {
 	http.ResponseWriter
 	turn *fair.Upload

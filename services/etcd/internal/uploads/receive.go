@@ -15,8 +15,8 @@ import (
 	"github.com/kvorum/kvorum/internal/flow/fair"
 )
 
-// stream is grpc-go's transport stream. Its documented API cannot tell the size of a message without
-// receiving all of it. Verify checks these methods.
+// stream has the undocumented methods of grpc-go's transport stream that this package needs. The documented API cannot tell the
+// size of a message without receiving all of it. Verify checks that these methods work.
 type stream interface {
 	Method() string
 	RecvCompress() string
@@ -28,12 +28,12 @@ type stream interface {
 type call struct {
 	limit   *Limit
 	stream  stream
-	turn    *fair.Upload // nil for a small request
+	turn    *fair.Upload // the upload slot; nil for a small request
 	header  [5]byte      // a flag for compression, and the size
 	arrived time.Time    // zero until a large request has been read
 }
 
-// end ends the call's turn, if it has one.
+// end releases the call's upload slot, if it has one.
 func (c *call) end(succeeded bool) {
 	if !c.arrived.IsZero() {
 		c.limit.cutoff.observe(time.Since(c.arrived), succeeded)
@@ -83,7 +83,7 @@ func (c *call) receive(ctx context.Context, request any) error {
 	return nil
 }
 
-// await waits for a turn if the request is large and has none yet.
+// await waits for an upload slot if the request is large and has no slot yet.
 func (c *call) await(ctx context.Context, size, counted int) (err error) {
 	if size <= fair.LargeBytes || c.turn != nil {
 		return nil
@@ -94,8 +94,8 @@ func (c *call) await(ctx context.Context, size, counted int) (err error) {
 	return err
 }
 
-// decompress decompresses a request into buffers that need not be freed. If the request turns out to be large, it waits for a
-// turn and decompresses the request again.
+// decompress decompresses a request into buffers that need not be freed. If the request turns out to be large, decompress waits
+// for an upload slot and decompresses the request again.
 func (c *call) decompress(ctx context.Context, flag byte, data mem.BufferSlice) (mem.BufferSlice, error) {
 	compressor, bytesMax := encoding.GetCompressor(c.stream.RecvCompress()), c.limit.MessageBytesMax
 	if flag != 1 || compressor == nil {

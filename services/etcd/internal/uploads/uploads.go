@@ -1,6 +1,6 @@
-// Package uploads makes large writes wait for their turn before the gateway reads them. Flow control
-// keeps a waiting request in its client, except for one stream window, and holds up no other stream
-// of its connection.
+// Package uploads makes a large write wait for an upload slot (a turn of fair.Uploads) before the gateway reads its request.
+// Meanwhile, HTTP/2 flow control keeps the request in the client, except for the bytes of one stream's window. Other streams of
+// the same connection are not held up.
 package uploads
 
 import (
@@ -16,18 +16,19 @@ import (
 	"github.com/kvorum/kvorum/internal/flow/fair"
 )
 
-// Limit is the limit of one gRPC server.
+// Limit bounds the large writes that one gRPC server receives at a time.
 type Limit struct {
 	Turns *fair.Uploads
-	// Waiting bounds the requests that wait. Each counts with its size, up to WaitingBytesMax, which is at least a stream window.
+	// Waiting bounds the memory of the requests that wait for an upload slot. Each counts with its size, up to WaitingBytesMax,
+	// which is at least the flow control window of a stream.
 	Waiting         *fair.Pool
 	WaitingBytesMax int
 	// Sender identifies a call that is not authenticated yet.
 	Sender func(context.Context) fair.Sender
-	// Failed is called for a call that gets no turn, because no interceptor sees such a call.
+	// Failed is called for a call that gets no upload slot, because no interceptor sees such a call.
 	Failed func(method string, err error)
 
-	// These equal the options of the server.
+	// Codec and MessageBytesMax must equal the options of the gRPC server.
 	Codec           encoding.CodecV2
 	MessageBytesMax int
 
@@ -62,7 +63,8 @@ func (l *Limit) apply(desc *grpc.ServiceDesc) *grpc.ServiceDesc {
 	return &limited
 }
 
-// begin waits for the turn of a request of the given size. While it waits, counted bytes are charged to l.Waiting.
+// begin waits for an upload slot for a request of the given size. While it waits, the number of bytes in counted is charged to
+// l.Waiting.
 func (l *Limit) begin(ctx context.Context, size, counted int) (*fair.Upload, error) {
 	sender := l.Sender(ctx)
 	if _, ok := l.Waiting.Take(sender, int64(counted)); !ok {

@@ -29,8 +29,8 @@ const (
 	probeTimeout = 30 * time.Second
 )
 
-// Verify returns an error if a Limit does not work with the release of grpc-go that the program was linked with. Users'
-// go.mod files select that. Apply then changes nothing.
+// Verify returns an error if a Limit does not work with the release of grpc-go that the program was linked with. A user's go.mod
+// file can select an untested release. If Verify fails, Limit.Apply returns its service unchanged.
 var Verify = sync.OnceValue(func() error {
 	if grpc.Version == testedVersion {
 		return nil
@@ -41,7 +41,8 @@ var Verify = sync.OnceValue(func() error {
 	return nil
 })
 
-// probe sends a large put to a server in memory. It must get its turn before most of it was sent, and then arrive whole.
+// probe sends a large put to a server in memory. It fails unless the put asks for an upload slot before most of its bytes were
+// sent, and then arrives whole.
 func probe(apply func(*Limit, *grpc.ServiceDesc) *grpc.ServiceDesc) error {
 	var sent atomic.Int64
 	var waited atomic.Bool

@@ -1,7 +1,7 @@
-// Package backend sends requests to the store in the name of a client. The node in this process gets them by a function call. A
-// request that another node must answer, such as a write on a follower, is forwarded over the bus in a batch. It is retried with
-// a message id, so that it takes effect only once. The successful KeyValue writes of a connection take effect in the order of
-// their arrival: see stream.
+// Package backend sends requests to the store in the name of a client. The node in this process gets the requests by a function
+// call. A request that another node must answer, such as a write on a follower, is forwarded over the bus in a batch. A forwarded
+// write is retried with a message id, so that it takes effect only once. The successful KeyValue writes of a connection take
+// effect in the order of their arrival: see the type stream.
 package backend
 
 import (
@@ -29,15 +29,15 @@ type Request struct {
 	Sender    fair.Sender
 	Reply     string // the client's reply subject, by which the node identifies an anonymous sender
 	Subject   string
-	Bucket    string // of a write to a bucket
+	Bucket    string // the bucket of a write
 	Write     bool
 	// MsgID and Note are optional.
 	MsgID, Note string
 	// MayBeRepeat says that the body has a duplicate id from the client, so an earlier copy of the write may have taken effect.
 	MayBeRepeat bool
-	// Plain says that the write has no reply subject, so no client waits for it or would retry it. It is then retried during an
-	// overload, and waits for a leader for longer than message ids are remembered. Plain therefore requires a cluster version
-	// that checks id floors.
+	// Plain says that the write has no reply subject, so no client waits for it or would retry it. Such a write is retried during
+	// an overload, and may wait for a leader for longer than message ids are remembered. Plain therefore requires a cluster
+	// version that refuses late writes by their stamps (see package stamp).
 	Plain bool
 	// Timeout, if not 0, is how long the node in this process may work on a read. It does not extend
 	// the wait for a leader or for another node.
@@ -77,25 +77,27 @@ type call struct {
 	stamp    stamp.Stamp // the node's stamp when the call began
 	retried  bool        // it has been retried after a refusal
 	unknown  bool        // an earlier attempt may have taken effect
-	// refusal is why the last attempt has failed, if the call is to be repeated.
+	// refusal is why the last attempt has failed, if the call is to be retried.
 	refusal *api.Error
-	// stream is nil for a call that keeps no order and was submitted to this node at once.
+	// stream is the queue that the call is in. It is nil for a call that keeps no order and was submitted to this node at once.
 	stream *stream
 	number uint64 // its sequence number in stream
-	// oldest says that all earlier messages of its stream had been answered when its own message was answered.
+	// oldest says that when the NATS message with this call was answered, all earlier messages of the call's stream had been
+	// answered.
 	oldest bool
 	term   uint64 // the leader's term when its last message was sent
-	// follows lists the calls in other streams that must end before this call starts. followed says that another call lists this
-	// one. joined says that the call has a reply subject but is in the shared stream: see barrier.go.
+	// follows lists the calls in other streams that must end before this call starts. followed says that this call is in the list
+	// follows of another call. joined says that the call has a reply subject, but is in the stream that its principal's writes
+	// without a reply subject share: see barrier.go.
 	follows                 []*call
 	followed, joined, ended bool
-	// exclusive is the function of a call from Backend.Exclusively, and nil for a request. exclusiveBytes is the memory that it
-	// holds.
+	// exclusive is the function of a call from Backend.Exclusively, and nil for an ordinary request. exclusiveBytes is the memory
+	// that the function holds.
 	exclusive      func(Request) (*nats.Msg, error)
 	exclusiveBytes int
 }
 
-// ordered reports whether the call keeps its order with the other such calls of its connection.
+// ordered reports whether the call is a write that must stay in order with the other writes of its connection.
 func (c *call) ordered() bool { return c.Subject == api.SubjectBucketWrite && !c.inTurn }
 
 // protobuf and protobufOrdered are the headers of most requests. They are shared, and must not be modified.
@@ -140,9 +142,9 @@ func (b *Backend) Go(r Request, ask proto.Message, done func(*nats.Msg, error)) 
 	}
 }
 
-// Exclusively runs a function in the place of a write: after the connection's earlier writes have ended, and before its later
-// ones begin. The function runs on its own goroutine. It gets a copy of r that bypasses the connection's queue, for its own
-// requests. bytes is the memory that the function holds while it waits. done is as for Go.
+// Exclusively queues the function run as if it were a write: it runs after the connection's earlier writes have ended, and before
+// its later writes begin. It runs on its own goroutine. For its own requests, it gets a copy of r that bypasses the connection's
+// queue. bytes is the memory that the function holds while it waits. done is as for Backend.Go.
 func (b *Backend) Exclusively(r Request, bytes int, run func(Request) (*nats.Msg, error), done func(*nats.Msg, error)) {
 	b.forwarder.add(&call{Request: r, exclusive: run, exclusiveBytes: bytes, done: done, deadline: b.forwarder.deadline(r.Plain, time.Now())})
 }
@@ -153,8 +155,9 @@ func (b *Backend) local(c *call) bool {
 		m.Header = maps.Clone(m.Header)
 		m.Header.Set(api.HeaderTimeout, c.Timeout.String())
 	}
-	// Omit the reply subject of a new sender. The node would by now treat it as a known sender, which is a different one, and it
-	// keeps the order only within one sender.
+	// Omit the reply subject if the call's sender was new (fair.Sender.New) when the call arrived. By now, the node would
+	// identify that reply subject as a known sender, which counts as a different sender. The node keeps writes in order only
+	// within one sender.
 	if !c.Sender.New() && !c.joined {
 		m.Reply = c.Reply
 	}
@@ -185,7 +188,7 @@ func (b *Backend) Do(ctx context.Context, r Request, ask proto.Message) (*nats.M
 	}
 }
 
-// Decode reads the outcome of Go.
+// Decode unmarshals a reply that Backend.Go or Backend.Do has produced into response. It returns err if that is not nil.
 func Decode(reply *nats.Msg, err error, response proto.Message) error {
 	if err != nil {
 		return err
@@ -196,8 +199,9 @@ func Decode(reply *nats.Msg, err error, response proto.Message) error {
 	return nil
 }
 
-// fail ends a call with an error. If a write may have taken effect, the error says so. That includes an error that the store
-// returns before it looks up the message id, because such an error says nothing about earlier attempts.
+// fail ends a call with an error. If a write may have taken effect, the error says so. That is also the case if an earlier
+// attempt may have taken effect, and the store has refused the last attempt before looking up its message id. Such a refusal says
+// nothing about earlier attempts.
 func (c *call) fail(e *api.Error) {
 	early := e.Kind.Retryable() || e.Kind == api.KindNoSpace || e.Kind == api.KindUnauthenticated || e.Kind == api.KindUnknownOperation
 	if c.Write && (e.Kind.Unknown() || (c.unknown && early)) {

@@ -7,18 +7,21 @@ import (
 )
 
 // A plain write has no reply subject, so it does not show which connection has sent it. The plain writes of a principal therefore
-// share one stream. As in JetStream, they stay in order with all of the principal's writes to the same bucket:
+// share one ordered queue, the shared stream. As in JetStream, plain writes stay in order with all of the principal's writes to
+// the same bucket:
 //
 //   - While a bucket has unfinished plain writes, its other writes join the shared stream. So do a connection's later
 //     writes to any bucket, until those that have joined have ended.
 //   - A write in the shared stream waits for the earlier ones that it must follow and that are still in other streams.
 //
-// Only the shared stream ever waits for another stream. Writes to other buckets do not wait for it.
+// Only the shared stream ever waits for another stream. Writes to buckets without unfinished plain writes do not wait for the
+// shared stream, except as described above.
 
 // bucketKey identifies a principal's writes to a bucket.
 type bucketKey struct{ principal, bucket string }
 
-// streamOf returns the stream of a new call, and records which calls it must follow. mu is locked.
+// streamOf returns the stream (the ordered queue) that a new call belongs in, and records which calls in other streams it must
+// wait for. mu is locked.
 func (f *forwarder) streamOf(c *call) *stream {
 	if !c.ordered() {
 		return &stream{principal: c.Principal}
@@ -50,7 +53,8 @@ func (f *forwarder) streamOf(c *call) *stream {
 	return s
 }
 
-// connection returns the key of the stream of the write's connection. For a plain write, that is the shared stream.
+// connection returns the key of the stream that has the writes of the call's connection. For a write without a reply subject,
+// that is the stream that all such writes of the principal share.
 func (c *call) connection() streamKey { return streamKey{c.Principal, fair.Inbox(c.Reply)} }
 
 func (c *call) follow(earlier *call) {

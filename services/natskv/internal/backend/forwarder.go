@@ -26,12 +26,13 @@ const (
 	// submittedMax bounds the calls of a stream that are submitted to this node and not yet answered. It is below the node's
 	// limit for one sender.
 	submittedMax = 4096
-	// plainPatience replaces forwarder.patience for plain writes. It is shorter than the time after which a paused publisher has
-	// missed too many pings. It also bounds how late a node that was partitioned can apply a write.
+	// plainPatience replaces forwarder.patience for writes without a reply subject. Their publisher may be paused meanwhile, so
+	// plainPatience is shorter than the time after which a paused connection has missed too many pings. It also bounds how late a
+	// node that was partitioned can apply a write.
 	plainPatience = 30 * time.Second
-	// lastAttempt is the time that must be left for an attempt after a refusal.
+	// lastAttempt is the time that must be left until a call's deadline for the call to be retried after a refusal.
 	lastAttempt = 400 * time.Millisecond
-	// retryPause precedes the attempt after a refusal.
+	// retryPause is the delay before a refused call is retried.
 	retryPause = 50 * time.Millisecond
 	// leaderPoll is how often writes that wait for a leader check whether there is one.
 	leaderPoll = 10 * time.Millisecond
@@ -44,7 +45,7 @@ var (
 )
 
 // forwarder delivers calls to the node that answers them: to this node by a function call, and to another node over the bus. It
-// retries calls where that is safe, and keeps the order of each stream.
+// retries calls where that is safe, and keeps the writes of each connection in order (see the type stream).
 type forwarder struct {
 	conn *nats.Conn
 	// local submits a call to this node, which may answer before local returns. So mu must not be locked.
@@ -57,14 +58,15 @@ type forwarder struct {
 	// patience is how long a request is retried after refusals, or waits for a leader. By default it is below the five seconds
 	// for which most clients wait, so that they get an error with the reason instead of a timeout.
 	patience time.Duration
-	// silence is how long requests wait for a leader that answers nothing. It is above the leader's own timeout.
+	// silence is how long requests wait for a leader that sends no replies at all. It is longer than the leader's own timeout for
+	// a request.
 	silence time.Duration
 	// repeatAfter is the least time after which a message is sent to the same leader again.
 	repeatAfter time.Duration
 
 	mu       sync.Mutex
 	streams  map[streamKey]*stream // the streams of connections that have unanswered writes
-	plain    map[bucketKey]int     // counts the unfinished plain writes
+	plain    map[bucketKey]int     // counts the unfinished writes without a reply subject
 	joined   map[streamKey]*call   // a connection's last write, while that is unfinished and in the shared stream
 	outboxes map[string]*outbox    // by principal
 	paused   []*stream             // streams whose refused calls are retried at the next tick
@@ -73,8 +75,8 @@ type forwarder struct {
 	answered time.Time     // when a message was last answered
 	latency  time.Duration // a moving average of the time to a reply
 	led      time.Time     // the last tick at which there was a leader
-	// serving is the last term whose leader has acknowledged a write. Messages are not pipelined before that, because a new
-	// leader may refuse one message and accept the next.
+	// serving is the last term whose leader has acknowledged a write. Until the leader of a term has done so, a stream sends it
+	// only one message at a time, because a new leader may refuse one message and accept the next.
 	serving uint64
 }
 
@@ -100,7 +102,7 @@ func (f *forwarder) deadline(plain bool, now time.Time) time.Time {
 
 func (c *call) size() int { return len(c.body) + c.exclusiveBytes + callBytes }
 
-// admit charges a call to its sender, unless that has used its share.
+// admit charges a call's bytes to its sender. It reports false, and charges nothing, if the sender has used up its share.
 func (f *forwarder) admit(c *call) bool {
 	own, ok := f.bytes.Take(c.Sender, int64(c.size()))
 	if ok && own > forwardedBytesMax && len(c.body) <= fair.LargeBytes {
@@ -131,12 +133,13 @@ func (f *forwarder) add(c *call) {
 }
 
 // submit passes the waiting calls of a stream to this node, for as long as the node accepts them. The caller has set s.scheduled
-// and holds mu, which submit releases during each call of f.local.
+// and holds mu. submit releases mu during each call of f.local.
 func (f *forwarder) submit(s *stream) {
 	waited := s.throttled
 	s.throttled = false
 	for s.maySubmit() {
-		// A node without a leader accepts writes, but would then refuse an ordered one.
+		// A node without a leader would take the write, but then refuse it, because the write must keep its order. So keep it
+		// waiting.
 		if s.waiting[0].ordered() && f.term() == 0 {
 			return
 		}
@@ -182,7 +185,7 @@ func (f *forwarder) schedule(s *stream) {
 	}
 }
 
-// runExclusive runs the function of a call whose turn has come.
+// runExclusive runs the function of a call from Backend.Exclusively, once the earlier calls of its stream have ended.
 func (f *forwarder) runExclusive(c *call) {
 	r := c.Request
 	r.inTurn = true
@@ -201,8 +204,8 @@ func (f *forwarder) runExclusive(c *call) {
 // checkOrder returns an error instead of acknowledging a write that was applied out of order. mu is locked.
 func (c *call) checkOrder(reply *nats.Msg) *api.Error {
 	s := c.stream
-	// If there was no earlier attempt, a duplicate comes from the client's own retry, and has the old revision of the original
-	// write.
+	// Some writes need no check. For example, if the forwarder made no earlier attempt, a duplicate comes from the client's own
+	// retry, and has the old revision of the original write.
 	if !c.ordered() || (s.local && !c.retried) || (!c.unknown && reply.Header[api.HeaderDuplicate] != nil) {
 		return nil
 	}
@@ -255,7 +258,8 @@ func (f *forwarder) settle(c *call, reply *nats.Msg, e *api.Error) {
 }
 
 // mayRepeat reports whether another attempt is safe and may succeed. A call that an overloaded node has refused is not retried,
-// unless it is a plain write, which would be lost. Even a plain write is not retried if a rate limit has refused it.
+// unless it is a write without a reply subject, which would otherwise be lost. Even such a write is not retried if a rate limit
+// has refused it.
 func (c *call) mayRepeat(e *api.Error) bool {
 	if c.Subject == api.SubjectBucketPurge && removals.Refused(e) { // purgeInTurn retries it, after it has set Before
 		return false
@@ -323,8 +327,8 @@ func (f *forwarder) resume(now time.Time) {
 	if f.term() != 0 {
 		f.led = now
 	}
-	// Calls expire only if there has been no leader, or no answer, for some time. So they outlast a queue that makes progress,
-	// and a short election.
+	// Calls expire only if there has been no leader, or no answer, for some time. So a call does not expire while it waits in a
+	// queue that makes progress, or during a short election.
 	if leaderless := now.Sub(f.led) > f.patience; leaderless || now.Sub(f.answered) > f.silence {
 		cutoff := now
 		if !leaderless {

@@ -16,16 +16,18 @@ import (
 )
 
 const (
-	// While other messages are being answered, a message waits for at most busySilences times forwarder.silence.
+	// While the leader is answering other messages, a message waits for its own answer for at most busySilences times
+	// forwarder.silence.
 	busySilences = 2
-	// repeatWithin keeps the repeats of a message within the time for which nodes remember message ids.
+	// repeatWithin is how long after its first attempt a message may be resent. It is shorter than the time for which nodes
+	// remember message ids.
 	repeatWithin = 12 * time.Second
 )
 
 var errOvertaken = api.Errorf(api.KindInternal, "the write was applied out of order, because it or another write of this connection had to be repeated")
 
-// message is a NATS message to the leader: a batch of ordered writes, or a single other call. A reply to any of its attempts
-// settles it.
+// message is a NATS message to the leader: a batch of ordered writes, or a single other call. It may be sent several times, and a
+// reply to any attempt completes it.
 type message struct {
 	calls      []*call // all of the same principal
 	bytes      int     // the total size of calls
@@ -43,7 +45,7 @@ func (f *forwarder) send(m *message) {
 	for _, c := range m.calls {
 		if c.Write && c.MsgID == "" {
 			c.MsgID = nuid.Next()
-			if !c.MayBeRepeat { // no earlier copy exists, so use the current id floor
+			if !c.MayBeRepeat { // no earlier copy of the write exists, so it may use the current stamp's floor
 				c.stamp.Floor = f.stamp().Floor
 			}
 		}
@@ -67,7 +69,7 @@ func (f *forwarder) send(m *message) {
 	}
 }
 
-// encode sets m.msg, also if it fails.
+// encode builds m.msg from m.calls. It sets m.msg even if it returns an error.
 func (m *message) encode() (err error) {
 	first := m.calls[0]
 	m.msg = &nats.Msg{Subject: first.Subject, Header: first.header(), Data: first.body}
@@ -148,8 +150,8 @@ func (f *forwarder) settleAll(calls []*call, e *api.Error) {
 // repeat resends the messages that are due, and ends the attempts that can no longer succeed.
 //
 // A message is due as soon as there is a new leader. Otherwise it is due after repeatAfter, or later if replies are slow, because
-// resending would only add to the load. Only a stream's oldest message is resent. After a change of the leader, the calls of its
-// later messages return to their streams.
+// resending would only add to the load. Only the oldest message of each stream is resent. After a change of the leader, the calls
+// in a stream's later messages are queued in the stream again.
 func (f *forwarder) repeat(now time.Time) {
 	var again []*nats.Msg
 	var lost []uint64
@@ -186,7 +188,7 @@ func (f *forwarder) repeat(now time.Time) {
 // expired reports whether a message has waited long enough for its answer. mu is locked.
 func (f *forwarder) expired(m *message, term uint64, now time.Time) bool {
 	waited, silent := now.Sub(m.sent), now.Sub(f.answered)
-	if term == 0 && silent > f.patience { // plain writes go on waiting in their stream
+	if term == 0 && silent > f.patience { // writes without a reply subject go on waiting in their stream
 		return !slices.ContainsFunc(m.calls, func(c *call) bool { return !c.Plain && c.deadline.After(now) })
 	}
 	return min(waited, silent) > f.silence || waited > busySilences*f.silence

@@ -9,8 +9,8 @@ import (
 
 const (
 	// inFlightMax and inFlightBytesMax bound a principal's calls that are sent and not yet answered. Further calls wait in the
-	// outbox, so that the leader need not refuse them. Each principal has its own limits, so one whose replies are slow delays no
-	// other.
+	// principal's outbox, so that the leader need not refuse them. Each principal has its own limits, so a principal whose
+	// replies are slow delays no other.
 	inFlightMax      = 1024
 	inFlightBytesMax = 8 << 20
 	// A call of up to smallCall bytes is exempt from inFlightBytesMax, so that it does not wait behind a burst from other
@@ -20,9 +20,9 @@ const (
 	batchBytesMax = 2 << 20
 )
 
-// outbox has the streams of a principal that wait for an attempt. The forwarder's mutex guards it.
+// outbox lists the streams of one principal that have calls ready to be sent. The forwarder's mutex guards it.
 type outbox struct {
-	// ready is served in order, and a stream returns to its end after each message.
+	// ready is served round-robin: after sending a message, a stream goes to the end of the list.
 	ready []*stream
 	// inFlight and inFlightBytes count the principal's calls in forwarder.sent.
 	inFlight, inFlightBytes int
@@ -51,8 +51,8 @@ func (f *forwarder) dispatch() (messages []*message) {
 	return messages
 }
 
-// dispatchOutbox submits a principal's calls to this node, or puts them into messages. The writes
-// of several streams share a message. mu is locked, and is unlocked meanwhile.
+// dispatchOutbox submits a principal's calls to this node, or puts them into messages for the leader. The writes of several
+// streams can share a message. The caller holds mu, which is released temporarily.
 func (f *forwarder) dispatchOutbox(box *outbox) (messages []*message) {
 	var batch *message
 	var postponed []*stream

@@ -7,16 +7,16 @@ import (
 	"github.com/kvorum/kvorum/internal/flow/fair"
 )
 
-// stream keeps the KeyValue writes of one client connection in order. Any other call has a stream
-// of its own. The forwarder's mutex guards it.
+// stream is a queue that keeps the KeyValue writes of one client connection in order. A call that is not such a write has a
+// stream of its own. The forwarder's mutex guards a stream.
 //
-// The attempts in progress are either all at this node, which proposes them in order, or all in
-// messages to one leader, which a route delivers in order. After a refusal, a repeat or a change of the
-// leader, the next writes wait until those attempts are answered.
+// A stream's attempts in progress are either all at this node, which proposes them in order, or all in messages to one leader,
+// which a route delivers in order. After a refusal, a resent message or a change of the leader, the next writes wait until the
+// attempts in progress are answered.
 //
-// For example, a follower has sent the writes 1 to 3, and 4 waits. The leader applies 1, loses its
-// leadership, and refuses 2 and 3. The next message is 2, 3, 4. Had it refused only 2, or had only
-// the message with 2 been lost, another attempt would apply 2 after 3, so 2 fails instead.
+// For example, a follower has sent the writes 1 to 3, and write 4 waits. The leader applies 1, loses its leadership, and refuses
+// 2 and 3. The next message has 2, 3 and 4. Suppose instead that the leader refused only 2, or that only the message with 2 was
+// lost. Another attempt would then apply 2 after 3, so 2 fails instead.
 type stream struct {
 	// key is zero for the stream of a single call.
 	key       streamKey
@@ -31,22 +31,23 @@ type stream struct {
 	local   bool
 	// throttled says that the waiting calls are held back because too many are already submitted to this node.
 	throttled bool
-	// messages have the pending attempts that are not local, the oldest first.
+	// messages has the attempts in progress that were sent to another node, the oldest first.
 	messages []*message
-	// term is the term in which all of these messages were sent, or 0 if no further message may be sent until they are answered.
+	// term is the leader's term in which all the elements of messages were sent. It is 0 if no further message may be sent until
+	// they are answered.
 	term uint64
 	// refused are the calls whose attempt has failed temporarily. They stay here while pending > 0.
 	refused []*call
-	// added is the number of the newest call, and ended the highest number of an attempted call
-	// that has ended. No call below ended may be attempted again.
+	// Calls are numbered in the order of their arrival. added is the number of the newest call. ended is the highest number of a
+	// call that was attempted and has ended. No call with a number below ended may be attempted again.
 	added, ended uint64
-	// acknowledged has the revisions of acknowledged writes, sorted by number. They bound the revisions that the writes in
-	// progress may get.
+	// acknowledged has the revisions of acknowledged writes, sorted by the number of the call. The revision of a write in
+	// progress must fit between those of its neighbours here: see stream.acknowledge.
 	acknowledged []acknowledgement
-	// scheduled is set while the stream is in an outbox, is paused, or is being submitted to this
-	// node. Nobody else may start an attempt then.
+	// scheduled is set while the stream is in an outbox, is waiting for a retry in forwarder.paused, or is being submitted to
+	// this node. No other code may start an attempt meanwhile.
 	scheduled bool
-	// exclusive is set, together with scheduled, while a function of Backend.Exclusively has the turn.
+	// exclusive is set, together with scheduled, while a function of Backend.Exclusively runs in this stream.
 	exclusive bool
 }
 
@@ -55,11 +56,12 @@ type acknowledgement struct {
 	revision int64
 }
 
-// streamKey identifies a connection by the inbox of its requests. The inbox is empty for a principal's shared stream: see
-// barrier.go.
+// streamKey identifies a connection by the inbox of its requests. The inbox is empty for the stream that a principal's writes
+// without a reply subject share: see barrier.go.
 type streamKey struct{ principal, inbox string }
 
-// hasNext reports whether the first waiting call is a request that need not wait for a refused one, or for another stream.
+// hasNext reports whether the first waiting call is an ordinary request that need not wait for a refused call, or for a call in
+// another stream.
 func (s *stream) hasNext() bool {
 	return len(s.waiting) > 0 && len(s.refused) == 0 && s.waiting[0].exclusive == nil && !s.blocked()
 }
@@ -110,7 +112,7 @@ func (s *stream) start(local bool) *call {
 	return c
 }
 
-// undoStart puts back a call that nobody has received.
+// undoStart puts a call back at the front of s.waiting, after stream.start has taken it but no node has received it.
 func (s *stream) undoStart(c *call) {
 	s.pending--
 	s.waiting = slices.Insert(s.waiting, 0, c)

@@ -26,8 +26,8 @@ func (s *Set) Ack(account string, a jsapi.Ack) bool {
 	return true
 }
 
-// replySubject returns the reply subject of the next delivery, from which the client reads the entry's
-// revision and the counts. again is nil for an entry's first delivery. c.mu is locked.
+// replySubject returns the reply subject of the next delivery. The client parses it for the entry's revision and for the counts
+// of deliveries and pending entries. again is nil for an entry's first delivery. c.mu is locked.
 func (c *consumer) replySubject(e *jsapi.Entry, again *delivery, pending int64) []byte {
 	sequence := c.sent.Consumer + 1
 	if !c.config.Acknowledged() {

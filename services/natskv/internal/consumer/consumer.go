@@ -33,7 +33,7 @@ type consumer struct {
 	id        ID
 	principal string // the user as whom the consumer reads
 	config    jsapi.ConsumerConfig
-	// An entry is delivered if one of the filters matches its key. enclosing covers all of them.
+	// An entry is delivered if one of the filters matches its key. enclosing is a single filter that covers all of the filters.
 	filters   []keymap.Filter
 	enclosing keymap.Filter
 	// sender is the client whose shares of the node's resources the consumer uses.
@@ -42,10 +42,11 @@ type consumer struct {
 	reply string
 	// connection identifies the client's connection, and is empty if that is unknown.
 	connection string
-	// identity is the same for a consumer and for the one with which its client replaces it.
+	// identity is a hash of the account, the client's inbox and the filters. So it stays the same when a client replaces its
+	// consumer.
 	identity digest
-	// incarnation differs between consumers of the same name, so that an acknowledgement for an
-	// earlier one is not applied to this one.
+	// incarnation differs between consumers of the same name, so that an acknowledgement for an earlier consumer is not applied
+	// to this one.
 	incarnation string
 	configBytes int
 	// inbox is where a push consumer delivers. Its subject is empty for a pull consumer.
@@ -56,13 +57,13 @@ type consumer struct {
 	// woken tells the consumer's goroutine that there may be something new to send.
 	woken wait.Signal
 
-	// These fields are set once, by start, and may then be read by any goroutine.
+	// The following fields are set once, by consumer.start, and may then be read by any goroutine.
 
 	// starting is closed when the consumer has started, or has failed with startErr.
 	starting chan struct{}
 	startErr error
-	// started is set after bucketID and startRevision: the bucket had this id at the revision of the
-	// first page. A bucket that is deleted and created again has another id.
+	// started is set after bucketID and startRevision have been set. startRevision is the revision at which the consumer's first
+	// page was read, and bucketID is the id that the bucket had then. A bucket that is deleted and created again has another id.
 	started       atomic.Bool
 	bucketID      uint64
 	startRevision int64
@@ -70,15 +71,17 @@ type consumer struct {
 	// These fields belong to the consumer's goroutine.
 
 	// after and tied say where the next new entry is. Invariant: every entry at or before the position after has been sent or is
-	// not wanted. So have the first tied entries (a count) of the next position.
+	// not wanted. Several entries can share the next position (see the package comment). tied counts how many of those have been
+	// sent or are not wanted.
 	after api.Position
 	tied  int
-	// replay is nil while the consumer follows the window.
+	// replay is the state of reading entries from the store. It is nil while the consumer reads the recent entries in memory
+	// (window) instead.
 	replay *replay
 	window *events.Subscription
-	// servablePull is the number of the newest pull that may get the entries that were read last. livePull is the number of the
-	// newest pull that may get entries from the window. Invariant: livePull <= servablePull <= pullsSeen. pull.go explains why
-	// later pulls must wait.
+	// Pull requests are numbered in the order of their arrival. servablePull is the number of the newest pull that may get the
+	// entries that were read last. livePull is the number of the newest pull that may get recent entries from memory (window).
+	// Invariant: livePull <= servablePull <= pullsSeen. pull.go explains why later pulls must wait.
 	servablePull, livePull int
 	recheck                recheck
 	// These buffers are reused for each delivery.
@@ -90,19 +93,20 @@ type consumer struct {
 	mu sync.Mutex
 	// sent has the number of deliveries, repeated ones included, and the revision of the last new entry.
 	sent jsapi.Sequences
-	// pending is the number of entries that were last known to be left to send.
+	// pending is the last known number of entries that remain to be sent.
 	pending  int64
 	progress progress
-	// activeAt is when the consumer last had a client. It ends config.Inactive after that.
+	// activeAt is when the consumer last had a client. The consumer ends once config.Inactive has passed since then.
 	activeAt time.Time
 	push
-	// pulls has the waiting pulls in the order of their arrival. Only the first one gets entries.
-	// pullsSeen counts all that have arrived, and so is the number of the newest.
+	// pulls has the waiting pull requests in the order of their arrival. Only the first one gets entries. pullsSeen counts all
+	// pull requests that have arrived, and so is the number of the newest.
 	pulls     []*pull
 	pullsSeen int
 	unacked   unacked
-	// inSeries is set while the consumer records its deliveries in a cursor, whose key is series. cursor is that cursor's value
-	// when the consumer started. See resume.go.
+	// Some clients create a series of consumers, one for each pull, and a cursor carries their progress from one to the next
+	// (resume.go). inSeries is set while this consumer records its deliveries in a cursor. series is the key of that cursor, and
+	// cursor is its value when this consumer started.
 	inSeries bool
 	series   cursorKey
 	cursor   cursor
@@ -115,7 +119,8 @@ func (c *consumer) asWatch() failover.Watch {
 
 // run is the consumer's goroutine. It calls created exactly once.
 func (c *consumer) run(created func(*jsapi.ConsumerInfo, error)) {
-	// The subscription precedes the first read, so the window gets every entry that the replay lacks.
+	// Subscribe to the recent changes in memory before the first read of the store, so that they include every entry that the
+	// read lacks.
 	c.window = c.set.Window.Subscribe(c.id.Bucket, c.filters, c.woken.Notify)
 	defer c.window.Close()
 	unlist := c.listIfDurable()
@@ -153,7 +158,7 @@ func (c *consumer) announceEnd() {
 	}
 	switch cause {
 	case errDeleted, errUnsubscribed, errInactive, context.Cause(c.set.ctx):
-		// The client knows, or is about to lose its connection to this node.
+		// The client already knows that the consumer has ended, or is about to lose its connection to this node.
 	default:
 		// The client of a watch learns the reason when it asks for a replacement.
 		if c.config.Ordered() {
@@ -195,13 +200,13 @@ func (c *consumer) serve() error {
 }
 
 // checkAccess fails if the user may no longer read the keys, or the bucket is gone. It is called before each batch of deliveries,
-// because the window holds entries for all users, and checks no permissions.
+// because the recent entries in memory (events.Window) are shared by all users, without any check of permissions.
 func (c *consumer) checkAccess() error {
 	if !c.started.Load() {
 		return nil
 	}
-	// Another node may have answered the first read. Until this one has applied that revision, it may
-	// know neither the bucket nor the permission.
+	// Another node may have answered the consumer's first read. Until this node has applied that read's revision, it may know
+	// neither the bucket nor the permission.
 	id, revision := c.set.Node.BucketID(c.id.Bucket)
 	if revision < c.startRevision {
 		return nil

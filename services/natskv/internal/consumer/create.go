@@ -19,14 +19,14 @@ import (
 	"github.com/kvorum/kvorum/services/natskv/internal/failover"
 )
 
-// importedReply starts the reply subject of a request that has passed an import of a NATS server.
+// importedReply is the prefix of the reply subject of a request that has passed through a service import between NATS accounts.
 const importedReply = "_R_."
 
 // connectionOf identifies a consumer's connection by the prefix of its inboxes, because a route does not
 // say which connection a message came from. It returns "" if the connection is unknown.
 //
-// A hub that imports the API gives all reply subjects the same prefix. Behind such a hub, only the deliver
-// subject of a push consumer is an inbox of the client itself.
+// An external NATS server that imports the API into another account gives all reply subjects the same prefix. For the clients of
+// such a server, only the deliver subject of a push consumer is an inbox of the client itself.
 func connectionOf(account, reply, deliver string) string {
 	if strings.HasPrefix(reply, importedReply) {
 		reply = deliver

@@ -8,20 +8,20 @@ import (
 )
 
 const (
-	// liveBatch is how many entries are taken from the window at once.
+	// liveBatch is how many recent entries a consumer takes from memory (events.Window) at once.
 	liveBatch = 64
 	// unlimited stands for any number of entries.
 	unlimited = -1
 )
 
-// deliver takes one step: it sends an overdue entry again, or one page of a replay, or one batch from
-// the window. It reports whether there may be more to send now.
+// deliver takes one step: it resends an entry whose acknowledgement is overdue, or sends one page from the store, or one batch of
+// the recent entries in memory. It reports whether there may be more to send now.
 func (c *consumer) deliver() (more bool, err error) {
 	again := c.overdue()
 	limit, room := c.credit()
 	switch {
 	case limit == 0:
-		if !c.config.Push() { // the next pull begins with a replay: see beginLive
+		if !c.config.Push() { // the next pull begins with a read of the store: see beginLive
 			c.window.Release()
 		}
 		return false, nil
@@ -41,8 +41,8 @@ func (c *consumer) deliver() (more bool, err error) {
 	return c.deliverFromWindow()
 }
 
-// deliverFromWindow sends the next entries of the window, or begins a replay if only the store can
-// tell what follows.
+// deliverFromWindow sends the next of the recent entries in memory (events.Window). If only the store can tell which entries
+// follow, it switches the consumer to reading the store instead.
 func (c *consumer) deliverFromWindow() (more bool, err error) {
 	if c.batch == nil {
 		c.batch = make([]*jsapi.Entry, liveBatch)
@@ -58,7 +58,7 @@ func (c *consumer) deliverFromWindow() (more bool, err error) {
 	case len(entries) == 0:
 		return false, nil
 	case len(entries) == liveBatch && c.config.Acknowledged():
-		// Each delivery says how many entries follow it, and only the store can count beyond this batch.
+		// Each delivery says how many entries follow it. More entries may follow this batch, and only the store can count them.
 		c.replay = &replay{}
 		return true, nil
 	}
@@ -66,9 +66,9 @@ func (c *consumer) deliverFromWindow() (more bool, err error) {
 	return true, err
 }
 
-// credit returns how many entries the client accepts now, and how many new entries max_ack_pending permits. Either may be the
-// constant unlimited. For example, a pull of 10 at a consumer with 98 unacknowledged entries and a max_ack_pending of 100 gives
-// 10 and 2.
+// credit returns how many entries the client accepts now (limit), and how many new entries max_ack_pending permits (room). Either
+// may be the constant unlimited. For example, with a pull for 10 entries, 98 unacknowledged entries and a max_ack_pending of 100,
+// limit is 10 and room is 2.
 func (c *consumer) credit() (limit, room int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -81,8 +81,8 @@ func (c *consumer) credit() (limit, room int64) {
 	return limit, c.unacked.room()
 }
 
-// send delivers new entries for as long as the client takes them, moves the consumer's position past
-// them, and returns their number. left counts the given entries, and all that are known to follow.
+// send delivers new entries for as long as the client takes them, moves the consumer's position past them, and returns how many
+// it has sent. left is the number of the given entries plus all that are known to follow them.
 func (c *consumer) send(entries []*jsapi.Entry, left int64) (sent int, err error) {
 	if err := c.checkAccess(); err != nil {
 		return 0, err
@@ -117,8 +117,8 @@ type outgoing struct {
 	tied bool
 }
 
-// sendOne delivers an entry, and updates the counts. It reports false without an error if the entry is
-// not wanted now: the client's credit may have changed since the caller looked.
+// sendOne delivers an entry, and updates the counts. It reports false without an error if the client does not accept the entry
+// now, which can have changed since the caller called credit.
 func (c *consumer) sendOne(o outgoing) (bool, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -1,7 +1,7 @@
 // Package consumer runs the JetStream consumers behind watches, key listings and histories.
 //
-// All consumers, durable ones too, exist only in this node's memory. A consumer holds no values while
-// it waits for its client: it has only a position, and reads the entries after it when they are wanted.
+// All consumers, durable ones too, exist only in this node's memory. A consumer holds no values while it waits for its client. It
+// has only a position, and reads the entries after that position when the client asks for them.
 //
 // # Terms
 //

@@ -9,12 +9,12 @@ import (
 // failureKept is how long a client has to ask for the replacement of a failed consumer.
 const failureKept = 30 * time.Second
 
-// afterLimit is the value of failureKey.start for a watch that was ended by its user's limit.
+// afterLimit is the value of failureKey.start for a watch that was ended because it exceeded its user's limit of watches.
 const afterLimit = -1
 
-// failureKey selects the requests that must fail because an earlier one did. The protocol has no message
-// that tells a watch why it ends, and its replacement may be unable to detect the cause itself. There are
-// four kinds of key:
+// failureKey selects the requests that must fail because an earlier consumer or request has failed. Such records are needed
+// because the protocol has no message that tells a client why its watch ends. The client creates a replacement consumer, which
+// may be unable to detect the cause itself. There are four kinds of key:
 //
 //   - A consumer's identity and a start of 0 select the next replacement of a watch that met an entry too
 //     large for its link. The first page of the replacement may end before that entry.
@@ -67,6 +67,6 @@ func (s *Set) earlierFailure(c *consumer) error {
 		return f.err
 	}
 	key.start = 0
-	defer s.forgetFailure(key) // only one replacement inherits this kind
+	defer s.forgetFailure(key) // an error with a start of 0 is passed to only one replacement
 	return s.failed[key].err
 }

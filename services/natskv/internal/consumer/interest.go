@@ -7,8 +7,9 @@ import (
 	"github.com/kvorum/kvorum/services/natskv/internal/failover"
 )
 
-// Interest is called when a subject gets its first subscriber on this server, or loses its last one.
-// An ordered consumer ends with its subscription. Any other push consumer pauses until there is another.
+// Interest is called when a subject gets its first subscriber on this server, or loses its last one. An ordered consumer (the
+// kind behind a watch) ends when its inbox loses its subscriber. Any other push consumer pauses until its inbox has a subscriber
+// again.
 func (s *Set) Interest(account, subject string, present bool) {
 	if !natsbus.ValidInbox(account, subject) {
 		return
@@ -39,9 +40,9 @@ func (s *Set) subscribed(inbox failover.Inbox) bool {
 	return ok
 }
 
-// resetOrphan is called for a subscribed inbox without a consumer. If the inbox belongs to a watch that has
-// lost its consumer, here or on another node, the client is made to create a new one. It would otherwise
-// wait until it has missed several heartbeats. s.mu is locked.
+// resetOrphan is called for a subscribed inbox without a consumer. If the inbox belongs to a watch that has lost its consumer,
+// here or on another node, resetOrphan makes the client create a new consumer. The client would otherwise wait until it has
+// missed several heartbeats. s.mu is locked.
 func (s *Set) resetOrphan(inbox failover.Inbox) {
 	w, known := s.directory.Take(inbox)
 	if known {

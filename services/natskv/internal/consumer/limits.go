@@ -8,10 +8,11 @@ import (
 )
 
 const (
-	// graceAudits is the number of audits for which a consumer may stay above its user's limit. That is longer than the node
-	// needs to close the user's dead connections.
+	// graceAudits is for how many rounds of Set.audit a consumer may stay above its user's limit of watches. That is longer than
+	// the node needs to close the user's dead connections.
 	graceAudits = 10
-	// overLimitMax bounds the replacements that an account may start above its limit.
+	// overLimitMax bounds the consumers that an account may start above its limit of watches, as replacements for consumers that
+	// have ended.
 	overLimitMax = 64
 )
 
@@ -22,27 +23,31 @@ type Limits interface {
 	AdmitWatch(principal, connection string, end func(error)) (release func(), err error)
 }
 
-// watchCount records whether a consumer has a place, which means that it counts toward its user's limit of watches.
+// watchCount records whether a consumer holds one of the slots that its user's limit of watches allows. The code calls such a
+// slot a place.
 //
 // Clients list a bucket with a consumer, and treat the end of the consumer as the end of the list: nats.go returns the keys that
-// it has, without an error. So the limit never ends a consumer that may be a listing, and never refuses the replacement with
-// which a client continues a listing. Such a consumer runs above the limit. It takes a place as soon as one is free, and
-// otherwise ends graceAudits audits after it has sent its initial entries.
+// it has, without an error. So the limit never ends a consumer that may be a listing, and never refuses the replacement consumer
+// with which a client continues a listing. Such a consumer runs above the limit, and takes a slot as soon as one is free. If no
+// slot becomes free, the consumer ends graceAudits rounds of Set.audit after it has sent its initial entries.
 type watchCount struct {
-	// listed is set once the consumer has sent its initial entries. Ending it then cuts no listing short.
+	// listed is set once the consumer has sent its initial entries. From then on, ending the consumer cannot cut a listing of
+	// keys short.
 	listed atomic.Bool
 
 	// The set's mutex guards the remaining fields.
 
-	// releasePlace gives the consumer's place back. Invariant: it is nil exactly while the consumer
+	// releasePlace frees the consumer's slot in its user's limit of watches. Invariant: it is nil exactly while the consumer
 	// counts in Set.overLimit.
 	releasePlace func()
-	// auditsWithoutPlace counts the audits that have found no place for a consumer that may be ended.
+	// auditsWithoutPlace counts the rounds of Set.audit that have found no free slot in the user's limit for this consumer, since
+	// the consumer may be ended.
 	auditsWithoutPlace int
 }
 
-// countAsWatch gives a new consumer a place. If there is none, it lets a replacement run above the limit, and
-// refuses any other consumer. A replacement is recognized by its start sequence. s.mu is locked.
+// countAsWatch counts a new consumer toward its user's limit of watches. If the limit is reached, a consumer that replaces an
+// earlier one may run above the limit, and any other consumer is refused. A replacement is recognized by its start sequence. s.mu
+// is locked.
 func (s *Set) countAsWatch(c *consumer) error {
 	err := s.takePlace(c)
 	_, wasEnded := s.failed[c.overLimitKey()]
@@ -58,7 +63,7 @@ func (s *Set) countAsWatch(c *consumer) error {
 	return nil
 }
 
-// takePlace asks the node for a place. s.mu is locked.
+// takePlace asks the node for a slot in the limit of watches of the consumer's user. s.mu is locked.
 func (s *Set) takePlace(c *consumer) error {
 	limits, ok := s.Node.(Limits)
 	if !ok {
@@ -73,7 +78,7 @@ func (s *Set) takePlace(c *consumer) error {
 	return nil
 }
 
-// losePlace records that a consumer has lost its place, because its user's limit was lowered.
+// losePlace records that a consumer now runs above its user's limit of watches, because the limit was lowered.
 func (s *Set) losePlace(c *consumer) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -99,7 +104,8 @@ func (s *Set) leaveOverLimit(c *consumer) {
 	}
 }
 
-// auditPlace finds a place for a consumer that has none. It returns an error if the consumer must end.
+// auditPlace tries to find a slot for a consumer that runs above its user's limit of watches. It returns an error if the consumer
+// must end.
 func (s *Set) auditPlace(c *consumer) error {
 	err := s.retryPlace(c)
 	if err != nil { // the client learns the reason when it asks for a replacement
@@ -108,8 +114,8 @@ func (s *Set) auditPlace(c *consumer) error {
 	return err
 }
 
-// retryPlace asks again for the place of a consumer that has none. It returns the refusal once the
-// consumer's grace has run out.
+// retryPlace asks the node again for a slot for a consumer that runs above its user's limit of watches. It returns the node's
+// refusal once auditsWithoutPlace has reached graceAudits.
 func (s *Set) retryPlace(c *consumer) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -129,7 +135,8 @@ func (s *Set) retryPlace(c *consumer) error {
 	return err
 }
 
-// overLimitKey selects the replacements of a consumer that the limit has ended.
+// overLimitKey returns the key in Set.failed that marks this consumer as ended by its user's limit of watches. The consumers with
+// which its client replaces it have the same key.
 func (c *consumer) overLimitKey() failureKey {
 	return failureKey{identity: c.identity, start: afterLimit}
 }

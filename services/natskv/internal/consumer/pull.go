@@ -10,8 +10,9 @@ import (
 	"github.com/kvorum/kvorum/services/natskv/internal/failover"
 )
 
-// A pull must not get an entry that was purged before the pull arrived. The window does not learn of
-// purges, and a page in memory does not either, so pulls are numbered, and compared with the reads:
+// A pull request must not get an entry that was purged before the pull arrived. But purges do not remove entries from the recent
+// changes in memory (the window), or from a page that was already read. So pulls are numbered, and each read records which pulls
+// had arrived before it. For example:
 //
 //  1. Pull 1 arrives, and the consumer reads the store, which has nothing new. Pull 1 waits.
 //  2. Entry 7 is written. Pull 1 was waiting by then, so it gets the entry from the window.
@@ -44,7 +45,7 @@ func (s *Set) Pull(id ID, sender fair.Sender, reply string, body []byte) (refusa
 		return jsapi.ErrorOf(err).Header()
 	}
 	c := s.find(id)
-	if c == nil || !c.started.Load() { // the client may have moved here from another node, and creates a new one
+	if c == nil || !c.started.Load() { // the client may have moved here from another node, and will create a new consumer
 		s.recordFailure(sender, id.failureKey(), errNotFound)
 		return statusDeleted
 	}
@@ -73,16 +74,16 @@ func (s *Set) Pull(id ID, sender fair.Sender, reply string, body []byte) (refusa
 	return nil
 }
 
-// beginRead is called before a linearizable read of entries. They may go to the pulls that have arrived by
-// now. A later pull must wait for another read, because a purge could come between this read and that pull.
+// beginRead is called before a linearizable read of entries. It records that the entries may go to the pull requests that have
+// arrived by now. A later pull must wait for another read, because a purge could come between this read and that pull.
 func (c *consumer) beginRead() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.servablePull = c.pullsSeen
 }
 
-// beginLive is called before a read of the window, and reports whether the first pull may get entries from
-// there. That holds only if the pull was already waiting when they were written.
+// beginLive is called before a read of the recent entries in memory (events.Window), and reports whether the first waiting pull
+// may get entries from there. It may only if the pull was already waiting when those entries were written.
 func (c *consumer) beginLive() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -97,12 +98,12 @@ func (c *consumer) subscribed(inbox string) bool {
 // abandoned reports whether the client of a pull has unsubscribed.
 func (c *consumer) abandoned(p *pull) bool { return p.subscribed && !c.subscribed(p.inbox) }
 
-// deliversLate reports whether a pull that has expired during a read of the store still gets the entry. The PHP client treats a
-// timeout as the end of a listing, and keeps listening after its pulls expire.
+// deliversLate reports whether a pull that has expired during a read of the store still gets the entry that was read. This is for
+// the PHP client, which treats a timeout as the end of a listing, and keeps listening after its pulls expire.
 func (c *consumer) deliversLate(p *pull) bool { return p.subscribed && c.config.Acknowledged() }
 
-// endPull sends the status that ends a pull, with the messages and bytes that it did not get. The caller
-// removes the pull. c.mu is locked.
+// endPull sends the status that ends a pull request. The status has the numbers of messages and bytes that the pull asked for but
+// did not get. The caller removes the pull. c.mu is locked.
 func (c *consumer) endPull(p *pull, code int, description string) {
 	c.activeAt = time.Now()
 	c.sendStatus(p.inbox, "", jsapi.Status(code, description, fmt.Sprint("Nats-Pending-Messages: ", p.Batch), fmt.Sprint("Nats-Pending-Bytes: ", p.MaxBytes)))
@@ -156,7 +157,8 @@ func (c *consumer) expirePulls(now, due time.Time) time.Time {
 	if len(c.woken) > 0 { // a pull may have arrived since the consumer looked for entries
 		return due
 	}
-	// Clients take the end of a pull with no_wait for the end of a listing, so it must not end during a replay.
+	// Clients take the end of a pull with no_wait for the end of a listing, so such a pull must not end while the consumer is
+	// still reading entries from the store.
 	complete := c.replay == nil
 	c.pulls = slices.DeleteFunc(c.pulls, func(p *pull) bool {
 		switch {

@@ -8,8 +8,8 @@ import (
 	"github.com/kvorum/kvorum/internal/protocol/natskv/jsapi"
 )
 
-// flowBytes is how much is sent before a flow control request, and how much more before the consumer
-// waits for its answer.
+// flowBytes is how many bytes a push consumer sends before each flow control request. It is also how many more bytes the consumer
+// sends before it waits for the client's answer to that request.
 const flowBytes = 1 << 20
 
 // repeatedEntryBytes is the least that an entry counts for flow control while a resumed watch repeats a revision.
@@ -19,10 +19,9 @@ const repeatedEntryBytes = flowBytes / 256
 
 // push is the state of a push consumer. The consumer's mutex guards it.
 //
-// Flow control keeps a slow client at most about twice flowBytes behind. After the first megabyte, the
-// consumer sends a request, which the client answers once it has processed everything before it. The
-// consumer sends a second megabyte meanwhile, and then stalls until the answer arrives. That answer
-// triggers the next request at once.
+// Flow control keeps a slow client at most about twice flowBytes behind. After the first megabyte, the consumer sends a flow
+// control request, which the client answers once it has processed all earlier messages. The consumer sends a second megabyte
+// meanwhile, and then stalls until the answer arrives. The answer triggers the next flow control request at once.
 type push struct {
 	// bound says that the inbox has a subscriber.
 	bound bool
@@ -31,10 +30,10 @@ type push struct {
 	lastSent time.Time
 	// bytesSinceRequest counts the bytes that were sent after the last flow control request.
 	bytesSinceRequest int
-	// awaitedReply is the reply subject of that request until the client has answered, and otherwise empty.
-	// At most one request is unanswered.
+	// awaitedReply is the reply subject of the last flow control request until the client has answered, and otherwise empty. At
+	// most one such request is unanswered.
 	awaitedReply string
-	// flowRequests counts the requests, which makes their reply subjects unique.
+	// flowRequests counts the flow control requests, which makes their reply subjects unique.
 	flowRequests int64
 }
 
@@ -86,9 +85,9 @@ func (s *Set) FlowControl(account, subject string) {
 	}
 }
 
-// heartbeat sends a heartbeat if one is due. It returns the time of the next heartbeat, or the argument never if the consumer has
-// no heartbeats. A node that has lost its leader sends none, so that the client notices that the watch may be behind. c.mu is
-// locked.
+// heartbeat sends a heartbeat if one is due, and returns the time of the next heartbeat. If the consumer has no heartbeats, it
+// returns the argument named never. A node that has lost its leader sends no heartbeats, so that the client notices that the
+// watch may be behind. c.mu is locked.
 func (c *consumer) heartbeat(now, never time.Time) time.Time {
 	if c.config.Heartbeat == 0 {
 		return never

@@ -12,15 +12,15 @@ import (
 	"github.com/kvorum/kvorum/libs/feed"
 )
 
-// A bucket removes entries without telling its consumers: by its history limit, a purge or an
-// expiry. So a consumer asks the store which entries exist wherever its client could notice.
+// A bucket removes entries without telling its consumers: by its history limit, a purge or an expiry. So wherever a client could
+// notice a removal, the consumer asks the store which entries still exist.
 
 const (
 	// recheckEvery is how often a consumer that has reached max_ack_pending checks whether its
 	// unacknowledged entries still exist.
 	recheckEvery = 500 * time.Millisecond
-	// recheckIdleEvery is that interval while the store's revision does not change. Checks must go on
-	// then, because a purge of a key's older entries makes no revision.
+	// recheckIdleEvery replaces recheckEvery while the store's revision does not change. The checks must continue then, because a
+	// purge of a key's older entries creates no revision.
 	recheckIdleEvery = 5 * time.Second
 	// infoLeaderWait is how long a request for a consumer's info waits for a leader. It is enough for
 	// an election, and below the 2 s after which Java's client gives up.
@@ -29,12 +29,12 @@ const (
 
 // progress is a copy of a consumer's position that other goroutines may read under the consumer's mutex.
 type progress struct {
-	// after and tied are as in the consumer.
+	// after and tied are copies of consumer.after and consumer.tied.
 	after api.Position
 	tied  int
 	// lastOnly is set while the consumer sends only the last entry of each key.
 	lastOnly bool
-	// entries counts the first deliveries.
+	// entries counts the entries that were sent, without redeliveries.
 	entries int64
 }
 
@@ -51,8 +51,8 @@ func (p *progress) advance(sent api.Position, tied bool) {
 // recheck says when a consumer last looked for removed entries. The consumer's goroutine owns it.
 type recheck struct {
 	at       time.Time
-	revision int64 // the revision that the node had applied then
-	pulls    int   // the number of pulls that had arrived by then
+	revision int64 // the revision that the node had applied at that check
+	pulls    int   // the number of pulls that had arrived before that check
 }
 
 // readWithoutValues reads entries of the consumer's filters without their values.
@@ -66,9 +66,9 @@ func (c *consumer) readWithoutValues(ask *kvpb.BucketEntriesRequest) (*kvpb.Buck
 	return &got, c.set.Store.Call(c.ctx, c.entriesRequest(), ask, &got)
 }
 
-// countPending asks the store how many entries have not been sent. The consumer goes on sending meanwhile,
-// so the result is a function, which must be called with c.mu locked. If the store counts 10 entries, and 3
-// have been sent since the question, it returns 7.
+// countPending asks the store how many entries have not been sent. The consumer continues to send meanwhile, so the result is a
+// function that subtracts the later deliveries. That function must be called with c.mu locked. For example, if the store counts
+// 10 entries, and 3 have been sent since the request, the function returns 7.
 func (c *consumer) countPending() (pending func() int64, err error) {
 	c.mu.Lock()
 	from := c.progress
@@ -82,8 +82,8 @@ func (c *consumer) countPending() (pending func() int64, err error) {
 
 // dropRemoved forgets the unacknowledged entries that the bucket no longer has, as JetStream does.
 //
-// For example, 3, 5 and 90 are unacknowledged. The first read asks for three entries from 3 on, and gets 3,
-// 4 and 6. So 5 is dropped, and 90 is still unchecked. The second read asks for one entry from 90 on.
+// For example, the entries with the revisions 3, 5 and 90 are unacknowledged. The first read asks for three entries from 3 on,
+// and gets 3, 4 and 6. So 5 is dropped, and 90 is still unchecked. The second read asks for one entry from 90 on.
 func (c *consumer) dropRemoved() error {
 	c.mu.Lock()
 	unchecked := slices.Clone(c.unacked.all) // in the order of their positions
@@ -120,8 +120,8 @@ func before(p api.Position) api.Position {
 	return api.Position{Revision: p.Revision, Sub: p.Sub - 1}
 }
 
-// startRecheck reports whether it is time to look for removed entries, and then records that. A pull
-// with no_wait cannot wait for the next check, so it gets one of its own.
+// startRecheck reports whether it is time to check for unacknowledged entries that the bucket has removed. If so, it records the
+// check in c.recheck. A pull with no_wait cannot wait for the next regular check, so it triggers a check at once.
 func (c *consumer) startRecheck() bool {
 	_, revision := c.set.Node.BucketID(c.id.Bucket)
 	every := recheckEvery
@@ -149,7 +149,7 @@ func (c *consumer) makeRoom() (bool, error) {
 		return false, nil
 	}
 	_, room := c.credit()
-	if room != 0 && c.replay == nil { // the window may have more removed entries
+	if room != 0 && c.replay == nil { // the recent entries in memory may include more that were removed
 		c.replay = &replay{}
 	}
 	return room != 0, err
@@ -165,8 +165,8 @@ func (c *consumer) awaitLeader() error {
 	return nil
 }
 
-// currentInfo calls reply with the state of the consumer, after it has asked the store for the
-// counts. If the store does not answer, they are the last ones known. c.mu is locked during reply.
+// currentInfo calls reply with the state of the consumer, after asking the store for the counts of pending and unacknowledged
+// entries. If the store does not answer, the last known counts are used. c.mu is locked during reply.
 func (c *consumer) currentInfo(reply func(*jsapi.ConsumerInfo)) {
 	var pending func() int64
 	err := c.awaitLeader()

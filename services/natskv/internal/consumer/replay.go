@@ -16,31 +16,31 @@ import (
 const (
 	// retryPause is the time before another read of a store that is unavailable.
 	retryPause = 250 * time.Millisecond
-	// pageTimeout bounds the read of a page, which may have to visit every key of its filters. It is long,
-	// because a repeated read would start over, and nats.go waits for a watch as long as its context allows.
+	// pageTimeout bounds the read of a page, which may have to visit every key that the consumer's filters match. The timeout is
+	// long, because a repeated read would start over, and nats.go waits for a watch as long as its context allows.
 	pageTimeout = 30 * time.Second
 )
 
 // replay is the state of a consumer that reads from the store. The zero value begins a replay of all
 // entries after the consumer's position.
 //
-// The first read also counts the entries, and fixes the revision of the further reads. For example, the
-// store is at revision 9, has the entries 3, 5 and 8, and a page has room for two:
+// The first read also counts the entries, and fixes the revision of the further reads. For example, the store is at revision 9,
+// the bucket has entries with the revisions 3, 5 and 8, and a page has room for two:
 //
 //	request                      answer                           deliveries
 //	after 0, newest, and count   3 and 5; more; revision 9; 3     3 (2 pending), 5 (1 pending)
 //	after 5, as of revision 9    8                                8 (0 pending)
 //
-// The consumer then follows the window from the end of revision 9. Clients take the delivery with 0
-// pending for the end of the initial values, so no earlier one may say 0, and the last one must.
+// The consumer then continues with the recent entries in memory (events.Window) after revision 9. Clients take a delivery with 0
+// pending for the end of the initial values. So the last delivery of the replay must say 0, and no earlier delivery may.
 type replay struct {
-	// lastOnly selects only the last entry of each key. Only a consumer's first replay can have it.
+	// lastOnly selects only the last entry of each key. It can be set only in a consumer's first replay.
 	lastOnly bool
 	// revision is the revision at which the last page was read. If it is 0, the next read is of the newest state, and counts the
 	// entries.
 	revision int64
-	// left is the number of entries that have not been sent. sendPage corrects it where the bucket has
-	// changed since they were counted.
+	// left is the number of entries that have not been sent. sendPage corrects the number if the bucket has changed since the
+	// entries were counted.
 	left int64
 }
 
@@ -51,7 +51,7 @@ type page struct {
 	more bool
 }
 
-// acquirePage waits until the consumer may have a page in memory. Senders take turns.
+// acquirePage waits until the consumer may have a page of entries in memory. Waiting senders are served round-robin.
 func (c *consumer) acquirePage() error {
 	if !c.set.pages.Acquire(c.ctx, c.sender) {
 		return context.Cause(c.ctx)
@@ -73,9 +73,9 @@ func (c *consumer) patterns() (all [][]byte) {
 	return all
 }
 
-// paced reports whether the consumer sends its backlog at the pace of pulls or acknowledgements, which
-// can take hours. It reads each page from the newest state, because an earlier one has the values that
-// were purged since. Any other consumer reads all pages of a replay at one revision.
+// paced reports whether the consumer sends its backlog at the pace of its client's pulls or acknowledgements, which can take
+// hours. Such a consumer reads each page from the newest state, because an earlier state has values that were purged since. Any
+// other consumer reads all pages of a replay at one revision.
 func (c *consumer) paced() bool { return !c.config.Push() || c.config.Acknowledged() }
 
 // readPage reads the entries after the consumer's position: at most limit, if that is positive. Unless it
@@ -86,7 +86,7 @@ func (c *consumer) readPage(limit int64) (p page, err error) {
 	}
 	limit = max(0, limit)
 	if limit > 0 {
-		limit = min(limit, pageBytes) + int64(c.tied) // the answer repeats the tied entries that were sent
+		limit = min(limit, pageBytes) + int64(c.tied) // the page begins with the c.tied entries of the next position that were already sent
 	}
 	r := c.replay
 	c.beginRead()
@@ -94,7 +94,8 @@ func (c *consumer) readPage(limit int64) (p page, err error) {
 		Bucket: c.id.Bucket, LastOnly: r.lastOnly, After: feed.Wire(c.after), Revision: r.revision, Count: r.revision == 0,
 		Limit: limit, MaxBytes: pageBytes, KeysOnly: c.config.HeadersOnly, Filters: c.patterns(),
 	}
-	// c.tied counts entries of the previous page's revision, and could be wrong in a newer one.
+	// Stay at the previous page's revision while c.tied is not 0. c.tied counts entries as of that revision, and could be wrong
+	// in a newer state.
 	if c.paced() && c.tied == 0 {
 		ask.Revision = 0
 	}
@@ -135,8 +136,8 @@ func (c *consumer) readPage(limit int64) (p page, err error) {
 	return p, nil
 }
 
-// continueReplay reads and sends one page. While the store is unavailable it sends no heartbeats,
-// which some clients take for the end of a listing.
+// continueReplay reads one page from the store and sends it. While the store is unavailable, the consumer sends no heartbeats,
+// because some clients take a heartbeat for the end of a listing.
 func (c *consumer) continueReplay(limit int64) error {
 	if c.config.Acknowledged() && !c.replay.lastOnly && c.tied == 0 && c.replay.left <= limit {
 		c.replay.revision = 0 // count again, or the last entry would say that none is pending
@@ -162,8 +163,8 @@ func (c *consumer) continueReplay(limit int64) error {
 	return err
 }
 
-// sendInitial sends a page of a paced consumer's first replay, which has the last entry of each key in the
-// newest state. It stops before the first entry that was written after the consumer's start.
+// sendInitial sends a page of the initial values to a consumer that reads each page from the newest state (see consumer.paced).
+// The page has the last entry of each key. sendInitial stops before the first entry that was written after the consumer's start.
 //
 // For example, a consumer starts at revision 9, and key a is then written at 10 and 11. The page has only
 // entry 11, but the client must get both. So a replay of all entries takes over after revision 9.
@@ -196,8 +197,8 @@ func (c *consumer) sendPage(p page) error {
 	return err
 }
 
-// endReplay is called when the replay has sent all entries up to a revision. The consumer follows the
-// window from there.
+// endReplay is called when all entries up to a revision have been read from the store and sent. The consumer then continues with
+// the recent entries in memory (events.Window).
 func (c *consumer) endReplay(revision int64) {
 	end := api.End(revision)
 	if end.After(c.after) {

@@ -34,40 +34,43 @@ type offset struct {
 	tied digest
 }
 
-// A cursor lets a client get through a revision that has more entries than it pulls at once.
+// A cursor carries a client's progress within one revision from one consumer to the next. It lets the client get through a
+// revision that has more entries than the client pulls at once.
 //
-// Next and Fetch of nats.go's ordered consumer create a new consumer for each pull: a series named
-// PREFIX_1, PREFIX_2 and so on. Each starts at the revision after the last one that the client has seen,
-// and so repeats that revision (see startPosition). Without a cursor, the client would get the same
-// entries for ever. For example, revision 6 has one entry, revision 7 has four, and the client has seen 6.0
-// when it calls Next. The first entry of a repeated revision is always skipped (see skipSeen):
+// Next and Fetch of nats.go's ordered consumer create a new consumer for each pull: a series named PREFIX_1, PREFIX_2 and so on.
+// Each consumer asks to start after the last revision that the client has seen, and is sent that revision again (see
+// startPosition). Without a cursor, the client would get the same entries for ever.
+//
+// For example, revision 6 has one entry, and revision 7 has four (7.0 to 7.3). The client has seen 6.0 when it calls Next. The
+// first entry of a repeated revision is always skipped (see skipSeen):
 //
 //	consumer  start sequence  cursor's from  skips  sends  cursor afterwards
 //	PREFIX_1  7               none           6.0    7.0    none, because the start sequence will change
 //	PREFIX_2  8               none           7.0    7.1    from 7.0, to 7.1
 //	PREFIX_3  8               7.1                   7.2    from 7.1, to 7.2
 //
-// No client confirms that it has received an entry. But if PREFIX_3 is created before the pull of PREFIX_2
-// could have timed out, the client must have received 7.1. If it is created later, it starts at from, and
-// sends 7.1 once more. That second delivery counts as received, so a slow client still advances.
+// No client confirms that it has received an entry. But if PREFIX_3 is created before the pull of PREFIX_2 could have timed out,
+// the client must have received 7.1. If PREFIX_3 is created later, it starts at the cursor's from, and sends 7.1 once more. That
+// second delivery counts as received, so a slow client still advances.
 //
 // A client that reconnects, or pulls twice from one consumer, loses its cursor. It gets the revision from
 // the beginning again.
 type cursor struct {
-	// from is where the next consumer starts. Invariant: from is not after to.
+	// from is where the client's next consumer starts. Invariant: from is at or before the field to.
 	from offset
 	// to is the last entry that was sent.
 	to offset
-	// confirmBy is the time before which a new consumer proves that the client has received everything up
-	// to and including to. It is zero if no time proves that.
+	// If the client creates its next consumer before confirmBy, it must have received all entries up to and including the one in
+	// the field to. confirmBy is zero if there is no such time.
 	confirmBy time.Time
-	// inbox is the reply subject of the pull to which that entry was sent.
+	// inbox is the reply subject of the pull that got the last entry.
 	inbox  failover.Inbox
 	used   time.Time
 	sender fair.Sender
 }
 
-// cursorKey is what the consumers of a series have in common while they are inside one revision.
+// cursorKey identifies a cursor. The consumers that a client creates one after another (see cursor) have the same key while they
+// are reading the same revision.
 type cursorKey struct {
 	// series is the digest of the prefix of the consumers' names, and of their identity: the account, the
 	// client's inbox and the filters.
@@ -85,7 +88,8 @@ type cursors struct {
 	byInbox map[failover.Inbox]cursorKey
 }
 
-// cursorKey returns the key of the consumer's series, or false if it cannot belong to one.
+// cursorKey returns the key of the consumer's cursor. It returns false if the consumer cannot be one of the series that nats.go
+// creates, one consumer for each pull.
 func (c *consumer) cursorKey() (cursorKey, bool) {
 	prefix := strings.TrimRight(c.id.Name, "0123456789")
 	if c.config.StartSequence <= 1 || c.config.Push() || c.config.Acknowledged() || c.config.Durable != "" || !strings.HasSuffix(prefix, "_") {
@@ -94,7 +98,7 @@ func (c *consumer) cursorKey() (cursorKey, bool) {
 	return cursorKey{digestOf(string(c.identity[:]), prefix), c.config.StartSequence}, true
 }
 
-// resume returns the cursor for the next consumer of a series.
+// resume returns the cursor at which a client's next consumer starts.
 func (cs *cursors) resume(key cursorKey, now time.Time) (next cursor, found bool) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
@@ -109,7 +113,7 @@ func (cs *cursors) resume(key cursorKey, now time.Time) (next cursor, found bool
 	return *last, true
 }
 
-// save replaces the cursor of a series. A sender that has used up its share is left without a cursor.
+// save replaces the cursor with the given key. A sender that has used up its share of cursors is left without a cursor.
 func (cs *cursors) save(key cursorKey, c cursor) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
@@ -156,8 +160,8 @@ func (cs *cursors) expire(now time.Time) {
 	}
 }
 
-// saveCursor records that an entry goes to the first waiting pull. It precedes the delivery, because the
-// client may create the next consumer as soon as it has the entry. c.mu is locked.
+// saveCursor records in the client's cursor that an entry goes to the first waiting pull. It is called before the delivery,
+// because the client may create the next consumer as soon as it has the entry. c.mu is locked.
 func (c *consumer) saveCursor(e *jsapi.Entry, tied bool) {
 	if !c.inSeries {
 		return
@@ -177,7 +181,7 @@ func (c *consumer) saveCursor(e *jsapi.Entry, tied bool) {
 	}
 	next := cursor{from: c.cursor.from, to: here, inbox: failover.Inbox{Account: c.id.Account, Subject: p.inbox}, used: time.Now(), sender: c.sender}
 	if p.subscribed && p.Batch == 1 { // the entry completes the pull
-		// The client started its timer before the pull was received. Half of the timeout is left for that delay.
+		// The client started its timeout before this node received the pull. Allow half of the timeout for that delay.
 		next.confirmBy = p.received.Add(p.timeout() / 2)
 	}
 	c.set.cursors.save(c.series, next)
@@ -194,8 +198,8 @@ func (p *pull) timeout() time.Duration {
 	return p.Expires
 }
 
-// skipTied drops the tied entries at the beginning of the first page, up to the one that the cursor names.
-// If the page lacks that entry, it drops none.
+// skipTied handles a first page that begins with several entries of the same position. It drops those entries up to and including
+// the one that the cursor names, which the client has already got. If the page lacks that entry, it drops none.
 func (c *consumer) skipTied(p *page) {
 	if c.cursor.from.tied == (digest{}) {
 		return

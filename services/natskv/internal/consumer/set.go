@@ -23,11 +23,11 @@ import (
 )
 
 const (
-	// pagesMax pages of entries may be in memory at a time, for all consumers together. Each has at
-	// most pageBytes, or one larger entry.
+	// pagesMax bounds the pages of entries that are in memory at a time, for all consumers together. Each page has at most
+	// pageBytes, or one larger entry.
 	pagesMax  = 64
 	pageBytes = 256 << 10
-	// auditEvery is how often idle consumers are checked against permissions and buckets.
+	// auditEvery is how often Set.audit checks that each consumer still has its permission and its bucket.
 	auditEvery = time.Second
 )
 
@@ -91,8 +91,8 @@ type Set struct {
 	Options
 	ctx       context.Context
 	directory *failover.Directory
-	// running counts the set's goroutines. Consumers and requests add to it only under mu, and only
-	// before ctx has ended.
+	// running counts the set's goroutines. Consumers and requests add to it only while they hold mu, and only before ctx has
+	// ended.
 	running sync.WaitGroup
 	cursors cursors
 	// These pools share the node's resources fairly among senders: the pages in memory, the bytes of
@@ -100,21 +100,22 @@ type Set struct {
 	pages        *fair.Semaphore
 	unackedBytes *fair.Pool
 	waiting      *fair.Pool
-	// interest has a key for each failover.Inbox with a subscription on this server. It changes only
-	// under mu, but consumers read it without that.
+	// interest has a key for each failover.Inbox with a subscription on this server. It is changed only under mu, but consumers
+	// read it without holding mu.
 	interest sync.Map
 
 	// mu guards the remaining fields. It is locked before the mutex of a consumer.
 	mu sync.Mutex
-	// byID has every consumer from add until remove. Invariant: usage and byBucket count exactly these consumers, and byInbox has
-	// the push consumers among them. overLimit counts, by account, those that run above their user's limit of watches. The maps
-	// store no count of 0.
+	// byID has every consumer from Set.add until Set.remove. Invariant: usage and byBucket count exactly these consumers, and
+	// byInbox has the push consumers among them. overLimit counts, by account, the consumers that run above their user's limit of
+	// watches. The maps store no count of 0.
 	byID      map[ID]*consumer
 	byInbox   map[failover.Inbox]*consumer
 	usage     usages
 	byBucket  map[string]int
 	overLimit map[string]int
-	// failed has the errors that later requests inherit (failures.go). Each takes one unit of failures.
+	// failed has the errors that are returned to later requests (failures.go). Each error takes one unit of its sender's share of
+	// the pool failures.
 	failed   map[failureKey]failure
 	failures *fair.Pool
 }
@@ -155,7 +156,8 @@ func (s *Set) Run() error {
 
 // Wait returns when all consumers have ended. The set's context must have ended.
 func (s *Set) Wait() {
-	// A request that has not seen the end of the context holds the mutex until its goroutine is counted.
+	// Lock and unlock s.mu first. A request that has not yet seen the end of the context holds s.mu until it has added its
+	// goroutine to s.running.
 	func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
@@ -163,8 +165,9 @@ func (s *Set) Wait() {
 	s.running.Wait()
 }
 
-// audit expires cursors and failures, and ends the consumers that have lost their permission, their bucket
-// or their place. An idle consumer would not notice that itself.
+// audit periodically expires cursors and recorded failures. It also ends the consumers that have lost their permission or their
+// bucket, or have stayed above their user's limit of watches for too long. An idle consumer would not notice those changes
+// itself.
 func (s *Set) audit() {
 	for range wait.Every(s.ctx, auditEvery) {
 		s.Stats.Resumable.Store(int64(s.directory.Known()))
@@ -185,8 +188,8 @@ func (s *Set) audit() {
 	}
 }
 
-// inBackground serves a request that has to wait in a goroutine of its own. It reports false if the sender
-// has used up its share of such requests, or the set has ended. s.mu is locked.
+// inBackground runs serve in a new goroutine, for a request that has to wait. It reports false if the sender has used up its
+// share of such requests, or the set has ended. s.mu is locked.
 func (s *Set) inBackground(sender fair.Sender, serve func()) bool {
 	if s.ctx.Err() != nil {
 		return false
@@ -230,8 +233,8 @@ func (s *Set) find(id ID) *consumer {
 }
 
 // Delete ends a consumer. It also succeeds if the consumer does not exist, because an ordered consumer has already ended when its
-// client unsubscribed. But it fails if a pull has recently found the consumer missing. The PHP client treats that pull's refusal
-// as the end of a listing, and without this error it would return an incomplete list.
+// client unsubscribed. But it fails if a pull has recently found the consumer missing. That is for the PHP client, which treats
+// the refusal of that pull as the end of a listing. Without an error from Delete, it would return an incomplete list.
 func (s *Set) Delete(id ID) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -15,9 +15,9 @@ import (
 
 // startPosition returns the position after which a consumer starts.
 //
-// A client that has seen revision 7 resumes with a start sequence of 8. But it cannot know whether it has
-// seen all of revision 7, so the consumer starts after revision 6, and skipSeen drops 7.0. That also holds
-// for a watch of a single key, because one transaction can both put and delete it.
+// A client that has seen revision 7 resumes with a start sequence of 8. But the client cannot know whether it has seen all
+// entries of revision 7. So the consumer starts after revision 6, and skipSeen drops the first entry of revision 7. Even a watch
+// of a single key needs this, because one transaction can both put and delete the key.
 func (c *consumer) startPosition() api.Position {
 	start := c.config.StartSequence
 	switch {
@@ -30,9 +30,9 @@ func (c *consumer) startPosition() api.Position {
 	}
 }
 
-// skipSeen drops the consumer's first change in the revision before the start sequence, unless it is tied. The client has
-// certainly seen that entry, because it has seen some entry of that revision. So a revision with a single change is never
-// repeated.
+// skipSeen drops the consumer's first entry in the revision before the start sequence, unless another entry has the same
+// position. The client has certainly seen that first entry, because it has seen some entry of that revision. So a revision with a
+// single change is never repeated.
 func (c *consumer) skipSeen(p *page) {
 	entries := p.entries
 	if len(entries) == 0 || entries[0].Position.Revision != c.config.StartSequence-1 {
@@ -46,10 +46,10 @@ func (c *consumer) skipSeen(p *page) {
 	}
 }
 
-// isFirstChange reports whether a position is known to be the first one of its revision that concerns
-// the consumer. The bucket's entries cannot prove that, because its history limit may have removed an
-// earlier change. For a single key this node's feed decides. If the revision is compacted or not yet
-// applied here, the entry is sent again, which is safe.
+// isFirstChange reports whether a position is known to be the first in its revision that matches the consumer's filters. The
+// bucket's entries cannot prove that, because the bucket's history limit may have removed an earlier change. For a consumer of a
+// single key, this node's event feed is consulted. If the revision is compacted or not yet applied here, the result is false and
+// the entry is sent again, which is safe.
 func (c *consumer) isFirstChange(position api.Position) bool {
 	if position.Sub == 0 {
 		return true
@@ -67,8 +67,8 @@ func (c *consumer) isFirstChange(position api.Position) bool {
 	return jsapi.EntryOf(c.id.Bucket, history.Events[0]).Position == position
 }
 
-// start reads the first page, answers the request by calling created, and sends the page. That read also
-// checks the bucket and the permissions. If start fails before c.started is set, it has not called created.
+// start reads the consumer's first page of entries, answers the request by calling created, and sends the page. Reading the page
+// also checks the bucket and the permissions. If start fails before c.started is set, it has not called created.
 func (c *consumer) start(created func(*jsapi.ConsumerInfo, error)) error {
 	c.after = c.startPosition()
 	c.replay = &replay{lastOnly: c.config.DeliverPolicy == jsapi.DeliverLastPerSubject}
@@ -127,8 +127,8 @@ func (c *consumer) start(created func(*jsapi.ConsumerInfo, error)) error {
 	return c.sendPage(p)
 }
 
-// awaitCatchUp waits until this node has applied the revision of the first page. A lagging node sends
-// no heartbeats, and nats.go then replaces an updates-only watch with one that starts at the first entry.
+// awaitCatchUp waits until this node has applied the revision at which the consumer's first page was read. A lagging node sends
+// no heartbeats, and nats.go would then replace an updates-only watch with a watch that starts at the first entry.
 func (c *consumer) awaitCatchUp() error {
 	ctx, cancel := context.WithTimeout(c.ctx, 2*c.set.Timing.LeaderWait())
 	defer cancel()

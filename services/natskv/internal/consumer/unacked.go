@@ -20,7 +20,8 @@ const (
 	scanEvery = 50 * time.Millisecond
 )
 
-// delivery is an entry that awaits an acknowledgement. It has no value: a redelivery reads that again.
+// delivery is an entry that awaits an acknowledgement. It does not hold the entry's value: a redelivery reads the value from the
+// store again.
 type delivery struct {
 	jsapi.Entry
 	// first is the consumer sequence of the entry's first delivery. Acknowledgements name the entry by it.
@@ -37,8 +38,8 @@ func (d *delivery) size() int64 { return int64(len(d.Subject) + unackedOverhead)
 
 // unacked has a consumer's unacknowledged entries. The consumer's mutex guards it.
 //
-// There is no timer for each entry. Instead, one scan at the earliest deadline queues all that are overdue.
-// For example, with an ack_wait of 30 s, A is delivered at 0 s and B at 10 s:
+// Entries have no timers of their own. Instead, one scan at the earliest deadline queues all entries that are overdue. For
+// example, with an ack_wait of 30 s, entry A is delivered at 0 s and entry B at 10 s:
 //
 //	30 s  The scan queues A, and sets nextScan to 40 s. A is delivered again, with a deadline of 60 s.
 //	35 s  The client acknowledges B. nextScan stays as it is.
@@ -46,14 +47,14 @@ func (d *delivery) size() int64 { return int64(len(d.Subject) + unackedOverhead)
 type unacked struct {
 	config *jsapi.ConsumerConfig
 	sender fair.Sender
-	// bytes is the total size of the entries in all. The same amount is charged to sender in nodeBytes.
+	// bytes is the total size of the entries in the field all. The same amount is charged to sender in nodeBytes.
 	bytes     int64
 	nodeBytes *fair.Pool
 
 	// all has the entries in the order of their first deliveries, which is also that of their positions.
 	all []*delivery
-	// overdue is the queue for redelivery. It may still have entries that were removed or have got a
-	// later deadline, which next skips.
+	// overdue is the queue for redelivery. It may still have entries that were removed or have got a later deadline. unacked.next
+	// skips those.
 	overdue []*delivery
 	// nextScan is the time of the next scan: at most scanEvery after the earliest deadline that no scan has handled. It is zero
 	// if there is no such deadline.

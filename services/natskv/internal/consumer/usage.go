@@ -23,8 +23,9 @@ type scope struct {
 	limit usage
 }
 
-// These are the scopes. Durable consumers have their own limits, because they outlive their connections by a day. Abandoned ones
-// must not crowd out watches, and one user's must not crowd out those of other users.
+// These are the groups of consumers that have limits. Durable consumers have their own limits, because they outlive their
+// connections by a day. Abandoned durable consumers must not crowd out watches, and one user's durable consumers must not crowd
+// out those of other users.
 var (
 	ofConnection  = &scope{"consumers of a connection", usage{MaxPerConnection, configBytesPerConnection}}
 	durableOfUser = &scope{"durable consumers of a user", usage{MaxPerNode / 4, configBytesPerNode / 4}}

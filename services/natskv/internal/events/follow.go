@@ -12,7 +12,7 @@ import (
 
 var errUnwatched = errors.New("nobody watches")
 
-// Follow fills the window from a node's feed while there are subscriptions. It returns nil when ctx
+// Follow fills the Window with recent changes from a node's event feed while there are subscriptions. It returns nil when ctx
 // ends, and an error if the feed cannot be continued.
 func (w *Window) Follow(ctx context.Context, node feed.Conn, log *slog.Logger) error {
 	for {

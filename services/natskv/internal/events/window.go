@@ -23,8 +23,8 @@ import (
 const (
 	// entryBytes is the overhead charged for each entry.
 	entryBytes = 512
-	// Finding the entries that all subscriptions have read requires visiting every subscription. So it is done only after
-	// sweepBytes of new entries, or with the first page after sweepInterval.
+	// Finding the entries that all subscriptions have read requires visiting every subscription. So Window.sweep runs only after
+	// sweepBytes of new entries, or when the first page of events arrives after sweepInterval.
 	sweepBytes    = 512 << 10
 	sweepInterval = time.Second
 )
@@ -33,18 +33,18 @@ const (
 type Window struct {
 	revision func() int64  // returns the revision that the node has applied
 	purged   func() int64  // returns the revision before which values may be purged, and must be read from the store
-	wanted   chan struct{} // signals the first subscription to Follow
+	wanted   chan struct{} // tells Follow that there is a first subscription
 
 	mu        sync.Mutex
 	following bool
 	// entries has all changes of watched buckets after entries.From(), up to the position through.
 	entries  eventwindow.Window[*entry]
 	through  api.Position
-	buckets  map[string]int                    // how many subscriptions each has
+	buckets  map[string]int                    // the number of subscriptions of each bucket
 	byPrefix map[string]map[*Subscription]bool // by Filter.Prefix
 
 	sweptAt    time.Time
-	addedBytes int // since then
+	addedBytes int // the bytes added since sweptAt
 }
 
 type entry struct {
@@ -78,8 +78,8 @@ type Subscription struct {
 	wake     func()
 
 	// Guarded by the window's mutex.
-	idle bool         // it has read all entries that match its filters
-	skip api.Position // it has no unread entry at or before this position
+	idle bool         // the subscription has read all entries that match its filters
+	skip api.Position // the subscription has no unread entry at or before this position
 	// needs is the position after which the window keeps entries for the subscription, unless it is idle. If needs is before the
 	// start of the window, no entries are kept for it.
 	needs api.Position
@@ -146,9 +146,10 @@ func (s *Subscription) Release() {
 
 func (s *Subscription) matches(key string) bool { return s.patterns.Match(key) }
 
-// Read fills into, up to its capacity, with the matching entries after a position. The position must not precede the node's
-// revision at Subscribe, nor the position of an earlier call. from is that position, advanced past entries that do not match. If
-// behind is true, the window cannot supply the entries, and the caller must read those after from in the store.
+// Read copies the matching entries after the position after to the slice into, up to its capacity. after must not precede the
+// node's revision at Subscribe, nor the position passed to an earlier call. The result from is after, advanced past entries that
+// do not match. If behind is true, the window cannot supply the entries, and the caller must read the entries that follow from in
+// the store.
 func (s *Subscription) Read(after api.Position, into []*jsapi.Entry) (entries []*jsapi.Entry, from api.Position, behind bool) {
 	w := s.window
 	w.mu.Lock()

@@ -1,9 +1,9 @@
 // Package failover shortens the pause of a watch whose client moves to another node.
 //
-// A consumer lives in one node's memory, and its client notices the loss only after several missed
-// heartbeats. So nodes tell each other the inboxes of their ordered consumers. A node at which such
-// an inbox appears can then make the client replace its consumer at once. Nothing else depends on
-// this: if a message is lost, the client waits for its heartbeats.
+// A consumer lives in one node's memory, and its client notices the loss of the consumer only after several missed heartbeats. So
+// nodes tell each other the inboxes of their ordered consumers. When a client subscribes to such an inbox at another node, that
+// node can make the client replace its consumer at once. Nothing else depends on this package: if a message between the nodes is
+// lost, the client falls back to noticing the missed heartbeats.
 package failover
 
 import (
@@ -21,16 +21,16 @@ import (
 )
 
 const (
-	// subject is on the bus's internal account.
+	// subject is where the nodes exchange inboxes, in the bus's internal account.
 	subject = "natskv.inboxes"
 	// A node announces all its inboxes again every refreshEvery. The other nodes forget an inbox after keptFor, by which time its
 	// client has noticed the missing heartbeats.
 	refreshEvery = 20 * time.Second
 	keptFor      = 60 * time.Second
-	// A node that starts asks for the others' inboxes until one answers, up to hellosMax times.
+	// A starting node asks the other nodes for their inboxes every helloEvery until one answers, up to hellosMax times.
 	helloEvery = 250 * time.Millisecond
 	hellosMax  = int(keptFor / helloEvery)
-	// gatherFor is how long changes are collected, so that they share a message.
+	// gatherFor is how long added and removed inboxes are collected, so that they are announced in one message.
 	gatherFor = 5 * time.Millisecond
 	// knownMax bounds the inboxes that a node remembers, and perMessage those in a message.
 	knownMax   = 262_144
@@ -50,7 +50,7 @@ type Watch struct {
 type message struct {
 	From, Node string
 	Hello      bool     `json:",omitempty"`
-	Answered   []string `json:",omitempty"` // nodes whose hello the previous messages have answered
+	Answered   []string `json:",omitempty"` // the nodes whose Hello the preceding messages have answered
 	Add        []Watch  `json:",omitempty"`
 	Remove     []Inbox  `json:",omitempty"`
 }
@@ -71,7 +71,7 @@ type Directory struct {
 	own     map[Inbox]Watch  // the consumers of this node
 	known   map[Inbox]record // the consumers of other nodes, and those that this node has lost
 	changed map[Inbox]bool   // inboxes added (true) or removed (false) since the last message
-	asked   map[string]bool  // nodes that have said hello
+	asked   map[string]bool  // the nodes that have asked for this node's inboxes
 	heard   bool
 }
 
@@ -93,7 +93,7 @@ func (d *Directory) Add(w Watch) {
 	d.wake.Notify()
 }
 
-// Remove stops announcing a consumer. lost says that its client may reconnect, and must then be told to replace the consumer, so
+// Remove stops announcing a consumer. If lost is set, the client may reconnect and must then be told to replace the consumer, so
 // the nodes keep the inbox. Otherwise the client knows that the consumer has ended, and the nodes forget the inbox.
 func (d *Directory) Remove(inbox Inbox, lost bool) {
 	d.mu.Lock()

@@ -13,8 +13,8 @@ import (
 )
 
 // OverBus returns an Ask that sends status requests on conn, which must be allowed to send requests in the name of principals.
-// All users share a survey, so the requests are made as the system principal. That reveals nothing, because every user may read a
-// status.
+// All users share the resulting Survey, so the requests are made as the system principal. That reveals nothing, because every
+// user may read a node's status.
 func OverBus(conn *nats.Conn) Ask {
 	return func(ctx context.Context, node string) (*kvpb.StatusResponse, error) {
 		reply, err := conn.RequestMsgWithContext(ctx, &nats.Msg{

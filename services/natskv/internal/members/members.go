@@ -20,8 +20,9 @@ type Survey struct {
 	began   time.Time
 }
 
-// Cluster describes the replicas of a bucket. Every voter has every bucket, but health checks expect exactly as many replicas as
-// the bucket's settings name. So if the settings name fewer than there are voters, the least healthy followers are listed.
+// Cluster describes the replicas of a bucket. Every voter has every bucket, but NATS's health checks expect exactly the number of
+// replicas in the bucket's settings. So if that number is lower than the number of voters, only the least healthy followers are
+// listed.
 func (s *Survey) Cluster(replicas int) *jsapi.ClusterInfo {
 	info := &jsapi.ClusterInfo{Name: "kvorum", Leader: s.own.Leader}
 	for _, m := range s.own.Members {

@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// reuseFor is how long requests share a survey.
+	// reuseFor is how long the members' statuses are reused for further requests.
 	reuseFor = time.Second
 	// After a member has failed to answer, surveys do not wait for it during silentFor, or until it answers again.
 	silentFor = 10 * time.Second
@@ -19,8 +19,8 @@ const (
 // Ask returns the status of a node.
 type Ask func(ctx context.Context, node string) (*kvpb.StatusResponse, error)
 
-// Surveyor asks the members for their status when somebody needs it. Clients request a bucket's
-// info whenever they open it, so a member that hangs must not delay them all: see reuseFor and silentFor.
+// Surveyor asks the members for their status when a request needs it. Clients request a bucket's info whenever they open the
+// bucket, so a member that hangs must not delay all those requests: see reuseFor and silentFor.
 type Surveyor struct {
 	name    string
 	ask     Ask

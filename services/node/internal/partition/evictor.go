@@ -16,8 +16,8 @@ const (
 	// graceFactor times as long as before, up to maxGrace.
 	graceFactor = 4
 	maxGrace    = int(time.Minute / Tick)
-	// backlogGrace is how much longer a connection may stay open if it has a backlog of requests (natsbus.Connection.Backlogged).
-	// That is about as long as its writes wait for a leader.
+	// backlogGrace is how much longer a connection may stay open while its writes without a reply subject are queued
+	// (natsbus.Connection.Backlogged). That is about as long as those writes wait for a leader.
 	backlogGrace = int(30 * time.Second / Tick)
 	// scanTicks is the interval at which connections are listed.
 	scanTicks = int(time.Second / Tick)
