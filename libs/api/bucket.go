@@ -25,7 +25,8 @@ const (
 	// Exceeding one of them fails with bad_request.
 	MaxBucketNameBytes = 255
 	MaxBucketHistory   = 64
-	// DefaultMarkerMillis is how long a bucket keeps the marker of a deleted key, unless its settings say otherwise.
+	// DefaultMarkerMillis is how long a bucket keeps a delete marker (the entry that records the deletion of a key), unless the
+	// bucket's settings say otherwise.
 	DefaultMarkerMillis = 30 * 24 * 60 * 60 * 1000
 )
 

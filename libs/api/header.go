@@ -23,8 +23,8 @@ func HeaderText(s string) string {
 	return string(escaped)
 }
 
-// ParseHeaderText reverses HeaderText for text without a '%' of its own. A value that
-// HeaderText cannot have escaped is returned unchanged.
+// ParseHeaderText reverses HeaderText, provided that the original text contained no '%'. A value that cannot be a result of
+// HeaderText is returned unchanged.
 func ParseHeaderText(value string) string {
 	if s, err := url.PathUnescape(value); err == nil && HeaderText(s) == value {
 		return s

@@ -10,11 +10,12 @@ import (
 const (
 	// HeaderReplyMaxBytes bounds the reply to a request, headers included.
 	HeaderReplyMaxBytes = "Reply-Max-Bytes"
-	// HeaderReplyMinBytes makes a node refuse a batch with too_large if the path cannot carry a reply of that size.
+	// HeaderReplyMinBytes makes a node refuse a batch request with too_large if the NATS servers between the node and the client
+	// cannot carry a reply of the given size.
 	HeaderReplyMinBytes = "Reply-Min-Bytes"
 )
 
-// HeaderOmitted is "true" on the reply to a write that took effect, but whose results do not fit.
+// HeaderOmitted is "true" on the reply to a write that took effect, but whose results exceed the size limit of the reply.
 const HeaderOmitted = "Kv-Omitted"
 
 // HeaderIgnored is set on the reply to a request that had JetStream headers, such as Nats-TTL. Each of its values names a header
@@ -22,7 +23,7 @@ const HeaderOmitted = "Kv-Omitted"
 const HeaderIgnored = "Kv-Ignored"
 
 const (
-	// MinReplyBytes is the smallest effective HeaderReplyMaxBytes.
+	// MinReplyBytes is the lower bound of HeaderReplyMaxBytes. A smaller value in that header is raised to MinReplyBytes.
 	MinReplyBytes = 4096
 	// MaxErrorBytes bounds the reply to a failed request, headers included.
 	MaxErrorBytes = 32 << 10
@@ -46,8 +47,8 @@ func LargeReplyMaxBytes(header map[string][]string) int {
 	return PayloadBytesCeiling
 }
 
-// PayloadBytes returns the max_payload for the clients of a node with this --max-request-bytes.
-// It leaves room for base64.
+// PayloadBytes returns the NATS max_payload for the clients of a node whose --max-request-bytes is requestBytes. The result
+// leaves room for the base64 encoding of values.
 func PayloadBytes(requestBytes int) int { return max(MaxPayloadBytes, 2*requestBytes) }
 
 // ReplyMinBytes returns the value of HeaderReplyMinBytes, or 0 if that is absent or invalid.
@@ -76,7 +77,7 @@ func MessageBytes(header map[string][]string, body []byte) int {
 	return size
 }
 
-// ErrReplyTooLarge is the error for a reply that exceeds the limit of its path.
+// ErrReplyTooLarge is the error for a reply that exceeds the max_payload of the NATS servers between the node and the client.
 func ErrReplyTooLarge(size, limit int) *Error {
 	return Errorf(KindTooLarge, "the reply takes %d bytes, but the NATS servers on its path carry at most %d: "+
 		"ask for less, or raise their max_payload and the nodes' --leaf-max-payload-bytes", size, limit)

@@ -9,6 +9,6 @@ const (
 	SubjectQuotaSet  = "kv.quota.set"
 )
 
-// LockAllowanceBytes is how far the keys of locks and elections may take a prefix above the max_history_bytes
-// of its quota, from cluster version 7 on.
+// LockAllowanceBytes is the number of bytes by which the keys of locks and elections may exceed the max_history_bytes of their
+// prefix's quota. It applies from cluster version 7 on.
 const LockAllowanceBytes = 1 << 20

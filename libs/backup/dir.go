@@ -26,14 +26,14 @@ const writeBufferBytes = 64 << 10
 type Dir struct {
 	path       string
 	lock       *os.File
-	last       *kvpb.BackupPage // the last page, without its contents; nil before the first base
-	baseMillis int64            // the time of the newest base
-	// f is the .events file that is being written, or nil. Its events follow the revision in the field after.
+	last       *kvpb.BackupPage // the last page, without its contents; nil until a .base file exists
+	baseMillis int64            // the time of the newest .base file
+	// f is the .events file that is being written, or nil. Its events begin after the revision d.after.
 	f     *os.File
 	w     *Writer
 	buf   *bufio.Writer // between w and f
 	size  int64         // the file's size up to the last trailer
-	added int64         // about how many bytes were added after that trailer
+	added int64         // about how many bytes were added after the last trailer
 	after int64
 }
 
@@ -135,17 +135,18 @@ func (d *Dir) append(path string, r *Reader) (err error) {
 	return nil
 }
 
-// Last returns a page without contents that has the revision, time, term and cluster with which the backup ends. It returns nil
-// if the backup has no base.
+// Last describes where the backup ends. The returned page has the last revision, time, term and cluster, but no contents. Last
+// returns nil if the backup has no base (full copy of the store) yet.
 func (d *Dir) Last() *kvpb.BackupPage { return d.last }
 
-// newBase is the prefix of the names of temporary files that will become a base.
+// newBase is the prefix of the names of temporary files that will become a .base file.
 const newBase = "new-base"
 
-// NewBase creates the file for a new base. Pass it to Begin when all its pages have been added.
+// NewBase creates the file for a new base, which is a full copy of the store. Pass the file to Begin when all its pages have been
+// added.
 func (d *Dir) NewBase() (*File, error) { return Create(filepath.Join(d.path, newBase)) }
 
-// Begin finishes the file of a new base, which the Summary describes, and starts a new chain of files with it.
+// Begin finishes f, a file from NewBase whose contents the Summary describes. Later pages continue from this new base.
 func (d *Dir) Begin(f *File, is *Summary) error {
 	f.f.Path = filepath.Join(d.path, fmt.Sprintf("%020d%s", is.Revision, baseFile))
 	if err := d.makeRoom(f, is.Revision); err != nil {
@@ -162,8 +163,8 @@ func (d *Dir) Begin(f *File, is *Summary) error {
 	return d.end()
 }
 
-// makeRoom lets a new base replace the existing files with the same revision. Such an .events file has no events yet, but it
-// would sort after the new base, and so count as part of its chain.
+// makeRoom lets the new base f replace existing files that are named after the same revision. An .events file with that revision
+// has no events yet. It is removed because it would sort after the new base, and so be read as its continuation.
 func (d *Dir) makeRoom(f *File, revision int64) error {
 	if d.last.GetRevision() != revision {
 		return nil

@@ -30,7 +30,7 @@ type Until struct {
 	Approximate bool
 }
 
-// passed reports whether a page ends after the moment.
+// passed reports whether the page p ends after the revision or time u.
 func (u Until) passed(p *kvpb.BackupPage) bool {
 	return (u.Revision > 0 && p.Revision > u.Revision) || (!u.Time.IsZero() && p.TimeMillis > u.Time.UnixMilli())
 }
@@ -46,15 +46,15 @@ type Pages struct {
 	r     *Reader
 	last  *kvpb.BackupPage // the last page that was read, without its contents
 	bytes int64            // of the files that were read
-	// passed says that the directory has a later chain of files than this one.
+	// passed means that the directory has a newer .base file than the one that is being read.
 	passed bool
-	// newer says that a page so far was from cluster version 3 or later. For lacking, see LacksJournal.
+	// newer means that one of the pages read so far was from cluster version 3 or later. lacking is the result of LacksJournal.
 	newer, lacking bool
 }
 
-// LacksJournal reports whether the pages so far include changes from cluster version 3 that were
-// recorded without the journal, as older releases do. Then changes of retention rules and
-// buckets after the base are missing.
+// LacksJournal reports whether the pages read so far include changes from cluster version 3 that were recorded without the
+// cluster's journal, as older releases record them. In that case, the backup lacks the changes of retention rules and buckets
+// that were made after its base.
 func (b *Pages) LacksJournal() bool { return b.lacking }
 
 // Open opens a file, or the directory of a followed backup.
@@ -72,8 +72,8 @@ func Open(path string, until Until) (*Pages, error) {
 	return b, nil
 }
 
-// chain returns the chain of files that leads to a moment: the newest chain that does not begin after it, or else the oldest
-// chain. passed reports that the directory has a later chain.
+// chain returns the .base file and the .events files from which the state at until is read. It picks the newest base that is not
+// after until, or else the oldest base. passed reports that the directory has a newer base than the one picked.
 func chain(dir string, until Until) (files []string, passed bool, err error) {
 	all, err := chains(dir)
 	if err != nil {
@@ -165,7 +165,7 @@ func (b *Pages) Next() (*kvpb.BackupPage, error) {
 	return nil, b.until.end(b.last)
 }
 
-// read returns the next page of the first file.
+// read returns the next page of the first of the remaining files.
 func (b *Pages) read() (p *kvpb.BackupPage, err error) {
 	if b.file == nil {
 		file, err := b.open()
@@ -207,10 +207,10 @@ func (b *Pages) read() (p *kvpb.BackupPage, err error) {
 	return p, nil
 }
 
-// take returns the part of a page up to the requested moment.
+// take returns the part of a page up to the requested revision or time (see Until).
 func (b *Pages) take(p *kvpb.BackupPage) (_ *kvpb.BackupPage, err error) {
 	inBase := b.last == nil || (!b.inEvents() && len(p.Events) == 0 && p.Revision == b.last.Revision)
-	read := head(p, b.last) // taken before the page is cut
+	read := head(p, b.last) // copied first, because until.cut may modify p
 	if b.last == nil && b.until.passed(p) {
 		return nil, fmt.Errorf("the backup begins after that point, with %s", moment(p))
 	} else if !inBase {
@@ -231,8 +231,8 @@ func (b *Pages) take(p *kvpb.BackupPage) (_ *kvpb.BackupPage, err error) {
 	return p, nil
 }
 
-// head returns a copy of a page without its contents. Older programs write no cluster UID; the result then has the UID of the
-// page before, which may be nil.
+// head returns a copy of the page p without its contents. Older programs write no cluster UID; the result then has the UID of the
+// previous page, before. before may be nil.
 func head(p, before *kvpb.BackupPage) *kvpb.BackupPage {
 	uid := cmp.Or(p.ClusterUid, before.GetClusterUid())
 	return &kvpb.BackupPage{

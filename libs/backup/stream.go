@@ -31,19 +31,19 @@ var (
 
 const (
 	magic = "KVORUMBK"
-	// version is the newest format. Format 2 has the same frames as format 1, but pages from
-	// cluster version 3, of which readers of format 1 would silently drop parts.
+	// version is the newest file format. Format 2 has the same frames as format 1, but its pages are from cluster version 3. A
+	// program that knows only format 1 would silently drop parts of those pages.
 	version = 2
 
 	// sealed is the start of a trailer: a frame length of 0, which no page has, and a marker.
 	sealed       = "\x00\x00\x00\x00COMPLETE"
 	trailerBytes = len(sealed) + sha256.Size
 
-	// maxFrameBytes bounds a frame. A larger page has several, all but the last with frameContinues
-	// in their length.
+	// maxFrameBytes bounds the size of a frame. A larger page is split into several frames, and the bit frameContinues is set in
+	// the length of all but the last.
 	maxFrameBytes  = 64 << 20
 	frameContinues = 1 << 31
-	// maxPageBytes is about four times the events of the largest revision.
+	// maxPageBytes bounds the size of a page. It is about four times the size of the events of the largest revision.
 	maxPageBytes = 1<<31 - 1
 )
 
@@ -76,7 +76,7 @@ func (b *Writer) begin(page []byte) error {
 	for len(page) > 0 {
 		field, _, n := protowire.ConsumeField(page)
 		if n < 0 {
-			break // the reader reports it
+			break // malformed; the Reader of the file reports that
 		} else if field == fieldNextEntry {
 			format = version
 		}
@@ -94,7 +94,7 @@ func (b *Writer) Add(p *kvpb.BackupPage) error {
 	}
 	page := b.buf
 	if len(page) > maxFrameBytes {
-		b.buf = nil // too large to keep
+		b.buf = nil // do not keep a buffer this large for reuse
 	}
 	return b.AddEncoded(page)
 }

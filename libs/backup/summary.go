@@ -26,7 +26,7 @@ type Summary struct {
 	ClusterID string    `json:"cluster_id"`
 	// ClusterUID is empty for backups of etcd, and of clusters below cluster version 2.
 	ClusterUID string `json:"cluster_uid,omitempty"`
-	// These fields describe the changes after the base, and the size of the whole.
+	// These fields describe the changes after the base, and the size of the base and the changes together.
 	Events       int64     `json:"events,string"`
 	LastRevision int64     `json:"last_revision,string"`
 	LastTime     time.Time `json:"last_time"`

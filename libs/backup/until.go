@@ -13,26 +13,30 @@ import (
 // ErrInexact means that the backup cannot tell the state at the moment that was asked for.
 var ErrInexact = errors.New("the backup cannot restore that moment exactly")
 
-// catchUpMillis applies to backups without a journal. For this long after writing users and roles, the backup program is assumed
-// to be catching up, so the events that it records may be older than those users.
+// catchUpMillis applies to backups that were written without the cluster's journal. After the backup program has recorded the
+// users and roles, it is assumed to lag behind the cluster for this long. The events that it records in that time may be older
+// than the recorded users.
 const catchUpMillis = 60_000
 
-// truncator ends the pages that follow a base at a moment.
+// truncator cuts off the changes after a backup's base at the requested revision or time.
 //
-// Pages with a journal (NextEntry) give every change its exact place and time. Other pages, from older programs or clusters, have
-// the users and roles as of when the page was written, which can be long after its revision. They may also have events without
-// times. The truncator then refuses any moment whose state it cannot determine.
+// Pages that include the cluster's journal (NextEntry is set) give every change its exact order and time. Other pages come from
+// older programs or clusters. They have the users and roles as of when the page was written, which can be long after the page's
+// revision, and their events may lack times. With those pages, the truncator refuses any revision or time whose state it cannot
+// determine.
 type truncator struct {
 	Until
 	auth    uint64 // the auth revision of the pages so far
 	reached bool   // no later page is needed
 	// These fields are for pages without a journal.
-	recorded    bool             // the previous page has events, and exactly the requested time
-	doubtMillis int64            // events written up to this time may be older than the users; 0 if none
-	final       *kvpb.BackupPage // the page that reached the revision; the next page may have its users
+	recorded bool // the previous page has events, and exactly the requested time
+	// doubtMillis is the time up to which recorded events may be older than the recorded users (see catchUpMillis), or 0.
+	doubtMillis int64
+	// final is the page that reached the requested revision. The next page may still have the users of that revision.
+	final *kvpb.BackupPage
 }
 
-// cut returns the part of a page up to the moment, or io.EOF. last is the previous page.
+// cut returns the part of the page p up to the requested revision or time, or io.EOF. last is the previous page.
 func (c *truncator) cut(p, last *kvpb.BackupPage) (*kvpb.BackupPage, error) {
 	switch {
 	case c.final != nil && c.changesAuth(p) && p.TimeMillis == c.final.TimeMillis:
@@ -47,7 +51,8 @@ func (c *truncator) cut(p, last *kvpb.BackupPage) (*kvpb.BackupPage, error) {
 	return p, nil
 }
 
-// guesses reports whether a page is too imprecise to be trusted without further checks.
+// guesses reports whether a page needs further checks before it is trusted: it has no journal, and the caller did not accept an
+// approximate result.
 func (c *truncator) guesses(p *kvpb.BackupPage) bool { return p.NextEntry == 0 && !c.Approximate }
 
 func (c *truncator) changesAuth(p *kvpb.BackupPage) bool {
@@ -119,8 +124,8 @@ func truncate(p *kvpb.BackupPage, revision int64) {
 	p.Events, p.Revision, p.Auth, p.Entry = p.Events[:n], revision, nil, nil
 }
 
-// dropEntries removes a page's journal entries from the first late one on, and the leases that
-// they grant. It reports whether there were any.
+// dropEntries removes a page's journal entries, starting with the first entry for which late returns true. It also removes the
+// leases that those entries grant. It reports whether it removed any entry.
 func dropEntries(p *kvpb.BackupPage, late func(*kvpb.JournalEntry) bool) bool {
 	i := slices.IndexFunc(p.Entries, late)
 	if i < 0 {
@@ -136,7 +141,8 @@ func dropEntries(p *kvpb.BackupPage, late func(*kvpb.JournalEntry) bool) bool {
 	return true
 }
 
-// end is called after the backup's last page. It returns an error if the backup does not cover the moment, and otherwise io.EOF.
+// end is called after the backup's last page. It returns an error if the backup does not cover the requested revision or time,
+// and otherwise io.EOF.
 func (c *truncator) end(last *kvpb.BackupPage) error {
 	switch millis := c.Time.UnixMilli(); {
 	case c.reached || last == nil:

@@ -15,9 +15,9 @@ import (
 // Errors of Open and of writes. Each is wrapped in a text that names the directory.
 var (
 	ErrInUse        = datadir.ErrInUse        // another process has the directory open
-	ErrOtherNode    = datadir.ErrOtherNode    // it belongs to another member
-	ErrOtherCluster = datadir.ErrOtherCluster // it belongs to another cluster
-	ErrNewerFormat  = datadir.ErrNewerFormat  // a newer version wrote it
+	ErrOtherNode    = datadir.ErrOtherNode    // the directory belongs to another member
+	ErrOtherCluster = datadir.ErrOtherCluster // the directory belongs to another cluster
+	ErrNewerFormat  = datadir.ErrNewerFormat  // a newer version wrote the directory
 	ErrFailed       = datadir.ErrFailed       // the state takes no more writes after an error
 	ErrNoSpace      = datadir.ErrNoSpace      // the disk is too full
 	ErrNotClosed    = datadir.ErrNotClosed    // Badger may still write to the directory
@@ -33,11 +33,11 @@ type Identity = datadir.Identity
 // they are missing or unreadable.
 func Inspect(dir string) (Identity, joining.Membership) { return datadir.Inspect(dir) }
 
-// Create prepares the directory of a node that joins a cluster or is restored. It removes the data
-// of an unfinished start or restore, or of a removed member, and refuses any other.
+// Create prepares the directory of a node that joins a cluster or is restored. It deletes the data of an unfinished start, of an
+// unfinished restore, or of a removed member. It refuses a directory with any other data.
 func Create(dir string, id Identity, m joining.Membership) error { return datadir.Create(dir, id, m) }
 
-// Replace moves the files of a corrupt, closed directory to AsideDir and starts over with m. The
+// Replace moves the files of a corrupt, closed directory to AsideDir, and reinitializes the directory with the membership m. The
 // node must have another source for its data.
 func Replace(cfg Config, m joining.Membership) error {
 	return datadir.Replace(cfg.Dir, cfg.Identity, m)
@@ -52,9 +52,9 @@ func AsideDir(dir string) string { return datadir.AsideDir(dir) }
 // DiskBytes returns the size of the file system of dir.
 func DiskBytes(dir string) (uint64, error) { return datadir.DiskBytes(dir) }
 
-// Membership returns the value of the last SetMembership, or the zero value in a new directory. The store keeps it because it
-// must be as durable as Raft's votes, but does not interpret it. Membership never waits for the disk, because the consensus
-// goroutine calls it.
+// Membership returns the value of the last SetMembership, or the zero value in a new directory. The store does not interpret the
+// membership; it keeps it because the membership must be as durable as Raft's votes. This method never waits for the disk,
+// because the consensus goroutine calls it.
 func (s *Store) Membership() joining.Membership { return s.identity.Load().Membership }
 
 // SetMembership makes m durable.
@@ -104,7 +104,7 @@ func (s *Store) KeepDamaged() (dir string, err error) {
 	return dir, err
 }
 
-// Lineage returns the stored history that detects a rollback of the directory.
+// Lineage returns the stored history with which a node detects that its directory was rolled back to an older copy.
 func (s *Store) Lineage() joining.Lineage {
 	s.lineageMu.Lock()
 	defer s.lineageMu.Unlock()

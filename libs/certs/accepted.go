@@ -56,21 +56,22 @@ func (s *Source) closeUntrusted() {
 	}
 }
 
-// hasCA compares names and keys, because a renewed CA is still the same CA.
+// hasCA reports whether ca is one of the trusted CAs. It compares subjects and public keys, because a renewed CA is still the
+// same CA.
 func (l *loaded) hasCA(ca *x509.Certificate) bool {
 	return slices.ContainsFunc(l.cas, func(c *x509.Certificate) bool {
 		return slices.Equal(c.RawSubject, ca.RawSubject) && slices.Equal(c.RawSubjectPublicKeyInfo, ca.RawSubjectPublicKeyInfo)
 	})
 }
 
-// hasCAsOf reports whether l still trusts every CA that earlier trusted.
+// hasCAsOf reports whether l still trusts every CA of an earlier load of the files.
 func (l *loaded) hasCAsOf(earlier *loaded) bool {
 	return !slices.ContainsFunc(earlier.cas, func(ca *x509.Certificate) bool { return !l.hasCA(ca) })
 }
 
-// issued reports whether signatures lead from the first certificate of a chain to a trusted CA.
-// It is for chains that a handshake has verified, and ignores expiry: renewing a certificate
-// must not interrupt the connections that were opened with its predecessor.
+// issued reports whether signatures lead from the first certificate of a chain to a trusted CA. It is for chains that a handshake
+// has already verified. It ignores expiry, because renewing a certificate must not interrupt the connections that were opened
+// with the old certificate.
 func (l *loaded) issued(chain []*x509.Certificate) bool {
 	path := []*x509.Certificate{chain[0]}
 	issuers := slices.Concat(l.cas, chain[1:])

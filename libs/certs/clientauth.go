@@ -31,9 +31,9 @@ func (f Files) CheckListener(clientCertAuth, allowPlain bool) error {
 
 // MutualConfig is like ServerConfig, for a listener that requires a client certificate from the CA.
 //
-// The requirement also holds for a server that ignores GetConfigForClient, as NATS does for
-// WebSocket. There, UserOf finds no user, and Watch closes every connection that was opened
-// before a CA was removed or a certificate revoked: no callback sees both the connection and its certificate.
+// The requirement also holds for a server that ignores GetConfigForClient, as NATS does for WebSocket. On such a server, no
+// callback sees both a connection and its certificate. So UserOf finds no user, and whenever a CA is removed or a certificate is
+// revoked, Watch closes every connection that was opened before.
 func (s *Source) MutualConfig(protocols ...string) (*tls.Config, error) {
 	if err := s.files.CheckListener(true, false); err != nil {
 		return nil, err
@@ -65,7 +65,7 @@ func (s *Source) MutualConfig(protocols ...string) (*tls.Config, error) {
 func (s *Source) perHandshake(auth tls.ClientAuthType, protocols []string) func(*tls.ClientHelloInfo) (*tls.Config, error) {
 	return func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 		verifiedBy := s.current()
-		conn := &connRef{hello.Conn} // the tls.Conn keeps it alive through its Config
+		conn := &connRef{hello.Conn} // the tls.Conn keeps conn reachable through the returned Config
 		return &tls.Config{
 			MinVersion: verifiedBy.minVersion, CipherSuites: verifiedBy.suites, NextProtos: protocols, GetCertificate: s.certificate,
 			ClientAuth: auth, ClientCAs: verifiedBy.roots,

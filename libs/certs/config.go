@@ -7,9 +7,9 @@ import (
 	"fmt"
 )
 
-// ServerConfig returns the configuration of a listener for clients. A client may present a certificate, which must then come from
-// the CA; without a --ca-file, clients are not asked for one. UserOf returns the certificate's user. protocols are the ALPN
-// protocols.
+// ServerConfig returns the TLS configuration for a listener that accepts clients. A client may present a certificate, which the
+// CA must then have issued. Without a --ca-file, clients are not asked for a certificate. UserOf returns the user that a
+// certificate names. protocols are the ALPN protocols.
 //
 // With a CA, each handshake gets its own configuration from GetConfigForClient, so changes to the returned configuration have no
 // effect. A server that replaces GetConfigForClient, as NATS does for WebSocket, still presents the newest certificate, but does
@@ -68,8 +68,9 @@ func (s *Source) NodeConfig() (*tls.Config, error) {
 // ClientConfig returns the configuration for a client. The server must have a certificate for the dialed name or address, from
 // the CA or, without a --ca-file, from a CA that the system trusts. The client presents its own certificate if it has one.
 //
-// The result keeps the CAs that were current at the call, because Go has no callback for them. A client that reconnects should
-// call ClientConfig for each connection, or pass Roots to a library that accepts such a callback, as nats.go does.
+// The returned configuration keeps the CAs that were current at the call, because crypto/tls has no callback for reloading them.
+// A client that reconnects should call ClientConfig for each connection, or pass the method Roots to a library that accepts a
+// callback for CAs, as nats.go does.
 func (s *Source) ClientConfig() *tls.Config {
 	c := &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: s.current().roots}
 	if s.files.Cert != "" {

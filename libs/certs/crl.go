@@ -12,14 +12,15 @@ import (
 	"github.com/kvorum/kvorum/internal/input/textfile"
 )
 
-// revocation identifies a revoked certificate. It has the issuer's key instead of its name, because CAs can share a name.
+// revocation identifies a revoked certificate. It identifies the issuer by its key instead of its name, because CAs can share a
+// name.
 type revocation struct{ issuerKey, serial string }
 
 // maxCRLBytes limits a file of revocation lists. In PEM, that is about a million certificates.
 const maxCRLBytes = 64 << 20
 
-// maxSavedBytes limits the file of SaveRevocations. That file also has the earlier lists that stay in effect, and is in PEM,
-// which is a third larger than DER.
+// maxSavedBytes limits the size of the file that SaveRevocations writes. That file also has the earlier revocation lists that
+// stay in effect, and is in PEM, which is a third larger than DER.
 const maxSavedBytes = 2 * maxCRLBytes
 
 // loadCRL applies the revocation lists. A CA that is revoked itself is no longer trusted.
@@ -34,8 +35,8 @@ func (l *loaded) loadCRL(cache *crlCache, now time.Time) (err error) {
 	return nil
 }
 
-// verifyCRL parses revocation lists, each of which a CA in the CA file must have signed, except in
-// Files.GatewaysCRL. earlier are the lists that were in effect so far.
+// verifyCRL parses the revocation lists in raw, and combines them with earlier, the lists that were in effect so far. Each list
+// must be signed by a CA in the CA file. If the lists come from Files.GatewaysCRL, other lists are skipped instead.
 func (l *loaded) verifyCRL(raw []byte, earlier []*signedList) (*verifiedCRL, error) {
 	parsed, err := parseCRLs(raw)
 	if err != nil {
@@ -50,8 +51,8 @@ func (l *loaded) verifyCRL(raw []byte, earlier []*signedList) (*verifiedCRL, err
 	return v, nil
 }
 
-// signed returns the lists that a CA in the CA file has signed, and the issuer names of the other lists. It accepts a CA outside
-// its validity period: the list of such a CA still applies, and must not prevent the other lists from loading.
+// signed returns the revocation lists that a CA in the CA file has signed, and the issuer names of the other lists. It accepts a
+// CA outside its validity period: the list of such a CA still applies, and must not prevent the other lists from loading.
 func (l *loaded) signed(parsed []*x509.RevocationList) (lists []*signedList, foreign []string) {
 	signers := slices.Concat(l.cas, l.inactive)
 	for _, list := range parsed {
@@ -122,7 +123,7 @@ func (l *loaded) checkRevoked(chain []*x509.Certificate) error {
 	return nil
 }
 
-// revokesMoreThan reports whether a certificate has been revoked since earlier.
+// revokesMoreThan reports whether l revokes a certificate that an earlier load of the files did not revoke.
 func (l *loaded) revokesMoreThan(earlier *loaded) bool {
 	if l.crl == earlier.crl {
 		return false

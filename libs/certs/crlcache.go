@@ -13,21 +13,21 @@ import (
 // crlCache keeps the periodic reload cheap for a revocation list of many megabytes. The file is
 // parsed and verified again only if its content or the CAs have changed. The zero value is empty.
 type crlCache struct {
-	info   os.FileInfo // from before the last read
+	info   os.FileInfo // the file's metadata, taken before the last read
 	readAt time.Time
 	sum    [sha256.Size]byte
 
 	cas, inactive []*x509.Certificate
 
-	// inEffect has the lists whose revocations a changed file must not undo.
+	// inEffect has the current revocation lists. A changed file must not undo their revocations.
 	inEffect []*signedList
 
-	// crl and err are the result of verifyCRL for that content and those CAs.
+	// crl and err are the result of verifyCRL for the file content with the digest c.sum, and the CAs in c.cas and c.inactive.
 	crl *verifiedCRL
 	err error
 }
 
-// load returns the lists in l's file, verified with l's CAs.
+// load returns the revocation lists in l.files.CRL, verified with l's CAs.
 func (c *crlCache) load(l *loaded, now time.Time) (*verifiedCRL, error) {
 	sameCAs := slices.EqualFunc(c.cas, l.cas, (*x509.Certificate).Equal) && slices.EqualFunc(c.inactive, l.inactive, (*x509.Certificate).Equal)
 	info, _ := os.Stat(l.files.CRL) // if this fails, so does the read below

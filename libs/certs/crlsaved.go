@@ -30,8 +30,8 @@ func (s *Source) Revocations() (text []byte, digest string) {
 	return crl.shared()
 }
 
-// MergeRevocations treats the Revocations of another program as if they had been in effect here until now. It skips
-// the lists that no CA in Files.CA has signed, and does nothing without Files.CRL.
+// MergeRevocations takes the result of Revocations in another program, and treats those revocation lists as if they had been in
+// effect here until now. It skips the lists that no CA in Files.CA has signed, and does nothing without Files.CRL.
 func (s *Source) MergeRevocations(text []byte) error {
 	if len(text) == 0 || s.files.CRL == "" {
 		return nil
@@ -46,7 +46,7 @@ func (s *Source) MergeRevocations(text []byte) error {
 	return nil
 }
 
-// keep adds earlier lists to those in effect, by the rules of combine. s.reloading must be locked.
+// keep adds earlier revocation lists to the lists in effect, by the rules of combine. s.reloading must be locked.
 func (s *Source) keep(parsed []*x509.RevocationList) {
 	before := s.newest.Load()
 	earlier, _ := before.signed(parsed) // ignore the lists of CAs that are not trusted here
@@ -91,9 +91,9 @@ func (s *Source) SaveRevocations(path string) error {
 	return nil
 }
 
-// RestoreRevocations loads the lists that SaveRevocations has written, and treats them as if they had been in effect until now.
-// So a restart with an older list does not make a revoked certificate valid again. Call it before the first handshake. It does
-// nothing if the file does not exist. Without Files.CRL, it only sets Trust.Unapplied.
+// RestoreRevocations loads the revocation lists that SaveRevocations has written, and treats them as if they had been in effect
+// until now. So a restart with an older list does not make a revoked certificate valid again. Call it before the first handshake.
+// It does nothing if the file does not exist. Without Files.CRL, it only sets Trust.Unapplied.
 func (s *Source) RestoreRevocations(path string) error {
 	err := s.restore(path)
 	if err != nil {
@@ -125,7 +125,7 @@ func (s *Source) restore(path string) error {
 	return nil
 }
 
-// damaged reports whether a list names the key of a trusted CA, but does not have its signature.
+// damaged reports whether a revocation list names a trusted CA's key as its issuer, but no trusted CA has signed the list.
 func (l *loaded) damaged(list *x509.RevocationList) bool {
 	named := func(ca *x509.Certificate) bool { return bytes.Equal(ca.SubjectKeyId, list.AuthorityKeyId) }
 	signed := func(ca *x509.Certificate) bool { return hasSigned(ca, list) }

@@ -18,10 +18,11 @@ import (
 // ownCAName is the prefix of the names of the CAs that package authority creates.
 const ownCAName = "Kvorum CA "
 
-// deltaIndicator is the extension of a list that has only the changes since a full one (RFC 5280, 5.2.4).
+// deltaIndicator is the extension that marks a delta revocation list, which has only the changes since a full list (RFC 5280,
+// 5.2.4).
 var deltaIndicator = asn1.ObjectIdentifier{2, 5, 29, 27}
 
-// distributionPoint is the extension of a list that covers only some of its CA's certificates (RFC 5280, 5.2.5).
+// distributionPoint is the extension of a revocation list that covers only some of its CA's certificates (RFC 5280, 5.2.5).
 var distributionPoint = asn1.ObjectIdentifier{2, 5, 29, 28}
 
 // The reason codes of entries that are not permanent revocations (RFC 5280, 5.3.1).
@@ -34,12 +35,12 @@ const (
 type signedList struct {
 	signer       *x509.Certificate
 	signerKey    string
-	partition    string   // its distributionPoint, if it has one
-	number       *big.Int // 0 if it has none
+	partition    string   // the value of the list's distributionPoint extension, if any
+	number       *big.Int // the list's CRL number; 0 if it has none
 	issued, next time.Time
 	base         *big.Int // the lowest number of a full list that this delta list extends; nil in a full list
-	serials      []string // permanently revoked
-	holds        []string // revoked until a later list releases them
+	serials      []string // serial numbers that are revoked permanently
+	holds        []string // serial numbers that are revoked until a later list releases them
 	releases     map[string]bool
 	der          []byte
 }
@@ -58,7 +59,8 @@ func newSignedList(list *x509.RevocationList, signer *x509.Certificate) *signedL
 			continue
 		}
 		if _, err := asn1.Unmarshal(e.Value, &s.base); err != nil {
-			s.base = s.number // only a full list that replaces this one is known to be new enough
+			// The base number is unreadable. Only a full list that replaces this delta list is then known to be new enough.
+			s.base = s.number
 		}
 	}
 	for _, entry := range list.RevokedCertificateEntries {
@@ -74,21 +76,22 @@ func newSignedList(list *x509.RevocationList, signer *x509.Certificate) *signedL
 	return s
 }
 
-// sameScope reports whether two lists are about the same certificates.
+// sameScope reports whether two revocation lists are about the same certificates.
 func (s *signedList) sameScope(other *signedList) bool {
 	return s.signerKey == other.signerKey && s.partition == other.partition
 }
 
 func (s *signedList) equal(other *signedList) bool { return bytes.Equal(s.der, other.der) }
 
-// lacksBase reports whether s is a delta list that extends none of the lists.
+// lacksBase reports whether s is a delta revocation list whose full list is missing from lists.
 func (s *signedList) lacksBase(lists []*signedList) bool {
 	return s.base != nil && !slices.ContainsFunc(lists, func(full *signedList) bool {
 		return full.sameScope(s) && full.base == nil && full.number.Cmp(s.base) >= 0
 	})
 }
 
-// revokes returns the serial numbers that s revokes, except for holds that a newer list among others has released.
+// revokes returns the serial numbers that s revokes. It leaves out temporary revocations (holds) that a newer list in others has
+// released.
 func (s *signedList) revokes(others []*signedList) []string {
 	held := slices.DeleteFunc(slices.Clone(s.holds), func(serial string) bool {
 		return slices.ContainsFunc(others, func(other *signedList) bool {
@@ -102,11 +105,12 @@ func (s *signedList) newerThan(other *signedList) bool {
 	return cmp.Or(s.number.Cmp(other.number), s.issued.Compare(other.issued)) > 0
 }
 
-// mayUndo reports whether s may replace old even if it omits entries of old, as CAs do for expired certificates.
+// mayUndo reports whether the revocation list s may replace the list old even if s omits some of old's entries. CAs omit the
+// entries of expired certificates.
 //
-// Package authority never omits an entry. If one of its lists does, it was made in an old copy of the CA's directory, even if it
-// has a higher number. Those lists are recognized by their CA's name, and because their next update is not due while the CA is
-// valid.
+// Package authority never omits an entry. If one of its lists lacks an entry, that list was made in an old copy of the CA's
+// directory, and must not undo anything even if it has a higher number. The lists of package authority are recognized by the name
+// of their CA, and by a next update that is not due while the CA is valid.
 func (s *signedList) mayUndo(old *signedList) bool {
 	cumulative := strings.HasPrefix(s.signer.Subject.CommonName, ownCAName) && !s.next.Before(s.signer.NotAfter)
 	deltaAfterFull := s.base != nil && old.base == nil
@@ -114,8 +118,8 @@ func (s *signedList) mayUndo(old *signedList) bool {
 	return s.sameScope(old) && s.newerThan(old) && !cumulative && !deltaAfterFull && !releasesFinal
 }
 
-// covers reports whether s is a newer full list that permanently revokes every certificate in old. A list with a distribution
-// point can replace a list without one, but not a list with another distribution point.
+// covers reports whether s is a full revocation list that is newer than the list old, and permanently revokes every certificate
+// in old. A list with a distribution point can replace a list without one, but not a list with another distribution point.
 func (s *signedList) covers(old *signedList) bool {
 	succeeds := s.sameScope(old) || (s.signerKey == old.signerKey && old.partition == "")
 	if !succeeds || s.base != nil || !s.newerThan(old) || len(old.releases) > 0 {
@@ -130,28 +134,28 @@ func (s *signedList) covers(old *signedList) bool {
 
 // verifiedCRL has the revocations that are in effect. It never changes.
 type verifiedCRL struct {
-	lists       []*signedList // the lists in the file, followed by the kept lists
+	lists       []*signedList // the lists in the file, followed by the earlier lists that stay in effect
 	kept        int           // the number of earlier lists that stay in effect
-	missing     int           // the number of revocations that only the kept lists have
+	missing     int           // the number of revocations that the file lacks, and only earlier lists have
 	revoked     map[revocation]bool
 	byCA        map[string]*revokedByCA // by the CA's key
 	due         time.Time               // the earliest next update of a list in the file
-	missingBase *big.Int                // the base of a delta list in the file, if the file lacks it
+	missingBase *big.Int                // the number of the full list that a delta list needs, if the file lacks that list
 	skipped     []string                // the issuers of the lists in Files.GatewaysCRL that do not apply
 
 	shared func() (text []byte, digest string) // see Source.Revocations
 }
 
-// revokedByCA summarises the lists of one CA.
+// revokedByCA summarises the revocation lists of one CA.
 type revokedByCA struct {
-	newest *signedList // the newest list in the file, or a kept list if the file has none
+	newest *signedList // the newest list in the file; if the file has none, an earlier list that stays in effect
 	count  int
-	digest [sha256.Size]byte // of the serial numbers, in any order
+	digest [sha256.Size]byte // a digest of the revoked serial numbers, independent of their order
 }
 
-// combine computes the revocations in effect from the lists in a file and the lists that were in effect earlier. An earlier list
-// of a CA among cas is kept, unless a list in the file may undo it, or another list covers it. A delta list without its base list
-// can revoke certificates, but cannot release any.
+// combine computes the revocations in effect, from the revocation lists in a file and the lists that were in effect earlier. An
+// earlier list stays in effect if its CA is in cas, unless a list in the file is allowed to undo it (see mayUndo), or another
+// list has all its revocations (see covers). A delta list without its base list can revoke certificates, but cannot release any.
 func combine(file, earlier []*signedList, cas []*x509.Certificate) *verifiedCRL {
 	v := &verifiedCRL{revoked: map[revocation]bool{}, byCA: map[string]*revokedByCA{}}
 	v.shared = sync.OnceValues(func() ([]byte, string) {
@@ -210,7 +214,7 @@ func (v *verifiedCRL) add(list *signedList, serials []string) *revokedByCA {
 	return ca
 }
 
-// keeping returns the result of combining v with additional earlier lists.
+// keeping returns a copy of v that also takes the given earlier revocation lists into account, by the rules of combine.
 func (v *verifiedCRL) keeping(earlier []*signedList, cas []*x509.Certificate) *verifiedCRL {
 	n := len(v.lists) - v.kept
 	more := combine(v.lists[:n], slices.Concat(v.lists[n:], earlier), cas)
@@ -218,7 +222,7 @@ func (v *verifiedCRL) keeping(earlier []*signedList, cas []*x509.Certificate) *v
 	return more
 }
 
-// inEffect returns all lists. v may be nil.
+// inEffect returns all revocation lists that are in effect. v may be nil.
 func (v *verifiedCRL) inEffect() []*signedList {
 	if v == nil {
 		return nil
@@ -226,7 +230,7 @@ func (v *verifiedCRL) inEffect() []*signedList {
 	return v.lists
 }
 
-// overdue reports whether a list should have been replaced by now. v may be nil.
+// overdue reports whether the next update of a revocation list was due before now. v may be nil.
 func (v *verifiedCRL) overdue(now time.Time) bool {
 	return v != nil && !v.due.IsZero() && v.due.Before(now)
 }

@@ -9,8 +9,9 @@
 //	routes, err := source.NodeConfig()   // among nodes, for both directions
 //	client := source.ClientConfig()      // to a server
 //
-// The files are checked at a handshake, at most once a second. If they cannot be loaded or do not match, the last good ones stay
-// in use, and the reason is logged once. A file that is not a regular file, such as a shell's <(...), is read only at the start.
+// The files are checked for changes during a handshake, at most once a second. If they cannot be loaded or do not match each
+// other, the last good ones stay in use, and the reason is logged once. A file that is not a regular file, such as a shell's
+// <(...), is read only at the start.
 //
 // A long-running program also runs [Source.Watch] or [Source.WatchClient], which close the
 // connections that a removed CA authenticated.

@@ -14,9 +14,9 @@ type Expiry struct {
 	CA   bool
 }
 
-// FirstExpiry returns the first expiry that will make handshakes fail: that of the certificate, of a CA in its chain, or of the
-// longest-lived CA that verifies peers. So a CA that expires before other trusted CAs counts only if it is in the chain. The
-// result is zero without certificates.
+// FirstExpiry returns the first expiry that will make handshakes fail. It considers the program's own certificate, the CAs in
+// that certificate's chain, and the longest-lived of the CAs that verify peers. So a CA that expires before other trusted CAs
+// counts only if it is in the chain. The result is zero without certificates.
 func (s *Source) FirstExpiry() Expiry {
 	l := s.current()
 	first := l.issuerExpiry()
@@ -34,8 +34,8 @@ func earlier(a, b Expiry) Expiry {
 	return a
 }
 
-// issuerExpiry returns the first expiry among the CAs above the certificate, as far as the files have
-// them. Of several certificates of one CA, the one that lasts longest counts.
+// issuerExpiry returns the first expiry among the CAs in the chain of the program's own certificate, as far as the files contain
+// those CAs. If a CA has several certificates, the one that expires last counts.
 func (l *loaded) issuerExpiry() (first Expiry) {
 	if l.pair == nil {
 		return first
@@ -53,7 +53,7 @@ func (l *loaded) issuerExpiry() (first Expiry) {
 		if issuer == nil || issuer == child {
 			break
 		}
-		if slices.Contains(trusted, issuer) { // verification ends here
+		if slices.Contains(trusted, issuer) { // the chain ends at a trusted CA
 			return earlier(first, Expiry{issuer.NotAfter, l.files.CA, true})
 		}
 		first, child = earlier(first, Expiry{issuer.NotAfter, l.files.Cert, true}), issuer

@@ -15,7 +15,8 @@ type Files struct {
 	Key  string // the certificate's key; "" if it is in Cert
 	CA   string // the CA certificates that verify peers
 	CRL  string // revocation lists of those CAs
-	// GatewaysCRL is used if CRL is empty. Lists in it that no CA in the CA file has signed are skipped with a warning.
+	// GatewaysCRL is a file of revocation lists that is used if CRL is empty. Lists that no CA in the CA file has signed are
+	// skipped with a warning.
 	GatewaysCRL string
 
 	MinVersion   string // TLS1.2, the default, or TLS1.3
@@ -36,7 +37,8 @@ func (f *Files) ListenerFlags(fs *pflag.FlagSet) {
 	fs.StringVar(&f.CipherSuites, "cipher-suites", "", "TLS 1.2 cipher suites to accept from clients, separated by commas (default: Go's)")
 }
 
-// GatewaysCRLFlag registers --gateways-crl-file. The Helm chart needs it, because a template cannot tell who has signed a list.
+// GatewaysCRLFlag registers --gateways-crl-file. The Helm chart needs this flag, because a template cannot tell which CA has
+// signed a revocation list.
 func (f *Files) GatewaysCRLFlag(fs *pflag.FlagSet) {
 	fs.StringVar(&f.GatewaysCRL, "gateways-crl-file", "", "`file` with the gateways' revocation lists, used without --crl-file; lists that no CA in --ca-file has signed are skipped with a warning")
 }
@@ -70,7 +72,8 @@ func isPipe(path string) bool {
 	return err == nil && !info.Mode().IsRegular() && !info.IsDir()
 }
 
-// load reads and checks all files. At a reload, before is the previous content, which is reused for pipes. Otherwise it is nil.
+// load reads and checks all files. At a reload, the parameter before has the previous content, which is reused for files that are
+// pipes. At the first load, before is nil.
 func (f Files) load(crl *crlCache, before *loaded, now time.Time) (*loaded, error) {
 	l := &loaded{files: f}
 	if f.Cert == "" && f.Key != "" {

@@ -9,15 +9,15 @@ import (
 	"time"
 )
 
-// loaded is the content of all files at one time. It never changes.
+// loaded is the content of all TLS files as of one load. It never changes.
 type loaded struct {
 	files  Files
 	pair   *tls.Certificate // nil without a certificate
 	chain  []*x509.Certificate
 	roots  *x509.CertPool      // nil without a CA file
 	caEnds time.Time           // the expiry of the CA that expires last
-	cas    []*x509.Certificate // those in roots
-	// inactive has the other CAs of the file, which have expired or are not yet valid.
+	cas    []*x509.Certificate // the CA certificates that are in roots
+	// inactive has the certificates of the CA file that have expired or are not yet valid.
 	inactive []*x509.Certificate
 	// inCAFile has all certificates of the CA file, for reloads when that file is a pipe and cannot be read again.
 	inCAFile []*x509.Certificate
@@ -74,8 +74,8 @@ func (l *loaded) loadCert(now time.Time) error {
 	return fmt.Errorf("the key in %s does not match the certificate in %s: use a certificate and key that were created together", path, l.files.Cert)
 }
 
-// validityError is a certificate outside its validity period. A supervisor should keep restarting
-// the program: the clock may be set, or the certificate renewed.
+// validityError is the error for a certificate outside its validity period. A supervisor should keep restarting the program,
+// because the clock may yet be corrected, or the certificate renewed.
 type validityError struct{ error }
 
 func (validityError) RetryLater() bool { return true }
@@ -129,14 +129,14 @@ func (l *loaded) trust(inCAFile []*x509.Certificate, now time.Time) error {
 	return fmt.Errorf("--ca-file: the certificate in %s is not a CA certificate: use the file of the CA that signed it (ca.crt from kvorum cert)", l.files.CA)
 }
 
-// same reports whether two contents have the same effect.
+// same reports whether two loads of the files have the same certificate chain, CAs and revocation lists.
 func (l *loaded) same(other *loaded) bool {
 	return slices.EqualFunc(l.chain, other.chain, (*x509.Certificate).Equal) && (l.roots == nil || l.roots.Equal(other.roots)) &&
 		l.crl == other.crl
 }
 
-// verifiesLike reports whether the program's own certificate need not be verified again, because the contents are the same as
-// earlier and the chain has not expired.
+// verifiesLike reports whether the program's own certificate need not be verified again after a reload. That is so if l is the
+// same as the earlier load, and the certificate's chain has not expired.
 func (l *loaded) verifiesLike(earlier *loaded, now time.Time) bool {
 	return l.same(earlier) && !slices.ContainsFunc(l.chain, func(c *x509.Certificate) bool { return valid(c, now) != nil })
 }

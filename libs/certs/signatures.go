@@ -9,9 +9,9 @@ import (
 // signaturesMax bounds the cached signatures, which take 64 bytes each. A full cache is cleared.
 const signaturesMax = 256
 
-// signatures caches the signatures that were found valid, by the digests of the certificate and its issuer. The result depends
-// only on those two certificates. Routes are verified again every second, and repeating the cryptography would be much of an idle
-// node's work.
+// signatures caches the certificate signatures that were found valid, by the digests of the certificate and its issuer. Validity
+// depends only on those two certificates. The cache exists because the NATS routes between nodes are verified again every second,
+// and repeating the cryptography would be much of an idle node's work.
 var signatures = struct {
 	sync.Mutex
 	valid map[[2][sha256.Size]byte]bool

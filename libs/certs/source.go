@@ -17,13 +17,13 @@ type Source struct {
 	files     Files
 	log       *slog.Logger
 	newest    atomic.Pointer[loaded]
-	node      atomic.Bool                 // only a node's certificate is accepted at a reload
-	service   bool                        // a user's certificate is refused
+	node      atomic.Bool                 // a reload must find a node certificate in Files.Cert
+	service   bool                        // a user's certificate in Files.Cert is refused: see LoadNATS
 	accepted  *sync.Map                   // keys are *accepted
 	failure   atomic.Pointer[error]       // the result of the last reload
 	saved     atomic.Pointer[verifiedCRL] // see SaveRevocations
 	unapplied atomic.Pointer[string]      // see Trust.Unapplied
-	unread    atomic.Pointer[error]       // why RestoreRevocations has failed, until its file is deleted
+	unread    atomic.Pointer[error]       // the error of RestoreRevocations, until the unreadable file is deleted
 
 	reloading sync.Mutex // guards the following fields
 	every     time.Duration
@@ -47,8 +47,8 @@ func (f Files) Load(log *slog.Logger) (*Source, error) {
 	return s, nil
 }
 
-// current returns the content for a handshake, and first reloads the files if that is due. While one handshake reloads them, the
-// others use the previous content instead of waiting for the disk.
+// current returns the loaded files for a handshake, and first reloads them if that is due. While one handshake reloads the files,
+// other handshakes use the previous content instead of waiting for the disk.
 func (s *Source) current() *loaded {
 	if s.reloading.TryLock() {
 		defer s.reloading.Unlock()
@@ -60,8 +60,8 @@ func (s *Source) current() *loaded {
 	return s.newest.Load()
 }
 
-// look reloads all files. It does not rely on their sizes and times, which can stay the same when the content changes, and
-// reading them takes less time than a handshake. For a large revocation list, see crlCache.
+// look reloads all files. It does not compare sizes and modification times first, because those can stay the same when the
+// content changes, and because reading the files takes less time than a handshake. For a large revocation list, see crlCache.
 func (s *Source) look(now time.Time) {
 	s.crl.inEffect = s.newest.Load().crl.inEffect()
 	l, err := s.files.load(s.crl, s.newest.Load(), now)
@@ -75,7 +75,7 @@ func (s *Source) look(now time.Time) {
 	if err != nil {
 		level := slog.LevelWarn
 		if s.files.CRL != "" {
-			level = slog.LevelError // new revocations do not take effect
+			level = slog.LevelError // an error, because new revocations may not take effect
 		}
 		s.tell(level, "cannot reload the TLS files, keeping the previous ones: "+err.Error())
 		s.reloadRevocations(now)
@@ -95,8 +95,8 @@ func (s *Source) look(now time.Time) {
 }
 
 // reloadRevocations applies new revocations while the other files cannot be reloaded, for example because the program's own
-// certificate has expired. That is necessary because established connections outlive the expiry, and some clients do not check
-// it. The certificate and the CAs stay the same, except that revoked CAs are dropped.
+// certificate has expired. Revocations still matter then: established connections outlive the certificate, and some clients do
+// not check its expiry. The certificate and the CAs stay the same, except that revoked CAs are dropped.
 func (s *Source) reloadRevocations(now time.Time) {
 	before, fresh := s.newest.Load(), &loaded{files: s.files}
 	if s.files.CRL == "" || fresh.loadTrust(s.crl, before, now) != nil || !fresh.revokesMoreThan(before) {
@@ -110,8 +110,8 @@ func (s *Source) reloadRevocations(now time.Time) {
 	s.log.Info("applied new revocations", "crl", s.files.CRL)
 }
 
-// warnOfSkipped logs the lists that do not apply. It does not use warn, which remembers only one warning, and is needed for
-// expiries.
+// warnOfSkipped logs the revocation lists that were skipped because no trusted CA has signed them. It does not use s.warn, which
+// remembers only one warning and is needed for the warnings about expiry.
 func (s *Source) warnOfSkipped(l *loaded) {
 	if l.crl != nil && len(l.crl.skipped) > 0 {
 		s.log.Warn("a revocation list of the gateways does not apply to this program, because no CA in its --ca-file has signed it: "+
@@ -127,7 +127,7 @@ func (s *Source) warnOfKept(l *loaded) {
 
 func (s *Source) warn(text string) { s.tell(slog.LevelWarn, text) }
 
-// tell logs a problem, unless it is the same as the last one.
+// tell logs a problem, unless it is the same as the previously logged problem.
 func (s *Source) tell(level slog.Level, text string) {
 	if text != "" && text != s.warned {
 		s.log.Log(context.Background(), level, text)

@@ -13,27 +13,27 @@ type Trust struct {
 	CAs   []TrustedCA
 	// Failure is why the files cannot be reloaded, or nil.
 	Failure error
-	// Kept counts the revocations that stay in effect although Files.CRL has lost them.
+	// Kept counts the revocations that stay in effect although Files.CRL no longer lists them.
 	Kept int
 	// Unapplied is the path of a file with saved revocations that have no effect because Files.CRL is empty. It is "" once that
 	// file is gone.
 	Unapplied string
 	// MissingBase is the number of the full list that a delta list in Files.CRL needs, if that file lacks it.
 	MissingBase *big.Int
-	// Overdue is when a revocation list should have been replaced. It is zero unless that has passed.
+	// Overdue is the time at which a revocation list was due for an update. It is zero if no list is overdue.
 	Overdue time.Time
 }
 
-// TrustedCA is a CA with the revocations that apply to it. Without a list, only Certificate is set.
+// TrustedCA is a CA with the revocations that apply to it. If the CA has no revocation list, only Certificate is set.
 type TrustedCA struct {
 	Certificate *x509.Certificate
 	Revoked     int
-	Digest      [32]byte  // of the revoked serial numbers
-	Number      *big.Int  // of the newest list in Files.CRL, or else of a kept one
-	Issued      time.Time // likewise
+	Digest      [32]byte  // a digest of the revoked serial numbers
+	Number      *big.Int  // the number of the newest list in Files.CRL, or else of an earlier list that stays in effect
+	Issued      time.Time // when the list with that Number was issued
 }
 
-// Trust returns what is in effect now.
+// Trust returns the CAs and revocations that are in effect now.
 func (s *Source) Trust() Trust {
 	l := s.current()
 	t := Trust{Files: s.files}

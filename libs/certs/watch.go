@@ -8,8 +8,8 @@ import (
 	"github.com/kvorum/kvorum/internal/flow/wait"
 )
 
-// statEvery is how often Watch checks the CA file's modification time. It bounds how long a
-// connection outlives its CA.
+// statEvery is how often Watch checks the CA file's modification time. It bounds how long a connection stays open after its CA
+// was removed from the file.
 const statEvery = wait.Tick
 
 // Watch reloads the files until ctx ends, without waiting for a handshake. When a CA is removed,
@@ -43,7 +43,7 @@ type ClientConn interface {
 // WatchClient makes c reconnect whenever a CA is removed, so that its server is verified again.
 // It returns once c is closed, or immediately if there is no CA file.
 //
-// It does not check which CA issued the server's certificate: in nats.go 1.55,
+// WatchClient reconnects regardless of which CA issued the server's certificate. It cannot check that, because in nats.go 1.55,
 // Conn.TLSConnectionState has a data race with reconnects.
 func (s *Source) WatchClient(c ClientConn) {
 	for seen := 0; s.files.CA != "" && !c.IsClosed(); time.Sleep(reloadEvery) {

@@ -25,8 +25,8 @@ func TokenOf(ctx context.Context) string {
 	return token
 }
 
-// act adds two headers to a request, if ctx has their values: the token from Acting, and the gateway's client connection for
-// which the request is made.
+// act adds up to two headers to a request, from values in ctx. One has the token from Acting. The other identifies the client
+// connection on whose behalf a gateway makes the request.
 func act(ctx context.Context, header nats.Header) {
 	if token := TokenOf(ctx); token != "" {
 		header[api.HeaderToken] = []string{api.HeaderText(token)}

@@ -10,8 +10,9 @@ import (
 )
 
 // Backup reads everything that the store holds as of one revision, and calls take with each page. A page is a kvpb.BackupPage
-// encoded as protobuf. The next page is fetched while take runs. ask.Revision selects an older revision. ask.Entry selects an
-// entry of the journal instead, or with ask.Batch a batch of entries.
+// encoded as protobuf. The next page is fetched while take runs. ask.Revision selects an older revision. ask.Entry instead
+// selects an entry of the cluster's journal, which records changes of users, retention rules, buckets and leases. With ask.Batch,
+// it selects a batch of entries.
 //
 // The pages may come from several nodes. The error is ErrCompacted if the revision is compacted meanwhile; start the backup again
 // in that case.
@@ -59,7 +60,7 @@ func (c *Client) backup(ctx context.Context, ask *kvpb.BackupRequest, pages chan
 	}
 }
 
-// The fields of kvpb.BackupPage that say how to continue.
+// The numbers of the fields of kvpb.BackupPage that the request for the next page needs.
 const (
 	backupRevisionField = 1
 	backupNextField     = 10

@@ -13,7 +13,7 @@ type Node interface {
 	nats.InProcessConnProvider
 	// Answer answers a request as if it had arrived over NATS. If the request is not for this node, such as a write while another
 	// node leads, Answer does nothing and fails at once with nats.ErrNoResponders. Otherwise it waits for the reply until ctx
-	// ends or it receives from timeout, which may be nil. The node may still read m long after Answer has returned.
+	// ends or the channel timeout fires. That channel may be nil. The node may still read m long after Answer has returned.
 	Answer(ctx context.Context, m *nats.Msg, timeout <-chan time.Time) (*nats.Msg, error)
 }
 

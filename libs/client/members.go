@@ -41,8 +41,8 @@ func (c *Client) AddMember(ctx context.Context, m *Member) (*kvpb.MembersRespons
 	})
 }
 
-// RemoveMember removes a member permanently: its node exits, and cannot rejoin with its data. A leader hands
-// over first.
+// RemoveMember removes a member permanently: its node exits, and cannot rejoin with its data. If the member is the leader, it
+// first transfers the leadership.
 func (c *Client) RemoveMember(ctx context.Context, m *Member) (*kvpb.MembersResponse, error) {
 	name, id := which(m)
 	return c.changeMembers(ctx, api.SubjectMemberRemove, &kvpb.MemberRemoveRequest{Name: name, Id: id},
@@ -66,8 +66,8 @@ func (c *Client) UpdateMember(ctx context.Context, m *Member) (*kvpb.MembersResp
 }
 
 // changeMembers requests a membership change. If the request times out, it cannot simply be repeated, because the repeat would
-// fail if the first request took effect. So changeMembers first reads the member list, and made reports whether the list shows
-// the change.
+// fail if the first request took effect. So changeMembers first reads the member list, and calls the function made to find out
+// whether the list already shows the change.
 func (c *Client) changeMembers(ctx context.Context, subject string, req proto.Message, made func([]*Member) bool) (*kvpb.MembersResponse, error) {
 	if _, bounded := ctx.Deadline(); !bounded {
 		var cancel context.CancelFunc
@@ -86,8 +86,8 @@ func (c *Client) changeMembers(ctx context.Context, subject string, req proto.Me
 		if !unanswered {
 			return nil, err
 		}
-		// This check also follows a refused repeat: the first request may have taken effect after the previous check, and so have
-		// caused the refusal.
+		// Check the member list even if a repeated request was refused. The first request may have taken effect after the
+		// previous check, and so have caused the refusal.
 		now, failed := c.Members(ctx)
 		switch {
 		case failed == nil && made(now.GetMembers()):

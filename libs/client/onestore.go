@@ -9,13 +9,13 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 )
 
-// OneStore returns a context that ties reads and watches to one store: the store that sends the first reply. A connection can
-// outlive a store that is set up again or restored, and the revisions of one store mean nothing in another. Once another store
-// answers, reads and watches with this context fail with ErrCompacted; start again with a new context. Writes are not refused.
+// OneStore returns a context that ties reads and watches to one store: the store that sends the first reply. This matters because
+// a connection stays usable when the store is set up anew or restored from a backup, but the revisions of the old store mean
+// nothing in the new one. Once another store answers, reads and watches with this context fail with ErrCompacted; start again
+// with a new context. Writes are not refused.
 //
-// Use it where one call continues from the revision of another, as in a Range and then a Watch.
-// List, ListAt, Snapshot, History, Watch and View do so by themselves. It has no effect with servers
-// of releases that do not send api.HeaderClusterUID.
+// Use OneStore where one call continues from the revision of another, as in a Range followed by a Watch. List, ListAt, Snapshot,
+// History, Watch and View use it by themselves. It has no effect with servers of releases that do not send api.HeaderClusterUID.
 func OneStore(ctx context.Context) context.Context {
 	if pinOf(ctx) != nil {
 		return ctx
@@ -35,7 +35,7 @@ func pinOf(ctx context.Context) *pin {
 	return p
 }
 
-// known returns the pinned UID, or "" if there is none yet.
+// known returns the UID of the store to which the calls are tied, or "" if there is none yet.
 func (p *pin) known() string {
 	if uid := p.uid.Load(); uid != nil {
 		return *uid
@@ -43,7 +43,7 @@ func (p *pin) known() string {
 	return ""
 }
 
-// learn keeps the first UID that a reply tells.
+// learn records the store's UID from a reply, unless a UID is already recorded.
 func (p *pin) learn(uid string) {
 	if p.uid.Load() == nil && uid != "" && uid != api.NoClusterUID {
 		p.uid.CompareAndSwap(nil, new(uid))
@@ -53,8 +53,8 @@ func (p *pin) learn(uid string) {
 // errNoUID is temporary: a server that lags catches up, and a new store soon gets a UID.
 var errNoUID = api.Errorf(api.KindUnavailable, "the server does not know the cluster's UID yet: try again")
 
-// check returns an error unless a message with this UID belongs to the pinned store. If no store is pinned yet, it pins this one.
-// p may be nil.
+// check returns an error unless uid, the cluster UID in a message, is that of the store to which the calls are tied (see
+// OneStore). If they are not tied to a store yet, it ties them to this one. p may be nil.
 func (p *pin) check(uid string) *api.Error {
 	if p == nil || uid == "" {
 		return nil
@@ -75,8 +75,8 @@ func (p *pin) check(uid string) *api.Error {
 
 func uidOf(h nats.Header) string { return h.Get(api.HeaderClusterUID) }
 
-// accepts reports whether a message with this UID belongs to the watch's store, and ends the
-// watch if it comes from another. The caller may hold the listener's lock.
+// accepts reports whether a message with this cluster UID belongs to the watch's store. It ends the watch if the message comes
+// from another store. The caller may hold the listener's lock.
 func (w *Watcher) accepts(uid string) bool {
 	e := w.pin.check(uid)
 	if e != nil && e != errNoUID {

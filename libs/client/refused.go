@@ -9,16 +9,18 @@ import (
 	"github.com/kvorum/kvorum/libs/client/watchstate"
 )
 
-// A user who may read a range is not always allowed to subscribe to the smallest subject that covers it, because that subject can
-// include keys that the user may not read. NATS reports the refusal asynchronously, as an error of the connection, and the topic
-// receives neither events nor tails. Its watches then poll: they ask for the history whenever a progress message shows that
-// anything in the store has changed, which is at most every 250 ms. The history request fails if the user may not read the range.
+// A user who may read a range is not always allowed to subscribe to the smallest subject that covers the range, because that
+// subject can include keys that the user may not read. NATS reports the refusal asynchronously, as an error of the connection,
+// and the subscriptions receive nothing. The affected watches then poll: they ask for the history whenever a progress message
+// shows that anything in the store has changed, which is at most every 250 ms. The history request fails if the user may not read
+// the range.
 //
-// A permission can be revoked while nothing is written. So the watches also ask after every refusedPollEvery progress messages.
+// A permission can be revoked while nothing is written. So polling watches also ask for the history after every refusedPollEvery
+// progress messages.
 const refusedPollEvery = 20
 
-// hearRefusals installs an error handler that passes refused subscriptions to the current listener. It must be called only once
-// per client: a connection has a single error handler, and each call wraps the previous handler.
+// hearRefusals installs a NATS error handler that tells the listener of the client's watches about refused subscriptions. It must
+// be called only once per client: a connection has a single error handler, and each call wraps the previous handler.
 func (c *Client) hearRefusals() {
 	before := c.nc.ErrorHandler()
 	c.nc.SetErrorHandler(func(nc *nats.Conn, sub *nats.Subscription, err error) {
@@ -36,7 +38,8 @@ func (c *Client) hearRefusals() {
 	})
 }
 
-// refused switches to polling the topics whose subject is quoted in the text of a NATS permissions error.
+// refused handles the text of a NATS permissions error. If the text quotes the subject of a subscription, the watches that use
+// that subscription switch to polling.
 func (l *listener) refused(text string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -48,8 +51,8 @@ func (l *listener) refused(text string) {
 	}
 }
 
-// refusedProgress returns the effect of a progress message on the watches of a topic whose subscription was
-// refused.
+// refusedProgress returns the function that applies a progress message to a watch whose subscription NATS has refused. The
+// function makes the watch poll: see refusedPollEvery.
 func (t *topic) refusedProgress(p watchstate.Progress) func(*watchstate.State) {
 	t.refusedPolls++
 	if t.refusedPolls%refusedPollEvery == 0 {
@@ -58,8 +61,8 @@ func (t *topic) refusedProgress(p watchstate.Progress) func(*watchstate.State) {
 	return func(s *watchstate.State) { s.Tail(watchstate.Tail{Epoch: p.Epoch, Through: p.Through}) }
 }
 
-// hears is called when a topic receives an event, and ends its polling. After a reconnect, a subscription that was refused before
-// may be allowed.
+// hears is called when t's subscription receives an event, and makes t's watches stop polling. After a reconnect, a subscription
+// that was refused before may be allowed.
 func (t *topic) hears() {
 	if t.refusedPolls > 0 {
 		t.refusedPolls = 0

@@ -10,7 +10,8 @@ import (
 	"github.com/kvorum/kvorum/libs/client/internal/transport"
 )
 
-// acrossLogin runs a step of a long wait, and repeats it while the client is about to log in again.
+// acrossLogin runs one step of a long wait, such as the wait for a lock. It repeats the step while it fails only because the
+// client is about to log in again.
 //
 // When authentication is enabled or a password changes, a node refuses a connection's requests just before
 // it closes the connection. The client then reconnects with its credentials. If that new login is refused,
@@ -24,7 +25,8 @@ func (c *Client) acrossLogin(ctx context.Context, step func() error) error {
 		if !ok || refusal.Kind != api.KindUnauthenticated || refusal == transport.ErrLoginEnded {
 			return err
 		}
-		// A step that has lasted this long was accepted at first, so its refusal has a new cause.
+		// If this step ran for longer than loginGrace, the node accepted the login at first. So this refusal has a new cause, and
+		// the grace period restarts.
 		if refusedSince.IsZero() || time.Since(began) > c.loginGrace() {
 			refusedSince = time.Now()
 		}

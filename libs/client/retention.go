@@ -14,9 +14,10 @@ type RetentionRule struct {
 	Prefix   string
 	Versions int64         // the versions to keep per key, including the current version and deletes
 	For      time.Duration // how long a version is kept after it was replaced; 0: no limit
-	Revision int64         // the store's revision when the prefix got a rule
+	Revision int64         // the store's revision when the prefix got a retention rule
 	Bucket   bool          // the rule is the history depth of a KeyValue bucket, and can be changed only through the bucket
-	// The replaced versions and deletes that the rule holds, and the size of their keys and values.
+	// Retained is the number of replaced versions and deletes that the rule keeps. RetainedBytes is the size of their keys and
+	// values.
 	Retained, RetainedBytes int64
 }
 
@@ -40,13 +41,13 @@ func (c *Client) Retain(ctx context.Context, prefix string, versions int64, maxA
 	return c.Call(ctx, api.SubjectRetentionSet, &kvpb.RetainRequest{Prefix: []byte(prefix), Versions: versions, ForMillis: maxAge.Milliseconds()}, new(kvpb.RetentionResponse))
 }
 
-// RemoveRetention removes the rule of a prefix, and the versions that only it keeps. The error
-// is ErrNotFound if there is none. It needs the role root.
+// RemoveRetention removes the retention rule of a prefix, and the versions that no other rule keeps. The error is ErrNotFound if
+// the prefix has no rule. It needs the role root.
 func (c *Client) RemoveRetention(ctx context.Context, prefix string) error {
 	return c.Call(ctx, api.SubjectRetentionSet, &kvpb.RetainRequest{Prefix: []byte(prefix)}, new(kvpb.RetentionResponse))
 }
 
-// RetentionRules lists the rules by prefix. It needs permission to read all keys.
+// RetentionRules lists the retention rules, ordered by prefix. It needs permission to read all keys.
 func (c *Client) RetentionRules(ctx context.Context) ([]RetentionRule, error) {
 	var resp kvpb.RetentionResponse
 	if err := c.Call(ctx, api.SubjectRetentionList, &kvpb.RetentionListRequest{}, &resp); err != nil {
@@ -71,8 +72,8 @@ type PurgeResult struct {
 	CompactTo int64
 }
 
-// Purge removes the retained versions of a span. Current values stay. A large purge takes
-// several steps: after an error, repeat it. It needs the role root.
+// Purge removes the old versions that retention rules keep for the keys of a span. Current values stay. A large purge takes
+// several requests, so call Purge again after an error. It needs the role root.
 func (c *Client) Purge(ctx context.Context, s Span) (*PurgeResult, error) {
 	if err := s.check(); err != nil {
 		return nil, err

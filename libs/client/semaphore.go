@@ -14,11 +14,11 @@ import (
 //     with Held; LockHeld does not apply.
 //   - A restore of the store ends the hold, and the wait for it, with ErrNotHeld.
 //
-// A session holds at most one slot of a name. A Semaphore and a Mutex of the same name do not exclude
-// each other. Each contender applies its own limit, so the largest one bounds the holders.
+// A session holds at most one slot of a semaphore. A Semaphore and a Mutex of the same name do not exclude each other. Each
+// contender applies the limit that it was created with, so the largest limit bounds the number of holders.
 //
-// A waiter receives every change of the queue. Without a watch fan-out, it notices a free slot only
-// after some seconds.
+// A waiting contender watches every change of the semaphore's queue. If no watch fan-out (kvorum-watch) is running, it notices a
+// free slot only after some seconds.
 type Semaphore struct {
 	seat
 	limit  int
@@ -40,7 +40,8 @@ func NewSemaphore(s *Session, name string, limit int, opts ...SemaphoreOption) *
 	return m
 }
 
-// Lock waits for a slot, as Mutex.Lock does for the lock, and returns the create revision of Key.
+// Lock waits for a slot of the semaphore, as Mutex.Lock waits for the lock. It returns the create revision of the key that the
+// method Key names.
 func (m *Semaphore) Lock(ctx context.Context) (fence int64, err error) {
 	if err := m.check(); err != nil {
 		return 0, err
@@ -76,7 +77,7 @@ func (m *Semaphore) Unlock(ctx context.Context) error { return m.giveUp(ctx) }
 func (m *Semaphore) Held() Compare {
 	fence := m.Fence()
 	if fence == 0 {
-		fence = -1 // 0 would mean that the key does not exist
+		fence = -1 // not 0, which would be true if the key does not exist
 	}
 	return CreateRevision(m.Key()).Equal(fence)
 }

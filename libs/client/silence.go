@@ -22,11 +22,11 @@ type silence struct {
 	report func(error)
 }
 
-// silenceChecks is how many times the listener is checked within silence.after.
+// silenceChecks is how many times within silence.after the client checks whether its watches have received messages.
 const silenceChecks = 10
 
-// watch reports silences until the listener stops. It counts checks instead of measuring time, so that the time for which the
-// process was suspended does not count as silence.
+// watch reports when messages from the watch fan-out stop and resume, until the listener stops. It counts checks instead of
+// measuring time, so that the time for which the process was suspended does not count as silence.
 func (s *silence) watch(l *listener) {
 	check := time.NewTicker(max(s.after/silenceChecks, time.Millisecond))
 	defer check.Stop()
@@ -62,7 +62,7 @@ type silenceDetector struct {
 	reported bool   // the silence has been reported
 }
 
-// check reports whether silence has begun or ended.
+// check takes the current count of received messages, and reports whether a period of silence has just begun or ended.
 func (q *silenceDetector) check(heard uint64) bool {
 	if heard != q.heard {
 		q.heard, q.checks = heard, 0

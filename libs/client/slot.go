@@ -8,15 +8,15 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 )
 
-// slotRecheck is how long a waiter for a semaphore's slot, or its holder, relies on its watch before it reads the store again. A
-// watch delivers nothing while no fan-out is running.
+// slotRecheck is how long a semaphore's waiter or holder relies on its watch before it reads the store again. It must read again
+// because a watch delivers nothing while no watch fan-out is running.
 const slotRecheck = 20 * time.Second
 
 // shortestSlotRecheck is the lower bound of recheckAfter, for a waiter whose deadline is near.
 const shortestSlotRecheck = 250 * time.Millisecond
 
-// recheckAfter returns how long a waiter relies on its watch. That is at most half of the time that it has
-// left, so that it does not time out long after a slot has become free.
+// recheckAfter returns how long a semaphore's waiter relies on its watch before it reads the store again. That is at most half of
+// the time until ctx's deadline, so that the waiter does not time out long after a slot has become free.
 func recheckAfter(ctx context.Context) time.Duration {
 	if deadline, ok := ctx.Deadline(); ok {
 		return min(slotRecheck, max(time.Until(deadline)/2, shortestSlotRecheck))
@@ -24,16 +24,16 @@ func recheckAfter(ctx context.Context) time.Duration {
 	return slotRecheck
 }
 
-// slot is the additional state of a place that is in a semaphore's queue and not in a lock's. The place holds a slot once fewer
-// than limit contenders have a lower create revision. Within one store that number can only fall, so a stale count may delay a
-// waiter, but never admits too many holders.
+// slot is the additional state that a contender (see place) needs in a semaphore's queue, but not in a lock's queue. The
+// contender holds one of the semaphore's slots once fewer than limit contenders have a lower create revision. Within one store,
+// the number of those contenders can only fall. So a stale count may delay a waiter, but never admits too many holders.
 type slot struct {
 	limit     int
-	store     pin     // the store in which the place was taken
+	store     pin     // the store in which the contender joined the queue: see OneStore
 	unchanged Compare // for TryLock: true if nobody has joined the queue since a slot was seen to be free
 }
 
-// full reports whether a queue has limit contenders that were created before a revision.
+// full reports whether a semaphore's queue has at least s.limit contenders whose keys were created before the given revision.
 func (s *slot) full(queue *Snapshot, name string, before int64) bool {
 	ahead := 0
 	for kv := range queue.List("") {
@@ -46,7 +46,7 @@ func (s *slot) full(queue *Snapshot, name string, before int64) bool {
 	return false
 }
 
-// awaitSlot joins the queue, and waits until the place holds a slot.
+// awaitSlot joins the semaphore's queue, and waits until this contender holds a slot.
 func (p *place) awaitSlot(ctx context.Context) error {
 	ctx = p.slot.store.in(ctx)
 	for pause, free := newBackoff(), false; ; {
@@ -79,10 +79,11 @@ func (p *place) awaitSlot(ctx context.Context) error {
 	}
 }
 
-// join puts the place into the queue without waiting, and reports whether it already holds a slot.
+// join adds this contender to the semaphore's queue without waiting, and reports whether it already holds a slot.
 func (p *place) join(ctx context.Context) (free bool, err error) {
 	resp, err := p.campaign(ctx, 0)
-	if api.KindOf(err) == api.KindAlreadyHeld { // an earlier attempt took the place, and the store has forgotten its message id
+	// An earlier attempt has joined the queue, and the store has forgotten that attempt's message id.
+	if api.KindOf(err) == api.KindAlreadyHeld {
 		p.fence = modRevision(err)
 		return false, nil
 	}
@@ -90,7 +91,8 @@ func (p *place) join(ctx context.Context) (free bool, err error) {
 	return err == nil && resp.GetAhead() < int64(p.slot.limit), err
 }
 
-// follow waits up to slotRecheck for a free slot. It also returns if the place's key is gone.
+// follow watches the semaphore's queue for up to slotRecheck, until a slot is free. It also returns if this contender's key is
+// gone.
 func (p *place) follow(ctx context.Context) (free bool, err error) {
 	view, err := p.s.client.View(ctx, Prefix(p.name+"/"))
 	if api.KindOf(err) == api.KindCompacted { // the revision was compacted between two pages of the snapshot
@@ -115,7 +117,7 @@ func (p *place) follow(ctx context.Context) (free bool, err error) {
 	return false, err
 }
 
-// confirm fails with not_held unless the place's key exists in the store in which it was taken.
+// confirm fails with not_held unless this contender's key still exists, in the same store in which it was created.
 func (p *place) confirm(ctx context.Context) error {
 	now, err := p.s.client.Range(p.slot.store.in(ctx), Key(contender(p.name, p.s.lease)), KeysOnly())
 	switch {

@@ -69,9 +69,9 @@ func (s *Snapshot) List(prefix string) iter.Seq[KeyValue] {
 	}
 }
 
-// Changes iterates in key order over the events that turn an earlier snapshot into s. There is one event for each key that
-// differs; its Prev is set if the key existed, and its Position is not set. Between snapshots of one View, the cost depends on
-// the number of changes, unless the view had to read its span again.
+// Changes iterates in key order over the events that turn the earlier snapshot since into s. There is one event for each key that
+// differs. An event's Prev is set if the key existed, and its Position is not set. Between snapshots of one View, the cost
+// depends on the number of changes, unless the view had to read all its keys again.
 func (s *Snapshot) Changes(since *Snapshot) iter.Seq[Event] {
 	return func(yield func(Event) bool) {
 		for from, to := range treap.Diff(since.keys, s.keys) {
@@ -101,7 +101,7 @@ func (s *Snapshot) apply(r Revision) *Snapshot {
 		var kv *KeyValue
 		if !e.Delete {
 			kv = new(e.KV)
-			kv.Value = bytes.Clone(kv.Value) // do not retain the message that it came in
+			kv.Value = bytes.Clone(kv.Value) // copied, so that the snapshot does not keep the whole NATS message in memory
 		}
 		next.keys = next.keys.Set(e.KV.Key, kv)
 	}

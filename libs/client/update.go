@@ -39,7 +39,8 @@ func (c *Client) Update(ctx context.Context, key string, fn func(value []byte, e
 		if err != nil {
 			return nil, err
 		}
-		// Put repeats the write with one message id. Only a failed comparison proves that it had no effect.
+		// Put retries the write with the same message id. Among its errors, only a failed comparison proves that the write had no
+		// effect.
 		_, err = c.Put(ctx, key, value, func(put *writeOptions) {
 			*put = o
 			put.ifRevision, put.keepLease = &old.ModRevision, o.keepLease && exists

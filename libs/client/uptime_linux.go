@@ -12,7 +12,8 @@ func uptime() time.Duration {
 	const bootTime = 7
 	var t syscall.Timespec
 	if _, _, e := syscall.RawSyscall(syscall.SYS_CLOCK_GETTIME, bootTime, uintptr(unsafe.Pointer(&t)), 0); e != 0 {
-		return awake() // a sandbox that refuses the system call always does, so the two clocks are not mixed
+		// A sandbox that refuses this system call refuses it every time, so the results of the two clocks are never mixed.
+		return awake()
 	}
 	return time.Duration(t.Nano())
 }

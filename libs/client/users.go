@@ -91,7 +91,7 @@ func DisableUsers() *AuthChange {
 // ChangeUsers applies changes of users and roles, in order and atomically. The nodes that the response lists in Behind have not
 // confirmed the changes in time. They may still serve events and serializable reads with the old permissions.
 //
-// A change that closes the connections of this client's own user also closes this client's connection, often before the reply
+// If a change closes the connections of this client's own user, it also closes this client's connection, often before the reply
 // arrives. The client then reconnects and repeats the request. If the change sets a new password for that user, reconnecting
 // requires a nats.UserInfoHandler that returns the new password. If the client can no longer log in, the error is
 // ErrUnauthenticated, or ErrTimeout if the change may have taken effect.

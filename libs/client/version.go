@@ -15,8 +15,9 @@ const (
 	versionTimeout = time.Second
 )
 
-// orTooOld returns err, or an unavailable error that says to upgrade if the cluster version is below sharingVersion. An old node
-// refuses the request's subject or fields, and an old leader does not subscribe to the subject, which looks like no_leader.
+// orTooOld returns err, unless err is due to a cluster version below sharingVersion. In that case it returns an unavailable error
+// that says to upgrade. An old cluster shows in two ways: an old node refuses the request's subject or fields, and an old leader
+// does not subscribe to the subject, which looks like no_leader.
 func (c *Client) orTooOld(ctx context.Context, err error, what string) error {
 	if err == nil {
 		return nil

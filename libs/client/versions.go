@@ -95,9 +95,9 @@ func (c *Client) GetAt(ctx context.Context, key string, at Moment) (KeyValue, er
 	return KeyValue{}, api.Errorf(api.KindNotFound, "the key %q did not exist at that point", key)
 }
 
-// ListAt is List as of a moment. Before the compacted revision it reads retained versions,
-// and fails with ErrCompacted unless they are complete for the span. Of the options, only
-// Limit and KeysOnly apply.
+// ListAt is like List, but reads the keys as of an earlier revision or time. Before the compacted revision, it reads the versions
+// that retention rules have kept, and fails with ErrCompacted unless those are complete for the span. Of the options, only Limit
+// and KeysOnly apply.
 func (c *Client) ListAt(ctx context.Context, s Span, at Moment, opts ...ReadOption) iter.Seq2[KeyValue, error] {
 	return func(yield func(KeyValue, error) bool) {
 		ctx := OneStore(ctx)
@@ -138,7 +138,7 @@ func (c *Client) ListAt(ctx context.Context, s Span, at Moment, opts ...ReadOpti
 	}
 }
 
-// rangeAt reads a page. It uses kv.range where that suffices, which older nodes answer too.
+// rangeAt reads one page for ListAt. It uses a kv.range request where that suffices, because older nodes answer kv.range too.
 func (c *Client) rangeAt(ctx context.Context, req *kvpb.RangeAtRequest) (*kvpb.RangeAtResponse, error) {
 	var compacted error
 	if req.TimeNanos == 0 {

@@ -12,10 +12,10 @@ var errViewClosed = api.Errorf(api.KindUnavailable, "the view was closed")
 // View is a local copy of a span that follows the store. It is always at one whole revision:
 // a transaction is visible entirely or not at all. Like any cache, it may be behind.
 //
-// It reads the span again when it cannot continue from its revision: after a compaction, a
-// restore, a new connection, or when another store answers. Only then can the revision
-// decrease. During an outage it keeps its last snapshot. It ends with its context, with Close,
-// with its Client, or with an error that retrying cannot fix, such as ErrPermissionDenied.
+// A View reads all keys of its span again when it cannot continue from its revision: after a compaction, a restore or a
+// reconnect, or when another store answers. Only then can its revision decrease. During an outage, it keeps its last snapshot. A
+// View ends with its context, with Close, with its Client, or with an error that retrying cannot fix, such as
+// ErrPermissionDenied.
 type View struct {
 	c      *Client
 	span   Span
@@ -25,7 +25,7 @@ type View struct {
 
 	// Owned by the goroutine of run.
 	connection uint64 // the connection's count of reconnects before the last read of the span
-	store      *pin   // the store that answered that read
+	store      *pin   // the store that answered the last read of the span
 	failing    bool
 
 	mu      sync.Mutex
@@ -67,9 +67,9 @@ func (v *View) Snapshot() *Snapshot {
 	return v.current
 }
 
-// Next waits until the view's newest snapshot is a different one from seen, and returns it. Its revision can be lower than that
-// of seen: see View. A slow caller skips revisions; use Watch to get each of them. After the span was read again, the new
-// snapshot may have the same keys. Once the view has ended, Next returns the reason.
+// Next waits until the view has a snapshot other than seen, and returns the newest snapshot. That snapshot's revision can be
+// lower than the revision of seen: see View. After the view has read its span again, the new snapshot may have the same keys as
+// seen. A slow caller skips revisions; use Watch to get each of them. Once the view has ended, Next returns the reason.
 func (v *View) Next(ctx context.Context, seen *Snapshot) (*Snapshot, error) {
 	for {
 		v.mu.Lock()
@@ -88,7 +88,7 @@ func (v *View) Next(ctx context.Context, seen *Snapshot) (*Snapshot, error) {
 	}
 }
 
-// Close ends the view and waits for that.
+// Close ends the view, and waits until it has stopped.
 func (v *View) Close() {
 	v.cancel(errViewClosed)
 	<-v.done

@@ -13,16 +13,16 @@ import (
 )
 
 const (
-	// viewTick is the interval at which an idle view notices a new connection.
+	// viewTick is the interval at which an idle view checks whether the client has reconnected.
 	viewTick = 500 * time.Millisecond
-	// viewProbeTicks is the number of ticks between two comparisons with the store.
+	// viewProbeTicks is the number of viewTick intervals between two comparisons of a view with the store.
 	viewProbeTicks = 10
 )
 
-// errViewStale means that the watch cannot be trusted to continue the snapshot.
+// errViewStale means that a view's watch cannot be trusted to keep the view's snapshot up to date.
 var errViewStale = errors.New("the view must be read again")
 
-// run alternates between following the span and reading it again, until the view ends.
+// run alternates between applying the changes from a watch and reading the whole span again, until the view ends.
 func (v *View) run(ctx context.Context) error {
 	pause := newBackoff()
 	var failedAt time.Time // when the view last stopped following
@@ -36,7 +36,8 @@ func (v *View) run(ctx context.Context) error {
 		case v.c.conn.Over():
 			return errConnectionClosed
 		case err == errViewStale, kind == api.KindCompacted, kind == api.KindFutureRevision:
-		case kind.Retryable(), errors.Is(err, ErrUnauthenticated) && time.Since(failedAt) < v.c.loginGrace()-DefaultTimeout: // the failed call has waited too
+		// Subtract DefaultTimeout from the grace period, because the call that failed has already waited.
+		case kind.Retryable(), errors.Is(err, ErrUnauthenticated) && time.Since(failedAt) < v.c.loginGrace()-DefaultTimeout:
 			v.failing = true
 			v.report(err)
 		default:
@@ -60,7 +61,7 @@ func (v *View) read(ctx context.Context) error {
 
 func (v *View) reconnected() bool { return v.c.nc.Stats().Reconnects != v.connection }
 
-// follow applies revisions until there is an error.
+// follow watches the view's span and applies each revision to the snapshot, until there is an error.
 func (v *View) follow(ctx context.Context) error {
 	var prober sync.WaitGroup
 	defer prober.Wait()
@@ -91,8 +92,8 @@ func (v *View) follow(ctx context.Context) error {
 }
 
 // probe regularly compares the view's revision and number of keys with the store's. It returns when the store is unreachable or
-// contradicts the view, or the client has reconnected. A watch alone does not notice an unreachable store, nor a replaced store
-// whose servers send no UID.
+// contradicts the view, or when the client has reconnected. A watch alone would not notice an unreachable store, nor a replaced
+// store whose servers send no cluster UID.
 func (v *View) probe(ctx context.Context) error {
 	var newest int64
 	var differed *Snapshot // the snapshot whose number of keys differed from the store's at the last probe
@@ -115,7 +116,7 @@ func (v *View) probe(ctx context.Context) error {
 			return errViewStale
 		case r.Count == int64(s.Len()):
 			differed = nil
-		case differed == s: // the watch has had a whole interval to deliver the difference
+		case differed == s: // the counts still differ, although the watch has had a whole interval to catch up
 			return errViewStale
 		default:
 			differed = s

@@ -21,13 +21,13 @@ const (
 	historyRequestsMax = 16
 	// syncBytes bounds the keys in one kv.sync request, well below NATS's default max_payload.
 	syncBytes = 256 << 10
-	// syncRetry is how long kv.sync is avoided once it has turned out not to work. After a timeout of kv.sync, or syncSuspect
-	// consecutive failures, the client tests whether kv.history works instead.
+	// syncRetry is how long the client avoids kv.sync requests once they have turned out not to work. After a timeout of kv.sync,
+	// or after syncSuspect consecutive failures, the client tests whether kv.history works instead.
 	syncRetry   = 30 * time.Second
 	syncSuspect = 3
-	// syncStrikes applies if kv.sync has worked before. It is how often kv.history must succeed between two failures of kv.sync
-	// before kv.sync is avoided. With a lower number, a fan-out that comes and goes would be mistaken for a server that denies
-	// kv.sync.
+	// syncStrikes applies if kv.sync has worked before. The client then stops using kv.sync only after it has seen, this many
+	// times, that kv.history succeeds between two failures of kv.sync. With a lower number, a watch fan-out that is
+	// intermittently down would be mistaken for a NATS server that denies kv.sync.
 	syncStrikes = 4
 )
 
@@ -41,28 +41,28 @@ type catchUp struct {
 	queue        []*catchUpQuery // the queries that wait for a kv.history request
 	workers      int
 	syncFailures int  // consecutive failures of kv.sync
-	historyWorks bool // kv.history has been answered since the last of those failures
-	strikes      int  // how often kv.history was answered between two of those failures
+	historyWorks bool // kv.history has been answered since the last failure of kv.sync
+	strikes      int  // how often kv.history was answered between two failures of kv.sync
 	syncWorked   bool
 	noSyncUntil  time.Time // see syncRetry
 	refusedSince time.Time // since when the servers have refused the login; zero after a reply
 }
 
-// catchUpQuery is a range and a position, with the watches that ask about them.
+// catchUpQuery asks for the events of a key range after a position. asked lists the watches that wait for the answer.
 type catchUpQuery struct {
 	span  Span
 	since api.Position
 	asked []asked
 }
 
-// watchPosition is a range and a position. Watches that have the same watchPosition share one query.
+// watchPosition is a key range and a position in its history. Watches that have the same watchPosition share one query.
 type watchPosition struct {
 	key, end string
 	since    api.Position
 }
 
-// ask sends the questions of the watches that are due. It returns once each question is answered, has failed, or is queued for
-// kv.history.
+// ask requests the missed events for the watches in due. It returns once each watch's query is answered, has failed, or is queued
+// for a kv.history request.
 func (u *catchUp) ask(due []entry) {
 	var list []*catchUpQuery
 	index := map[watchPosition]*catchUpQuery{}
@@ -83,8 +83,9 @@ func (u *catchUp) ask(due []entry) {
 		}
 		index[id].asked = append(index[id].asked, a)
 	}
-	// A single range that is new or known to be behind probably needs kv.history anyway, so it skips kv.sync. But if kv.history
-	// requests are queueing, kv.sync is better: the ranges that become due meanwhile share the next request.
+	// A single range whose watch is new or known to be behind probably needs kv.history anyway, so skip kv.sync. But if
+	// kv.history requests are already queued, kv.sync is better, because the ranges that become due meanwhile share the next
+	// kv.sync request.
 	if len(list) == 1 && !list[0].asked[0].herd && !u.saturated() {
 		u.separately(list...)
 		return
@@ -114,7 +115,7 @@ func (u *catchUp) together(list []*catchUpQuery) (rest []*catchUpQuery) {
 		return list
 	}
 	list, rest = list[:len(req.Ranges)], list[len(req.Ranges):]
-	if err != nil { // each watch gets its own error, if any
+	if err != nil { // ask separately, so that each watch gets its own error, if any
 		u.separately(list...)
 		return rest
 	}
@@ -128,7 +129,7 @@ func (u *catchUp) together(list []*catchUpQuery) (rest []*catchUpQuery) {
 	return rest
 }
 
-// syncRanges returns as many of n ranges as fit in one request, at least one.
+// syncRanges returns the ranges for one kv.sync request: as many of the n ranges as fit, but at least one.
 func (c *Client) syncRanges(n int, at func(i int) (Span, api.Position)) (ranges []*kvpb.SyncRange) {
 	const rangeOverhead = 32
 	room := min(syncBytes, int(c.nc.MaxPayload())/2)
@@ -143,7 +144,7 @@ func (c *Client) syncRanges(n int, at func(i int) (Span, api.Position)) (ranges 
 	return ranges
 }
 
-// saturated reports whether another kv.history would have to wait.
+// saturated reports whether another kv.history request would have to wait, because historyRequestsMax are in flight.
 func (u *catchUp) saturated() bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -156,8 +157,9 @@ func (u *catchUp) syncs() bool {
 	return time.Now().After(u.noSyncUntil)
 }
 
-// synced records the outcome of a kv.sync request, and reports whether to test kv.history. Older fan-outs refuse kv.sync. A NATS
-// server on the way may also deny the subject, which looks like an outage, except that kv.history is still answered.
+// synced records the outcome of a kv.sync request, and reports whether to test if kv.history works instead. kv.sync can fail for
+// two reasons other than an outage. Older watch fan-outs refuse it. A NATS server on the way may also deny its subject, which
+// looks like an outage, except that kv.history is still answered.
 func (u *catchUp) synced(err error) (suspect bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -178,7 +180,7 @@ func (u *catchUp) synced(err error) (suspect bool) {
 	return false
 }
 
-// separately queues questions for kv.history.
+// separately queues queries, each of which is then sent as a kv.history request of its own.
 func (u *catchUp) separately(list ...*catchUpQuery) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -189,8 +191,8 @@ func (u *catchUp) separately(list ...*catchUpQuery) {
 	}
 }
 
-// work sends queued queries until the queue is empty. After a retryable failure, which the other queries would meet too, it fails
-// them without sending them, so that their watches back off.
+// work sends queued queries until the queue is empty. If a query fails with a retryable error, the other queued queries would
+// fail too. So work fails them without sending them, which makes their watches back off.
 func (u *catchUp) work() {
 	for q := u.next(); q != nil; q = u.next() {
 		err := u.history(q)
@@ -234,8 +236,9 @@ func (u *catchUp) history(q *catchUpQuery) error {
 	return err
 }
 
-// passCompaction moves watches past a compaction if the fan-out remembers that their span has not changed since their position.
-// Otherwise the watches keep their position, and end with ErrCompacted.
+// passCompaction is called when the position of a query's watches has been compacted. It advances the watches past the compaction
+// if the watch fan-out remembers that their span has not changed since that position. Otherwise the watches keep their position,
+// and end with ErrCompacted.
 func (u *catchUp) passCompaction(ctx context.Context, q *catchUpQuery) {
 	if len(q.asked) == 1 && q.unchecked() {
 		return
@@ -255,7 +258,8 @@ func (u *catchUp) passCompaction(ctx context.Context, q *catchUpQuery) {
 // back off and ask again.
 func (u *catchUp) request(ctx context.Context, subject string, req, resp proto.Message, q *catchUpQuery) (uid string, err error) {
 	attempts := 1
-	if q.asked[0].failed { // the fan-out may be slow, and the first attempt stays open during the second
+	// The previous request failed, so the fan-out may be slow. Allow two attempts: the first stays open during the second.
+	if q.asked[0].failed {
 		attempts = 2
 	}
 	uid, err = u.c.tryPage(ctx, subject, req, resp, attempts)

@@ -17,33 +17,33 @@ import (
 )
 
 const (
-	// The interval between two rounds of confirmation doubles from confirmSoon to confirmEvery. It returns to confirmSoon when a
-	// round finds a missed event.
+	// The confirmer checks for missed events in rounds. The interval between two rounds doubles from confirmSoon to confirmEvery.
+	// It returns to confirmSoon when a round finds a missed event.
 	confirmSoon  = 500 * time.Millisecond
 	confirmEvery = 5 * time.Second
-	// When kv.sync fails, fallbackRanges ranges are confirmed with kv.history requests, fallbackPause apart, before kv.sync is
-	// tried again.
+	// When kv.sync fails, the confirmer checks up to fallbackRanges key ranges with kv.history requests before it tries kv.sync
+	// again. It pauses for fallbackPause after each of those requests.
 	fallbackRanges = 16
 	fallbackPause  = 100 * time.Millisecond
 )
 
-// confirmer asks the fan-out whether the quiet watches of a client have missed events.
-// NATS does not always report that a subscription is not in effect, so silence proves
-// nothing (docs/internals/decisions/0031-quiet-watches-are-confirmed.md).
+// confirmer asks the watch fan-out whether the watches of a client that receive no events have missed any. That is necessary
+// because NATS does not always report that a subscription is not in effect
+// (docs/internals/decisions/0031-quiet-watches-are-confirmed.md).
 type confirmer struct {
 	c      *Client
 	l      *listener
 	missed bool // the current round has found a missed event
 }
 
-// quietRange is a range and a position, with the watches that have both in common.
+// quietRange is a key range and a position to be checked for missed events, with the watches that have that range and position.
 type quietRange struct {
 	span    Span
 	since   api.Position
 	watches []*Watcher
 }
 
-// run performs rounds of confirmation until the listener stops.
+// run periodically checks the watches for missed events, until the listener stops.
 func (f *confirmer) run() {
 	var heard uint64
 	intervals := wait.Backoff{First: confirmSoon, Max: confirmEvery}
@@ -57,11 +57,11 @@ func (f *confirmer) run() {
 	}
 }
 
-// round confirms each watch that needs it. silent means that no progress message has arrived since the last round. A failure ends
-// the round, and the next round takes the watches in another order.
+// round checks each watch that may have missed events unnoticed. silent means that no progress message has arrived since the last
+// round. A failed request ends the round, and the next round takes the watches in another order.
 func (f *confirmer) round(silent bool) {
 	f.missed = false
-	if silent { // without progress messages, nothing else removes ended watches from the list
+	if silent { // without progress messages, nothing else removes ended watches from progressWaiters
 		relist(f.l.progressWaiters.take())
 	}
 	list := f.l.unconfirmed(silent)
@@ -75,13 +75,14 @@ func (f *confirmer) round(silent bool) {
 		}
 		list = list[n:]
 	}
-	// Past the subscription limit, silence need not be an outage: progress may be refused too.
+	// If the connection has exceeded its NATS subscription limit, missing progress messages need not mean an outage: the
+	// subscription for them may have been refused too.
 	if f.l.replies.lost(silent && !errors.Is(f.l.nc.LastError(), nats.ErrMaxSubscriptionsExceeded)) {
 		f.l.endUnanswered(list)
 	}
 }
 
-// bySync confirms the first n ranges with one request.
+// bySync checks as many ranges of the list as fit in one kv.sync request for missed events. It returns their number.
 func (f *confirmer) bySync(list []*quietRange) (n int, err error) {
 	req := kvpb.SyncRequest{Ranges: f.c.syncRanges(len(list), func(i int) (Span, api.Position) { return list[i].span, list[i].since })}
 	n = len(req.Ranges)
@@ -98,8 +99,9 @@ func (f *confirmer) bySync(list []*quietRange) (n int, err error) {
 	return n, nil
 }
 
-// byHistory confirms the first n ranges with a request each. Older fan-outs do not know
-// kv.sync with ranges, and a NATS server on the way may deny the subject.
+// byHistory checks the first ranges of the list for missed events, with one kv.history request each, and returns their number. It
+// is the fallback for bySync: older watch fan-outs do not support kv.sync with ranges, and a NATS server on the way may deny that
+// subject.
 func (f *confirmer) byHistory(list []*quietRange) (n int, err error) {
 	n = min(len(list), fallbackRanges)
 	for _, r := range list[:n] {
@@ -112,7 +114,7 @@ func (f *confirmer) byHistory(list []*quietRange) (n int, err error) {
 			f.apply(r, uid, position.From(page.Through), len(page.Events) > 0 || page.More)
 		case api.KindOf(err).Retryable():
 			return 0, err
-		default: // the watches ask for themselves, and handle the error
+		default: // let each watch request its own history, and handle the error
 			for _, w := range r.watches {
 				w.step((*watchstate.State).Interrupted)
 			}
@@ -135,12 +137,12 @@ func (f *confirmer) apply(r *quietRange, uid string, through api.Position, chang
 	}
 }
 
-// request makes a single attempt: the next round is the retry.
+// request makes a single attempt. If that fails, the confirmer's next round serves as the retry.
 func (f *confirmer) request(subject string, req, resp proto.Message) (uid string, err error) {
 	return f.c.tryPage(f.l.running, subject, req, resp, 1)
 }
 
-// unconfirmed lists the ranges that need a confirmation.
+// unconfirmed lists the key ranges of the watches that must be checked for missed events: see watchstate.State.Unconfirmed.
 func (l *listener) unconfirmed(silent bool) (list []*quietRange) {
 	l.mu.Lock()
 	last := l.last

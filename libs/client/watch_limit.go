@@ -14,19 +14,19 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// watchLimit keeps a client within its user's limit of watches. A node cannot refuse a
-// subscription: it closes the connection of a client that has too many. So the client asks how many
-// the user has, before it subscribes and after a reconnect.
+// watchLimit keeps a client within its user's limit of watches. A node cannot refuse a single subscription; it closes the
+// connection of a client that has too many. So the client asks the node how many watches the user has, before it subscribes and
+// after a reconnect.
 type watchLimit struct {
 	mu        sync.Mutex
 	link      context.Context // the connection to which the following fields apply; nil for none
 	unlimited bool
 	room      int64     // how many more subscriptions the user may have
-	until     time.Time // when room must be requested again
+	until     time.Time // when the value of room expires, and must be requested again
 }
 
-// watchStatus asks once for the user's limits and watches. It returns nil without an answer, and the
-// node alone then enforces the limit.
+// watchStatus asks once for the user's limits and current number of watches. It returns nil if it gets no answer; the node alone
+// then enforces the limit.
 func (c *Client) watchStatus(ctx context.Context) *kvpb.AuthStatusResponse {
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
@@ -73,7 +73,8 @@ func (c *Client) subscribed(subject string) bool {
 	return l.topics[subject] != nil && !l.topics[subject].tailOnly
 }
 
-// shedWatches waits until the client has reconnected, and then ends the newest watches if the user has more than its limit.
+// shedWatches waits until the client has reconnected. If the user then has more watches than its limit allows, it ends the
+// client's newest watches.
 func (c *Client) shedWatches(l *listener, link context.Context) {
 	if !c.nc.AuthRequired() {
 		return

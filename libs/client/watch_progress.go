@@ -10,7 +10,7 @@ import (
 	"github.com/kvorum/kvorum/libs/client/watchstate"
 )
 
-// aliveFor is how long the fan-out counts as running after a progress message or a reply.
+// aliveFor is how long the watch fan-out counts as running after it has sent a progress message or a reply.
 const aliveFor = time.Second
 
 // progressWaiters lists the watches that need the next progress message: see watchstate.State.Steady.
@@ -36,8 +36,9 @@ func (u *progressWaiters) take() (watches []*Watcher) {
 	return watches
 }
 
-// receiveProgress passes a progress message to the watches. As long as no message was lost or refused, only the watches in
-// progressWaiters get it, so the cost does not depend on the total number of watches. l.mu must be held.
+// receiveProgress passes a progress message (the watch fan-out's heartbeat) to the watches. As long as no message was lost and no
+// subscription was refused, only the watches in progressWaiters get it, so the cost does not depend on the total number of
+// watches. l.mu must be held.
 func (l *listener) receiveProgress(m *nats.Msg) {
 	l.heard.Add(1)
 	l.markAlive()
@@ -87,7 +88,8 @@ func (l *listener) receiveProgress(m *nats.Msg) {
 	relist(waiting)
 }
 
-// relist puts watches that were taken from progressWaiters back into that list, unless they are steady by now or have ended.
+// relist puts watches that were taken from progressWaiters back into that list, unless they have ended or no longer need the next
+// progress message.
 func relist(watches []*Watcher) {
 	for _, w := range watches {
 		w.step(func(*watchstate.State) { w.awaitsProgress = false })

@@ -6,8 +6,9 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 )
 
-// Replies count as lost after unansweredRounds rounds of confirmation in which requests failed and none was answered. That takes
-// two to five minutes. The count restarts after successRounds rounds without a failure.
+// These constants count the confirmer's rounds, its periodic checks for missed events. Replies count as lost after
+// unansweredRounds rounds in which requests failed and none was answered, which takes two to five minutes. The count restarts
+// after successRounds rounds without a failure.
 const (
 	unansweredRounds = 30
 	successRounds    = 4
@@ -16,14 +17,14 @@ const (
 var errNoReplies = api.Errorf(api.KindUnavailable, "the watch fan-out has not answered for minutes, so changes may be missing: "+
 	"check the permissions and subscription limits of the NATS servers on the way")
 
-// replyMonitor detects that progress arrives while the requests of watches get no replies,
-// for example because the subscription of the inbox is not in effect. Unlike an outage of
-// the fan-out, that does not end by itself.
+// replyMonitor detects that progress messages arrive, but the requests of watches get no replies. That happens, for example, if
+// the subscription of the reply inbox is not in effect. Unlike an outage of the watch fan-out, this condition does not end by
+// itself.
 type replyMonitor struct {
 	mu        sync.Mutex
-	failed    bool // the last request in this round failed
-	rounds    int  // rounds with a failure since the last reply
-	successes int  // rounds since the last failure
+	failed    bool // the last request in the confirmer's current round failed
+	rounds    int  // the confirmer's rounds with a failed request since the last reply
+	successes int  // the confirmer's rounds since the last failed request
 }
 
 // record notes the outcome of a watch's request to the fan-out.
@@ -37,8 +38,8 @@ func (m *replyMonitor) record(err error) {
 	}
 }
 
-// lost ends a round of confirmation, and reports whether replies count as lost. silent means that no progress message has arrived
-// in the round, which indicates an ordinary outage.
+// lost is called at the end of each of the confirmer's rounds, and reports whether replies count as lost. silent means that no
+// progress message has arrived in the round, which indicates an ordinary outage.
 func (m *replyMonitor) lost(silent bool) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -52,8 +53,8 @@ func (m *replyMonitor) lost(silent bool) bool {
 	return m.rounds >= unansweredRounds
 }
 
-// endUnanswered ends the watches that could not be confirmed, and those whose own request
-// has failed.
+// endUnanswered ends the watches that could not be checked for missed events, and the watches whose own request for events has
+// failed.
 func (l *listener) endUnanswered(unconfirmed []*quietRange) {
 	for _, r := range unconfirmed {
 		for _, w := range r.watches {

@@ -11,12 +11,12 @@ import (
 )
 
 const (
-	// herdSpread is the time over which clients spread their requests after an event that
-	// makes all of them ask, such as a new epoch.
+	// herdSpread is the time over which clients spread their requests when all of them need to catch up at once, for example when
+	// the watch fan-out begins a new epoch. It prevents a thundering herd.
 	herdSpread = 200 * time.Millisecond
-	// Before it asks again, a watch waits retry.FirstPause after an answer that did not advance it, and failedPause after a
-	// failure. The pause doubles up to longestPause, or up to longestOverloadedPause while the fan-out is overloaded. It is
-	// jittered.
+	// Before a watch requests missed events again, it waits retry.FirstPause after an answer that did not advance its position,
+	// and failedPause after a failure. The pause doubles up to longestPause, or up to longestOverloadedPause while the watch
+	// fan-out is overloaded. The pause is jittered.
 	failedPause            = 32 * retry.FirstPause
 	longestPause           = 256 * retry.FirstPause
 	longestOverloadedPause = 1024 * retry.FirstPause
@@ -26,28 +26,30 @@ const (
 type scheduleSlot struct {
 	ticket  int           // identifies the watch's current entry in the scheduler; older entries are ignored
 	waiting bool          // the watch has an entry in the scheduler
-	herd    bool          // the entry is delayed only by herdSpread
-	busy    bool          // the watch's question has been sent and is not answered yet
-	pause   time.Duration // the delay before the next question; 0 after an answer that advanced the watch
+	herd    bool          // the watch's entry is delayed only by herdSpread, and not by a backoff
+	busy    bool          // the watch's request for missed events has been sent, and is not answered yet
+	pause   time.Duration // the delay before the next request; 0 after an answer that advanced the watch
 	failed  bool
 }
 
-// backOff lengthens the pause. err is nil after an answer that did not advance the watch.
+// backOff lengthens the pause before a watch's next request for missed events. err is nil after an answer that did not advance
+// the watch.
 func (a *scheduleSlot) backOff(err error) {
 	least, most := retry.FirstPause, longestPause
 	if err != nil {
 		least = failedPause
 	}
-	// A rate limit, whose errors set RetryAfter, allows bursts of only one second's worth, so a longer pause gains nothing.
+	// Errors that set RetryAfter come from a rate limit. That allows bursts of only one second's worth of requests, so a longer
+	// pause would gain nothing.
 	if e, ok := asError(err); ok && e.Kind == api.KindOverloaded && e.RetryAfter == 0 {
 		most = longestOverloadedPause
 	}
 	a.pause = min(max(2*a.pause, least), most)
 }
 
-// scheduler decides when the watches of a client ask for the events that they have missed. Watches with the same pause share a
-// timer, and only one call of ask runs at a time. So the number of requests grows with the number of connections, not with the
-// number of watches (docs/internals/decisions/0038-catch-up-per-connection.md).
+// scheduler decides when the watches of a client ask for the events that they have missed. Watches with the same delay share a
+// timer, and only one call of the function ask runs at a time. So the number of requests grows with the number of connections,
+// not with the number of watches (docs/internals/decisions/0038-catch-up-per-connection.md).
 type scheduler struct {
 	ask func([]entry) // called by one goroutine at a time
 
@@ -57,7 +59,8 @@ type scheduler struct {
 	running bool
 }
 
-// entry is a watch that has a question. The entry is obsolete if the watch's ticket has changed since.
+// entry is a watch that waits to request its missed events. The entry is obsolete if the watch's scheduleSlot.ticket no longer
+// equals ticket.
 type entry struct {
 	w      *Watcher
 	ticket int
@@ -68,7 +71,7 @@ type delayed struct {
 	entries []entry
 }
 
-// add schedules a watch's question, after a random delay of at most pause.
+// add schedules a watch's request for missed events, after a random delay of at most pause.
 func (s *scheduler) add(e entry, pause time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -97,7 +100,8 @@ func (s *scheduler) release(pause time.Duration) {
 	}
 }
 
-// expedite shortens the long pauses. It is called when the fan-out seems to be back after an outage.
+// expedite shortens the delays of the watches that are backing off. It is called when the watch fan-out seems to be back after an
+// outage.
 func (s *scheduler) expedite() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -108,7 +112,8 @@ func (s *scheduler) expedite() {
 	}
 }
 
-// start makes entries due. s.mu is locked.
+// start queues entries for the next call of s.ask, and starts the goroutine that makes those calls if necessary. s.mu must be
+// locked.
 func (s *scheduler) start(entries ...entry) {
 	s.due = append(s.due, entries...)
 	if !s.running {
@@ -117,7 +122,7 @@ func (s *scheduler) start(entries ...entry) {
 	}
 }
 
-// run calls ask until no entry is due. Entries that become due during one call share the next.
+// run calls s.ask until no entry is due. Entries that become due during one call are passed together to the next call.
 func (s *scheduler) run() {
 	for {
 		s.mu.Lock()

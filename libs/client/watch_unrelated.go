@@ -7,22 +7,24 @@ import (
 	"github.com/nats-io/nats.go"
 )
 
-// A subject can only select a prefix that ends with "/", so the subscription for a prefix such as "flags:" also receives the
-// events of unrelated keys. Once those exceed the wanted events by unrelatedBytes within unrelatedWindow, the topic unsubscribes
-// from events and keeps only its tail subscription. Each tail message then makes the watches fetch the history of their own
-// ranges, as after a lost event.
+// A NATS subject can only select a key prefix that ends with "/". So the subscription for a prefix such as "flags:" also receives
+// the events of unrelated keys. Once the unrelated events exceed the wanted events by unrelatedBytes within unrelatedWindow, the
+// client unsubscribes from the events. It keeps only the subscription for tail messages, which announce the position of the last
+// event. Each tail message then makes the watches fetch the history of their own ranges, as after a lost event.
 const (
 	unrelatedBytes  = 256 << 10
 	unrelatedWindow = 10 * time.Second
 )
 
-// unrelated counts the bytes of a topic's unwanted events, minus those of its wanted events, in the current window.
+// unrelated counts the bytes of the events that a subscription has received but no watch wants, minus the bytes of wanted events.
+// It covers the current period of unrelatedWindow.
 type unrelated struct {
 	since time.Time
 	bytes int
 }
 
-// weigh counts an event, and unsubscribes from the topic's events if few of them are wanted.
+// weigh counts a received event as wanted or unrelated, and unsubscribes from t's events if few of them are wanted by its
+// watches.
 func (t *topic) weigh(key []byte, m *nats.Msg) {
 	wanted := slices.ContainsFunc(t.watches, func(w *Watcher) bool { return w.scope.Match == nil || w.scope.Match(key) })
 	u := &t.unrelated
@@ -41,7 +43,8 @@ func (t *topic) weigh(key []byte, m *nats.Msg) {
 	}
 }
 
-// resubscribe gives a topic its events again, for a watch that wants all of them. l.mu is locked.
+// resubscribe subscribes to t's events again after weigh has unsubscribed, for a watch that wants all of them. l.mu must be
+// locked.
 func (l *listener) resubscribe(t *topic) error {
 	var events *nats.Subscription
 	if err := l.subscribe(t.subject, &events); err != nil {

@@ -19,7 +19,7 @@ import (
 // pageBytes is the approximate size of a backup page.
 const pageBytes = 1 << 20
 
-// These are the first bytes of the sort keys, which put all leases before the keys.
+// These are the first bytes of the keys that are passed to the sorter. They make all leases sort before all key-value pairs.
 const (
 	sortLease byte = iota
 	sortKey
@@ -75,7 +75,7 @@ func ReadReporting(path, dir string, add func(*kvpb.BackupPage) error, report Re
 	return add(r.page)
 }
 
-// reader makes pages of sorted records.
+// reader builds the pages of a backup from the sorted leases and keys of an etcd database.
 type reader struct {
 	add    func(*kvpb.BackupPage) error
 	head   *kvpb.BackupPage // the fields that all pages have in common
@@ -89,8 +89,8 @@ type reader struct {
 	changed  []byte // the most recently overwritten or deleted key, as an example for report
 }
 
-// revisions reads the newest revision and the term. The newest revision may have been a deletion that was compacted, so the
-// compaction's revision counts too.
+// revisions reads the database's newest revision and its Raft term. The newest revision may have been a deletion that a
+// compaction has removed, so the compaction's revision counts too.
 func (r *reader) revisions(tx *bbolt.Tx) error {
 	meta := tx.Bucket(bucketMeta)
 	last, _ := tx.Bucket(bucketKey).Cursor().Last()
@@ -117,7 +117,8 @@ func lastChange(tx *bbolt.Tx, revision int64) (last *kvpb.BackupRevision) {
 	for k, v := c.Seek(revisionKey(revision, 0)); k != nil; k, v = c.Next() {
 		_, deleted, ok := parseRevision(k)
 		_, name, _ := field(v, 1)
-		if !ok || len(name) == 0 { // a bumped revision, or an exported one whose events are unknown
+		// The revision comes from --bump-revision, or from an export that did not know its events.
+		if !ok || len(name) == 0 {
 			return nil
 		}
 		last = cmp.Or(last, &kvpb.BackupRevision{})

@@ -13,11 +13,11 @@ import (
 	"github.com/kvorum/kvorum/libs/core/command"
 )
 
-// removals has the deletions and purges that are in progress as of the pages so far, by the name of their
-// KeyValue bucket. etcd would never finish them, so their keys are left out.
+// removals has the deletions and purges of KeyValue buckets that are unfinished as of the backup pages read so far, by bucket
+// name. etcd would never finish them, so the keys that they would remove are left out of the export.
 type removals map[string]*kvpb.BucketPurgeRequest
 
-// add records the removal, if any, that a bucket had at the backup's first revision.
+// add records the deletion or purge, if any, that was in progress for a bucket at the backup's first revision.
 func (all removals) add(rule *kvpb.BackupRule, revision int64) {
 	switch b := rule.Owner; {
 	case len(b.GetDeletingFrom()) > 0:
@@ -29,8 +29,9 @@ func (all removals) add(rule *kvpb.BackupRule, revision int64) {
 	}
 }
 
-// follow processes a journal entry, which may be the first or the last step of a removal. A first step replaces the bucket's
-// earlier removal, because it covers the same keys. libs/core/mvcc/internal/buckets/background.go explains the flags of a purge.
+// follow processes an entry of the backup's journal, which may begin or end the deletion or purge of a bucket. A new deletion or
+// purge replaces the bucket's earlier one, because it covers the same keys. libs/core/mvcc/internal/buckets/background.go
+// explains the flags of a purge.
 func (all removals) follow(e *kvpb.JournalEntry) error {
 	var c command.Command
 	if err := proto.Unmarshal(e.GetCommand(), &c); err != nil {

@@ -27,7 +27,7 @@ var (
 	bucketUsers = []byte("authUsers")
 	bucketRoles = []byte("authRoles")
 
-	// etcd creates these as well, and some of its tools expect them.
+	// bucketsElse are further bbolt buckets that etcd creates, and that some of its tools expect.
 	bucketsElse = [][]byte{[]byte("alarm"), []byte("cluster"), []byte("members"), []byte("members_removed")}
 
 	metaCompactBegun = []byte("scheduledCompactRev")

@@ -12,9 +12,9 @@ import (
 )
 
 const (
-	sortBytes = 16 << 20 // of records in memory, before they are written to the file
+	sortBytes = 16 << 20 // the size of the records that are kept in memory before they are written to the file
 	itemBytes = 12       // the size of an item
-	runBuffer = 64 << 10 // the buffer for reading one run
+	runBuffer = 64 << 10 // the buffer size for reading one sorted run from the file
 )
 
 // sorter is an external merge sort of records by key, limited only by disk space. Among records with equal keys, it keeps the one
@@ -74,7 +74,7 @@ func (s *sorter) sorted(fn func(key, value []byte) error) error {
 	return nil
 }
 
-// spill writes the buffer as a run.
+// spill sorts the records in the buffer, and appends them to the temporary file as one sorted run.
 func (s *sorter) spill() (err error) {
 	if s.file == nil {
 		if s.file, err = os.CreateTemp(s.dir, ".kvorum-sort-*"); err != nil {

@@ -13,8 +13,9 @@ import (
 )
 
 // File is an etcd snapshot that is being written. Pass the pages of a backup to Add, and then call Finish. The snapshot is
-// compacted at the revision of the first page, and the events of later pages become its history. If the deletion or purge of a
-// bucket is unfinished at the end, its keys are left out, and the snapshot is compacted at the last revision.
+// compacted at the revision of the first page, and the events of later pages become its history. There is one exception: if the
+// backup ends while a KeyValue bucket is being deleted or purged, the keys that would be removed are left out, and the snapshot
+// is compacted at the last revision.
 type File struct {
 	writer
 	f         *atomicfile.File

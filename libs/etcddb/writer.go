@@ -16,9 +16,9 @@ import (
 const (
 	// batchBytes is the approximate size of a bbolt transaction.
 	batchBytes = 8 << 20
-	// fill is how full bbolt makes the pages of the key bucket. It is high because etcd only appends to that bucket.
+	// fill is how full bbolt makes the pages of etcd's bbolt bucket "key". It is high because etcd only appends to that bucket.
 	fill = 0.9
-	// ownLeases is the base of the ids of the leases that replace a key's own time to live.
+	// etcd has no time to live per key, so a key that has one gets a new lease. The ids of those leases count up from ownLeases.
 	ownLeases int64 = 0x6b76_6f72_756d_0000 // "kvorum"
 )
 
@@ -26,7 +26,7 @@ const (
 type writer struct {
 	db       *bbolt.DB
 	tx       *bbolt.Tx
-	bytes    int     // in tx
+	bytes    int     // the bytes written in the transaction tx
 	keys     *sorter // sorts the changes by revision
 	users    users
 	revision int64 // the newest revision
@@ -236,7 +236,7 @@ func (w *writer) meta() error {
 	b := w.tx.Bucket(bucketMeta)
 	one := binary.BigEndian.AppendUint64(nil, 1)
 	compacted := revisionKey(w.base, 0)
-	if len(w.removals) > 0 { // the earlier revisions lack the keys that were left out
+	if len(w.removals) > 0 { // unfinished deletions or purges of buckets left keys out, so earlier revisions are incomplete
 		compacted = revisionKey(w.revision, 0)
 	}
 	return errors.Join(

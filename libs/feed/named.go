@@ -6,17 +6,17 @@ import (
 	"github.com/nats-io/nats.go"
 )
 
-// HeaderFollower names the follower that sends a poll. It does not begin with "Kv-", because nodes of earlier releases refuse
-// unknown headers with that prefix.
+// HeaderFollower names the reader of the feed (see Follower) that sends a poll. The header does not begin with "Kv-", because
+// nodes of earlier releases refuse unknown headers with that prefix.
 const HeaderFollower = "Kvorum-Follower"
 
-// ContinuousBackup is the prefix of the follower names of continuous backups. kvorum status warns when such a follower stops
-// polling.
+// ContinuousBackup is the prefix of the names under which continuous backups read the feed (see Named). kvorum status warns when
+// a reader with such a name stops polling.
 const ContinuousBackup = "continuous backup "
 
-// Named returns a connection whose polls name their follower. For a limited time, the nodes then keep
-// the events after the position of its latest poll, even if they are compacted. They do so only for a
-// gateway, and for a user who may take backups. The name must be unique among the running followers.
+// Named returns a connection whose polls carry the name of the program that reads the feed. For a limited time, the nodes then
+// keep the events after the position of that reader's latest poll, even if the events are compacted. The nodes do so only for a
+// gateway, and for a user who may take backups. The name must be unique among the running readers.
 func Named(nc Conn, name string) Conn { return withHeader{nc, HeaderFollower, name} }
 
 // withHeader adds a header to every request.

@@ -8,15 +8,17 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// narrowFor is how long the link to the leader counts as slow ("narrow") after the second node delivered a large page sooner.
+// narrowFor is how long the link to the leader counts as slow ("narrow") after another node, polled at Subjects.Second, has
+// delivered a large page sooner than the leader.
 const narrowFor = 10 * time.Minute
 
-// skipFor is how long a follower catches up from the second node alone. It is short because the leader must still learn the
-// follower's position, to keep the events after it across a compaction.
+// skipFor is how long a reader of the feed catches up by polling only Subjects.Second, and not the leader. It is short because
+// the leader must still learn the reader's position, in order to keep the later events across a compaction.
 const skipFor = 2 * time.Second
 
-// skipsFirst reports whether to poll only the second node, because that node already has the next page. Polling the first node as
-// well, only to have the page withheld, would halve the rate at which the follower catches up.
+// skipsFirst reports whether to poll only Subjects.Second, because the node that answers there already has the next page. Over a
+// slow link, the node at Subjects.First would withhold a large page anyway, and polling it too would halve the rate at which the
+// reader catches up.
 func (f *Follower) skipsFirst() bool {
 	if !f.behind {
 		f.skipUntil = time.Time{}
@@ -24,7 +26,8 @@ func (f *Follower) skipsFirst() bool {
 	return time.Now().Before(f.skipUntil)
 }
 
-// askFirst polls the first subject. While the link to that node is slow, it fetches large pages from the second subject instead.
+// askFirst polls Subjects.First. While the link to the node that answers there is slow, it fetches large pages from
+// Subjects.Second instead.
 func (f *Follower) askFirst(ctx context.Context, r *kvpb.FeedRequest) (*kvpb.FeedResponse, error) {
 	if !time.Now().Before(f.narrowUntil) {
 		return askAt(ctx, f.nc, f.at.First, r)
@@ -34,7 +37,7 @@ func (f *Follower) askFirst(ctx context.Context, r *kvpb.FeedRequest) (*kvpb.Fee
 		return page, err
 	}
 	page, err = askAt(ctx, f.nc, f.at.Second, r)
-	if len(page.GetEvents()) == 0 { // that node lags or has failed
+	if len(page.GetEvents()) == 0 { // the node at Subjects.Second lags or has failed
 		f.narrowUntil = time.Time{}
 	} else {
 		f.skipUntil = time.Now().Add(skipFor)

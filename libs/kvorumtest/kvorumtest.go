@@ -3,12 +3,12 @@
 //	c := kvorumtest.Start(t)
 //	_, err := c.Client().Put(t.Context(), "/db/primary", []byte("10.0.0.7"))
 //
-// The cluster has the code that production runs: nodes that sync to disk, the watch fan-out, the NATS
-// KeyValue API and etcd's API. Each one has its own ports on 127.0.0.1 and its own temporary directory,
-// so tests can run in parallel. It stops when the test ends, and prints its log if the test has failed.
-// It changes neither the garbage collector, the signal handlers nor the default logger.
+// The cluster has the code that production runs: nodes that sync to disk, the watch fan-out, the NATS KeyValue API and etcd's
+// API. Each cluster has its own ports on 127.0.0.1 and its own temporary directory, so tests can run in parallel. A cluster stops
+// when the test ends, and prints its log if the test has failed. The package does not change the garbage collector's settings,
+// the signal handlers or the default logger.
 //
-// A function or method that cannot do its job fails the test, so call them from the test's goroutine.
+// The functions and methods of this package fail the test on an error, so call them from the test's goroutine.
 package kvorumtest
 
 import (
@@ -73,7 +73,7 @@ func Start(t testing.TB, opts ...Option) *Cluster {
 	for i := range c.nodes {
 		c.awaitNode(i)
 	}
-	c.startFanout(routes, secret, log) // after the nodes: a refused route is retried only after a second
+	c.startFanout(routes, secret, log) // after the nodes, because NATS retries a refused route connection only after a second
 	if len(c.users) > 0 {
 		c.enableUsers()
 	}

@@ -54,7 +54,7 @@ func (c *Cluster) node(i int) *member {
 	return c.nodes[i]
 }
 
-// Stop shuts a node down as SIGTERM does, and keeps its data. Without a majority, the others refuse requests.
+// Stop shuts a node down as SIGTERM does, and keeps its data. If no majority is left running, the other nodes refuse requests.
 func (c *Cluster) Stop(i int) {
 	c.t.Helper()
 	if err := c.node(i).stop(); err != nil {
@@ -62,8 +62,8 @@ func (c *Cluster) Stop(i int) {
 	}
 }
 
-// Restart stops a node if it is running, and starts it again with its data and ports. If a majority is
-// running then, it returns when they all serve requests and watches.
+// Restart stops a node if it is running, and starts it again with its data and ports. If a majority of the nodes is running then,
+// Restart returns when all running nodes serve requests and watches.
 func (c *Cluster) Restart(i int) {
 	c.t.Helper()
 	c.Stop(i)
@@ -115,7 +115,8 @@ func (c *Cluster) awaitNode(i int) {
 	})
 }
 
-// awaitFanout waits until the fan-out has a route to a node. Until then, its plain subscribers miss events.
+// awaitFanout waits until the watch fan-out has a NATS route to a node. Until then, plain NATS subscribers on that node miss
+// events.
 func (c *Cluster) awaitFanout(i int) {
 	c.t.Helper()
 	c.awaitAt(i, "watches", func(ctx context.Context, cl *client.Client) error {

@@ -80,7 +80,7 @@ func (c *Cluster) await(what string, attempt func(context.Context) error) {
 func (c *Cluster) awaitAt(i int, what string, attempt func(context.Context, *client.Client) error) {
 	c.t.Helper()
 	c.await(what, func(ctx context.Context) error {
-		if err := listening(ctx, c.nodes[i].cfg.EtcdListen); err != nil { // the last listener to open
+		if err := listening(ctx, c.nodes[i].cfg.EtcdListen); err != nil { // the etcd listener is the last that a node opens
 			return err
 		}
 		cl, err := client.Connect(ctx, c.NodeURL(i), client.GivenServersOnly(), c.login())

@@ -56,7 +56,8 @@ func (c *Cluster) enableUsers() {
 				return err
 			}
 			if !status.GetEnabled() {
-				// The reply can be lost with the anonymous connection. The next attempt finds out.
+				// Enabling authentication closes this anonymous connection, so the reply can be lost. The next attempt checks
+				// whether the change took effect.
 				_, err = cl.ChangeUsers(ctx, changes...)
 				if kind := api.KindOf(err); err != nil && !kind.Retryable() && !kind.Unknown() && kind != api.KindUnauthenticated {
 					c.t.Fatalf("kvorumtest: adding the users: %v", err)

@@ -7,7 +7,7 @@ type Family[S any] struct {
 	kind prometheus.ValueType
 	desc *prometheus.Desc
 	read func(s S, add func(value float64, labels ...string))
-	// histograms is set instead of kind and read.
+	// histograms reads the values of a histogram metric. If it is set, the fields kind and read are not.
 	histograms func(s S, add func(h Histogram, labels ...string))
 }
 
@@ -35,8 +35,9 @@ func one[S any](read func(S) float64) func(S, func(float64, ...string)) {
 	return func(s S, add func(float64, ...string)) { add(read(s)) }
 }
 
-// Collect returns a collector that reads all families from one sample at each scrape. take calls read with that sample. If there
-// is none, it does not call read, and the metrics are omitted.
+// Collect returns a collector that reads all metric families from one sample of the service's state at each scrape. The function
+// take must obtain a sample, and pass it to read. If no sample is available, take does not call read, and the metrics are
+// omitted.
 func Collect[S any](take func(read func(S)), families ...Family[S]) prometheus.Collector {
 	return &collector[S]{take, families}
 }

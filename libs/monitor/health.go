@@ -7,8 +7,8 @@ import (
 	"strconv"
 )
 
-// Health answers /health as etcd does. It returns why the store does not serve, or "" if it does. It
-// ignores the alarms named in excluded, and with serializable the lack of a leader.
+// Health answers /health as etcd does. It returns why the store cannot serve requests, or "" if it can. It ignores the alarms
+// named in excluded. If serializable is set, it also ignores the lack of a leader.
 type Health func(ctx context.Context, excluded []string, serializable bool) (reason string)
 
 // ServeHTTP implements http.Handler.
@@ -24,6 +24,6 @@ func (h Health) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case reason != "":
 		http.Error(w, string(answer), http.StatusServiceUnavailable)
 	default:
-		_, _ = w.Write(answer) // the client went away
+		_, _ = w.Write(answer) // an error only means that the client went away
 	}
 }

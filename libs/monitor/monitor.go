@@ -28,8 +28,8 @@ type Monitor struct {
 	health   Health // nil: no /health
 }
 
-// New makes a Monitor that has the metrics of the process. ready says why the service
-// cannot serve its clients, or nil if it can.
+// New makes a Monitor that has the metrics of the process. The function ready returns why the service cannot serve its clients,
+// or nil if the service can.
 func New(ready func(context.Context) error) *Monitor {
 	m := &Monitor{registry: prometheus.NewRegistry(), ready: readiness{check: ready}}
 	build := prometheus.NewGauge(prometheus.GaugeOpts{
@@ -92,15 +92,15 @@ func (m *Monitor) Serve(address string, log *slog.Logger) (stop func(), err erro
 	return func() { _ = server.Close() }, nil // scrapes in progress may be cut off
 }
 
-// handler serves all paths. A process counts as live whenever it answers: a restart would not bring back a quorum or a disk, and
-// the faults that a restart does cure end the process anyway.
+// handler serves the metrics and all probes. The liveness probe succeeds whenever the process answers. A restart would not bring
+// back a quorum or a disk, and the faults that a restart does cure end the process anyway.
 func (m *Monitor) handler() http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", m.Metrics())
 	if m.health != nil {
 		mux.Handle("GET /health", m.health)
 	}
-	live := func(w http.ResponseWriter, _ *http.Request) { _, _ = fmt.Fprintln(w, "ok") } // the client went away
+	live := func(w http.ResponseWriter, _ *http.Request) { _, _ = fmt.Fprintln(w, "ok") } // an error only means that the client went away
 	mux.HandleFunc("GET /livez", live)
 	mux.HandleFunc("GET /healthz", live)
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, r *http.Request) {

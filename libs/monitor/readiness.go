@@ -8,24 +8,25 @@ import (
 )
 
 const (
-	// probeWithin bounds the answer to a probe, for which Kubernetes waits a second.
+	// probeWithin bounds the time to answer a readiness probe, for which Kubernetes waits one second.
 	probeWithin = 900 * time.Millisecond
-	// checkWithin bounds a check, which may outlast the probe that started it.
+	// checkWithin bounds the duration of a readiness check, which may continue after the probe that started it has been answered.
 	checkWithin = 10 * time.Second
-	// slowFor is how long a service stays ready after a slow check has succeeded, even if later checks do not finish within
-	// probeWithin.
+	// slowFor is how long a service stays ready after a readiness check has succeeded slowly, even if later checks do not finish
+	// within probeWithin.
 	slowFor = time.Minute
 )
 
 var errCheckLate = errors.New("a test read has not finished within " + probeWithin.String())
 
-// readiness answers probes in time, even if the check takes longer. A service that is known to be slow stays ready until a check
-// fails. A service that was fast until now is reported as not ready, because it may hang.
+// readiness answers readiness probes in time, even if the readiness check takes longer. If the check is late, the answer depends
+// on the past. A service that is known to be slow stays ready until a check fails. A service that was fast until now is reported
+// as not ready, because it may hang.
 type readiness struct {
 	check func(context.Context) error
 
 	mu        sync.Mutex
-	running   *checkRun // shared by all probes; nil if there is none
+	running   *checkRun // the check in progress, which all probes share; nil if there is none
 	slowUntil time.Time
 }
 

@@ -8,7 +8,8 @@ import (
 	"github.com/kvorum/kvorum/libs/natsbus/internal/embedded"
 )
 
-// Contacts returns the servers of other clusters whose routes were refused in the last few seconds.
+// Contacts returns the NATS servers of other Kvorum clusters whose route connections this server has refused in the last few
+// seconds.
 func (b *ClientBus) Contacts() []identity.Contact { return b.server.Guard.Contacts() }
 
 // Routed returns the identities at the other end of this server's route connections.
@@ -30,8 +31,8 @@ func (b *ClientBus) AnnounceCluster() error {
 }
 
 // MayBeForeign reports whether a write that arrived on a subject may come from a node of another cluster that runs an earlier
-// release. Such a node does not close the route from its side. From cluster version 8 on, every write from this cluster's members
-// has a stamp, so only writes without a stamp are in doubt.
+// release. Such a node does not close the route between the clusters from its side. From cluster version 8 on, every write from
+// this cluster's members has a stamp in its subject (see StampAt), so only writes without a stamp are in doubt.
 func (b *ClientBus) MayBeForeign(subject string) bool {
 	if stamp, rest := CutStamp(subject); stamp != "" || rest == subject || b.cfg.Cluster == nil || !b.cfg.Cluster.Announced().AllAnnounce() {
 		return false

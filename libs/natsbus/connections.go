@@ -7,7 +7,7 @@ type (
 	Connection = connections.Connection
 	// Traffic counts the messages and bytes of a connection since it was opened.
 	Traffic = connections.Traffic
-	// SilenceCheck finds the dead connections of a principal that has reached a limit.
+	// SilenceCheck finds the dead connections of a principal (a client identity) that has reached one of its limits.
 	SilenceCheck = connections.SilenceCheck
 )
 
@@ -18,7 +18,8 @@ func (b *ClientBus) Connections() []Connection { return b.logins.Connections.Lis
 // reconnects as after a network failure.
 func (b *ClientBus) Disconnect(id uint64) { b.logins.Connections.Disconnect(id) }
 
-// DisconnectSubscribers closes the connections that subscribe to events, tails or progress, and returns their number.
+// DisconnectSubscribers closes the connections that subscribe to the subjects of watches (events, tail messages or progress
+// messages), and returns their number.
 func (b *ClientBus) DisconnectSubscribers() (closed int) {
 	return b.logins.Connections.DisconnectSubscribers()
 }
@@ -27,7 +28,8 @@ func (b *ClientBus) DisconnectSubscribers() (closed int) {
 // does nothing if the client has left or has not completed its handshake.
 func (b *ClientBus) NotifyLameDuck(id uint64) { _ = b.server.NATS.LDMClientByID(id) }
 
-// CheckSilence starts a check of a principal's connections, or returns the one that is running. It does not block.
+// CheckSilence starts to search a principal's connections for dead ones, or returns the search that is running. It does not
+// block.
 func (b *ClientBus) CheckSilence(principal string) SilenceCheck {
 	return b.logins.Connections.CheckSilence(principal)
 }
@@ -39,8 +41,8 @@ func (b *ClientBus) OpenGateways() []string { return b.logins.Connections.OpenGa
 // HasGateway reports whether an etcd gateway is connected to this server.
 func (b *ClientBus) HasGateway() bool { return b.logins.Connections.HasGateway() }
 
-// Traffic lists all connections, the oldest first. The fields Watches and Inboxes are set only if subscriptions is true. That
-// takes time in proportion to the number of subscriptions, but does not block any connection.
+// Traffic lists all connections, the oldest first. The fields Watches and Inboxes are set only if subscriptions is true. Filling
+// those fields takes time in proportion to the number of subscriptions, but does not block any connection.
 func (b *ClientBus) Traffic(subscriptions bool) []Traffic {
 	return b.logins.Connections.Traffic("", subscriptions)
 }
@@ -58,10 +60,12 @@ func (b *ClientBus) TrafficOf(match func(principal string) bool, subscriptions b
 	return all
 }
 
-// LimitConnections sets the function that decides whether a principal may open another client connection. It is called after each
-// login. open is the number of connections that the principal already has on this server, not counting leaf nodes. If admit
-// refuses, the server pings the principal's connections (see CheckSilence) and calls admit again, without counting the silent
-// ones. A client that is refused again gets NATS's error for an account's connection limit. admit must not call the bus.
+// LimitConnections sets the function admit, which decides whether a principal may open another client connection. admit is called
+// after each login, and must not call the bus. Its argument open is the number of connections that the principal already has on
+// this server, not counting leaf nodes.
+//
+// If admit refuses, the server pings the principal's connections (see CheckSilence), and calls admit again without counting those
+// that did not answer. A client that is refused again gets NATS's error for an account's connection limit.
 func (b *ClientBus) LimitConnections(admit func(principal string, open int) bool) {
 	b.logins.LimitConnections(admit)
 }

@@ -15,9 +15,9 @@ const DefaultLeafMaxPayload = leafs.DefaultMaxPayload
 // LeafLink is one connection of a leaf node.
 type LeafLink = leafs.Link
 
-// OnLeafLink sets a function that is called whenever a leaf node has logged in; the handshake waits for it. login returns a
-// function, connected, which is called with the link if the handshake succeeds, and must not block. Both calls happen before the
-// link's first subscription.
+// OnLeafLink sets the function login, which is called whenever a leaf node has logged in; the handshake waits for login to
+// return. login returns a second function, connected, which is called with the link if the handshake succeeds. connected must not
+// block. Both calls happen before the link's first subscription.
 func (b *ClientBus) OnLeafLink(login func() (connected func(LeafLink))) {
 	b.logins.Leafs.OnLink(b.interest, login)
 }

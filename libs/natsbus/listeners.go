@@ -31,9 +31,9 @@ type Doors struct {
 	LeafOldServers bool
 }
 
-// leafPlaceholder is advertised for nats-server before 2.15, which refuses a leaf port that advertises
-// no address. It is not a valid URL, so leaf nodes log it and never dial it. A real address could lead
-// them to another store, such as the origin of a restored copy.
+// leafPlaceholder is the address that the leaf port advertises for nats-server before 2.15, which refuses a leaf port that
+// advertises no address. It is not a valid URL, so leaf nodes log it and never dial it. A real address could lead them to another
+// store: in a restored copy, for example, to the original store.
 const leafPlaceholder = "ignore this error - Kvorum advertises no address:0"
 
 // CheckOrigins validates Origins.
@@ -50,7 +50,7 @@ func (d *Doors) CheckOrigins() error {
 	return nil
 }
 
-// check validates the settings, and fails if a listener cannot be opened. The NATS server would only log that.
+// check validates the settings, and fails if a listener cannot be opened. The NATS server would only log such a failure.
 func (d *Doors) check() error {
 	if err := cmp.Or(d.CheckOrigins(), d.CheckLeafMaxPayload()); err != nil {
 		return err

@@ -19,5 +19,5 @@ func (b *ClientBus) Load() Load {
 	return l
 }
 
-// SlowClients counts how often a client was a slow consumer. One that stops reading is disconnected.
+// SlowClients counts how often a client was a slow consumer. A client that stops reading is disconnected.
 func (b *ClientBus) SlowClients() uint64 { return b.server.NATS.NumSlowConsumersClients() }

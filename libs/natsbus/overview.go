@@ -27,12 +27,12 @@ package natsbus
 //  4. The node receives the request on an in-process connection, and recovers the stamp and the principal with CutStamp and
 //     Sender. It checks the reply subject with CheckReply before it handles the request.
 //
-// No client may publish on the prefixes of a principal, so the handler can trust the principal in the subject. The bus decides
-// only which subjects a client may use; the node authorizes each request for its keys.
+// No client may publish on a subject with the prefix kvas.PRINCIPAL, so the handler can trust the principal in the subject. The
+// bus decides only which subjects a client may use; the node authorizes each request for its keys.
 //
 // # The way of an event
 //
-// Each node delivers events only to its own subscribers (decision 49). It opens a local route with OpenEventRoute, and passes
-// each event to SendEvent. A NATS server never forwards a message from one route to another, so the event stays on this node.
-// The permissions of each subscriber's login decide whether it may receive the event, and Revise closes the connections whose
-// permissions have been reduced.
+// Each node delivers events only to its own subscribers (decision 49). With OpenEventRoute, the node opens a local route, which
+// is a NATS route connection to its own embedded server. It then passes each event to SendEvent. A NATS server never forwards a
+// message from one route to another, so the event stays on this node. The permissions of each subscriber's login decide whether
+// it may receive the event, and Revise closes the connections whose permissions have been reduced.

@@ -15,8 +15,9 @@ func WithValidReply(h nats.MsgHandler) nats.MsgHandler {
 	}
 }
 
-// primeReplies sends one request through a service import before any client can. On its first imported request, nats-server hands
-// out the reply prefix before it subscribes to that prefix, so a concurrent request could lose its reply.
+// primeReplies sends one request through a NATS service import before any client can, to avoid a race in nats-server. On its
+// first imported request, nats-server hands out the reply prefix before it subscribes to that prefix, so a concurrent request
+// could lose its reply.
 func (b *ClientBus) primeReplies() error {
 	const subject = "$SRV.PRIME" // nothing answers it
 	kv, err := b.server.NATS.LookupAccount(accounts.KV)
@@ -42,8 +43,8 @@ func (b *ClientBus) primeReplies() error {
 }
 
 // CheckReply returns a bad_request error if a client has chosen a reserved subject as its reply subject. Such a request must be
-// dropped before its own subject is examined: with a reply subject below $JS.ACK, a leaf node can also choose the subject that
-// subscribers see.
+// dropped before the request's subject is examined. The reason is that with a reply subject below $JS.ACK, a leaf node can also
+// choose the request subject that subscribers see.
 func CheckReply(subject string) error { return accounts.CheckReply(subject) }
 
 // CheckInboxPrefix validates an element of ClientConfig.InboxPrefixes.

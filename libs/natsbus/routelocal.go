@@ -18,22 +18,25 @@ import (
 )
 
 type (
-	// LocalRoute is a route from this process to its own server. Unlike a client connection, it can
-	// deliver a message to an inbox under another subject, and it takes part in the accounts of all
-	// principals. No permissions apply to it: see ValidInbox.
+	// LocalRoute is a NATS route connection from this process to its own embedded server. Unlike a client connection, a route can
+	// deliver a message to an inbox under another subject, and can send and receive in the accounts of all principals. No
+	// permissions apply to it: see ValidInbox.
 	LocalRoute = localroute.Route
 	// RouteMsg is a message that a client has published.
 	RouteMsg = localroute.Msg
-	// RouteHandler receives the messages and changes of interest that arrive on a local route. Its methods must not block.
+	// RouteHandler receives the messages and the changes of subscriptions that arrive on a LocalRoute. Its methods must not
+	// block.
 	RouteHandler = localroute.Handler
-	// RouteRefuser is a RouteHandler that answers the requests that exceed their sender's share of the queue.
+	// RouteRefuser is a RouteHandler that also answers requests that are not queued because their sender has used up its share of
+	// the route's queue.
 	RouteRefuser = localroute.Refuser
 	// Outgoing is a message to an inbox in an account.
 	Outgoing = localroute.Outgoing
 )
 
-// OpenRoute opens the local route, and subscribes to the subjects for all present and future principals. A server has only one
-// such route at a time. start is called with the route and returns its handler, before any message is delivered.
+// OpenRoute opens a LocalRoute, and subscribes it to the given subjects in the accounts of all present and future principals. A
+// server has only one such route at a time. start is called with the route and returns its handler, before any message is
+// delivered.
 func (b *ClientBus) OpenRoute(ctx context.Context, subjects []string, start func(*LocalRoute) RouteHandler) (*LocalRoute, error) {
 	return b.openRoute(ctx, subjects, start, b.logins.SetRoute)
 }
@@ -58,7 +61,7 @@ func (b *ClientBus) openRoute(ctx context.Context, subjects []string, start func
 		return nil, fmt.Errorf("open a route to the node's own server: %w", err)
 	}
 	natsx.ThrottleProducers(b.server.NATS, id, localroute.UnreadBytes)
-	natsx.DisableTimeouts(b.server.NATS, id) // both ends are in this process, so a delay only means that it is busy
+	natsx.DisableTimeouts(b.server.NATS, id) // both ends are in this process, so a delay only means that the process is busy
 	return r, nil
 }
 
@@ -81,7 +84,7 @@ func (b *ClientBus) dialSelf(ctx context.Context) (net.Conn, error) {
 	return (&tls.Dialer{NetDialer: &dialer, Config: b.cfg.RouteTLS}).DialContext(ctx, "tcp", address.String())
 }
 
-// localRoutes returns the number of local routes, each of which the server counts as another server.
+// localRoutes returns the number of open LocalRoutes. The NATS server counts each of them as another server.
 func (b *ClientBus) localRoutes() (n int) {
 	for _, r := range []*LocalRoute{b.logins.Route(), b.eventRoute.Load()} {
 		if r != nil && r.Err() == nil {

@@ -32,8 +32,9 @@ func CutStamp(arrived string) (stamp, subject string) {
 	return stamp, subject
 }
 
-// StampAt is like AnswerAt, but adds the prefix of Stamped instead of At. It stamps the requests of principals and, if anonymous
-// is true, those of anonymous clients. The NATS server adds the stamp when it reads a request, so no client can choose it.
+// StampAt is like AnswerAt, but adds the subject prefix of Stamped instead of that of At. That prefix contains a stamp, by which
+// the node refuses late copies of a write and outdated logins. StampAt stamps the requests of principals and, if anonymous is
+// true, those of anonymous clients. The NATS server adds the stamp when it reads a request, so no client can choose it.
 func (b *ClientBus) StampAt(subjects []string, server, stamp string, anonymous bool) error {
 	stamped := Stamped(server, stamp)
 	if anonymous {

@@ -12,8 +12,8 @@ import (
 	"github.com/kvorum/kvorum/libs/natsbus/internal/connections"
 )
 
-// Subscribed reports whether a client or leaf link of this server subscribes to a subject. It is exact: a subscription counts
-// before its client's flush returns.
+// Subscribed reports whether a client or leaf link of this server subscribes to a subject. The answer is exact: a new
+// subscription is counted before the client's next Flush returns.
 func (b *ClientBus) Subscribed(subject string) bool { return b.interest.Local(subject) }
 
 // SubscribedAt is like Subscribed, for another server. It knows only the subscriptions that have reached this server over the
@@ -22,13 +22,14 @@ func (b *ClientBus) SubscribedAt(serverName, subject string) bool {
 	return b.interest.Remote(serverName, subject)
 }
 
-// HasSubscribers reports whether a client or leaf link of this server subscribes to events, tails or progress. It may scan every
-// subscription.
+// HasSubscribers reports whether a client or leaf link of this server subscribes to the subjects of watches: events, tail
+// messages or progress messages. It may scan every subscription.
 func (b *ClientBus) HasSubscribers() bool { return b.interest.AnyLocal(accounts.GetsEvents) }
 
-// OpenEventRoute opens a local route that delivers events to the subscribers of this server only. subscribed is called soon after
-// an event, tail or progress subject gets its first subscriber, but not for wildcard subscriptions. It must not block. While the
-// route is open, the total size of the subscribers' unread messages is limited.
+// OpenEventRoute opens a LocalRoute that delivers watch events to the subscribers of this server only. The function subscribed is
+// called soon after a subject of events, tail messages or progress messages gets its first subscriber, but not for wildcard
+// subscriptions. subscribed must not block. While the route is open, the total size of the subscribers' unread messages is
+// limited.
 func (b *ClientBus) OpenEventRoute(ctx context.Context, subscribed func()) (*LocalRoute, error) {
 	route, err := b.openRoute(ctx, nil, func(*LocalRoute) RouteHandler { return eventInterest(subscribed) }, b.eventRoute.Store)
 	if err == nil {
@@ -44,12 +45,13 @@ func (b *ClientBus) SendEvent(route *LocalRoute, m *Outgoing) bool {
 	return b.logins.Connections.SendEvent(b.interest, route, m)
 }
 
-// NotifyLargeReply makes the server watch the unread messages of its subscribers closely for some seconds. It does not block.
+// NotifyLargeReply makes the server measure the unread messages of its subscribers more often, for some seconds. It does not
+// block.
 func (b *ClientBus) NotifyLargeReply() { b.logins.Connections.LargeReply.Notify() }
 
-// QueueGroups returns the value of Outgoing.QueueGroups for an event: the queue groups that this node serves. Every node delivers
-// each event, but a group must get it only once. So, among the nodes at which a group has members, the node with the highest hash
-// of its name and the event serves the group.
+// QueueGroups returns the value of Outgoing.QueueGroups for an event: the NATS queue groups to which this node must deliver the
+// event. Every node delivers each event, but a queue group must get it only once. So one node is chosen among those at which the
+// group has members: the node whose name, hashed together with the event, gives the highest value.
 //
 // header is the event's header in NATS wire format, or nil if no other node delivers the event. If the names of the groups do not
 // fit on one protocol line, the clients with the longest lists of groups are disconnected.

@@ -10,7 +10,8 @@ import (
 	"github.com/kvorum/kvorum/libs/natsbus/internal/logins"
 )
 
-// Sender splits the subject of a received request into its principal and the original subject.
+// Sender splits the subject of a received request into the principal (the identity of the client that sent it) and the original
+// subject.
 func Sender(arrived string) (principal, subject string) {
 	rest, known := strings.CutPrefix(arrived, accounts.SubjectAs)
 	if !known {
@@ -30,11 +31,11 @@ type Client = accounts.Client
 // As returns the prefix that the server adds to the subjects of a principal's requests. It is empty for an anonymous client.
 func As(principal string) string { return accounts.As(principal) }
 
-// Anonymous reports whether a principal stands for clients or leaf nodes that connected
-// while users were disabled.
+// Anonymous reports whether a principal stands for clients or leaf nodes that connected while authentication was disabled.
 func Anonymous(principal string) bool { return accounts.Anonymous(principal) }
 
-// AccountPrincipal returns the principal of an account, and whether the account is one of leaf nodes.
+// AccountPrincipal returns the principal that a NATS account belongs to, and whether the account is for that principal's leaf
+// nodes.
 func AccountPrincipal(account string) (principal string, leaf bool) {
 	return accounts.Principal(account)
 }
@@ -51,19 +52,24 @@ type (
 
 // Revise closes the connections whose permissions are out of date. Call it after every change of users or roles.
 //
-// now is called once for each connected principal, and always for the anonymous one (""). It returns what Login would now return
-// for that principal's clients, or false if the principal may not connect at all. All connections of a principal are closed if
-// now returns false or another principal, if Since has changed, if the principal has lost the permission to subscribe to some
-// subject, or if a subject in Deny is no longer denied. After any other grant, Revise closes only the clients that were refused a
-// subscription that is now allowed, and the leaf links that would import different events. Closed clients reconnect and log in
-// again by themselves.
+// The function now is called once for each connected principal, and always for the anonymous one (""). It returns what Login
+// would now return for that principal's clients, or false if the principal may not connect at all. Revise closes all connections
+// of a principal in any of these cases:
 //
-// Logins wait while now runs, so it must return at once, and it must not call the bus. No login escapes the check: a completed
-// login is in the list of connections, and for a login in progress, Login is called again.
+//   - now returns false, or another principal.
+//   - Client.Since has changed.
+//   - The principal has lost the permission to subscribe to some subject.
+//   - A subject in Client.Deny is no longer denied.
+//
+// If a principal has only gained other permissions, Revise closes only the clients that were refused a subscription that is now
+// allowed, and the leaf links that would import different events. Closed clients reconnect and log in again by themselves.
+//
+// Logins wait while the function now runs, so that function must return at once, and must not call the bus. No login escapes the
+// check: a completed login is in the list of connections, and for a login in progress, Login is called again.
 //
 // Revise also tells the bus whether authentication is enabled, which is the case if the anonymous principal may not connect. So
-// call it once at startup as well. From then on the server tells clients that they must log in; some clients do not send their
-// credentials otherwise.
+// call Revise once at startup as well. Once authentication is enabled, the server tells clients that they must log in; some
+// clients do not send their credentials otherwise.
 func (b *ClientBus) Revise(now func(principal string) (Client, bool)) {
 	ended, required := b.logins.Revise(now)
 	if required {
@@ -90,9 +96,9 @@ func (b *ClientBus) requireLogin() {
 	}
 }
 
-// ReleaseAccounts frees the accounts of the principals that no longer exist and have no connections:
-// their imports, mappings, and subscriptions on all routes. nats-server cannot remove an account, so
-// an empty one stays until the process ends. exists must not call the bus.
+// ReleaseAccounts frees the NATS accounts of the principals that no longer exist and have no connections. It removes each
+// account's imports, mappings, and subscriptions on all routes. nats-server cannot remove an account, so the empty account stays
+// until the process ends. The function exists must not call the bus.
 func (b *ClientBus) ReleaseAccounts(exists func(principal string) bool) {
 	b.logins.ReleaseAccounts(exists)
 }

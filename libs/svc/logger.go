@@ -25,7 +25,7 @@ func newLogger(w io.Writer, level, format string) (*slog.Logger, error) {
 		return slog.New(slog.NewTextHandler(w, opts)), nil
 	case "json":
 		opts.ReplaceAttr = func(_ []string, a slog.Attr) slog.Attr {
-			if a.Value.Kind() == slog.KindDuration { // it would be a number without a unit
+			if a.Value.Kind() == slog.KindDuration { // a duration would otherwise be a number without a unit
 				a.Value = slog.StringValue(a.Value.Duration().String())
 			}
 			return a

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// readerPatience is how long a log line waits for the log's reader.
+// readerPatience is how long writing a log line may block while the process that reads the log has stalled.
 const readerPatience = 100 * time.Millisecond
 
 // output writes log lines to a reader that may stall, such as a pager or a log driver whose disk hangs. Write waits for at most
@@ -19,8 +19,8 @@ type output struct {
 	mu      sync.Mutex
 	lines   chan []byte
 	written chan struct{}
-	stuck   bool // the last line is not written yet
-	lost    int  // lines dropped since then
+	stuck   bool // the last line has not been written yet
+	lost    int  // the number of lines that were dropped while the output was stuck
 }
 
 func newOutput(w io.Writer) *output {

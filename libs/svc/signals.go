@@ -17,13 +17,13 @@ func StopSignals() []os.Signal {
 	return list
 }
 
-// UntilSignal returns a context that ends at the first of StopSignals, after a call of notify. A second SIGINT or SIGTERM ends
-// the process with ExitFailure. A second SIGHUP does not, since a shell and the kernel each send one when a terminal closes.
-// SIGPIPE does not end the process either, because the reader of the log may go away.
+// UntilSignal returns a context that ends when one of StopSignals arrives. It calls notify before it ends the context. A second
+// SIGINT or SIGTERM ends the process with ExitFailure. A second SIGHUP does not, since a shell and the kernel each send one when
+// a terminal closes. SIGPIPE does not end the process either, because the reader of the log may go away.
 //
 // stop restores the default handling of the stop signals. The context then ends only with its parent.
 func UntilSignal(parent context.Context, name string, notify func(os.Signal)) (ctx context.Context, stop func()) {
-	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // writes then fail, and the process continues
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // writes to a broken pipe then fail, and the process continues
 	signals := make(chan os.Signal, 4)
 	signal.Notify(signals, StopSignals()...)
 	ctx, cancel := context.WithCancel(parent)

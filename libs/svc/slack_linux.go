@@ -9,16 +9,17 @@ import (
 )
 
 const (
-	// slackNanos is the timer slack: how much later than requested the kernel may wake a thread. Go's monitor thread (sysmon)
-	// keeps sleeping for 20 µs, which costs a loaded node much CPU time where timers are expensive, as on many virtual machines.
+	// slackNanos is the timer slack: how much later than requested the kernel may wake a thread. It is raised because Go's
+	// monitor thread (sysmon) repeatedly sleeps for only 20 µs. Those wakeups cost a loaded node much CPU time where timers are
+	// expensive, as on many virtual machines.
 	slackNanos      = 300_000
 	usualSlackNanos = 50_000
 	slackTried      = "_KVORUM_TIMER_SLACK" // set in the environment of the re-executed program
 )
 
-// allowSlack raises the timer slack, and re-executes the program in the same process. That is necessary because Go's monitor
-// thread starts before any of our code, and keeps the slack that it started with. It does nothing if somebody has chosen another
-// slack, such as with systemd's TimerSlackNSec=.
+// allowSlack raises the kernel's timer slack, and re-executes the program in the same process. Re-executing is necessary because
+// Go's monitor thread starts before any of our code, and keeps the slack that it started with. allowSlack does nothing if
+// somebody has chosen another slack, such as with systemd's TimerSlackNSec=.
 func allowSlack() {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()

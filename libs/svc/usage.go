@@ -60,8 +60,8 @@ type described struct{ flags *pflag.FlagSet }
 
 func (*described) Error() string { return "the flags were asked for" }
 
-// FlagsOf returns the flags of a program or of one of its commands, for its manual. main is the function that Main runs. It must
-// call Parse before it does anything else.
+// FlagsOf returns the flags of a program or of one of its commands, for the program's manual. main is the function that Main
+// runs. That function must call Parse before it does anything else.
 func FlagsOf(main func(ctx context.Context, args []string) error, command ...string) *pflag.FlagSet {
 	var d *described
 	if err := main(context.Background(), append(command, describe...)); !errors.As(err, &d) {

@@ -90,7 +90,8 @@ func (f fields) authChange(m proto.Message) bool {
 	case *kvpb.RolePermission:
 		f.string("role", &m.Role, always)
 		message(f, "permission", &m.Permission)
-	case *kvpb.Switch: // its only field, the token key, is set by the server
+	// The only field of a Switch, the key that signs tokens, is set by the server.
+	case *kvpb.Switch:
 	default:
 		return false
 	}

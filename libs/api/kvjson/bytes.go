@@ -13,7 +13,7 @@ const inBase64 = "_base64"
 // base64Strict refuses input whose trailing padding bits are not zero.
 var base64Strict = base64.StdEncoding.Strict()
 
-// bytes reads the value of the current field: text, or base64 if the name says so.
+// bytes reads the value of the current field: as text, or as base64 if the field's name ends with inBase64.
 func (r *reader) bytes() []byte {
 	text := r.textAs(`it in quotes, with \" for each quote in it`)
 	if r.err != nil {

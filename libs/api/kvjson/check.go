@@ -7,8 +7,8 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// check refuses a message whose fields contradict each other, and turns a prefix into
-// its range.
+// check refuses a decoded message whose fields contradict each other. It also converts "prefix": true to the equivalent key
+// range.
 func (r *reader) check(m proto.Message) {
 	switch m := m.(type) {
 	case *kvpb.RangeRequest:
@@ -66,7 +66,8 @@ func (r *reader) keys(key, rangeEnd *[]byte) {
 	}
 }
 
-// compare checks that a comparison has exactly one target: either one property of keys, or the fence of a lock.
+// compare checks that a transaction's comparison has exactly one target: either one property of keys, or the fencing token of a
+// lock.
 func (r *reader) compare(last kvpb.Compare_Target) {
 	lock, fence, n := r.given("lock"), last == kvpb.Compare_LOCK, 0
 	for _, name := range targets {

@@ -130,7 +130,8 @@ func value[T comparable](f fields, name string, v *T, zero bool, read func(*read
 // reads reports whether f is decoding and has arrived at the field with this name.
 func (f fields) reads(name string) bool { return f.r != nil && f.r.at(name) && !f.r.in.base64 }
 
-// writes reports whether f is encoding and the field is given. If so, it writes the name, and the caller must write the value.
+// writes reports whether f is encoding and given is true, which means that the field belongs in the output. If so, it writes the
+// field's name, and the caller must write the value.
 func (f fields) writes(name string, given bool) bool {
 	if f.w == nil || !given {
 		return false

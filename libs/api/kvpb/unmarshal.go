@@ -28,7 +28,8 @@ func Unmarshal(b []byte, m proto.Message) error {
 // does not know, and Unmarshal then falls back to proto.Unmarshal.
 type fields struct {
 	rest []byte
-	// The current field: its tag (field number and wire type), and its value in number or bytes, depending on the wire type.
+	// These fields describe the current protobuf field. tag has its field number and wire type. Its value is in number or in
+	// bytes, depending on the wire type.
 	tag    uint64
 	number uint64
 	bytes  []byte

@@ -16,9 +16,9 @@ const Damaged = unix.EUCLEAN
 // Sync flushes a file's data to the device.
 func Sync(f *os.File) error { return unix.Fdatasync(int(f.Fd())) }
 
-// WriteBack waits for a file's writes to the device that are in progress, and starts writing its remaining dirty pages. It makes
-// nothing durable, and does nothing where the system call is unavailable. A later Sync does not report an error that WriteBack
-// has returned.
+// WriteBack waits until the file's pages that are being written have reached the device, and then starts writing the file's
+// remaining dirty pages. It makes nothing durable, and does nothing where the system call is unavailable. A later Sync does not
+// report an error that WriteBack has returned.
 func WriteBack(f *os.File) error {
 	err := unix.SyncFileRange(int(f.Fd()), 0, 0, unix.SYNC_FILE_RANGE_WAIT_BEFORE|unix.SYNC_FILE_RANGE_WRITE)
 	if errors.Is(err, errors.ErrUnsupported) || errors.Is(err, unix.EPERM) {
@@ -33,9 +33,9 @@ func Forget(f *os.File) error { return unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV
 // Uncached reports whether reading buf at an offset would wait for the device. It overwrites buf, and
 // returns false if the file system cannot tell.
 //
-// It turns off read-ahead for reads of f, but not for page faults. Otherwise the kernel would treat a read next to cached pages
-// as part of a sequential scan, even a non-blocking read. mincore is not used because systemd's @system-service filter forbids
-// it.
+// Uncached turns off read-ahead for reads of f, but not for page faults. Otherwise the kernel would treat a read next to cached
+// pages as part of a sequential scan, even a non-blocking read. The system call mincore is not used, because systemd's
+// @system-service filter forbids it.
 func Uncached(f *os.File, buf []byte, offset int64) bool {
 	_ = unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_RANDOM)
 	n, err := unix.Preadv2(int(f.Fd()), [][]byte{buf}, offset, unix.RWF_NOWAIT)

@@ -40,7 +40,7 @@ const backdate = time.Hour
 // Authority issues certificates with the CA in a directory.
 type Authority struct {
 	dir  string
-	all  []*x509.Certificate // of ca.crt, which may hold further CAs to trust
+	all  []*x509.Certificate // all certificates of ca.crt, which may hold further CAs to trust
 	cert *x509.Certificate
 	key  crypto.Signer
 

@@ -26,7 +26,8 @@ func (a *Authority) recordNumber(number *big.Int) error {
 	return write(filepath.Join(a.dir, numberName), fmt.Appendln(nil, number, a.keyDigest()), 0o644, true)
 }
 
-// highestNumber returns the highest number among the CA's own lists, and whether there is any list.
+// highestNumber returns the highest number among the revocation lists that this CA has signed, and whether there is any such
+// list.
 func (a *Authority) highestNumber(lists []*x509.RevocationList) (highest *big.Int, found bool) {
 	highest = new(big.Int)
 	for _, list := range lists {
@@ -41,8 +42,8 @@ func (a *Authority) highestNumber(lists []*x509.RevocationList) (highest *big.In
 	return highest, found
 }
 
-// nextNumber returns the number for the list that follows lists. It fails if Revoke has written a later list that is not among
-// them.
+// nextNumber returns the number for a new revocation list that follows the given lists. It fails if Revoke has written a later
+// list that is not among them.
 func (a *Authority) nextNumber(lists []*x509.RevocationList) (*big.Int, error) {
 	highest, _ := a.highestNumber(lists)
 	next, path := new(big.Int).Add(highest, big.NewInt(1)), filepath.Join(a.dir, numberName)
@@ -64,7 +65,7 @@ func (a *Authority) nextNumber(lists []*x509.RevocationList) (*big.Int, error) {
 	return next, nil
 }
 
-// HasRevocationList reports whether Revoke would continue an earlier list of the CA.
+// HasRevocationList reports whether the CA already has a revocation list, which Revoke would extend.
 func (a *Authority) HasRevocationList() (bool, error) {
 	entries, err := os.ReadDir(a.dir)
 	if err != nil {

@@ -17,8 +17,8 @@ import (
 const RenewBefore = 30 * 24 * time.Hour
 
 // Renew reissues the certificates that expire soon or, if all is set, every certificate. It returns the renewed files, even if it
-// also returns an error. Names and keys stay the same, so keys may be kept elsewhere, and each renewal changes one file. The CA
-// is renewed first, and only if it expires soon; the certificates that it has signed remain valid.
+// also returns an error. Names and private keys stay the same, so the keys may be kept elsewhere, and each renewal changes one
+// file. The CA is renewed first, and only if it expires soon; the certificates that the CA has signed remain valid.
 //
 // A renewed certificate has a new serial number, so renewing a revoked certificate would make its key valid again. Renew
 // therefore skips the certificates in the directory's revocation lists (*.crl and crl.pem) and in the lists of ReadRevocations.

@@ -15,17 +15,17 @@ import (
 	"github.com/kvorum/kvorum/libs/certs"
 )
 
-// replacedName is the file of the certificates that were renewed or reissued. Copies of them stay
-// valid, and a revocation needs their serial numbers.
+// replacedName is the name of the file that keeps old certificates after they were renewed or reissued. Copies of an old
+// certificate stay valid, and revoking it requires its serial number.
 const replacedName = "replaced.pem"
 
-// replacedBytesMax limits that file to about 100,000 certificates.
+// replacedBytesMax limits replaced.pem to about 100,000 certificates.
 const replacedBytesMax = 64 << 20
 
-// keepReplaced appends the certificate in a file that is about to be overwritten, if there is one, to replaced.pem. It also drops
-// expired certificates from replaced.pem.
+// keepReplaced is called before the file at path is overwritten. It appends that file's certificate, if there is one, to
+// replaced.pem. It also drops expired certificates from replaced.pem.
 func (a *Authority) keepReplaced(path string) error {
-	old, _ := certs.ReadPEM(path) // --force also replaces a file that is corrupt
+	old, _ := certs.ReadPEM(path) // ignore errors: --force also replaces a corrupt file
 	if len(old.Certs) == 0 {
 		return nil
 	}

@@ -20,16 +20,17 @@ import (
 // crlName is the file that Revoke writes.
 const crlName = "crl.pem"
 
-// Revoke adds certificates to the folder's revocation list, crl.pem, and returns its path and the
-// certificates that the targets selected. Without targets, it only creates the list or signs it again.
-// If a target selects nothing, the list is unchanged.
+// Revoke adds certificates to crl.pem, the revocation list in the CA's directory. It returns the list's path, and the
+// certificates that the targets selected. Without targets, it only creates the list or signs it again. If a target selects
+// nothing, the list is unchanged.
 //
-// A target is the name of a node, gateway or user, and selects all its certificates: the current
-// one, and those that were renewed or reissued. Or it is a file that ends in .crt or .pem, and selects
-// that certificate and all others with the same key.
+// A target is either a name or a file. The name of a node, gateway or user selects all certificates with that name: the current
+// one, and those that were renewed or reissued. A file that ends in .crt or .pem selects the certificate in the file, and all
+// others with the same key.
 //
-// The new list also gets the entries of the CA's other lists in the folder. Lists of other CAs in crl.pem are kept. Revoke fails
-// if it finds neither the last list that it has written nor a later one, because the new list would then lack entries.
+// The new list also gets the entries of this CA's other revocation lists in its directory. Lists of other CAs in crl.pem are
+// kept. Revoke fails if the last list that it wrote is missing and there is no later list, because the new list would then lack
+// entries.
 func (a *Authority) Revoke(targets ...string) (path string, revoked []*x509.Certificate, err error) {
 	unlock, err := a.lock()
 	if err != nil {
@@ -74,7 +75,7 @@ func (a *Authority) Revoke(targets ...string) (path string, revoked []*x509.Cert
 	return path, revoked, a.recordNumber(number)
 }
 
-// issued returns the certificates in the folder that the CA has signed, the replaced ones first.
+// issued returns the certificates in the CA's directory that the CA has signed, starting with those in replaced.pem.
 func (a *Authority) issued(entries []os.DirEntry) ([]*x509.Certificate, error) {
 	all, err := a.replaced()
 	if err != nil {
@@ -119,11 +120,12 @@ func (a *Authority) selectFrom(issued []*x509.Certificate, target string) ([]*x5
 	}), nil
 }
 
-// signList returns a list in DER with the entries of the CA's earlier lists and further certificates.
+// signList returns a signed revocation list in DER. The list has the entries of this CA's earlier lists, and the certificates in
+// revoked.
 func (a *Authority) signList(number *big.Int, earlier []*x509.RevocationList, revoked []*x509.Certificate) ([]byte, error) {
 	now := time.Now()
-	// Nothing publishes this list on a schedule, so no update is due while the CA is valid.
-	// Package certs recognises by that date and by caName that the list never omits an earlier entry.
+	// Nothing publishes this list on a schedule, so no update is due while the CA is valid. That date and the prefix caName tell
+	// package certs that the list never omits an earlier entry.
 	list := &x509.RevocationList{Number: number, ThisUpdate: now, NextUpdate: a.cert.NotAfter}
 	listed := map[string]bool{}
 	add := func(e x509.RevocationListEntry) {
@@ -148,7 +150,7 @@ func (a *Authority) signList(number *big.Int, earlier []*x509.RevocationList, re
 	return x509.CreateRevocationList(rand.Reader, list, a.cert, a.key)
 }
 
-// writeList replaces the CA's list in a file.
+// writeList replaces this CA's revocation list in a file, and keeps the lists of other CAs.
 func (a *Authority) writeList(path string, der []byte) error {
 	lists, err := certs.ReadCRL(path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -11,15 +11,15 @@ import (
 	"github.com/kvorum/kvorum/libs/certs"
 )
 
-// ReadRevocations adds the revocation lists in a file to those in the folder.
+// ReadRevocations reads the revocation lists in a file. The Authority then uses them in addition to the lists in its directory.
 func (a *Authority) ReadRevocations(path string) error {
 	lists, err := certs.ReadCRL(path)
 	a.revocations = append(a.revocations, lists...)
 	return err
 }
 
-// Revoked returns the files of the folder whose certificates a revocation list names. It verifies no
-// signatures: a list may be from a previous CA, and a forged one could only prevent a renewal.
+// Revoked returns the certificate files in the CA's directory whose certificates are in a revocation list. It verifies no
+// signatures: a list may be from a previous CA, and a forged list could only prevent a renewal.
 func (a *Authority) Revoked() (files []string, err error) {
 	entries, err := os.ReadDir(a.dir)
 	if err != nil {
@@ -43,7 +43,7 @@ func (a *Authority) Revoked() (files []string, err error) {
 	return files, nil
 }
 
-// lists returns the revocation lists among the folder's entries, and those of ReadRevocations.
+// lists returns the revocation lists in the given files of the CA's directory, and the lists from ReadRevocations.
 func (a *Authority) lists(entries []os.DirEntry) ([]*x509.RevocationList, error) {
 	lists := slices.Clone(a.revocations)
 	for _, e := range entries {

@@ -9,8 +9,8 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// Split turns the reply to a kv.sync request with ranges and events into the Answer that kv.history would have given for each
-// range. The Answer is nil for a range that needs a kv.history request of its own.
+// Split takes the reply to a kv.sync request that asked for the events of several key ranges. For each range, it returns the
+// Answer that a kv.history request would have given. The Answer is nil for a range that needs a kv.history request of its own.
 func Split(ranges []*kvpb.SyncRange, reply *kvpb.SyncResponse) []*Answer {
 	byKey := map[string][]*kvpb.Event{}
 	for _, e := range reply.GetEvents() {
@@ -58,12 +58,12 @@ func (s *State) Begin(revision int64) {
 	s.want, s.herd = true, true
 }
 
-// Steady reports whether the next progress message, if none was lost, would only advance the watch's count of progress messages.
-// A caller with many watches need not pass such messages to steady watches, provided that it calls Skipped before the next
-// Progress or Unconfirmed.
+// Steady reports whether the next progress message would change nothing but the watch's count of progress messages, provided that
+// none was lost. A caller with many watches need not pass progress messages to steady watches. If it skips any, it must call
+// Skipped before the next call of Progress or Unconfirmed.
 func (s *State) Steady() bool { return s.counting && s.anchored && len(s.partial) == 0 }
 
-// Skipped tells the watch of the last progress message, which it may not have been given: see Steady.
+// Skipped tells the watch about the most recent progress message, which the caller may not have passed to Progress: see Steady.
 func (s *State) Skipped(last Progress) {
 	if last.Through.After(s.published) {
 		s.published = last.Through

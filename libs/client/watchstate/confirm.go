@@ -2,16 +2,17 @@ package watchstate
 
 import "github.com/kvorum/kvorum/libs/api"
 
-// Confirmation is the fan-out's statement whether the watched range has changed after Since and up to Through. It is a fact about
-// the store's history, so it is valid in every epoch.
+// Confirmation is the watch fan-out's statement of whether the watched range has changed after Since and up to Through. It is a
+// fact about the store's history, so it stays valid when the fan-out begins a new epoch (see api.Epoch).
 type Confirmation struct {
 	Since, Through api.Position
 	// Changed means that the range may have an event between the two positions. Otherwise it has none.
 	Changed bool
 }
 
-// Unconfirmed reports whether the watch needs a Confirmation, and from which position. It needs one if progress messages have
-// passed the watch's position, or if silent is set, which means that no progress messages arrive. Call it every few seconds.
+// Unconfirmed reports whether the watch needs a Confirmation, and from which position. The watch needs one if progress messages
+// have announced a position beyond the watch's own. It also needs one if silent is set, which means that no progress messages
+// arrive. Call Unconfirmed every few seconds.
 func (s *State) Unconfirmed(silent bool) (since api.Position, ok bool) {
 	return s.have, !s.want && (silent || s.published.After(s.have))
 }
@@ -26,7 +27,7 @@ func (s *State) Confirm(c Confirmation) (missed bool) {
 			s.complete()
 		}
 		s.have = c.Through
-	case c.Since == s.have && !s.want: // if the position has moved since, the change may have arrived already
+	case c.Since == s.have && !s.want: // if the watch's position has moved past c.Since, the change may have arrived already
 		s.want, s.herd = true, true
 		return true
 	}

@@ -22,9 +22,9 @@ const (
 	pageBytes = 1 << 20
 )
 
-// Follow adds the changes after the snapshot to the backup, until the writers have stopped. It assumes that they have when ctx
-// ends or, if idle is not 0, when there has been no change for that long. The backup then has everything that was written before
-// that moment. Follow returns the last revision.
+// Follow adds the changes after the snapshot to the backup, until etcd's writers have stopped. It assumes that they have stopped
+// when ctx ends. If idle is not 0, it also assumes so after that long without a change. The backup then has everything that was
+// written before that moment. Follow returns the last revision.
 //
 // While there are changes, report is called periodically with the newest change.
 func (s *Source) Follow(ctx context.Context, idle time.Duration, report func(revision int64, key string, deleted bool)) (int64, error) {

@@ -1,5 +1,5 @@
-// Package live backs up a running etcd. It copies a snapshot, and then every change until the writers have moved or stopped. So
-// the writers need to pause only while the backup is restored, not while it is made.
+// Package live backs up a running etcd. It copies a snapshot, and then every change until the applications that write to etcd
+// have moved or stopped. So those applications need to pause only while the backup is restored, not while it is made.
 package live
 
 import (
@@ -37,7 +37,7 @@ type Source struct {
 	cfg      Config
 	client   *clientv3.Client
 	watch    clientv3.WatchChan
-	revision int64            // the revision up to which it has been copied
+	revision int64            // the revision up to which the cluster has been copied
 	auth     *kvpb.BackupAuth // the users and roles that are in the backup
 	dir      string           // for temporary files
 	leases   []uint64         // the ids of the leases in the backup, sorted
@@ -93,8 +93,8 @@ func (s *Source) newest(ctx context.Context) (int64, error) {
 // Snapshot copies etcd's current contents, and returns their revision. It needs twice the size of etcd's database as free space
 // in the directory dir. It also tries the requests that Follow needs, so that a failure shows before the writers are stopped.
 func (s *Source) Snapshot(ctx context.Context, dir string) (revision int64, err error) {
-	// The watch starts first, so that none of its events is compacted meanwhile. All requests go to the same
-	// member, whose snapshot is not older than its replies.
+	// Start the watch before taking the snapshot, so that none of the watch's events is compacted meanwhile. All requests go to
+	// the same etcd member, so its snapshot is not older than the revision read here.
 	if revision, err = s.newest(ctx); err != nil {
 		return 0, err
 	}

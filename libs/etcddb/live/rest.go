@@ -16,7 +16,7 @@ import (
 	"github.com/kvorum/kvorum/libs/etcddb"
 )
 
-// preflight makes every kind of request that finish depends on, while writers still run.
+// preflight tries every kind of request that finish needs, so that a failure shows before etcd's writers are stopped.
 func (s *Source) preflight(ctx context.Context) error {
 	if _, err := s.authUnchanged(ctx); err != nil {
 		return err

@@ -2,9 +2,9 @@
 // environment, which overrides the file, which overrides the defaults.
 //
 // A file has one setting per line, NAME = VALUE, with the names of the flags. There is no quoting: a value is the text up to the
-// end of its line, without surrounding white space. A value that other formats would read differently is refused: one in
-// quotation marks, or one that is followed by a comment. We use no library, because those for other formats bring types, sections
-// and quoting, which flags do not have.
+// end of its line, without surrounding white space. A value is refused if it is in quotation marks or is followed by a comment,
+// because other configuration formats would read it differently. We use no library, because the libraries for other formats bring
+// types, sections and quoting, which flags do not have.
 //
 // In the environment, --data-dir of kvorum-node is KVORUM_NODE_DATA_DIR. Variables that match no flag are ignored, even if they
 // have that prefix, because Kubernetes sets variables that begin with the names of services.

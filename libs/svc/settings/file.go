@@ -44,7 +44,8 @@ func readFile(path string) ([]setting, error) {
 	return all, nil
 }
 
-// checkText refuses a value that cannot be written in a file, or that other formats would read differently.
+// checkText refuses a value that cannot be written in a settings file, or that other configuration formats would read
+// differently, such as one in quotation marks.
 func checkText(v string) error {
 	switch {
 	case strings.TrimSpace(v) != v || strings.ContainsAny(v, "\r\n\x00"):

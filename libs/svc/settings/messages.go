@@ -34,8 +34,8 @@ func (s *Settings) unknown(name string) error {
 
 var flagInText = regexp.MustCompile(`--[a-z]+(-[a-z]+)*`)
 
-// Explain appends to a message where each flag that it mentions was set, unless that is the command line. The user then knows
-// what to change.
+// Explain extends an error message that mentions flags. For each flag that was set in the file or the environment, it appends
+// where, so that the user knows what to change.
 func (s *Settings) Explain(message string) string {
 	if s == nil {
 		return message

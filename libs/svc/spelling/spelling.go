@@ -4,9 +4,9 @@ package spelling
 
 import "strings"
 
-// Nearest returns the element of names of which name is most likely a misspelling, or "". It allows one edit, or one for every
-// four bytes, and ignores leading dashes. If no element is that close, it returns the one element that begins with name or with
-// which name begins, provided that there is only one.
+// Nearest returns the element of names that the user most likely meant by name, or "". It ignores leading dashes, and allows one
+// edit, or one edit for every four bytes. If no element is that close, it looks for elements that begin with name, or with which
+// name begins. It returns such an element if there is exactly one.
 func Nearest(name string, names []string) string {
 	typed := strings.TrimLeft(name, "-")
 	best, found := max(1, len(typed)/4), ""

@@ -57,8 +57,9 @@ func EachTableFor(db *badger.DB, key []byte, fn func(*table.Table)) {
 	}
 }
 
-// Replace installs the result of a merge, with one manifest record. It adds the tables in made to level, removes the tables in
-// old from level, and removes the tables in upper from the level from. If level is 0, old must be empty.
+// Replace installs the result of a merge of tables, with one manifest record. The parameter level is the merge's target level:
+// Replace adds the output tables (made) to it, and removes its input tables (old). It also removes the merge's other input tables
+// (upper) from the source level (from). If level is 0, old must be empty.
 func Replace(db *badger.DB, level int, made, old []*table.Table, from int, upper []*table.Table) error {
 	var changes []*pb.ManifestChange
 	for _, t := range made {
@@ -129,9 +130,10 @@ var entriesOffset = func() uintptr {
 	return f.Offset
 }()
 
-// ReplaceLevels returns a copy of the forward iterator entries, in which the iterator of each level, and of each table of level
-// 0, is replaced by the result of the function level. The copy shares the memtables' iterators with entries. So each of the two
-// must seek after the other has moved, and only entries may be closed.
+// ReplaceLevels returns a copy of the forward iterator entries that reads the tables through other iterators. It calls the
+// function level for the tables of each level, and for each table of level 0, and uses the results in place of Badger's
+// iterators. The copy and the original share the memtables' iterators. So each of the two must seek after the other has moved,
+// and only the original may be closed.
 func ReplaceLevels(entries y.Iterator, level func([]*table.Table) y.Iterator) y.Iterator {
 	switch it := entries.(type) {
 	case *table.ConcatIterator:

@@ -25,8 +25,8 @@ func (l FlushLogger) Errorf(format string, args ...any) {
 	switch {
 	case strings.HasPrefix(format, "error flushing memtable") && err != nil:
 		l.Failed(fmt.Errorf("badgerstore: flush a memtable: %w", err))
-		// Badger would retry forever, and append to a manifest whose end is unknown. Its flush goroutine
-		// holds no lock here, and tells Close of its exit in a deferred call.
+		// End Badger's flush goroutine. Otherwise it would retry forever, and append to a manifest that may end in a partial
+		// record. Exiting is safe: the goroutine holds no lock here, and notifies Close in a deferred call.
 		runtime.Goexit()
 	case strings.HasPrefix(format, "while deleting file") && errors.Is(err, fs.ErrNotExist):
 		// The store removes the files of flushed memtables itself.

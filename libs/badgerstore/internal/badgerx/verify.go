@@ -25,14 +25,14 @@ const (
 	module = "github.com/dgraph-io/badger/v4"
 	// TestedVersion is the release of Badger whose internals this package was reviewed for.
 	TestedVersion = "v4.9.6"
-	// probeTimeout ends a probe that would never finish.
+	// probeTimeout limits how long a check of Verify waits for Badger, which might otherwise never finish.
 	probeTimeout = 30 * time.Second
 )
 
 // Verify returns an error if the program was linked with a release of Badger with which this package does not work. Users' go.mod
-// files select the release, so Kvorum's tests may never have seen it. The check runs once, and only if the release is not
-// TestedVersion. It calls every function of this package on a scratch database in a temporary directory, before any of them
-// touches real data.
+// files select the release, so Kvorum may never have been tested with it. The check runs once, and only if the release is not
+// TestedVersion. It calls every function of this package on a scratch database in a temporary directory, before any of those
+// functions touches real data.
 var Verify = sync.OnceValue(func() error {
 	linked := linkedVersion()
 	if linked == TestedVersion {
@@ -59,7 +59,7 @@ func linkedVersion() string {
 	return "(unknown version)"
 }
 
-// scratch is the database of the probes.
+// scratch is the temporary database on which Verify runs its checks (probes).
 type scratch struct {
 	*badger.DB
 	flushFailed chan struct{}
@@ -109,7 +109,8 @@ func (s scratch) newTable(key string) (*table.Table, error) {
 	return table.CreateTable(table.NewFilename(NextTableID(s.DB), s.Opts().Dir), b)
 }
 
-// probeTables calls all linked functions. It leaves the key a in the last level, and b in level 0.
+// probeTables calls all functions that are declared with go:linkname. It leaves the key "a" in the last level, and the key "b" in
+// level 0.
 func probeTables(s scratch) error {
 	var made [3]*table.Table
 	for i, key := range []string{"a", "a", "b"} {

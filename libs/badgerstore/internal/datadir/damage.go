@@ -18,9 +18,9 @@ import (
 // damageFile is the corruption marker: the JSON file DIR/DAMAGED. While it exists, the directory cannot be opened, because
 // corruption that a full read has found may go unnoticed at the next start.
 //
-// Replace is set once the data is known to be available elsewhere. The data files are then moved into DIR/damaged, and Replace
-// becomes the identity of the emptied directory. The marker is written first and removed last. So after a crash between any two
-// steps, the next Open finishes the job, and never mistakes the directory for a new one.
+// The field Replace is set once the data is known to be available elsewhere. The data files are then moved into DIR/damaged, and
+// the value of Replace becomes the identity of the emptied directory. The marker is written first and removed last. So after a
+// crash between any two steps, the next Open finishes the replacement, and never mistakes the directory for a new one.
 type damageFile struct {
 	Reason  string        `json:"reason"`
 	Since   time.Time     `json:"since"`
@@ -50,17 +50,17 @@ func NoteDamage(dir, reason string) error {
 	return writeDamage(dir, damageFile{Reason: reason, Since: time.Now().UTC()})
 }
 
-// overlapReason matches the corruption that releases up to 0.3.0 report for overlapping change records, which this release can
-// read. This release's own error for missing changes must not match.
+// overlapReason matches the corruption message that releases up to 0.3.0 report for overlapping change records. This release can
+// read such records, so they are not corruption. This release's own error for missing changes must not match.
 var overlapReason = regexp.MustCompile(`block \d+ of the changes of revision \d+ is missing`)
 
-// HasOverlapMarker reports whether the damage file may be due to overlapping change records alone.
+// HasOverlapMarker reports whether the corruption marker may be a false alarm of an earlier release: see overlapReason.
 func HasOverlapMarker(dir string) bool {
 	found, err := readDamage(dir)
 	return err == nil && found != nil && found.Replace == nil && overlapReason.MatchString(found.Reason)
 }
 
-// ClearDamage removes the damage file.
+// ClearDamage removes the corruption marker.
 func ClearDamage(dir string) error {
 	if err := os.Remove(DamageFile(dir)); err != nil {
 		return fmt.Errorf("badgerstore: remove the corruption marker: %w", err)
@@ -117,7 +117,7 @@ func SettleDamage(dir string, want Identity) error {
 	return ClearDamage(dir)
 }
 
-// setAside moves the identity, the log and the states to AsideDir. If drop is set, it deletes them instead.
+// setAside moves the identity file, the Raft log and the state directories to AsideDir. If drop is set, it deletes them instead.
 func setAside(dir string, drop bool) error {
 	aside := AsideDir(dir)
 	if err := os.MkdirAll(aside, 0o700); err != nil {

@@ -29,7 +29,8 @@ var (
 	ErrFailed = errors.New("badgerstore: the state accepts no more writes after an error")
 	// ErrNoSpace: the disk is too full to start.
 	ErrNoSpace = errors.New("badgerstore: not enough free disk space")
-	// ErrNotClosed, which Close returns too: Badger may still be running in this process, and may still write to the directory.
+	// ErrNotClosed: Badger may still be running in this process, and may still write to the directory. Close returns this error
+	// too.
 	ErrNotClosed = errors.New("badgerstore: not closed")
 	// ErrNoMapping: the file system cannot hold a database.
 	ErrNoMapping = errors.New("badgerstore: the file system does not support shared memory maps (mmap)")

@@ -34,8 +34,8 @@ func LockDir(dir string) (*DirLock, error) {
 
 func (l *DirLock) Release() error { return l.File.Close() }
 
-// CheckMapping refuses a file system whose files cannot be mapped as Badger does: some
-// FUSE, 9p and network mounts. Badger's error would look like damage.
+// CheckMapping refuses a file system whose files cannot be memory-mapped as Badger requires, such as some FUSE, 9p and network
+// mounts. Without this check, Badger's own error would look like corruption.
 func CheckMapping(f *os.File) error {
 	page, err := unix.Mmap(int(f.Fd()), 0, os.Getpagesize(), unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED)
 	if err != nil {

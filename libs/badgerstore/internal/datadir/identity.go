@@ -1,5 +1,5 @@
-// Package datadir manages a data directory apart from the log and the state: its lock, identity,
-// corruption marker and free space. It also defines the errors of all storage packages.
+// Package datadir manages the parts of a data directory other than the Raft log and the state: its lock, identity, corruption
+// marker and free space. It also defines the errors of all storage packages.
 package datadir
 
 import (
@@ -18,10 +18,11 @@ import (
 	"github.com/kvorum/kvorum/libs/core/roster"
 )
 
-// The format version of a data directory. A directory with a format above formatNewest is refused. A format below formatFounded,
-// which kept the log in a Badger database, is treated as corruption: the node rebuilds itself if the other nodes have all the
-// data, and otherwise changes nothing. Each cluster version has its own format, because older programs can neither apply its log
-// nor read its state.
+// The format versions of a data directory. Each cluster version has its own format, because older programs can neither apply the
+// log nor read the state of a newer cluster version.
+//
+// A directory with a format above formatNewest is refused. A format below formatFounded kept the Raft log in a Badger database,
+// and is treated as corruption: the node rebuilds itself if the other nodes have all the data, and otherwise changes nothing.
 const (
 	formatFounded = 2 // cluster version 0: the members are those that founded the cluster
 	formatNewest  = formatFounded + roster.Version

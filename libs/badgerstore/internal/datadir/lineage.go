@@ -12,10 +12,11 @@ import (
 	"github.com/kvorum/kvorum/libs/core/joining"
 )
 
-// lineageName is the file for rollback detection: the CRC-32C of the JSON, a space, and the JSON.
+// lineageName is the name of the file with which a node detects that its directory was rolled back. The file contains the CRC-32C
+// of the JSON of a joining.Lineage, a space, and that JSON.
 const lineageName = "LINEAGE"
 
-// ReadLineage returns the zero value if the file is missing or corrupt.
+// ReadLineage reads the LINEAGE file in dir. It returns the zero value if the file is missing or corrupt.
 func ReadLineage(dir string) (l joining.Lineage) {
 	raw, err := os.ReadFile(filepath.Join(dir, lineageName))
 	sum, body, ok := bytes.Cut(raw, []byte(" "))
@@ -27,7 +28,7 @@ func ReadLineage(dir string) (l joining.Lineage) {
 
 func lineageSum(body []byte) string { return fmt.Sprintf("%08x", crc32.Checksum(body, castagnoli)) }
 
-// WriteLineage replaces the file atomically and durably.
+// WriteLineage replaces the LINEAGE file atomically and durably.
 func WriteLineage(space *Space, l joining.Lineage) error {
 	body, err := json.Marshal(l)
 	if err != nil {

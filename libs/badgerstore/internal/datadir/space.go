@@ -16,10 +16,10 @@ import (
 
 // Space tracks the free space of a data directory.
 //
-// Badger writes memtables and their tables through memory maps, so a full disk kills the process
-// with a signal. Nothing is therefore written to Badger unless WorkBytes are free. A merge also needs
-// space for a copy of its input. On a nearly full disk, the file RESERVE protects that space from
-// other programs: it shrinks on demand, and grows again after the merge.
+// Badger writes memtables and their tables through memory maps, so a full disk kills the process with a signal. Nothing is
+// therefore written to Badger unless WorkBytes are free. A merge of tables also needs space for a copy of its input. On a nearly
+// full disk, the file RESERVE occupies that space, so that other programs cannot take it. The file shrinks on demand, and grows
+// again after the merge.
 //
 // A merge never waits for space; it aborts and frees what it has written. So a write that lacks
 // space waits for running merges before it fails.
@@ -27,9 +27,9 @@ type Space struct {
 	Dir  string
 	Free func(dir string) (uint64, error) // FreeBytes, except in tests
 	mu   sync.Mutex                       // guards the reserve file
-	// KeepFree is the free space that optional data must leave.
+	// KeepFree is the free space that must remain when optional data, such as the summaries of tables, is written.
 	KeepFree uint64
-	// Merges is read-locked by each running merge.
+	// Merges is read-locked by each running merge of tables.
 	Merges sync.RWMutex
 }
 
@@ -37,17 +37,18 @@ const (
 	// WorkBytes is the most that is written between two checks of the free space: a flushed
 	// memtable, the next memtable, and the finished tables of a merge.
 	WorkBytes = 24 << 20
-	// reserveBelow is the free space below which a reserve is kept. No disk is fast enough to fill
-	// more than that between two checks.
+	// reserveBelow is the free space below which the file RESERVE is kept. No disk is fast enough to fill more than this between
+	// two checks of the free space.
 	reserveBelow = 4 << 30
-	// reserveStep is the smallest adjustment of the reserve.
+	// reserveStep is the smallest adjustment of the reserve file's size.
 	reserveStep = 4 << 20
 )
 
 func (s *Space) reservePath() string { return filepath.Join(s.Dir, "RESERVE") }
 
-// Require is like Take, but waits for running merges before it fails. Once no merge is running, it accepts WorkBytes/2 less than
-// a request of at least WorkBytes. That lets a node that has stopped for lack of space replay its log and delete keys.
+// Require is like Take, but waits for running merges of tables before it fails. Once no merge is running, a request for at least
+// WorkBytes succeeds even if up to WorkBytes/2 are lacking. That lets a node that has stopped for lack of space replay its log
+// and delete keys.
 func (s *Space) Require(bytes uint64) error {
 	err := s.Take(bytes, 0)
 	if !errors.Is(err, ErrNoSpace) {
@@ -80,7 +81,7 @@ func (s *Space) Take(bytes, keep uint64) error {
 	return s.resize(held, held-missing)
 }
 
-// Check returns ErrNoSpace if fewer than bytes are free, including the reserve.
+// Check returns ErrNoSpace if less than the given number of bytes is free. The space of the reserve file counts as free.
 func (s *Space) Check(bytes uint64) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -95,7 +96,8 @@ func (s *Space) errNoSpace(all, bytes uint64) error {
 	return fmt.Errorf("%w: %s has %d MiB left, %d MiB are needed to continue: free some space first", ErrNoSpace, s.Dir, all>>20, bytes>>20)
 }
 
-// RequireAtStart is like Require, but first removes the log's spare files if there is little space left for replaying the log.
+// RequireAtStart is like Require. If little space is left for replaying the Raft log, it first removes the spare files that the
+// log keeps for reuse.
 func (s *Space) RequireAtStart(bytes uint64) error {
 	if err := s.Check(max(bytes, 2*WorkBytes)); errors.Is(err, ErrNoSpace) {
 		if spareErr := wal.RemoveSpares(filepath.Join(s.Dir, "log")); spareErr != nil {
@@ -105,7 +107,7 @@ func (s *Space) RequireAtStart(bytes uint64) error {
 	return s.Require(bytes)
 }
 
-// Available adjusts the reserve for a merge of mergeBytes, and returns how much the store may grow.
+// Available sizes the reserve file for a merge of tables that needs mergeBytes, and returns how much the store may grow.
 func (s *Space) Available(mergeBytes uint64) (uint64, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -115,7 +117,8 @@ func (s *Space) Available(mergeBytes uint64) (uint64, error) {
 	}
 	held := s.reserved()
 	all, needed := free+held, mergeBytes+WorkBytes
-	// Another program may consume whatever is released, so release little here. Require releases more.
+	// Another program may consume any space that the reserve file releases, so release little here. Require releases more when a
+	// write needs it.
 	want := min(needed, max(less(all, WorkBytes), min(held, less(all, 2*reserveStep))))
 	if all >= reserveBelow {
 		want = 0
@@ -128,7 +131,7 @@ func (s *Space) Available(mergeBytes uint64) (uint64, error) {
 	return less(all, needed+WorkBytes), nil
 }
 
-// Left is like Available, but does not adjust the reserve.
+// Left is like Available, but does not resize the reserve file.
 func (s *Space) Left(mergeBytes uint64) (uint64, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

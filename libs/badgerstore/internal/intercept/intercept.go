@@ -43,7 +43,7 @@ type (
 )
 
 // Start intercepts the system calls that change files, until the process exits, and calls decide for each. The thread that made
-// the system call waits meanwhile. decide runs concurrently, and is also called for the system calls that it makes itself.
+// the system call waits meanwhile. Calls of decide run concurrently. System calls that decide itself makes are intercepted too.
 func Start(decide func(Call) Verdict) error {
 	program, err := filter()
 	if err != nil {
@@ -86,7 +86,8 @@ func respond(listener uintptr, n *notification, decide func(Call) Verdict) {
 	ioctl(listener, unix.SECCOMP_IOCTL_NOTIF_SEND, unsafe.Pointer(&r))
 }
 
-// ioctl returns false if a signal has interrupted the call, which the kernel then restarts.
+// ioctl receives or answers a seccomp notification. It returns false if a signal has interrupted the intercepted system call,
+// which the kernel then restarts.
 func ioctl(listener, request uintptr, arg unsafe.Pointer) bool {
 	for {
 		switch _, _, errno := unix.Syscall(unix.SYS_IOCTL, listener, request, uintptr(arg)); errno {
@@ -99,10 +100,10 @@ func ioctl(listener, request uintptr, arg unsafe.Pointer) bool {
 	}
 }
 
-// filter selects the calls in ops, except on the descriptors that the Go runtime writes to while no
-// goroutine can run: standard error and the poller's eventfd.
+// filter returns a seccomp program that intercepts the system calls in ops. It exempts the descriptors that the Go runtime writes
+// to while no goroutine can run: standard error and the network poller's eventfd.
 func filter() ([]unix.SockFilter, error) {
-	r, w, err := os.Pipe() // starts the poller
+	r, w, err := os.Pipe() // makes the Go runtime start its network poller
 	if err != nil {
 		return nil, err
 	}

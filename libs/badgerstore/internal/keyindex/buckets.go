@@ -8,14 +8,14 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// slot describes the newest version of a key in Badger: its position in a table, or an upper
-// bound of its timestamp.
+// slot is an element of the key index's hash table. It describes the newest version of a key in Badger, either by its position in
+// a table or by an upper bound of its timestamp. The two layouts are, with widths in bits:
 //
 //	1  tag(8)  table(32)  block(12)  entry(11)
 //	0  tag(8)  bound(55)
 //
-// Keys with the same bucket and tag share a slot. A position then belongs to one of those keys, whereas a bound is valid for all
-// of them.
+// The tag is a part of the key's hash. Keys with the same hash bucket and tag share a slot. A position then belongs to only one
+// of those keys, whereas a timestamp bound is valid for all of them.
 type slot uint64
 
 const (
@@ -30,7 +30,8 @@ const (
 	unbounded = store.TS(1)<<boundBits - 1
 )
 
-// entrySlot encodes a position. It fails for some entries in the large tables of earlier releases.
+// entrySlot encodes the position of a table entry as a slot. ok is false if a number does not fit, which happens for some entries
+// in the large tables of earlier releases.
 func entrySlot(table uint64, block, entry int) (p slot, ok bool) {
 	ok = table>>tableBits == 0 && block>>blockBits == 0 && entry>>entryBits == 0
 	return entryFlag | slot(table<<(blockBits+entryBits)) | slot(block<<entryBits) | slot(entry), ok
@@ -54,7 +55,7 @@ func (p slot) bound() store.TS {
 // buckets is a hash table of slots with one writer and concurrent readers.
 type buckets struct {
 	slots   []atomic.Uint64 // in each bucket, the free (zero) slots come last
-	keys    int64           // the estimated number of keys, which determined the size
+	keys    int64           // the estimated number of keys, which determined len(slots)
 	evicted atomic.Int64    // keys that have lost their slot
 	omitted atomic.Int64    // keys for which a rebuild found no slot
 	// complete means that all keys were indexed: if a key has no slot and its bucket is not full, Badger does not have the key.
@@ -78,7 +79,7 @@ func newBuckets(keys int64) *buckets {
 	return &buckets{slots: make([]atomic.Uint64, n), keys: keys}
 }
 
-// missesMax is the number of misses after which a rebuild pays off.
+// missesMax returns the number of lookups that the index may fail to answer before rebuilding it pays off.
 func (b *buckets) missesMax() int64 {
 	if b.complete && b.evicted.Load() < int64(len(b.slots)/32) {
 		return math.MaxInt64
@@ -86,7 +87,8 @@ func (b *buckets) missesMax() int64 {
 	return max(b.keys, slotsMin) / 16
 }
 
-// find returns the value and address of a key's slot, or else a free slot of its bucket.
+// find returns the value (p) and address (at) of the slot for a key's hash. If the key has no slot, free is an unused slot in the
+// key's hash bucket, or nil if that bucket is full.
 func (b *buckets) find(hash uint64) (p slot, at, free *atomic.Uint64) {
 	bucket, tag := b.bucket(hash)
 	for i := range bucket {
@@ -105,7 +107,7 @@ func (b *buckets) bucket(hash uint64) (bucket []atomic.Uint64, tag slot) {
 	return b.slots[begin : begin+bucketSlots], slot(hash) << boundBits & tagMask
 }
 
-// set stores a key's slot. If the bucket is full, it evicts another key.
+// set stores the slot for a key's hash. If the key's hash bucket is full, it evicts another key.
 func (b *buckets) set(hash uint64, p slot) {
 	_, at, free := b.find(hash)
 	bucket, tag := b.bucket(hash)

@@ -75,7 +75,7 @@ type Rebuild struct {
 	next  *buckets
 }
 
-// BeginRebuild allocates slots for about that many keys. New writes are recorded in them from now on.
+// BeginRebuild allocates new slots for about the given number of keys. From now on, writes are recorded in the new slots too.
 func (x *Index) BeginRebuild(keys int64) Rebuild {
 	x.writeMu.Lock()
 	defer x.writeMu.Unlock()
@@ -83,12 +83,13 @@ func (x *Index) BeginRebuild(keys int64) Rebuild {
 	return Rebuild{x, x.next}
 }
 
-// Add indexes a table that Badger has.
+// Add indexes the keys of one of Badger's existing tables in the new slots.
 func (r Rebuild) Add(t *table.Table) error {
 	return r.index.each(t, func(hash uint64, key []byte, at slot) { r.index.insert(r.next, hash, key, at) })
 }
 
-// insert is like offer, but gives a key without a slot a free slot of its bucket, if there is one.
+// insert points a key's slot to the position at, like offer. Unlike offer, it also handles a key that has no slot yet, if the
+// key's hash bucket has a free slot.
 func (x *Index) insert(b *buckets, hash uint64, key []byte, at slot) {
 	switch _, occupied, free := b.find(hash); {
 	case free != nil:
@@ -118,7 +119,7 @@ func (x *Index) Saturated(keys int64) bool {
 	return int64(len(b.slots)) < 2*b.keys && b.omitted.Load() >= int64(len(b.slots)/32) && keys > b.keys/2
 }
 
-// ResetMisses clears RebuildWanted, and restarts the count of misses.
+// ResetMisses clears RebuildWanted, and restarts the count of lookups that the index could not answer.
 func (x *Index) ResetMisses() {
 	x.misses.Store(0)
 	select {
@@ -127,9 +128,9 @@ func (x *Index) ResetMisses() {
 	}
 }
 
-// Find returns a copy of the newest version of key, and its timestamp as bound. If the index does not know the version's
-// position, found is zero, and Badger has no version of the key above bound. A bound of 0 means that Badger does not have the
-// key.
+// Find returns a copy of the newest version of key, and sets bound to that version's timestamp. If the index does not know the
+// version's position, found is zero, and bound is an upper bound of the key's timestamps in Badger. A bound of 0 means that
+// Badger does not have the key.
 func (x *Index) Find(key []byte, buf *[]byte) (found y.ValueStruct, bound store.TS) {
 	if x.skip(key) {
 		return found, math.MaxUint64
@@ -173,8 +174,9 @@ func (x *Index) read(at slot, key []byte, buf *[]byte) (found y.ValueStruct, ok 
 	return found, true
 }
 
-// acquire returns a table that stays mapped until release, or nil if the table has been removed or its range excludes the key.
-// The range check avoids page faults: up to 3% of all keys share a slot, which may point to the other key's block.
+// acquire returns the table with the given id, which stays memory-mapped until release is called. It returns nil if the table has
+// been removed, or if key is outside the table's range. The range check avoids page faults: up to 3% of all keys share their slot
+// with another key, and the slot may point to the other key's block.
 func (x *Index) acquire(id uint64, key []byte) *sstable.Reader {
 	x.mu.RLock()
 	defer x.mu.RUnlock()
@@ -204,7 +206,7 @@ func (x *Index) AddTable(t *table.Table) error {
 	return x.each(t, func(hash uint64, _ []byte, at slot) { x.set(hash, at) })
 }
 
-// AddWrites records a bound for writes that went to the memtable or are out of order.
+// AddWrites records a timestamp bound, instead of a position, for writes that went to the memtable or are out of timestamp order.
 func (x *Index) AddWrites(writes iter.Seq2[[]byte, store.TS]) {
 	x.writeMu.Lock()
 	defer x.writeMu.Unlock()
@@ -216,7 +218,7 @@ func (x *Index) AddWrites(writes iter.Seq2[[]byte, store.TS]) {
 	}
 }
 
-// set updates a key's slot, also in a running rebuild.
+// set updates a key's slot in the current hash table, and in the new hash table if a rebuild is running.
 func (x *Index) set(hash uint64, at slot) {
 	x.current.Load().set(hash, at)
 	if x.next != nil {
@@ -224,8 +226,8 @@ func (x *Index) set(hash uint64, at slot) {
 	}
 }
 
-// Relocate points the slots of a merge's keys to its output table t, also in a running rebuild. It must be called while the
-// merge's input tables still exist.
+// Relocate updates the index for t, an output table of a merge: it points the slots of t's keys to t. It also updates the new
+// slots if a rebuild is running. It must be called while the merge's input tables still exist.
 func (x *Index) Relocate(t *table.Table) error {
 	return x.each(t, func(hash uint64, key []byte, at slot) {
 		x.offer(x.current.Load(), hash, key, at)
@@ -235,8 +237,8 @@ func (x *Index) Relocate(t *table.Table) error {
 	})
 }
 
-// offer sets a key's slot to the position at, if the key has a slot and that slot does not describe a newer version or another
-// key.
+// offer points a key's slot to the position at. It does nothing if the key has no slot, or if the slot describes a newer version
+// or another key.
 func (x *Index) offer(b *buckets, hash uint64, key []byte, at slot) {
 	if old, occupied, _ := b.find(hash); occupied != nil && !x.isNewer(old, key) {
 		b.set(hash, at)
@@ -280,7 +282,7 @@ func (x *Index) each(t *table.Table, fn func(hash uint64, key []byte, at slot)) 
 			}
 			at, ok := entrySlot(t.ID(), n, i)
 			if !ok {
-				at = boundSlot(x.newest) // not the key's own version, because the slot may be shared
+				at = boundSlot(x.newest) // not the key's own timestamp, because other keys may share the slot
 			}
 			fn(x.hash(y.ParseKey(key)[1:]), key, at)
 			key, last = last, key

@@ -12,7 +12,7 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// bulkBufferBytes limits the other writes that are buffered during a bulk load.
+// bulkBufferBytes limits the data from State.Write that is buffered during a bulk load.
 const bulkBufferBytes = 16 << 20
 
 // BulkLoader loads sorted keys into a new state. It writes them directly to tables of the last
@@ -111,7 +111,7 @@ func (l *BulkLoader) wait() ([]*table.Table, error) {
 	return l.out.Wait()
 }
 
-// addLast adds tables to the last level. All levels below level 0 must be empty.
+// addLast adds tables to the last level of the LSM tree. Every level except level 0 must be empty.
 func (s *State) addLast(made []*table.Table) error {
 	s.pending.compactor.mu.Lock()
 	defer s.pending.compactor.mu.Unlock()

@@ -26,7 +26,7 @@ type committer struct {
 	mu        sync.Mutex
 	ctx       context.Context // canceled with the first error
 	cancel    context.CancelCauseFunc
-	uncertain bool // the manifest may differ from what Badger believes
+	uncertain bool // a change of the manifest failed, so the file may differ from Badger's copy in memory
 }
 
 // newCommitter returns a committer whose db is not set yet. It must exist before the database, because a flush can fail while
@@ -58,8 +58,8 @@ func (c *committer) run(unflushed int, change func() error) error {
 	return err
 }
 
-// write runs a write to the memtable. It waits for a backlog of flushes here, because Badger would
-// keep waiting after a flush has failed.
+// write runs a write to the memtable. If flushes of memtables have a backlog, it waits for them first. Otherwise Badger itself
+// would wait, and would keep waiting after a flush has failed.
 func (c *committer) write(write func() error) error { return c.run(1, write) }
 
 // flushed waits until every memtable except the active one has been flushed to a table.
@@ -103,7 +103,8 @@ func (c *committer) replace(job *mergeJob, made []*table.Table) error {
 	})
 }
 
-// close closes the database, unless that would append to a manifest whose end is unknown.
+// close closes the database. After a failed change of the manifest it leaves the database open, because closing would append to a
+// manifest that may end in a partial record.
 func (c *committer) close() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -117,8 +118,9 @@ func (c *committer) close() error {
 	return c.err() // the error, if any, of the flush during Close
 }
 
-// flushFailed handles the error that ends Badger's flushes. Badger has deleted the new table even if the manifest already lists
-// it, so that record must be removed from the manifest. The memtable's file still has the data.
+// flushFailed handles a failed memtable flush, after which Badger flushes no more. Badger has deleted the flush's new table even
+// if the manifest already lists it, so the table's record must be removed from the manifest. The memtable's file still has the
+// data.
 func (c *committer) flushFailed(err error) {
 	if path, ok := manifestError(err, "sync"); ok {
 		err = errors.Join(err, manifest.DropLast(path))

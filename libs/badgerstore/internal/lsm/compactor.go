@@ -23,24 +23,26 @@ import (
 const (
 	// mergeRetry is the delay after a failed merge.
 	mergeRetry = time.Second
-	// mergeKeeps is the part of the reserve that a non-urgent merge leaves for writes and the next start.
+	// mergeKeeps is how much reserved disk space (see datadir.Space) a non-urgent merge leaves for writes and for the next start.
 	mergeKeeps = datadir.WorkBytes
-	// summaryFreeBytes must be free beyond Space.KeepFree for a table to get a summary.
+	// summaryFreeBytes is the disk space that must be free, beyond Space.KeepFree, for a new table to get a summary (a compact
+	// copy of its keys; see package sstable).
 	summaryFreeBytes = 1 << 30
 )
 
-// compactor merges tables in place of Badger's compactors. Badger's compactors poll 40 times a second, write through memory maps,
-// and run several merges at once, which costs CPU when idle, time and memory. They also merge level 0 into itself, and may then
-// drop a tombstone while the value that it hides is in a concurrent merge.
+// compactor merges tables in place of Badger's compactors, which have several drawbacks. They poll 40 times a second, which costs
+// CPU when idle. They write through memory maps, which costs time, and run several merges at once, which costs memory. They also
+// merge level 0 into itself, and may then drop a tombstone while the value that the tombstone hides is in a concurrent merge.
 type compactor struct {
-	db     *badger.DB
-	dir    string
-	space  *datadir.Space
-	budget *background.Budget // nil during a rollback, which must not be slowed down because the start waits for it
+	db    *badger.DB
+	dir   string
+	space *datadir.Space
+	// budget limits the pace of merges. It is nil during rollBack, which must not be slowed down because startup waits for it.
+	budget *background.Budget
 	logger *slog.Logger
 	index  *keyindex.Index
 	head   sstable.HeadFunc
-	floor  atomic.Uint64 // no view reads below this version
+	floor  atomic.Uint64 // no reader needs the state as of an earlier timestamp: see State.floor
 	// fail is called when a table is corrupt or the disk has failed. Merging then stops.
 	fail func(error)
 	wake wait.Signal
@@ -48,7 +50,7 @@ type compactor struct {
 	mu   sync.Mutex // one merge at a time
 
 	committer *committer
-	progress  *sync.Cond // see awaitRoom
+	progress  *sync.Cond // wakes stalled writers: see awaitRoom
 	exited    bool       // guarded by progress.L
 	sleep     func(time.Duration)
 }
@@ -128,8 +130,9 @@ func (c *compactor) merge(level int, keep uint64) error {
 	return c.mergePicked(level, keep, oldestTable)
 }
 
-// mergePicked merges tables of a level into a lower level. It leaves keep bytes of the disk's reserve unused. If keep is 0, it
-// starts even without space for a full copy of its input, because the output may be smaller.
+// mergePicked merges the tables that pick selects from a level into a lower level. It leaves keep bytes of the reserved disk
+// space (see datadir.Space) unused. If keep is 0, the merge starts even without space for a full copy of its input, because the
+// output may be smaller.
 func (c *compactor) mergePicked(level int, keep uint64, pick tablePicker) (err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -145,7 +148,7 @@ func (c *compactor) mergePicked(level int, keep uint64, pick tablePicker) (err e
 	return c.runJob(job, keep)
 }
 
-// runJob replaces the input of a job by its output.
+// runJob runs a merge: it writes the output tables, and replaces the job's input tables by them.
 func (c *compactor) runJob(job *mergeJob, keep uint64) error {
 	defer trace.StartRegion(context.Background(), "merge").End()
 	c.space.Merges.RLock()
@@ -157,7 +160,8 @@ func (c *compactor) runJob(job *mergeJob, keep uint64) error {
 	}
 	inputs := slices.Concat(job.lower, job.upper)
 	pace := c.budget.Pacer(context.Background(), c.mergeShare)
-	for _, t := range inputs { // Corruption would otherwise get valid checksums in the output.
+	// Verify the input first. Corrupt data would otherwise get valid checksums in the output.
+	for _, t := range inputs {
 		if err := sstable.VerifyBlocks(t); err != nil {
 			return datadir.Corruptf(c.dir, "%v", err)
 		}
@@ -193,7 +197,8 @@ func (c *compactor) holdFiles(tables []*table.Table) (release func()) {
 	}
 }
 
-// rewrite writes the versions that are still needed to new tables. pace sets the rate at which they are built, and so written.
+// rewrite copies the versions that are still needed from a merge's input to new tables. It calls pace after each version, which
+// limits the rate at which the tables are built and written.
 func (c *compactor) rewrite(job *mergeJob, keep uint64, pace func()) ([]*table.Table, error) {
 	out := sstable.NewWriter(func(b *sstable.Builder) (*table.Table, error) { return c.write(b, keep) })
 	it := job.iterator()
@@ -223,7 +228,8 @@ func (c *compactor) write(builder *sstable.Builder, keep uint64) (made *table.Ta
 	return made, err
 }
 
-// summaryHead returns the HeadFunc for summaries, or nil on a nearly full disk, where a rewritten table must not grow.
+// summaryHead returns the function that selects the part of each value for a table's summary. On a nearly full disk it returns
+// nil, so that tables get no summary: a rewritten table must not grow then.
 func (c *compactor) summaryHead() sstable.HeadFunc {
 	if c.space.Check(c.space.KeepFree+summaryFreeBytes) != nil {
 		return nil

@@ -47,8 +47,8 @@ func (p *pending) flushLocked(db *badger.DB, pause func()) error {
 	if p.failed != nil {
 		return p.failed
 	}
-	// Drop the version cache, because a late or tied write (see pending.add) may have replaced a cached version. Old entries
-	// would also keep the heap fragmented.
+	// Drop the version cache, because a write whose timestamp is not above those already in Badger ("late" or "tied", see
+	// pending.add) may have replaced a cached version. Old cache entries would also keep the heap fragmented.
 	p.versions.Store(newVersionCache())
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -56,14 +56,14 @@ func (p *pending) flushLocked(db *badger.DB, pause func()) error {
 	return nil
 }
 
-// ingest passes p.old to Badger. A large batch becomes a table directly, which avoids the cost of
-// the write-ahead file and the memtable. Merges drop tombstones on the assumption that no older
-// version is in a higher level, so the memtable is flushed first.
+// ingest passes the write buffer p.old to Badger. A large batch is written directly as a table, which avoids the cost of the
+// write-ahead file and the memtable. In that case the memtable is flushed first, because merges drop tombstones on the assumption
+// that no older version is in a higher level.
 func (p *pending) ingest(db *badger.DB, pause func()) (err error) {
 	defer trace.StartRegion(context.Background(), "flush").End()
 	defer p.compactor.notify()
-	// Under sustained load, a checkpoint flushes a small remainder. That becomes a table too: a new
-	// memtable would only be flushed again right away.
+	// Under sustained load, a checkpoint flushes a small batch that follows a large one. That small batch is written directly as
+	// a table too, because a new memtable would only be flushed again right away.
 	many, streaming := p.old.bytes >= p.ready, p.many
 	p.many = many
 	if !many && !streaming {

@@ -55,7 +55,7 @@ func (v *stateView) search(key []byte, ts store.TS) (version uint64, stored []by
 	return item.Version(), stored, err
 }
 
-// maintainIndex rebuilds the key index whenever it misses too often.
+// maintainIndex rebuilds the key index whenever too many lookups find no answer in it.
 func (s *State) maintainIndex() {
 	p := s.pending
 	for {
@@ -79,7 +79,7 @@ func (s *State) maintainIndex() {
 	}
 }
 
-// RebuildIndex indexes all keys. That costs about as much as searching Badger for a sixteenth of them.
+// RebuildIndex rebuilds the key index from all tables. That costs about as much as searching Badger for a sixteenth of all keys.
 func (s *State) RebuildIndex() (err error) {
 	defer datadir.Guard(s.dir, &err)
 	c := s.pending.compactor
@@ -92,7 +92,8 @@ func (s *State) RebuildIndex() (err error) {
 	if err := s.pending.rotateMemtable(); err != nil { // all earlier writes are now in tables
 		return err
 	}
-	// Flushes index their own keys, and so do the merges that begin from now on.
+	// From now on, flushes and new merges add their own keys to the rebuilt index. So only the existing tables remain to be
+	// indexed.
 	c.mu.Lock()
 	tables := allTables(s.db)
 	c.mu.Unlock()
@@ -107,10 +108,11 @@ func (s *State) RebuildIndex() (err error) {
 	return nil
 }
 
-// rebuildTables is how many tables a rebuild reads before it lets merges run. Writes stall if merges wait for too long.
+// rebuildTables is how many tables a rebuild of the key index reads before it lets merges run. Writes stall if merges wait for
+// too long.
 const rebuildTables = 32
 
-// indexTables adds the tables that have not been merged yet to a rebuild.
+// indexTables adds tables to a rebuild of the key index. It skips the tables that a merge has replaced meanwhile.
 func (c *compactor) indexTables(rebuild keyindex.Rebuild, tables []*table.Table) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()

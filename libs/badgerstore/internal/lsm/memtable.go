@@ -7,8 +7,8 @@ import (
 	"github.com/kvorum/kvorum/libs/badgerstore/internal/datadir"
 )
 
-// sentinelKeys sort before and after all other keys. A table that contains both overlaps every other
-// table, so its merge includes them all.
+// sentinelKeys sort before and after all other keys. A table that contains both keys overlaps every other table, so a merge of
+// that table includes all the others.
 var sentinelKeys = [2][]byte{{statePrefix - 1}, {markKey[0] + 1}}
 
 // flushSentinels turns the memtable into a table that contains both sentinel keys.

@@ -11,15 +11,15 @@ import (
 	"github.com/kvorum/kvorum/libs/badgerstore/internal/badgerx"
 )
 
-// mergeJob is the input of one merge: upper has tables of the level from, and lower has the tables of the level to that overlap
-// them.
+// mergeJob is the input of one merge of tables. from is the source level, and upper has the input tables from it. to is the
+// target level, and lower has its tables that overlap those in upper.
 type mergeJob struct {
 	from, to     int
 	upper, lower []*table.Table
-	below        []*table.Table // overlapping tables of level to+1
-	above        []*table.Table // overlapping tables of higher levels than the target level that are not part of the merge
+	below        []*table.Table // the tables of level to+1 that overlap the input
+	above        []*table.Table // tables above the target level that overlap the input, but are not part of the merge
 	deeper       bool           // a level below the target level overlaps the input
-	dropFrom     uint64         // if not 0, this version of the state's keys and all later ones are dropped
+	dropFrom     uint64         // if not 0, the merge drops the state's versions from this timestamp on (see rollBack)
 }
 
 // bytes is the size of the input.
@@ -30,8 +30,8 @@ func (m *mergeJob) bytes() (n uint64) {
 	return n
 }
 
-// overlapMax limits how many tables of the next level an output table overlaps, and thereby the size
-// of its future merge.
+// overlapMax limits how many tables of the next level a merge's output table overlaps. That bounds the size of the later merge
+// that moves the output table down.
 const overlapMax = 10
 
 // overlapsTooMany reports whether an output table that ends at key would exceed overlapMax.
@@ -78,7 +78,8 @@ func pickMerge(db *badger.DB, level int, pick tablePicker) *mergeJob {
 	return m
 }
 
-// iterator returns all versions in Badger's order. Of duplicates, it returns the one written last.
+// iterator returns all versions of the merge's input, in Badger's order. If several tables have the same version, it returns the
+// one written last.
 func (m *mergeJob) iterator() y.Iterator {
 	var all []y.Iterator
 	for _, t := range m.upper {
@@ -102,8 +103,9 @@ func (m *mergeJob) hidesAbove(tombstone []byte) bool {
 	})
 }
 
-// versionFilter decides which versions a merge keeps: all versions of a key above the floor, and the newest version at or below
-// it. If the latter is a tombstone, it is kept only if it may hide a value outside the merge.
+// versionFilter decides which versions a merge keeps. floor is the oldest timestamp as of which the state may still be read. The
+// filter keeps all versions of a key above floor, and the newest version at or below floor. If that version is a tombstone, it is
+// kept only if it may hide a value in a table outside the merge.
 type versionFilter struct {
 	floor uint64
 	job   *mergeJob

@@ -48,8 +48,8 @@ func addTo(to *sstable.Builder, m *store.Mutation, buf []byte) []byte {
 	return buf
 }
 
-// sorted returns the indexes of the writes in Badger's order. It groups them by their first byte, which is the kind of
-// row, before it sorts them: the rows of one kind are often in order already, and then take linear time.
+// sorted returns the indexes of the writes in Badger's order. Before sorting, it groups the writes by the first byte of their
+// key, which identifies the kind of database row. The rows of one kind are often in order already, and then sort in linear time.
 func (ws *writes) sorted() []int32 {
 	var kinds [256][]int32
 	for i := range ws.list {

@@ -25,7 +25,7 @@ type Options struct {
 	Space        *datadir.Space
 	Budget       *background.Budget    // limits the pace of merges and checkpoints; may be nil
 	ScanOnly     func(key []byte) bool // selects keys that the key index leaves out; may be nil
-	Head         sstable.HeadFunc      // for the summaries of tables; may be nil
+	Head         sstable.HeadFunc      // selects the part of each value that a table's summary keeps; may be nil
 }
 
 // Shape has the sizes that determine how a state stores its data. Tests vary them; zero fields take the defaults.
@@ -55,9 +55,10 @@ const (
 	defaultLongScanBytes  = 8 << 20
 )
 
-// badger returns the options of the state's database. Without compression, Badger needs no block cache: the kernel's page cache
-// serves the mapped tables, and the process stays small. Badger does not verify block checksums while reading, because it would
-// silently skip a corrupt block. Open, Scrub and merges verify them, and each value has a checksum of its own.
+// badger returns the options of the state's Badger database. Compression is off, so Badger needs no block cache: the kernel's
+// page cache serves the mapped tables, and the process stays small. Badger's verification of block checksums during reads is off,
+// because Badger would silently skip a corrupt block. Instead, Open, Scrub and merges verify the blocks, and each value has a
+// checksum of its own.
 //
 // The base level, into which level 0 is merged, is large. With Badger's default of 10 MiB, even a small database would have two
 // levels below level 0, and would write all data once more.
@@ -95,8 +96,8 @@ func (o Options) storedHead(key, value []byte) []byte {
 func (o Options) RemoveUnlisted(dir string) error { return sstable.RemoveUnlisted(dir, o.badger(dir)) }
 
 // openBadger opens a database. It first syncs whatever an earlier process may have left in the page cache, so that the node never
-// acts on data that is not durable. It also verifies the tables, as far as v requires, before Badger opens them: Badger reads
-// tables in its own goroutines, where a panic due to corruption would end the process.
+// acts on data that is not durable. It also verifies the tables, to the extent that v requires, before Badger opens them. The
+// reason is that Badger reads tables in its own goroutines, where a panic due to corruption would end the process.
 func openBadger(opts badger.Options, v *sstable.Verification) (db *badger.DB, err error) {
 	dir := opts.Dir
 	defer func() {
@@ -131,7 +132,7 @@ func openBadger(opts badger.Options, v *sstable.Verification) (db *badger.DB, er
 }
 
 // closePatience is how long closing a database may take to flush its memtables. Badger itself would retry forever on a failing
-// disk. After an error the flush is not needed, and closePatienceFailed applies.
+// disk. If the state has already failed, the flush is not needed, and the shorter closePatienceFailed applies.
 const (
 	closePatience       = 20 * time.Second
 	closePatienceFailed = time.Second

@@ -10,8 +10,9 @@ const flushSlice = 128
 
 func noPause() {}
 
-// checkpointShare returns the least share of time that the background budget must give to a checkpoint's flush. It is a quarter,
-// because physical compactions wait for checkpoints, and background.Full once another flush is waiting or due.
+// checkpointShare returns the minimum share of time that the budget for background work must give to a checkpoint's flush of the
+// write buffer. The share is normally a quarter, because physical compactions wait for checkpoints. It is background.Full once
+// another flush is waiting, or the write buffer is full again.
 func (p *pending) checkpointShare() background.Share {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
@@ -21,9 +22,10 @@ func (p *pending) checkpointShare() background.Share {
 	return background.Quarter
 }
 
-// mergeShare returns the least share of time that the background budget must give to a merge. It applies to every merge,
-// including those of Reclaim, because any running merge delays the merge of level 0. The share starts to rise when level 0 is due
-// for a merge. It reaches background.Full at 1.5 times that number of tables, before slowDown delays writes by much.
+// mergeShare returns the minimum share of time that the budget for background work must give to a merge of tables. The share
+// starts to rise when level 0 has enough tables to be due for a merge. It reaches background.Full at 1.5 times that number of
+// tables, before slowDown delays writes by much. The share applies to every merge, including those of Reclaim, because any
+// running merge delays the merge of level 0.
 func (c *compactor) mergeShare() background.Share {
 	if c.stopped() || !c.space.Merges.TryRLock() { // a write waits for disk space
 		return background.Full

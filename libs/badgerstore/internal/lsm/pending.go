@@ -26,34 +26,34 @@ const (
 )
 
 // pending is the write buffer of a state. The state need not be durable before Sync, so Badger need not get the writes of each
-// log entry separately. It gets thousands at a time, in a "hand-over" that runs in the background while the next entries are
-// applied.
+// Raft log entry separately. Badger gets thousands of writes at a time, in a "hand-over" that runs in the background while the
+// next entries are applied.
 //
 // Get and Scan look in the buffer before they look in Badger.
 type pending struct {
-	handing sync.Mutex   // held while writes are handed over
+	handing sync.Mutex   // held while buffered writes are passed to Badger
 	flushes atomic.Int32 // calls of Flush in progress
-	failed  error        // the error of a hand-over; no further hand-over follows it
+	failed  error        // the error from passing writes to Badger; none are passed after it
 	space   *datadir.Space
 
 	committer *committer
 
 	index     *keyindex.Index              // indexes Badger's tables
 	versions  atomic.Pointer[versionCache] // caches versions that were read from Badger
-	room      []byte                       // the encoding buffer, reused by each hand-over
+	room      []byte                       // the encoding buffer, reused for each batch that is passed to Badger
 	compactor *compactor
 	ready     int  // see Shape.ReadyBytes
 	scarce    bool // see hostmem.Scarce
-	many      bool // the last hand-over had at least ready bytes
+	many      bool // the last batch passed to Badger had at least p.ready bytes
 	loaded    bool // Badger's memtable has writes
 
-	sorting sync.Mutex // held while writes are added to their tree; locked before mu
+	sorting sync.Mutex // held while writes are added to writes.tree; locked before mu
 
 	mu    sync.RWMutex
 	young *writes // the buffer that Write adds to
-	old   *writes // the buffer that is being handed over; empty once Badger has it
-	// newest is the highest timestamp outside young. Writes normally have no lower timestamp, so a version that Get finds in the
-	// buffer need not be compared with Badger's.
+	old   *writes // the buffer that is being passed to Badger; empty once Badger has it
+	// newest is the highest timestamp in the buffer old and in Badger. New writes normally have no lower timestamp, so a version
+	// that Get finds in a buffer need not be compared with Badger's versions.
 	newest store.TS
 }
 
@@ -63,8 +63,8 @@ type writes struct {
 	index  writeIndex
 	bytes  int // the size of the writes in their stored form
 	newest store.TS
-	late   bool // Badger may have newer versions
-	tied   bool // Badger may have the same versions
+	late   bool // Badger may have newer versions than some of these writes
+	tied   bool // Badger may have versions with the same timestamp as some of these writes
 
 	tree sortedWrites
 	// inTree is how many elements of list are in tree. The holder of pending.sorting changes it, with pending.mu read-locked.
@@ -94,10 +94,12 @@ func newPending(c *committer, opts Options) *pending {
 	return p
 }
 
-// add buffers writes. full means that it is time for a hand-over. late means that a write is older than what was handed over
-// before, so the buffer must be handed over before anybody reads. tied means that a write has the same timestamp as the newest
-// one handed over, as the parts of a large delete do. A tied write can stay in the buffer: readers prefer the buffer, and Badger
-// has nothing newer.
+// add appends writes to the buffer. Its results are:
+//
+//   - full: it is time to pass the buffer to Badger.
+//   - late: a write is older than what was passed to Badger before, so the buffer must be passed on before anybody reads.
+//   - tied: a write has the same timestamp as the newest write passed to Badger, as the parts of a large delete do. A tied write
+//     can stay in the buffer, because readers prefer the buffer and Badger has nothing newer.
 func (p *pending) add(muts []store.Mutation) (full, late, tied bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -110,13 +112,13 @@ func (p *pending) add(muts []store.Mutation) (full, late, tied bool) {
 	return p.full(), late, tied
 }
 
-// full reports whether it is time to hand over. p.mu is locked.
+// full reports whether it is time to pass the buffered writes to Badger. p.mu must be locked.
 func (p *pending) full() bool {
 	ws := p.young
 	return ws.bytes >= handOverBytes || len(ws.list) >= handOverWrites || (p.scarce && ws.bytes >= handOverBytes/2)
 }
 
-// begin updates newest and resets the key index, before a bulk load adds its tables to Badger.
+// begin updates p.newest and resets the key index, before a bulk load adds its tables to Badger.
 func (p *pending) begin(tables []*table.Table) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

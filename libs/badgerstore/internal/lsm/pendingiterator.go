@@ -12,12 +12,12 @@ type countingIterator interface {
 	store.Iterator
 	store.HeadIterator
 	Visited() int
-	// nextThrough is like Next, but visits no key beyond last, unless last is nil. After it has returned false, a call with a
-	// further bound continues the scan.
+	// nextThrough is like Next, but visits no key beyond the key last. A nil last means no bound. After nextThrough has returned
+	// false, a call with a later bound continues the scan.
 	nextThrough(last []byte) bool
 }
 
-// beyond reports whether a scan reaches key after last. A nil last means no bound.
+// beyond reports whether key comes after the key last in the direction of the scan. A nil last means no bound.
 func beyond(key, last []byte, reverse bool) bool {
 	if reverse {
 		return bytes.Compare(key, last) < 0
@@ -25,11 +25,11 @@ func beyond(key, last []byte, reverse bool) bool {
 	return last != nil && bytes.Compare(key, last) > 0
 }
 
-// pendingIterator merges buffered writes with an iterator over older versions.
+// pendingIterator merges buffered writes with an iterator over older versions, which is in the field older.
 type pendingIterator struct {
 	older  countingIterator
-	more   bool // older is positioned at a key
-	passed bool // older must advance: its key was returned or is shadowed, or it has not started
+	more   bool // it.older is positioned at a key
+	passed bool // it.older must advance: its key was returned or is shadowed by a write, or it has not started
 
 	writes       sortedWrites
 	lower, upper []byte // the range of the buffered writes that are not visited yet
@@ -37,12 +37,13 @@ type pendingIterator struct {
 	ts           store.TS
 	visited      int             // the number of buffered keys visited
 	next         *store.Mutation // the newest version of the next buffered key, or nil
-	at           *store.Mutation // the current write; nil if the current key comes from older
+	at           *store.Mutation // the current write; nil if the current key comes from it.older
 }
 
-// over overlays the writes in [lower, upper), as of ts, on an iterator over that range.
+// over returns an iterator that merges the buffered writes in [lower, upper), as of ts, into the iterator older, which covers the
+// same range.
 func (s sortedWrites) over(older countingIterator, lower, upper []byte, reverse bool, ts store.TS) countingIterator {
-	if _, ok := s.Min(); !ok { // Len does not take the tree's lock
+	if _, ok := s.Min(); !ok { // Min, because Len does not take the tree's lock
 		return older
 	}
 	it := &pendingIterator{older: older, passed: true, writes: s, lower: bytes.Clone(lower), upper: bytes.Clone(upper), reverse: reverse, ts: ts}
@@ -68,8 +69,8 @@ func (it *pendingIterator) read() {
 
 func (it *pendingIterator) Next() bool { return it.nextThrough(nil) }
 
-// nextThrough advances the older iterator only as far as the next buffered write: many tombstones may follow, and most scans end
-// early.
+// nextThrough advances the iterator over older versions only as far as the key of the next buffered write. Going further could be
+// wasted work: many tombstones may follow, and most scans end early.
 func (it *pendingIterator) nextThrough(last []byte) bool {
 	for {
 		bound, buffered := last, it.next != nil && !beyond(it.next.Key, last, it.reverse)
@@ -96,7 +97,7 @@ func (it *pendingIterator) nextThrough(last []byte) bool {
 	}
 }
 
-// order compares the next write with older's key, in the direction of the scan.
+// order compares the key of the next buffered write with the current key of it.older, in the direction of the scan.
 func (it *pendingIterator) order() int {
 	switch {
 	case it.next == nil:
@@ -129,7 +130,8 @@ func (it *pendingIterator) Value() []byte {
 	return slices.Clip(it.at.Value)
 }
 
-// Head implements store.HeadIterator. It returns no head for a buffered value, because reading that whole value costs nothing.
+// Head implements store.HeadIterator, which reads only the first bytes of a value. It returns nil for a buffered write, because
+// reading a whole value from memory costs nothing.
 func (it *pendingIterator) Head(n int) (head []byte, verified bool) {
 	if it.at == nil {
 		return it.older.Head(n)

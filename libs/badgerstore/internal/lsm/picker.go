@@ -12,8 +12,8 @@ import (
 	"github.com/kvorum/kvorum/libs/badgerstore/internal/badgerx"
 )
 
-// tablePicker chooses the table of a level to merge into the next one. Both levels are in key order, and
-// upper is not empty.
+// tablePicker chooses which table of the level upper to merge into the next level, lower. Both lists are in key order, and upper
+// is not empty.
 type tablePicker func(upper, lower []*table.Table) *table.Table
 
 // oldestTable chooses the table with the oldest data. So every table is merged eventually, and tombstones and overwrites reach
@@ -45,8 +45,9 @@ func endsBefore(a, b *table.Table) bool {
 	return bytes.Compare(y.ParseKey(a.Biggest()), y.ParseKey(b.Smallest())) < 0
 }
 
-// picker returns the tablePicker for a background merge. The oldest tables may hold a few overwrites from all over the key space.
-// Merging such a table rewrites the whole next level and frees little room, so it is avoided while level 0 has a backlog.
+// picker returns the tablePicker for a background merge. It normally picks the oldest table. But the oldest table may hold a few
+// overwrites from all over the key space, so that merging it rewrites the whole next level and frees little room. While level 0
+// has a backlog, the table with the least overlap is picked instead.
 func (c *compactor) picker() tablePicker {
 	if c.hasBacklog() {
 		return leastOverlappingTable

@@ -13,11 +13,12 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// Tables are memory-mapped. A page fault reads the device's whole read-ahead window, often 32 times a
-// block, and Go cannot run another goroutine on that processor meanwhile. So while lookups miss the page
-// cache, they first load their blocks with system calls. For scans, see readAhead.
+// Tables are memory-mapped. A page fault reads the device's whole read-ahead window, which is often 32 times the size of a block,
+// and Go cannot run another goroutine on that processor meanwhile. So as long as key lookups miss the page cache, each lookup
+// first loads its blocks with system calls. For scans, see readAhead.
 const (
-	// One in probeEvery lookups checks the page cache. After a miss, the next coldLookups all do.
+	// One in probeEvery lookups checks whether its blocks are in the page cache. After a miss, each of the next coldLookups
+	// lookups checks.
 	probeEvery  = 64
 	coldLookups = 128
 	// loadBytesMax is how much of a larger block is loaded. The kernel reads the rest ahead.
@@ -80,7 +81,8 @@ func (v *stateView) Prefetch(keys iter.Seq[[]byte]) {
 			break
 		}
 	}
-	if missed { // the lookups of these keys will hit the page cache, which says nothing about later ones
+	// The lookups of the prefetched keys will hit the page cache, which says nothing about later lookups.
+	if missed {
 		v.state.expectCold(n + coldLookups)
 	}
 }

@@ -18,7 +18,8 @@ type readAhead struct {
 	summaries bool // the scan reads summaries instead of whole tables
 	started   bool
 	tables    []*table.Table // the tables that begin in the rest of the range, in key order; a merge may close them
-	// keys and indexes count the first elements of tables whose keys, and whose index, have been read ahead.
+	// keys is the number of leading elements of tables whose keys have been read ahead. indexes is the number whose table index
+	// has been read ahead.
 	keys, indexes int
 }
 

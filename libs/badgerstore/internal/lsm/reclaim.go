@@ -16,16 +16,17 @@ import (
 // without writes. So Reclaim writes tombstones that overlap all tables, and merges them down level
 // by level in small steps.
 //
-// These tombstones have the version overlapTS, which is below all versions from the log. They hide
-// nothing, and are dropped in the last level.
+// Reclaim's tombstones have the version overlapTS, which is below all versions from the Raft log. So they hide nothing. They are
+// dropped in the last level.
 const overlapTS = 1
 
 const (
-	overlapTables = 32 // tables that get a tombstone in one step
+	overlapTables = 32 // how many tables get a tombstone in one step of Reclaim
 	attemptTables = 4  // upper bound of the level-0 tables that are added during one Reclaim
 )
 
-// Reclaimed returns the floor of the last completed Reclaim, and the current floor.
+// Reclaimed returns the timestamp up to which the last completed Reclaim dropped old versions (done), and the timestamp up to
+// which a new Reclaim could drop them (possible).
 func (s *State) Reclaimed() (done, possible store.TS) {
 	s.viewMu.Lock()
 	defer s.viewMu.Unlock()
@@ -53,7 +54,7 @@ func (s *State) Reclaim(pause func(took time.Duration) error) error {
 		}
 		return pause(time.Since(began))
 	}
-	// Each attempt adds tables to level 0, so make room for them first.
+	// Each run of Reclaim adds tables to level 0, so make room for them first.
 	if !s.pending.compactor.hasRoom(1 - attemptTables) {
 		if err := step(func() error { return s.pending.compactor.merge(0, 0) }); err != nil {
 			return err
@@ -131,19 +132,19 @@ func (s *State) inBackground(do func() error) error {
 	return err
 }
 
-// uncovered returns the tables that need a tombstone to be included in a merge: those of the last level, unless level 0 is merged
-// directly into that level.
+// uncovered returns the tables that Reclaim must overlap with a tombstone, because no merge would include them otherwise. These
+// are the tables of the last level, unless level 0 is merged directly into that level.
 func (s *State) uncovered() ([]badger.TableInfo, error) {
 	levels := s.db.Levels()
 	last := len(levels) - 1
 	if levels[last].IsBaseLevel {
-		return nil, nil // the table with the sentinel keys overlaps them all
+		return nil, nil // the table from flushSentinels overlaps all tables of the last level
 	}
 	tables, err := s.Tables()
 	return slices.DeleteFunc(tables, func(t badger.TableInfo) bool { return t.Level < last }), err
 }
 
-// overlap writes a tombstone for the first key of each table.
+// overlap writes a tombstone for the first key of each table, so that merging the tombstones down rewrites those tables.
 func (s *State) overlap(tables []badger.TableInfo) error {
 	if err := s.pending.space.Require(datadir.WorkBytes); err != nil {
 		return err
@@ -177,7 +178,7 @@ func (s *State) MergeDown(step func(func() error) error) error {
 	return nil
 }
 
-// isOverlap reports whether Reclaim wrote the version.
+// isOverlap reports whether a version is one of the tombstones that Reclaim writes to force merges.
 func isOverlap(item *badger.Item) bool {
 	return item.Version() == overlapTS && item.IsDeletedOrExpired()
 }

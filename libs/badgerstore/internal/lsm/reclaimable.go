@@ -11,11 +11,11 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// reclaimableSamples gives a standard error of at most 3% of the tables' size.
+// reclaimableSamples is the number of keys that Reclaimable samples. It gives a standard error of at most 3% of the tables' size.
 const reclaimableSamples = 256
 
-// Reclaimable estimates the bytes of tables that Reclaim frees once the versions up to floor are discarded.
-// It looks up the versions at evenly spaced offsets, so its cost does not grow with the state.
+// Reclaimable estimates how many bytes of tables Reclaim would free once the versions up to the timestamp floor are discarded. It
+// samples the versions at evenly spaced offsets, so its cost does not grow with the size of the state.
 func (s *State) Reclaimable(floor store.TS) (bytes uint64, err error) {
 	keys, each, err := s.sampleKeys()
 	if err != nil {
@@ -58,7 +58,7 @@ func (s *State) sampleKeys() (keys [][]byte, each uint64, err error) {
 	return keys, each, nil
 }
 
-// superseded reports whether no read at floor or later needs a version of a stored key.
+// superseded reports whether a version of a stored key is obsolete: no read as of the timestamp floor or later needs it.
 func (s *State) superseded(key []byte, version, floor store.TS) (_ bool, err error) {
 	if version > floor || len(key) < 2 || key[0] != statePrefix {
 		return false, nil

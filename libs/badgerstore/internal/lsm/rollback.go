@@ -13,8 +13,8 @@ import (
 // rollBack removes all versions above ts. Replaying the log would overwrite those versions only if it wrote exactly the same keys
 // again, and a different release may write different keys.
 //
-// It rewrites only the tables that have such versions, and can be interrupted and repeated. The
-// memtable must be empty, and nothing else may use the database.
+// rollBack rewrites only the tables that have versions above ts, and can be interrupted and repeated. The memtable must be empty,
+// and nothing else may use the database.
 func (c *compactor) rollBack(ts store.TS) (err error) {
 	defer datadir.Guard(c.dir, &err)
 	newer := func(t *table.Table) bool { return t.MaxVersion() > uint64(ts) }

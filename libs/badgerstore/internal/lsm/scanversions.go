@@ -35,7 +35,8 @@ type versionIterator struct {
 	at       *store.Mutation    // the current version; nil if it is stateIterator's
 }
 
-// bufferedFrom returns the first visible version of a buffer from a key and TS on, or nil.
+// bufferedFrom returns the first version in one of the two write buffers that the view can see, starting at key and ts. It
+// returns nil if there is none.
 func (it *versionIterator) bufferedFrom(buffer int, key []byte, ts store.TS) *store.Mutation {
 	m := it.waiting[buffer].from(key, min(ts, it.view.ts))
 	for ; m != nil && bytes.Compare(stateKey(m.Key), it.upper) < 0; m = it.waiting[buffer].from(m.Key, it.view.ts) {
@@ -102,7 +103,8 @@ func (it *versionIterator) Value() []byte {
 	return it.stateIterator.Value()
 }
 
-// Head implements store.HeadIterator. It returns no head for a buffered value, because reading that whole value costs nothing.
+// Head implements store.HeadIterator, which reads only the first bytes of a value. It returns nil for a buffered write, because
+// reading a whole value from memory costs nothing.
 func (it *versionIterator) Head(n int) (head []byte, verified bool) {
 	if it.at != nil {
 		return nil, false

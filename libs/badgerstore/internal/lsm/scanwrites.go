@@ -67,8 +67,8 @@ type writeIterator struct {
 	key          []byte // the key of the current version; nil before the first
 }
 
-// open creates Badger's iterator, and returns the buffered writes. It takes the buffers first, so that no write is missed that is
-// handed over to Badger meanwhile.
+// open creates Badger's iterator, and returns the buffered writes. It takes the write buffers before it creates the iterator, so
+// that it misses no write that moves from a buffer to Badger meanwhile.
 func (it *writeIterator) open(through store.TS) (waiting [2]sortedWrites, err error) {
 	if err := it.view.enter(); err != nil {
 		return waiting, err
@@ -85,7 +85,7 @@ func (it *writeIterator) open(through store.TS) (waiting [2]sortedWrites, err er
 	return waiting, err
 }
 
-// next moves to the next version if older is set, and otherwise to the next key.
+// next moves to the next older version of the current key if older is set, and otherwise skips to the next key.
 func (it *writeIterator) next(older bool) (ts store.TS, ok bool, err error) {
 	if err := it.view.enter(); err != nil {
 		return 0, false, err

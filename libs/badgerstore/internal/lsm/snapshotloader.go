@@ -14,11 +14,12 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// SnapshotLoader loads the versions of a snapshot into a new state. Every release sends them in the
-// reverse of Badger's order, so the loader buffers one table's worth at a time, and writes it
-// backwards to the last level. It divides the versions of a key as splitter does.
+// SnapshotLoader loads the versions of a Raft snapshot into a new state. Every release sends the versions in the reverse of
+// Badger's order. So the loader buffers enough versions for one table, and then writes them in reverse to a table of the last
+// level. It divides the versions of one key among tables as splitter does.
 //
-// If a version arrives out of that order, the loader falls back to State.Write for the rest of the snapshot.
+// If a version does not arrive in the reverse of Badger's order, the loader falls back to State.Write for the rest of the
+// snapshot.
 type SnapshotLoader struct {
 	bulk     *BulkLoader
 	versions uint64 // the number of versions passed to Write
@@ -29,7 +30,7 @@ type SnapshotLoader struct {
 	// The versions of the last key begin at buffer[keyStart], and take keyBytes.
 	keyStart int
 	keyBytes int64
-	split    bool // the last key's versions fill a run of tables of their own: see splitter
+	split    bool // the last key has so many versions that they get tables of their own: see splitter
 }
 
 // LoadSnapshot starts loading a state that is empty.

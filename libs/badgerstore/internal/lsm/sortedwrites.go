@@ -26,7 +26,7 @@ func compareVersions(a, b *store.Mutation) int {
 }
 
 // sorted returns the buffered writes, which Badger may not have yet, with the younger buffer first. ok is false while a buffer
-// has late writes (see pending.add); the caller must then flush and try again.
+// has writes that are older than versions in Badger (see pending.add). The caller must then flush and try again.
 func (p *pending) sorted() (all [2]sortedWrites, ok bool) {
 	p.sorting.Lock()
 	defer p.sorting.Unlock()
@@ -41,7 +41,7 @@ func (p *pending) sorted() (all [2]sortedWrites, ok bool) {
 	}
 	p.mu.RUnlock() // sorting must not block the writer
 	for i := range more {
-		var hint btree.PathHint // a large delete writes in key order
+		var hint btree.PathHint // speeds up a large delete, whose writes are in key order
 		for j := range more[i] {
 			all[i].SetHint(&more[i][j].Mutation, &hint)
 		}
@@ -65,7 +65,7 @@ func (s sortedWrites) last(lower, upper []byte) *store.Mutation {
 	return nil
 }
 
-// asOf returns the version at ts of the key whose newest version is given, or nil.
+// asOf returns the version of newest.Key that is visible at ts, or nil. newest must be that key's newest buffered version.
 func (s sortedWrites) asOf(newest *store.Mutation, ts store.TS) *store.Mutation {
 	if newest.TS <= ts {
 		return newest

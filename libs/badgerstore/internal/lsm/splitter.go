@@ -14,9 +14,11 @@ import (
 // one value.
 //
 // All versions of a key stay in one table, unless they fill a table by themselves. In that case they get a "run": consecutive
-// tables that contain no other key. That makes the split safe for any compactor, including those of earlier releases: a key range
-// overlaps the whole run or none of it, and the table with the oldest versions moves down first. If the run shared a table with
-// other keys, a merge of those keys could drop a tombstone, and leave the versions that it hides in the next table.
+// tables that contain no other key. A run is safe for any compactor, including those of earlier releases, because a key range
+// overlaps either the whole run or none of it, and the table with the oldest versions moves down first.
+//
+// If a run shared a table with other keys, a merge of those keys could drop a tombstone from the shared table, and leave the
+// versions that the tombstone hides in the run's next table.
 type splitter struct {
 	opts   badger.Options
 	job    *mergeJob
@@ -27,7 +29,7 @@ type splitter struct {
 	key      []byte          // the current key, followed by a timestamp
 	versions []y.ValueStruct // the versions of key that are not in a table yet; their values point into the job's tables
 	bytes    int64           // the size of versions
-	split    bool            // key has a run of tables
+	split    bool            // the versions of key are spread over tables of their own
 }
 
 // versionOverhead is the memory that a buffered version takes besides its key and value.
@@ -75,7 +77,7 @@ func (s *splitter) cut() {
 	}
 }
 
-// finish passes on the last table.
+// finish passes the last table to the writer s.out.
 func (s *splitter) finish() {
 	if !s.failed {
 		s.drain()

@@ -64,17 +64,18 @@ func removeStaleMemtables(opts badger.Options, tables []uint64) error {
 			return removeMemtables(opts.Dir, stale)
 		case file.mark > 0: // this memtable is flushed, and so is every earlier one
 			stale = slices.Clone(numbers[:i+1])
-		case full && flushed.mark == 0: // keep it: it may be part of a snapshot, whose versions come in any order
+		case full && flushed.mark == 0: // keep the file: it may be part of a snapshot, whose versions come in any order
 		case file.version > 0 && file.version < flushed.version:
-			// Tables get versions in log order. So this file is either flushed, or holds a replay of versions that the tables
-			// already have.
+			// Tables receive versions in the order of the Raft log. So this memtable has either been flushed, or holds replayed
+			// versions that the tables already have.
 			stale = append(stale, n)
 		}
 	}
 	return removeMemtables(opts.Dir, stale)
 }
 
-// progress is the highest mark (see markKey) and the highest version in some files.
+// progress describes how recent a set of table or memtable files is: the highest sync counter (see markKey) and the highest
+// version in them.
 type progress struct{ mark, version uint64 }
 
 func (p *progress) addTable(path string) (err error) {
@@ -96,7 +97,8 @@ func (p *progress) addTable(path string) (err error) {
 	return it.Close()
 }
 
-// memtableProgress returns the progress of a memtable's file, and whether the memtable may have reached its capacity.
+// memtableProgress returns the highest sync counter and version in a memtable's file, and whether the memtable may have reached
+// its capacity.
 func memtableProgress(path string, capacity int64) (p progress, full bool, err error) {
 	file, err := z.OpenMmapFile(path, os.O_RDONLY, 0)
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 // merge needs, and they would wait forever for a compactor that has failed.
 
 // slowdownBytes is the unit of slowDown's delay. Each slowdownBytes of a write is delayed by n² microseconds, where n is the
-// number of tables in level 0 beyond those that start a merge.
+// number of tables by which level 0 exceeds the threshold that starts a merge.
 const slowdownBytes = 32 << 10
 
 // slowDown delays a large write while merges lag, in order to avoid a stall. A stall would block all requests for a whole merge
@@ -23,7 +23,8 @@ func (c *compactor) slowDown(bytes int) {
 	tables, trigger := len(badgerx.Tables(c.db, 0)), c.db.Opts().NumLevelZeroTables
 	excess := max(tables-trigger, 0)
 	delay := time.Duration(bytes/slowdownBytes*excess*excess) * time.Microsecond
-	// That delay alone would allow 6 MB/s just before a stall, which is more than a large store on a slow disk can merge.
+	// Increase the delay as level 0 approaches a stall. The quadratic delay alone would still allow 6 MB/s, which is more than a
+	// large store on a slow disk can merge.
 	if room := max(c.stallTables()-tables, 1); room < trigger {
 		delay = delay * time.Duration(trigger) / time.Duration(room)
 	}
@@ -53,7 +54,7 @@ func (c *compactor) awaitRoom() {
 	}
 }
 
-// wakeWriters is called after a merge, and when the compactor exits.
+// wakeWriters wakes the writers that wait in awaitRoom. It is called after a merge, and when the compactor exits.
 func (c *compactor) wakeWriters(exited bool) {
 	c.progress.L.Lock()
 	defer c.progress.L.Unlock()

@@ -53,13 +53,14 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// The stored form of a version. Badger's key is statePrefix followed by the key, so that no key collides with those that Badger
-// reserves. Badger's version is the TS. Badger's value is a 4-byte checksum followed by the value; the checksum is the CRC-32C of
-// the TS (8 bytes, big-endian), the key and the value. A deletion is a Badger tombstone with an empty value.
+// These constants define the stored form of a version. Badger's key is statePrefix followed by the key, so that no key collides
+// with those that Badger reserves. Badger's version is the timestamp (store.TS). Badger's value is a 4-byte checksum followed by
+// the value. The checksum is the CRC-32C of the timestamp (8 bytes, big-endian), the key and the value. A deletion is a Badger
+// tombstone with an empty value.
 //
-// markKey has no value. Its version, the "mark", counts the calls of Sync, and the log records it with each checkpoint. Badger
-// silently stops reading a memtable's file at the first corrupt record. So if a state's mark is below the mark in the log, the
-// state has lost synced data.
+// markKey is a key without a value. Its version, the "mark", counts the calls of Sync, and the Raft log records the mark with
+// each checkpoint. If a state's mark is below the mark in the log, the state has lost synced data. This check is needed because
+// Badger silently stops reading a memtable's file at the first corrupt record.
 const (
 	statePrefix = 'k'
 	markKey     = "m"
@@ -81,7 +82,7 @@ type State struct {
 	longScan int64        // see Shape.LongScanBytes
 
 	pending    *pending
-	background sync.WaitGroup // hand-overs, merges and steps of Reclaim; none starts after Close
+	background sync.WaitGroup // flushes of the write buffer, merges and steps of Reclaim; none starts after Close
 
 	syncMu sync.Mutex    // held by Sync
 	mark   atomic.Uint64 // the number of successful Syncs: see markKey
@@ -92,7 +93,7 @@ type State struct {
 	viewMu    sync.Mutex
 	views     map[*stateView]struct{}
 	discarded store.TS // the highest timestamp passed to Discard
-	reclaimed store.TS // the floor of the last Reclaim
+	reclaimed store.TS // the timestamp up to which the last Reclaim dropped old versions
 
 	reclaiming  sync.Mutex                  // held by Reclaim
 	reclaimWork atomic.Pointer[reclaimWork] // while Reclaim runs
@@ -113,7 +114,7 @@ func OpenAt(dir string, opts Options, ts store.TS) (*State, error) {
 		return nil, err
 	}
 	s := &State{dir: dir, longScan: cmp.Or(opts.LongScanBytes, defaultLongScanBytes), views: make(map[*stateView]struct{})}
-	c := newCommitter(func(err error) { _ = s.fail(err) }) // Failure and the next write return it
+	c := newCommitter(func(err error) { _ = s.fail(err) }) // State.Failure and the next write return the error
 	b := opts.badger(dir)
 	db, err := openBadger(b.WithLogger(badgerx.FlushLogger{Logger: b.Logger, Failed: c.flushFailed}), opts.Verification)
 	if err != nil {
@@ -183,8 +184,9 @@ func (s *State) Write(muts []store.Mutation) error {
 	case !full:
 		return nil
 	}
-	// Only one hand-over runs at a time. While it runs, the buffer keeps growing, until at aheadBytes the writer waits. A large
-	// delete (tied writes) waits at once, because its small rows take several times their size in memory.
+	// Only one buffer is passed to Badger at a time. Meanwhile the next buffer keeps growing, and the writer waits only when
+	// aheadBytes are buffered. A large delete (its writes are "tied": they share a timestamp) waits at once, because its small
+	// rows take several times their size in memory.
 	if !s.pending.handing.TryLock() {
 		if !tied && s.pending.held() < aheadBytes && !s.pending.scarce {
 			return nil
@@ -193,7 +195,7 @@ func (s *State) Write(muts []store.Mutation) error {
 	}
 	s.background.Go(func() {
 		defer s.pending.handing.Unlock()
-		_ = s.fail(s.pending.flushLocked(s.db, noPause)) // Failure and the next write return it
+		_ = s.fail(s.pending.flushLocked(s.db, noPause)) // State.Failure and the next write return the error
 	})
 	return nil
 }
@@ -264,7 +266,8 @@ func (s *State) Sync() error {
 	if err := s.pending.committer.write(func() error { return txn.CommitAt(next, nil) }); err != nil {
 		return s.fail(err)
 	}
-	// After this, nothing durable depends on a memtable file without a mark: see removeStaleMemtables.
+	// Wait until the earlier memtables have been flushed. Then nothing durable depends on a memtable file that lacks markKey,
+	// which removeStaleMemtables relies on.
 	if err := s.pending.committer.flushed(); err != nil {
 		return s.fail(err)
 	}
@@ -296,8 +299,8 @@ func (s *State) fail(err error) error {
 // Failure returns the error after which the state takes no more writes, or nil.
 func (s *State) Failure() error { return s.ShareFailure(nil) }
 
-// ShareFailure fails the state with the error other, unless that is nil or the state has failed already. It returns the state's
-// error.
+// ShareFailure makes the state fail with the given error, unless that error is nil or the state has failed already. It returns
+// the error with which the state has failed, or nil.
 func (s *State) ShareFailure(other error) error {
 	s.failMu.Lock()
 	defer s.failMu.Unlock()
@@ -330,7 +333,8 @@ func (s *State) Discard(ts store.TS) {
 	s.permit()
 }
 
-// permit passes the current floor to the compactor, so that merges drop the versions that no reader needs. viewMu must be held.
+// permit tells the compactor the oldest timestamp that may still be read, so that merges drop the versions that no reader needs.
+// viewMu must be held.
 func (s *State) permit() { s.pending.compactor.floor.Store(uint64(s.floor())) }
 
 // floor returns the oldest timestamp as of which the state may still be read. Of a key's versions up to the floor, only the
@@ -352,8 +356,9 @@ func (s *State) release(v *stateView) {
 	}
 }
 
-// Bytes implements store.State. It counts tables, memtables and buffered writes, but not the output of a running merge. Summaries
-// are left out, because a merge that adds them could otherwise take the state over its quota.
+// Bytes implements store.State. It counts tables, memtables and buffered writes, but not the output of a running merge. The
+// tables' summaries (compact copies of their keys) are left out too, because a merge that adds summaries could otherwise take the
+// state over its quota.
 func (s *State) Bytes() (bytes uint64) {
 	s.open.RLock()
 	defer s.open.RUnlock()
@@ -387,7 +392,8 @@ func (s *State) MergingBytes() (bytes uint64) {
 		if l.Level > 0 && l.Size > 0 {
 			break
 		}
-		if l.IsBaseLevel { // empty after a snapshot, restore or Reclaim; lower levels are merged a few tables at a time
+		// The base level is empty after a snapshot, a restore or Reclaim. The levels below it are merged a few tables at a time.
+		if l.IsBaseLevel {
 			most = s.db.Opts().BaseLevelSize
 		}
 	}

@@ -15,9 +15,9 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// A key that is overwritten all the time has thousands of versions until a merge drops them. An iterator steps over versions,
-// counting each as passBytes. Once they exceed passBytesMax and the cost of a seek (see seekCost), it seeks to the next key
-// instead.
+// A key that is overwritten all the time has thousands of versions until a merge drops them. An iterator normally steps over the
+// versions, and counts a cost of passBytes for each step. Once the total for a key exceeds both passBytesMax and the cost of a
+// seek (see seekCost), the iterator seeks to the next key instead.
 const (
 	passBytesMax = 16 << 10
 	passBytes    = 1 << 10
@@ -34,7 +34,7 @@ const unreadBytesMax = 256 << 10
 type stateIterator struct {
 	view         *stateView
 	badger       *badger.Iterator
-	entries      y.Iterator // the iterator in use: badger's internal iterator, or summaries
+	entries      y.Iterator // the iterator in use: Badger's internal iterator, or it.summaries
 	lower, upper []byte     // the bounds, with statePrefix
 	reverse      bool
 	started      bool
@@ -47,11 +47,11 @@ type stateIterator struct {
 	err          error
 
 	passed    int64 // the bytes of all values passed so far, including deleted and overwritten ones
-	needed    int64 // the value of passed when the caller last needed a whole value
+	needed    int64 // the value of it.passed when the caller last needed a whole value
 	ahead     readAhead
-	summaries y.Iterator   // nil until the first switch
-	levels    []y.Iterator // the iterators that summaries merges, which Close must close
-	headOnly  bool         // stored is from a summary
+	summaries y.Iterator   // iterates over the tables' summaries; nil until the scan first switches to them
+	levels    []y.Iterator // the iterators that it.summaries merges, which Close must close
+	headOnly  bool         // it.stored is from a summary, so it is only the start of the value
 	headAsked bool         // Head was called for the current key
 
 	everyVersion bool // Next moves to the next version: see ScanVersions
@@ -95,8 +95,8 @@ func (it *stateIterator) nextThrough(last []byte) (ok bool) {
 	return ok
 }
 
-// switchIfUnread continues the scan in the summaries, after the current key, if the caller has needed no whole value within the
-// last longScan bytes.
+// switchIfUnread continues the scan in the tables' summaries, which have only the start of each value. It does so only if the
+// caller has needed no whole value within the last longScan bytes. The scan resumes after the current key.
 func (it *stateIterator) switchIfUnread() {
 	if it.entries == it.summaries || it.passed-it.needed < min(unreadBytesMax, it.view.state.longScan) {
 		return
@@ -112,7 +112,8 @@ func (it *stateIterator) switchIfUnread() {
 	it.seekPast()
 }
 
-// switchToValues leaves the summaries, and reads the current key again from the tables themselves.
+// switchToValues stops reading the tables' summaries, and reads the current key again from the tables themselves, which have
+// whole values.
 func (it *stateIterator) switchToValues() error {
 	version := it.version
 	it.entries, it.needed = badgerx.Entries(it.badger), it.passed
@@ -124,7 +125,7 @@ func (it *stateIterator) switchToValues() error {
 	return err
 }
 
-// seek goes to the first key from lower on, or to the last one before upper.
+// seek moves to the first key at or after lower. In a reverse scan, it moves to the last key before upper.
 func (it *stateIterator) seek(lower, upper []byte) {
 	from := lower
 	if it.reverse {
@@ -192,7 +193,8 @@ func (it *stateIterator) Visited() int { return it.visited }
 func (it *stateIterator) Key() []byte { return it.key[1:] }
 
 func (it *stateIterator) Value() (value []byte) {
-	if !it.headAsked { // if the caller asked for the head first, a summary would have been good enough
+	// A call of Value after Head does not count as needing whole values: a table's summary would have served Head.
+	if !it.headAsked {
 		it.needed = it.passed
 	}
 	it.copy(wholeValue)

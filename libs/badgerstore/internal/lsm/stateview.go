@@ -29,8 +29,9 @@ func (s *State) iterator(ts store.TS, opts badger.IteratorOptions) (it *badger.I
 	return s.at(ts).NewIterator(opts), nil
 }
 
-// guardRead is like datadir.Guard, for reads. Badger also panics in every read after it has failed to create a memtable. That is
-// a failed write, and no reason to mark the files as corrupt.
+// guardRead, when deferred, turns a panic during a read into a corruption error, like datadir.Guard. There is one exception:
+// Badger also panics in every read after it has failed to create a memtable. That is reported as a failed write, because it is no
+// reason to mark the files as corrupt.
 func (s *State) guardRead(err *error) {
 	r := recover()
 	if r == nil {
@@ -108,7 +109,8 @@ func (v *stateView) openIterator(lower, upper []byte, reverse bool) (it *stateIt
 		return it, waiting
 	}
 	defer v.leave()
-	// Take the buffers before creating Badger's iterator, so that no write is missed that is handed over meanwhile.
+	// Take the write buffers before creating Badger's iterator, so that the scan misses no write that moves from a buffer to
+	// Badger meanwhile.
 	waiting, ok := v.state.pending.sorted()
 	for ; !ok; waiting, ok = v.state.pending.sorted() {
 		if it.err = v.state.Flush(); it.err != nil {
@@ -117,8 +119,8 @@ func (v *stateView) openIterator(lower, upper []byte, reverse bool) (it *stateIt
 	}
 	opts := badger.IteratorOptions{Reverse: reverse, AllVersions: true}
 	if !reverse {
-		// A prefix keeps Badger from reading ahead past the range. A reverse scan cannot use it: its upper bound may lack the
-		// prefix, and Badger would take that for the end of the scan.
+		// A prefix keeps Badger from reading ahead past the range. A reverse scan cannot use a prefix: the scan starts at its
+		// upper bound, which may lack the prefix, and Badger would then end the scan at once.
 		opts.Prefix = commonPrefix(it.lower, it.upper)
 	}
 	it.badger, it.err = v.state.iterator(math.MaxUint64, opts)

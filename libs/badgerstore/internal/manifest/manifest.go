@@ -8,14 +8,14 @@ import (
 	"os"
 )
 
-// A file is a header followed by records: length(4), CRC-32C(4), changes.
+// A manifest file is a header followed by records. A record is: length (4 bytes), CRC-32C (4 bytes), changes.
 const (
 	fileHeaderBytes   = 8
 	recordHeaderBytes = 8
 )
 
-// DropTorn removes an incomplete record from the end of the file. Badger reports one as
-// corruption if its declared length exceeds the size of the file.
+// DropTorn removes an incomplete record from the end of the manifest. Badger would report the record as corruption if its
+// declared length exceeds the size of the file.
 func DropTorn(path string) error {
 	file, err := os.ReadFile(path)
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 //
 //	meta(1), user meta(1), key length, value length, expiry (uvarints), key, value, CRC-32C(4)
 //
-// A key ends with its inverted version.
+// The last 8 bytes of a key are math.MaxUint64 minus the key's version.
 const (
 	headerBytes  = 20
 	versionBytes = 8

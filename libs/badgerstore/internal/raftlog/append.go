@@ -61,8 +61,8 @@ func check(m *meta, b store.Batch) error {
 	return nil
 }
 
-// take updates m with the changes of a batch, except its Install. mark is the state's current mark, which is recorded together
-// with a checkpoint.
+// take updates m with the changes of a batch, except b.Install. mark is the state's current sync counter (see Options.Mark),
+// which is recorded together with a checkpoint.
 func (m *meta) take(b store.Batch, mark uint64) {
 	if n := len(b.Entries); n > 0 {
 		m.last = b.Entries[n-1].GetIndex()

@@ -34,8 +34,8 @@ type Options struct {
 	Space        *datadir.Space
 	// Mark returns the sync counter of the state in use, which is recorded with a checkpoint.
 	Mark func() uint64
-	// Install switches to a received state. It must call commit, which records the state's number and mark in the log, before it
-	// switches.
+	// Install switches to a state that was received as a snapshot. Before it switches, it must call commit, which records the
+	// number of the state's directory and the state's sync counter (mark) in the log.
 	Install func(state store.Incoming, commit func(number, mark uint64) error) error
 }
 
@@ -56,8 +56,8 @@ type Log struct {
 	closed bool
 }
 
-// Open opens the log in dir. If there is none, Open creates a log that starts after bootstrap, unless initialized is set: then a
-// missing log is an error.
+// Open opens the log in dir. If there is none, Open creates a log that starts after the snapshot bootstrap. If initialized is
+// set, a missing log is an error instead.
 func Open(dir string, opts Options, bootstrap *raftpb.SnapshotMetadata, initialized bool) (l *Log, err error) {
 	if _, err := os.Stat(dir); err != nil && initialized {
 		return nil, datadir.Missing(dir, "the Raft log", err)
@@ -118,13 +118,15 @@ func (l *Log) put(next *meta, entries []*raftpb.Entry) (err error) {
 	return nil
 }
 
-// State returns the number of the state in use, and the mark that it must have reached.
+// State returns the directory number of the state in use, and the sync counter (see Options.Mark) that the state must have
+// reached.
 func (l *Log) State() (number, mark uint64) {
 	v := l.current()
 	return v.state, v.mark
 }
 
-// ShareFailure fails the log with the error other, unless that is nil or the log has failed already. It returns the log's error.
+// ShareFailure makes the log fail with the given error, unless that error is nil or the log has failed already. It returns the
+// error with which the log has failed, or nil.
 func (l *Log) ShareFailure(other error) error {
 	l.write.Lock()
 	defer l.write.Unlock()

@@ -21,14 +21,15 @@ type view struct {
 	written   uint64       // bytes of all records so far
 }
 
-// termSpan says that the entries from the index first on have the given term.
+// termSpan says that the log entries from the index in the field first onwards have the given term.
 type termSpan struct{ first, term uint64 }
 
-// recordSpan says where to start reading the WAL: the records from the position at on contain the entries [first, end) in order.
+// recordSpan says where to start reading the WAL for a range of entries. The records that begin at the WAL position in the field
+// at contain the entries [first, end), in order.
 type recordSpan struct {
 	first, end uint64
 	at         wal.Position
-	written    uint64 // view.written before that record
+	written    uint64 // the value of view.written before the span's first record
 }
 
 // placeBytes is the approximate distance in the WAL between two elements of view.places.
@@ -40,7 +41,7 @@ const uncommittedTailFactor = 8
 
 // apply is what a record changes, when it is written as when it is read back.
 func (v *view) apply(m *meta, entries []*raftpb.Entry, at wal.Position, size int, tailBytesMax uint64) {
-	if m.state != v.state { // a received state was installed
+	if m.state != v.state { // a snapshot was installed
 		*v = view{written: v.written}
 	}
 	if len(entries) > 0 {
@@ -80,8 +81,8 @@ func (v *view) add(e *raftpb.Entry, tailBytesMax uint64) {
 // tailSize is about what a cached entry takes in memory.
 func tailSize(e *raftpb.Entry) uint64 { return uint64(len(e.GetData())) + 96 }
 
-// cut forgets the entries from the index first on. Older copies of the view may still use them, so the slices are clipped or
-// copied to keep later appends from overwriting them.
+// cut forgets the entries whose index is at least first. Older copies of the view may still use those entries, so the slices are
+// clipped or copied to keep later appends from overwriting them.
 func (v *view) cut(first uint64) {
 	for n := len(v.tail) - 1; n >= 0 && v.tail[n].GetIndex() >= first; n-- {
 		v.tailBytes -= tailSize(v.tail[n])

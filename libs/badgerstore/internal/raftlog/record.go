@@ -17,7 +17,7 @@ type meta struct {
 	last       uint64 // index of the last entry; base if there is none
 	checkpoint uint64
 	state      uint64            // number of the state's directory
-	mark       uint64            // the lowest mark that the state may have: see markKey in package lsm
+	mark       uint64            // the lowest sync counter that the state may have: see markKey in package lsm
 	hard       *raftpb.HardState // nil until a hard state is written
 	snapshot   *raftpb.SnapshotMetadata
 }

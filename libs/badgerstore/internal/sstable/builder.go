@@ -29,7 +29,7 @@ type Builder struct {
 	offsets []uint32 // the offsets of the entries in the last block
 	hashes  []uint32 // the hashes of all keys, for the Bloom filter
 	newest  uint64
-	summary *summaryBuilder // nil for none
+	summary *summaryBuilder // nil if the table gets no summary
 }
 
 type builtBlock struct {
@@ -37,7 +37,7 @@ type builtBlock struct {
 	key           []byte // the block's first key
 }
 
-// buffers pools the data of builders: allocating it costs more than filling it.
+// buffers is a pool of the builders' data buffers. Allocating a buffer costs more than filling it.
 var buffers sync.Pool
 
 // NewBuilder returns a builder with a buffer for about that many bytes.

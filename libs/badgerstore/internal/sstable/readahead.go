@@ -8,8 +8,8 @@ import (
 )
 
 const (
-	// headBytes is enough for the metadata at the start of a value. trailerBytes is enough for what follows the last entry of a
-	// block, or follows the index.
+	// headBytes is enough to cover the metadata at the start of a value. trailerBytes is enough to cover the offsets and checksum
+	// after the last entry of a block, or the length and checksum after a table's index.
 	headBytes    = 2 << 10
 	trailerBytes = 64
 	// adviceBytes is Linux's default read-ahead window. The kernel may ignore the part of a read-ahead request that exceeds it.

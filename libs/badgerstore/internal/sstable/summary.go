@@ -17,7 +17,7 @@ import (
 const (
 	// HeadOnly is the y.ValueStruct.UserMeta of a summary's entries.
 	HeadOnly = 1
-	// A table gets a summary if its blocks are at least summaryRatio times as large.
+	// A table gets a summary only if the table's blocks are at least summaryRatio times as large as the summary.
 	summaryRatio = 8
 	// summaryEntryBytes is roughly the smallest size of an entry in a summary.
 	summaryEntryBytes = 64

@@ -18,8 +18,8 @@ import (
 // state, it verifies only the parts that Badger reads when it opens a table, and Scrub verifies the rest while the node serves.
 //
 // Badger reads tables in its own goroutines, where corruption crashes the process. To avoid a crash loop, the file UNVERIFIED
-// exists until everything is verified. Its size counts the consecutive processes that ended before then without a clean shutdown.
-// After three of them, Open verifies everything before Badger reads anything.
+// exists until everything is verified. The file's size counts the consecutive processes that ended without a clean shutdown while
+// verification was incomplete. After three such processes, Open verifies everything before Badger reads anything.
 type Verification struct {
 	path        string
 	unfinished  int   // the consecutive processes that ended before verification was complete

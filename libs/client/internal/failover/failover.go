@@ -1,8 +1,8 @@
 // Package failover moves a NATS connection from a node without a leader to a node that has one.
 //
-// The connection moves only after a second connection has shown that the other node has a working leader. So it does not move
-// during an election, or while no majority exists. The package sends nothing until Monitor.Suspect is called, or the server
-// announces lame duck mode.
+// The connection moves only after a second connection has shown that the other node has a working leader. So the connection does
+// not move during an election, or while no majority exists. The package sends nothing until Monitor.Suspect is called, or the
+// server announces lame duck mode.
 package failover
 
 import (
@@ -21,10 +21,10 @@ const (
 	// maxInterval.
 	checkInterval = 250 * time.Millisecond
 	maxInterval   = 8 * time.Second
-	// electionTime is how long a node in contact with a majority may lack a leader before other nodes are probed. It is also how
-	// long a probe waits for the probed node to have a leader.
+	// electionTime is how long the connected node may lack a leader, while it is in contact with a majority, before other nodes
+	// are probed. It is also how long a probe waits for the probed node to have a leader.
 	electionTime = 1750 * time.Millisecond
-	// cooldown is the pause after each suspicion is resolved, so that an overloaded cluster gets few status requests.
+	// cooldown is the pause after each check that Suspect has triggered, so that an overloaded cluster gets few status requests.
 	cooldown = time.Second
 )
 
@@ -65,7 +65,7 @@ func (m *Monitor) Suspect() {
 	}
 }
 
-// Run acts on suspicions until ctx ends.
+// Run checks the connected node after each call of Suspect, and moves the connection if necessary, until ctx ends.
 func (m *Monitor) Run(ctx context.Context, nc *nats.Conn, dial Dial) {
 	for {
 		select {
@@ -88,10 +88,11 @@ func (m *Monitor) resolve(ctx context.Context, nc *nats.Conn, dial Dial) {
 		if now == serving || now == unknown {
 			return
 		}
-		// One late heartbeat can make a node report a minority once.
+		// One late heartbeat can make a node report once that it reaches no majority, so require two such reports in a row.
 		if (now == minority && previous == minority) || time.Since(began) >= electionTime {
 			interval = intervals.Next()
-			// The election that gave the target a leader may have given this node one too.
+			// Check the connected node again: the election that gave the target a leader may have given the connected node a
+			// leader too.
 			if target := search(ctx, nc, dial); target != nil && check(ctx, nc) != serving && nc.ConnectedServerId() == server {
 				m.target.Store(target)
 				_ = nc.ForceReconnect() // fails only if the connection is closed
@@ -101,8 +102,8 @@ func (m *Monitor) resolve(ctx context.Context, nc *nats.Conn, dial Dial) {
 	}
 }
 
-// search returns the first server in nc's pool that is found serving, or nil. The address in
-// use is probed too: it may be that of a load balancer.
+// search probes the servers in nc's pool, and returns the first that turns out to have a working leader, or nil. The address in
+// use is probed too, because it may be that of a load balancer.
 func search(ctx context.Context, nc *nats.Conn, dial Dial) *nats.Server {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

@@ -24,9 +24,9 @@ type health int
 
 const (
 	unknown    health = iota // the server is not a node, or does not answer
-	serving                  // a leader serves and can be reached through it
-	leaderless               // no leader can be reached through it, perhaps only during an election
-	minority                 // it has no leader, and no contact with a majority
+	serving                  // a working leader can be reached through the node
+	leaderless               // no leader can be reached through the node, perhaps only during an election
+	minority                 // the node has no leader, and no contact with a majority
 )
 
 // check finds the health of the node that nc is connected to. It needs no permissions.
@@ -43,7 +43,7 @@ func check(ctx context.Context, nc *nats.Conn) health {
 		return minority
 	case !hasLeader(node):
 		return leaderless
-	// Requests and consensus use different connections, which can fail separately.
+	// Ask the leader too: client requests and Raft messages use different connections between nodes, which can fail separately.
 	case node.Leader != node.Node && !hasLeader(status(ctx, nc, node.Leader, time.Since(began)+leaderTimeout)):
 		return leaderless
 	}

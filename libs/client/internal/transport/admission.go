@@ -8,24 +8,27 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 )
 
-// At most largeRequestsMax requests above largeRequestBytes are in flight. That keeps the leader
-// busy; more would only queue in the connection and the routes, ahead of lease renewals.
+// At most largeRequestsMax requests of more than largeRequestBytes are in flight. That many keep the leader busy. More would only
+// queue in the connection and in the NATS routes between nodes, where they would delay lease renewals.
 const (
 	largeRequestBytes = 256 << 10
 	largeRequestsMax  = 8
 )
 
-// largeFits reports whether another large request may start. all counts the large requests in flight, and own those from the same
-// client of a gateway. A client that has none in flight may exceed largeRequestsMax, because the other clients' requests may be
-// waiting for refusals that the leader delays.
+// largeFits reports whether another large request may start. all counts the large requests in flight. In a gateway, own counts
+// those that were made for the same gateway client as the new request. A gateway client that has none in flight may exceed
+// largeRequestsMax, because the requests of other clients may be waiting for refusals that the leader delays.
 func largeFits(own, all, _ int64) bool {
 	return all < largeRequestsMax || (own == 0 && all < 2*largeRequestsMax)
 }
 
-// valueWritesMax bounds the writes in flight that return values. A leader answers many writes at once, and NATS drops messages
-// once more than 64 MiB are pending for a connection. The returned values would then be lost, although the writes took effect.
-// With this limit, the replies fit if each has one value of api.MaxRequestBytes. Replies near api.MaxAnswerBytes, and replies to
-// writes that were repeated several times while the leader stalled, fit only if the connection is read meanwhile.
+// valueWritesMax bounds the number of writes in flight that return values. The leader answers many writes at once, and NATS drops
+// messages once more than 64 MiB are pending for a connection. The returned values would then be lost, although the writes took
+// effect.
+//
+// With this limit, the replies stay below 64 MiB if each has one value of api.MaxRequestBytes. Two cases need more, and work only
+// if the client reads from the connection meanwhile: replies near api.MaxAnswerBytes, and replies to writes that were repeated
+// several times while the leader stalled.
 const valueWritesMax = 32
 
 // valuesFit is like largeFits, for writes that return values.
@@ -33,16 +36,16 @@ func valuesFit(own, all, _ int64) bool {
 	return all < valueWritesMax || (own == 0 && all < valueWritesMax+largeRequestsMax)
 }
 
-// inFlightMax bounds the reads, and separately the writes, that a client sends and retries at a time.
-// Without it, the retries of the calls that pile up during a stall keep the cluster overloaded.
+// inFlightMax bounds the number of reads, and separately of writes, that a client has in flight or is retrying. Without this
+// bound, calls would pile up during a stall, and their retries would keep the cluster overloaded.
 const inFlightMax = 2048
 
 // admission records which of the client's limits a call counts against, so that release can undo that.
 type admission struct{ slot, values, large, upload, waited bool }
 
-// admit waits until the client's limits allow a call to start. A call waits for those limits only before its first attempt, so
-// that they delay no retry until the store has forgotten the message id. A gateway's clients are served round-robin. The caller
-// must pass the result to release, even after an error.
+// admit waits until the client's limits on requests in flight allow a call to start. A call waits only before its first attempt.
+// If retries waited too, the store might forget a write's message id meanwhile. In a gateway, the waiting calls of different
+// clients are admitted round-robin. The caller must pass the result to release, even after an error.
 func (c *Conn) admit(ctx context.Context, r *Request, end deadline) (held admission, err error) {
 	slots, full := c.laneOf(r).slots, false
 	if r.Wait == 0 && r.Attempts == 0 && fair.CallOf(ctx) == nil { // a gateway limits each of its clients itself

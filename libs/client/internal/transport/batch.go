@@ -23,9 +23,9 @@ import (
 const (
 	// batchPartBytes is the largest request body that is batched. A larger request gains nothing from batching.
 	batchPartBytes = 16 << 10
-	// batchParts is the most requests in one batch, and batchAnswerBytes is the target size of a batch's reply. While replies are
-	// larger than largeAnswerBytes each, requests are not batched: joining and splitting such replies costs more than separate
-	// messages do.
+	// batchParts is the maximum number of requests in one batch, and batchAnswerBytes is the target size of a batch's reply. As
+	// long as single replies are larger than largeAnswerBytes, requests are not batched: joining and splitting such replies costs
+	// more than separate messages do.
 	batchParts       = 64
 	batchAnswerBytes = 1 << 20
 	largeAnswerBytes = 64 << 10
@@ -34,9 +34,9 @@ const (
 	batchFramingBytes = 4
 )
 
-// lane batches one class of requests. A Conn has two lanes: for reads, which any node answers, and for writes, which the leader
-// answers. Concurrent requests are put into one message, which costs the servers about as much as one request. A request never
-// waits for others to arrive.
+// lane batches one class of requests. A Conn has two lanes: one for reads, which any node answers, and one for writes, which the
+// leader answers. A lane puts concurrent requests into one NATS message, which costs the servers about as much as one request. A
+// request never waits for others to arrive.
 type lane struct {
 	pace    // the recent duration of calls that are normally answered in milliseconds
 	c       *Conn
@@ -45,15 +45,16 @@ type lane struct {
 	slots chan struct{} // one element per call in flight
 
 	parts   atomic.Int64 // how many replies of the recent size fit in batchAnswerBytes
-	refused atomic.Bool  // a node has said that the path carries only small replies
+	refused atomic.Bool  // a node has said that the NATS servers on the way carry only small replies
 
 	mu      sync.Mutex
 	waiting map[batchClass][]*parcel
 }
 
-// batchClass is what the requests of one batch have in common, because its answer waits for its slowest part.
+// batchClass is what the requests of one batch have in common. Different classes are not mixed, because the reply to a batch
+// waits for its slowest request.
 type batchClass struct {
-	busy    bool // the requests are from a gateway's busy clients
+	busy    bool // a gateway makes the requests for clients that it considers busy: see fair.Call
 	results bool // the requests are writes that return results
 }
 
@@ -63,7 +64,8 @@ func newLane(c *Conn, subject string) *lane {
 	return l
 }
 
-// answered adapts the size of future batches to the size of the reply that a number of requests got.
+// answered adapts the size of future batches to the size of replies. The given number of requests got replies of that many bytes
+// in total.
 func (l *lane) answered(requests, bytes int) {
 	parts := 1
 	if each := bytes/requests + 1; each <= largeAnswerBytes {
@@ -99,7 +101,8 @@ func (l *lane) takes(r *Request) bool {
 	return !r.returnsResults() || (!r.returnsValues() && !l.refused.Load() && l.c.maxPayload() >= api.MaxPayloadBytes)
 }
 
-// share sends the first attempt of a call together with others, or returns errAlone.
+// share sends the first attempt of a call in a batch with other requests. It returns errAlone if the request must be sent by
+// itself.
 func (l *lane) share(k *call, timeout time.Duration) (*nats.Msg, error) {
 	if l.parts.Load() == 1 {
 		return nil, errAlone
@@ -138,7 +141,7 @@ func (l *lane) share(k *call, timeout time.Duration) (*nats.Msg, error) {
 	}
 }
 
-// fitting returns how many of the first parcels share a message: at least one.
+// fitting returns how many requests from the start of the list fit into one batch. The result is at least 1.
 func (l *lane) fitting(parcels []*parcel) int {
 	parcels = parcels[:min(len(parcels), int(l.parts.Load()))]
 	room := l.c.maxPayload() - batchHeaderBytes
@@ -150,7 +153,7 @@ func (l *lane) fitting(parcels []*parcel) int {
 	return len(parcels)
 }
 
-// send sends a batch, and gives each parcel its outcome.
+// send sends a batch, and passes the outcome of each request to its caller.
 func (l *lane) send(parcels []*parcel) {
 	replies, err := l.together(parcels)
 	for i, p := range parcels {
@@ -202,8 +205,9 @@ func (l *lane) together(parcels []*parcel) ([]*nats.Msg, error) {
 	return replies, nil
 }
 
-// exchange sends a batch, and waits for the reply as long as any of its calls is waiting. The server is told the shortest of the
-// calls' timeouts, so that even that call learns of a refusal in time. The other calls then repeat their requests.
+// exchange sends a batch, and waits for the reply as long as any of the batch's calls is waiting. The server is told the shortest
+// of the calls' timeouts, so that even the call with that timeout learns of a refusal in time. After such a refusal, the other
+// calls repeat their requests.
 func (l *lane) exchange(m *nats.Msg, parcels []*parcel) (*nats.Msg, error) {
 	timeout := retry.Never
 	for _, p := range parcels {

@@ -15,14 +15,15 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 )
 
-// staleDecision is how long a decision to repeat a write stays valid. An older decision is made again.
+// staleDecision is how long a decision to retry a write stays valid. If the retry has not been sent by then, the decision is made
+// again.
 const staleDecision = 500 * time.Millisecond
 
 // call is a request in progress.
 //
 // The caller's goroutine makes the first attempt, which is nearly always the only one. If that attempt is late or fails
-// temporarily, a timer starts a supervisor, which makes each further attempt on a new goroutine. The caller then passes the
-// outcome of the first attempt to the supervisor, and waits for the supervisor's result.
+// temporarily, a timer starts a supervisor goroutine, which makes each further attempt on a new goroutine. In that case the
+// caller passes the outcome of the first attempt to the supervisor, and waits for the supervisor's result.
 type call struct {
 	conn     *Conn
 	ctx      context.Context
@@ -31,16 +32,16 @@ type call struct {
 	began    time.Time
 	deadline deadline
 
-	late     *time.Timer    // starts the supervisor
+	late     *time.Timer    // starts the supervisor if the first attempt is late
 	outcomes chan outcome   // carries the attempts' outcomes to the supervisor
 	ended    chan time.Time // closed by the supervisor; it has the type that Node.Answer takes
 	result   outcome        // set before ended is closed
 
 	mu      sync.Mutex           // also guards changes of request.Header
 	cancels []context.CancelFunc // cancel the attempts that were sent on a connection
-	floor   []string             // the id floor for a write's next attempt
-	// uncertainSince is when the oldest attempt that may have taken effect was sent. It is zero if no attempt before the newest
-	// may have taken effect.
+	floor   []string             // the value of api.HeaderRequestFloor for a write's next attempt
+	// uncertainSince is the time at which the oldest attempt with an unknown outcome was sent. It is zero if no attempt before
+	// the newest may have taken effect.
 	uncertainSince time.Time
 }
 
@@ -48,13 +49,13 @@ type call struct {
 type outcome struct {
 	reply   *nats.Msg
 	err     error
-	attempt int // counts from 1; 0 for an attempt on the second connection
+	attempt int // counts from 1; 0 for a lease renewal that was sent on secondConn
 }
 
 func newCall() any { return &call{outcomes: make(chan outcome, 1), ended: make(chan time.Time)} }
 
-// Do sends a request until it has a definite answer or its time is over. If a server's refusal has
-// ended the call, that reply is returned with the error.
+// Do sends a request, and retries it until there is a definite answer or the deadline passes. If a server's error reply has ended
+// the call, Do returns that reply together with the error.
 func (c *Conn) Do(ctx context.Context, r Request) (*nats.Msg, error) {
 	began, lane := time.Now(), c.laneOf(&r)
 	end := c.deadlineOf(ctx, began)
@@ -142,7 +143,7 @@ func (k *call) attemptContext() (context.Context, context.CancelFunc) {
 	return ctx, cancel
 }
 
-// supervise finds the result of the call, and ends its open attempts.
+// supervise retries the call until it has a result, and then cancels the attempts that are still open.
 func (k *call) supervise() {
 	s := supervisor{call: k, rules: retry.Start(k.policy, rand.Uint64()), busy: k.conn.BusyTime()}
 	k.result = s.decide()
@@ -154,7 +155,7 @@ func (k *call) supervise() {
 	}
 }
 
-// supervisor carries out the decisions of a retry.Call.
+// supervisor retries a call whose first attempt is late or has failed. It carries out the decisions of a retry.Call.
 type supervisor struct {
 	*call
 	rules   *retry.Call
@@ -162,10 +163,10 @@ type supervisor struct {
 	body    []byte          // a copy for repeats, which may read it after the call has ended
 	cause   *api.Error      // the last known cause of failure
 	partial *nats.Msg       // a successful reply that lacks the write's results
-	refusal *api.Error      // a final refusal that does not tell whether other attempts took effect
-	refused *nats.Msg       // the reply that carried refusal
+	refusal *api.Error      // a non-retryable error that does not tell whether other attempts took effect
+	refused *nats.Msg       // the reply that carried the error in the field refusal
 	busy    time.Duration   // the link's BusyTime when the supervisor started
-	aside   bool            // the request was sent on the second connection
+	aside   bool            // the request, a lease renewal, was sent on secondConn
 }
 
 func (s *supervisor) decide() outcome {
@@ -212,7 +213,8 @@ func (s *supervisor) decide() outcome {
 
 func (s *supervisor) repeat(step retry.Step, decided time.Duration) {
 	refusal := s.offline()
-	// If offline has waited for a handshake, the store may have forgotten the write's message id by now.
+	// If s.offline has waited for a handshake, the store may have forgotten the write's message id by now. So do not send this
+	// attempt.
 	if refusal == nil && s.request.Write && s.conn.config.Node == nil && time.Since(s.began)-decided > staleDecision {
 		refusal = errNotConnected
 	}
@@ -272,7 +274,7 @@ func (s *supervisor) take(o outcome) (result outcome, done bool) {
 	if f.suspect {
 		s.conn.failover.Suspect()
 	}
-	// Keep a refused login as the cause: it is more useful than that another server is unreachable.
+	// If a refused login is the recorded cause, keep it. It tells the user more than a later error about an unreachable server.
 	if !f.silent && (s.cause != ErrLoginEnded || f.err.Kind != api.KindUnavailable) {
 		s.cause = f.err
 	}
@@ -287,7 +289,8 @@ func (s *supervisor) giveUp(timedOut bool) outcome {
 	if s.refusal != nil {
 		return outcome{reply: s.refused, err: settle(&s.request, s.refusal, s.rules.MayHaveTakenEffect())}
 	}
-	// A call can end before its first ping or retry. The client must still detect a hung or partitioned node, and leave it.
+	// A call can time out or be canceled before its first ping or retry. Ping anyway, so that the client still detects a hung or
+	// partitioned node, and moves to another.
 	if s.conn.dialer != nil && s.rules.MayHaveTakenEffect() {
 		s.conn.ping()
 		if timedOut {

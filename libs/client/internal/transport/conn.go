@@ -11,12 +11,13 @@
 //     directly to NATS.
 //  4. failure.go classifies a failed attempt: whether to retry, and whether a write may have taken effect.
 //
-// All attempts of a write have the same message id, so the write takes effect at most once. The id floor (floor.go) lets the
-// store refuse an attempt that arrives after it has forgotten that id. If an attempt may have taken effect and no later one
-// settles that, the error is a timeout.
+// All attempts of a write have the same message id, so the write takes effect at most once. The store remembers ids for a limited
+// time, and a header, the id floor (floor.go), lets it refuse an attempt that arrives after it has forgotten the id. If an
+// attempt may have taken effect and no later attempt reveals whether it did, the error is a timeout.
 //
-// Each Conn also looks after its connection in the background. link.go pings the server, and reconnects if socket.go sees no
-// bytes move. pool.go learns the addresses of the cluster's members, and package failover leaves a node without a leader.
+// Each Conn also monitors its connection in the background. link.go pings the server, and reconnects if no bytes are transferred,
+// as counted by socket.go. pool.go learns the addresses of the cluster's members, and package failover moves the connection away
+// from a node without a leader.
 package transport
 
 import (
@@ -57,13 +58,13 @@ type Conn struct {
 	*link
 	config        Config
 	reads, writes *lane
-	large, values *fair.Gate // see admit
+	large, values *fair.Gate // limit the large requests, and the writes that return values: see admit
 	pageBytes     atomic.Int64
 	floor         atomic.Pointer[[]string] // the last api.HeaderFloor
 	second        secondConn
 	sender        func() []string // the value of api.HeaderSender
-	// calls pools the call structs that needed no supervisor. Allocating a timer and channels for each request would cost a
-	// gateway more than parsing the request costs its node.
+	// calls is a pool of call structs, for reuse after calls that needed no retry. Allocating a timer and channels for each
+	// request would cost a gateway more than it costs the node to parse the request.
 	calls sync.Pool
 
 	loginRefused atomic.Bool
@@ -87,7 +88,7 @@ func (c *Conn) NATS() *nats.Conn { return c.nc }
 // deadline is when a call ends.
 type deadline struct {
 	at   time.Time
-	link *link         // nil if the deadline is exact
+	link *link         // extends the deadline by its BusyTime; nil if the deadline is fixed
 	busy time.Duration // the link's BusyTime when the call began
 }
 

@@ -30,8 +30,8 @@ func (cfg Config) options() []nats.Option {
 		nats.ReconnectJitter(100*time.Millisecond, 100*time.Millisecond),
 		// No reconnect buffer: the client retries requests itself, so a buffered request would be sent twice.
 		nats.ReconnectBufSize(-1),
-		// The write timeout matters only for a node in this process and for a bypassed socket. Writes to other sockets do not
-		// block.
+		// The write timeout matters only for a node in this process, and for a TLS connection from the caller's own dialer (see
+		// socket.bypassed). Other connections are wrapped in a socket, whose writes do not block.
 		nats.FlusherTimeout(time.Second),
 		nats.ReconnectOnFlusherError(),
 		// Keep reconnecting after a refused login. Servers close connections when users change, and a lagging server may refuse a
@@ -87,8 +87,8 @@ func Connect(ctx context.Context, urls string, cfg Config) (*Conn, error) {
 		if errors.Is(err, nats.ErrNoServers) { // how nats.go reports refused connections
 			err = errRefused
 		}
-		// nats.go returns only the error of the last server that it has tried. So if there are several, keep a node's own reason
-		// for deferring the login.
+		// nats.go returns only the error of the last server that it has tried. So if there are several servers, and a node has
+		// explained earlier why it cannot check logins now, keep that explanation as the cause.
 		if err != errSilent && (deferredLogin(cause) == "" || !strings.Contains(at.urls, ",")) {
 			cause = err
 		}
@@ -134,7 +134,7 @@ func connectNATS(ctx context.Context, urls string, opts []nats.Option) (*nats.Co
 // connectOnce tries each server once.
 func connectOnce(ctx context.Context, urls string, cfg Config, roundTrip time.Duration) (*Conn, error) {
 	options := cfg.options()
-	direct := cfg.Prefix.Text == "" // with a prefix, the servers belong to a hub and are not nodes
+	direct := cfg.Prefix.Text == "" // with a subject prefix, the servers belong to a NATS hub and are not nodes
 	var d *dialer
 	var monitor *failover.Monitor
 	if cfg.Node == nil {

@@ -28,9 +28,9 @@ var errOtherCluster = errors.New("the server is not in the same NATS cluster")
 
 // dialer opens the sockets of one NATS connection.
 type dialer struct {
-	// cluster, unless it is empty, is the NATS cluster name that a server must announce before anything is sent to it. A hub
-	// never has the same cluster name as the nodes, because NATS refuses such leaf connections. The check prevents mistakes; only
-	// TLS authenticates a server.
+	// cluster, unless it is empty, is the NATS cluster name that a server must announce before anything is sent to it. This keeps
+	// a NATS hub from being mistaken for a node: a hub never has the same cluster name as the nodes, because NATS refuses such
+	// leaf connections. The check only prevents mistakes; only TLS authenticates a server.
 	cluster string
 
 	custom    nats.CustomDialer // the caller's dialer, or nil
@@ -38,8 +38,8 @@ type dialer struct {
 	roundTrip atomic.Int64      // the round-trip time, estimated by the shortest step of the last handshake
 	socket    atomic.Pointer[socket]
 	connected atomic.Bool // the last Dial is known to have led to a connection
-	// refused is set if a server has refused the login since the last successful connection. nats.go forgets that error when it
-	// fails to reach the next server.
+	// refused is set if a server has refused the login since the last successful connection. It is recorded here because nats.go
+	// forgets the refusal when it fails to reach the next server.
 	refused atomic.Bool
 }
 
@@ -82,8 +82,8 @@ func (d *dialer) current() *socket {
 	return d.socket.Load()
 }
 
-// Transferred returns the bytes that have crossed the newest socket. The kvorum command finds it
-// through the options of the connection.
+// Transferred returns the number of bytes that have crossed the newest socket. The kvorum command calls this method, and finds
+// the dialer through the options of the NATS connection.
 func (d *dialer) Transferred() int64 {
 	if s := d.current(); s != nil {
 		return s.moved(s.written.Load())
@@ -119,7 +119,7 @@ func (d *dialer) Dial(_, address string) (net.Conn, error) {
 		s.in = io.MultiReader(&read, conn)
 	}
 	defer d.socket.Store(s)
-	// nats.Conn.TLSConnectionState needs the *tls.Conn of a custom dialer itself.
+	// If a custom dialer returns a *tls.Conn, do not wrap it: nats.Conn.TLSConnectionState needs that type.
 	if _, ok := conn.(*tls.Conn); ok && d.cluster == "" {
 		s.bypassed = true
 		d.roundTrip.Store(int64(time.Since(began) / 2)) // two round trips: one for TCP and one for TLS
@@ -134,8 +134,8 @@ func (d *dialer) SkipTLSHandshake() bool {
 	return ok && s.SkipTLSHandshake()
 }
 
-// probe opens a new connection to an address, and reports whether the server with the given id, another server or nobody sends an
-// INFO line. It sends nothing itself.
+// probe opens a new connection to an address, and waits for the INFO line of a NATS server. It reports who sent the line: the
+// server with the given id, another server, or nobody. It sends nothing itself.
 func (d *dialer) probe(address, id string) retry.Greeting {
 	conn, err := d.dial(address, d.allow(greetingTimeout))
 	if err != nil {

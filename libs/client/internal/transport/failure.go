@@ -56,8 +56,7 @@ func (c *Conn) transportFailure(r *Request, err error) *failure {
 			e = api.Errorf(api.KindNoLeader, "no leader is available for %s: wait for an election, or check that a majority of the nodes is running and reachable from this NATS account", c.config.Prefix.Text+r.Subject)
 		}
 		return &failure{err: e, again: true, suspect: true}
-	// ErrDisconnected ends the requests that are in flight when the link breaks the
-	// connection.
+	// ErrDisconnected is what requests in flight get when the client itself forces a reconnect (see link).
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled), errors.Is(err, nats.ErrTimeout), errors.Is(err, nats.ErrDisconnected):
 		return &failure{err: api.Errorf(api.KindTimeout, "no answer to %s", r.Subject), again: true, sent: true, silent: true}
 	case errors.Is(err, nats.ErrReconnectBufExceeded), errors.Is(err, nats.ErrConnectionReconnecting):
@@ -77,7 +76,7 @@ func (c *Conn) transportFailure(r *Request, err error) *failure {
 }
 
 // settle returns the final error of a request that was refused with err. unknown means that an earlier attempt may have taken
-// effect. If the refusal does not rule that out, a write's error becomes a timeout.
+// effect. If the refusal does not rule out that a write has taken effect, the error becomes a timeout.
 func settle(r *Request, err *api.Error, unknown bool) *api.Error {
 	if unknown && r.Write && beforeDeduplication(r, err) {
 		return expired(r, err, unknown)
@@ -85,16 +84,16 @@ func settle(r *Request, err *api.Error, unknown bool) *api.Error {
 	return err
 }
 
-// beforeDeduplication reports whether a write may have been refused before its message id was
-// looked up, so that the refusal says nothing about earlier attempts. Permissions are checked
-// after the lookup, except before passwords are hashed.
+// beforeDeduplication reports whether the server may have refused a write before it looked up the write's message id. Such a
+// refusal says nothing about whether earlier attempts took effect. Permissions are normally checked after that lookup. The
+// exception is a change of users, whose permissions are checked before its passwords are hashed.
 func beforeDeduplication(r *Request, err *api.Error) bool {
 	switch err.Kind {
 	case api.KindUnavailable, api.KindNoSpace, api.KindLoginFailed, api.KindUnknownOperation:
 		return true
 	case api.KindUnauthenticated:
-		// A token can expire between attempts, and is checked before the lookup. A request without a token is refused after the
-		// lookup, unless it is a change of users, which may have passwords to hash.
+		// A token can expire between attempts, and is checked before the message id is looked up. A request without a token is
+		// refused after that lookup, unless it is a change of users, which may have passwords to hash.
 		return len(r.Header[api.HeaderToken]) > 0 || r.Subject == api.SubjectAuthChange
 	case api.KindPermissionDenied:
 		return r.Subject == api.SubjectAuthChange

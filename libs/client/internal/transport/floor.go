@@ -11,7 +11,8 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 )
 
-// All attempts of a write carry the id floor that the client had before the first one: see RETRIES.md.
+// All attempts of a write carry the id floor (see api.HeaderRequestFloor) that the client had before the first attempt. With it,
+// the store can refuse an attempt whose message id it may have forgotten: see RETRIES.md.
 
 var noFloor = []string{api.NoIDFloor}
 
@@ -23,9 +24,9 @@ func (c *Conn) currentFloor() []string {
 	return noFloor
 }
 
-// attempt calls send, and handles the id floor of a write. If the leader refuses the write because its floor is too old, attempt
-// sends it again with the leader's floor, where that is safe. If that floor expires too, as for an upload on a slow line, the
-// write is sent without a floor, and the receiving node supplies its own.
+// attempt calls send, and handles a write's id floor (api.HeaderRequestFloor). If the leader refuses the write because its floor
+// is too old, attempt sends the write again with the leader's current floor, where that is safe. If the new floor expires too, as
+// it can during an upload on a slow link, the write is sent without a floor. The receiving node then supplies its own floor.
 func (k *call) attempt(r *Request, timeout time.Duration, first bool) (*nats.Msg, error) {
 	for refusals := 0; ; refusals++ {
 		reply, err := k.send(r, timeout, first && refusals == 0)
@@ -44,14 +45,15 @@ func (k *call) attempt(r *Request, timeout time.Duration, first bool) (*nats.Msg
 	}
 }
 
-// withFloor gives the call a newer floor, and returns a copy of the request with that floor, or without any floor if omit is set.
-// It returns nil if that is unsafe, because an earlier attempt may have taken effect and the store may have forgotten its message
-// id.
+// withFloor gives the call a newer id floor, and returns a copy of the request with that floor. If omit is set, the copy has no
+// floor. withFloor returns nil if sending the request again is unsafe, because an earlier attempt may have taken effect and the
+// store may have forgotten its message id.
 func (k *call) withFloor(r *Request, floor []string, leaderMillis string, omit bool) *Request {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if !k.uncertainSince.IsZero() {
-		// Also measure by the leader's clock, which includes any time for which this machine was frozen.
+		// Measure the time since that earlier attempt by the leader's clock too, which includes any time for which this machine
+		// was frozen.
 		millis, err := strconv.ParseInt(leaderMillis, 10, 64)
 		if omit || err != nil || max(time.Since(k.uncertainSince), time.UnixMilli(millis).Sub(k.uncertainSince)) > retry.Window {
 			return nil

@@ -22,8 +22,9 @@ const (
 	// A connection with subscriptions is pinged if it has received nothing for quietEvery. A healthy watch receives progress
 	// messages more often than that.
 	quietEvery = time.Second
-	// streamMessages or more messages within quietEvery count as a stream, such as a watch's progress messages. If a stream
-	// stops, the node may be partitioned and is checked. That check gets fewer replies, so it does not count as a stream itself.
+	// A connection that receives at least streamMessages messages within quietEvery counts as receiving a steady stream, such as
+	// a watch's progress messages. If the stream stops, the node may be partitioned, and its health is checked. The health check
+	// gets fewer replies than streamMessages, so it does not count as a stream itself.
 	streamMessages = 3
 )
 
@@ -42,9 +43,9 @@ type link struct {
 	interrupted atomic.Int64 // see retry.Silence.Interrupted
 
 	mu       sync.Mutex
-	ctx      context.Context // ends when the connection breaks
+	ctx      context.Context // ends when the current connection breaks
 	cancel   context.CancelFunc
-	nextPong chan struct{} // closed after the next ping to be sent; nil if nobody waits for one
+	nextPong chan struct{} // closed when the next ping has been answered; nil if nobody waits for a ping
 	pinging  bool
 }
 
@@ -122,7 +123,7 @@ func (l *link) sendPings() {
 			if s := l.dialer.current(); s != nil {
 				go l.observe(ctx, s)
 			}
-			_ = l.nc.FlushWithContext(ctx) // if it fails, so do the open attempts
+			_ = l.nc.FlushWithContext(ctx) // if the ping fails, so do the requests in flight
 			cancel()
 		}
 		close(pong)
@@ -134,7 +135,8 @@ func (l *link) sendPings() {
 func (l *link) observe(ctx context.Context, s *socket) {
 	checks := time.NewTicker(checkEvery)
 	defer checks.Stop()
-	// Only the bytes written so far count as progress. The kernel of a hung server would acknowledge later requests too.
+	// Of the outgoing bytes, only those written before the ping count as progress. The kernel of a hung server would keep
+	// acknowledging later requests.
 	ahead := s.written.Load()
 	start := l.moved(s, ahead)
 	last, server := start, l.nc.ConnectedServerId()
@@ -180,8 +182,9 @@ func (l *link) observe(ctx context.Context, s *socket) {
 	}
 }
 
-// moved returns socket.moved. A bypassed socket counts no bytes, so for it moved returns the bytes of the messages that nats.go
-// has received.
+// moved returns a byte count that grows while the connection makes progress: see socket.moved. If nats.go uses the network
+// connection directly (socket.bypassed), the socket counts nothing. moved then returns the bytes of the messages that nats.go has
+// received.
 func (l *link) moved(s *socket, ahead int64) int64 {
 	if s.bypassed {
 		return int64(l.nc.Stats().InBytes)
@@ -189,7 +192,8 @@ func (l *link) moved(s *socket, ahead int64) int64 {
 	return s.moved(ahead)
 }
 
-// onlyAddress reports whether reconnecting would dial the same address again, and a probe can identify the server there.
+// onlyAddress reports whether reconnecting would dial the same address again, and dialer.probe can identify the server at that
+// address.
 func (l *link) onlyAddress() bool {
 	pool := l.nc.ServerPool()
 	if len(pool) != 1 || !l.dialer.current().greets.Load() {

@@ -18,8 +18,8 @@ func (k *call) mayBeOffline() bool {
 // offline returns the reason why no attempt can be sent now, or nil. It waits for a handshake that is in progress, but only until
 // the call ends. The methods of nats.Conn would block for the whole handshake.
 //
-// This keeps writes out of nats.go's reconnect buffer, from which they could be sent after their call has ended and the store has
-// forgotten their message id.
+// The check keeps writes out of nats.go's reconnect buffer. From there, a write could be sent after its call has ended and the
+// store has forgotten its message id.
 func (k *call) offline() error {
 	c := k.conn
 	if c.config.Node != nil || c.Over() || (!k.request.Write && c.nc.Opts.ReconnectBufSize >= 0) {
@@ -53,7 +53,7 @@ func (c *Conn) checkConnection() error {
 	}
 	if c.dialer != nil {
 		c.dialer.connected.Store(true)
-		c.dialer.refused.Store(false) // the caller may have replaced the handler that does this
+		c.dialer.refused.Store(false) // the caller may have replaced the reconnect handler that normally resets this flag
 	}
 	return nil
 }

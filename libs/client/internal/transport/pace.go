@@ -8,14 +8,14 @@ import (
 )
 
 const (
-	// paceFactor times the average duration of recent calls is how long a call waits before its first retry.
+	// A call waits paceFactor times the average duration of recent calls before its first retry.
 	paceFactor = 4
 	// paceWeight sets the moving average: each new call has a weight of 1/paceWeight.
 	paceWeight = 8
 )
 
-// pace is the moving average of the duration of calls. When all calls are slow, an unanswered request was most likely not lost,
-// and repeating it would make all calls slower.
+// pace is the moving average of the duration of calls, which sets the delay before a retry. When all calls are slow, an
+// unanswered request was most likely not lost, and repeating it would make all calls slower.
 type pace struct{ nanos atomic.Int64 }
 
 // took adds a call's duration to the average. One of two concurrent updates may be lost, which is harmless.
@@ -32,7 +32,7 @@ func (p *pace) tookAtLeast(d time.Duration) {
 	}
 }
 
-// interval is the first repeat interval of a call.
+// interval returns how long a call waits before its first retry.
 func (p *pace) interval() time.Duration {
 	return min(max(paceFactor*time.Duration(p.nanos.Load()), retry.Quick), retry.Slow)
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 )
 
-// Page is like Do, for a paginated read whose caller asks for the rest of a truncated reply. It limits the reply to what the
-// connection carries in a few seconds, unless a single element is larger.
+// Page is like Do, for a paginated read, whose caller requests the next page if a reply is truncated. Page limits the size of the
+// reply to what the connection carries in a few seconds, unless a single element is larger.
 func (c *Conn) Page(ctx context.Context, r Request) (*nats.Msg, error) {
 	if c.config.Node != nil {
 		return c.Do(ctx, r)
@@ -40,7 +40,7 @@ func (c *Conn) Page(ctx context.Context, r Request) (*nats.Msg, error) {
 	}
 }
 
-// Poll makes one attempt of a long poll. It fails with api.KindTimeout if that is lost.
+// Poll makes one attempt of a long poll. It fails with api.KindTimeout if the request or its reply is lost.
 func (c *Conn) Poll(ctx context.Context, m *nats.Msg, p retry.Poll) (*nats.Msg, error) {
 	if p.Second && c.config.Node == nil {
 		began := time.Now()

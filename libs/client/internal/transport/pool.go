@@ -14,23 +14,23 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// A client requests the member list askAfter after it has connected, so that short-lived programs never do, and then every
-// askEvery. Both delays are jittered down to half. A client loses the cluster if all nodes that it knows are replaced between two
-// requests. A reply costs the nodes about 0.2 ms.
+// A client first requests the member list when it has been connected for askAfter, so that short-lived programs never request it.
+// It then repeats the request at the interval askEvery. Jitter shortens both delays by up to half. A client can no longer find
+// the cluster if all nodes that it knows are replaced between two requests. A reply costs the nodes about 0.2 ms.
 const (
 	askAfter       = 2 * time.Second
 	askEvery       = 10 * time.Second
 	membersTimeout = 5 * time.Second
 )
 
-// A server is probed up to probes times, each within probeTimeout, to verify that it belongs to the cluster.
+// To verify that a server belongs to the cluster, the client sends it up to this many probes, and waits probeTimeout for each.
 const (
 	probes       = 5
 	probeTimeout = 200 * time.Millisecond
 )
 
-// rarest caps the backoff for a member's address that could not be reached: it is probed again after at most this many member
-// lists.
+// rarest caps the backoff for probing a member's address that could not be reached. The address is probed again after the client
+// has received at most this many member lists.
 const rarest = 64
 
 // pool is the servers that a connection may move to: the configured ones, followed by the members' advertised
@@ -45,7 +45,7 @@ type pool struct {
 
 // discoveredServer is what is known of a member's server.
 type discoveredServer struct {
-	asked   int // how many member lists have contained it
+	asked   int // how many member lists have contained the server's address
 	reached bool
 }
 
@@ -90,11 +90,11 @@ func (c *Conn) askMembers() []*kvpb.Member {
 // learn updates the pool from a member list. It probes new addresses, and retries unreachable ones with exponential backoff.
 func (p *pool) learn(members []*kvpb.Member) {
 	if members == nil || len(p.c.nc.DiscoveredServers()) > 0 {
-		return // nats.go follows servers that advertise each other
+		return // the servers advertise each other, and nats.go maintains the pool itself
 	}
 	node, cluster := p.connectedNode(members)
 	if node == nil {
-		return // the credentials are for a hub or leaf node, and not for the members
+		return // connected to a NATS hub or leaf node, whose credentials are not for the members
 	}
 	before, tries, reached := p.found, 0, make(chan *discoveredServer)
 	p.found = map[string]*discoveredServer{}
@@ -128,9 +128,9 @@ func (p *pool) learn(members []*kvpb.Member) {
 	}
 }
 
-// connectedNode returns the URL in use and the name of its server's NATS cluster, or nil if that server is not one of the
-// members. A hub may have the same name as a member. It is still harmless, because the members do not have the hub's cluster
-// name, which reaches checks.
+// connectedNode returns the URL in use and the name of its server's NATS cluster. It returns nil if that server is not one of the
+// members. A server of a NATS hub may have the same name as a member, and then be mistaken for it. That is harmless: the method
+// reaches checks the cluster name, and the members do not have the hub's cluster name.
 func (p *pool) connectedNode(members []*kvpb.Member) (node *url.URL, cluster string) {
 	nc := p.c.nc
 	id := nc.ConnectedServerId()
@@ -143,7 +143,7 @@ func (p *pool) connectedNode(members []*kvpb.Member) (node *url.URL, cluster str
 	return node, cluster
 }
 
-// set passes the pool to nats.go, in the order in which the servers are to be tried.
+// set passes the list of servers to nats.go, in the order in which they are to be tried.
 func (p *pool) set() {
 	var urls []string
 	for _, g := range p.given {
@@ -164,21 +164,23 @@ func (p *pool) set() {
 	_ = p.c.nc.SetServerPool(urls) // fails only where the connection is closed
 }
 
-// reaches reports whether the server at an address is reachable and belongs to this cluster: a message
-// published there must arrive here. In another network, the same address can belong to another cluster.
+// reaches reports whether the server at an address is reachable and belongs to this cluster. It publishes a request on that
+// server, whose reply must arrive on the main connection. The check is needed because, in another network, the same address can
+// belong to another cluster.
 func (p *pool) reaches(at, cluster string) bool {
 	there, err := p.c.visitCluster(at, cluster)
 	if err != nil {
 		return false
 	}
 	defer there.Close()
-	// That server learns of a user's remote subscriptions only after the user has logged in there.
+	// Subscribe only now: the probed server learns of a user's subscriptions on other servers only after the user has logged in
+	// there.
 	here, err := p.c.nc.SubscribeSync(p.c.nc.NewInbox())
 	if err != nil {
 		return false
 	}
 	defer func() { _ = here.Unsubscribe() }() // fails only if the connection is closed
-	for range probes {                        // the subscription may take a moment to reach that server
+	for range probes {                        // the subscription may take a moment to reach the probed server
 		if there.PublishRequest(api.SubjectStatus, here.Subject, nil) != nil {
 			return false
 		}
@@ -189,8 +191,8 @@ func (p *pool) reaches(at, cluster string) bool {
 	return false
 }
 
-// visit opens a short-lived second connection. It requires TLS if the main connection uses TLS, even if that is only due to the
-// scheme of another address in the pool.
+// visit opens a short-lived second connection to an address. It requires TLS if the main connection uses TLS, even if the main
+// connection does so only because of the scheme of another address in the server pool.
 func (c *Conn) visit(address string) (*nats.Conn, error) { return c.visitCluster(address, "") }
 
 // visitCluster is like visit, but refuses a server that is not in the named NATS cluster: see dialer.cluster.

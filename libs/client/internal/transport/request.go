@@ -13,8 +13,8 @@ import (
 const (
 	rangeInterval   = 5 * time.Second
 	longestInterval = 20 * time.Second
-	// intervalPerMiB is added for the size of a request, and of a reply that is known to be large. Both
-	// also cross the links between nodes, where a ping does not wait behind them.
+	// intervalPerMiB lengthens the interval between retries, for each MiB of the request and of a reply that is known to be
+	// large. The extra time is needed because both also cross the links between nodes, and a ping cannot detect a delay there.
 	intervalPerMiB = 2 * time.Second
 )
 
@@ -28,18 +28,20 @@ type Request struct {
 	Slow    bool          // the reply may be large or slow
 	Once    bool          // see retry.Policy
 	Wait    time.Duration // see retry.Policy
-	// Attempts is for callers that repeat the request themselves: see retry.Policy. Config.Timeout
-	// does not apply to them.
+	// Attempts limits the number of attempts, for callers that repeat the request themselves: see retry.Policy. If it is set,
+	// Config.Timeout does not apply.
 	Attempts int
-	// Interval, unless it is 0, replaces the first repeat interval.
+	// Interval, unless it is 0, replaces the default delay before the first retry.
 	Interval time.Duration
-	// Store, unless it is nil, can refuse a reply by its api.HeaderClusterUID.
+	// Store, unless it is nil, checks the api.HeaderClusterUID of a reply. It returns an error to reject a reply from another
+	// store.
 	Store func(uid string) *api.Error
 
-	// replyBytes is the size that the reply may have, once a smaller page has been refused.
+	// replyBytes is the size that the reply may have. Page sets it after a request with a smaller reply limit has failed with
+	// too_large.
 	replyBytes int
-	// unnamed omits api.HeaderSender. With that header, a node would attribute a gateway's long poll to one of the gateway's
-	// clients, and would not keep compacted events for it.
+	// unnamed omits api.HeaderSender from the request. If a gateway's long poll had that header, a node would attribute the poll
+	// to one of the gateway's clients. The node would then not keep compacted events for the gateway.
 	unnamed bool
 }
 
@@ -59,8 +61,8 @@ func (r *Request) policy(recent *pace) retry.Policy {
 	}
 }
 
-// returnsResults reports whether a request is a write whose reply can be large. If that reply does
-// not fit into its batch, the results are lost: a repeated write gets only a small stored reply.
+// returnsResults reports whether a request is a write whose reply can be large. If that reply does not fit into the reply to a
+// batch, the results are lost, because a repeated write gets only a small stored reply.
 func (r *Request) returnsResults() bool {
 	return (r.Write && r.Subject == api.SubjectTxn) || r.returnsValues()
 }

@@ -14,7 +14,8 @@ import (
 // secondIdle is how long an unused second connection stays open.
 const secondIdle = time.Minute
 
-// secondConn carries lease renewals past the large messages that occupy the first connection.
+// secondConn is an additional connection for lease renewals, so that they need not wait behind large messages on the main
+// connection.
 type secondConn struct {
 	mu      sync.Mutex
 	nc      *nats.Conn
@@ -22,8 +23,8 @@ type secondConn struct {
 	retryAt time.Time // no attempt to connect is made before this time
 }
 
-// bypass sends a lease renewal on the second connection once the first connection is busy. It returns how long to wait before
-// calling it again.
+// bypass sends a lease renewal on the second connection (see secondConn) if other data delays the main connection. It returns how
+// long to wait before calling bypass again.
 func (s *supervisor) bypass() time.Duration {
 	switch {
 	case s.request.Subject != api.SubjectLeaseKeepAlive || s.aside || s.pong == nil:
@@ -46,7 +47,8 @@ func (s *supervisor) bypass() time.Duration {
 	return retry.Never
 }
 
-// open returns a connection to the same server, or nil. It is closed when the first one breaks.
+// open returns a second connection to the server of the main connection, or nil. The second connection is closed when the main
+// connection breaks.
 func (s *secondConn) open(c *Conn) *nats.Conn {
 	s.mu.Lock()
 	defer s.mu.Unlock()

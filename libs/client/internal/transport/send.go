@@ -14,10 +14,11 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 )
 
-// Prefix precedes every subject on the connection. The rest of the client uses the protocol's subjects.
+// Prefix is the subject prefix (see client.SubjectPrefix), which is put before every subject that is sent. The rest of the client
+// uses the protocol's subjects without it.
 type Prefix struct {
 	Text string // with its final dot; empty for none
-	Err  error  // why it is invalid
+	Err  error  // why the prefix is invalid, or nil
 }
 
 // NewPrefix checks a prefix, which may be empty.
@@ -70,8 +71,9 @@ func (k *call) send(r *Request, timeout time.Duration, first bool) (*nats.Msg, e
 	return reply, err
 }
 
-// senderOf returns the value of api.HeaderSender, which tells the nodes from which connection a user's request comes, or nil. For
-// anonymous clients the reply subject shows that, but for logged-in users the NATS server replaces the reply subject.
+// senderOf returns the value for a request's api.HeaderSender, or nil if it gets none. The header tells the nodes from which
+// connection a user's request comes. For anonymous clients, the reply subject identifies the connection, but for logged-in users
+// the NATS server replaces the reply subject.
 func (c *Conn) senderOf(m *nats.Msg) []string {
 	if m.Header[api.HeaderSender] == nil && c.nc.AuthRequired() && len(m.Data) < c.maxPayload()/2 {
 		return c.sender()
@@ -105,7 +107,7 @@ func (c *Conn) exchange(ctx context.Context, cancel context.CancelFunc, m *nats.
 	open := !c.nc.IsClosed()
 	reply, err := c.requestOn(ctx, c.nc, m)
 	if open && errors.Is(err, nats.ErrConnectionClosed) {
-		return nil, nats.ErrDisconnected // it was closed meanwhile, so the message may have been sent
+		return nil, nats.ErrDisconnected // the connection was closed meanwhile, so the message may have been sent
 	}
 	return reply, err
 }
@@ -121,7 +123,7 @@ func (c *Conn) RequestMsg(ctx context.Context, m *nats.Msg) (*nats.Msg, error) {
 }
 
 // requestOn sends a request, with the subject prefix. If the connection's maximum payload is below that of the nodes, it asks for
-// a reply that fits. It refuses a request that is too large for the nodes, even if a hub would accept it.
+// a reply that fits. It refuses a request that is too large for the nodes, even if the connected NATS server would accept it.
 func (c *Conn) requestOn(ctx context.Context, nc *nats.Conn, m *nats.Msg) (*nats.Msg, error) {
 	prefix, limit := c.config.Prefix, c.maxPayload()
 	switch {

@@ -25,8 +25,8 @@ const (
 	escapeHint = "percent-encode special characters in the user name and password as %XX"
 )
 
-// parseServers parses a list of addresses. Addresses without credentials get those of the first address that has some, because
-// all belong to one cluster. Errors must not quote an address, which can contain a password.
+// parseServers parses a list of addresses. An address without credentials gets the first credentials in the list, because all
+// addresses belong to one cluster. Errors must not quote an address, which can contain a password.
 func parseServers(urls string) (servers, error) {
 	var all []*url.URL
 	var user *url.Userinfo
@@ -65,7 +65,7 @@ func parseServers(urls string) (servers, error) {
 	return s, nil
 }
 
-// urlHint suggests a remedy for an invalid address only if the list shows that mistake.
+// urlHint returns advice for an invalid address if the list of URLs shows a typical mistake, and otherwise "".
 func urlHint(urls, address string) string {
 	switch {
 	case strings.Contains(urls, "@"):
@@ -85,12 +85,13 @@ func authority(address string) string {
 	return rest
 }
 
-// escapeCommas protects a URL from nats.Connect, which splits at commas. url.URL.String leaves
-// those in credentials unescaped.
+// escapeCommas escapes the commas in a URL, because nats.Connect splits its argument at commas. url.URL.String leaves commas in
+// credentials unescaped.
 func escapeCommas(address string) string { return strings.ReplaceAll(address, ",", "%2C") }
 
-// showServers lists addresses for messages. A credential with an unescaped comma looks like
-// several addresses, so those before the last @ are shown only if they have the same credentials.
+// showServers lists addresses for error messages, without credentials. A credential with an unescaped comma is parsed as several
+// addresses, which could reveal parts of it. So an address before the last one with an @ is shown only if it has the same
+// credentials as that last address.
 func showServers(all []*url.URL) string {
 	shown := make([]string, len(all))
 	var last *url.Userinfo
@@ -110,8 +111,8 @@ func showServers(all []*url.URL) string {
 	return strings.Join(shown, ",")
 }
 
-// explain describes why connecting failed. Errors of the network and of TLS quote hosts and
-// ports, so only their kind is given if an address is redacted.
+// explain describes why connecting failed. Errors of the network and of TLS quote hosts and ports. So if an address is redacted
+// because it may be part of a credential, explain gives only the kind of error.
 func (s servers) explain(err error) string {
 	var (
 		invalid *url.Error
@@ -122,7 +123,7 @@ func (s servers) explain(err error) string {
 	switch {
 	case errors.As(err, &invalid) && !s.user && !strings.Contains(s.shown, redacted):
 		return "invalid URL"
-	case errors.As(err, &invalid): // quotes the whole URL
+	case errors.As(err, &invalid): // this error quotes the whole URL, including credentials
 		kind = "invalid URL"
 	case deferredLogin(err) != "":
 		return deferredLogin(err)

@@ -16,12 +16,12 @@ const (
 	// writeBlock is how long a write may block. nats.go holds its lock during a write, which blocks replies and keeps callers
 	// waiting beyond their deadlines.
 	writeBlock = 50 * time.Millisecond
-	// Above backlogBytes, calls send nothing. Above backlogBytesMax, the connection fails.
+	// While a socket has more than backlogBytes of unsent data, calls send nothing. Above backlogBytesMax, the connection fails.
 	backlogBytes    = 16 << 20
 	backlogBytesMax = 256 << 20
-	// chunkBytes is how much of the backlog is written at a time, so that progress is visible in socket.flushed.
+	// chunkBytes is how much of the unsent data is written at a time, so that progress is visible in socket.flushed.
 	chunkBytes = 32 << 10
-	// closeTimeout bounds the wait for the backlog when the socket is closed.
+	// closeTimeout bounds how long closing a socket waits for its unsent data to be written.
 	closeTimeout = time.Second
 	// loginFactor multiplies the timeout for the steps of the handshake that follow the server's INFO line.
 	loginFactor = 5
@@ -30,20 +30,21 @@ const (
 var errBacklog = errors.New("the connection has too much unsent data")
 
 // socket wraps a network connection and counts the bytes that cross it. A transfer never times out while it makes progress. Data
-// that the kernel does not accept at once waits in a backlog, so writes hardly block.
+// that the kernel does not accept at once waits in memory (the backlog), so Write blocks only briefly.
 type socket struct {
 	net.Conn
 	in      io.Reader
 	dialer  *dialer
 	address string
-	// bypassed is set if nats.go uses Conn directly, so that no bytes are counted.
+	// bypassed is set if nats.go uses the embedded Conn directly instead of this wrapper, so that no bytes are counted. That is
+	// the case for a TLS connection from a custom dialer.
 	bypassed bool
 
 	received  atomic.Int64
 	written   atomic.Int64 // bytes that nats.go has written
 	flushed   atomic.Int64 // bytes that have been passed on to the kernel
 	greets    atomic.Bool  // the server began with INFO: it is not behind TLS or WebSocket
-	routePort atomic.Bool  // that INFO line came from a route port, not a client port
+	routePort atomic.Bool  // the server's INFO line came from a route port, not a client port
 
 	mu        sync.Mutex
 	handshake atomic.Bool // changes under mu
@@ -62,7 +63,7 @@ func (s *socket) SetDeadline(t time.Time) error {
 	return s.SetReadDeadline(time.Time{})
 }
 
-// SetWriteDeadline does nothing: the link decides when a connection is silent.
+// SetWriteDeadline does nothing, because link.observe decides when a connection has stalled.
 func (s *socket) SetWriteDeadline(time.Time) error { return nil }
 
 func (s *socket) Read(b []byte) (n int, err error) {
@@ -80,7 +81,8 @@ func (s *socket) readHandshake(b []byte) (int, error) {
 	if !first {
 		timeout *= loginFactor
 	}
-	// nats.go starts its read loop just before it ends the handshake, so the deadline must not stay.
+	// nats.go starts its read loop just before it ends the handshake. Check again under the lock, so that no read deadline stays
+	// set after the handshake.
 	s.mu.Lock()
 	if s.handshake.Load() {
 		_ = s.SetReadDeadline(time.Now().Add(timeout)) // if it fails, so does reading
@@ -115,7 +117,8 @@ func (s *socket) Write(b []byte) (n int, err error) {
 		s.asked = time.Now()
 	}
 	s.written.Add(int64(len(b)))
-	// Other kinds of connections, such as TLS, cannot continue after a deadline.
+	// Write directly only to a TCP connection. Other kinds of connections, such as TLS, cannot continue after a write deadline
+	// has passed.
 	if tcp, ok := s.Conn.(*net.TCPConn); ok && s.drained == nil {
 		_ = tcp.SetWriteDeadline(time.Now().Add(writeBlock)) // if it fails, so does writing
 		n, err = tcp.Write(b)
@@ -164,7 +167,7 @@ func (s *socket) moved(n int64) int64 {
 	return s.received.Load() + min(n, s.flushed.Load()-unacknowledged(s.Conn))
 }
 
-// discardUnsent makes Close drop what has not left this host, so that it cannot arrive much later.
+// discardUnsent makes Close drop the data that has not left this host yet, so that the data cannot arrive much later.
 func (s *socket) discardUnsent() {
 	conn := s.Conn
 	if secure, ok := conn.(*tls.Conn); ok {

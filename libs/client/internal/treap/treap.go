@@ -111,14 +111,14 @@ func ascend[V any](n *node[V], from string, yield func(*V) bool) bool {
 	return ascend(n.right, from, yield)
 }
 
-// Diff iterates in order over the keys whose values are different pointers in two versions.
-// A key that is missing from one has nil there.
+// Diff iterates in key order over the values that differ between two versions of a map. Values are compared as pointers. If a key
+// is missing from one version, its value there is nil.
 func Diff[V any](from, to Map[V]) iter.Seq2[*V, *V] {
 	return func(yield func(from, to *V) bool) { diff(from.root, to.root, yield) }
 }
 
-// diff implements Diff. Of the two roots, the one with the higher priority can occur in the other tree only as its root. So if
-// the roots' keys differ, that key is missing from the other tree.
+// diff implements Diff. Of the two roots, the one with the higher priority can occur in the other tree only as that tree's root.
+// So if the roots' keys differ, the key with the higher priority is missing from the other tree.
 func diff[V any](a, b *node[V], yield func(from, to *V) bool) bool {
 	switch {
 	case a == b:

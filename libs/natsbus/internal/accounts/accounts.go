@@ -1,8 +1,9 @@
 // Package accounts defines the accounts of the client bus: their names, the subjects that pass
 // between them, and what their users may publish and subscribe to. It keeps no state.
 //
-// Each principal has its own account, named after it. A request that its clients send on kv.x arrives in the shared account, KV,
-// on kvas.PRINCIPAL.kv.x. From the shared account, these clients receive only the replies to their requests, and events.
+// A principal is the identity of a client that has logged in. Each principal has its own NATS account, named after the principal.
+// A request that the principal's clients send on kv.x arrives in the shared account, KV, on kvas.PRINCIPAL.kv.x. From the shared
+// account, these clients receive only the replies to their requests, and watch events.
 package accounts
 
 import (
@@ -28,9 +29,9 @@ const (
 	UserInternal  = "internal"
 )
 
-// PrincipalLeaf is the principal of all leaf nodes while authentication is disabled. They must not share the account of anonymous
-// clients: there a leaf node would receive the replies to all other clients, and would forward every reply between its own
-// clients to this server.
+// PrincipalLeaf is the principal of all leaf nodes while authentication is disabled. Leaf nodes must not share the account of
+// anonymous clients. In that account, a leaf node would receive the replies to all other clients, and would forward every reply
+// between its own clients to this server.
 const PrincipalLeaf = "leaf"
 
 // AtLeaf returns the identity of a leaf node that logs in as a client.
@@ -63,9 +64,9 @@ type Client struct {
 	Admitted func(error)
 }
 
-// A user's leaf nodes have a separate account from the user's clients. The account imports only the events that the user may see,
-// so the link can be allowed to subscribe to any inbox. Imports cannot be removed, so each set of events has its own account,
-// named PRINCIPAL@HASH.
+// A user's leaf nodes have a separate NATS account from the user's clients. That account imports only the events that the user
+// may see, so the leaf link can be allowed to subscribe to any inbox. Imports cannot be removed, so each set of event subjects
+// has its own account. The account is named PRINCIPAL@HASH, where HASH is derived from that set.
 const leafAccountSeparator = "@"
 
 // Of returns the name of a client's account and the events that it imports.
@@ -85,14 +86,13 @@ func Of(client Client, leaf bool) (name string, imports []string) {
 	return fmt.Sprintf("%s%s%x", client.Principal, leafAccountSeparator, sum[:16]), imports
 }
 
-// Principal returns the principal of an account, and whether the account is one of leaf nodes.
+// Principal returns the principal that a NATS account belongs to, and whether the account is for that principal's leaf nodes.
 func Principal(account string) (principal string, leaf bool) {
 	principal, _, leaf = strings.Cut(account, leafAccountSeparator)
 	return principal, leaf || principal == PrincipalLeaf
 }
 
-// Anonymous reports whether a principal stands for clients or leaf nodes that connected
-// while users were disabled.
+// Anonymous reports whether a principal stands for clients or leaf nodes that connected while authentication was disabled.
 func Anonymous(principal string) bool { return principal == "" || principal == PrincipalLeaf }
 
 // User returns the principal of an account, or the empty string if its clients are anonymous.
@@ -104,8 +104,8 @@ func User(account string) string {
 	return principal
 }
 
-// ViaLeaf reports whether a principal's request came over a leaf link. The server names the account
-// in a header when it imports a request, and replaces what the client had put there.
+// ViaLeaf reports whether a principal's request came over a leaf link. It reads the header in which the NATS server names the
+// account that a request was imported from. The server overwrites any value that the client has put in that header.
 func ViaLeaf(principal string, h nats.Header) bool {
 	if principal == "" || principal == PrincipalLeaf {
 		return principal != ""

@@ -8,10 +8,11 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 )
 
-// Export lets the accounts of principals import what they need from the clients' account.
+// Export exports the subjects of requests and events from the shared account kv, so that the accounts of principals can import
+// them.
 func Export(kv *server.Account) error {
 	err := kv.AddServiceExport(SubjectAs+"*.kv.>", nil)
-	if err == nil { // every node answers a discovery request
+	if err == nil { // a streamed response, because every node answers a discovery request
 		err = kv.AddServiceExportWithResponse(subjectDiscovery, server.Streamed, nil)
 	}
 	for _, subject := range Events {
@@ -52,9 +53,9 @@ func Create(srv *server.Server, client Client, leaf bool) (*server.Account, erro
 	return acc, nil
 }
 
-// importRequests imports the request subjects of the shared account into a principal's account. NATS cannot deny a leaf node
-// subscriptions to the subjects that it publishes on, so one leaf node could read the requests of the principal's other leaf
-// nodes. To prevent that, a leaf node's requests are first mapped to a subject that it may not subscribe to.
+// importRequests imports the request subjects of the shared account into a principal's account. For leaf nodes, it first maps the
+// requests to a subject that a leaf node may not subscribe to. Otherwise one leaf node could read the requests of the principal's
+// other leaf nodes, because NATS cannot deny a leaf node subscriptions to the subjects that it publishes on.
 func importRequests(acc, kv *server.Account, principal string, leaf bool) error {
 	for _, s := range []struct{ from, to string }{{"kv.>", As(principal) + "kv.>"}, {subjectDiscovery, subjectDiscovery}} {
 		if leaf {
@@ -70,9 +71,9 @@ func importRequests(acc, kv *server.Account, principal string, leaf bool) error 
 	return nil
 }
 
-// divertReplies keeps replies away from the event subjects of a principal's account. The server
-// rewrites a principal's reply subject, so CheckReply never sees it. Mappings apply to replies,
-// but not to imported events.
+// divertReplies keeps a client from forging watch events by choosing an event subject as its reply subject. CheckReply cannot
+// catch that, because the server rewrites a principal's reply subject. So divertReplies maps the event subjects of the
+// principal's account to other subjects. Mappings apply to replies, but not to imported events.
 func divertReplies(acc *server.Account) error {
 	for _, subject := range Events {
 		if err := acc.AddMapping(subject, SubjectUnknown+subject); err != nil {

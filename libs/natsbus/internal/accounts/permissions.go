@@ -16,9 +16,9 @@ func Permissions(client Client, leaf bool, inboxPrefixes []string) *server.Permi
 	}
 }
 
-// subscribePermission allows a principal to subscribe to its events and its inboxes. NATS cannot express "every subject except
-// the events of other keys", so a client that may see only some events is limited to a list of inbox prefixes. A leaf node needs
-// no such list, because its account imports only the events that it may see.
+// subscribePermission allows a principal to subscribe to the events that it may see, and to its inboxes. NATS cannot express
+// "every subject except the events of other keys", so a client that may see only some events is limited to a list of inbox
+// prefixes. A leaf node needs no such list, because its account imports only the events that it may see.
 func subscribePermission(client Client, leaf bool, inboxPrefixes []string) *server.SubjectPermission {
 	if leaf || seesAllEvents(client) {
 		deny := slices.Clone(client.Deny)
@@ -33,7 +33,7 @@ func subscribePermission(client Client, leaf bool, inboxPrefixes []string) *serv
 	}
 	allow := append([]string{SubjectInbox + ">"}, client.Allow...)
 	for _, prefix := range slices.Concat(client.InboxPrefixes, inboxPrefixes) {
-		if CheckInboxPrefix(prefix) == nil { // the name of a user or role can be any text
+		if CheckInboxPrefix(prefix) == nil { // a prefix may be invalid: it can contain the name of a user or role, which can be any text
 			allow = append(allow, prefix+".>")
 		}
 	}
@@ -44,9 +44,9 @@ func seesAllEvents(client Client) bool {
 	return !slices.ContainsFunc(Events, func(s string) bool { return !Covered(s, client.Allow) })
 }
 
-// AnonymousPermissions returns the permissions of anonymous clients, which keep them from publishing or replying in the name of
-// the cluster or of a principal. They deny as little as possible, because a request that NATS denies looks like a timeout to the
-// client.
+// AnonymousPermissions returns the permissions of anonymous clients. The permissions keep those clients from publishing or
+// replying in the name of the cluster or of a principal. They deny as little as possible, because a request that NATS denies
+// looks like a timeout to the client.
 func AnonymousPermissions() *server.Permissions {
 	return &server.Permissions{
 		Publish: &server.SubjectPermission{Deny: append([]string{

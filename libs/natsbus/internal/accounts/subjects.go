@@ -12,18 +12,18 @@ import (
 
 // These are the prefixes of the bus's own subjects.
 const (
-	SubjectAs      = "kvas."      // is followed by a principal and the subject of its request
-	SubjectAt      = "kvat."      // is followed by a server's token and the subject of a request that its own process answers
-	TokenStamp     = "s."         // follows the server's token, and is followed by a stamp
-	SubjectUnknown = "kvunknown." // is followed by the subject of a request for no known operation
-	SubjectInbox   = "_INBOX."    // is the default prefix of reply subjects
-	SubjectReply   = "_R_."       // is NATS's prefix for replies that cross into a principal's account
+	SubjectAs      = "kvas."      // kvas.PRINCIPAL.SUBJECT is a request from that principal
+	SubjectAt      = "kvat."      // kvat.SERVER.SUBJECT is a request for the process that runs that NATS server
+	TokenStamp     = "s."         // kvat.SERVER.s.STAMP.SUBJECT is a request with a stamp: see natsbus.StampAt
+	SubjectUnknown = "kvunknown." // kvunknown.SUBJECT is a request for no known operation
+	SubjectInbox   = "_INBOX."    // the default prefix of reply subjects
+	SubjectReply   = "_R_."       // NATS's prefix for replies that cross into a principal's account
 )
 
 // subjectDiscovery covers the discovery requests of NATS's service API.
 const subjectDiscovery = "$SRV.>"
 
-// Events are the subjects of watch events, tails and progress messages.
+// Events are the subjects that watches subscribe to: those of events, of tail messages and of progress messages.
 var Events = []string{api.SubjectWatch + ">", "kvtail.>", api.SubjectProgress}
 
 // requestSubjects are those on which a principal may publish.
@@ -69,12 +69,12 @@ func CheckInboxPrefix(prefix string) error {
 	return nil
 }
 
-// isEventToken reports whether a token is the first of the subjects of events.
+// isEventToken reports whether a token is the first token of one of the subjects in Events.
 func isEventToken(token string) bool {
 	return slices.ContainsFunc(Events, func(s string) bool { return strings.TrimSuffix(s, ".>") == token })
 }
 
-// GetsEvents reports whether a subscription may match events, tails or progress.
+// GetsEvents reports whether a subscription may match one of the subjects in Events.
 func GetsEvents(subject string) bool {
 	first, _, _ := strings.Cut(subject, ".")
 	return first == ">" || first == "*" || isEventToken(first)

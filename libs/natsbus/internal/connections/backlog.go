@@ -24,8 +24,8 @@ const (
 	alertFor  = 5 * time.Second
 )
 
-// SendEvent sends an event on a local route. After each quarter of BacklogMax, it waits until the subscribers' backlog is within
-// BacklogMax. The copies of one event cannot wait, so if they raise it to 1.5 times BacklogMax, subscribers are closed at once.
+// SendEvent sends an event on a local route. After each BacklogMax/4 bytes, it waits until the subscribers' unread bytes are
+// within BacklogMax. Subscribers are closed at once if the copies of a single event raise those bytes to 1.5 times BacklogMax.
 func (t *Table) SendEvent(interest natsx.Interest, route *localroute.Route, m *localroute.Outgoing) bool {
 	copies, step := int64(len(m.Inbox)+len(m.Header)+len(m.Data))*int64(interest.Copies(m.Inbox)), t.BacklogMax/4
 	if t.unmeasured.Add(copies) < step {

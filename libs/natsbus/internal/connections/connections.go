@@ -1,8 +1,8 @@
 // Package connections lists, measures and closes the connections of clients and leaf nodes to a server of the client bus.
 //
-// nats-server limits each connection separately. A node must also limit them together, and needs facts about them that the server
-// does not report. There is one Table for each server. The server owns the connections, and the Table queries it when it needs
-// them, through the monitoring API or package natsx.
+// nats-server limits each connection separately. A node must also limit all connections together, and needs facts about them that
+// the server does not report. There is one Table for each server. The server owns the connections, and the Table looks them up on
+// demand, through the server's monitoring API or package natsx.
 //
 // # The backlog of subscribers
 //
@@ -43,19 +43,19 @@ import (
 type Table struct {
 	Owners     flowcontrol.Owners
 	Publishers *flowcontrol.Publishers
-	// BacklogMax bounds the bytes that wait for all subscribers of events: see SendEvent.
+	// BacklogMax bounds the total size of the messages that subscribers of events have not read yet: see SendEvent.
 	BacklogMax int64
-	// LargeReply wakes WatchBacklog.
+	// LargeReply is notified of a large reply. It makes WatchBacklog measure the subscribers' unread messages more often.
 	LargeReply wait.Signal
 
 	srv          *server.Server
 	plainBacklog func() int64
-	gateways     gatewaySet // every connected gateway; the addresses are empty
+	gateways     gatewaySet // all connected etcd gateways, without their addresses
 	openGateways gatewaySet
-	silence      sync.Map     // the running checks, by principal
-	unmeasured   atomic.Int64 // the bytes of events, summed over subscribers, sent since the last measurement
-	// late is the accumulated delay of events at waitEnded, when SendEvent last finished waiting. Only SendEvent uses these two
-	// fields.
+	silence      sync.Map     // the running searches for dead connections (see CheckSilence), by principal
+	unmeasured   atomic.Int64 // the bytes of events sent to all subscribers since their backlog was last measured
+	// late is how much events had been delayed in total at the time waitEnded, when SendEvent last finished waiting for slow
+	// subscribers. Only SendEvent uses these two fields.
 	late      time.Duration
 	waitEnded time.Time
 }
@@ -76,8 +76,8 @@ type Connection struct {
 	ID   uint64
 	Host string // the remote IP address
 	Name string // chosen by the client; the server name of a leaf node
-	// Backlogged says that the server has paused reading from the connection while writes without a reply subject are queued.
-	// Closing the connection would silently lose any such writes in its socket.
+	// Backlogged means that the server has paused reading from the connection, while the node has a queue of writes without a
+	// reply subject. If the connection's socket holds more such writes, closing the connection would silently lose them.
 	Backlogged bool
 }
 
@@ -87,7 +87,7 @@ func (t *Table) List() (all []Connection) {
 	// Connz and Leafz fail only for invalid options.
 	if clients, err := t.srv.Connz(&server.ConnzOptions{Limit: math.MaxInt}); err == nil {
 		for _, c := range clients.Conns {
-			if c.IP != "" && c.Kind == "Client" { // Connz has the leaf nodes too
+			if c.IP != "" && c.Kind == "Client" { // Connz lists the leaf nodes too
 				all = append(all, Connection{c.Cid, c.IP, c.Name, t.Publishers.Paused(c.Cid) || (backlogged && t.Owners.Paused(c.Cid))})
 			}
 		}
@@ -109,7 +109,8 @@ func (t *Table) Disconnect(id uint64) {
 	_ = t.srv.DisconnectClientByID(id)
 }
 
-// DisconnectSubscribers closes the connections that subscribe to events, tails or progress, and returns their number.
+// DisconnectSubscribers closes the connections that subscribe to the subjects of watches (accounts.Events), and returns their
+// number.
 func (t *Table) DisconnectSubscribers() (closed int) {
 	all := t.subscribers()
 	for _, conn := range all {
@@ -118,7 +119,7 @@ func (t *Table) DisconnectSubscribers() (closed int) {
 	return len(all)
 }
 
-// subscribers returns the clients and leaf nodes that subscribe to events, tails or progress.
+// subscribers returns the clients and leaf nodes that subscribe to the subjects of watches (accounts.Events).
 func (t *Table) subscribers() (all []server.ClientAuthentication) {
 	for _, c := range t.List() {
 		conn := cmp.Or(t.srv.GetClient(c.ID), t.srv.GetLeafNode(c.ID))
@@ -145,7 +146,7 @@ func (t *Table) DisconnectAll(ids []uint64) {
 	for range min(closersMax, len(ids)) {
 		wg.Go(func() {
 			for id := range next {
-				_ = t.srv.DisconnectClientByID(id) // fails if it has left
+				_ = t.srv.DisconnectClientByID(id) // fails if the connection is already closed
 			}
 		})
 	}

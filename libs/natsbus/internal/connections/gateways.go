@@ -46,7 +46,8 @@ func (g *gatewaySet) lock(srv *server.Server) {
 	maps.DeleteFunc(g.addresses, func(id uint64, _ string) bool { return srv.GetClient(id) == nil })
 }
 
-// NoteGateway records a client that has logged in as a principal, if its name is that of a gateway.
+// NoteGateway is called when a client has logged in as a principal. It records the client if the connection's name is that of an
+// etcd gateway.
 //
 // A gateway requires its etcd clients to log in only if it has itself logged in as auth.Gateway. Enabling or disabling
 // authentication closes the connection, so its principal cannot change after this call.
@@ -63,7 +64,7 @@ func (t *Table) NoteGateway(c server.ClientAuthentication, principal string) {
 	if err != nil {
 		return
 	}
-	ip := listen.Addr().WithZone("") // a zone is arbitrary text
+	ip := listen.Addr().WithZone("") // an IPv6 zone is arbitrary text, so drop it
 	if from := c.RemoteAddress(); from != nil && ip.IsUnspecified() {
 		if host, err := netip.ParseAddrPort(from.String()); err == nil && !host.Addr().IsLoopback() {
 			ip = host.Addr()

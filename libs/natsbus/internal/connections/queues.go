@@ -12,13 +12,14 @@ import (
 )
 
 // LinkGroupsBytesMax bounds the total length of the queue group names with which an event is sent over one leaf link. By default,
-// a hub closes the link if a protocol line, which also holds the subject, exceeds 64 KiB.
+// the NATS server at the other end closes the link if a protocol line, which also holds the subject, exceeds 64 KiB.
 const LinkGroupsBytesMax = 56 << 10
 
-// FitQueueGroups shortens a list of a subject's queue groups to at most bytesMax bytes. Each name in the list is followed by a
-// space. The groups of the connections with the shortest lists are kept first. A client whose groups do not fit is disconnected,
-// so that it cannot miss an event and stay connected. A leaf link also serves other clients, so it stays connected, and only its
-// longest group names are left out.
+// FitQueueGroups shortens a list of a subject's NATS queue groups to at most bytesMax bytes. Each name in the list is followed by
+// a space. Connections whose group names are shortest in total get their groups into the list first.
+//
+// A client whose groups do not fit is disconnected, so that it cannot miss an event and stay connected. A leaf link also serves
+// other clients, so it stays connected, and only its longest group names are left out.
 func (t *Table) FitQueueGroups(interest natsx.Interest, subject string, groups []byte, bytesMax int) (fitting []byte) {
 	missing := map[string]bool{}
 	for name := range strings.SplitSeq(string(groups), " ") {

@@ -17,15 +17,16 @@ const (
 	// answerWithin is how long a new connection waits for its user's other connections to answer a PING. It is half of the time
 	// for which NATS clients wait for their login.
 	answerWithin = time.Second
-	// silenceMax is how long a connection has to answer before it is closed.
+	// silenceMax is how long a connection has to answer a PING before it is closed.
 	silenceMax = 5 * time.Second
 )
 
-// SilenceCheck finds the dead connections of a principal that has reached a limit.
+// SilenceCheck finds the dead connections of a principal (a client identity) that has reached one of its limits.
 //
-// After a network outage, clients reconnect while the server still has their old connections, and its routine PINGs take up to a
-// minute to detect that these are dead. Dead connections must not count against a limit. A check sends a PING to each client and
-// leaf node, and closes those that send neither a PONG nor a message within silenceMax. A leaf node checks its own clients.
+// After a network outage, clients reconnect while the server still has their old connections. The server's routine PINGs take up
+// to a minute to detect that the old connections are dead, and meanwhile those must not count against a limit. So a check sends a
+// PING to each of the principal's clients and leaf nodes, and closes those that send neither a PONG nor a message within
+// silenceMax. A leaf node checks its own clients.
 type SilenceCheck interface {
 	// Silent returns the ids of the connections that have not answered within a second. It returns
 	// sooner if all have. The result must not be changed.
@@ -55,7 +56,8 @@ func (c *silenceCheck) Done() bool {
 	}
 }
 
-// CheckSilence starts a check of a principal's connections, or returns the one that is running. It does not block.
+// CheckSilence starts to search a principal's connections for dead ones, or returns the search that is running. It does not
+// block.
 func (t *Table) CheckSilence(principal string) SilenceCheck {
 	c := &silenceCheck{answered: make(chan struct{}), done: make(chan struct{})}
 	running, found := t.silence.LoadOrStore(principal, c)
@@ -69,9 +71,11 @@ func (t *Table) CheckSilence(principal string) SilenceCheck {
 		close(c.answered)
 		waiting.await(t.srv, silenceMax-answerWithin)
 		for id := range waiting {
-			_ = t.srv.DisconnectClientByID(id) // fails if it has left
+			_ = t.srv.DisconnectClientByID(id) // fails if the connection is already closed
 		}
-		time.Sleep(answerWithin / 2) // this also bounds the rate of PINGs while newcomers are refused
+		// Give the services time to release the connections' resources. This also bounds the rate of PINGs while new connections
+		// are refused.
+		time.Sleep(answerWithin / 2)
 		t.silence.Delete(principal)
 		close(c.done)
 	}()
@@ -86,7 +90,7 @@ func ping(srv *server.Server, principal string) unanswered {
 	waiting, options := unanswered{}, &server.ConnzOptions{Account: principal, Limit: math.MaxInt}
 	clients, err := srv.Connz(options)
 	if err != nil {
-		return waiting // it fails only for invalid options
+		return waiting // Connz fails only for invalid options
 	}
 	for _, info := range clients.Conns {
 		c := srv.GetClient(info.Cid)
@@ -115,8 +119,8 @@ func (u unanswered) add(c server.ClientAuthentication) {
 	}
 }
 
-// await removes the connections that answer or close within a time. It counts its own pauses instead
-// of reading the clock, so that a stall of this process is not held against the clients.
+// await waits up to the given time, and removes from u the connections that answer or close meanwhile. It adds up its own pauses
+// instead of reading the clock, so that a stall of this process does not count against the clients.
 func (u unanswered) await(srv *server.Server, within time.Duration) {
 	polls := wait.Backoff{First: wait.PauseMin, Max: wait.Tick}
 	for within > 0 && len(u) > 0 {

@@ -22,7 +22,7 @@ const inboxesMax = 8
 // Traffic counts the messages and bytes of a client's or leaf node's network connection since it was opened.
 type Traffic struct {
 	ID            uint64
-	Principal     string // empty for an anonymous one
+	Principal     string // empty for an anonymous connection
 	Leaf          bool
 	Address, Name string
 	Start         time.Time
@@ -34,14 +34,14 @@ type Traffic struct {
 	Inboxes []string
 }
 
-// Traffic lists the connections of an account, or of all if it is empty, the oldest first.
+// Traffic lists the connections of an account, the oldest first. If account is empty, it lists the connections of all accounts.
 func (t *Table) Traffic(account string, subscriptions bool) (all []Traffic) {
 	found, err := t.srv.Connz(&server.ConnzOptions{Account: account, Username: true, Limit: math.MaxInt})
 	if err != nil {
-		return nil // it fails only for invalid options
+		return nil // Connz fails only for invalid options
 	}
 	for _, c := range found.Conns {
-		if c.IP == "" || c.Account == "" { // in this process, or not logged in yet
+		if c.IP == "" || c.Account == "" { // an in-process connection, or one that has not logged in yet
 			continue
 		}
 		one := Traffic{

@@ -18,14 +18,15 @@ import (
 	"github.com/kvorum/kvorum/internal/protocol/identity"
 )
 
-// The server retries a route forever, and at most logs that it failed, not why. So this process diagnoses it:
-// it connects like a route, reads the other server's INFO, and tries to authenticate.
+// The NATS server retries a route forever, and at most logs that the route failed, not why. So this process diagnoses a missing
+// route itself: it connects as a route would, reads the other server's INFO, and tries to authenticate.
 
 const (
-	// A server that has been unreachable for ExamineAfter is examined, and then again every ExamineEvery.
+	// The route to a server is diagnosed once that server has been unreachable for ExamineAfter, and then again at the interval
+	// ExamineEvery.
 	ExamineAfter = 2 * time.Second
 	ExamineEvery = 10 * time.Second
-	// examineTimeout bounds one examination.
+	// examineTimeout bounds one attempt to diagnose a route.
 	examineTimeout = 2 * time.Second
 	// greetingBytesMax bounds the INFO line of another server.
 	greetingBytesMax = 64 << 10
@@ -63,7 +64,8 @@ type greeting struct {
 // Examine returns a message for operators that says why the route cannot be opened, or "" if it finds no problem.
 func (r Route) Examine(ctx context.Context) string { return r.greet(ctx, r.judge) }
 
-// greet connects and reads the other server's INFO. It returns what went wrong, or else the result of next.
+// greet connects and reads the other server's INFO. If that fails, it returns a description of the failure. Otherwise it returns
+// the result of the function next.
 func (r Route) greet(parent context.Context, next func(greeting, net.Conn, *bufio.Reader) string) string {
 	ctx, cancel := context.WithTimeout(parent, examineTimeout)
 	defer cancel()
@@ -114,8 +116,9 @@ func (r Route) judge(other greeting, conn net.Conn, in *bufio.Reader) string {
 
 const allOrNone = "TLS must be enabled on all servers or none"
 
-// handshakeTrouble describes a failure before the other server's INFO. It names TLS only if a
-// certificate was rejected or the server answered without TLS: a frozen or unreachable one times out.
+// handshakeTrouble describes a failure that occurred before the other server's INFO arrived. It blames TLS only if a certificate
+// was rejected or the server answered without TLS. A timeout is not blamed on TLS, because a frozen or unreachable server causes
+// one too.
 func (r Route) handshakeTrouble(err error) string {
 	_, isPlain := errors.AsType[tls.RecordHeaderError](err)
 	network, isNetwork := errors.AsType[*net.OpError](err)

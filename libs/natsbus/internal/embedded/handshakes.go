@@ -17,7 +17,8 @@ func newHandshakeLogs(log *slog.Logger) handshakeLogs {
 	}
 }
 
-// take logs a line of the server if it is about a failed handshake, and reports whether it was.
+// take checks whether a line of the NATS server's log is about a failed TLS handshake. If so, it logs the failure and returns
+// true.
 func (h handshakeLogs) take(line string) bool {
 	listener, address, reason, ok := natsx.FailedHandshake(line)
 	if ok {

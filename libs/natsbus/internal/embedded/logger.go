@@ -14,12 +14,13 @@ import (
 // and the opening and closing of routes.
 type Log struct {
 	log *slog.Logger
-	// routeClosed, if set, is called with the name of the other server, or "" if the log does not name it. It must return at
-	// once, because the server holds locks.
+	// routeClosed, if set, is called when a route closes. It gets the name of the other server, or "" if the log does not name
+	// that server. It must return at once, because the NATS server holds locks.
 	routeClosed func(remote string)
 	// routeRegistered, where set, is called with the id of a new route connection.
 	routeRegistered func(id uint64)
-	// refused has the ids of the route connections that the Guard has refused, until the server has logged that.
+	// refused has the ids of the route connections that the Guard has refused. An id is removed when the NATS server logs its own
+	// error about that connection, which is suppressed.
 	refused sync.Map
 
 	handshakes handshakeLogs
@@ -31,17 +32,17 @@ type Log struct {
 	told map[string]*repeated // recent errors and warnings, by their text
 }
 
-// repeated tracks a message that the server logs again and again. For example, it retries each account's route every second for
-// as long as another server refuses it.
+// repeated tracks a message that the NATS server logs again and again. For example, the server retries each account's route every
+// second, for as long as another server refuses the route.
 type repeated struct {
-	at    time.Time // when it was last logged
-	since int       // how often it has occurred since then
+	at    time.Time // when the message was last logged
+	since int       // how often the message has occurred since it was last logged
 }
 
 const (
-	// repeatAfter is how long the repeats of a logged message are only counted.
+	// repeatAfter is how long after logging a message its repeats are counted instead of logged.
 	repeatAfter = 10 * time.Minute
-	// textsMax bounds the texts that are remembered.
+	// textsMax bounds the number of distinct messages whose repeats are tracked.
 	textsMax = 256
 )
 
@@ -87,7 +88,8 @@ func (l *Log) Errorf(format string, v ...any) {
 // Warnf implements server.Logger.
 func (l *Log) Warnf(format string, v ...any) { l.warn(fmt.Sprintf(format, v...)) }
 
-// warn logs a message at most once per repeatAfter. Messages that differ only in the connection to the same machine count as one.
+// warn logs a message at most once per repeatAfter. Messages about different connections to the same machine count as repeats if
+// they are otherwise equal.
 func (l *Log) warn(text string) {
 	text = natsx.WithoutInput(text)
 	if l.handshakes.take(text) {

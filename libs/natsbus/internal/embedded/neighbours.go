@@ -10,8 +10,8 @@ import (
 )
 
 // nameNeighbours replaces host names by IP addresses in the routes to other processes on this machine. Several processes can
-// listen on the same port, each at its own address. But nats-server treats its own port at any of the machine's addresses as
-// itself, and silently drops a route whose host name resolves to such an address.
+// listen on the same port, each at its own address. But if a route has nats-server's own port, and its host name resolves to any
+// address of this machine, nats-server takes the route for one to itself and silently drops it.
 func nameNeighbours(opts *server.Options) {
 	ctx, cancel := context.WithTimeout(context.Background(), StartWithin)
 	defer cancel()

@@ -15,9 +15,10 @@ import (
 // progressEvery is how often routes with an unanswered ping are checked for progress.
 const progressEvery = 500 * time.Millisecond
 
-// keepBusyRoutes treats any data received on a route as the answer to its pings, until the server stops. Pings and pongs queue
-// behind data, and on a slow link one megabyte can take longer than the ping timeout. A route with a backlog above
-// RouteBacklogBytes gets no such allowance, because the timeout is the server's only bound on its queue.
+// keepBusyRoutes treats any data received on a route as the answer to the route's pings, until the server stops. That is needed
+// because pings and pongs queue behind data, and on a slow link one megabyte can take longer than the ping timeout. The exception
+// is a route with more than RouteBacklogBytes of unsent data, because the ping timeout is the server's only bound on a route's
+// queue.
 func (e *Server) keepBusyRoutes() {
 	for checked := time.Now(); e.NATS.Running(); time.Sleep(wait.Aligned(progressEvery)) {
 		since := checked
@@ -29,7 +30,7 @@ func (e *Server) keepBusyRoutes() {
 }
 
 func receivedSince(conn net.Conn, since time.Time) bool {
-	const clockTick = 10 * time.Millisecond // of the kernel
+	const clockTick = 10 * time.Millisecond // the resolution of the kernel's timestamps
 	info := tcpInfo(conn)
 	return info != nil && time.Duration(info.Last_data_recv)*time.Millisecond <= time.Since(since)+clockTick
 }
@@ -40,7 +41,7 @@ func ShortestRoundTrip(conn net.Conn) time.Duration {
 	if info == nil {
 		return 0
 	}
-	return time.Duration(min(info.Min_rtt, info.Rtt)) * time.Microsecond // Min_rtt starts at its maximum
+	return time.Duration(min(info.Min_rtt, info.Rtt)) * time.Microsecond // Min_rtt has its maximum value until the first measurement
 }
 
 // Unacknowledged returns the bytes in the send buffer of a socket. It fails if the socket is closed.

@@ -11,8 +11,8 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 )
 
-// NATS servers gossip their routes, so a server also connects to servers that it was not configured with. But it keeps retrying
-// only its configured routes. So each server is configured with a route to every other server.
+// NATS servers gossip their routes, so a server also connects to servers that it was not configured with. But a server keeps
+// retrying only its configured routes. So each server is configured with a route to every other server.
 
 // routes holds the URLs of a server's configured routes, by address.
 type routes map[string]*url.URL

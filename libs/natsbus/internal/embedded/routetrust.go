@@ -11,8 +11,9 @@ import (
 // reverifyEvery is how often the certificates of established routes are verified again.
 const reverifyEvery = time.Second
 
-// reverifyRoutes closes the routes that verify no longer accepts, such as after their CA was
-// removed, until the server stops. The server reconnects them with the current certificates.
+// reverifyRoutes periodically calls verify for the TLS connection of each route, until the server stops. It closes the routes
+// that verify no longer accepts, for example because their CA was removed. The server reconnects them with the current
+// certificates.
 func (e *Server) reverifyRoutes(verify func(tls.ConnectionState) error) {
 	for ; e.NATS.Running(); time.Sleep(wait.Aligned(reverifyEvery)) {
 		for _, conn := range natsx.RouteConns(e.NATS) {

@@ -20,8 +20,8 @@ func (s Secrets) Accept(credential string, derive func(secret string) string) bo
 	return Equal(credential, derive(s.Primary)) || (s.Secondary != "" && Equal(credential, derive(s.Secondary)))
 }
 
-// RouteAuth authenticates incoming routes, for which the server's own options have room for only
-// one password. The server also calls it for existing routes when its options are reloaded.
+// RouteAuth authenticates incoming routes. It is needed because the NATS server's own options allow only one route password, and
+// a rotation of the secret needs two. The server also calls RouteAuth for existing routes when its options are reloaded.
 type RouteAuth struct {
 	Bus   string
 	srv   *server.Server

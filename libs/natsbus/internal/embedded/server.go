@@ -69,7 +69,7 @@ func SetTimeouts(opts *server.Options, scale timing.Scale, pings int) {
 type Server struct {
 	NATS     *server.Server
 	Log      *slog.Logger
-	Password string // of the internal users
+	Password string // the password of the internal users
 	Guard    *Guard
 	routes   routes
 }
@@ -103,7 +103,7 @@ func Start(opts *server.Options, addresses []string, log *Log, password string, 
 	e.NATS = srv
 	if l, ok := opts.CustomClientAuthentication.(Authenticator); ok {
 		l.SetServer(srv)                   // the authenticator is called as soon as the server listens
-		for _, warning := range warnings { // they concern only clients
+		for _, warning := range warnings { // the warnings concern only client connections
 			e.Log.Warn(warning)
 		}
 	}

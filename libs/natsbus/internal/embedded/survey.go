@@ -9,8 +9,9 @@ import (
 	"github.com/kvorum/kvorum/internal/protocol/identity"
 )
 
-// Survey asks all addresses at once which cluster they belong to, without opening a route. It yields the answers as they
-// arrive, and leaves out servers with another secret, and those with another cluster name unless r.Cluster is empty.
+// Survey asks the servers at all addresses at once which cluster they belong to, without opening a route. It yields the answers
+// as they arrive. It leaves out servers with another secret. Unless r.Cluster is empty, it also leaves out servers with another
+// NATS cluster name.
 func (r Route) Survey(ctx context.Context, addresses []string) iter.Seq2[string, identity.Identity] {
 	type answer struct {
 		address string

@@ -5,8 +5,8 @@
 //   - the memory for large messages (Uploads)
 //   - the queue of writes without a reply subject (Publishers)
 //
-// The server has no hooks for messages and subscriptions, so one loop polls its counters. It never
-// pauses or restricts leaf nodes, because that would hit all of their clients.
+// The NATS server has no hooks for messages and subscriptions, so one loop (Run) polls the server's counters. That loop never
+// pauses or restricts leaf nodes, because that would affect all of their clients.
 package flowcontrol
 
 import (
@@ -18,30 +18,30 @@ import (
 	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
 )
 
-// The loop runs every pollMin while a connection is fast (see windowMessages), and backs off to pollMax while any client sends.
-// It waits an extra pollEach for each connection that it has inspected. It does not use wait.Cooldown, which makes longer pauses
-// when the processors are busy, as they are during a flood.
+// The loop of Run polls every pollMin while any connection sends more than windowMessages per second. Otherwise it backs off to
+// pollMax, as long as any client sends. It waits an extra pollEach for each connection that it has inspected. It does not use
+// wait.Cooldown, which makes longer pauses when the processors are busy, as they are during a flood of messages.
 const (
 	pollMin  = 5 * time.Millisecond
 	pollMax  = 50 * time.Millisecond
 	pollEach = 5 * time.Microsecond
 )
 
-// controller is the state of the loop.
+// controller is the state of the loop in Run.
 type controller struct {
 	srv              *server.Server
 	owners           *Owners
-	subscriptionsMax int // the limit of a connection that is not restricted
-	inboxShare       int // the inboxes that an owner may have
+	subscriptionsMax int // the subscription limit of a connection, unless restrict has lowered it
+	inboxShare       int // the number of inbox subscriptions that one Owner may have
 
-	uninspected int64 // the messages and changes of subscriptions since the last inspection
+	uninspected int64 // the number of messages and subscription changes since the connections were last inspected
 	inspected   int   // the number of connections that the last step has inspected
 	watchful    bool  // a connection was paused or had many inboxes at the last inspection
 }
 
-// Run pauses and restricts the connections of owners until the server has stopped. A connection may
-// have subscriptionsMax subscriptions, and an owner inboxShare inboxes.
-// reads is notified when the server has read from a client.
+// Run enforces flow control until the server has stopped. It pauses connections that send too fast, and refuses further
+// subscriptions of connections that have too many inboxes. A connection may have subscriptionsMax subscriptions, and each Owner
+// (a user or a program) may have inboxShare inboxes. reads is notified when the server has read from a client.
 func Run(srv *server.Server, owners *Owners, reads wait.Signal, subscriptionsMax, inboxShare int) {
 	c := &controller{srv: srv, owners: owners, subscriptionsMax: subscriptionsMax, inboxShare: inboxShare}
 	count, poll := natsx.ClientMessages(srv), wait.Backoff{First: pollMin, Max: pollMax}
@@ -59,7 +59,7 @@ func Run(srv *server.Server, owners *Owners, reads wait.Signal, subscriptionsMax
 			select {
 			case <-reads:
 				last = time.Now() // the idle time must not lower the measured rate of a burst
-			case <-time.After(wait.Aligned(wait.Tick)): // not every connection's reads can be intercepted
+			case <-time.After(wait.Aligned(wait.Tick)): // poll anyway, because not every connection's reads can be intercepted
 				continue
 			}
 		}
@@ -70,8 +70,9 @@ func Run(srv *server.Server, owners *Owners, reads wait.Signal, subscriptionsMax
 // step inspects the connections if necessary, and reports whether the next step should follow soon. elapsed is the time since the
 // last step, and events is the number of messages and subscription changes in that time.
 //
-// A quiet server is inspected only when one connection could have filled a window. Invariant: every
-// step inspects while a connection is paused, because nothing else resumes it.
+// On a quiet server, step inspects the connections only after enough messages that a single connection could have more than
+// windowMessages unanswered. Invariant: while a connection is paused, every step inspects the connections, because nothing else
+// resumes a paused one.
 func (c *controller) step(elapsed time.Duration, events int64) (soon bool) {
 	c.uninspected, c.inspected = c.uninspected+events, 0
 	if !c.watchful && c.uninspected <= windowMessages && !fast(events, elapsed) {
@@ -87,7 +88,7 @@ func (c *controller) step(elapsed time.Duration, events int64) (soon bool) {
 			subscribers = append(subscribers, conn)
 		}
 		t := traffic{elapsed: elapsed, sent: received - conn.received, replies: delivered - conn.delivered}
-		t.fast = fast(min(t.sent, events), elapsed) // sent may include steps without an inspection
+		t.fast = fast(min(t.sent, events), elapsed) // t.sent may include messages from earlier steps that did not inspect
 		conn.received, conn.delivered = received, delivered
 		soon = conn.window.update(t) || soon
 		conn.setPaused(conn.window.full)
@@ -97,8 +98,9 @@ func (c *controller) step(elapsed time.Duration, events int64) (soon bool) {
 	return soon
 }
 
-// setPaused stops or resumes the reading of the connection. A pause begins when the server's read in
-// progress ends, which on an idle connection can take long. So only one goroutine waits for that.
+// setPaused stops or resumes the server's reading of the connection. A pause can begin only when the server's read in progress
+// ends, which on an idle connection can take long. So setPaused waits for the read in the background, with at most one goroutine
+// per connection.
 func (c *connection) setPaused(paused bool) {
 	c.paused.Store(paused)
 	if paused && c.pausing.CompareAndSwap(false, true) {

@@ -16,8 +16,8 @@ func (c *connection) countInboxes(subscriptions int) {
 	sampled, weight := 0, 0
 	for subject := range natsx.Subjects(c.client) {
 		if !bytes.HasPrefix(subject, []byte(api.SubjectWatch)) && !bytes.HasPrefix(subject, []byte("kvtail.")) {
-			// The server's subject tree has a node for each token, so long subjects weigh more. An ordinary inbox has up to three
-			// tokens.
+			// The server's subject tree has a node for each token, so a long subject counts as several inboxes. An ordinary inbox
+			// has up to three tokens.
 			weight += max(1, bytes.Count(subject, []byte{'.'})-1) + len(subject)/inboxBytes
 		}
 		sampled++
@@ -28,8 +28,9 @@ func (c *connection) countInboxes(subscriptions int) {
 	c.subscriptions, c.inboxes = subscriptions, max(weight*subscriptions/max(1, sampled)-freeInboxes, 0)
 }
 
-// restrict refuses further subscriptions of owners that have more than their share of inboxes. It restricts only the connections
-// that exceed an equal part of that share, and reports whether any connection is restricted.
+// restrict refuses further subscriptions if an Owner (a user or a program) has more than c.inboxShare inboxes. Among that owner's
+// connections, it restricts only those that have more than an equal part of c.inboxShare. It reports whether any connection is
+// restricted.
 func (c *controller) restrict(subscribers []*connection) (restricting bool) {
 	for owner, all := range c.owners.group(subscribers) {
 		sum := 0

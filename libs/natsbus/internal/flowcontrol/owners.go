@@ -13,8 +13,8 @@ import (
 	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
 )
 
-// Owner identifies whose share a connection counts toward. It is a user or, if many clients have the same identity, a program. A
-// program is identified by its host and the name of its connections.
+// Owner is whom a connection is attributed to when the server's resources are shared. It is normally a user. If many clients have
+// the same identity, it is a program, which is identified by its host and the name of its connections.
 type Owner struct{ User, Host, Name string }
 
 func (o Owner) String() string {
@@ -24,7 +24,8 @@ func (o Owner) String() string {
 	return fmt.Sprintf("client %q at %s (user %q)", o.Name, o.Host, o.User)
 }
 
-// Rank is a client's priority for the reserved connections: the number of quarters of the reserve that it cannot use.
+// Rank is a client's priority for the connections that a server keeps in reserve (see Owners.Admit). Its value is the number of
+// quarters of that reserve that the client cannot use.
 type Rank int
 
 // These are the ranks of services that know the cluster's secret, of administrators, and of all other clients.
@@ -34,8 +35,8 @@ const (
 	Ordinary
 )
 
-// Owners records the owners of a server's network connections. The server does not report closed connections, so they are pruned
-// when the counts are needed. The zero value is ready for use.
+// Owners records the Owner of each of a server's network connections. The server does not report closed connections, so Owners
+// searches for them when it needs accurate counts. The zero value is ready for use.
 type Owners struct {
 	mu          sync.Mutex
 	connections map[uint64]*connection // by id
@@ -54,14 +55,14 @@ type connection struct {
 	// The remaining fields belong to the loop in Run, and hold the values of its last inspection.
 	received, delivered    int64
 	window                 window
-	subscriptions, inboxes int // inboxes leaves out freeInboxes
+	subscriptions, inboxes int // inboxes does not count the first freeInboxes
 	restricted             bool
 }
 
 // Admit reports whether a connection that has logged in may stay. If not, it queues an error message for the client.
 //
-// The last 1/ReservedPart of connectionsMax is a reserve. An owner gets a connection from the reserve only while it has no more
-// connections than the reserve has left for its rank.
+// The last 1/ReservedPart of connectionsMax is a reserve. An owner gets a connection from the reserve only if the number of
+// connections that it already has is at most the number of reserved connections that are still available to its Rank.
 func (o *Owners) Admit(srv *server.Server, c server.ClientAuthentication, owner Owner, rank Rank, connectionsMax int) bool {
 	used := srv.NumClients() + srv.NumLeafNodes()
 	free, reserve := connectionsMax-used, connectionsMax/ReservedPart

@@ -16,41 +16,45 @@ import (
 )
 
 const (
-	// Clients are paused when the backlog takes 1/clientPart of its queue. Pausing a leaf link delays all
-	// of its clients, so that takes 1/leafPart.
+	// Clients are paused when the unfinished writes without a reply subject fill 1/clientPart of the node's queue for them.
+	// Pausing a leaf link delays all of the link's clients, so leaf links are paused only at 1/leafPart.
 	clientPart = 16
 	leafPart   = 4
-	// unansweredMax is the number of unanswered messages above which a KeyValue client counts as a publisher.
+	// unansweredMax is the number of unanswered messages above which a KeyValue client is assumed to be publishing writes without
+	// a reply subject.
 	unansweredMax = 32
-	// publisherReadBytes bounds what each publisher adds to a full backlog.
+	// publisherReadBytes limits each read from a client that publishes writes without a reply subject. That bounds how much each
+	// such client can add to a full queue.
 	publisherReadBytes = 4 << 10
-	// leafPauseMax bounds the pause of a leaf link. It is below nats-server's default write_deadline, after which a hub would
-	// close the link.
+	// leafPauseMax bounds the pause of a leaf link. It is below nats-server's default write_deadline, after which the NATS server
+	// at the other end would close the link.
 	leafPauseMax = 8 * time.Second
-	// keepAliveEvery is well below the ping_interval that "kvorum nats-config" gives a hub.
+	// keepAliveEvery is how often a paused leaf link gets a keep-alive message. It is well below the ping_interval that "kvorum
+	// nats-config" sets for the server at the other end.
 	keepAliveEvery = 250 * time.Millisecond
-	// keepAliveFor is how long keepAlive runs. It extends past the pause, because TCP may take as long again to resume, and the
-	// hub's PINGs are queued behind all the data that it has buffered.
+	// keepAliveFor is how long keepAlive runs for a paused leaf link. It extends past the pause, because TCP may take as long
+	// again to resume, and the other server's PINGs are queued behind all the data that it has buffered.
 	keepAliveFor = 3 * leafPauseMax
 )
 
-// Publishers pauses the senders of plain KeyValue writes, those without a reply subject, while the node has
-// many unfinished ones. The further writes then wait in their sockets: a refusal would lose them.
+// Publishers pauses the senders of plain KeyValue writes, which are writes without a reply subject, while the node has many
+// unfinished ones. Further writes then wait in the senders' sockets. They cannot be refused instead, because without a reply they
+// would be silently lost.
 type Publishers struct {
 	queueBytes int64
 	backlog    func() int64
-	paused     sync.Map // has the ids of connections
-	limited    sync.Map // has the accounts for which pauseLeafs runs
-	keptAlive  sync.Map // has a *context.CancelFunc for the id of each link for which keepAlive runs
+	paused     sync.Map // the ids of the paused connections
+	limited    sync.Map // the accounts for which pauseLeafs is running
+	keptAlive  sync.Map // a *context.CancelFunc for each leaf link for which keepAlive is running, by link id
 }
 
-// NewPublishers returns the limit of one server. backlog returns the bytes of unfinished plain writes, for
-// which the node has queueBytes.
+// NewPublishers returns the Publishers of one server. backlog returns the size of the unfinished writes without a reply subject,
+// and queueBytes is the size of the node's queue for them.
 func NewPublishers(queueBytes int64, backlog func() int64) *Publishers {
 	return &Publishers{queueBytes: queueBytes, backlog: backlog}
 }
 
-// Paused reports whether a client or a leaf link is paused because of the backlog.
+// Paused reports whether a client or a leaf link is paused because too many writes without a reply subject are unfinished.
 func (p *Publishers) Paused(id uint64) bool {
 	_, paused := p.paused.Load(id)
 	return paused
@@ -58,8 +62,8 @@ func (p *Publishers) Paused(id uint64) bool {
 
 func (p *Publishers) exceeds(part int64) bool { return p.backlog() > p.queueBytes/part }
 
-// LimitLeafs pauses the leaf links of an account if the backlog is too large. It is called for each plain message from those
-// links, and does not block.
+// LimitLeafs pauses the leaf links of an account if too many writes without a reply subject are unfinished. It is called for each
+// message without a reply subject from those links, and does not block.
 func (p *Publishers) LimitLeafs(srv *server.Server, account string) {
 	if !p.exceeds(leafPart) {
 		return
@@ -69,13 +73,13 @@ func (p *Publishers) LimitLeafs(srv *server.Server, account string) {
 	}
 }
 
-// pauseLeafs pauses the links of an account for at most leafPauseMax. If the backlog is still too large then, the links are not
-// paused again until it has shrunk.
+// pauseLeafs pauses the leaf links of an account for at most leafPauseMax. If the backlog of unfinished writes is still too large
+// then, the links are not paused again until the backlog has shrunk.
 func (p *Publishers) pauseLeafs(srv *server.Server, account string) {
 	defer p.limited.Delete(account)
 	links, err := srv.Leafz(&server.LeafzOptions{Account: account})
 	if err != nil {
-		return // it fails only for invalid options
+		return // Leafz fails only for invalid options
 	}
 	end := time.Now().Add(leafPauseMax)
 	for _, link := range links.Leafs {
@@ -113,28 +117,30 @@ func (p *Publishers) keepAlive(c server.ClientAuthentication) {
 
 // Throttle holds the state for pausing one client. Only the goroutine that reads the connection uses it.
 //
-// A write in the backlog does not say which connection sent it, so publishers are found by heuristics. A client counts as a
-// publisher if its last message went to the KeyValue API, and one of two conditions holds. Either many of its messages are
-// unanswered, which finds slow publishers. Or its last message that spanned two socket reads was a plain write, which finds
-// publishers that also subscribe, or that send large values.
+// A queued write does not say which connection sent it. So the clients that publish writes without a reply subject are found by
+// heuristics. A client counts as such a publisher if its last message went to the KeyValue API, and one of two conditions holds:
+//
+//   - Many of its messages are unanswered. This finds slow publishers.
+//   - Its last message that spanned two socket reads was a write without a reply subject. This finds publishers that also
+//     subscribe, or that send large values.
 type Throttle struct {
 	all       *Publishers
 	id        uint64
 	count     func() (received, delivered int64, subscriptions int)
 	lastRoute func() []byte
 
-	// These describe the time since the backlog was last empty.
+	// These fields describe the client's traffic since the node last had no unfinished writes without a reply subject.
 	counting            bool
-	balance, unanswered int64 // balance is received minus delivered messages
+	balance, unanswered int64 // balance is the number of messages from the client minus those to it
 	splitPlain          bool
 }
 
-// Of returns the state of a client that is logging in.
+// Of returns the Throttle for a client that is logging in.
 func (p *Publishers) Of(c server.ClientAuthentication) *Throttle {
 	return &Throttle{all: p, id: c.GetID(), count: natsx.Counters(c), lastRoute: natsx.LastRoute(c)}
 }
 
-// publishes reports whether the client seems to add to a backlog.
+// publishes reports whether the node has a backlog of writes without a reply subject, and this client seems to add to it.
 func (c *Throttle) publishes(m natsx.Partial) bool {
 	if m.Failed() || c.all.backlog() == 0 {
 		c.counting, c.unanswered, c.splitPlain = false, 0, false
@@ -173,7 +179,8 @@ func (c *Throttle) await(m natsx.Partial) (bytesMax int) {
 	return publisherReadBytes
 }
 
-// pause polls at random times, so that publishers resume one after another.
+// pause blocks as long as the function while returns true. It polls at random times, so that paused clients resume one after
+// another.
 func (c *Throttle) pause(while func() bool) {
 	c.all.paused.Store(c.id, nil)
 	defer c.all.paused.Delete(c.id)

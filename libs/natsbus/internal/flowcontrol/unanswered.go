@@ -10,14 +10,15 @@ import (
 	"github.com/kvorum/kvorum/internal/flow/wait"
 )
 
-// replyWaitMax is how long a large request keeps its turn without a reply. It is a node's default timeout.
+// replyWaitMax is how long a large request holds its upload slot (see Uploads) if no reply arrives. It is a node's default
+// timeout.
 const replyWaitMax = 4 * time.Second
 
-// unanswered ends the turns of large requests when their replies arrive. The server has no hook for
-// that, so one goroutine polls its counters while there are such requests. The zero value is empty.
+// unanswered releases the upload slots (see Uploads) of large requests when their replies arrive. The server has no hook for
+// replies, so one goroutine polls the server's counters while any large request is unanswered. The zero value is empty.
 type unanswered struct {
-	// onePerInbox lets only one request per inbox keep its turn until the reply. nats.go handles no replies while its writes
-	// block, so if a client's pipelined requests waited in its socket, all of them would time out.
+	// onePerInbox lets only one request per reply inbox hold its upload slot until the reply. nats.go handles no replies while
+	// its writes block. So if a client's pipelined requests waited in its socket for slots, all of them would time out.
 	onePerInbox bool
 
 	mu       sync.Mutex
@@ -28,7 +29,9 @@ type unanswered struct {
 type replies struct {
 	delivered func() int64
 	closed    atomic.Bool
-	matched   int64 // the sequence number of the last message that ended a turn; guarded by unanswered.mu
+	// matched is the sequence number of the last message that was counted as the reply to a large request. unanswered.mu guards
+	// it.
+	matched int64
 }
 
 type largeRequest struct {
@@ -38,8 +41,8 @@ type largeRequest struct {
 	expires time.Time
 }
 
-// add holds the turn of a request until its reply arrives. before is the number of messages that the inbox had received before
-// the request.
+// add holds a request's upload slot, turn, until the request's reply arrives. before is the number of messages that the reply
+// inbox had received before the request.
 func (u *unanswered) add(to *replies, turn *fair.Upload, before int64) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -57,7 +60,7 @@ func (u *unanswered) add(to *replies, turn *fair.Upload, before int64) {
 	}
 }
 
-// expire makes the next poll end all present turns.
+// expire makes the next poll release the upload slots of all requests that are waiting now.
 func (u *unanswered) expire() {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -66,7 +69,8 @@ func (u *unanswered) expire() {
 	}
 }
 
-// poll ends the turns that are over, and reports whether any remain.
+// poll releases the upload slots of the requests that were answered, have expired, or have lost their connection. It reports
+// whether any requests remain.
 func (u *unanswered) poll(now time.Time) bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()

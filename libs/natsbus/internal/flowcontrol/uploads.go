@@ -19,9 +19,9 @@ import (
 // server doubles that buffer, up to 64 KiB, whenever a read fills it.
 const smallReadBytes = 8<<10 - 1
 
-// Uploads bounds the large messages that a server is reading, or whose replies its clients await. Further large messages wait in
-// their clients' sockets. Without this limit, the server would read a message from every connection at once, and the leader would
-// have to buffer or refuse them all.
+// Uploads bounds the large messages that a server is reading, or whose replies its clients await. Each such message holds an
+// upload slot (a fair.Upload, called a turn in the code). Further large messages wait in their clients' sockets. Without this
+// limit, the server would read a message from every connection at once, and the leader would have to buffer or refuse them all.
 type Uploads struct {
 	// Reads is notified around each read from a client.
 	Reads wait.Signal
@@ -33,12 +33,12 @@ type Uploads struct {
 	scarce     bool
 	sockets    socketBuffers
 
-	mu        sync.Mutex // held while waiting for the backlog
+	mu        sync.Mutex // held while awaitBacklog waits
 	unchecked int64
 }
 
-// NewUploads returns a limit of bytes for one server. backlog returns the bytes of messages that it has
-// read and not yet passed on.
+// NewUploads returns an Uploads that limits the large messages of one server to the given number of bytes. backlog returns the
+// bytes of the messages that the server has read and not yet passed on.
 func NewUploads(bytes int64, backlog func() int64) *Uploads {
 	u := &Uploads{Reads: wait.NewSignal(), turns: fair.NewUploads(bytes), backlog: backlog, backlogMax: bytes / 2, scarce: hostmem.Scarce()}
 	u.unanswered.onePerInbox = !u.scarce
@@ -46,8 +46,8 @@ func NewUploads(bytes int64, backlog func() int64) *Uploads {
 	return u
 }
 
-// Limit applies this limit, and the client's throttle, to a client that is logging in. A request keeps its turn until its reply
-// only if served returns true for its subject.
+// Limit applies the limit on large messages, and the given throttle, to a client that is logging in. A request holds its upload
+// slot until the reply only if served returns true for the request's subject.
 func (u *Uploads) Limit(c server.ClientAuthentication, owner Owner, throttle *Throttle, served func(subject string) bool) {
 	conn := &uploader{uploads: u, throttle: throttle, served: served, client: c, sender: fair.Named(owner.String()), readBytes: math.MaxInt}
 	if socket, ok := natsx.Socket(c).(*net.TCPConn); ok && u.scarce {
@@ -59,7 +59,7 @@ func (u *Uploads) Limit(c server.ClientAuthentication, owner Owner, throttle *Th
 	natsx.InterceptReads(c, conn.beforeRead)
 }
 
-// Abandon ends the turns of the requests that await their replies.
+// Abandon releases the upload slots of the large requests that await their replies.
 func (u *Uploads) Abandon() { u.unanswered.expire() }
 
 // uploader is the upload state of a connection. Only the goroutine that reads the connection uses it.
@@ -69,17 +69,17 @@ type uploader struct {
 	served    func(subject string) bool
 	sender    fair.Sender
 	readBytes int
-	distant   socket // nil once the size of its buffer is decided
+	distant   socket // a socket with a long round trip, until the size of its receive buffer is decided; otherwise nil
 	client    server.ClientAuthentication
-	inbox     natsx.Inbox // of its last large request
-	replies   *replies    // to that inbox
+	inbox     natsx.Inbox // the reply inbox of the connection's last large request
+	replies   *replies    // counts the messages to c.inbox
 
-	// The large message that is being read, if turn is not nil.
+	// These fields describe the large message that is being read. turn is its upload slot, or nil if there is no such message.
 	turn    *fair.Upload
 	id      *byte
 	size    int
-	request bool  // the connection awaits a reply to it
-	before  int64 // the messages that the inbox had received before the last part was read
+	request bool  // the client awaits a reply to the message
+	before  int64 // the number of messages that c.inbox had received before the message's last part was read
 }
 
 func (c *uploader) beforeRead(m natsx.Partial) (bytesMax int) {
@@ -105,7 +105,8 @@ func (c *uploader) beforeRead(m natsx.Partial) (bytesMax int) {
 	}
 	if c.turn == nil {
 		c.turn = c.begin(m)
-		for c.throttle.mustWait(m) { // wait without the turn, so that other clients' requests can have it
+		// Release the upload slot while the client is paused, so that other clients' requests can use it.
+		for c.throttle.mustWait(m) {
 			c.turn.End()
 			c.throttle.await(m)
 			c.turn = c.begin(m)
@@ -127,7 +128,7 @@ func (c *uploader) findInbox(reply string) bool {
 	return found
 }
 
-// begin waits until the rest of a message may be read.
+// begin waits for an upload slot for a large message, whose remainder may then be read.
 func (c *uploader) begin(m natsx.Partial) *fair.Upload {
 	u, size := c.uploads, m.Size()
 	turn := u.turns.TryBegin(c.sender, size)
@@ -140,8 +141,8 @@ func (c *uploader) begin(m natsx.Partial) *fair.Upload {
 	return turn
 }
 
-// awaitBacklog waits while too much of what the server has read is still queued. That slows down the messages whose turns end
-// early, such as those without a reply subject.
+// awaitBacklog waits while too much of the data that the server has read is still queued. That slows down the messages that
+// release their upload slots early, such as those without a reply subject.
 func (u *Uploads) awaitBacklog(size int64) {
 	u.mu.Lock()
 	defer u.mu.Unlock()

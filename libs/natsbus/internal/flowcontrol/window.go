@@ -6,27 +6,28 @@ const (
 	// A connection is fast if it sends more than windowMessages per second. A fast connection is paused when more than
 	// windowMessages of its messages are unanswered, and resumed when only half as many are.
 	windowMessages = 4096
-	// Some messages never get a reply. So if replies reach a paused connection at less than the fast rate for the duration of
-	// patience, its unanswered messages are forgotten, and it is resumed.
+	// Some messages never get a reply, and must not keep their connection paused. So if a paused connection gets fewer than
+	// windowMessages replies per second for the duration patience, its count of unanswered messages is reset, and it is resumed.
 	patience = 250 * time.Millisecond
-	// If forgotten messages are answered after all, the cluster is slow. The connection's patience
-	// then doubles, and the rate that it expects halves, up to doublingsMax times.
+	// If replies arrive for messages that a connection's window no longer counts as unanswered, the cluster is slow. For that
+	// connection, patience then doubles and the expected rate of replies halves, up to doublingsMax times.
 	doublingsMax = 4
 )
 
-// window decides when a connection is paused. Without it, the server would read all requests of a
-// client that does not wait for replies, and queue them on the route that every client needs to reach
-// the leader. Instead, they wait in the client's own socket.
+// window limits the unanswered messages of a connection, and so decides when the connection is paused. Without it, the server
+// would read all requests of a client that does not wait for replies. The server would queue them on the route that every client
+// needs to reach the leader. With the pause, the requests wait in the client's own socket instead.
 type window struct {
 	unanswered int64
 	full       bool
-	// While the window is full, waited is the time since the rate of replies was last judged, and
-	// replies is their number in that time.
+	// While the connection is paused, waited is the time since the rate of replies was last checked, and replies is the number of
+	// replies in that time.
 	waited  time.Duration
 	replies int64
-	// owed is the number of further late replies that would show that half of the forgotten messages were answered after all.
+	// owed is set when forget resets the count of unanswered messages. It is the number of further late replies that would show
+	// that half of those messages were answered after all.
 	owed      int64
-	owedFor   time.Duration // the total pause since forgotten messages were last answered
+	owedFor   time.Duration // how long the connection was paused since replies to uncounted messages last arrived
 	doublings int
 }
 
@@ -34,14 +35,14 @@ type window struct {
 type traffic struct {
 	elapsed       time.Duration
 	sent, replies int64 // every message to the connection counts as a reply
-	fast          bool  // it sends more than a window per second
+	fast          bool  // the connection sends more than windowMessages per second
 }
 
 func fast(messages int64, in time.Duration) bool {
 	return float64(messages) > windowMessages*in.Seconds()
 }
 
-// update sets w.full, and reports whether that may change again soon.
+// update sets w.full, which says whether the connection must be paused. It reports whether w.full may change again soon.
 func (w *window) update(t traffic) (soon bool) {
 	w.unanswered += t.sent - t.replies
 	if w.unanswered < 0 {
@@ -67,7 +68,7 @@ func (w *window) forget() {
 	if w.owed == 0 {
 		w.owedFor = 0
 	}
-	if w.owedFor += w.waited; w.owedFor > patience<<doublingsMax { // no patience would have been enough
+	if w.owedFor += w.waited; w.owedFor > patience<<doublingsMax { // even the longest wait for replies would not have been enough
 		w.doublings = 0
 	}
 	w.owed, w.unanswered = w.unanswered/2, 0

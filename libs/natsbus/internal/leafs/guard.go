@@ -11,22 +11,22 @@ import (
 	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
 )
 
-// handshakeMax is how long a leaf node stays in Guard if its CONNECT fails after the login.
+// handshakeMax is how long Guard keeps its record of a leaf node whose CONNECT fails after the login.
 const handshakeMax = time.Minute
 
-// Guard disconnects leaf nodes whose cluster name contains a tab or a line break. The server
-// writes that name into the route protocol, so it could carry requests in any principal's name to
-// the other servers. nats-server refuses such names itself from 2.15.4 on.
+// Guard disconnects leaf nodes whose cluster name contains a tab or a line break. The server writes that name into the route
+// protocol, so a crafted name could inject requests to the other servers, on behalf of any user. nats-server refuses such names
+// itself from 2.15.4 on.
 //
-// The server stores the name after the login. The guard checks it at the notice that follows, before
-// the server reads the leaf node's next message.
+// The server stores the cluster name after the login, and then logs a notice. Guard acts as the server's logger, and checks the
+// name at that notice, before the server reads the leaf node's next message.
 type Guard struct {
 	server.Logger
 	srv     *server.Server
 	onLogin atomic.Pointer[func(server.ClientAuthentication, accounts.Client) (connected func())] // see OnLink
 
 	mu      sync.Mutex
-	pending map[uint64]login // logged in, but not checked yet
+	pending map[uint64]login // the leaf nodes that have logged in, but are not checked yet
 	closed  bool
 }
 
@@ -46,7 +46,7 @@ func NewGuard(srv *server.Server) *Guard {
 func (g *Guard) Enter(c server.ClientAuthentication, client accounts.Client, outdated func() bool) bool {
 	natsx.FreezeLeafInfo(c)
 	id := c.GetID()
-	connected := g.srv.GetLeafNode(id) != nil // a second CONNECT could rename it
+	connected := g.srv.GetLeafNode(id) != nil // refuse a second CONNECT, which could change the link's cluster name
 	entered := login{conn: c, outdated: outdated}
 	if onLogin := g.onLogin.Load(); onLogin != nil {
 		entered.connected = (*onLogin)(c, client)
@@ -72,8 +72,8 @@ func (g *Guard) take(id uint64) login {
 func (g *Guard) Noticef(format string, v ...any) {
 	if id, ok := natsx.LeafConnected(format); ok {
 		if entered := g.take(id); entered.conn != nil && !g.check(entered) {
-			// Disconnect on another goroutine: it logs, and the server holds its logger's lock. It fails if the leaf node has
-			// left.
+			// Disconnect on another goroutine, because disconnecting writes to the log, and the server now holds its logger's
+			// lock. The call fails only if the leaf node has left.
 			go func() { _ = g.srv.DisconnectClientByID(id) }()
 		}
 	}
@@ -93,7 +93,8 @@ func (g *Guard) check(entered login) bool {
 }
 
 // Close refuses further leaf nodes, and waits up to one second until those that have logged in are checked. It must be called
-// before lame duck mode, in which the server stores the cluster name but logs no notice.
+// before lame duck mode, because in that mode the server stores a leaf node's cluster name without logging the notice that
+// triggers the check.
 func (g *Guard) Close() {
 	for range 100 {
 		g.mu.Lock()

@@ -31,13 +31,13 @@ type Link struct {
 	Allow, Deny []string
 
 	srv      *server.Server
-	interest natsx.Interest // in the clients' account
+	interest natsx.Interest // the subscriptions in the shared account, accounts.KV
 	conn     server.ClientAuthentication
 }
 
-// OnLink sets a function that is called whenever a leaf node has logged in; the handshake waits for it. login returns a function,
-// connected, which is called with the link if the handshake succeeds, and must not block. Both calls happen before the link's
-// first subscription.
+// OnLink sets the function login, which is called whenever a leaf node has logged in; the handshake waits for login to return.
+// login returns a second function, connected, which is called with the link if the handshake succeeds. connected must not block.
+// Both calls happen before the link's first subscription.
 func (g *Guard) OnLink(interest natsx.Interest, login func() (connected func(Link))) {
 	g.onLogin.Store(new(func(conn server.ClientAuthentication, client accounts.Client) func() {
 		connected := login()
@@ -57,7 +57,8 @@ func (l Link) Closed() bool { return l.srv.GetLeafNode(l.ID) == nil }
 // Subscribed reports whether the link subscribes to the subject of an event that its account imports.
 func (l Link) Subscribed(subject string) bool { return l.interest.Of(l.conn, subject) }
 
-// Keys returns the keys to whose events the link subscribes without a wildcard, if its account imports them.
+// Keys returns the keys whose events the link subscribes to without a wildcard. It leaves out the keys whose events the link's
+// account does not import.
 func (l Link) Keys() (keys [][]byte) {
 	for s := range natsx.Subjects(l.conn) {
 		if tokens, ok := strings.CutPrefix(string(s), api.SubjectWatch); ok && server.IsValidLiteralSubject(tokens) && l.Subscribed(string(s)) {
@@ -79,7 +80,7 @@ func (l Link) Flush(ctx context.Context) bool {
 func ByPrincipal(srv *server.Server) map[string][]uint64 {
 	all, err := srv.Leafz(nil)
 	if err != nil {
-		return nil // it fails only for invalid options
+		return nil // Leafz fails only for invalid options
 	}
 	ids := map[string][]uint64{}
 	for _, leaf := range all.Leafs {

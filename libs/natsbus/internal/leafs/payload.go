@@ -11,16 +11,16 @@ import (
 	"github.com/kvorum/kvorum/libs/natsbus/internal/accounts"
 )
 
-// A NATS server closes a leaf link that sends it a message above its max_payload, and the handshake does not reveal that limit.
-// So the limit is a setting of the nodes that have a leaf port. Each node announces its setting by subscribing to a subject in
-// the internal account. The subscription reaches every server of the bus, and disappears when the node stops.
+// A NATS server closes a leaf link on which it receives a message above its max_payload, and the handshake does not reveal that
+// limit. So the limit is a setting of the nodes that have a leaf port. Each node announces its setting by subscribing to a
+// subject in the internal account. The subscription reaches every server of the bus, and disappears when the node stops.
 const (
 	// DefaultMaxPayload is NATS's default max_payload.
 	DefaultMaxPayload = 1 << 20
-	// PayloadStep is the smallest limit. Others are rounded down to a multiple of it.
+	// PayloadStep is the smallest payload limit that a node can announce. Larger limits are rounded down to a multiple of it.
 	PayloadStep = 64 << 10
-	// InboundBytesMax bounds a message from a leaf node. It is above the limit for clients,
-	// because imports add headers and hubs may allow more: such requests get too_large.
+	// InboundBytesMax bounds a message from a leaf node. It is above the limit for clients, because account imports add headers,
+	// and the other NATS server may allow larger messages. A request between the two limits gets a too_large error.
 	InboundBytesMax = 32 << 20
 )
 

@@ -1,4 +1,4 @@
-// Package localroute is a route from this process to its own NATS server.
+// Package localroute implements a NATS route connection from this process to its own embedded NATS server.
 //
 // It depends on the protocol between NATS servers, which nats-server does not promise to keep: see
 // package natsx. The tests in natsbus's routelocal_test.go fail if an upgrade changes it.
@@ -21,14 +21,16 @@ import (
 )
 
 const (
-	// backlogMax bounds the data that waits to be written to a local route. Beyond it, Send accepts only messages of up to
-	// smallBytes, such as errors, and beyond twice backlogMax it accepts none. backlogMax is also one sender's share of the
-	// queued requests and of the queued large replies. The share of small replies is half of it.
+	// backlogMax bounds the data that waits to be written to a local route. Beyond backlogMax, Send accepts only messages of up
+	// to smallBytes, such as errors. Beyond twice backlogMax, it accepts none.
+	//
+	// backlogMax is also how many bytes of queued requests, and of queued large replies, one sender may have. For small replies,
+	// a sender may have half as much.
 	backlogMax = 64 << 20
 	smallBytes = 1 << 10
-	// backlogBusy is the backlog from which AwaitRoom waits, and replies are queued by sender.
+	// backlogBusy is the amount of unwritten data above which AwaitRoom waits, and replies are queued separately for each sender.
 	backlogBusy = 1 << 20
-	// UnreadBytes is the server's backlog for the route at which it slows down publishers.
+	// UnreadBytes is how much data the server may have queued for the route before it slows down the clients that publish to it.
 	UnreadBytes = 2 << 20
 	// bufferBytes is the size of the read buffer, which also bounds a protocol line.
 	bufferBytes = 128 << 10
@@ -47,14 +49,14 @@ type Msg struct {
 	owned bool // Header and Data are not parts of the read buffer
 }
 
-// IsReply reports whether a message is one of Kvorum's own replies, which must not be executed as a request. A principal could
-// otherwise get around a hub's permissions by choosing a request subject as its reply subject.
+// IsReply reports whether a message is one of Kvorum's own replies, which must not be executed as a request. A client could
+// otherwise get around the permissions on a NATS hub by choosing a request subject as its reply subject.
 func (m *Msg) IsReply() bool {
 	return m.Reply == "" && bytes.Contains(m.Header, []byte("\r\n"+api.HeaderNode+":"))
 }
 
-// Handler receives what arrives on a local route. Each sender's messages arrive in order, and a change of interest arrives no
-// later than the messages that followed it. Its methods must not block.
+// Handler receives what arrives on a local route. Each sender's messages arrive in order, and a change of subscriptions (see
+// Interest) arrives no later than the messages that followed it. A Handler's methods must not block.
 type Handler interface {
 	Message(*Msg)
 	// Interest reports that a subject got its first subscriber on this server, or lost its last.
@@ -62,9 +64,9 @@ type Handler interface {
 	Interest(account, subject string, present bool)
 }
 
-// Route is a route from this process to its own server. Unlike a client connection, it
-// can deliver a message to an inbox under another subject, as JetStream does, and it takes part in
-// the accounts of all principals. It reaches the clients and leaf nodes of this server only.
+// Route is a NATS route connection from this process to its own server. Unlike a client connection, a route can deliver a message
+// to an inbox under another subject, as JetStream does. It can also send and receive in the accounts of all principals. It
+// reaches the clients and leaf nodes of this server only.
 //
 // No permissions apply to it: see natsbus.ValidInbox.
 type Route struct {
@@ -79,7 +81,7 @@ type Route struct {
 
 	mu      sync.Mutex
 	pending *sync.Cond // signaled when there is something to write
-	room    *sync.Cond // signaled when the writer has taken out
+	room    *sync.Cond // signaled when the writing goroutine has taken the data in r.out
 	out     []byte
 	replies fair.Queue[queuedReply]
 	pongs   []chan struct{}
@@ -90,10 +92,10 @@ type Route struct {
 type Config struct {
 	Greeting []byte   // the route's CONNECT and INFO
 	Subjects []string // what Subscribe subscribes to
-	// DefaultAccount is the account of anonymous clients, for which Msg and Outgoing use the empty name. Interest in
-	// PrivateAccount is not reported.
+	// DefaultAccount is the account of anonymous clients, for which Msg and Outgoing use the empty name. Subscriptions in
+	// PrivateAccount are not reported to Handler.Interest.
 	DefaultAccount, PrivateAccount string
-	// User returns the user to whose share an account's messages are charged, or "" for anonymous clients.
+	// User returns the user whose share of the queue an account's messages count toward, or "" for anonymous clients.
 	User func(account string) string
 	// OnPlain, if not nil, is called for each message without a reply subject, and must not block.
 	OnPlain func(account string)
@@ -112,8 +114,8 @@ func Start(conn net.Conn, cfg Config, start func(*Route) Handler) *Route {
 	return r
 }
 
-// LimitSocketBuffers is a net.Dialer.Control function that keeps the socket buffers small. The backlog then stays in this
-// process, where it is served fairly among senders.
+// LimitSocketBuffers is a net.Dialer.Control function that keeps the socket buffers small. Waiting messages then stay in this
+// process's queues, which serve the senders fairly.
 func LimitSocketBuffers(_, _ string, c syscall.RawConn) error {
 	return c.Control(func(fd uintptr) {
 		for _, option := range []int{syscall.SO_RCVBUF, syscall.SO_SNDBUF} {
@@ -122,7 +124,8 @@ func LimitSocketBuffers(_, _ string, c syscall.RawConn) error {
 	})
 }
 
-// Subscribe subscribes to the route's subjects in an account. It is not a method, because natsbus exports Route and its methods.
+// Subscribe subscribes to the route's subjects in an account. It is not a method, because package natsbus exports Route, so a
+// method would be public API.
 func Subscribe(r *Route, account string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -195,8 +198,8 @@ type Outgoing struct {
 	Header, Data []byte
 	// QueueGroups lists the queue groups that get the message, each name followed by a space. If it is set, Reply must be empty.
 	QueueGroups []byte
-	// Sender, if set, is the sender of the request that this message answers. Under load the reply then waits for that sender's
-	// turn, and messages without a Sender may overtake it.
+	// Sender, if set, is the sender of the request that this message answers. Under load, replies with a Sender are queued and
+	// sent round-robin among senders, and messages without a Sender may overtake them.
 	Sender fair.Sender
 }
 
@@ -242,8 +245,8 @@ func (m *Outgoing) append(b []byte, defaultAccount string) []byte {
 	return append(append(append(b, m.Header...), m.Data...), "\r\n"...)
 }
 
-// AwaitRoom returns when the backlog is small. The server takes messages from a route however slow
-// their subscribers are, so this waits for no client.
+// AwaitRoom returns when little data is waiting to be written to the route. The server reads from a route no matter how slow the
+// subscribers are, so AwaitRoom never waits for a client.
 func (r *Route) AwaitRoom() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -262,7 +265,7 @@ func (r *Route) Err() error {
 	return r.err
 }
 
-// Close ends the route. The handler is not called after it has returned.
+// Close ends the route. The handler is not called after Close has returned.
 func (r *Route) Close() {
 	r.fail(net.ErrClosed)
 	r.stopped.Wait()

@@ -81,7 +81,7 @@ func (p *parser) message(f [][]byte, sizes int) error {
 	var payload []byte
 	if size+2 <= p.in.Size() {
 		if payload, err = p.in.Peek(size + 2); err == nil {
-			_, err = p.in.Discard(size + 2) // the bytes stay until the next read
+			_, err = p.in.Discard(size + 2) // the payload stays valid until the next read
 		}
 	} else {
 		payload, m.owned = make([]byte, size+2), true

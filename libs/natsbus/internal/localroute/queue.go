@@ -11,26 +11,27 @@ import (
 )
 
 const (
-	// behindBytes is how much unread input shows that the handler does not keep up.
+	// behindBytes is the amount of unread input on the route from which the handler counts as not keeping up.
 	behindBytes = 32 << 10
 	// messageBytes is the overhead that is charged for a waiting request.
 	messageBytes = 256
-	// newSendersPerSecond bounds the rate at which new connections are treated as separate senders from their first request on,
-	// which keeps that request in order with their later ones. Beyond this rate, first requests count as one shared sender: see
-	// fair.Sender.New.
+	// newSendersPerSecond bounds how many new connections per second get a queue of their own from their first request on. Such a
+	// queue keeps the first request in order with the connection's later requests. Beyond this rate, the first requests of new
+	// connections share one queue: see fair.Sender.New.
 	newSendersPerSecond = 1000
 )
 
-// QueueBytes returns the queue size on which flow control bases its thresholds. Where memory is scarce, it is less than a
-// sender's share, so publishers are paused earlier, but nothing is refused earlier.
+// QueueBytes returns the size of the request queue, as flow control uses it to decide when to pause publishers. Where memory is
+// scarce, the result is less than backlogMax, the amount that one sender may queue. Publishers are then paused earlier, but no
+// request is refused earlier.
 func QueueBytes() int64 { return min(max(fair.BurstBytes(), backlogMax/4), backlogMax) }
 
-// Refuser is a Handler that answers the requests that exceed their sender's share of the queue. Refuse must be much cheaper than
-// Message, and may run concurrently with it.
+// Refuser is a Handler that also answers requests that are not queued because their sender has used up its share of the queue.
+// Refuse must be much cheaper than Message, and may run concurrently with Message.
 type Refuser interface{ Refuse(*Msg) }
 
-// Orderer is a Handler that needs writes to stay in order. An anonymous write without a reply subject could come from any
-// anonymous sender, so it is kept in order with all anonymous writes to the same target.
+// Orderer is a Handler that needs writes to stay in order. The sender of an anonymous write without a reply subject cannot be
+// identified. So such a write is kept in order with all anonymous writes to the same target, as returned by Written.
 type Orderer interface {
 	// Written returns the target of a write, and the empty string for other messages.
 	Written(*Msg) string
@@ -43,8 +44,9 @@ type queued struct {
 	arrival *list.Element // its place in input.arrivals
 }
 
-// input passes messages to the handler on the reading goroutine, as long as the handler keeps up. Otherwise it queues them by
-// sender, and keeps draining the route. That lets senders take turns, whereas the server has a single queue for all clients.
+// input passes messages to the handler on the reading goroutine, as long as the handler keeps up. Otherwise it queues the
+// messages by sender, and keeps reading from the route. The handler then serves the senders round-robin, which is fairer than the
+// server's single queue for all clients.
 type input struct {
 	Handler
 	user   func(account string) string // see Config.User
@@ -142,7 +144,7 @@ func (in *input) next() *Msg {
 		return nil
 	}
 	m := in.waiting.Peek()
-	if in.plainWrites[m.target] > 0 { // a plain write to this target is queued: keep the order of arrival
+	if in.plainWrites[m.target] > 0 { // a write without a reply subject to this target is queued: keep the order of arrival
 		m = in.arrivals.Front().Value.(*queued)
 	}
 	in.waiting.PopOf(m.Sender)
@@ -171,7 +173,8 @@ func (in *input) close() {
 	in.closed = true
 }
 
-// queuedReply is an encoded reply that waits for its sender's turn.
+// queuedReply is an encoded reply that waits to be sent. Waiting replies are sent round-robin among the senders of their
+// requests.
 type queuedReply struct {
 	encoded []byte
 	sender  fair.Sender
@@ -180,7 +183,8 @@ type queuedReply struct {
 
 func (q queuedReply) size() int64 { return int64(len(q.encoded) + messageBytes/4) }
 
-// queueReply queues a reply for its sender's turn. It reports false if the sender's share is used up. The caller holds r.mu.
+// queueReply adds a reply to the queue of the request's sender. It reports false if that sender's share of the queue is used up.
+// The caller holds r.mu.
 func (r *Route) queueReply(m *Outgoing) bool {
 	q := queuedReply{sender: m.Sender, shares: r.largeReplies}
 	if len(m.Data) <= smallBytes {

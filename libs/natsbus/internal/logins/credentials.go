@@ -15,12 +15,13 @@ import (
 // Credentials are what a client has presented or proved when it connects. Nothing else in its CONNECT affects its identity.
 type Credentials struct {
 	User, Password string
-	Token          string // a token from an earlier login
+	Token          string // a token that an earlier login request returned
 	Nkey           string // the public key, if the client has signed the nonce with the private key
-	Certificate    string // the common name of its certificate, if that is a user's
-	Address        string // where it connects from
-	// Proven is the principal that the client has proved with the cluster's secret: see api.SecretToken. Login must still check
-	// whether authentication is enabled, and what that principal may subscribe to.
+	Certificate    string // the common name of the client's certificate, if that is a user's certificate
+	Address        string // the address that the client connects from
+	// Proven is the built-in principal ("system" or "gateway") whose identity the client has proved with a token derived from the
+	// cluster's secret: see api.SecretToken. Login must still check whether authentication is enabled, and what that principal
+	// may subscribe to.
 	Proven string
 }
 
@@ -45,7 +46,7 @@ func (l *Logins) credentials(c server.ClientAuthentication) Credentials {
 // signed reports whether the client has the private key of an nkey.
 func signed(nkey, signature string, nonce []byte) bool {
 	sig, err := base64.RawURLEncoding.DecodeString(signature)
-	if err != nil { // nats-py and nats.js use the standard alphabet, which nats-server accepts too
+	if err != nil { // nats-py and nats.js use standard base64, which nats-server accepts too
 		sig, err = base64.StdEncoding.DecodeString(signature)
 	}
 	if err != nil || len(nonce) == 0 {

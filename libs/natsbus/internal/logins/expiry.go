@@ -9,14 +9,14 @@ import (
 	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
 )
 
-// expiries closes connections when their logins expire. Unlike the server's own deadline, it sends
-// no error: clients count that as an authorization error, and give up after two.
+// expiries closes connections when their logins expire. Unlike the NATS server's own deadline, it sends no error message. Clients
+// would count that message as an authorization error, and stop reconnecting after two of those.
 type expiries struct {
 	mu     sync.Mutex
 	timers map[server.ClientAuthentication]*time.Timer
 }
 
-// set replaces the expiry of a connection that has logged in. The zero time is none.
+// set replaces the expiry of a connection that has logged in. The zero time means that the login never expires.
 func (e *expiries) set(srv *server.Server, c server.ClientAuthentication, expiry time.Time) {
 	e.mu.Lock()
 	defer e.mu.Unlock()

@@ -7,9 +7,9 @@ import (
 	"github.com/kvorum/kvorum/libs/natsbus/internal/accounts"
 )
 
-// A connection keeps the permissions that it had at its login, and the server forgets a subscription that it has refused. So if a
-// client was refused a subscription that its user may now have, it is disconnected, whether the grant or the refusal came first.
-// It then logs in and subscribes again.
+// A connection keeps the permissions that it had at its login, and the server forgets a subscription that it has refused. So a
+// client is disconnected if it was refused a subscription that its user is now allowed. That applies whether the permission was
+// granted before or after the refusal. The client then logs in and subscribes again.
 
 // refusedBytesMax bounds the refused subjects that are kept for a connection.
 const refusedBytesMax = 4096
@@ -17,7 +17,7 @@ const refusedBytesMax = 4096
 // refused has the refused subscriptions of a connection.
 type refused struct {
 	subjects []string
-	bytes    int  // of all subjects, also those beyond refusedBytesMax
+	bytes    int  // the size of all refused subjects, including those not kept because of refusedBytesMax
 	outdated bool // the user's permissions have changed since the login
 }
 
@@ -26,7 +26,7 @@ func (r *refused) anyAllowed(allowed func(subject string) bool) bool {
 	return r.bytes > refusedBytesMax || slices.ContainsFunc(r.subjects, allowed)
 }
 
-// refusedOf returns the record of a connection, which it creates if necessary. l.mu is locked.
+// refusedOf returns the record of a connection's refused subscriptions, and creates it if necessary. l.mu must be locked.
 func (l *Logins) refusedOf(id uint64) *refused {
 	if l.refused[id] == nil {
 		if len(l.refused) > 2*l.srv.NumClients() {
@@ -58,9 +58,9 @@ func (l *Logins) noteRefusal(id uint64, subject string) {
 	}
 }
 
-// outdate marks the clients of a principal that has gained permissions as outdated, and returns the connections that must log in
-// again. A leaf node reports no refusals, so its link is returned if a new login would import different events. The caller holds
-// l.mu.
+// outdate is called when a principal has gained permissions. It marks the principal's clients as having outdated permissions, and
+// returns the connections that must log in again. A leaf node does not report refused subscriptions, so its link is returned if a
+// new login would import different events. The caller holds l.mu.
 func (l *Logins) outdate(client accounts.Client, clients, links []uint64) (ended []uint64) {
 	allowed := accounts.MaySubscribe(client, l.cfg.InboxPrefixes)
 	for _, id := range clients {

@@ -10,9 +10,9 @@ import (
 	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
 )
 
-// inboxGuard watches the server's log for refused subscriptions. If a connection's inbox is refused, it removes all of the
-// connection's permissions; otherwise the client's writes would be applied but never answered. The server reports a refusal only
-// to its logger, but does so before it reads the connection's next message.
+// inboxGuard watches the server's log for refused subscriptions. If the subscription to a connection's reply inbox is refused,
+// inboxGuard removes all of the connection's permissions. Otherwise the client's writes would be applied but never answered. The
+// server reports a refusal only to its logger, but does so before it reads the connection's next message.
 type inboxGuard struct {
 	server.Logger
 	logins *Logins
@@ -42,7 +42,8 @@ func (l *Logins) block(id uint64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	grants := l.granted[c.Account().GetName()]
-	// New permissions would end the filter that keeps denied events from existing subscriptions.
+	// Do not block a connection that has denied subjects. Replacing its permissions would remove the server's filter that keeps
+	// denied events from its existing subscriptions.
 	if len(grants) == 0 || slices.ContainsFunc(grants, func(g accounts.Client) bool { return len(g.Deny) > 0 }) {
 		return false
 	}

@@ -15,8 +15,9 @@ import (
 
 var errNodeFull = api.Errorf(api.KindOverloaded, "the node is near its limit of connections")
 
-// withinShare reports whether a new connection is within its owner's share of the server's connections. If not, it queues an
-// error message for the client. It also installs the flow control for a client.
+// withinShare reports whether a new connection is within the share of the server's connections that its user or program may have
+// (see flowcontrol.Owners.Admit). If not, it queues an error message for the client. It also installs flow control on a client's
+// connection.
 func (l *Logins) withinShare(c server.ClientAuthentication, client accounts.Client, proof Credentials) bool {
 	if proof.Address == "pipe" { // an in-process connection uses no file descriptor
 		return true
@@ -37,7 +38,8 @@ func (l *Logins) withinShare(c server.ClientAuthentication, client accounts.Clie
 	return l.Connections.Owners.Admit(l.srv, c, owner, rank, l.Max)
 }
 
-// LimitConnections has admit decide on each client of a principal that has logged in. admit must not call the bus.
+// LimitConnections sets the function admit, which decides after each login whether a principal may open another client
+// connection. admit must not call the bus.
 func (l *Logins) LimitConnections(admit func(principal string, open int) bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -53,8 +55,8 @@ func (l *Logins) OnConnectionLimit(f func(principal string)) {
 
 var errConnectionLimit = api.Errorf(api.KindOverloaded, "the user has reached its limit of connections")
 
-// withinConnectionLimit reports whether LimitConnections admits a client, if the silent connections
-// of its principal do not count. l.mu is locked.
+// withinConnectionLimit reports whether the function from LimitConnections admits a client. The principal's connections whose ids
+// are in silent have not answered a ping, and are not counted. l.mu must be locked.
 func (l *Logins) withinConnectionLimit(c server.ClientAuthentication, principal string, user *server.User, silent []uint64) bool {
 	if principal == "" || c.Kind() != server.CLIENT || l.admitConnection == nil {
 		return true

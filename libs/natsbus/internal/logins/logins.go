@@ -28,8 +28,8 @@ import (
 
 // Config says whom a server admits.
 type Config struct {
-	Listening           bool   // false admits only the internal users
-	Password            string // of the internal users
+	Listening           bool   // if false, only the internal users are admitted
+	Password            string // the password of the internal users
 	Secrets             embedded.Secrets
 	InboxPrefixes       []string
 	MaxControlLineBytes int32                                      // applies to a connection after its CONNECT
@@ -39,7 +39,7 @@ type Config struct {
 // Logins authenticates the connections to a server of the client bus, and assigns each its account and permissions.
 type Logins struct {
 	Max         int    // the limit on the number of connections
-	Operator    string // the public key of an operator that signs nothing
+	Operator    string // the public key of a NATS operator that signs nothing
 	Uploads     *flowcontrol.Uploads
 	Leafs       *leafs.Guard       // set by SetServer
 	Connections *connections.Table // set by SetServer
@@ -52,13 +52,13 @@ type Logins struct {
 	prepared chan struct{}                    // closed when clients may enter: see Open
 	route    atomic.Pointer[localroute.Route] // stored under mu
 
-	// mu ensures that a client admitted after a change of users was also checked after it. It is never held while
-	// Login runs.
+	// mu ensures that if a client is admitted after a change of users, its credentials were also checked after that change. mu is
+	// never held while Login runs.
 	mu       sync.Mutex
 	revision uint64
-	accounts map[string]*server.Account   // of principals, by name: see ReleaseAccounts
-	granted  map[string][]accounts.Client // the grants of clients that may be connected, by principal
-	refused  map[uint64]*refused          // by connection id, also of some that have closed
+	accounts map[string]*server.Account   // the NATS accounts of principals, by name: see ReleaseAccounts
+	granted  map[string][]accounts.Client // the permissions given to clients that may still be connected, by principal
+	refused  map[uint64]*refused          // refused subscriptions by connection id; may include closed connections
 	own      map[uint64]bool              // the ids of connections that internal users have had
 
 	admitConnection   func(principal string, open int) bool // see LimitConnections
@@ -83,7 +83,7 @@ func New(cfg Config, connectionsMax int) (*Logins, error) {
 // Open lets clients enter.
 func (l *Logins) Open() { close(l.prepared) }
 
-// backlog returns the largest number of bytes that is queued for any one of this process's own connections or for a route.
+// backlog returns the size of the longest queue that the server has for one of this process's own connections, or for a route.
 func (l *Logins) backlog() int64 {
 	l.mu.Lock()
 	own := slices.Collect(maps.Keys(l.own))
@@ -91,17 +91,17 @@ func (l *Logins) backlog() int64 {
 	return natsx.Backlog(l.srv, own)
 }
 
-// ownPendingBytes is the slow consumer limit of this process's own connections. It is higher than that of clients, because
-// closing such a connection loses the requests of all clients. It has room for the messages from routes and leaf links, which are
-// not paused like clients.
+// ownPendingBytes is the slow consumer limit of this process's own connections. It is higher than the limit for clients, because
+// closing such a connection loses the requests of all clients. The limit leaves room for the messages from routes and leaf links,
+// which are not paused as clients are.
 const ownPendingBytes = 256 << 20
 
 // loginAttempts bounds the calls of Login for one connection. Login is called again if the users change during a call.
 const loginAttempts = 5
 
-// Check implements server.Authentication. The server calls it without locks on the connection's reading
-// goroutine, when the client sends CONNECT. Each reload of its options also calls it for all connections, even
-// those without CONNECT; those calls change nothing.
+// Check implements server.Authentication. When a client sends CONNECT, the server calls Check on the connection's reading
+// goroutine, without holding locks. A reload of the server's options also calls Check for all connections, even those that have
+// not sent CONNECT. Those calls change nothing.
 func (l *Logins) Check(c server.ClientAuthentication) bool {
 	if l.reloader.InReload() {
 		return true
@@ -112,7 +112,7 @@ func (l *Logins) Check(c server.ClientAuthentication) bool {
 	}
 	natsx.SetMaxControlLine(c, l.cfg.MaxControlLineBytes)
 	natsx.DropTokenAsUser(c)
-	if from.Network() == "pipe" && c.GetOpts().Token == "" { // only this process can open one
+	if from.Network() == "pipe" && c.GetOpts().Token == "" { // only this process can open an in-process connection
 		in := l.admitInternal(c)
 		natsx.SetMaxPayload(c, api.PayloadBytesCeiling)
 		natsx.SetMaxPending(c, ownPendingBytes)
@@ -146,12 +146,12 @@ func (l *Logins) Check(c server.ClientAuthentication) bool {
 		}
 	}
 	// Close without an authorization error: clients stop reconnecting after two of those.
-	_ = l.srv.DisconnectClientByID(c.GetID()) // fails if it has left
+	_ = l.srv.DisconnectClientByID(c.GetID()) // fails if the client has left
 	return false
 }
 
-// tellRefusal tells a client why its login cannot be checked now. Otherwise it sees only a closed
-// connection, which looks like a rejected certificate. The limits of connections have NATS's own errors.
+// tellRefusal tells a client why its login cannot be checked now. Otherwise the client would see only a closed connection, which
+// looks like a rejected certificate. Refusals due to a connection limit are left out, because those get NATS's own errors.
 func tellRefusal(c server.ClientAuthentication, err error) {
 	var refusal *api.Error
 	if c.Kind() == server.CLIENT && errors.As(err, &refusal) && refusal != errNodeFull && refusal != errConnectionLimit {
@@ -181,7 +181,7 @@ func (l *Logins) enter(c server.ClientAuthentication, client accounts.Client, pr
 // Reload changes the server's options.
 func (l *Logins) Reload(opts *server.Options) error { return l.reloader.Reload(l.srv, opts) }
 
-// ask calls Login. Without one, it admits every client that presents no identity.
+// ask calls Config.Login. If that function is nil, ask admits every client that presents no identity.
 func (l *Logins) ask(proof Credentials) (accounts.Client, error) {
 	if l.cfg.Login != nil {
 		return l.cfg.Login(proof)
@@ -198,8 +198,8 @@ func (l *Logins) revised() uint64 {
 	return l.revision
 }
 
-// admit gives a connection the account and permissions of client. It does nothing and returns false if the users have changed
-// since revision, at which Login was called.
+// admit gives a connection the account and permissions in client. revision is the value of l.revision when Login was called. If
+// the users have changed since that call, admit does nothing and returns false.
 func (l *Logins) admit(c server.ClientAuthentication, client accounts.Client, revision uint64, silent []uint64) (bool, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

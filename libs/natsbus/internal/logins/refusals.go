@@ -26,7 +26,7 @@ type refusalLog struct {
 	server.Logger
 	srv    *server.Server
 	report atomic.Pointer[func(Refusal)] // nil before OnRefusal
-	lookup sync.Mutex                    // Connz copies the list of connections: limit that to one CPU
+	lookup sync.Mutex                    // Connz copies the list of connections, so allow only one call at a time
 }
 
 // Errorf implements server.Logger.
@@ -42,8 +42,8 @@ func (l *refusalLog) Errorf(format string, v ...any) {
 	l.Logger.Errorf(format, v...)
 }
 
-// principal returns the principal of a connection. It asks the server, because the labels in the log are stale after a second
-// CONNECT.
+// principal returns the principal of a connection. It asks the server, because the connection's labels in a log message are stale
+// after a second CONNECT.
 func (l *refusalLog) principal(id uint64) string {
 	l.lookup.Lock()
 	defer l.lookup.Unlock()

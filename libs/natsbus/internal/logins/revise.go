@@ -50,7 +50,7 @@ func (l *Logins) clients(principal string) (ids []uint64) {
 	}
 	all, err := l.srv.Connz(&server.ConnzOptions{Account: account, Limit: math.MaxInt})
 	if err != nil {
-		return nil // it fails only for invalid options
+		return nil // Connz fails only for invalid options
 	}
 	for _, c := range all.Conns {
 		if !l.own[c.Cid] {
@@ -66,9 +66,9 @@ func equal(c, other accounts.Client) bool {
 		slices.Equal(c.InboxPrefixes, other.InboxPrefixes)
 }
 
-// lacks reports whether a client that logged in as before must log in again, now that its principal's identity is c. That is so
-// if Since has changed, or if before allows a subscription that c does not. It may report true needlessly if a subject is covered
-// only by several of c's subjects together.
+// lacks compares the identity with which a client logged in (before) with its principal's current identity (c). It reports
+// whether the client must log in again. That is so if Since has changed, or if the old identity allows a subscription that the
+// current one does not. lacks may report true needlessly if a subject is covered only by several of c's subjects together.
 func lacks(c, before accounts.Client) bool {
 	if c.Since != before.Since {
 		return true
@@ -82,14 +82,15 @@ func lacks(c, before accounts.Client) bool {
 	})
 }
 
-// filtered reports whether before is denied a subject that c is not denied. The server silently filters denied events out of
-// present and future wildcard subscriptions instead of refusing them, so any connection may be affected, and all must log in
-// again.
+// filtered reports whether a client's identity at its login (before) was denied a subject that the current identity (c) is not
+// denied. In that case all of the principal's connections must log in again. The server silently filters denied events out of
+// present and future wildcard subscriptions instead of refusing them, so any connection may be affected.
 func filtered(before, c accounts.Client) bool {
 	return slices.ContainsFunc(before.Deny, func(denied string) bool { return !accounts.Covered(denied, c.Deny) })
 }
 
-// whoIs calls now for a principal. For anonymous leaf nodes, it calls now for the anonymous principal.
+// whoIs returns a principal's current identity, from the function now. For the principal of anonymous leaf nodes, it asks for the
+// anonymous principal instead.
 func whoIs(principal string, now func(string) (accounts.Client, bool)) (accounts.Client, bool) {
 	if principal != accounts.PrincipalLeaf {
 		return now(principal)

@@ -1,11 +1,12 @@
 // Package natsx holds the code that depends on nats-server beyond its documented API, and lists the other such dependencies in
-// natsbus. The compiler checks none of them, so TestServerVersion pins the tested versions. A program that was linked with
-// another version checks at startup the fields, and the behavior on which safety or a limit depends: see Verify.
-// docs/internals/private-apis.md says which public API would replace each use. Do not add further uses.
+// natsbus. The compiler checks none of these dependencies, so TestServerVersion pins the tested versions. A program that was
+// linked with another version checks at startup that the private fields exist, and that nats-server still has the behavior on
+// which safety or a limit depends: see Verify. docs/internals/private-apis.md says which public API would replace each use. Do
+// not add further uses.
 //
-// To support another version, check each item below against its difference from the last one, adapt
-// the code, and add it to testedVersions. Then run "make test-newest", and review the section on
-// nats-server in SECURITY.md. Also read the changes of the module nkeys, which is upgraded with it.
+// To support another version of nats-server, check each item below against the changes since the last tested version, adapt the
+// code, and add the version to testedVersions. Then run "make test-newest", and review the section on nats-server in SECURITY.md.
+// Also read the changes of the module nkeys, which is upgraded with nats-server.
 //
 // # Unexported fields (fields.go)
 //

@@ -25,8 +25,8 @@ func RouteConns(srv *server.Server) (conns []*tls.Conn) {
 	return conns
 }
 
-// ResetRoutePings makes the server forget the unanswered pings of the routes for which alive is true.
-// alive gets a route's connection and its queued bytes, and is called under the route's lock.
+// ResetRoutePings makes the server forget the unanswered pings of each route for which the function alive returns true. alive
+// gets the route's connection and the number of bytes queued for it, and is called under the route's lock.
 func ResetRoutePings(srv *server.Server, alive func(conn net.Conn, backlog int64) bool) {
 	for _, route := range allRoutes(srv) {
 		mu := field[sync.RWMutex](route, "mu")
@@ -39,7 +39,7 @@ func ResetRoutePings(srv *server.Server, alive func(conn net.Conn, backlog int64
 	}
 }
 
-// allRoutes returns the server's structs of its established routes.
+// allRoutes returns nats-server's private struct for each established route.
 func allRoutes(srv *server.Server) []reflect.Value {
 	var routes []reflect.Value
 	s := reflect.ValueOf(srv).Elem()
@@ -87,8 +87,8 @@ func FreezeLeafInfo(c server.ClientAuthentication) {
 	})
 }
 
-// ClearInvalidCluster removes a leaf node's cluster name if it contains a separator of the NATS
-// protocol, and reports whether it has.
+// ClearInvalidCluster removes a leaf node's cluster name if the name contains a separator of the NATS protocol. It reports
+// whether it has removed the name.
 func ClearInvalidCluster(c server.ClientAuthentication) (invalid bool) {
 	locked(c, func(client reflect.Value) {
 		name := field[string](client.FieldByName("leaf").Elem(), "remoteCluster")
@@ -100,7 +100,7 @@ func ClearInvalidCluster(c server.ClientAuthentication) (invalid bool) {
 	return invalid
 }
 
-// locked calls f with the server's struct of a connection, under its lock.
+// locked calls f with nats-server's private struct for a connection, while it holds that struct's lock.
 func locked(c server.ClientAuthentication, f func(client reflect.Value)) {
 	client := reflect.ValueOf(c).Elem()
 	mu := field[sync.RWMutex](client, "mu")

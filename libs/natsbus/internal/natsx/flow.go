@@ -49,12 +49,12 @@ func LastRoute(c server.ClientAuthentication) func() []byte {
 	}
 }
 
-// PauseReading keeps the server from reading a connection, for as long as hold returns true and the
-// connection is open. A read that is in progress ends first. Closing the connection waits for hold.
+// PauseReading keeps the server from reading a connection, for as long as the function hold returns true and the connection is
+// open. A read that is in progress ends first. Closing the connection blocks until the current call of hold returns.
 //
-// The server has no API for this. PauseReading takes the lock with which Go serializes the reads of a socket. That lock is not
-// fair: without an idle processor, the server's reader always takes it again first. So the reader must also be blocked between
-// two reads, by interceptedConn.gate or by interruptReader.
+// The server has no API for pausing a connection, so PauseReading takes the lock with which Go serializes the reads of a socket.
+// That lock is not fair: without an idle processor, the server's reading goroutine always takes it again first. So that goroutine
+// must also be blocked between two reads, by interceptedConn.gate or by interruptReader.
 func PauseReading(c server.ClientAuthentication, hold func() bool) {
 	socket, ok := Socket(c).(syscall.Conn)
 	if !ok {
@@ -87,8 +87,9 @@ const (
 	interruptHoldMax = 10 * time.Millisecond
 )
 
-// interruptReader holds the connection's mutex, which its reader takes after each read, for a moment whenever messages
-// have arrived. It is for leaf links, whose reads cannot be intercepted: the server would reset their decompression.
+// interruptReader briefly holds the connection's mutex whenever messages have arrived. The server's reading goroutine takes that
+// mutex after each read, so this gives PauseReading a chance to take the socket's read lock. It is for leaf links, whose reads
+// cannot be intercepted because the server would reset their decompression.
 func interruptReader(ctx context.Context, c server.ClientAuthentication) {
 	count := Counters(c)
 	seen, _, _ := count()
@@ -100,9 +101,11 @@ func interruptReader(ctx context.Context, c server.ClientAuthentication) {
 	}
 }
 
-// KeepAlive keeps both ends from closing a leaf link as stale, while PINGs and PONGs wait behind its unread messages. It sends an
-// unsolicited PONG, and counts at most one of the server's own PINGs as unanswered. It must not be called from the hold function
-// of PauseReading: closing a connection waits for hold while it holds the mutex that KeepAlive needs.
+// KeepAlive keeps both ends from closing a paused leaf link as stale, while PINGs and PONGs wait behind the link's unread
+// messages. It sends an unsolicited PONG, and counts at most one of the server's own PINGs as unanswered.
+//
+// KeepAlive must not be called from the function hold of PauseReading. That could deadlock: closing a connection waits for hold
+// to return, with the mutex locked that KeepAlive needs.
 func KeepAlive(c server.ClientAuthentication) (open bool) {
 	locked(c, func(client reflect.Value) {
 		writer := *field[*sync.Cond](client.FieldByName("out"), "sg")

@@ -10,16 +10,16 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 )
 
-// Interest answers who subscribes to a subject in an account. The server's API does not distinguish its own clients from those of
-// other servers. A subscription is visible here before the server answers the PING that follows it, even if it was made in an
-// account that imports from this one.
+// Interest tells who subscribes to a subject in a NATS account. It is needed because the server's API does not distinguish its
+// own clients from those of other servers. A subscription is visible here before the server answers the client's next PING, even
+// if the subscription was made in an account that imports from this one.
 type Interest struct {
 	list  *server.Sublist
 	mu    *sync.RWMutex
-	local *map[string]int64 // by "KIND SUBJECT ...", for all subscriptions that routes are told of
+	local *map[string]int64 // the subscriptions that the server announces on its routes, keyed by "KIND SUBJECT ..."
 }
 
-// InterestIn returns the interest of an account.
+// InterestIn returns the Interest for the subscriptions of an account.
 func InterestIn(acc *server.Account) Interest {
 	a := reflect.ValueOf(acc).Elem()
 	return Interest{*field[*server.Sublist](a, "sl"), field[sync.RWMutex](a, "mu"), field[map[string]int64](a, "rm")}
@@ -62,7 +62,7 @@ func (i Interest) Copies(subject string) int {
 	return plain + queued
 }
 
-// any reports whether the function is returns true for the connection of any subscriber of a subject. The function is called
+// any reports whether the connection of any subscriber of a subject satisfies the given predicate. The predicate is called
 // without a lock, so it may read only fields that are constant after the handshake.
 func (i Interest) any(subject string, is func(client reflect.Value) bool) bool {
 	if !i.list.HasInterest(subject) {
@@ -85,8 +85,8 @@ func (i Interest) any(subject string, is func(client reflect.Value) bool) bool {
 	return among(result.Field(indexes().psubs))
 }
 
-// QueueGroups calls visit for each queue group of a subject that has a member at this server, with the names of the other servers
-// that have one. The arguments must not be changed.
+// QueueGroups calls visit for each queue group of a subject that has a member at this server. visit also gets the names of the
+// other servers at which the group has members. It must not change its arguments.
 func (i Interest) QueueGroups(subject string, visit func(group []byte, others []string)) {
 	x := indexes()
 	groups := reflect.ValueOf(i.list.Match(subject)).Elem().Field(x.qsubs)

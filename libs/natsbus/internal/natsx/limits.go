@@ -13,14 +13,14 @@ import (
 )
 
 // ThrottleProducers makes the server stall the clients that publish to the route of the server remoteID, once the route's queue
-// reaches three quarters of backlog. The server's own option, MaxPending, cannot be used: it also sets the backlog at which
-// clients are closed as slow consumers.
+// reaches three quarters of backlog bytes. The server's own option, MaxPending, cannot be used, because it also sets the queue
+// size at which clients are closed as slow consumers.
 func ThrottleProducers(srv *server.Server, remoteID string, backlog int64) {
 	eachRoute(srv, remoteID, func(client reflect.Value) { *field[int64](client.FieldByName("out"), "mp") = backlog })
 }
 
-// DisableTimeouts keeps the server from closing an established route for a late PONG or a slow
-// write. Its options for both apply to all routes.
+// DisableTimeouts keeps the server from closing the established route to the server remoteID because of a late PONG or a slow
+// write. The server's own options for these timeouts cannot be used, because they apply to all routes.
 func DisableTimeouts(srv *server.Server, remoteID string) {
 	for fired := true; fired; runtime.Gosched() {
 		fired = false
@@ -35,7 +35,7 @@ func DisableTimeouts(srv *server.Server, remoteID string) {
 	}
 }
 
-// eachRoute calls f with each connection to another server, under its lock.
+// eachRoute calls f for each route connection to the server remoteID, while it holds that connection's lock.
 func eachRoute(srv *server.Server, remoteID string, f func(client reflect.Value)) {
 	s := reflect.ValueOf(srv).Elem()
 	mu := field[sync.RWMutex](s, "mu")
@@ -55,9 +55,9 @@ func eachRoute(srv *server.Server, remoteID string, f func(client reflect.Value)
 // SubjectsPerLock bounds the work that Subjects does under a connection's lock.
 const SubjectsPerLock = 256
 
-// Subjects yields the subjects of a connection's subscriptions in random order. They must not be
-// changed. Unlike Connz, it releases the connection's lock after every few, so that the connection
-// keeps working. A subscription that begins or ends meanwhile may or may not be included.
+// Subjects yields the subjects of a connection's subscriptions in random order. The caller must not change the subjects. Unlike
+// Connz, Subjects releases the connection's lock after every SubjectsPerLock subscriptions, so that the connection keeps working.
+// A subscription that begins or ends meanwhile may or may not be included.
 func Subjects(c server.ClientAuthentication) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		var subs *reflect.MapIter
@@ -88,7 +88,7 @@ var subjectField = sync.OnceValue(func() []int {
 	return subject.Index
 })
 
-// clientType returns the server's struct of a connection.
+// clientType returns the type of nats-server's private struct for a connection.
 func clientType() reflect.Type {
 	return reflect.TypeOf((*server.Server).GetClient).Out(0).Elem()
 }
@@ -98,8 +98,8 @@ func SetMaxSubscriptions(c server.ClientAuthentication, n int) {
 	locked(c, func(client reflect.Value) { *field[int32](client, "msubs") = int32(n) })
 }
 
-// QueueError queues one of the errors with which the server refuses a connection at a limit.
-// Closing the connection sends it.
+// QueueError queues an error message for a client, such as those with which the server refuses a connection at a limit. The
+// message is sent when the connection is closed.
 func QueueError(c server.ClientAuthentication, refusal error) {
 	line := []byte("-ERR '" + refusal.Error() + "'\r\n")
 	locked(c, func(client reflect.Value) { queueLine(client, line) })
@@ -113,9 +113,9 @@ func queueLine(client reflect.Value, line []byte) {
 	*field[int64](out, "pb") += int64(len(line))
 }
 
-// RequestPing makes the server forget the round-trip time of a client. It then sends a PING as soon
-// as Connz describes the client, and the PONG makes Answered true. Connz skips clients that have not
-// named their language, so their timer is fired instead.
+// RequestPing makes the server forget the round-trip time of a client. The server then sends a PING the next time that Connz
+// lists the client, and the client's PONG makes Answered true. Connz does not ping clients that have not named their language in
+// CONNECT, so for those, RequestPing fires the ping timer instead.
 func RequestPing(c server.ClientAuthentication) {
 	locked(c, func(client reflect.Value) {
 		rtt, timer := field[time.Duration](client, "rtt"), *field[*time.Timer](client.FieldByName("ping"), "tmr")
@@ -126,8 +126,8 @@ func RequestPing(c server.ClientAuthentication) {
 	})
 }
 
-// WithoutPingLimit keeps the server from closing a client for unanswered pings during wait. It must
-// be called by the goroutine that reads the connection, because a PONG restores the limit.
+// WithoutPingLimit calls the function wait, and meanwhile keeps the server from closing a client for unanswered pings. It must be
+// called by the goroutine that reads the connection, because reading a PONG would restore the limit.
 func WithoutPingLimit(c server.ClientAuthentication, wait func()) {
 	setUnanswered := func(n int) {
 		locked(c, func(client reflect.Value) { *field[int](client.FieldByName("ping"), "out") = n })

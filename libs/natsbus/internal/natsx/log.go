@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// The server puts a connection's labels into the format string of a message. Clients choose some
-// labels, so the patterns that identify a connection are anchored.
+// The server puts labels that describe a connection into the format string of a log message. Clients choose some of those labels.
+// So the patterns in this file that identify a connection are anchored, and a label cannot imitate them.
 
 // RouteClosed reports whether a notice is about a closed route. remote is the name of the other
 // server, or empty if the notice does not give it.
@@ -28,8 +28,8 @@ func OwnSlowConsumer(text string) bool {
 
 var leafConnected = regexp.MustCompile(`^\S+ - lid(?:_ws)?:(\d+) - JetStream using domains: local %q, remote %q$`)
 
-// LeafConnected reports whether the format of a notice is the one that follows a leaf node's
-// CONNECT, and returns the id of the connection. A server without a system account always logs it.
+// LeafConnected reports whether a format string is that of the notice that the server logs after a leaf node's CONNECT, and
+// returns the id of the connection. A server without a system account always logs that notice.
 func LeafConnected(format string) (id uint64, ok bool) {
 	m := leafConnected.FindStringSubmatch(format)
 	if m == nil {
@@ -51,7 +51,8 @@ const quoted = `"(?:[^"\\]|\\.)*"`
 var violation = regexp.MustCompile(`^(\S+) - [cw]id:(\d+)(?: - ` + quoted + `)* - ` +
 	`(?:Subscription Violation - Subject (` + quoted + `)|Publish Violation - Subject %q$)`)
 
-// ParseViolation reads the arguments of Logger.Errorf.
+// ParseViolation takes the arguments of a call of server.Logger.Errorf, and returns the permissions violation that they describe,
+// if any.
 func ParseViolation(format string, args []any) (v Violation, ok bool) {
 	if !strings.Contains(format, " Violation - ") { // much faster than the pattern
 		return v, false
@@ -61,12 +62,12 @@ func ParseViolation(format string, args []any) (v Violation, ok bool) {
 		return v, false
 	}
 	v.Address, v.Publish = m[1], len(args) > 0
-	v.Connection, _ = strconv.ParseUint(m[2], 10, 64) // the server formatted it
+	v.Connection, _ = strconv.ParseUint(m[2], 10, 64) // cannot fail: the server formatted the number
 	if v.Publish {
 		subject, _ := args[0].([]byte)
 		v.Subject = string(subject)
 	} else {
-		v.Subject, _ = strconv.Unquote(m[3]) // the server quoted it
+		v.Subject, _ = strconv.Unquote(m[3]) // cannot fail: the server quoted the subject
 	}
 	return v, true
 }
@@ -97,19 +98,19 @@ func WithoutInput(text string) string { return protocolExcerpt.ReplaceAllString(
 
 var connection = regexp.MustCompile(`^(\S+):[0-9]+ - [a-z]+:[0-9]+ - |:[0-9]+->|attempt [0-9]+`)
 
-// WithoutConnection removes what differs between two connections to one machine: the id, the ports
-// and the number of the attempt.
+// WithoutConnection removes from a log message what differs between two connections to one machine: the id, the ports and the
+// number of the attempt.
 func WithoutConnection(text string) string { return connection.ReplaceAllString(text, "$1 ") }
 
 var expected = []string{
 	"Plaintext passwords detected",                 // the passwords are random, and never leave the process
 	"Maximum payloads over",                        // a Raft message may be large
 	"Error trying to connect to route (attempt 1)", // the other server may be starting
-	"Unknown account",                              // a principal has one only where it has logged in
+	"Unknown account",                              // a principal has an account only on the servers where it has logged in
 	"Websocket not configured with TLS",            // the client port has no TLS either
 	"use of closed network connection",             // this process has closed a route, and has said why
 	"Producer was stalled",                         // see ThrottleProducers
-	// The configuration's VerifyConnection verifies them.
+	// The certificates of routes are verified by the VerifyConnection of their tls.Config instead.
 	"TLS certificate chain and hostname of solicited routes will not be verified",
 }
 

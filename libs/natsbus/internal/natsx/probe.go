@@ -17,30 +17,36 @@ import (
 )
 
 const (
-	// probeTimeout ends a probe that would never finish.
+	// probeTimeout limits each wait for the scratch server of the startup checks, which might otherwise never finish.
 	probeTimeout = 30 * time.Second
-	// A leaf node's cluster name follows leafOptions in its CONNECT, and leafInfos in its second INFO.
+	// These are parts of the messages of a simulated leaf node. Its cluster name is appended to leafOptions in its CONNECT, and
+	// to leafInfos in its second INFO.
 	leafOptions = `"name":"probe","compression":"not supported",`
 	leafInfos   = `INFO {"compression":"off"}` + "\r\nINFO {"
 )
 
-// prober acts as the authenticator and the logger of a scratch server. It checks the behavior of nats-server that could otherwise
-// change unnoticed: the log messages that trigger the guards of leaf nodes, routes and inboxes, the lookup of subscribers, the
-// detection of reloads, the PING that finds dead clients, and the limits in probebounds.go.
+// prober acts as the authenticator and the logger of a temporary (scratch) NATS server. It checks the behavior of nats-server
+// that could otherwise change unnoticed:
+//
+//   - the log messages that trigger the checks of leaf nodes, routes and inboxes
+//   - the lookup of subscribers
+//   - the detection of reloads
+//   - the PING that finds dead clients
+//   - the limits in probebounds.go
 type prober struct {
 	srv      *server.Server
 	password string
 	reloader Reloader
 
-	conn             atomic.Pointer[server.ClientAuthentication] // of the last login
+	conn             atomic.Pointer[server.ClientAuthentication] // the connection of the last login
 	logins           atomic.Int64
 	cleared, refused atomic.Bool
 	registered       atomic.Bool
-	reads            atomic.Pointer[readProbe] // for the next login
+	reads            atomic.Pointer[readProbe] // intercepts the reads of the next connection that logs in
 	panicked         atomic.Pointer[error]
 
 	lostReads error    // why reads cannot be intercepted
-	lost      []string // the other bounds that do not work
+	lost      []string // descriptions of the other resource limits that do not work
 }
 
 // run starts a scratch server on the loopback interface that admits only the prober, and runs the checks. It fails if the linked
@@ -119,8 +125,8 @@ func (p *prober) checkLeaf(opts *server.Options) error {
 	return nil
 }
 
-// checkValidLeaf is called if the server has itself refused an invalid cluster name, in which case it needs no guard. It verifies
-// that the name was the reason, by connecting with a valid name.
+// checkValidLeaf is called if the server has itself refused a leaf node with an invalid cluster name, in which case the server
+// needs no leafs.Guard. It verifies that the name was the reason for the refusal, by connecting with a valid name.
 func (p *prober) checkValidLeaf(opts *server.Options) error {
 	conn, err := p.dial(opts.LeafNode.Port, leafOptions+`"cluster":"ab"`, nil)
 	if err != nil {
@@ -248,7 +254,7 @@ func (p *prober) dial(port int, options string, secure *tls.Config) (*probeConn,
 		return nil, errors.Join(err, conn.Close())
 	}
 	if secure != nil {
-		bufio.NewScanner(conn).Scan() // INFO precedes the handshake, which fails without it
+		bufio.NewScanner(conn).Scan() // read the server's INFO first, or the TLS handshake fails
 		conn = tls.Client(conn, secure)
 	}
 	if _, err := fmt.Fprintf(conn, `CONNECT {"verbose":false,"user":"probe","pass":%q,%s}`+"\r\n", p.password, options); err != nil {
@@ -257,7 +263,7 @@ func (p *prober) dial(port int, options string, secure *tls.Config) (*probeConn,
 	return &probeConn{Conn: conn, lines: bufio.NewScanner(conn)}, nil
 }
 
-// exchange sends text, and reports whether the server then sends a line before it closes the connection.
+// exchange sends text, and reports whether the server then sends the given line before it closes the connection.
 func (c *probeConn) exchange(text, line string) bool {
 	if _, err := c.Write([]byte(text)); err != nil {
 		return false

@@ -13,9 +13,11 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 )
 
-// checkBounds notes which bounds do not work. It fails only if it cannot connect.
+// checkBounds records in p.lost and p.lostReads which resource limits do not work with the linked nats-server. It fails only if
+// it cannot connect.
 func (p *prober) checkBounds(port int) error {
-	// refuses checks that text, followed by a PING, gets an error or a closed connection once set has lowered a limit.
+	// refuses returns a check that calls set to lower a limit, and then sends text and a PING. The check passes if the server
+	// sends an error or closes the connection.
 	refuses := func(set func(server.ClientAuthentication), text string) func(*probeConn, server.ClientAuthentication) bool {
 		return func(conn *probeConn, c server.ClientAuthentication) bool {
 			set(c)
@@ -46,7 +48,7 @@ func (p *prober) checkBounds(port int) error {
 		if !bound.works(conn, *p.conn.Load()) {
 			p.lost = append(p.lost, bound.lost)
 		}
-		_ = conn.Close() // the server may have closed it already
+		_ = conn.Close() // the server may have closed the connection already
 	}
 	if p.lostReads == nil {
 		p.lostReads = p.checkReads(port)
@@ -63,7 +65,7 @@ func (p *prober) logIn(port int, secure *tls.Config) (*probeConn, error) {
 	return conn, err
 }
 
-// The probe's large message takes many reads.
+// checkReads sends a message of probeMessageBytes, and limits each read to probeReadBytes, so that the message takes many reads.
 const probeMessageBytes, probeReadBytes = 32 << 10, 1 << 10
 
 // readProbe is the callback of InterceptReads for a client that sends one large message to the route's subscription.
@@ -96,7 +98,7 @@ func (p *prober) checkReads(port int) error {
 	reads := new(readProbe)
 	p.reads.Store(reads)
 	var secure *tls.Config
-	if canReplaceTLSSocket() { // the server then also wraps the socket
+	if canReplaceTLSSocket() { // test with TLS, because the server then also wraps the socket
 		secure = &tls.Config{InsecureSkipVerify: true}
 	}
 	conn, err := p.logIn(port, secure)

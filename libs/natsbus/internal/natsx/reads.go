@@ -26,8 +26,8 @@ func (p Partial) Subject() []byte { return *p.subject }
 // Size returns about the size of the whole message, or 0 if there is none.
 func (p Partial) Size() int { return cap(*p.buffer) }
 
-// ID identifies a message of more than a few kilobytes by the address of its buffer, so it differs from any earlier ID that the
-// caller still holds. It is nil if there is no message. A call of Without changes the ID.
+// ID identifies a message of more than a few kilobytes by the address of its buffer. So the ID differs from any earlier ID that
+// the caller still holds. It is nil if there is no message. A call of the method Without changes the ID.
 func (p Partial) ID() *byte {
 	if p.Size() == 0 {
 		return nil
@@ -43,12 +43,13 @@ func (p Partial) Without(wait func()) {
 	*p.buffer = append(make([]byte, 0, size), *p.buffer...)
 }
 
-// interceptedConn embeds the concrete type, which keeps vectored writes and access to the descriptor.
+// interceptedConn wraps a socket for InterceptReads. It embeds *net.TCPConn instead of net.Conn, so that vectored writes and
+// access to the file descriptor keep working.
 type interceptedConn struct {
 	*net.TCPConn
 	partial Partial
 	before  func(Partial) (bytesMax int)
-	gate    sync.Mutex // PauseReading holds it
+	gate    sync.Mutex // PauseReading holds gate to block the next Read
 }
 
 func (c *interceptedConn) Read(b []byte) (int, error) {
@@ -63,13 +64,13 @@ func (c *interceptedConn) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// InterceptReads makes the server call before ahead of each read from a connection's socket. before returns the maximum size of
-// the read. It is also called after a failed read, with a Partial whose Failed method returns true. InterceptReads must be called
-// during the connection's login.
+// InterceptReads makes the server call the function before ahead of each read from a connection's socket. That function returns
+// the maximum size of the read. It is also called after a failed read, with a Partial whose Failed method returns true.
+// InterceptReads must be called during the connection's login.
 //
-// It replaces the socket below TLS, because the server recognizes TLS by the type of the connection. It does nothing if the
-// server is writing to the socket, which a client can cause only by a PING before its CONNECT. It also does nothing if Verify has
-// found that reads cannot be intercepted.
+// InterceptReads replaces the socket below the TLS layer, because the server recognizes TLS by the type of the connection. It
+// does nothing if the server is writing to the socket, which a client can cause only by a PING before its CONNECT. It also does
+// nothing if Verify has found that reads cannot be intercepted.
 func InterceptReads(c server.ClientAuthentication, before func(Partial) (bytesMax int)) {
 	if v := verified(); !v.noReads {
 		interceptReads(c, !v.noTLSReads, before)
@@ -94,7 +95,8 @@ func tlsSocketField(secure *tls.Conn) *net.Conn {
 	return field[net.Conn](reflect.ValueOf(secure).Elem(), "conn")
 }
 
-// unwrapped returns the field that has the socket. The server wraps a connection whose first bytes it has read to detect TLS.
+// unwrapped returns the address of the field that holds the underlying socket. The server wraps a connection in a tlsMixConn if
+// it has read the first bytes to detect TLS.
 func unwrapped(slot *net.Conn) *net.Conn {
 	for v := reflect.ValueOf(*slot); v.Kind() == reflect.Pointer && v.Elem().Type().Name() == "tlsMixConn"; v = reflect.ValueOf(*slot) {
 		slot = field[net.Conn](v.Elem(), "Conn")
@@ -121,8 +123,8 @@ func Queued(c server.ClientAuthentication) func() int64 {
 	}
 }
 
-// Backlog returns the largest number of bytes that is queued for any one of the given clients or for any route. Routes of pinned
-// accounts are not included.
+// Backlog returns the size of the longest queue that the server has for one of the given clients, or for a route. The dedicated
+// routes of pinned accounts (ClusterOpts.PinnedAccounts) are not included.
 func Backlog(srv *server.Server, clients []uint64) (most int64) {
 	measure := func(client reflect.Value) { most = max(most, *field[int64](client.FieldByName("out"), "pb")) }
 	for _, id := range clients {

@@ -8,9 +8,9 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 )
 
-// Reloader lets a server.Authentication tell a reload from a login. ReloadOptions calls Check for
-// every client, even one that has not sent CONNECT yet, and passes nothing that marks those calls.
-// Logins go on meanwhile, so only the calling goroutine distinguishes them.
+// Reloader lets a server.Authentication tell a reload of the server's options from a login. ReloadOptions calls Check for every
+// client, even one that has not sent CONNECT yet, and passes nothing that marks those calls. Real logins go on meanwhile, so the
+// two can be distinguished only by the goroutine that calls Check.
 //
 // The reloading goroutine is marked with debug.SetPanicOnFault, the one goroutine-local value that
 // Go lets a program read. The setting itself only turns a memory fault into a panic.

@@ -11,7 +11,8 @@ import (
 )
 
 // SetLogger installs a server's logger, and enables the debug messages that RouteRegistered needs. Call it before the server
-// starts: it takes the lock of the log, and could deadlock with a logger that is calling the server.
+// starts. It takes the lock of the server's log, so on a running server it could deadlock with a logger that is calling the
+// server.
 func SetLogger(srv *server.Server, log server.Logger) { srv.SetLoggerV2(log, true, false, false) }
 
 var routeRegistered = regexp.MustCompile(` - Registering remote route %q`)
@@ -45,12 +46,12 @@ type Route struct {
 
 // Routes returns a server's established route connections.
 func Routes(srv *server.Server) (all []Route) {
-	report, _ := srv.Routez(nil) // it never fails
+	report, _ := srv.Routez(nil) // Routez never fails
 	for _, v := range allRoutes(srv) {
 		c := reflect.NewAt(v.Type(), v.Addr().UnsafePointer()).Interface().(server.ClientAuthentication)
 		i := slices.IndexFunc(report.Routes, func(info *server.RouteInfo) bool { return info.Rid == c.GetID() })
 		if i < 0 {
-			continue // it is newer than the report
+			continue // the route is newer than the report
 		}
 		info := report.Routes[i]
 		r := Route{ClientAuthentication: c, RemoteID: info.RemoteID, RemoteName: info.RemoteName, configured: info.IsConfigured}

@@ -17,11 +17,11 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 )
 
-// testedVersions are the releases of nats-server whose internals this package was reviewed for. The first
-// is that of go.mod. The others need a newer Go, and "make test-newest" tests the last.
+// testedVersions are the releases of nats-server whose internals this package was reviewed for. The first is the version in
+// go.mod. The others need a newer Go, and "make test-newest" tests the last of them.
 var testedVersions = []string{"2.15.3", "2.15.4"}
 
-// verdict is the result of the checks at the start.
+// verdict is the result of the checks of Verify, which run at startup.
 type verdict struct {
 	err      error    // a behavior that safety depends on is missing
 	warnings []string // about the limits that do not work
@@ -29,8 +29,8 @@ type verdict struct {
 	noReads, noTLSReads bool
 }
 
-// verified checks Go's tls.Conn, and nats-server unless its release was tested. Users' go.mod files select the release,
-// so Kvorum's tests may never have seen it.
+// verified runs the checks of Verify once. It always checks Go's tls.Conn, and checks nats-server unless its release is in
+// testedVersions. Users' go.mod files select the release, so Kvorum may never have been tested with it.
 var verified = sync.OnceValue(func() (v verdict) {
 	if !slices.Contains(testedVersions, server.VERSION) {
 		v = verify(server.VERSION, privateFields, readFields)
@@ -82,8 +82,8 @@ func canReplaceTLSSocket() bool {
 	return errors.Is(secure.Handshake(), io.EOF) && secure.NetConn() == other
 }
 
-// privateField is a path from the server's struct, and the type at its end. A path passes through
-// pointers, and through the elements of maps and slices.
+// privateField is a private field of nats-server: the path of field names that leads to it from server.Server, and its expected
+// type. A path passes through pointers, and through the elements of maps and slices.
 type privateField struct {
 	path string
 	is   reflect.Type

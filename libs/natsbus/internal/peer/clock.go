@@ -7,14 +7,14 @@ import (
 )
 
 const (
-	// clocksApart is the clock skew between two nodes that is reported. Only the times of revisions and logs
-	// depend on clocks.
+	// clocksApart is the clock skew between two nodes from which a warning is logged. Only the timestamps of revisions and of log
+	// messages depend on clocks.
 	clocksApart = 5 * time.Second
 )
 
-// ahead returns the minimum amount by which another node's clock is ahead of this one; the result is negative if it is behind.
-// theirs is the other clock's time in the reply to a request that was sent at sent and answered after took. That clock was read
-// at some moment in between.
+// ahead returns the minimum amount by which another node's clock is ahead of this node's; the result is negative if the other
+// clock is behind. The arguments describe one request: when it was sent, how long it took, and the other node's time in the reply
+// (theirs). The other node read its clock at some moment during the request.
 func ahead(theirs, sent time.Time, took time.Duration) time.Duration {
 	switch d := theirs.Sub(sent); {
 	case d > took:

@@ -16,8 +16,8 @@
 //     It drops all other frames, and those of removed nodes (peer.go, frame.go).
 //
 // The bus never resends a frame. Raft tolerates lost messages, and repeats what it still needs. Appends and snapshots use a
-// different route connection than the other Raft messages, so that bulk data does not delay a heartbeat or a vote. Only while
-// that connection is down do appends share the other one (send.go).
+// different route connection than the other Raft messages, so that bulk data does not delay a heartbeat or a vote. Only while the
+// connection for bulk data is down do appends use the connection of the other messages (send.go).
 //
 // # Other work
 //

@@ -9,10 +9,10 @@ import (
 
 // Link is what a node has measured of its connection to a member.
 type Link struct {
-	SentBytes, ReceivedBytes uint64 // of Raft messages
+	SentBytes, ReceivedBytes uint64 // the bytes of Raft messages
 	// Failures counts the probes that the member did not answer while it was unreachable.
 	Failures   uint64
-	RoundTrips Histogram // of probes
+	RoundTrips Histogram // the round-trip times of probes
 }
 
 // Histogram counts durations in the buckets of RoundTripBounds.

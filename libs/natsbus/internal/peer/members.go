@@ -10,26 +10,26 @@ import (
 
 // Peer is another node of the cluster.
 type Peer struct {
-	Name    string // its Config.Name
-	Address string // its Config.Listen as seen from here, host:port; the host may be a DNS name
-	Also    string // another address where it may be instead; empty for none
+	Name    string // the node's Config.Name
+	Address string // the node's Config.Listen as seen from here, host:port; the host may be a DNS name
+	Also    string // an alternative address of the node; empty for none
 }
 
-// peer is what the bus keeps for another node: for each member, and for each node
-// that sends Raft messages before this one learns that it is a member.
+// peer is the bus's state for another node. There is one for each member, and one for each node that sends Raft messages before
+// this node has learned that the sender is a member.
 type peer struct {
 	id      uint64
 	at      atomic.Pointer[Peer] // has no address if the node is not known to be a member
 	control *outbox              // all Raft messages but appends
 	appends *outbox
 	heard   atomic.Int64 // when the peer was last heard from, as time since Bus.start; 0 if never
-	trigger wait.Signal  // a route has closed, so check whether the peer is alive
+	trigger wait.Signal  // notified when a route has closed, to check whether the peer is alive
 	link    linkCounters
 	// These describe the peer's problems for operators: see Trouble.
-	diagnosis atomic.Pointer[string] // as last examined
-	clock     atomic.Int64           // by how many nanoseconds its clock is certainly ahead
+	diagnosis atomic.Pointer[string] // the result of the last examinePeer
+	clock     atomic.Int64           // the minimum by which the peer's clock is ahead, in nanoseconds
 
-	ctx    context.Context // ends when the node is no longer a peer, or with the bus
+	ctx    context.Context // ends when the node is no longer a peer, or when the bus closes
 	cancel context.CancelFunc
 }
 
@@ -57,7 +57,7 @@ func (b *Bus) SetMembers(members map[uint64]Peer, removed []uint64) error {
 		err = b.server.Prepare(opts, b.addresses(members))
 	}
 	if err == nil {
-		b.tellRemoval(b.adopt(members, removed)) // first, so that a removed node is not reported as lost
+		b.tellRemoval(b.adopt(members, removed)) // before the reload closes routes, so that a removed node is not reported as lost
 		err = b.server.NATS.ReloadOptions(opts)
 		b.server.Guard.CheckRoutes()
 	}
@@ -67,7 +67,7 @@ func (b *Bus) SetMembers(members map[uint64]Peer, removed []uint64) error {
 	return nil
 }
 
-// addresses are where the other members are.
+// addresses returns the addresses of all members other than this node.
 func (b *Bus) addresses(members map[uint64]Peer) (all []string) {
 	for id, at := range members {
 		if id == b.cfg.NodeID {
@@ -82,7 +82,7 @@ func (b *Bus) addresses(members map[uint64]Peer) (all []string) {
 	return all
 }
 
-// adopt makes the members the peers. It returns the peers that were removed.
+// adopt replaces the set of peers by the given members. It returns the ids of the former peers that are in removed.
 func (b *Bus) adopt(members map[uint64]Peer, removed []uint64) (gone []uint64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -16,7 +16,7 @@ type outbox struct {
 
 	mu     sync.Mutex
 	frames [][]byte // not empty; messages are added to the last one
-	bytes  int      // in frames
+	bytes  int      // the size of the messages in frames
 	spare  []byte   // memory for the next frame
 }
 

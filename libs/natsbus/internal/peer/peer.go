@@ -19,9 +19,9 @@ import (
 	"github.com/kvorum/kvorum/libs/natsbus/internal/embedded"
 )
 
-// These are the accounts of the peer bus: for Raft's small messages, for snapshots and log entries, and for forwarded requests.
-// Each has its own route connection to each peer. A server refuses a connection for an account that it does not know, so all
-// releases must have the same accounts.
+// These are the NATS accounts of the peer bus: one for Raft's small messages, one for snapshots and log entries, and one for
+// forwarded requests. Each account has its own route connection to each peer. A server refuses a connection for an account that
+// it does not know, so all releases must have the same accounts.
 const (
 	accountRaft     = "RAFT"
 	accountSnapshot = "SNAP"
@@ -42,13 +42,14 @@ type Config struct {
 	Name              string          // unique in the cluster
 	Listen            string          // host:port for routes; port 0 is an ephemeral one
 	Peers             map[uint64]Peer // the members to begin with, as for SetMembers
-	Secret            string          // the cluster's; required
+	Secret            string          // the cluster's secret; required
 	SecondarySecret   string          // as in natsbus.ClientConfig
 	RouteTLS          *tls.Config     `json:"-"` // as in natsbus.ClientConfig
 	Logger            *slog.Logger    `json:"-"` // nil discards
 	// ElectionTimeout scales the timeouts that decide whether a peer is reachable; 0 is the default.
 	ElectionTimeout time.Duration
-	// Cluster, if not nil, keeps the nodes of other clusters off the bus. SetMembers announces its changes.
+	// Cluster, if not nil, provides this node's identity, by which the nodes of other clusters are kept off the bus. If the
+	// identity changes, the next SetMembers announces it.
 	Cluster identity.Source `json:"-"`
 }
 
@@ -64,7 +65,7 @@ type Bus struct {
 	dropped atomic.Uint64
 
 	changing sync.Mutex // held while the members change
-	mu       sync.Mutex // never held while the server is called: it logs under its locks
+	mu       sync.Mutex // never held during a call of the NATS server, whose logger takes it under the server's locks
 	peers    map[uint64]*peer
 	removed  map[uint64]bool
 	expelled chan struct{} // see Removed
@@ -130,7 +131,7 @@ func (b *Bus) options(password string) (*server.Options, error) {
 		ServerName: b.cfg.Name,
 		Host:       "127.0.0.1", Port: server.RANDOM_PORT,
 		MaxPayload: peerPayloadBytesMax, MaxPending: pendingBytes,
-		NoSystemAccount: true, // it is not used, and would need a route connection of its own
+		NoSystemAccount: true, // the system account is not used, and would need a route connection of its own
 		Cluster: server.ClusterOpts{
 			Name: peerClusterName(b.cfg.ClusterID),
 			Host: host, Port: port,
@@ -208,14 +209,15 @@ func (b *Bus) receive(m *nats.Msg) {
 	}
 }
 
-// Dropped is the number of frames refused so far: damaged, of another cluster,
-// for another node or from a removed one.
+// Dropped returns the number of frames of Raft messages that were refused so far, because they were damaged, from another
+// cluster, for another node or from a removed node.
 func (b *Bus) Dropped() uint64 { return b.dropped.Load() }
 
 // Address is where the peer bus listens for routes, host:port.
 func (b *Bus) Address() string { return b.server.NATS.ClusterAddr().String() }
 
-// Close leaves the peer bus. It returns within StopWithin, even if the server or the handler hangs. The handler must not call it.
+// Close leaves the peer bus. It returns within StopWithin, even if the server or the handler hangs. The handler must not call
+// Close.
 func (b *Bus) Close() {
 	b.closing.Do(func() {
 		b.closingLock.Lock()

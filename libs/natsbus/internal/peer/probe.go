@@ -15,15 +15,16 @@ import (
 	"github.com/kvorum/kvorum/libs/natsbus/internal/embedded"
 )
 
-// This file detects that a peer has died. When a peer's process dies, its connections close at once, which the server reports
-// only in its log. But a closed connection may also be a flapping route. So after a close, the node probes the peer. The peer is
-// lost if no connection to it is left and the server answers the probe with "no responders".
+// This file detects that a peer has died. When a peer's process dies, its connections close at once, which the NATS server
+// reports only in its log. But a closed connection may also be a flapping route. So after a connection has closed, the node
+// probes the peer. The peer counts as lost if no connection to it is left, and the local NATS server answers the probe with "no
+// responders".
 
-// A probe and its answer are the cluster id and the id of the node that sends
-// it, 8 bytes each, big-endian.
+// A probe and its answer have the same body: the cluster id and the id of the node that sends the message, 8 bytes each,
+// big-endian.
 const probeBytes = 16
 
-// Headers of an answer.
+// Headers of the answer to a probe.
 const (
 	// headerTime is the wall clock of the node that answers, nanoseconds since 1970.
 	headerTime = "Time"
@@ -41,7 +42,7 @@ const (
 	probeTimeout  = 200 * time.Millisecond
 )
 
-// routeClosed is called by the server's log.
+// routeClosed is called when the NATS server logs that a route has closed. It triggers a check of whether the peer is alive.
 func (b *Bus) routeClosed(remote string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -66,8 +67,9 @@ func (b *Bus) Reachable(id uint64) bool {
 	return p != nil && p.heard.Load() != 0 && b.silent(p) < b.cfg.timing().PeerSilence()+p.link.lastRoundTrip()
 }
 
-// needsProbe reports whether a peer has been silent for too long to wait for the next tick. The answer to the last
-// tick's probe is a little less than probeEvery old, and would be almost ReachableWithin old by then.
+// needsProbe reports whether a peer has been silent for so long that it must be probed now, and not at the next tick. The
+// threshold is below probeEvery, because the answer to the previous tick's probe is a little less than probeEvery old. By the
+// next tick, that answer would be almost ReachableWithin old.
 func needsProbe(silent time.Duration) bool { return silent >= probeEvery*3/4 }
 
 // watch probes one peer until it is no longer a peer. It calls the handler's PeerLost once when the peer is lost, and again only
@@ -75,18 +77,18 @@ func needsProbe(silent time.Duration) bool { return silent >= probeEvery*3/4 }
 func (b *Bus) watch(p *peer) {
 	tick := time.NewTimer(wait.Aligned(probeEvery))
 	defer tick.Stop()
-	var lost int64 // p.heard when the loss was last reported
+	var lost int64 // the value of p.heard when the loss was last reported
 	report := func() {
 		if heard := p.heard.Load(); heard != lost {
 			lost = heard
-			if p.at.Load().Address != "" { // a member
+			if p.at.Load().Address != "" { // only members have an address
 				b.server.Log.Info("peer lost: its connections closed and it does not respond", "peer", p.name())
 			}
 			b.handler.PeerLost(p.id)
 		}
 	}
 	reachable := false
-	var asked, examined time.Duration // since the start of the bus
+	var asked, examined time.Duration // when the peer was last probed, and last diagnosed, as time since the start of the bus
 	for {
 		select {
 		case <-p.ctx.Done():

@@ -10,9 +10,9 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// Appends travel on the route connection for snapshots, and all other Raft messages on a separate connection. So heartbeats,
+// Raft appends travel on the route connection for snapshots, and all other Raft messages on a separate connection. So heartbeats,
 // votes, acknowledgements and read index messages never wait behind log entries. Appends without entries take the same connection
-// as other appends, because a follower would reject one that overtook them.
+// as other appends, because a follower would reject an empty append that overtook earlier appends.
 //
 // While the connection for snapshots is down, appends use the other connection too. Other messages then wait behind at most one
 // sendWindow of data.
@@ -43,16 +43,16 @@ func (p *peer) outboxOf(m *raftpb.Message) *outbox {
 	return p.control
 }
 
-// takesBulk reports whether the connection for snapshots is up, by checking for the peer's subscription to its frames in that
-// account.
+// takesBulk reports whether the route connection for snapshots to a peer is up. It checks whether the peer's subscription to
+// subject, on which it receives frames, is visible in the snapshot account.
 func (b *Bus) takesBulk(subject string) bool {
 	account, err := b.server.NATS.LookupAccount(accountSnapshot)
 	return err == nil && account.SubscriptionInterest(subject)
 }
 
-// frameSender publishes the frames of one outbox, limited by a sendWindow. After each SnapshotChunkBytes it sends a probe, whose
-// reply subject ends with the number of chunks sent so far. The probe's answer acknowledges those chunks. So does the server's
-// "no responders" status if the peer is not connected.
+// frameSender publishes the frames of one outbox, limited by a sendWindow. After each chunk of SnapshotChunkBytes it sends a
+// probe, whose reply subject ends with the number of chunks sent so far. The probe's answer acknowledges those chunks. If the
+// peer is not connected, the server's "no responders" status acknowledges them instead.
 type frameSender struct {
 	bus     *Bus
 	peer    *peer
@@ -118,7 +118,7 @@ func (s *frameSender) publish(frame []byte) {
 
 func (s *frameSender) requestAck() {
 	reply := s.inbox + fmt.Sprint(s.window.sent)
-	_ = s.conn().PublishRequest(subjectProbe+fmt.Sprint(s.peer.id), reply, s.bus.probePayload()) // awaitWindow asks again
+	_ = s.conn().PublishRequest(subjectProbe+fmt.Sprint(s.peer.id), reply, s.bus.probePayload()) // if this fails, awaitWindow asks again
 }
 
 func (s *frameSender) acknowledge(m *nats.Msg) {
@@ -135,7 +135,7 @@ func (s *frameSender) awaitWindow() bool {
 			return false
 		case m := <-s.acks:
 			s.acknowledge(m)
-		case <-time.After(probeEvery): // the probes may be lost with a route
+		case <-time.After(probeEvery): // ask again: the earlier probes may have been lost when a route closed
 			s.requestAck()
 		}
 	}

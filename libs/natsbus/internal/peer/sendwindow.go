@@ -3,8 +3,8 @@ package peer
 import "time"
 
 // sendWindow bounds the chunks of bulk data that are in flight to a peer. The limit is the number of chunks that the peer has
-// acknowledged within the last horizon, and at least SnapshotWindow. So the window grows until the link is saturated, and queued
-// data takes about one horizon to arrive, whatever the bandwidth. A sendWindow belongs to one goroutine.
+// acknowledged recently, within the duration horizon, but at least SnapshotWindow. So the window grows until the link is
+// saturated, and queued data takes about that duration to arrive, whatever the bandwidth. A sendWindow belongs to one goroutine.
 type sendWindow struct {
 	horizon     time.Duration
 	sent, acked uint64

@@ -12,8 +12,8 @@ import (
 	"github.com/nats-io/nats.go"
 )
 
-// These are the messages of a snapshot stream, with the sender on the left. Every message has its own side's inbox as the reply
-// subject, so that the server sends "no responders" there as soon as the other side is gone.
+// These are the messages of a snapshot stream, with the snapshot's sender on the left. Each side sets its own inbox as the reply
+// subject of its messages. So the NATS server sends "no responders" to that inbox as soon as the other side is gone.
 //
 //	open    sender id 8 | cluster id 8 | header      -> snapshot.ID
 //	                              <- accept, whose reply subject takes the data; or result
@@ -40,10 +40,12 @@ const (
 	statusHeader     = "Status" // set by the server in a "no responders" message
 )
 
-// streamBuffer is the capacity for messages that can arrive at once: a window of chunks or their acks, and the final message.
+// streamBuffer is the capacity of a channel for the messages that can arrive at once: all chunks in flight or their
+// acknowledgements, and the final message.
 const streamBuffer = 4 * windowChunksMax
 
-// keepAlivesPerIdle is how often a side that waits for its disk sends a message within the idle time.
+// keepAlivesPerIdle is how many keep-alive messages a side of a snapshot transfer sends within the idle timeout (SnapshotIdle),
+// while it waits for its disk.
 const keepAlivesPerIdle = 10
 
 var (
@@ -51,7 +53,7 @@ var (
 	errStreamGone = errors.New("the peer is gone")
 )
 
-// stream is one side of a transfer.
+// stream is the sending or the receiving side of a snapshot transfer.
 type stream struct {
 	nc   *nats.Conn
 	in   chan *nats.Msg

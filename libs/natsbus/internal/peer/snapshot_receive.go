@@ -12,7 +12,7 @@ import (
 )
 
 // SnapshotHandler receives a snapshot from another node. It must read r to io.EOF; any other error of r means that the snapshot
-// is incomplete. Its result is returned by SendSnapshot on the other node. ctx ends when the peer bus closes.
+// is incomplete. The handler's result is returned by SendSnapshot on the other node. ctx ends when the peer bus closes.
 type SnapshotHandler func(ctx context.Context, from uint64, header []byte, r io.Reader) error
 
 // HandleSnapshot sets the handler for snapshots. Until it is called, snapshots are refused. The handler runs on its own
@@ -87,7 +87,7 @@ type snapshotReader struct {
 	ctx  context.Context
 	s    *stream
 	rest []byte // the unread part of the last chunk
-	n    uint64 // its number
+	n    uint64 // the number of the last chunk
 	err  error  // once set, Read always returns it
 }
 

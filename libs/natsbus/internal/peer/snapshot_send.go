@@ -18,7 +18,7 @@ var errSnapshotStalled = errors.New("timed out reading the snapshot from the dis
 type snapshotSender struct {
 	*stream
 	window   sendWindow
-	stallMax time.Duration // for reading one chunk
+	stallMax time.Duration // the time limit for reading one chunk from the disk
 	ended    bool          // all chunks were sent
 }
 
@@ -71,8 +71,8 @@ func readChunks(ctx context.Context, r io.Reader, chunks chan<- chunkRead) {
 	}
 }
 
-// transfer sends the chunks within the window. It counts time in ticks, so that a pause of this
-// process is not blamed on the receiver.
+// transfer sends the snapshot's chunks as fast as the sendWindow allows. It measures timeouts by counting ticks, so that a pause
+// of this process is not blamed on the receiver.
 func (s *snapshotSender) transfer(ctx context.Context, chunks <-chan chunkRead) (err error) {
 	interval := s.idle / keepAlivesPerIdle
 	tick := time.NewTicker(interval)

@@ -27,7 +27,7 @@ func URLs(list string) string {
 	var shown []string
 	pieces, start := strings.Split(list, ","), 0
 	for i, piece := range pieces {
-		// Any other comma may be part of a password.
+		// Split only at a comma that follows a complete address, or precedes a scheme. Any other comma may be part of a password.
 		if i+1 == len(pieces) || completed.MatchString(piece) || scheme.MatchString(pieces[i+1]) {
 			shown = append(shown, hosts(strings.Join(pieces[start:i+1], ",")))
 			start = i + 1
