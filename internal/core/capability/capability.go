@@ -3,7 +3,8 @@ package capability
 
 import "github.com/kvorum/kvorum/libs/core/command"
 
-// Capability changes what commands do, store or hash. Its value is the cluster version that enables it.
+// Capability is a feature that changes what commands do, what they store, or what is hashed. Its value is the cluster version
+// that enables it.
 type Capability uint32
 
 const (

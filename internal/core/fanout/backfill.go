@@ -7,9 +7,9 @@ import (
 	"github.com/kvorum/kvorum/libs/core/mutant"
 )
 
-// Backfill reads the events from before a replica's start into the replica's table of last positions. Without them, a new replica
-// would have to report every range with an earlier position as changed, and each watch would then make the store scan the same
-// events.
+// Backfill reads the events from before a fan-out's start into the fan-out's table of the last position of each prefix and key.
+// Without those events, a new fan-out would have to report a range as changed whenever its watcher's position is before the
+// start. Each watch would then make the store scan the same events.
 //
 // Send Request to any node and pass the answer to Add, until Add reports done. A Backfill may be abandoned at any time, and may
 // run concurrently with the replica and with other Backfills.
@@ -18,9 +18,9 @@ type Backfill struct {
 	from, at, to api.Position
 }
 
-// Backfill returns a Backfill that extends the table of last positions back to the earliest position of the ranges. It ignores
-// positions that are compacted or more than BackfillRevisions before the replica's start, and returns nil if there is nothing to
-// read.
+// Backfill returns a Backfill that extends the table of each prefix's and key's last position back to the earliest position of
+// the given ranges. It ignores positions that are compacted, or more than BackfillRevisions before the fan-out's start. It
+// returns nil if there is nothing to read.
 func (s *Snapshot) Backfill(ranges []*kvpb.SyncRange) *Backfill {
 	to := s.seen.known()
 	from := to

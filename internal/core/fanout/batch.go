@@ -8,7 +8,8 @@ import (
 	"github.com/kvorum/kvorum/libs/core/mutant"
 )
 
-// beat starts a beat for the current position. It does nothing until all messages of the previous beat have been sent.
+// beat starts a heartbeat for the current position: a tail message for each changed prefix and key, and then a progress message.
+// It does nothing until all messages of the previous heartbeat have been sent.
 func (p *sequencer) beat() {
 	through := p.through
 	if mutant.Is(mutant.ProgressAhead) {
@@ -19,8 +20,8 @@ func (p *sequencer) beat() {
 }
 
 // fill returns the messages to send next, and returns the same messages until done is called. A message without a subject is a
-// placeholder for an event that has no subscriber. During a beat, batches of tails alternate with batches of events, so that
-// neither delays the other.
+// placeholder for an event that has no subscriber. During a heartbeat, batches of its tail messages alternate with batches of
+// events, so that neither kind delays the other.
 func (p *sequencer) fill() []Message {
 	if len(p.out.messages) > 0 {
 		return p.out.messages
@@ -85,8 +86,9 @@ func (p *sequencer) fillEvents() {
 	}
 }
 
-// plan computes p.plus for the events of the first revision in the queue: which prefixes get a "+" in Kv-Since. It returns false
-// if the queue is empty, or if the revision must wait for its remaining events.
+// plan computes p.plus for the events of the first revision in the queue. p.plus says which prefixes of each event get a "+" in
+// Kv-Since, because the revision has more events under them. plan returns false if the queue is empty, or if the revision must
+// wait for its remaining events.
 func (p *sequencer) plan() bool {
 	if p.queue.len() == 0 {
 		return false

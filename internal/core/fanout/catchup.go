@@ -10,11 +10,12 @@ import (
 )
 
 // CatchUp answers a kv.sync request that has ranges and asks for their events. For each range that the answer does not list as
-// changed, it has all events after the range's position, up to the published position. A range is listed as changed if its index
-// is in denied, which must be sorted, or if its events are not in the window, exceed bytes, or take more than catchUpSteps to
-// find.
+// changed, the answer has all events after the range's position, up to the published position.
 //
-// The window is scanned once for all ranges, and not at all if none has changed.
+// A range is listed as changed if its index is in denied, which must be sorted. It is also listed if its events are no longer in
+// memory, do not fit into the given number of bytes, or take more than catchUpSteps to find.
+//
+// The recent events in memory are scanned once for all ranges, and not at all if no range has changed.
 func (s *Snapshot) CatchUp(ranges []*kvpb.SyncRange, denied []int64, bytes int) *kvpb.SyncResponse {
 	answer := s.Confirm(nil)
 	answer.Changed = slices.Clone(denied)
@@ -52,7 +53,7 @@ func (s *Snapshot) CatchUp(ranges []*kvpb.SyncRange, denied []int64, bytes int) 
 	return answer
 }
 
-// lagging is a range that may have events after since, but has none after bound.
+// lagging is a watched range that may have events after the position since, but has none after the position bound.
 type lagging struct {
 	Range
 	index        int64
@@ -89,7 +90,7 @@ func (v *View) collect(ranges []lagging, bytes int) (events []*kvpb.Event, stop 
 	return events, stop, true
 }
 
-// matcher decides whether an event is missing from at least one of a set of lagging ranges.
+// matcher decides whether an event belongs to at least one of a set of ranges, and is after that range's position.
 type matcher struct {
 	keys      map[string]api.Position // the earliest position of each single key
 	intervals []lagging

@@ -22,8 +22,8 @@ func (s *Snapshot) Confirm(ranges []*kvpb.SyncRange) *kvpb.SyncResponse {
 	return answer
 }
 
-// bound returns an upper bound for the position of the last published event in a range. The table of last positions may be ahead
-// of the snapshot, but is never behind it.
+// bound returns an upper bound for the position of the last published event in a range. It uses the table of each prefix's and
+// key's last position, which may be ahead of the snapshot, but is never behind it.
 func (s *Snapshot) bound(r Range) api.Position {
 	return earlier(s.seen.last(r.tag()), s.Through())
 }
@@ -35,12 +35,13 @@ func earlier(a, b api.Position) api.Position {
 	return a
 }
 
-// tag identifies the key, or the deepest prefix, under which all events of the range are
-// recorded.
+// tag returns the hash under which the last position of the range's events is recorded. It is the hash of the range's single key,
+// or of the longest prefix that contains the whole range.
 func (r Range) tag() uint64 {
 	key, fromEnd := r.Key, 1
 	if len(r.End) > 0 || len(r.Key) == 0 {
-		// The prefix is hashed as if it were a key. The tag of the prefix itself is then the last but one.
+		// The prefix is hashed as if it were a key. In the resulting list of hashes, that of the prefix itself is the last but
+		// one.
 		key, fromEnd = r.enclosingPrefix(), 2
 	}
 	if len(key) == 0 {

@@ -7,13 +7,15 @@ import (
 )
 
 const (
-	// Pause is how long a fan-out waits after a page while nobody waits for events. Few, large pages cost the leader less.
+	// Pause is how long a fan-out waits after a page of the feed while nobody waits for events. A few large pages cost the leader
+	// less than many small ones.
 	Pause = 500 * millisecond
-	// SkipRevisions is the number of new revisions after a Pause from which a fan-out without watchers skips them.
+	// SkipRevisions is how many new revisions must have accumulated during a Pause for a fan-out without watchers to skip them
+	// instead of reading them.
 	SkipRevisions = 100
 	// WatchedFor is how long a watcher is assumed to exist after it was last seen, since it may be reconnecting.
 	WatchedFor = 600_000 * millisecond
-	// wantedFor is how long a call of Hurry prevents pauses.
+	// wantedFor is how long a call of Demand.Hurry keeps the fan-out from pausing between pages of the feed.
 	wantedFor = 3000 * millisecond
 	// quorumFor is how long the fan-out keeps answering requests after a node last reported a leader.
 	quorumFor = 4000 * millisecond
@@ -22,14 +24,15 @@ const (
 // Demand decides how closely a fan-out follows the store. While nobody waits for its events, the fan-out pauses after each page
 // of the feed. While the store has no watchers at all, it also skips large amounts of events instead of reading them.
 //
-// Skipping loses no event, because streams and requests fetch earlier events from the nodes. It is still avoided while watchers
-// exist: after a compaction, only a log without gaps can confirm that an idle watch has missed nothing.
+// Skipping loses no event, because the nodes' streams and clients' requests fetch earlier events from the nodes. Skipping is
+// still avoided while watchers exist. After a compaction, only a Log without gaps can confirm that an idle watch has missed
+// nothing.
 type Demand struct {
 	watchedFor    Instant
 	skipRevisions int64
 
 	wantedUntil, watchedUntil Instant
-	quorumUntil               Instant // quorumFor after a node last had a leader
+	quorumUntil               Instant // the time quorumFor after a node last reported a leader
 }
 
 // NewDemand returns the Demand of a fan-out that has not heard from any node yet. Outside the simulator, pass WatchedFor and
@@ -59,7 +62,7 @@ func (d *Demand) Unwatched(now Instant) bool {
 	return !d.Wanted(now) && d.quorumUntil-quorumFor > d.watchedUntil
 }
 
-// PausesAfter reports whether the fan-out pauses after a page of the feed. If it does, and the node has withheld the page's
+// PausesAfter reports whether the fan-out pauses after a page of the feed. If it pauses, and the node has left out the page's
 // events because they are large, the caller must skip those events.
 func (d *Demand) PausesAfter(page *kvpb.FeedResponse, now Instant) bool {
 	if withheld(page) {
@@ -69,8 +72,8 @@ func (d *Demand) PausesAfter(page *kvpb.FeedResponse, now Instant) bool {
 	return caughtUp && !d.Wanted(now)
 }
 
-// Skips reports whether the fan-out discards its log, which ends at through, and begins a new log at the revision of page. page
-// is the leader's answer at the end of a Pause.
+// Skips reports whether the fan-out discards its Log, which ends at the position through, and begins a new Log at the revision of
+// page. page is the leader's answer at the end of a Pause.
 func (d *Demand) Skips(through api.Position, page *kvpb.FeedResponse, now Instant) bool {
 	busy := page.Revision >= through.Revision+d.skipRevisions
 	return d.Unwatched(now) && (busy || withheld(page))

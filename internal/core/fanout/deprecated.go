@@ -10,7 +10,8 @@ import (
 
 // Publisher turns the feed's events into messages for all nodes. It belongs to one goroutine.
 //
-// Batch gives messages. The caller publishes them in order, calls Done, and only then lets readers see View and Sequence.
+// The method Batch returns the next messages. The caller publishes them in order, calls Done, and only then lets readers see View
+// and Sequence.
 //
 // A Publisher begins as a standby. Take makes it the holder, the replica that publishes, and Lose makes it a standby again. A
 // standby returns no batches, and drops the events that the holder has published (see Skip).
@@ -21,8 +22,8 @@ type Publisher struct {
 	s       *sequencer
 	window  *window
 	holding bool
-	routes  uint64       // the result of Over's callback at the last progress message
-	covered api.Position // the position up to which another holder has published
+	routes  uint64       // the state of the NATS routes at the last progress message, as the callback of Over returned it
+	covered api.Position // the position up to which another replica has published
 }
 
 // NewPublisher returns a Publisher for the events after start.
@@ -32,7 +33,8 @@ func NewPublisher(l Limits, start api.Position) *Publisher {
 	return p
 }
 
-// Reset makes the Publisher continue after start. Watchers learn of the gap from Kv-Since, and from a skipped progress number.
+// Reset makes the Publisher continue after the position start. Watchers learn of the gap from the Kv-Since header, and from a
+// skipped sequence number in the progress messages.
 func (p *Publisher) Reset(start api.Position) {
 	old := p.s
 	p.s = newSequencer(old.limits, start, func(subject string) bool { return p.Interest == nil || p.Interest(subject) })
@@ -56,7 +58,8 @@ func (p *Publisher) Room() bool { return p.s.hasRoom() }
 // Fed is the position up to which the feed was added.
 func (p *Publisher) Fed() api.Position { return p.s.queue.fed }
 
-// Take makes the Publisher the holder in an epoch. If the epoch is the same as before, it continues where it stopped.
+// Take makes the Publisher the one that publishes in an epoch. If the epoch is the same as before, the Publisher continues where
+// it stopped.
 func (p *Publisher) Take(epoch api.Epoch) {
 	p.holding = true
 	if s := p.s; s.epoch != epoch {
@@ -74,10 +77,10 @@ func (p *Publisher) Take(epoch api.Epoch) {
 	p.Beat()
 }
 
-// Lose makes it a standby. A batch that is not Done counts as not published.
+// Lose makes the Publisher a standby. A batch for which Done was not called counts as not published.
 func (p *Publisher) Lose() { p.holding = false }
 
-// Holding returns the Publisher's last epoch, and whether it is the holder.
+// Holding returns the Publisher's last epoch, and whether it is currently the one that publishes.
 func (p *Publisher) Holding() (api.Epoch, bool) { return p.s.epoch, p.holding }
 
 // Sequence is the number of the last progress message in the epoch.
@@ -86,7 +89,8 @@ func (p *Publisher) Sequence() uint64 { return p.s.sequence }
 // View has the events that were published recently, or skipped because another replica did.
 func (p *Publisher) View() *View { return p.window.view() }
 
-// Skip tells a standby that the holder has published up to a position. A holder ignores it.
+// Skip tells a standby that the publishing replica has published up to a position. It does nothing on the publishing replica
+// itself.
 func (p *Publisher) Skip(through api.Position) {
 	if !p.holding {
 		p.covered = later(p.covered, through)
@@ -95,13 +99,13 @@ func (p *Publisher) Skip(through api.Position) {
 	}
 }
 
-// forget moves the events that another holder has published to the window, without publishing them.
+// forget moves the events that another replica has published to the window of recent events, without publishing them.
 func (p *Publisher) forget() {
 	s, out := p.s, &p.s.out
 	if !p.covered.After(p.window.through()) {
 		return
 	}
-	s.broken = true // these events get no tails
+	s.broken = true // no tail messages will cover these events, so the next progress message skips a sequence number
 	for len(out.events) > 0 && !position.Of(out.events[0]).After(p.covered) {
 		p.window.add(out.events[:1])
 		*out = batch{messages: out.messages[1:], events: out.events[1:], places: out.places[1:]}
@@ -121,7 +125,8 @@ func (p *Publisher) settle() {
 	p.window.reach(p.s.through)
 }
 
-// Beat starts a beat: the tails and a progress message for the current position. Call it every BeatEvery.
+// Beat starts a heartbeat: a tail message for each changed prefix and key, and a progress message for the current position. Call
+// it every BeatEvery.
 func (p *Publisher) Beat() {
 	if p.holding {
 		p.s.beat()
@@ -144,8 +149,8 @@ func (p *Publisher) Done() {
 	p.settle()
 }
 
-// Over checks, at the end of a beat, whether the NATS routes have changed. routes returns a number that changes whenever they do.
-// Tails may be lost when a route closes, so the progress message then skips a sequence number.
+// Over checks, at the end of a heartbeat, whether the NATS routes have changed. routes returns a number that changes whenever the
+// routes do. The heartbeat's tail messages may be lost when a route closes, so its progress message then skips a sequence number.
 func (p *Publisher) Over(routes func() uint64) {
 	s := p.s
 	if !s.out.beatDone {
@@ -157,7 +162,7 @@ func (p *Publisher) Over(routes func() uint64) {
 	}
 }
 
-// BehindHolder reports whether a standby has not read all that the holder has published.
+// BehindHolder reports whether a standby has not yet read all events that the publishing replica has published.
 func BehindHolder(p *Publisher) bool { return p.covered.After(p.Fed()) }
 
 // SnapshotOf returns a snapshot of a Publisher that has the right to publish in an epoch until heldUntil.

@@ -36,18 +36,18 @@
 //   - S <= L: nothing is missing between L and p, and p becomes L.
 //   - S > L: there may be a gap. The watcher asks for the history since L.
 //
-// S is exact if the publisher knows the previous event. After a start, and for prefixes that have not changed for a long time,
-// the publisher does not know it, and sends an upper bound instead. S is never earlier than the previous event.
+// S, the position in Kv-Since, is exact if the publisher knows the previous event. After a start, and for prefixes that have not
+// changed for a long time, the publisher does not know that event, and sends an upper bound instead. S is never earlier than the
+// previous event.
 //
 // # Atomicity
 //
-// "S+" means that the same revision has more events under P. The publisher
-// holds a revision back until it has all of it, so the sign is exact, up to a
-// limit (MaxQueueEvents, MaxQueueBytes). It publishes a larger revision in
-// parts, and marks every prefix with "+" until it knows the end. A missing "+"
-// would break atomicity, so it is never left out by mistake; a superfluous one
-// only causes a delay. The events of revision r that a watcher of P has
-// collected are complete as soon as one of these arrives without a gap:
+// A "+" after S in Kv-Since means that the same revision has more events under P. The publisher holds a revision back until it
+// has all of the revision's events, so the sign is exact, up to a limit (MaxQueueEvents, MaxQueueBytes). It publishes a larger
+// revision in parts, and marks every prefix with "+" until it knows the revision's end. A missing "+" would break atomicity, so
+// it is never left out by mistake; a superfluous "+" only causes a delay.
+//
+// The events of revision r that a watcher of P has collected are complete as soon as one of these arrives without a gap:
 //
 //   - an event of r without "+"
 //   - an event of a later revision with S <= L
@@ -56,12 +56,10 @@
 //
 // # Lost tails and progress
 //
-// At each beat, the publisher sends the last position of every prefix and key
-// that has changed since the previous beat, and then one progress message:
-// everything up to Kv-Through was published on this connection before it, tails
-// included. Kv-Sequence numbers the progress messages of an epoch. History
-// answers carry the epoch and the last sequence number that was sent before
-// them.
+// At each beat, the publisher sends a tail message with the last position of every prefix and key that has changed since the
+// previous beat. It then sends one progress message, which says that everything up to the position Kv-Through, including the
+// tails, was published earlier on this connection. Kv-Sequence numbers the progress messages of an epoch. Each history answer
+// carries the epoch, and the last sequence number that was sent before the answer.
 //
 // After a gap in the sequence numbers, or in a new epoch, a watcher asks for history. The publisher skips a number on purpose
 // when it had to leave out tails or events.

@@ -8,13 +8,15 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// extents remembers the key ranges of the latest large revisions. A large revision evicts everything else from the window and
-// from the table of last positions. Without its key range, every watcher of other keys would make a node scan that revision. A
-// copy of the struct is not affected by later changes to the original.
+// extents remembers the key ranges of the latest large revisions. A large revision evicts everything else from the recent events
+// in memory, and from the table of each prefix's and key's last position. If its key range were unknown, every watcher of other
+// keys would make a node scan that revision.
+//
+// A copy of the struct is not affected by later changes to the original.
 type extents struct {
 	small  int      // a revision is large if it has more events than this
 	large  []extent // oldest first
-	newest extent   // of any size, and possibly incomplete
+	newest extent   // the newest revision, whatever its size; it may be incomplete
 }
 
 // extent says that the events in (from, through] have keys in [lowest, highest].
@@ -42,7 +44,7 @@ func (x *extents) add(after api.Position, e *kvpb.Event) {
 	n.events++
 }
 
-// skip advances since past the large revisions that directly follow it and have no event in the range.
+// skip returns the position since, advanced past the large revisions that directly follow it and have no event in the range r.
 func (x *extents) skip(r Range, since api.Position) api.Position {
 	for i := range x.large {
 		since = x.large[i].skip(r, since)

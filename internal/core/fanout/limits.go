@@ -7,29 +7,29 @@ const (
 	millisecond Instant = 1e6
 	// RetryAfter is the delay before a request that no node has answered is repeated.
 	RetryAfter = 50 * millisecond
-	// BeatEvery is the interval at which a stream sends tails and a progress message.
+	// BeatEvery is the interval of a stream's heartbeats, which consist of tail messages and a progress message.
 	BeatEvery = 250 * millisecond
 	// silence is how long a node waits for the next batch before it polls again.
 	silence = BeatEvery + 100*millisecond
 )
 
-// Bounds of a replica.
+// These constants bound the memory and the work of a fan-out replica.
 const (
-	// MaxQueueEvents and MaxQueueBytes bound the events that wait to be
-	// published, and with them the largest revision that is held until it is
-	// complete. One page of the feed may go beyond them.
+	// MaxQueueEvents and MaxQueueBytes bound the events that wait to be published. They therefore also bound the largest revision
+	// that is held back until it is complete. One page of the feed may exceed these bounds.
 	MaxQueueEvents = 1 << 17
 	MaxQueueBytes  = 32 << 20
 	// MaxPrefixes bounds the prefixes and keys whose last position is known.
 	MaxPrefixes = 1 << 18
-	// MaxTails bounds the prefixes and keys that get a tail in one beat.
+	// MaxTails bounds the prefixes and keys whose last position one heartbeat announces in a tail message.
 	MaxTails = 1 << 17
-	// tailsBytes bounds the total size of the subjects of one beat's tails.
+	// tailsBytes bounds the total size of the subjects of one heartbeat's tail messages.
 	tailsBytes = 16 << 20
-	// BatchMessages and BatchBytes bound a batch. A batch goes beyond BatchBytes by one message.
+	// BatchMessages and BatchBytes bound a batch of messages. A batch can exceed BatchBytes by one message.
 	BatchMessages = 64
 	BatchBytes    = 256 << 10
-	// WindowBytes is the default size of the window in memory, and WindowEvents is the maximum number of its events.
+	// WindowBytes is the default size of the window of recent events in memory, and WindowEvents is the maximum number of events
+	// in that window.
 	WindowBytes  = 64 << 20
 	WindowEvents = 1 << 20
 	// A revision is large if it has more than WindowEvents/largeShare events. The key ranges of the last extentsMax large
@@ -50,7 +50,7 @@ type Limits struct {
 	QueueBytes   int
 	Prefixes     int
 	Tails        int
-	Batch        int // messages
+	Batch        int // the number of messages in a batch
 	WindowBytes  int
 	WindowEvents int
 }

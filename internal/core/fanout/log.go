@@ -15,11 +15,12 @@ type Log struct {
 
 	seen   *prefixes
 	window *window
-	// announced is the store's compacted revision, and compacted is the one that applies to requests. compacted is raised to
-	// announced only when the log has reached that revision. Otherwise watchers would be refused merely because the fan-out lags.
+	// announced is the store's compacted revision. The field compacted is the compacted revision against which requests are
+	// checked. It is raised to announced only when the log has reached that revision. Otherwise watchers would be refused merely
+	// because the fan-out lags.
 	compacted, announced int64
-	previous             int64    // compacted, before its last change
-	tags                 []uint64 // scratch
+	previous             int64    // the value of compacted before its last change
+	tags                 []uint64 // a buffer that Add reuses
 }
 
 // NewLog returns a log for the events after start.
@@ -55,8 +56,9 @@ func (l *Log) Snapshot() *Snapshot {
 // Overtakes reports whether the snapshot's compaction has removed events that follow a position.
 func Overtakes(s *Snapshot, p api.Position) bool { return p.Revision+1 < s.compacted }
 
-// Delayed returns the snapshot to use while a node has received events only up to delivered. If the last compaction is beyond
-// that position, the result does not apply it yet. Otherwise the node's watchers would be refused merely because their node lags.
+// Delayed returns the snapshot to use while a node has received events only up to the position delivered. If the last compaction
+// is beyond that position, the returned snapshot does not refuse requests because of that compaction yet. Otherwise the node's
+// watchers would be refused merely because their node lags.
 func Delayed(s *Snapshot, delivered api.Position) *Snapshot {
 	if !Overtakes(s, delivered) {
 		return s
@@ -66,8 +68,8 @@ func Delayed(s *Snapshot, delivered api.Position) *Snapshot {
 	return &delayed
 }
 
-// WithoutPurged returns a snapshot that refuses values from before the revision purged, even if Delayed has postponed their
-// compaction.
+// WithoutPurged returns a snapshot that refuses to return values from before the revision purged, even if Delayed has postponed
+// the effect of their compaction.
 func WithoutPurged(s *Snapshot, purged int64) *Snapshot {
 	if purged = min(purged, s.lastCompaction()); purged <= s.valuesFrom() {
 		return s

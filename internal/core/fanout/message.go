@@ -40,7 +40,7 @@ func eventBytes(e *kvpb.Event) int {
 	return eventOverheadBytes + e.Kv.DataBytes()
 }
 
-// eventMessage is the message for an event; since is the text of Kv-Since.
+// eventMessage returns the NATS message for an event. since is the value of its Kv-Since header.
 func eventMessage(subj string, e *kvpb.Event, at place, since string, epoch api.Epoch) Message {
 	h, values := make(map[string][]string, 10), make([]string, 0, 8)
 	set := func(name, value string) { // all values share one allocation
@@ -76,7 +76,7 @@ func eventMessage(subj string, e *kvpb.Event, at place, since string, epoch api.
 	return m
 }
 
-// sinceText is the text of Kv-Since.
+// sinceText returns the value of a Kv-Since header.
 func sinceText(list []since) string {
 	text := make([]byte, 0, 128)
 	for i, s := range list {
@@ -94,8 +94,8 @@ func sinceText(list []since) string {
 	return string(text)
 }
 
-// Repeated returns the message for an event that is sent outside a stream. Every element of its Kv-Since is the event's own
-// position, so a watcher that lacks the event sees a gap and asks for history.
+// Repeated returns the message for an event that is sent outside a node's stream. Every position in its Kv-Since header is the
+// event's own position, so a watcher that lacks the event sees a gap and asks for history.
 func Repeated(e *kvpb.Event) Message {
 	at := placeOf(e.Kv.Key)
 	list := slices.Repeat([]since{{position: position.Of(e)}}, len(at.appendTags(nil, e.Kv.Key)))

@@ -10,8 +10,9 @@ import (
 )
 
 // WithinLimits returns the message, or an error notice in its place if the message is too large. A message above the payload
-// limit of leaf links would close such a link, and a few messages above api.MaxPayloadBytes would turn all watchers into slow
-// consumers. NATS cannot send a message to only some subscribers of a subject, so all of them get the notice.
+// limit of NATS leaf node connections would close such a connection. A few messages above api.MaxPayloadBytes would turn all
+// watchers into slow consumers. NATS cannot send a message to only some subscribers of a subject, so all subscribers get the
+// notice.
 //
 // leafLimitBelow returns the payload limit of leaf links if size exceeds it, and otherwise 0.
 func WithinLimits(m Message, leafLimitBelow func(size int) int) Message {
@@ -25,8 +26,8 @@ func WithinLimits(m Message, leafLimitBelow func(size int) int) Message {
 	return m
 }
 
-// oversizedNotice has the position of an event, and an error in the place of its value. Its
-// Kv-Since names the event itself, so a watcher sees a gap and asks for the history.
+// oversizedNotice returns a message with the position of an event, and with an error in place of the event's value. Its Kv-Since
+// header has the event's own position, so a watcher sees a gap and asks for the history.
 func oversizedNotice(event Message, size int, limit string) Message {
 	e := api.Errorf(api.KindTooLarge, "the event takes %d bytes, more than %s: read it with %s", size, limit, api.SubjectHistory)
 	h := map[string][]string{}

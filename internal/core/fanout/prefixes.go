@@ -9,21 +9,22 @@ import (
 
 // prefixes is the table of last positions. For each prefix and key, it gives the position of the last event, or an upper bound.
 //
-// The table is a set-associative cache of fixed size. When a set is full, its least recently changed entry is evicted, and that
-// entry's position raises the set's bound. The bound is the answer for every tag that the set does not hold. If two prefixes have
-// the same tag, they share the later of their positions, which is an upper bound for both.
+// The table is a set-associative cache of fixed size, whose entries are identified by a tag, the hash of a prefix or key. When a
+// set is full, its least recently changed entry is evicted, and the set's upper bound is raised to that entry's position. That
+// bound is the answer for every tag that the set does not hold. If two prefixes have the same tag, they share the later of their
+// positions, which is an upper bound for both.
 type prefixes struct {
 	mu     sync.Mutex // snapshots share the table, which is too large to copy
 	sets   int
-	slots  []slot         // setSlots for each set; nil until the first use
+	slots  []slot         // setSlots slots for each set; nil until the first use
 	bounds []api.Position // for each set, the upper bound for the tags that it does not hold
-	// The table covers the events after floor, so no answer is before it. floor is start
+	// The table covers the events after the position floor, so it never answers with an earlier position. floor equals start
 	// until a Backfill lowers it.
 	start, floor api.Position
 }
 
 type slot struct {
-	tag  uint64 // 0: unused
+	tag  uint64 // the hash of a prefix or key; 0 if the slot is unused
 	last api.Position
 }
 
@@ -38,7 +39,7 @@ func newPrefixes(n int, start api.Position) *prefixes {
 	return &prefixes{sets: sets, start: start, floor: start}
 }
 
-// setOf returns the number and the slots of a tag's set. t.mu is locked.
+// setOf returns the number and the slots of the cache set to which a tag belongs. The caller holds t.mu.
 func (t *prefixes) setOf(tag uint64) (n int, set []slot) {
 	if t.slots == nil {
 		t.slots, t.bounds = make([]slot, t.sets*setSlots), make([]api.Position, t.sets)
@@ -47,8 +48,8 @@ func (t *prefixes) setOf(tag uint64) (n int, set []slot) {
 	return n, t.slots[n*setSlots : (n+1)*setSlots]
 }
 
-// record notes an event at p under a tag, and returns the position of the tag's previous event, or an upper bound. The positions
-// of one tag must be recorded in order.
+// record notes an event at position p for the prefix or key whose hash is tag. It returns the position of the previous event for
+// that tag, or an upper bound. The positions of one tag must be recorded in order.
 func (t *prefixes) record(tag uint64, p api.Position) (previous api.Position) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -72,7 +73,7 @@ func (t *prefixes) record(tag uint64, p api.Position) (previous api.Position) {
 	return later(previous, t.floor)
 }
 
-// recordOld notes an event at p that may be older than what the table has.
+// recordOld is like record, for an event that may be older than the position that the table has for the tag.
 func (t *prefixes) recordOld(tag uint64, p api.Position) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -89,7 +90,7 @@ func (t *prefixes) recordOld(tag uint64, p api.Position) {
 		}
 	}
 	switch {
-	case !p.After(t.bounds[n]): // the set's bound covers p, and the tag may have been evicted with a later event
+	case !p.After(t.bounds[n]): // nothing to do: the set's upper bound covers p, and the tag may have been evicted with a later event
 	case oldest.last.After(p):
 		t.bounds[n] = p
 	default:
@@ -105,14 +106,14 @@ func (t *prefixes) known() api.Position {
 	return t.floor
 }
 
-// extend lowers the floor, once all events after from have been recorded.
+// extend records that the table now covers all events after the position from. Those events must have been recorded already.
 func (t *prefixes) extend(from api.Position) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.floor = earlier(t.floor, from)
 }
 
-// last is the position of the last event under the prefix, or a later bound.
+// last returns the position of the last event for the prefix or key whose hash is tag, or an upper bound.
 func (t *prefixes) last(tag uint64) api.Position {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -130,7 +131,8 @@ const (
 	fnvPrime  = 1099511628211
 )
 
-// appendTags appends the tags of all prefixes of a key, from the root to the deepest, and then the tag of the key itself.
+// appendTags appends the hashes (tags) of all prefixes of a key, from the root to the deepest, and then the hash of the key
+// itself.
 func (at place) appendTags(tags []uint64, key []byte) []uint64 {
 	h := uint64(fnvOffset)
 	tags = append(tags, tag(h, '>'))

@@ -11,13 +11,15 @@ import (
 )
 
 const (
-	// PollEvery is the usual interval of a node's polls. While its subscribers wait, the interval starts at pollRetry.
+	// PollEvery is the usual interval at which a node polls the fan-outs. While the node's subscribers wait for a fan-out, the
+	// interval starts at pollRetry.
 	PollEvery = 1000 * millisecond
 	pollRetry = 50 * millisecond
 	// idlePollEvery is the interval of polls while there are neither subscribers nor writes. It must be below absentAfter and
 	// quorumFor.
 	idlePollEvery = 3000 * millisecond
-	// allFor is how long a node asks for all events, unfiltered, after the fan-out has omitted an event that had a subscriber.
+	// allFor is how long a node asks for all events, even those without a subscriber, after the fan-out has wrongly omitted an
+	// event that had a subscriber.
 	allFor = 60_000 * millisecond
 )
 
@@ -32,10 +34,10 @@ type Receiver struct {
 	subscribed func(subject string) bool
 
 	position, applied api.Position
-	wanted            bool // there may be subscribers
+	wanted            bool // the node may have subscribers
 	fanOuts           selector
 
-	stream, lastStream     uint64 // stream is 0 without one
+	stream, lastStream     uint64 // the ids of the current and of the newest stream; stream is 0 if none is open
 	received, acknowledged int64
 	batchAt                Instant // when the last batch arrived, or the subscribers began to wait
 	allUntil               Instant
@@ -43,25 +45,26 @@ type Receiver struct {
 	urgent                 bool // the next poll is due at once
 }
 
-// NewReceiver returns the receiver of a node that has applied a revision, and has no clients yet. unixMicros is the time at the
-// Instant 0. subscribed must say exactly whether a client or leaf link of the node subscribes to a subject.
+// NewReceiver returns the Receiver of a node that has applied the given revision, and has no clients yet. unixMicros is the
+// wall-clock time at Instant 0. subscribed must say exactly whether a client or a NATS leaf node connection of the node
+// subscribes to a subject.
 func NewReceiver(node string, revision int64, unixMicros uint64, subscribed func(subject string) bool) *Receiver {
 	at := position.End(revision)
 	return &Receiver{node: node, unixMicros: unixMicros, subscribed: subscribed, position: at, applied: at, urgent: true}
 }
 
-// Position returns the node's position.
+// Position returns the position up to which the node's subscribers have every event.
 func (r *Receiver) Position() api.Position { return r.position }
 
-// Wanted reports whether the node needs a stream.
+// Wanted reports whether the node needs a stream of events from a fan-out, because it may have subscribers.
 func (r *Receiver) Wanted() bool { return r.wanted }
 
 // FanOut returns the fan-out that must answer the requests of the node's clients, or "" if none is available.
 func (r *Receiver) FanOut(now Instant) string { return r.fanOuts.available(now) }
 
-// Applied records that the node has applied a revision. complete says that events contains all events since the last call. While
-// the node has no stream, its position follows the applied revision, but stops before the first revision with an event that has a
-// subscriber.
+// Applied records that the node has applied a revision. complete says that the argument events contains all events since the last
+// call. While the node has no stream from a fan-out, its position follows the applied revision, but stops before the first
+// revision with an event that has a subscriber.
 func (r *Receiver) Applied(events []*kvpb.Event, revision int64, complete bool, now Instant) {
 	follows := r.stream == 0 && complete && !r.applied.After(r.position)
 	r.applied = position.End(revision)
@@ -80,7 +83,7 @@ func (r *Receiver) Applied(events []*kvpb.Event, revision int64, complete bool, 
 	}
 }
 
-// Subscribed records that the node has a subscriber of events, tails or progress messages.
+// Subscribed records that the node has a subscriber of events, or of the tail and progress messages of heartbeats.
 func (r *Receiver) Subscribed(now Instant) {
 	if !r.wanted {
 		r.wanted, r.urgent = true, true

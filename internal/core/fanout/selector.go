@@ -14,47 +14,50 @@ const (
 	// patienceMax, and is reset after twice patienceMax without a failover.
 	patienceMin = 200 * millisecond
 	patienceMax = 15_000 * millisecond
-	// byteTime extends the timeout for each byte of an announced batch, by at most transferMax in total. It assumes 256 kbit/s.
+	// byteTime extends a node's failover timeout for each byte of a batch that the fan-out has announced, by at most transferMax
+	// in total. It assumes 256 kbit/s.
 	byteTime    = millisecond / 32
 	transferMax = 60_000 * millisecond
-	// absentAfter is how long a fan-out may be silent, or behind the node, before it no longer counts.
+	// absentAfter is how long a fan-out may be silent, or lag behind the node, before the node stops considering it.
 	absentAfter = 4000 * millisecond
-	// While a stream saturates a slow link, its fan-out appears distant and behind, but switching would only send the same events
-	// again. So if the chosen fan-out's offers take longer than congestedAfter, the node keeps it for up to congestedMax.
+	// While a stream saturates a slow link, its fan-out appears to be distant and to lag, but switching to another fan-out would
+	// only send the same events again. So if the chosen fan-out takes longer than congestedAfter to answer polls, the node keeps
+	// that fan-out for up to congestedMax.
 	congestedAfter = 500 * millisecond
 	congestedMax   = 60_000 * millisecond
-	// samplesMax is the number of round-trip times from which a fan-out's distance is computed. The samples are taken at least
-	// half a PollEvery apart.
+	// samplesMax is the number of round-trip times from which a fan-out's latency (candidate.distance) is computed. The samples
+	// are taken at least half a PollEvery apart.
 	samplesMax = 6
-	// A node switches to a nearer fan-out only if the difference exceeds both nearerBy and 1/nearerPart of that fan-out's
-	// distance.
+	// A node switches to a fan-out with a lower latency only if the gain exceeds both nearerBy and 1/nearerPart of that fan-out's
+	// latency.
 	nearerBy   = 3 * millisecond
 	nearerPart = 8
 )
 
-// selector chooses the fan-out of a node: the nearest of those that answer and keep up. Any choice is safe.
+// selector chooses the fan-out of a node: the one with the lowest latency among those that answer and keep up with the store. The
+// choice affects only speed, and never correctness.
 type selector struct {
 	candidates []*candidate
 	chosen     *candidate
-	committed  api.Position // the highest position of any offer
+	committed  api.Position // the highest position that any fan-out has offered
 	// waiting says that the chosen fan-out has sent nothing since the poll at waitingSince.
 	waiting      bool
 	waitingSince Instant
-	transfer     Instant // how long the batch that it has announced may take
-	// patience is the time that failovers have added to patienceMin. failedAt is the time of the last failover.
+	transfer     Instant // how long the batch that the chosen fan-out has announced may take to arrive
+	// patience is the time that failovers have added to the timeout patienceMin. failedAt is the time of the last failover.
 	patience, failedAt Instant
-	// A fan-out keeps up if it has reached expected, which the node had applied at least a PollEvery ago.
-	// marked, which the node had applied at markedAt, is the next value of expected.
+	// A fan-out keeps up if it has reached the position expected, which the node had applied at least a PollEvery ago. The
+	// position marked, which the node had applied at the time markedAt, is the next value of expected.
 	expected, marked api.Position
 	markedAt         Instant
 }
 
 type candidate struct {
 	name            string
-	answered        Instant // when the last poll that it has answered was sent
-	currentAt       Instant // when it was last not behind the node
+	answered        Instant // when the last poll that the fan-out has answered was sent
+	currentAt       Instant // when the fan-out was last seen not to lag behind the node
 	samples         []Instant
-	promptAt        Instant // when an offer last took less than congestedAfter
+	promptAt        Instant // when the fan-out last answered a poll within congestedAfter
 	sampledAt       Instant
 	leaderRoundTrip Instant
 }
@@ -68,7 +71,8 @@ func (c *candidate) distance() Instant { return c.leaderRoundTrip + 2*c.roundTri
 // isCurrent reports whether the fan-out's last offer was not behind the node.
 func (c *candidate) isCurrent() bool { return c.currentAt >= c.answered }
 
-// isNearerThan reports whether the fan-out has enough samples, and is so much nearer than other that switching is worthwhile.
+// isNearerThan reports whether the fan-out has enough round-trip samples, and has so much lower a latency than other that
+// switching is worthwhile.
 func (c *candidate) isNearerThan(other *candidate) bool {
 	margin := max(nearerBy, c.distance()/nearerPart)
 	return len(c.samples) == samplesMax && c.distance()+margin < other.distance()
@@ -80,7 +84,8 @@ func (s *selector) heard(following int64) {
 	s.waiting, s.transfer = false, min(Instant(following)*byteTime, transferMax)
 }
 
-// record updates the candidate from its offer. The fan-out is current if it has reached the position expected.
+// record updates what is known of a fan-out from its answer to a poll. The fan-out is up to date if it has reached the position
+// expected.
 func (c *candidate) record(o delivery.Offer, expected api.Position, now Instant) {
 	c.answered, c.leaderRoundTrip = Instant(o.Sent), Instant(o.LeaderRoundTrip)
 	took := now - c.answered
@@ -96,7 +101,7 @@ func (c *candidate) record(o delivery.Offer, expected api.Position, now Instant)
 	}
 }
 
-// offer records an offer, and reports whether the chosen fan-out has changed.
+// offer records a fan-out's answer to a poll, and reports whether the chosen fan-out has changed.
 func (s *selector) offer(o delivery.Offer, now Instant) (changed bool) {
 	if o.Stopping {
 		return s.withdraw(o.FanOut)
@@ -155,8 +160,9 @@ func (s *selector) poll(applied, delivered api.Position, now Instant) (changed b
 	return changed
 }
 
-// better returns the fan-out to switch to, or nil, and whether the chosen one has failed. Distance is ignored while the node is
-// catching up: the load makes any fan-out that serves it appear distant, and a new stream would repeat part of the work.
+// better returns the fan-out to switch to, or nil, and whether the chosen fan-out has failed. Latency is ignored while the node
+// is catching up, because the load makes whichever fan-out serves the node appear slow, and a new stream would repeat part of the
+// work.
 func (s *selector) better(now Instant, catchingUp bool) (best *candidate, failed bool) {
 	own := s.chosen
 	if own == nil {
@@ -180,7 +186,7 @@ func (s *selector) better(now Instant, catchingUp bool) (best *candidate, failed
 	return best, failed
 }
 
-// settled reports whether the chosen fan-out answers, its distance is known, and the node has applied nothing lately.
+// settled reports whether the chosen fan-out answers, its latency is known, and the node has applied no new revision lately.
 func (s *selector) settled(applied api.Position) bool {
 	return s.chosen != nil && !s.waiting && len(s.chosen.samples) == samplesMax && s.expected == applied
 }

@@ -6,11 +6,12 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// sequencer turns events into messages, and adds the tails and the progress at each beat. It belongs to one goroutine.
+// sequencer turns events into messages. At each heartbeat, it adds a tail message for each changed prefix and key, and a progress
+// message. It belongs to one goroutine.
 //
 // The caller sends all messages of fill in order, and then calls done.
 type sequencer struct {
-	// interest reports whether anybody subscribes to a subject. Other events and tails get no message.
+	// interest reports whether anybody subscribes to a subject. Events and tail messages without a subscriber are not sent.
 	interest func(subject string) bool
 
 	limits Limits
@@ -18,27 +19,28 @@ type sequencer struct {
 	queue  queue
 	// through is the position up to which every event has been sent.
 	through api.Position
-	// plus has an element for each of the first events in the queue, which all belong to one revision. Bit i says that element i
-	// of the event's Kv-Since gets a "+". partial is the last revision that was published in parts.
+	// plus has an element for each of the first events in the queue, which all belong to one revision. Bit i says that position i
+	// of the event's Kv-Since header gets a "+", because the revision has more events under that prefix. partial is the last
+	// revision that was published in parts.
 	plus    []uint32
 	partial int64
 
 	epoch    api.Epoch
-	sequence uint64 // of the last progress message
+	sequence uint64 // the sequence number of the last progress message
 	// broken makes the next progress message skip a sequence number, so that watchers ask for history.
 	broken bool
 	tails  *tails
-	// beatNext alternates, so that batches of tails and batches of events take turns during a beat.
+	// beatNext flips with each batch, so that batches of tail messages alternate with batches of events during a heartbeat.
 	beatNext bool
 
 	out batch
 
-	since []since             // the Kv-Since of the event that next returned last
-	tags  []uint64            // scratch
-	more  map[uint64]struct{} // scratch
+	since []since             // the Kv-Since header of the event that the method next returned last
+	tags  []uint64            // a reused buffer
+	more  map[uint64]struct{} // a set that plan reuses
 }
 
-// since is one position of Kv-Since.
+// since is one position in the Kv-Since header of an event.
 type since struct {
 	position api.Position
 	more     bool
@@ -47,9 +49,9 @@ type since struct {
 // batch holds the messages that fill has returned, until done is called.
 type batch struct {
 	messages []Message
-	events   []*kvpb.Event // one for each message, including placeholders; empty in a batch of tails
-	places   []place       // of the events, for their tails
-	beatDone bool          // the last message is the beat's progress
+	events   []*kvpb.Event // one for each message, including placeholders; empty in a batch of tail messages
+	places   []place       // the subject tokens of each event, from which its tail messages are derived
+	beatDone bool          // the last message is the progress message that ends a heartbeat
 }
 
 // newSequencer returns a sequencer for the events after start. Its first progress message makes all watchers ask for history.

@@ -12,11 +12,11 @@ const (
 	HistoryBytes  = api.MaxAnswerBytes
 )
 
-// storeWaitMillis is how long a node that is behind may wait for the events.
+// storeWaitMillis is how long a node that lags behind a request for history may wait for the requested events.
 const storeWaitMillis = 200
 
 // Snapshot is the state of a Log at one moment, from which requests are answered. Any goroutine may read it. It is immutable,
-// except for the table of last positions, which it shares with the Log.
+// except for the table of each prefix's and key's last position, which it shares with the Log.
 type Snapshot struct {
 	view      *View
 	seen      *prefixes
@@ -26,7 +26,7 @@ type Snapshot struct {
 	delayed   int64 // the compacted revision that Delayed has postponed, or 0
 	purged    int64 // see WithoutPurged
 	discarded int64 // see Log.Discarded
-	// Only SnapshotOf sets these.
+	// Only SnapshotOf sets the next two fields.
 	sequence  uint64
 	heldUntil Instant
 }
@@ -56,8 +56,8 @@ func (s *Snapshot) Sync(keys Range) *kvpb.SyncResponse {
 	}
 }
 
-// History answers a kv.history request for a range, with a page of about the given number of bytes. If the window cannot answer
-// the request, History returns a question to send to the nodes instead.
+// History answers a kv.history request for a range, with a page of about the given number of bytes. If the events in memory
+// cannot answer the request, History returns a StoreQuestion to send to the nodes instead.
 func (s *Snapshot) History(r *kvpb.HistoryRequest, keys Range, bytes int) (*kvpb.HistoryResponse, *StoreQuestion, error) {
 	if r.Limit < 0 {
 		return nil, nil, api.Errorf(api.KindBadRequest, "limit %d is negative", r.Limit)
@@ -79,7 +79,7 @@ func (s *Snapshot) History(r *kvpb.HistoryRequest, keys Range, bytes int) (*kvpb
 	// or is invalid. Only the nodes can tell which.
 	insideUnpublished := since.Revision > published.Revision && wholeUpTo(since) != since
 	ahead := insideUnpublished || s.mayBeDiscarded(since)
-	if !ahead && !s.bound(keys).After(since) { // unchanged: no scan, and no question for the store
+	if !ahead && !s.bound(keys).After(since) { // the range has not changed, so neither a scan nor a request to the nodes is needed
 		return s.answer(s.view.finish(Page{Through: since})), nil, nil
 	}
 	if !ahead && (!r.PrevKv || !published.After(since)) {
@@ -106,8 +106,8 @@ func (s *Snapshot) since(wire *kvpb.Position) (api.Position, error) {
 }
 
 // checkCompacted fails if an event has a value from a compacted revision, because that value may have been purged. This can
-// happen when a request begins inside the revision before the compacted one: both the window and the nodes may still have the
-// rest of that revision.
+// happen when a request begins inside the revision before the compacted one: both the fan-out's memory and the nodes may still
+// have the rest of that revision.
 func (s *Snapshot) checkCompacted(events []*kvpb.Event) error {
 	for _, e := range events {
 		if e.Kv.ModRevision >= s.valuesFrom() {
@@ -155,7 +155,7 @@ func (s *Snapshot) question(q Query, prev bool) *StoreQuestion {
 	if !q.Range.everything() {
 		r.Key, r.RangeEnd = q.Range.Key, q.Range.End
 	} else if !prev {
-		r.WaitMillis = storeWaitMillis // else it would wait for a match
+		r.WaitMillis = storeWaitMillis // only without a filter; with one, the node would wait for a matching event
 	}
 	return &StoreQuestion{Request: r, snapshot: s, query: q}
 }
@@ -195,7 +195,8 @@ func (q *StoreQuestion) Answer(answer *kvpb.FeedResponse) (*kvpb.HistoryResponse
 			page.More = true
 			return q.snapshot.answer(page), nil
 		}
-		// Nodes keep compacted history for the fan-out, but not for its clients.
+		// Remove a previous value that has been compacted. Nodes keep compacted history for the fan-out, but its clients must not
+		// see that history.
 		if e.PrevKv != nil && e.Kv.ModRevision <= max(answer.Compacted, q.snapshot.valuesFrom()) {
 			e = &kvpb.Event{Type: e.Type, Kv: e.Kv, Sub: e.Sub, Last: e.Last, Expired: e.Expired, Purged: e.Purged}
 		}

@@ -12,11 +12,12 @@ import (
 )
 
 const (
-	// streamWindow bounds the bytes of a stream that the node has not acknowledged. One batch may exceed it.
+	// streamWindow bounds the bytes of a stream that the node has not acknowledged yet. One batch may exceed it.
 	streamWindow = 4 << 20
 	// messageOverhead is the estimated size of a message's headers, for the size of a batch.
 	messageOverhead = 256
-	// omittedEvery is the shortest interval between batches that have only omitted events.
+	// omittedEvery is the shortest interval between batches that contain no messages, and only list the subjects of events
+	// without a subscriber.
 	omittedEvery = 20 * millisecond
 	// StreamExpiry is how long a fan-out keeps a stream after the node's last poll.
 	StreamExpiry = 10_000 * millisecond
@@ -26,14 +27,14 @@ const (
 // the log, after each call of Poll or Stored, and at the time that Due returns.
 type Stream struct {
 	sequencer *sequencer
-	poll      delivery.Poll  // the newest
+	poll      delivery.Poll  // the node's newest poll
 	batch     delivery.Batch // the batch that is being filled
 	sentAt    Instant
-	beatAt    Instant // when the next beat is due
+	beatAt    Instant // when the next heartbeat is due
 }
 
-// NewStream begins the stream that a poll asks for. subscribed says whether the node has a subscriber of a subject. It may be
-// out of date, because the node checks what is omitted.
+// NewStream begins the stream that a node's poll asks for. subscribed says whether the node has a subscriber of a subject. Its
+// answer may be out of date, because each batch lists the subjects that it omits, and the node checks them.
 func NewStream(l Limits, poll delivery.Poll, subscribed func(subject string) bool) *Stream {
 	s := &Stream{poll: poll, batch: delivery.Batch{Stream: poll.Stream, After: poll.After}}
 	start := poll.After
@@ -51,7 +52,7 @@ func NewStream(l Limits, poll delivery.Poll, subscribed func(subject string) boo
 // Poll records a later poll for this stream, which acknowledges batches.
 func (s *Stream) Poll(poll delivery.Poll) { s.poll = poll }
 
-// Due returns when Next has a batch even if nothing else happens.
+// Due returns the time at which Next will have a batch even if nothing else happens.
 func (s *Stream) Due() Instant {
 	if len(s.batch.Omitted) > 0 {
 		return min(s.beatAt, s.sentAt+omittedEvery)
@@ -68,8 +69,8 @@ func (s *Stream) Next(log *Snapshot, now Instant) (batch *delivery.Batch, messag
 	}
 	if due {
 		s.beatAt = now + BeatEvery
-		// A progress message can make clients ask for history, and the answer must reach the node's position. So no beat starts
-		// while the stream is ahead of the log.
+		// A progress message can make clients ask for history, and the answer must reach up to the node's position. So no
+		// heartbeat starts while the stream is ahead of the fan-out's log.
 		if s.poll.HasLeader && !p.queue.fed.After(log.Through()) {
 			p.beat()
 		}
@@ -116,7 +117,7 @@ func (s *Stream) take(messages []Message) []Message {
 }
 
 // read passes the next events of the log to the sequencer. It returns a request for the nodes instead if the log lacks the
-// events, or if they have compacted values: only the nodes know whether such a value has been purged.
+// events, or if the events have values from compacted revisions. Only the nodes know whether such a value has been purged.
 func (s *Stream) read(log *Snapshot) *kvpb.FeedRequest {
 	after := s.sequencer.queue.fed
 	page, ok := log.view.History(Query{Since: after, Limit: HistoryEvents, Bytes: BatchBytes})

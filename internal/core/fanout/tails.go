@@ -7,19 +7,19 @@ import (
 	"github.com/kvorum/kvorum/libs/core/mutant"
 )
 
-// tails collects which prefixes and keys changed since the last beat, and gives
-// the messages of a beat: a tail for each, then the progress.
+// tails collects which prefixes and keys have changed since the last heartbeat. It produces the heartbeat's tail messages, each
+// of which announces the last position of one changed prefix or key.
 type tails struct {
 	max   int
-	index map[changed]int // into dirty
+	index map[changed]int // the index in dirty of each changed prefix or key
 	dirty []tail
-	bytes int // of the tokens in dirty
-	// full says that a limit was reached, so some changed prefix or key will get no tail.
+	bytes int // the total length of the subject tokens in dirty
+	// full says that a limit was reached, so some changed prefix or key will get no tail message.
 	full bool
 
 	beating  bool
 	draining []tail
-	through  api.Position // of the beat
+	through  api.Position // the position that the current heartbeat announces
 }
 
 type changed struct {
@@ -62,8 +62,8 @@ func (t *tails) set(c changed, p api.Position) {
 	t.dirty, t.bytes = append(t.dirty, tail{c, p}), t.bytes+len(c.tokens)
 }
 
-// beat starts a beat, unless one is in progress. broken reports that a prefix or key has changed since the last beat but gets no
-// tail.
+// beat starts a heartbeat, unless one is in progress. broken reports that a prefix or key has changed since the last heartbeat
+// but gets no tail message.
 func (t *tails) beat(through api.Position) (broken bool) {
 	if t.beating {
 		return false
@@ -75,8 +75,8 @@ func (t *tails) beat(through api.Position) (broken bool) {
 	return broken
 }
 
-// next returns up to max tail messages of the current beat, and skips tails without a subscriber. done reports that no tail is
-// left, so the progress message is due.
+// next returns up to max tail messages of the current heartbeat, and skips those without a subscriber. done reports that no tail
+// message is left, so the progress message is due.
 func (t *tails) next(max int, epoch api.Epoch, interest func(subject string) bool) (list []Message, done bool) {
 	for len(t.draining) > 0 && len(list) < max {
 		c := t.draining[0]

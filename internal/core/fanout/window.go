@@ -7,16 +7,15 @@ import (
 	"github.com/kvorum/kvorum/libs/core/mutant"
 )
 
-// window holds the most recent events. It belongs to one goroutine; the views it gives out do not
-// change and may be read by any.
+// window holds the most recent events in memory. It belongs to one goroutine. The Views that it returns do not change, and any
+// goroutine may read them.
 type window struct {
 	events  eventwindow.Window[*kvpb.Event]
 	to      api.Position
 	extents extents
 }
 
-// View is the window as of one moment: every event after From and up to
-// Through. It does not change.
+// View is an immutable snapshot of the most recent events in memory. It has every event after From and up to Through.
 type View struct {
 	events  eventwindow.View[*kvpb.Event]
 	through api.Position
@@ -61,8 +60,8 @@ func (v *View) Through() api.Position { return v.through }
 type Query struct {
 	Range Range
 	Since api.Position
-	Limit int // events
-	Bytes int // the page ends before it grows past this, after one event at least
+	Limit int // the maximum number of events
+	Bytes int // the page ends before it exceeds this size, but has at least one event
 }
 
 // Page is a part of the history. The events are shared: do not change them.

@@ -7,20 +7,21 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 )
 
-// These are the last two parts of the state machine's error, whose wording can never change.
+// These are the last two parts of the error with which the state machine refuses a request during a bucket's deletion or purge.
+// That error's wording can never change.
 const (
 	stillRemoving = " is still removing keys: try again. If this lasts, "
 	addDiskSpace  = "a node lacks disk space: add some, or run kvorum defrag --compact"
 )
 
-// Refused reports whether a request has failed, without any effect, because it must wait for a removal.
+// Refused reports whether a request has failed, without any effect, because it must wait for a bucket's deletion or purge.
 func Refused(err error) bool {
 	e, ok := errors.AsType[*api.Error](err)
 	return ok && e.Kind == api.KindUnavailable && strings.Contains(e.Message, stillRemoving)
 }
 
-// Explain returns an error as a reply shows it. The state machine blames disk space whenever a request must wait
-// for a removal, and the reply does so only if that is true.
+// Explain rewords an error for a client's reply. Whenever a request must wait for a bucket's deletion or purge, the state
+// machine's error suggests adding disk space. Explain removes that advice unless lacksSpace returns true.
 func Explain(err error, lacksSpace func() bool) error {
 	if !Refused(err) || lacksSpace() {
 		return err

@@ -1,6 +1,7 @@
-// Package removals has a node's decisions about the deletions of buckets and their purges in the background: which step
-// the leader proposes next, and what a request that must wait for them is told. It has no I/O, so the simulator runs it too.
-// Nothing here is replicated state. The states of a purge are drawn in libs/core/mvcc/internal/buckets/background.go.
+// Package removals has a node's decisions about removals, which are the deletions of buckets and their purges in the background.
+// It decides which step the leader proposes next, and which error a request gets that must wait for a removal. The package does
+// no I/O, so the simulator runs it too. Nothing here is replicated state. The states of a purge are drawn in
+// libs/core/mvcc/internal/buckets/background.go.
 package removals
 
 import (
@@ -18,14 +19,14 @@ import (
 )
 
 const (
-	// takeoverAfter is how long a purge makes no progress before the leader continues it.
+	// takeoverAfter is how long a purge that its client drives may make no progress before the leader continues it.
 	takeoverAfter = 2 * time.Second
-	// stalledAfter is how long a removal makes no progress before the leader reports it.
+	// stalledAfter is how long a bucket's deletion or purge may make no progress before the leader reports it.
 	stalledAfter = time.Minute
 )
 
-// Schedule chooses the steps that a leader proposes. The removals take turns, so none waits for the end of another.
-// The zero value is ready to use. It is not safe for concurrent use.
+// Schedule chooses which step of the buckets' deletions and purges a leader proposes next. It serves them round-robin, so none
+// waits for the end of another. The zero value is ready to use. It is not safe for concurrent use.
 type Schedule struct {
 	running map[string]*removal // by bucket
 	turn    int                 // counts the steps that Next has returned
@@ -33,15 +34,18 @@ type Schedule struct {
 
 // removal is what the leader has seen of one bucket's deletion or purge.
 type removal struct {
-	next  *kvpb.BucketPurgeRequest // as in mvcc.Published.RemovalSteps
-	since time.Duration            // when next last changed
-	// probed says that the leader has proposed an empty step at this cursor, and taken that it has taken the purge over.
+	next  *kvpb.BucketPurgeRequest // the request for the next step, from mvcc.Published.RemovalSteps
+	since time.Duration            // when the field next last changed
+	// probed says that the leader has proposed an empty step at the purge's current cursor, to wait for a step of the client that
+	// may be in the log. taken says that the leader has taken the purge over from its client.
 	probed, taken bool
 }
 
-// Next returns the step to propose, or nil if none is due, and the buckets whose removal has made no progress for a minute.
-// now is the time of a monotonic clock, and bulk allows large steps. The caller waits for the outcome of each step.
-// A step that fails, or that the caller omits, has used its turn.
+// Next returns the step to propose, or nil if none is due. It also returns the buckets whose deletion or purge has made no
+// progress for a minute. now is the time of a monotonic clock, and bulk allows large steps.
+//
+// The caller waits for the outcome of each step. The round-robin moves on to the next bucket even if a step fails, or if the
+// caller does not propose it.
 func (s *Schedule) Next(p *mvcc.Published, now time.Duration, bulk bool) (step *command.Command, stalled []string) {
 	steps := p.RemovalSteps()
 	if mutant.Is(mutant.FirstRemovalOnly) {
@@ -56,7 +60,8 @@ func (s *Schedule) Next(p *mvcc.Published, now time.Duration, bulk bool) (step *
 			r = &removal{next: next, since: now, taken: r.taken && samePurge}
 		}
 		running[next.Bucket] = r
-		// The client of a stored purge adds up the counts of its steps, so the leader sends none while the client makes progress.
+		// The client of a purge that is stored in the bucket's row adds up the numbers of entries that its own steps remove. So
+		// the leader proposes no step of that purge while the client makes progress.
 		if p.Bucket(next.Bucket).GetPurge() == nil || r.taken || now-r.since >= takeoverAfter {
 			due = append(due, r)
 		}
@@ -83,7 +88,8 @@ func (r *removal) step(p *mvcc.Published, bulk bool) *command.Command {
 	purge := proto.CloneOf(r.next)
 	purge.Bulk = bulk
 	if in.Purge != nil && !r.probed && !r.taken {
-		r.probed, purge.To = true, purge.From // a slow step of the client may be in the log, and is applied before this empty one
+		// First propose an empty step. If a slow step of the client is still in the log, it is applied before this one.
+		r.probed, purge.To = true, purge.From
 	} else {
 		r.taken = true
 	}

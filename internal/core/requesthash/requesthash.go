@@ -16,11 +16,11 @@ import (
 )
 
 const (
-	// longBytes is the size from which an encoded command gets the fast hash.
+	// longBytes is the size from which an encoded command is hashed with xxHash instead of SHA-256.
 	longBytes = 1024
-	// fastBytes is the length of that hash, by which it is recognised.
+	// fastBytes is the length of an xxHash request hash. The length distinguishes it from the hash of command.Hash.
 	fastBytes = 8
-	// roomBytes is enough for the hash, the tags and lengths of the added fields, and command.AppendStamp.
+	// roomBytes is the spare capacity for the hash, the protobuf tags and lengths of the added fields, and command.AppendStamp.
 	roomBytes = 48
 )
 
@@ -42,7 +42,8 @@ func Encode(c *command.Command, msgID, principal string, members *command.Roster
 	return deterministic.MarshalAppend(data, &command.Command{MsgId: msgID, Principal: principal, RequestHash: c.RequestHash})
 }
 
-// Other computes the other kind of hash for an encoded command: the slow hash if it has the fast one, and vice versa.
+// Other computes the kind of request hash that an encoded command does not have: command.Hash if the command has an xxHash, and
+// vice versa.
 func Other(c *command.Command) []byte {
 	// The command has been encoded before, so this cannot fail.
 	request, _ := deterministic.Marshal(&command.Command{Op: c.Op, IfRevision: c.IfRevision, Note: c.Note})

@@ -22,15 +22,16 @@ const (
 	// System is the nodes themselves, and any client that proves that it knows the cluster secret. It may do everything, since
 	// the secret would also let it join as a node.
 	System = "system"
-	// Gateway passes on the requests of users, together with their tokens. A View gives it no permissions. The node's server lets
-	// it make a few requests on its own behalf, such as following the feed, logging users in and asking for the status.
+	// Gateway is a program that passes on the requests of users, together with their tokens. A View gives this principal no
+	// permissions. The node's server lets a gateway make a few requests on its own behalf, such as reading the feed of events,
+	// logging users in and asking for the status.
 	Gateway = "gateway"
 )
 
 // Root is the name of the role that may do everything, and of the user who must have that role.
 const Root = "root"
 
-// BackupRole lets a user who may read all keys take backups. Reading all keys is not enough,
-// because a backup also has the password hashes. It is an ordinary role that an operator
-// creates; the prefix keeps existing roles from gaining the right.
+// BackupRole lets a user who may read all keys take backups. Reading all keys is not enough, because a backup also has the
+// password hashes. BackupRole is an ordinary role that an operator creates. Its name begins with "kvorum:" so that no existing
+// role gains this right by accident.
 const BackupRole = "kvorum:backup"

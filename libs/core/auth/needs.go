@@ -51,9 +51,9 @@ func OfCommand(c *command.Command) []Need {
 // Needs returns the permissions for everything that a request may touch, in any state: both branches of a transaction, the keys
 // that it compares, previous values that it returns, and the keys of leases.
 //
-// A user who may write a key may also learn whether it exists, and its revisions. But a conditional write, for which conditional
-// is set, needs read permission too. A request that concerns no keys needs only a login. So does a batch, because each of its
-// parts is checked as a request of its own.
+// A user who may write a key may also learn whether the key exists, and its revisions. But a conditional write, for which the
+// argument conditional is set, needs read permission too. A request that concerns no keys needs only a login. A batch also needs
+// only a login, because each of its parts is checked as a request of its own.
 func Needs(ask proto.Message, conditional bool) []Need {
 	switch ask := ask.(type) {
 	case *kvpb.RangeRequest:
@@ -130,7 +130,9 @@ func ofRange(key, end []byte) []Need {
 }
 
 func ofPut(all []Need, put *kvpb.PutRequest, conditional bool) []Need {
-	if put.Lease != 0 { // the new key shares the fate of the lease's other keys, and could keep their owner from revoking it
+	// The put needs write access to the lease's other keys. The new key is deleted together with them, and could keep their owner
+	// from revoking the lease.
+	if put.Lease != 0 {
 		all = append(all, Need{Lease: put.Lease, Write: true})
 	}
 	return written(all, put.Key, nil, put.PrevKv || conditional)
@@ -177,7 +179,8 @@ func queue(name []byte) Need {
 	return Need{Key: append(bytes.Clone(name), '/'), End: append(bytes.Clone(name), '/'+1)}
 }
 
-// ofContender returns the needs of a contender: it writes its own key in the queue, and learns who is ahead of it.
+// ofContender returns the permissions that a contender for a lock or an election needs. It writes its own key in the queue, and
+// reads the other contenders' keys to learn who is ahead.
 func ofContender(name []byte, lease int64) []Need {
 	return []Need{queue(name), {Key: fmt.Appendf(nil, "%s/%016x", name, uint64(lease)), Write: true}}
 }

@@ -21,7 +21,8 @@ func (v *View) OwnLogin(principal string, r *kvpb.AuthChangeRequest) *kvpb.Login
 	return l
 }
 
-// PermitOwnLogin allows a login from OwnLogin if it only replaces an existing password.
+// PermitOwnLogin checks a user's change of their own credentials, as returned by OwnLogin. It allows the change only if it just
+// replaces an existing password.
 //
 // verifiedSince identifies the credentials that the leader verified for the request. They must
 // still be current, so that a request in flight cannot undo an administrator's password reset.

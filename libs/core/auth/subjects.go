@@ -9,9 +9,10 @@ import (
 	"github.com/kvorum/kvorum/libs/api/subject"
 )
 
-// Subjects are the event subjects that a principal may subscribe to: those in Allow, except those in Deny. A wildcard
-// subscription receives everything below it, so subjects can cover a permitted range completely only if it is a single key or all
-// keys below a prefix. A client must request the events of other ranges, with kv.history or kv.feed.
+// Subjects are the NATS subjects of events that a principal may subscribe to: those in Allow, except those in Deny.
+//
+// A wildcard subscription receives everything below its subject. So subjects can cover a readable range completely only if the
+// range is a single key, or all keys below a prefix. A client must request the events of other ranges with kv.history or kv.feed.
 type Subjects struct {
 	Allow, Deny []string
 }
@@ -48,8 +49,9 @@ func (v *View) Subjects(principal string) Subjects {
 	return Subjects{Allow: slices.Compact(some)}
 }
 
-// appendSubjects appends the subjects that a readable range permits: those of its first key, and those of the keys below the
-// prefix that begins at that key, if the range covers them all.
+// appendSubjects appends the subjects that a user who may read the range s may subscribe to. These are the subjects of the
+// range's first key. If the range also covers all keys below that key, taken as a folder, the subjects of that folder are
+// appended too.
 func appendSubjects(all []string, s keyspace.Range) []string {
 	if tokens, full := subject.Event(s.Lower); full {
 		all = append(all, api.SubjectWatch+tokens, api.SubjectTailKey+tokens)

@@ -16,11 +16,11 @@ import (
 // NoExpiry, as the time to live of a put, means that the key does not expire even if the bucket has a time to live.
 const NoExpiry = -1
 
-// filterBytesMax bounds the filters of one request together.
+// filterBytesMax bounds the total size of the key filters in one request.
 const filterBytesMax = 256 * api.MaxKeyBytes
 
-// Continue returns the cursor that every step of a bucket's deletion, except the last, returns in the field next. A request with
-// that cursor in its field from continues a deletion, and never begins a new one.
+// Continue returns the cursor of a bucket's deletion. Every step of the deletion except the last returns this cursor in the
+// response's Next. A request with this cursor in its From continues a deletion, and never begins a new one.
 func Continue(name string) []byte { return []byte(api.BucketPrefix(name) + "(deletion in progress)") }
 
 // Check returns an error for a request about buckets that is invalid in any state.

@@ -87,8 +87,8 @@ func NewFilters(name string, patterns [][]byte) Filters {
 	return all
 }
 
-// Match reports whether any filter selects a key. For the result of NewFilters, whose elements must not be replaced, it matches
-// all filters at once instead of trying each.
+// Match reports whether any filter selects a key. If all is the result of NewFilters, Match tests all filters at once instead of
+// trying each. So the elements of that result must not be replaced.
 func (all Filters) Match(key []byte) bool {
 	if len(all) > 1 && all[0].set != nil && all[0].set.Len() == len(all) {
 		return all[0].set.Match(string(key))
@@ -96,7 +96,7 @@ func (all Filters) Match(key []byte) bool {
 	return slices.ContainsFunc(all, func(f Filter) bool { return f.Match(key) })
 }
 
-// Range returns the smallest range that has the ranges of all filters. Its end is never empty.
+// Range returns the smallest range that contains the ranges of all filters. Its end is never empty.
 func (all Filters) Range() (key, end []byte) {
 	for i, f := range all {
 		to := f.End

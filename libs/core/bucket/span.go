@@ -7,7 +7,7 @@ import (
 	"github.com/kvorum/kvorum/internal/keys/keyspace"
 )
 
-// seekFiltersMax bounds the filters that Span.Seek tries. With more, reading the keys is cheaper.
+// seekFiltersMax bounds the filters that Span.Seek tries. With more filters, reading every key is cheaper than seeking.
 const seekFiltersMax = 64
 
 // Span is a range, as in a kvpb.RangeRequest, and the filters whose keys are in it.

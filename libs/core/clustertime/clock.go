@@ -16,19 +16,19 @@ const (
 	second = 1_000_000_000
 	hour   = 3600 * second
 
-	// Tolerance is how far a node's clock may be from the median and still be used.
-	// It covers the delay of the other nodes' readings.
+	// Tolerance is how far a node's clock may be from the median of the voters' clocks and still be used. It allows for the
+	// network delay with which the other nodes' clock readings arrive.
 	Tolerance = 2 * second
-	// JumpMax is the largest jump ahead that a single clock can cause at once. It is generous, because a restart after a long
-	// downtime looks the same as a jump.
+	// JumpMax is the largest jump ahead of the cluster's time that a single node's clock can cause at once. It is generous,
+	// because a restart after a long downtime looks the same as a jump.
 	JumpMax = 90 * 24 * hour
-	// JumpDelay is how long a larger jump must persist before it is accepted.
+	// JumpDelay is how long an unconfirmed jump of more than JumpMax must persist before it is accepted.
 	JumpDelay = hour
-	// readingAge is how long a peer's reading is used.
+	// readingAge is how long a reading of a peer's wall clock is used.
 	readingAge = 10 * second
 )
 
-// reading is a wall time and the monotonic time at which it was learned.
+// reading is a wall-clock time, and the time on this node's monotonic clock at which it was learned.
 type reading struct{ wall, at int64 }
 
 // advanced returns the reading's wall time plus the time that has passed since.
@@ -90,8 +90,9 @@ func (c *Clock) median(own, now int64, voters []uint64) (wall int64, confirmed b
 	}
 	slices.Sort(all)
 	c.sorted = all
-	// Of two middle values, the later one is used only if it fits the recorded time better. The next entry corrects a time that
-	// is too early, but nothing can correct a time that is too late.
+	// With an even number of clocks, there are two middle values. The later value is used only if it is closer to the time
+	// expected from the last recorded one. The next log entry corrects a time that is too early, but nothing can correct a time
+	// that is too late.
 	i := (len(all) - 1) / 2
 	if later, expected := len(all)/2, c.recorded.advanced(now); c.recorded.wall != 0 && distance(all[later], expected) < distance(all[i], expected) {
 		i = later

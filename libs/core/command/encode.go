@@ -13,9 +13,10 @@ import (
 // requestHashBytes is how much of a request's hash is kept.
 const requestHashBytes = 16
 
-// Encode encodes a validated command for the log, with its principal. If there is a message id, which makes the command take
-// effect only once, Encode adds the id and a hash of the request. The hash detects different requests that use the same id by
-// mistake. Other releases must compute the same hash, so the encoding of a command without an id and a principal must not change.
+// Encode encodes a validated command for the log, with its principal. A message id makes the command take effect only once. If
+// there is one, Encode adds the id and a hash of the request, which detects different requests that use the same id by mistake.
+//
+// Other releases must compute the same hash, so the encoding of a command without an id and a principal must not change.
 func Encode(c *Command, msgID, principal string) ([]byte, error) {
 	data := make([]byte, 0, proto.Size(c)+len(msgID)+len(principal)+requestHashBytes+8+stampBytes)
 	data, err := proto.MarshalOptions{Deterministic: true, UseCachedSize: true}.MarshalAppend(data, c)
@@ -26,7 +27,7 @@ func Encode(c *Command, msgID, principal string) ([]byte, error) {
 	if msgID != "" {
 		c.MsgId, c.RequestHash = msgID, Hash(data)
 	}
-	// Protobuf allows fields in any order, so these are appended without encoding the command again.
+	// Protobuf allows fields in any order, so the message id, principal and hash are appended without encoding the command again.
 	if !utf8.ValidString(msgID) || !utf8.ValidString(principal) {
 		return nil, errors.New("command: the message id or the principal is not valid UTF-8")
 	}
@@ -35,11 +36,11 @@ func Encode(c *Command, msgID, principal string) ([]byte, error) {
 	return protoparts.AppendBytes(data, 13, c.RequestHash), nil
 }
 
-// stampBytes is the room that Encode reserves for AppendStamp, which is usually enough.
+// stampBytes is the spare capacity that Encode reserves for the fields that AppendStamp adds. It is usually enough.
 const stampBytes = 16
 
-// AppendStamp adds IdFloor and LoginRevision to the result of Encode. They differ between the copies of a request, so they are
-// not part of its hash. Values other than 0 need cluster version 8.
+// AppendStamp adds the fields Command.IdFloor and Command.LoginRevision to the result of Encode. They can differ between the
+// attempts of one request, so they are not part of the request's hash. Values other than 0 need cluster version 8.
 func AppendStamp(encoded []byte, idFloor, loginRevision uint64) []byte {
 	encoded = protoparts.AppendInt(encoded, 16, int64(idFloor))
 	return protoparts.AppendInt(encoded, 17, int64(loginRevision))

@@ -16,7 +16,7 @@ func decodePut(b []byte) *Command {
 	if put == nil {
 		return nil
 	}
-	var c struct { // one allocation for all three
+	var c struct { // one allocation for all three structs
 		command Command
 		op      Command_Put
 		put     kvpb.PutRequest

@@ -9,18 +9,19 @@ import (
 // probeEvery is how often a standby replica asks for the grant, the exclusive right to publish, while another replica holds it.
 const probeEvery = 1000 * millisecond
 
-// distance measures how far a replica is from the leader, which gives the grant to the nearest replica. The measure is the
-// shortest round trip of a request for the grant. That includes a quorum round, which is the same for all replicas.
+// distance measures the network latency between a fan-out replica and the leader, which gives the grant (the exclusive right to
+// publish) to the nearest replica. The measure is the shortest round-trip time of a request for the grant. That time includes the
+// leader's quorum round, which takes equally long for all replicas.
 type distance struct {
 	term     uint64  // the term of the leader that was measured
 	since    Instant // the time of the first measurement in that term
 	shortest Instant
-	// Since slowSince, unless that is 0, all round trips were much longer than shortest, and took
-	// slowShortest at least.
+	// If slowSince is not 0, every round trip since that time was much longer than shortest. slowShortest is the shortest of
+	// those slow round trips.
 	slowSince, slowShortest Instant
 }
 
-// slowMargin is by how much a round trip must exceed twice the shortest one to count as much longer.
+// slowMargin is by how much a round trip must exceed twice the shortest round trip to count as slow.
 const slowMargin = 5 * millisecond
 
 // observe records a round trip. If all round trips have been much longer than shortest for grant.HoldDown, the link has become
@@ -54,8 +55,9 @@ func (r *Replica) Measured(sent, arrived Instant, answer *kvpb.GrantResponse) {
 	}
 }
 
-// withDistance adds the distance to a request. A replica does not report its distance if it has only just started, if it lags
-// behind the grant's holder, or if its link may have become slow. So such a replica never takes the grant from a working holder.
+// withDistance adds the replica's shortest round-trip time to the leader to a request for the grant. It omits the time if the
+// replica has only just started, if it lags behind the grant's holder, or if its link may have become slow. Such a replica
+// therefore never takes the grant from a working holder.
 func (r *Replica) withDistance(request *kvpb.GrantRequest, now Instant) *kvpb.GrantRequest {
 	d, p := &r.distance, r.publisher
 	if d.term != 0 && d.slowSince == 0 && now-d.since >= Instant(grant.HoldDown) && p != nil && !fanout.BehindHolder(p) {
@@ -64,6 +66,6 @@ func (r *Replica) withDistance(request *kvpb.GrantRequest, now Instant) *kvpb.Gr
 	return request
 }
 
-// HandingOver reports whether the grant is moving from or to this replica. Nobody publishes until that is
-// done, so the replica should ask again after RetryAfter.
+// HandingOver reports whether the grant, the exclusive right to publish, is moving from or to this replica. Nobody publishes
+// until the move is done, so the replica should ask for the grant again after RetryAfter.
 func (r *Replica) HandingOver() bool { return r.grant.yielded || r.grant.next }

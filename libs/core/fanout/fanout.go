@@ -1,4 +1,5 @@
-// Package fanout has the rules by which one replica of the watch fan-out broadcasts events under a grant.
+// Package fanout has the rules by which one replica of the watch fan-out broadcasts events while it holds the grant, the
+// exclusive right to publish.
 //
 // Deprecated: no program uses it, and nodes give no grants. Watch keys with package client, or run a fan-out with services/watch.
 package fanout
@@ -18,9 +19,9 @@ type (
 	Limits = fanout.Limits
 	// Message is a NATS message to publish.
 	Message = fanout.Message
-	// Page is a part of the history.
+	// Page is one page of the history of events.
 	Page = fanout.Page
-	// Publisher turns events into messages.
+	// Publisher turns events into NATS messages.
 	Publisher = fanout.Publisher
 	// Query asks for the events of a range after a position.
 	Query = fanout.Query

@@ -5,11 +5,12 @@ import (
 )
 
 const (
-	// HoldDown is how long a replica measures its round trip to a leader before it reports it, and the
-	// shortest time between two handovers. It is in nanoseconds.
+	// HoldDown is how long, in nanoseconds, a fan-out replica measures its round-trip time to a leader before it reports that
+	// time. It is also the shortest time between two handovers of the grant.
 	HoldDown = 10 * Period
-	// For a handover, a replica's round trip must be shorter than the holder's by at least nearerMicros, and by at least
-	// 1/nearerPart of itself, because long round trips vary more.
+	// For a handover of the grant, a replica's round-trip time must be shorter than that of the grant's holder by at least
+	// nearerMicros. The difference must also be at least 1/nearerPart of the replica's own time, because long round trips vary
+	// more.
 	nearerPart   = 8
 	nearerMicros = 500
 )
@@ -21,13 +22,13 @@ const (
 // request. The successor then gets the grant, and continues after the holder's last event. If the holder
 // does not confirm, its grant expires. If the successor does not ask, any replica may have the grant.
 //
-// Replicas report the shortest round trip of the term, which rises only after all round trips have been
+// Each replica reports its shortest round-trip time in the leader's term. That value rises only after all round trips have been
 // much longer for HoldDown. So the grant does not move back and forth with the load.
 type handover struct {
 	// holderMicros is the holder's round trip, or 0 if it has reported none.
 	holderMicros int64
-	// holderRoutes is the number of nodes that the holder reaches. A replica that reaches fewer would
-	// leave some watchers without events, however near it is.
+	// holderRoutes is the number of nodes to which the grant's holder has NATS routes. A replica with routes to fewer nodes would
+	// leave some watchers without events, however near to the leader it is.
 	holderRoutes uint32
 	// successor is the replica that gets the grant next, or "" if no handover is in progress. The grant is
 	// reserved for it until reservedUntil.

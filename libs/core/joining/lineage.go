@@ -3,16 +3,16 @@ package joining
 import "slices"
 
 const (
-	// linksMax is how many links a chain keeps. If a peer has missed more links than that, the last link that it knows can no
-	// longer be compared with the chain.
+	// linksMax is how many links (random numbers) a Chain keeps. If a peer has missed more links than that, the last link that
+	// the peer knows can no longer be compared with the chain.
 	linksMax = 512
-	// originsMax is how many different chains of one node its peers remember.
+	// originsMax is how many different Chains of one node its peers remember.
 	originsMax = 16
 )
 
-// Chain distinguishes a data directory from an older copy of it. It grows by a random number, a "link", at every start and
-// periodically. Each link is durable before other nodes learn it. A restored copy continues from an older link than the one that
-// they know, so its chain diverges from their record.
+// Chain distinguishes a data directory from an older copy of the directory. It grows by a random number, a "link", at every start
+// and periodically. Each link is durable before other nodes learn it. A restored copy continues from an older link than the
+// newest one that the other nodes know, so its chain diverges from their record.
 type Chain struct {
 	// Incarnation identifies the data directory. A new directory starts a new chain.
 	Incarnation uint64 `json:"incarnation"`
@@ -22,22 +22,23 @@ type Chain struct {
 	Links []uint64 `json:"links"`
 }
 
-// Link is what other nodes remember of a chain.
+// Link is what other nodes remember of a Chain: the chain's Origin, and the sequence number and random value of its newest link.
 type Link struct {
 	Origin uint64 `json:"origin"`
 	Number uint64 `json:"number"`
 	ID     uint64 `json:"id"`
 }
 
-// Lineage is a data directory's own chain, together with what it remembers of the other nodes' chains. Losing it is safe, but
-// older copies then go undetected.
+// Lineage is a data directory's own Chain, together with what the node remembers of the other nodes' chains. Losing a Lineage is
+// safe, but a node that starts from an older copy of its directory then goes undetected.
 type Lineage struct {
 	Chain Chain `json:"chain"`
 	// Heard has, for each other node, the newest link of each of its chains. The node's most recent chain is last.
 	Heard map[uint64][]Link `json:"heard,omitempty"`
 }
 
-// Extend adds a link. An empty chain, or one of another incarnation, starts over.
+// Extend returns the chain with one more random link, which draw provides. If the chain is empty or belongs to another
+// incarnation of the data directory, a new chain begins.
 func (c Chain) Extend(incarnation uint64, draw func() uint64) Chain {
 	if c.Origin == 0 || c.Incarnation != incarnation {
 		c = Chain{Incarnation: incarnation, Origin: draw()}
@@ -56,8 +57,8 @@ func (c Chain) Newest() Link {
 	return Link{Origin: c.Origin, Number: c.Number, ID: c.Links[len(c.Links)-1]}
 }
 
-// Outdated reports whether the links that another node knows prove that this chain is from an older copy of
-// the directory.
+// Outdated reports whether this chain is proved to be from an older copy of the data directory. heard has the links that another
+// node remembers of this node's chains.
 func (c Chain) Outdated(heard []Link) bool {
 	at := slices.IndexFunc(heard, func(l Link) bool { return l.Origin == c.Origin })
 	switch {

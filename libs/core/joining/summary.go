@@ -10,8 +10,8 @@ import (
 // summary combines the replies to a Hello.
 type summary struct {
 	all      map[uint64]uint64 // the incarnations of this node and of the nodes that replied
-	founded  bool              // some node has data, or once had
-	founders map[uint64]uint64 // the founders' incarnations; nil if no node knows them
+	founded  bool              // some node has the cluster's data, or once had it
+	founders map[uint64]uint64 // the incarnations of the nodes that founded the cluster, by id; nil if no node knows them
 	leader   Reply             // the reply of the leader with the highest term, if it knows the newest roster
 	enough   bool              // a majority of the voters have reported their terms
 	term     uint64            // the highest term, ignoring removed nodes, whose terms may be arbitrary

@@ -1,23 +1,27 @@
 package lease
 
-// Elapsed time lets a new leader continue long timers instead of restarting them. It is a counter in the replicated state, in
-// milliseconds, which grows at most as fast as real time, and only while there is a leader. The leader counts it in memory, and
-// records it at intervals with a Tick command. Timer.Since is the value that was recorded when the timer started.
+// Elapsed time lets a new leader continue the long timers of leases and TTLs instead of restarting them. It is a counter in the
+// replicated state, in milliseconds. It grows at most as fast as real time, and only while there is a leader. The leader counts
+// it in memory, and records it at intervals with a Tick command. Timer.Since is the value that was last recorded when the timer
+// started.
 //
-// No leader counts further than SlackMillis beyond the recorded value that it has applied. So when a timer starts, no tick that
-// is still being replicated is more than SlackMillis ahead of Timer.Since. Therefore at least
+// No leader lets its counter run more than SlackMillis beyond the last recorded value that it has applied. So when a timer
+// starts, no Tick command that is still being replicated is more than SlackMillis ahead of Timer.Since. Therefore at least
 //
 //	recorded - Timer.Since - SlackMillis
 //
 // has really passed since the timer started, whichever ticks were committed later. A renewal restarts a timer, so it must be
 // recorded before it is acknowledged: see Unrecorded.
 
-// Timing says how timers continue under a new leader. All nodes of a cluster must have the same. A later
-// release must not change SlackMillis or LongLeaseMillis: timers could end early.
+// Timing says how the timers of leases and TTLs continue under a new leader. All nodes of a cluster must have the same Timing. A
+// later release must not change SlackMillis or LongLeaseMillis, because timers could then end early.
 type Timing struct {
-	TickMillis  int64 // the interval between ticks
-	SlackMillis int64 // more than TickMillis; elapsed time is lost while a tick takes longer than the difference
-	// GraceMillis is the least time that a new leader leaves on a continued timer, so that its holder can reconnect.
+	TickMillis int64 // the interval between Tick commands
+	// SlackMillis is how far the leader may count beyond the recorded elapsed time. It must exceed TickMillis. While a Tick
+	// command takes longer than the difference, the elapsed time stands still.
+	SlackMillis int64
+	// GraceMillis is the least time that a new leader leaves on a timer that it continues, so that the lease's or key's client
+	// can reconnect.
 	GraceMillis int64
 	// A lease with a TTL of up to LongLeaseMillis restarts under a new leader, so its renewals need not be recorded.
 	LongLeaseMillis int64
@@ -53,7 +57,8 @@ func (c *Clock) resumed(t *timer) int64 {
 	return c.full(&timer{ttl: max(t.ttl-passed, c.timing.GraceMillis)})
 }
 
-// resume runs when this node becomes the leader. It deducts the time that has already passed from the timers that continue.
+// resume runs when this node becomes the leader. For each timer that continues instead of restarting, it deducts the time that
+// has already passed.
 func (c *Clock) resume() {
 	c.elapsed = max(c.elapsed, c.recorded*millisecond)
 	if c.continuing == 0 {
@@ -85,8 +90,8 @@ func (c *Clock) Tick() (millis int64, due bool) {
 }
 
 // Unrecorded reports whether the replicated state lacks a lease's last renewal. If so, the renewal may be acknowledged only after
-// a Tick command that names the lease has been applied. Between two periodic ticks, only a lease's first renewal needs to be
-// recorded.
+// a Tick command that names the lease has been applied. Between two periodic Tick commands, only a lease's first renewal needs to
+// be recorded.
 func (c *Clock) Unrecorded(id int64) bool {
 	t := c.leases[id]
 	return t != nil && t.unrecorded

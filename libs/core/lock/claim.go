@@ -28,11 +28,11 @@ type Claim struct {
 	granted   bool     // the request also grants its lease
 	todo      [][]byte // the commands that are left to propose, in order
 	place     *kvpb.LockResponse
-	again     bool // an earlier copy of the request had already joined the queue
+	again     bool // an earlier attempt of the same request had already joined the queue
 }
 
-// NewClaim plans a request that CheckLock accepts. If the client gave a time to live instead of a lease, the Claim first grants a
-// lease. The caller must already have put that lease's id into the request: see LeaseFor.
+// NewClaim prepares the commands for a lock request that CheckLock accepts. If the client gave a time to live instead of a lease,
+// the first command grants a lease. The caller must already have put that lease's id into the request: see LeaseFor.
 func NewClaim(ask *kvpb.LockRequest, msgID, principal string) (*Claim, error) {
 	return NewClaimWithNote(ask, msgID, principal, "")
 }
@@ -79,7 +79,8 @@ func (c *Claim) Command() []byte {
 	return c.todo[0]
 }
 
-// Applied takes the result of the command that Command has returned. An error is the reply to the request.
+// Applied takes the result of the command that Command has returned. If it returns an error, that error is the reply to the lock
+// request.
 func (c *Claim) Applied(res mvcc.Result) (err error) {
 	if res.Err != nil {
 		return res.Err
@@ -93,7 +94,8 @@ func (c *Claim) Applied(res mvcc.Result) (err error) {
 	return err
 }
 
-// Wait returns the contender's wait for its turn. term is the leader's term, and until is the deadline.
+// Wait returns the Wait with which the contender waits to reach the front of the lock's queue. term is the leader's term, and
+// until is the deadline.
 func (c *Claim) Wait(term uint64, until int64, tag any) *Wait {
 	w := &Wait{Waiter: c.waiter(), Term: term, Until: until, Tag: tag}
 	if c.granted {
@@ -106,8 +108,9 @@ func (c *Claim) waiter() Waiter {
 	return Waiter{Name: c.ask.Name, Lease: c.ask.Lease, Fence: c.place.Fence}
 }
 
-// Answer returns the contender's place in the queue as of the state p, and whether an earlier copy of the request had joined the
-// queue. first is Wait.First: the contender has reached the front of the queue, where it stays as long as its key exists.
+// Answer returns the contender's place in the lock's queue as of the state p, and whether an earlier attempt of the same request
+// had joined the queue. Pass Wait.First as first. It says that the contender has reached the front of the queue, where the
+// contender stays as long as its key exists.
 func (c *Claim) Answer(p *mvcc.Published, first bool) (resp *kvpb.LockResponse, again bool, err error) {
 	ahead, err := c.ahead(p, first)
 	if err != nil {
@@ -136,7 +139,7 @@ func (c *Claim) ahead(p *mvcc.Published, first bool) (int64, error) {
 	return 0, ErrGone(c.waiter(), api.KindOf(err) == api.KindLeaseNotFound)
 }
 
-// Leader returns the holder of a name.
+// Leader returns the current holder of the lock or election with the given name.
 func Leader(p *mvcc.Published, name []byte) (*kvpb.LeaderResponse, error) {
 	kv, err := find(p, Look{Name: name})
 	return &kvpb.LeaderResponse{Revision: p.Revision, Leader: kv}, err

@@ -9,9 +9,9 @@ import (
 	"github.com/kvorum/kvorum/libs/core/replica"
 )
 
-// Waits holds the requests that wait on the leader: contenders wait for their turn, and observers wait for a new holder or value.
-// The queues themselves are replicated state, so a change of leader loses only the waiting requests, which clients retry. One
-// goroutine owns a Waits. After any inputs, it calls
+// Waits holds the lock and election requests that wait on the leader. Contenders wait to reach the front of their queue, and
+// observers wait for a new holder or value. The queues themselves are replicated state, so a change of leader loses only the
+// waiting requests, which clients retry. One goroutine owns a Waits. After any inputs, that owner calls
 //
 //	waits.Settle(state)     // as new as the events given so far, or newer
 //	perform(waits.Effects())
@@ -23,19 +23,19 @@ type Waits struct {
 	effects  Effects
 }
 
-// Wait is one request that waits.
+// Wait is one lock or election request that waits on the leader.
 type Wait struct {
-	// Waiter is a contender's place in the queue. For an observer, Lease is 0, and Fence is the mod revision of the holder that
-	// the observer knows, or 0 for no holder.
+	// Waiter identifies a contender in a lock's queue. For an observer of an election, Lease is 0, and Fence is the mod revision
+	// of the holder that the observer knows, or 0 if it knows of no holder.
 	Waiter
 	Term  uint64 // the leader's term in which the request waits
-	Until int64  // the deadline, at which the owner calls Over
+	Until int64  // the deadline, at which the owner of the Waits must call Waits.Over
 	// Kept is the lease that was granted for the request, or 0. That lease must not expire while the request waits.
 	Kept int64
-	Tag  any // for the owner's use
+	Tag  any // any value that the owner of the Waits needs
 
-	// First is set if the wait ended because it is the contender's turn, or because the change that the observer waits for has
-	// happened. Otherwise its deadline has passed, or the contender's key is gone.
+	// First is set if the wait ended because the contender has reached the front of the queue, or because the change that the
+	// observer waits for has happened. Otherwise the deadline has passed, or the contender's key is gone.
 	First bool
 	id    uint64
 }
@@ -44,12 +44,13 @@ type Wait struct {
 type Effects struct {
 	// Begun are the waits that have started. The owner must call Over for each at its deadline, Wait.Until.
 	Begun []*Wait
-	// Keep and Release are the leases that must start and stop being kept alive: see member.Member.Waited.
+	// Keep has the leases that must be kept alive from now on, and Release those that no longer must be: see
+	// member.Member.Waited.
 	Keep, Release []int64
-	// Ended are the waits that are ready for a reply. For each, the owner renews its Kept lease, then completes a quorum round in
-	// the wait's term, and only then replies.
+	// Ended are the waits that are ready for a reply. For each, the owner renews the lease Wait.Kept, then confirms with a quorum
+	// that this node still leads in the wait's term, and only then replies.
 	Ended []*Wait
-	// Failed are answered with an error.
+	// Failed are the waits that the owner must answer with an error.
 	Failed []Failed
 }
 

@@ -13,22 +13,26 @@ import (
 // Roster returns the cluster's membership as of the last applied entry that was passed to Step.
 func (m *Member) Roster() *command.Roster { return m.roster }
 
-// pendingChange is a membership change that waits to hear from the future voters.
+// pendingChange is a membership change that is not proposed yet, because the leader first waits to hear from the nodes that will
+// be voters after the change.
 type pendingChange struct {
 	Request
 	change *command.Change
 	at     int64
 }
 
-// answerFor is how long a pendingChange waits to hear from the future voters. A running voter responds to every heartbeat.
+// answerFor is how long a pendingChange waits for responses from the nodes that will be voters after it. A running voter responds
+// to every heartbeat.
 func (m *Member) answerFor() int64 { return int64(m.timing.Election()) }
 
-// Change proposes a membership change. The leader calls it from Request.Lead, for a client that is already authorized. The change
-// is proposed only once a quorum of the future voters has responded since this call, because it could otherwise leave the cluster
-// without a quorum. A leader that is to be removed hands over first, and the request waits for the next leader.
+// Change proposes a membership change. The leader calls it from Request.Lead, for a client that is already authorized.
 //
-// A Found change with a version above 1 is a request to raise the cluster version. It lists the members that support that
-// version, and raises the cluster version by one step towards it.
+// The change is proposed only once a quorum of the future voters has responded since this call, because the change could
+// otherwise leave the cluster without a quorum. If the change removes the leader itself, the leader first transfers the
+// leadership, and the request waits for the next leader.
+//
+// A change whose field Found has a version above 1 is a request to raise the cluster version. Found lists the members that
+// support that version. The request raises the cluster version by one step towards that version.
 func (m *Member) Change(r Request, c *command.Change) {
 	if ready := c.GetFound(); ready.GetVersion() > 1 {
 		var err error
@@ -48,7 +52,8 @@ func (m *Member) Change(r Request, c *command.Change) {
 	m.asked = append(m.asked, pendingChange{r, c, m.now})
 }
 
-// change runs at the end of a step. It proposes or refuses each pending membership change, or lets it wait longer.
+// change runs at the end of each step of the Member's loop. It proposes or refuses each pending membership change, or lets the
+// change wait longer.
 func (m *Member) change() {
 	waiting := m.asked
 	m.asked = nil
@@ -113,7 +118,7 @@ func (m *Member) proposeChange(p replica.Proposal, c *command.Change) (ok bool) 
 	return true
 }
 
-// promotion is the tag of a change that the member proposes itself.
+// promotion is the Proposal.Tag of a learner's promotion that the leader proposes on its own, without a client.
 type promotion struct{}
 
 // internal reports whether a tag belongs to one of the member's own proposals, for which no client waits.
@@ -125,7 +130,7 @@ func internal(tag any) bool {
 	return false
 }
 
-// promote runs at the end of a step. It promotes a learner that has caught up to a voter.
+// promote runs at the end of each step of the Member's loop. It promotes a learner to a voter once the learner has caught up.
 func (m *Member) promote() {
 	if !m.role.Serving {
 		return

@@ -13,8 +13,8 @@ const (
 	// heldMax and heldBytesMax bound the requests that wait for a leader to be elected.
 	heldMax      = 4096
 	heldBytesMax = 16 << 20
-	// passedMax bounds the requests that were forwarded to the leader and are not answered yet. Requests whose deadline is more
-	// than a request timeout away may wait for a lock at the leader; they count against waitsPassedMax instead.
+	// passedMax bounds the requests that were forwarded to the leader and are not answered yet. waitsPassedMax is a separate
+	// bound for those whose deadline is more than a request timeout away, because they may wait for a lock at the leader.
 	passedMax      = 1024
 	waitsPassedMax = 4096
 )
@@ -26,13 +26,14 @@ type Request struct {
 	Lead  func(Request)
 	Bytes int // the memory that the request takes
 
-	until int64 // when it stops waiting for a leader
+	until int64 // when the request stops waiting for a leader
 }
 
-// limit scales a bound to the request's priority. bulk is the bound for bulk requests, and each higher priority adds half of it.
+// limit returns the bound of a queue for a request of this priority. bulk is the bound for the lowest priority, and each higher
+// priority adds half of bulk.
 func (r *Request) limit(bulk int) int { return bulk + bulk/2*int(r.Priority) }
 
-// Pass is a request that the owner must forward to the leader.
+// Pass is a request that the code which drives the Member must forward to the leader.
 type Pass struct {
 	Request
 	To uint64
@@ -61,20 +62,21 @@ type Refused struct {
 }
 
 // holder keeps clients' requests while this node is not a serving leader, so that a client sees an election as a short wait and
-// not as an error. It forwards a request to the leader at most once, and never repeats a request that may have been carried out.
+// not as an error. A request is forwarded to the leader at most once, and is never repeated if it may have been carried out.
 type holder struct {
 	self  uint64
 	held  []Request
 	bytes int
-	// passed and waits count the forwarded requests that have no outcome yet: see passedMax and waitsPassedMax.
+	// passed and waits count the forwarded requests that have no outcome yet. waits counts those that may wait for a lock, and
+	// passed the others.
 	passed, waits int
-	// passFrom is the time before which no request is forwarded: see notePause.
+	// passFrom is the time before which no request is forwarded, because this process was recently paused: see notePause.
 	passFrom int64
 }
 
-// ErrNoLeader is the error of a request that no leader took. Clients also quote it as the cause of a
-// timeout, when an earlier attempt may have taken effect. So its text describes the cluster, and says
-// neither that the request had no effect nor that it should be repeated.
+// ErrNoLeader is the error of a request that no leader accepted. Clients also quote this error as the cause of a timeout, when an
+// earlier attempt may have taken effect. So the text describes the cluster's state, and says neither that the request had no
+// effect nor that the request should be repeated.
 func ErrNoLeader(what string) error {
 	return api.Errorf(api.KindNoLeader, "no quorum of nodes is in contact with a leader, so no new %s is accepted: check `kvorum status` if the error persists", what)
 }
@@ -129,8 +131,8 @@ func (h *holder) due(role replica.Role) bool {
 	return len(h.held) > 0 && (role.Serving || h.elsewhere(role))
 }
 
-// release carries out or forwards the held requests once there is a leader. It goes by the role of the previous Effects, so the
-// owner has already seen that role.
+// release carries out or forwards the requests that were waiting for a leader, once there is one. It uses the role from the
+// previous Effects, so the code that drives the Member has already seen that role.
 func (m *Member) release() {
 	if !m.holder.due(m.role) {
 		return
@@ -149,9 +151,9 @@ func (m *Member) release() {
 	}
 }
 
-// notePause detects that this process was paused, and then stops forwarding for a while. The requests that waited in the node's
-// sockets are stale: their clients have long since retried them elsewhere. Unlike the id floor, this also protects writes without
-// a message id, and clusters below version 8.
+// notePause detects that this process was paused, and then stops forwarding requests to the leader for a while. The requests that
+// waited in the node's sockets during the pause are stale: their clients have long since retried them elsewhere. Unlike the check
+// of command.Command.IdFloor, this also protects writes without a message id, and clusters below version 8.
 func (m *Member) notePause(now int64) {
 	if now-m.now > int64(m.timing.Pause()) {
 		m.holder.passFrom = now + int64(m.timing.Pause())
@@ -182,7 +184,8 @@ func (h *holder) slots(p Pass) (count *int, most int) {
 	return &h.passed, passedMax
 }
 
-// Passed reports the outcome of a Pass. The owner calls it during a step.
+// Passed reports the outcome of a request that was forwarded to the leader. The code that drives the Member calls it during a
+// step.
 func (m *Member) Passed(p Pass, outcome PassOutcome) {
 	count, _ := m.holder.slots(p)
 	*count--
@@ -201,7 +204,7 @@ func (m *Member) Passed(p Pass, outcome PassOutcome) {
 	}
 }
 
-// expire refuses what has been held for too long.
+// expire refuses the requests that have waited too long for a leader.
 func (m *Member) expire() {
 	h := &m.holder
 	h.held = slices.DeleteFunc(h.held, func(r Request) bool {

@@ -9,28 +9,29 @@ import (
 // it measures the learner's lag in rounds, as in section 4.2.1 of the Raft dissertation. A round ends when the learner has the
 // entries that were committed at the start of the round. The shorter the round, the fewer entries the learner still lacks.
 const (
-	// quickRound is the longest round after which a learner has caught up.
+	// quickRound is the longest round of measuring a learner's lag (see above) after which the learner counts as caught up.
 	quickRound = 250 * millisecond
-	// A slow network or disk makes every round longer than quickRound. A learner also counts as caught up after slowRounds
-	// consecutive rounds that each took at most learner.slowRound.
+	// On a slow network or disk, every round of measuring a learner's lag takes longer than quickRound. So a learner also counts
+	// as caught up after slowRounds consecutive rounds that each took at most learner.slowRound.
 	slowRounds = 8
-	// unappliedMax is how many entries of a learner's log count toward its promotion although it has not applied them. With a
-	// larger backlog, it could neither serve reads nor take over from a voter that is removed.
+	// unappliedMax is how many entries of a learner's log count toward its promotion although the learner has not applied them.
+	// With a larger backlog, the learner could neither serve reads nor replace a voter that is removed.
 	unappliedMax = 1024
 )
 
-// learner is a leader's measurement of one learner's lag: that of the standby, or of the single node that is joining.
+// learner is a leader's measurement of one learner's lag. The learner is either the standby, a permanent learner, or the single
+// node that is joining.
 type learner struct {
 	id, term  uint64
-	goal      uint64 // the index at which the current round ends
+	goal      uint64 // the log index that the learner must reach to end the current round of measurement
 	began     int64
 	slowRound int64 // an election timeout plus twice the voters' commit latency
-	steady    int   // rounds in a row within slowRound
+	steady    int   // how many consecutive rounds took at most slowRound
 	until     int64 // the learner counts as caught up until this time
 }
 
-// observe ends the current round if the learner has reached its goal. has is the learner's last usable index, and commit is the
-// leader's commit index.
+// observe ends the current round of measurement and begins the next, if the learner has reached the index l.goal. has is the
+// learner's usableIndex, and commit is the leader's commit index.
 func (l *learner) observe(now int64, has, commit uint64) {
 	if has == 0 || has < l.goal {
 		return

@@ -10,15 +10,16 @@ import (
 	"github.com/kvorum/kvorum/libs/core/roster"
 )
 
-// Ticks and recorded renewals write rows that stay until the next compaction, which may never come. So ticks pause once an
-// estimated uncompactedBytesMax of such rows have accumulated. Timers then expire late after a change of leader.
+// Tick commands, which record the elapsed time and lease renewals, write rows that stay until the next compaction. A compaction
+// may never come, so periodic ticks pause once an estimated uncompactedBytesMax of such rows have accumulated. Leases and TTLs
+// then expire late after a change of leader.
 const (
 	uncompactedBytesMax = 64 << 20
 	tickBytes           = 200
 	renewalBytes        = 50
 )
 
-// uncompacted estimates what ticks have written since the last compaction, or since the start.
+// uncompacted estimates how many bytes Tick commands have written since the last compaction, or since the node's start.
 type uncompacted struct {
 	bytes, elapsed, compacted int64
 }
@@ -36,7 +37,8 @@ func (u *uncompacted) applied(a *Applied) {
 // tick is the tag of a proposal that only records the elapsed time.
 type tick struct{}
 
-// renewal is the tag of a proposal that records lease renewals. Once it is applied, read starts the renewals' quorum round.
+// renewal is the tag of a proposal that records lease renewals. Once the proposal is applied, the field read is used to confirm
+// the renewals with a quorum.
 type renewal struct{ read replica.Read }
 
 func tickCommand(t *command.Tick) *command.Command {
@@ -51,8 +53,9 @@ func (m *Member) proposeTick(t *command.Tick, deadline int64, tag any) {
 	m.Replica.Propose(replica.Proposal{Command: data, Deadline: deadline, Priority: replica.Urgent, Tag: tag})
 }
 
-// tick runs at the end of a step. It proposes a Tick command, which records the elapsed time, if one is due. Ticks also pause
-// while disk space is low. During a pause, each lease needs at most one more recorded renewal.
+// tick runs at the end of each step of the Member's loop. It proposes a Tick command, which records the elapsed time, if one is
+// due. These periodic ticks pause while disk space is low, or while their uncompacted rows exceed uncompactedBytesMax. During a
+// pause, each lease needs at most one more recorded renewal.
 func (m *Member) tick() {
 	l := m.Leases
 	millis, due := l.clock.Tick()
@@ -65,9 +68,9 @@ func (m *Member) tick() {
 	}
 }
 
-// readRenewed starts the quorum round that confirms the renewal of the given leases. If the next leader must know of a renewal
-// (see lease.Clock.Unrecorded), the renewal is first recorded in the log, and the round starts when that entry is applied. If it
-// cannot be recorded, the read is refused.
+// readRenewed starts the linearizable read that confirms the renewal of the given leases with a quorum. If the next leader must
+// know of a renewal (see lease.Clock.Unrecorded), the renewal is first recorded in the log, and the read starts when that entry
+// is applied. If the renewal cannot be recorded, the read is refused.
 func (m *Member) readRenewed(rd replica.Read, ids ...int64) {
 	var unrecorded []int64
 	for _, id := range ids {
@@ -94,7 +97,8 @@ func renewalsIn(committed []replica.Committed, results [][]mvcc.Result) (reads [
 	return reads
 }
 
-// unrecordedIn appends the reads of the renewals that were refused or got no outcome.
+// unrecordedIn appends the reads that wait for a proposal to record their lease renewals, if that proposal was refused or has
+// timed out.
 func unrecordedIn(reads []replica.Read, e *replica.Effects) []replica.Read {
 	add := func(p replica.Proposal) {
 		if r, ok := p.Tag.(*renewal); ok {

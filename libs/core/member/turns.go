@@ -8,11 +8,12 @@ import (
 	"github.com/kvorum/kvorum/libs/core/replica"
 )
 
-// Waited carries out the effects of lock.Waits that concern leases and consensus. The owner calls it during a step.
+// Waited carries out the effects of lock.Waits that concern leases and consensus. The code that drives the Member calls it during
+// a step.
 //
 // A lease that was granted for a lock request is kept alive while the request waits. When the wait ends, the lease is renewed,
-// and then a quorum round confirms the answer; read creates the replica.Read for that round. If the lease is already expiring,
-// which the state machine may not show yet, the read's tag is refused instead.
+// and then a linearizable read confirms the answer with a quorum. The function read creates that replica.Read. If the lease is
+// already expiring, which the state machine may not show yet, the request is refused instead.
 func (m *Member) Waited(e lock.Effects, read func(*lock.Wait) replica.Read) {
 	for _, id := range e.Keep {
 		m.Leases.clock.Keep(id)
@@ -24,7 +25,7 @@ func (m *Member) Waited(e lock.Effects, read func(*lock.Wait) replica.Read) {
 		rd := read(w)
 		if w.Kept != 0 {
 			_, err := m.Leases.clock.Renew(w.Kept, m.now)
-			if err != nil && !errors.Is(err, lease.ErrNotLeading) { // without the leadership, the read itself fails
+			if err != nil && !errors.Is(err, lease.ErrNotLeading) { // if this node is not the leader, the read below fails anyway
 				m.refused(rd.Tag, lock.ErrGone(w.Waiter, true))
 				continue
 			}

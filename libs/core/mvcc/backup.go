@@ -22,7 +22,8 @@ func NewBackupQuery(ask *kvpb.BackupRequest) (*BackupQuery, error) {
 	return save.NewQuery(ask, len(backupParts))
 }
 
-// Backup returns an encoded page of up to about maxBytes. now and cluster are recorded in the pages.
+// Backup returns one encoded page of a backup, of up to about maxBytes. The time now and the cluster's id are recorded in the
+// pages.
 func (p *Published) Backup(q *BackupQuery, now int64, cluster uint64, maxBytes int) (page []byte, err error) {
 	s := save.Source{
 		Store: backupStore{p}, Features: backupParts, Cluster: cluster, Roster: p.Roster, Now: now,

@@ -23,8 +23,8 @@ import (
 //     changes in parts of a fixed size. Whenever the rows so far are large, it spills them: it writes them to the
 //     store before the batch has ended.
 //
-// A spill does not break atomicity. Nobody reads at the command's TS before its entry is published, and after a
-// crash, recovery removes the spilled rows like those of any other unfinished entry.
+// Spilling (writing rows before their batch has ended) does not break atomicity. Nobody reads at the command's timestamp (TS)
+// before its log entry is published. After a crash, recovery removes the spilled rows like those of any other unfinished entry.
 //
 // For example, a transaction puts x, deletes a range with the keys a, b and c, and puts y. Parts have two changes.
 // After the first phase, batch.Changes has x and y, and the deferred range has keys = 3 and after = 1. The second
@@ -41,15 +41,15 @@ type deferred struct {
 	ranges []deferredRange
 	// lease is set if the command ends a large lease. Such a command has no ranges and no other changes.
 	lease *leaseKeys
-	// keys is the exact number of keys in the ranges, or of the lease.
+	// keys is the exact number of keys to delete: those in the ranges, or those attached to the lease.
 	keys int
-	// keyBytes is the total length of the keys that deleteLater has scanned. Unless single is set, it has scanned all
-	// keys of the ranges.
+	// keyBytes is the total length of the keys that deleteLater has scanned. Unless the field single is set, deleteLater has
+	// scanned all keys of the ranges.
 	keyBytes int
 	// single says that the command is one delete and not a transaction, so no later delete needs keyBytes.
 	single bool
-	// purged says that the command is a step of a bucket's purge or deletion. It has one range, whose keys are in
-	// selected, and its events are marked as purges.
+	// purged says that the command is a step of a bucket's purge or deletion. Such a command has one range, whose keys are in the
+	// field selected, and its events are marked as purges.
 	purged   bool
 	selected selection
 }
@@ -60,15 +60,16 @@ type deferredRange struct {
 	intervals []keyrange.Interval
 	// keys is the number of live keys that the delete has found.
 	keys int
-	// after is the length that batch.Changes had when the delete ran. Those changes get lower subs than the delete's changes.
+	// after is the length that batch.Changes had when the delete ran. Those earlier changes get lower sub-revisions than the
+	// delete's changes.
 	after int
 }
 
 // changed returns the number of changes that the current command has made, the deferred ones included.
 func (b *batch) changed() int { return len(b.Changes) + b.deferred.keys }
 
-// deleteLater is the first phase of the delete of a range, which has exactly the given number of keys. It checks the
-// limits, fills the response and hides the range. It reads values only if the response needs them.
+// deleteLater is the first phase of a deferred delete of a range, which has exactly the given number of keys. It checks the
+// limits, fills the response, and hides the range from later reads of the batch. It reads values only if the response needs them.
 func (b *batch) deleteLater(r *kvpb.DeleteRangeRequest, resp *kvpb.DeleteRangeResponse, keys int) error {
 	limit := b.m.limits.large
 	if b.changed()+keys > limit.keys {
@@ -82,8 +83,8 @@ func (b *batch) deleteLater(r *kvpb.DeleteRangeRequest, resp *kvpb.DeleteRangeRe
 			return false, api.Errorf(api.KindTooLarge, "the keys to delete have more than %d bytes: delete the range in parts", limit.keyBytes)
 		}
 		if !r.PrevKv || b.answer.Over {
-			// The scan now only adds up lengths. A single delete can stop once even keys of the greatest length would
-			// stay within the limit.
+			// The response needs no more previous values, so the scan only adds up the lengths of the keys. A delete outside a
+			// transaction can stop scanning once the unread keys would stay within the limit even if all had the maximum length.
 			mayExceed := unread*api.MaxKeyBytes > int64(limit.keyBytes-b.deferred.keyBytes)
 			return mayExceed || !b.deferred.single, nil
 		}
@@ -101,7 +102,8 @@ func (b *batch) deleteLater(r *kvpb.DeleteRangeRequest, resp *kvpb.DeleteRangeRe
 	return nil
 }
 
-// deferRange hides an interval that has the given number of live keys, and schedules their deletion for the commit.
+// deferRange hides an interval from later reads of the batch, and schedules the deletion of its keys for the command's commit.
+// keys is the number of live keys in the interval.
 func (b *batch) deferRange(i keyrange.Interval, keys int) {
 	newlyHidden := b.Src.Overlay.Hide(i, keys, b.Src.TS)
 	b.deferred.ranges = append(b.deferred.ranges, deferredRange{intervals: newlyHidden, keys: keys, after: len(b.Changes)})
@@ -110,12 +112,12 @@ func (b *batch) deferRange(i keyrange.Interval, keys int) {
 	b.newTombstones = append(b.newTombstones, pending.RangeTombstone{Key: key, End: end, Revision: b.meta.Revision + 1})
 }
 
-// shortDeleteBytes is about how many bytes the delete of a short key writes. It serves to estimate how many mutations
-// precede a spill.
+// shortDeleteBytes is about how many bytes the delete of a short key writes. It serves to estimate how many mutations accumulate
+// before parts.spill writes them to the store.
 const shortDeleteBytes = 24
 
-// commitInParts is the second phase: it commits a command that has deferred deletes. While it runs, b.Changes holds
-// only the current part.
+// commitInParts commits a command that has deferred deletes, which is their second phase. It processes the command's changes in
+// parts of a fixed size. While it runs, b.Changes holds only the current part.
 func (b *batch) commitInParts() error {
 	limit := &b.m.limits
 	total := b.changed()
@@ -128,7 +130,8 @@ func (b *batch) commitInParts() error {
 		carriesValues: b.m.features.wantValues(),
 		deleted:       make([]deletedKey, min(total, limit.large.partChanges)),
 	}
-	// The command has made its immediate changes already, with their rows. They only lack their subs.
+	// The command has already made the changes that were not deferred, and their rows. Those changes only lack their
+	// sub-revisions.
 	immediate, large := b.Changes, b.deferred
 	b.liveChanges = pending.AppendLiveChanges(b.liveChanges, immediate)
 	b.Changes, b.deferred = nil, deferred{}
@@ -169,30 +172,30 @@ func (b *batch) commitInParts() error {
 	return nil
 }
 
-// parts is the state of commitInParts. Invariant: it has added b.FirstSub + len(b.Changes) changes so far.
+// parts is the state of commitInParts. Invariant: b.FirstSub + len(b.Changes) changes have been added to the revision so far.
 type parts struct {
 	b *batch
-	// total is the number of changes in the revision. It is known in advance, because change records and the digest
-	// have it before the changes.
+	// total is the number of changes in the revision. It must be known in advance, because the change records and the digest
+	// encode this number before the changes themselves.
 	total  int
-	purged bool // see deferred
+	purged bool // the command is a step of a bucket's purge or deletion
 
-	// listsEvents says that the deferred deletes are few enough for Applied.Events. See Unlisted.
+	// listsEvents says that the deferred deletes are few enough to be listed in Applied.Events. See Unlisted.
 	listsEvents bool
-	// logsKeys says that the cache of live keys is told each deleted key, and not only the ranges. Unlike
-	// listsEvents, it does not depend on how many entries are applied together, because a node that is catching up
-	// needs that cache most.
+	// logsKeys says that each deleted key is reported to the cache of live keys, and not only the deleted ranges. Unlike
+	// listsEvents, logsKeys does not depend on how many log entries are applied together, because a node that is catching up
+	// needs the cache most.
 	logsKeys bool
 	// carriesValues says that a feature may read the deleted values. See carriedValueBytes.
 	carriesValues bool
 
-	// Invariant: the keys and values of b.Muts[:measuredMuts] have measuredBytes together.
+	// Invariant: measuredBytes is the total size of the keys and values of b.Muts[:measuredMuts].
 	measuredMuts, measuredBytes int
 	// endedTimers counts the deleted keys that had a time to live.
 	endedTimers int
 
-	// deleted is the memory for the deletes of one part, indexed by their place in it. Each part overwrites that of
-	// the previous one, so nothing may keep a pointer into it.
+	// deleted is the memory for the deletes of the current part of the revision, indexed by their position in the part. Each part
+	// reuses this memory, so nothing may keep a pointer into it.
 	deleted []deletedKey
 }
 
@@ -205,7 +208,7 @@ type deletedKey struct {
 // scanDeferred calls fn for each key that a deferred range deletes, in key order. src is the batch's source.
 // hasImmediate says that the command also has immediate changes, which may have deleted keys of the range.
 func scanDeferred(src *pending.Source, r deferredRange, hasImmediate bool, limit *limits, fn func(*stored.Item) error) error {
-	// The range is hidden as of the command, so the scan reads the state just before it.
+	// The range is hidden from the command's timestamp on, so the scan reads the state just before the command.
 	before := &pending.Source{Reader: stored.Reader{View: src.View, TS: src.TS - 1, ViewTS: src.ViewTS}, Overlay: src.Overlay}
 	// The cache of live keys lets a scan skip old versions, but such a scan reads whole values. So a very large
 	// delete does not use the cache, and a large one stops using it after limit.liveValueBytes of values.
@@ -228,7 +231,7 @@ func scanDeferred(src *pending.Source, r deferredRange, hasImmediate bool, limit
 			}
 			found++
 			if found > r.keys {
-				return false, nil // reported below
+				return false, nil // the wrong count is reported after the loop
 			}
 			if err := fn(i); err != nil {
 				return false, err
@@ -237,7 +240,7 @@ func scanDeferred(src *pending.Source, r deferredRange, hasImmediate bool, limit
 			if before.Live == nil || !mayLeaveCache || valueBytes <= limit.liveValueBytes {
 				return true, nil
 			}
-			// This scan ends, and one without the cache continues after the current key.
+			// End this scan. A new scan, which does not use the cache of live keys, continues after the current key.
 			before.Live = nil
 			rest := keyrange.Interval{Lower: keyrange.OfKey(i.Key).Upper, Upper: current.Upper}
 			unscanned = append([]keyrange.Interval{rest}, unscanned...)
@@ -253,13 +256,13 @@ func scanDeferred(src *pending.Source, r deferredRange, hasImmediate bool, limit
 	return nil
 }
 
-// carriedValueBytes is the size of the largest value that a delete passes from its scan to a feature.Retainer, which
-// saves the feature a lookup. The feature looks up larger values itself. It copies a bounded number of bytes per
-// entry, so those lookups are few.
+// carriedValueBytes is the size of the largest deleted value that a delete passes from its scan to a feature.Retainer, which
+// saves the Retainer a lookup. The Retainer looks up larger values itself. It copies a bounded number of bytes per log entry, so
+// those lookups are few.
 const carriedValueBytes = 32
 
-// deleteKey writes the rows that delete one key of a deferred range, and adds the change. The overlay gets no version
-// of the key, because the range is hidden there.
+// deleteKey writes the rows that delete one key of a deferred range, and adds the change to the revision. It adds no version of
+// the key to the batch's overlay of pending writes, because the whole range is already hidden in the overlay.
 func (p *parts) deleteKey(i *stored.Item) error {
 	b := p.b
 	rec, err := i.Head()
@@ -273,7 +276,7 @@ func (p *parts) deleteKey(i *stored.Item) error {
 	if rec.TTL > 0 {
 		p.endTimer(key, rec)
 	}
-	// If the current part is full, add begins the next one, and this change has place 0 in it.
+	// If the current part is full, p.add begins the next part, and this change gets index 0 in that part.
 	memory := &p.deleted[len(b.Changes)%len(p.deleted)]
 	memory.change = b.Deletion(key, rec, false)
 	memory.was = rec.WithoutValue()
@@ -290,8 +293,8 @@ func (p *parts) deleteKey(i *stored.Item) error {
 	return p.add(change, p.listsEvents)
 }
 
-// noteContender records in Unlisted that a lock has lost a contender, if the key is a contender and its delete gets no event in
-// Applied.Events.
+// noteContender records in Unlisted.Contenders that a lock's queue has changed. It does so if the deleted key belongs to a
+// contender for a lock, and the delete gets no event in Applied.Events.
 func (p *parts) noteContender(key []byte) {
 	_, contender := lockqueue.PlaceOf(key, 0)
 	if contender && !p.listsEvents {
@@ -299,12 +302,13 @@ func (p *parts) noteContender(key []byte) {
 	}
 }
 
-// alsoGoneMax bounds Timer.AlsoGone.
+// alsoGoneMax is the maximum number of keys in Timer.AlsoGone.
 const alsoGoneMax = 512
 
-// endTimer deletes the row of a key's time to live, and reports that its timer has ended. It copies the key, because
-// the Timer outlives the batch's memory. If the keys get no events, one Timer stands for up to 1 + alsoGoneMax of
-// them, which saves memory.
+// endTimer deletes the row of a key's time to live, and reports that the key's timer has ended. It copies the key, because the
+// Timer outlives the batch's memory.
+//
+// If the deletes are not listed in Applied.Events, one Timer reports up to 1 + alsoGoneMax keys, which saves memory.
 func (p *parts) endTimer(key []byte, rec *stored.Record) {
 	b := p.b
 	if p.listsEvents || p.endedTimers%(1+alsoGoneMax) == 0 {
@@ -317,7 +321,8 @@ func (p *parts) endTimer(key []byte, rec *stored.Record) {
 	p.endedTimers++
 }
 
-// addImmediate adds changes that the command has made before its commit. They always get events.
+// addImmediate adds the changes that the command has made before its commit, as opposed to its deferred deletes. These changes
+// are always listed in Applied.Events.
 func (p *parts) addImmediate(changes []*pending.Version) error {
 	for _, change := range changes {
 		if err := p.add(change, true); err != nil {
@@ -327,12 +332,12 @@ func (p *parts) addImmediate(changes []*pending.Version) error {
 	return nil
 }
 
-// add gives a change the next sub. If that fills the part or is the last change, add passes the part to the features,
-// and then to the digest, the change records and the segments.
+// add gives a change the next sub-revision. If the change fills the current part or is the revision's last, add passes the part
+// to the features, and then to the digest, the change records and the segments, which count keys.
 func (p *parts) add(change *pending.Version, withEvent bool) error {
 	b := p.b
 	partSize := b.m.limits.large.partChanges
-	if len(b.Changes) == partSize { // the previous call has ended this part
+	if len(b.Changes) == partSize { // the previous call of add has ended this part
 		b.FirstSub += partSize
 		b.Changes = b.Changes[:0]
 	}
@@ -360,9 +365,9 @@ func (p *parts) add(change *pending.Version, withEvent bool) error {
 	return p.spill()
 }
 
-// spill writes the batch's rows to the store if they have reached limits.spillBytes. Afterwards the rows of leases
-// and features are read from a new view, which has them. User keys are still read from the batch's first view and its
-// overlay.
+// spill writes the batch's rows to the store early, if they have reached limits.spillBytes. Afterwards the rows of leases and
+// features are read from a new view of the store, which includes the written rows. User keys are still read from the batch's
+// first view and its overlay of pending writes.
 func (p *parts) spill() error {
 	b := p.b
 	for _, m := range b.Muts[p.measuredMuts:] {
@@ -376,7 +381,7 @@ func (p *parts) spill() error {
 	if err := b.m.st.Write(b.Muts); err != nil {
 		return err
 	}
-	clear(b.Muts) // releases their keys and values
+	clear(b.Muts) // lets the garbage collector free the mutations' keys and values
 	b.Muts = b.Muts[:0]
 	p.measuredMuts, p.measuredBytes = 0, 0
 	view, err := b.m.st.Read(b.Src.TS)
@@ -391,7 +396,7 @@ func (p *parts) spill() error {
 	return nil
 }
 
-// close releases what the features have opened for the batch, and the views of its spills.
+// close releases what the features have opened for the batch, and the views that parts.spill has opened.
 func (b *batch) close() {
 	b.m.features.closeBatch()
 	for _, view := range b.spilled {
@@ -403,5 +408,5 @@ func (b *batch) close() {
 // Published.Events has them. Both fields are 0 when the machine is opened.
 type Unlisted struct {
 	Revision   int64 // the last revision with deletes that were left out
-	Contenders int64 // the last such revision that deleted a contender for a lock; never above Revision
+	Contenders int64 // the last revision in which such an omitted delete removed a contender for a lock; never above Revision
 }

@@ -36,8 +36,8 @@ func (b *batch) deleteIfExists(r *kvpb.DeleteRangeRequest, resp *kvpb.DeleteRang
 	return b.deleteOne(r, resp, r.Key, &rec)
 }
 
-// deleteKeys applies a request that names a range. A range whose keys fit into the command's room is deleted at once.
-// A larger one is deferred (see deferred.go) or, where that is not possible, refused.
+// deleteKeys applies a request that names a range. If the command may still delete that many keys immediately, the range is
+// deleted at once. The delete of a larger range is deferred (see deferred.go) or, where that is not possible, refused.
 //
 // An exact count costs reads, so a cheap upper bound is tried first. For example, with room for 10,000 keys, a range
 // whose bound is 300 is deleted without being counted. One whose bound is 10,100 is counted: with 9,990 keys it is
@@ -52,8 +52,8 @@ func (b *batch) deleteKeys(r *kvpb.DeleteRangeRequest, resp *kvpb.DeleteRangeRes
 		room = min(limit.large.entryChanges-b.entryChanges, limit.large.keys) - b.changed()
 	}
 
-	// The estimate covers the segments that begin in the range. The range can also have keys of the segment before
-	// those, and keys that the batch has created.
+	// The estimate counts the keys of the segments (runs of adjacent keys with a stored count) that begin in the range. The range
+	// can also have keys of the preceding segment, and keys that the batch has created.
 	estimate, err := b.Src.About(r.Key, r.RangeEnd)
 	if err != nil {
 		return err
@@ -73,7 +73,7 @@ func (b *batch) deleteKeys(r *kvpb.DeleteRangeRequest, resp *kvpb.DeleteRangeRes
 		return b.deleteLater(r, resp, keys)
 	case b.rewrites:
 		return errRewriteTooLarge(limit.deleteKeys)
-	case room < 0: // the limit has no effect any more: see deleteOne
+	case room < 0: // the command has passed the limit, which then has no effect: see deleteOne
 		return b.deleteNow(r, resp, keys)
 	}
 	return errTooManyKeys(limit.deleteKeys)
@@ -94,8 +94,8 @@ func errTooManyKeys(limit int) *api.Error {
 	return api.Errorf(api.KindTooLarge, "the range has more than %d keys to delete: delete it in parts", limit)
 }
 
-// deleteNow deletes each key of a range as an immediate change. estimate is about their number, and affects only
-// speed: many keys are removed from the cache of recent writes by one range tombstone.
+// deleteNow deletes each key of a range immediately, without deferring. estimate is the approximate number of keys, and affects
+// only speed: if it is large, one range tombstone removes all the keys from the cache of recent writes.
 func (b *batch) deleteNow(r *kvpb.DeleteRangeRequest, resp *kvpb.DeleteRangeResponse, estimate int) error {
 	b.expect(estimate, 0)
 	tombstone := estimate >= b.m.limits.tombstoneKeys
@@ -120,9 +120,9 @@ func (b *batch) deleteNow(r *kvpb.DeleteRangeRequest, resp *kvpb.DeleteRangeResp
 
 // deleteOne deletes a key that exists with the record rec, and adds it to the response.
 func (b *batch) deleteOne(r *kvpb.DeleteRangeRequest, resp *kvpb.DeleteRangeResponse, key []byte, rec *stored.Record) error {
-	// Below cluster version 6, a delete is refused only when the command has exactly as many changes as the limit.
-	// Puts can take the command past that number, and then the limit has no effect. Old entries must keep that
-	// result.
+	// Below cluster version 6, a delete is refused only when the command has exactly as many changes as the limit. Puts can take
+	// the command past that number, and then the limit has no effect. This quirk stays, because old log entries must give the
+	// same result as before.
 	if len(b.Changes) == b.m.limits.deleteKeys && b.roster.GetVersion() < roster.Version6 {
 		return errTooManyKeys(b.m.limits.deleteKeys)
 	}
@@ -146,8 +146,8 @@ func (b *batch) addPrevious(resp *kvpb.DeleteRangeResponse, key []byte, rec *sto
 	return err
 }
 
-// errRewriteTooLarge refuses a large delete in a transaction that may rewrite. Such a delete cannot be
-// deferred, because the parts of a deferred delete rely on each key changing once.
+// errRewriteTooLarge refuses a large delete in a transaction that may put and delete the same key. Such a delete cannot be
+// deferred, because commitInParts relies on each key changing only once.
 func errRewriteTooLarge(limit int) *api.Error {
 	return api.Errorf(api.KindTooLarge, "a transaction that puts and deletes the same key can change at most %d keys: delete the range first", limit)
 }

@@ -19,7 +19,7 @@ import (
 )
 
 // allFeatures lists the features in the order in which they are opened and saved in backups. Add new features at the end, because
-// the cursor of a backup refers to a feature's part by its index.
+// the cursor of a backup identifies a feature's section of the backup by its index.
 var allFeatures = []struct {
 	feature.Definition
 	open func(*Machine, store.View) (feature.Applier, error)
@@ -39,7 +39,7 @@ var allFeatures = []struct {
 	}},
 }
 
-// backupParts are the backup parts of the features that have one, in the order of allFeatures.
+// backupParts describes the backup sections of the features that save data in backups, in the order of allFeatures.
 var backupParts = func() (parts []feature.Backup) {
 	for _, f := range allFeatures {
 		if f.Backup != nil {
@@ -97,7 +97,7 @@ func purgedBy(c *command.Command, resp proto.Message, members *command.Roster) (
 	return allFeatures[i].Purges(c, resp, members)
 }
 
-// The roles of an Applier are found by type assertions, so the compiler checks them here.
+// An Applier's optional interfaces are found by type assertions at run time, so these declarations let the compiler check them.
 var (
 	_, _ feature.Observer           = (*retention.Applier)(nil), (*quotas.Applier)(nil)
 	_    feature.Guard              = (*quotas.Applier)(nil)
@@ -177,7 +177,7 @@ func (f *features) apply(c *command.Command) (proto.Message, error) {
 	return nil, errNoCommand
 }
 
-// admit lets the guards refuse the current command.
+// admit asks each feature.Guard whether the current command may commit, and returns the first refusal.
 func (f *features) admit() error {
 	for _, g := range f.guards {
 		if err := g.Admit(); err != nil {
@@ -215,7 +215,8 @@ func (f *features) retainedBytes() (n int) {
 	return n
 }
 
-// discardTS returns the TS below which the store may discard versions, given that of the compacted revision.
+// discardTS returns the timestamp below which the store may discard versions. That is the timestamp of the compacted revision, or
+// an earlier one if a feature still needs older values.
 func (f *features) discardTS(compacted store.TS) store.TS {
 	discard := compacted
 	for _, r := range f.retainers {
@@ -279,8 +280,8 @@ func (b *batch) commitAndJournal(c *command.Command) error {
 	return b.m.features.journal.Record(o)
 }
 
-// ScaleBucketSteps makes the steps of purges and deletions small, for simulations. As with ScaleWindow, every machine of the
-// cluster needs the same setting before it applies anything.
+// ScaleBucketSteps sets how many keys one step of a bucket's purge or deletion visits, so that simulations can use small steps.
+// As with ScaleWindow, every Machine of the cluster needs the same setting before it applies anything.
 func (m *Machine) ScaleBucketSteps(keys int) {
 	m.limits.purgeKeys, m.features.buckets.StepKeys = keys, keys
 }

@@ -21,7 +21,7 @@ type featureState struct {
 	p   *Published // set for a read of a published state; nil while a command is applied
 	b   *batch     // set while a command is applied; nil for a read
 
-	skipOwned int64 // see buckets.State
+	skipOwned int64 // if positive, Scan skips the keys that a bucket owns and that were last changed at or before this revision
 }
 
 func (p *Published) state(src *pending.Source) *featureState {
@@ -96,8 +96,8 @@ func (s *featureState) Scan(key, end []byte, fn func(feature.Record) (bool, erro
 
 func (s *featureState) Count(key, end []byte) (int64, error) { return s.src.Count(key, end) }
 
-// errValueMoved ends a read of a state so old that the store no longer has a retained value where that state expects it: the
-// value has since been copied into its rule, and the original has been compacted.
+// errValueMoved ends a read of an old state that refers to a retained value which the store no longer has. Since that state, a
+// retention rule has copied the value into its own rows, and the original has been compacted.
 var errValueMoved = api.Errorf(api.KindCompacted, "the state that was being read has been compacted: start again at a later revision")
 
 func (s *featureState) Value(key []byte, at store.TS) ([]byte, error) {

@@ -94,7 +94,7 @@ func listLeaseKeys(view store.View, r *kvpb.LeaseInfoRequest, resp *kvpb.LeaseIn
 		}
 		return !resp.More
 	}
-	inline := l.Inline // the key in the lease's own row, which the scan below does not see; nil once it is added
+	inline := l.Inline // the key stored in the lease's own row, which the scan below does not see; nil once it has been added to resp
 	if bytes.Compare(inline, r.After) <= 0 {
 		inline = nil
 	}

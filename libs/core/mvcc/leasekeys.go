@@ -44,8 +44,9 @@ func (b *batch) deleteLeaseKeys(l *leaseKeys) error {
 	})
 }
 
-// deleteLease deletes the keys of a large lease part by part, so that their rows and events need not be in memory at once. The
-// keys are not a range that the overlay could hide, so each key still gets a version in the overlay.
+// deleteLease deletes the keys of a large lease part by part, so that their rows and events need not all be in memory at once.
+// Unlike a deferred range, the keys cannot be hidden as one interval, so each key gets its own version in the batch's overlay of
+// pending writes.
 func (p *parts) deleteLease(l *leaseKeys) error {
 	b := p.b
 	err := b.eachLeaseKey(l, func(v *pending.Version) error {
@@ -57,7 +58,7 @@ func (p *parts) deleteLease(l *leaseKeys) error {
 	return err
 }
 
-// eachLeaseKey writes the delete of each key and of its attachment, and passes the change to add.
+// eachLeaseKey deletes each key of a lease and the row that attaches the key to the lease, and passes the change to add.
 func (b *batch) eachLeaseKey(l *leaseKeys, add func(*pending.Version) error) error {
 	read := pending.NewHeadReader(&b.Src, l.keys)
 	defer read.Close()

@@ -57,7 +57,8 @@ func (m *Machine) openOwners(view store.View) error {
 	})
 }
 
-// errLeaseLimit is not remembered with a message id: the same request succeeds once a lease has ended.
+// errLeaseLimit refuses a lease grant by a user who has too many leases. The error is not remembered with the request's message
+// id, because the same request succeeds once a lease has ended.
 var errLeaseLimit = &api.Error{
 	Kind: api.KindOverloaded, RetryAfter: time.Second,
 	Message: "the user has reached its limit of leases: revoke some, or have it raised with `kvorum user limit`",
@@ -69,8 +70,8 @@ func IsLeaseLimit(err error) bool {
 	return ok && e.Message == errLeaseLimit.Message
 }
 
-// own records the principal as the owner of a new lease, or fails if the user has reached its limit. The count is not rolled
-// back, so the grant must not fail afterwards.
+// own records the principal as the owner of a new lease, or fails if the user has reached its limit of leases. The user's count
+// of leases is not rolled back, so the grant must not fail afterwards.
 func (b *batch) own(l *stored.Lease, principal string) error {
 	u := b.judge.User(principal)
 	if u == nil || b.roster.GetVersion() < roster.Version6 {

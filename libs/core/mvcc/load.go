@@ -20,7 +20,7 @@ var restoreRules = restore.Rules{
 	Replayable: replayable, Parts: backupParts,
 }
 
-// NewLoader returns a Loader for an empty state. sorted may be nil.
+// NewLoader returns a Loader that writes to the empty state st. sorted is an optional faster writer for the keys, and may be nil.
 func NewLoader(st store.State, sorted Sorted) (*Loader, error) {
 	return newLoader(st, sorted, defaultLimits)
 }
@@ -72,7 +72,7 @@ func (v *Verifier) started() *restore.Restore {
 // Add verifies the next page.
 func (v *Verifier) Add(p *kvpb.BackupPage) error { return v.started().Add(p) }
 
-// Complete reports whether the pages so far can be restored. More may be added afterwards.
+// Complete returns nil if the pages added so far can be restored. More pages may be added afterwards.
 func (v *Verifier) Complete() error {
 	if err := v.started().Complete(); err != nil || v.restore.Auth == nil {
 		return err

@@ -21,16 +21,17 @@ type Begin struct {
 	// Members are the new cluster's members, all of which are voters. Removed are the member ids that must never be used again.
 	Members []*command.Member
 	Removed []uint64
-	// AuthRaise is added to the auth revision, to raise it above any value that the lost cluster may have reached after the
-	// backup. Other programs compare that revision to detect changes of users.
+	// AuthRaise is added to the auth revision, to raise it above any value that the backed-up cluster may have reached after the
+	// backup. Other programs compare the auth revision to detect changes of users.
 	AuthRaise uint64
-	// TokenKey is the new key that signs users' tokens. Tokens from the lost cluster become invalid.
+	// TokenKey is the new key that signs users' tokens. Tokens from the backed-up cluster become invalid.
 	TokenKey []byte
-	// RestoredMillis is the time of the restore, by which the nodes of the lost cluster recognize their successor.
+	// RestoredMillis is the time of the restore. Surviving nodes of the backed-up cluster use it to recognize that the new
+	// cluster replaces theirs.
 	RestoredMillis int64
 }
 
-// Finish turns the loaded state into the first state of the cluster that to describes.
+// Finish turns the loaded state into the first state of a new cluster, which the argument describes.
 func (l *Loader) Finish(to Begin) error {
 	t, revision := l.target, l.Revision()
 	if err := l.restore.Complete(); err != nil {
@@ -80,7 +81,7 @@ func foundCluster(b *batch, r *command.Roster) error {
 			return err
 		}
 	}
-	return b.setRoster(next) // only once, because a command may write only one version of a row
+	return b.setRoster(next) // called once, after the loop, because a command may write only one version of a row
 }
 
 // loadAuth writes the users and roles of a backup. All earlier logins become invalid, because a user id may now belong to another

@@ -11,8 +11,8 @@ import (
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/stored"
 )
 
-// subOf returns the sub of the page's key i: its index among the changes of its revision. Older backups lack the subs, and give
-// 0.
+// subOf returns the sub-revision of the page's i-th key, which is its index among the changes of its revision. It returns 0 for
+// older backups, which lack sub-revisions.
 func subOf(p *kvpb.BackupPage, i int) int64 {
 	if i >= len(p.Subs) {
 		return 0
@@ -20,7 +20,7 @@ func subOf(p *kvpb.BackupPage, i int) int64 {
 	return p.Subs[i]
 }
 
-// loadKey adds a key that the state does not have, with its revisions.
+// loadKey adds a key from a backup, keeping the key's original revisions. The state must not have the key yet.
 func loadKey(b *batch, kv *kvpb.KeyValue, sub int64) error {
 	if err := ensureLease(b, kv.Lease); err != nil {
 		return err
@@ -52,7 +52,7 @@ func ensureLease(b *batch, id int64) error {
 	return loadLease(b, id, LoadedLeaseMillis)
 }
 
-// loadLease grants a lease or changes its time to live. A time to live of 0 ends it.
+// loadLease grants a lease or changes its time to live. If ttlMillis is 0, it ends the lease.
 func loadLease(b *batch, id, ttlMillis int64) error {
 	l, found, err := b.Rows.Lease(id)
 	switch {

@@ -12,18 +12,18 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// A restored store is compacted at its first revision, and a watch may start at that revision, so it needs a change record. A
-// change record cannot be empty, so if the revision has no known events, it gets one of these placeholders.
+// A restored store is compacted at its first revision. A watch may start at that revision, so the revision needs a change record.
+// A change record cannot be empty, so a revision without known events gets one of these placeholders.
 var (
 	// noChanges stands for a revision that the restore itself has created. No real key is empty, and Events skips the
 	// placeholder.
 	noChanges = []stored.Change{{Deleted: true}}
-	// unknownChanges stands for the revision of a backup that does not describe that revision's events. Earlier releases wrote it
-	// in both cases, with more zero bytes in the key if that key really existed.
+	// unknownChanges stands for the revision of a backup that does not describe that revision's events. Earlier releases also
+	// wrote it in place of noChanges, and added zero bytes to its key if a user key "\x00" really existed.
 	unknownChanges = []stored.Change{{Deleted: true, Key: []byte{0}}}
 )
 
-// eventsKnown reports whether the change record of a revision has its real events.
+// eventsKnown reports whether the change record of a revision has real events, and not the placeholder unknownChanges.
 func eventsKnown(view store.View, revision int64) (bool, error) {
 	it := view.Scan(stored.AppendChangeKey(nil, revision, 0), stored.AppendChangeKey(nil, revision+1, 0), false)
 	defer it.Close()

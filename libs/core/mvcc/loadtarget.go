@@ -13,7 +13,8 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// LoadedLeaseMillis is the time to live of a lease that a backup names only in its keys or events.
+// LoadedLeaseMillis is the time to live that a restore gives to a lease which the backup's keys or events refer to, but which the
+// backup does not list.
 const LoadedLeaseMillis = 60 * 60 * 1000
 
 // loadTarget implements restore.Target. It writes the backup as if it applied log entries, with indexes from 1 on.
@@ -24,7 +25,8 @@ type loadTarget struct {
 	hasKeys bool
 }
 
-// entry writes the rows of one such log entry. It begins the entry's first command, and calls fill to make the changes.
+// entry writes a piece of the backup as one simulated log entry. It begins the entry's first command, and calls fill to make the
+// changes.
 func (t *loadTarget) entry(index, term uint64, fill func(b *batch) error) error {
 	m := t.m
 	view, err := m.st.Read(store.EndOf(m.meta.Index))
@@ -45,7 +47,7 @@ func (t *loadTarget) entry(index, term uint64, fill func(b *batch) error) error 
 	return m.write(b)
 }
 
-// nextEntry calls entry with the next index. It first ends the sorted load, so that fill can read the loaded keys.
+// nextEntry calls t.entry with the next log index. It first closes the Sorted writer, so that fill can read the loaded keys.
 func (t *loadTarget) nextEntry(fill func(b *batch) error) error {
 	if err := t.st.end(); err != nil {
 		return err
@@ -122,8 +124,8 @@ func (t *loadTarget) Leases(leases []*kvpb.BackupLease) error {
 	})
 }
 
-// Replay applies all steps of a journal entry's command. It then runs sweeps until none is due, unless the original cluster still
-// had sweeps to do at that point.
+// Replay applies all steps of a command from the backup's journal. It then runs the sweeps of retention rules until none is due,
+// unless the original cluster still had sweeps to do at that point.
 func (t *loadTarget) Replay(c *command.Command, p *kvpb.BackupPage) (err error) {
 	for c != nil && err == nil {
 		err = t.nextEntry(func(b *batch) error {

@@ -12,8 +12,8 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// prefetch loads the records of the single keys that a transaction deletes into the cache of recent writes.
-// If the keys are many and close together, one scan takes a fraction of the time of a lookup for each.
+// prefetch loads the records of the keys that a transaction deletes one by one into the cache of recent writes. If the keys are
+// many and close together, one scan is much faster than a lookup of each key.
 func (b *batch) prefetch(ops []*kvpb.RequestOp) error {
 	if len(ops) < b.m.limits.prefetchKeys {
 		return nil
@@ -51,8 +51,9 @@ func (b *batch) prefetch(ops []*kvpb.RequestOp) error {
 	return it.Err()
 }
 
-// uncached returns the single keys that the operations delete and that the cache of recent writes lacks. It leaves out keys that
-// the batch has changed: the cache reflects the state before the batch, and is not told of all of the batch's deletions.
+// uncached returns the keys that the operations delete one by one and that the cache of recent writes lacks. It leaves out keys
+// that the batch has changed, because the cache reflects the state before the batch, and is not told of all of the batch's
+// deletions.
 func (b *batch) uncached(ops []*kvpb.RequestOp) [][]byte {
 	keys := make([][]byte, 0, len(ops))
 	for _, op := range ops {
@@ -70,9 +71,11 @@ func (b *batch) uncached(ops []*kvpb.RequestOp) [][]byte {
 	return keys[:n]
 }
 
-// prefetcher returns a function to call before each entry is applied. That function makes the view prefetch the keys of the next
-// entries, a window of keys at a time. A backlog is applied in large batches. Without prefetching, their lookups would wait for
-// the disk one after the other, and the backlog could grow although the disk has spare capacity.
+// prefetcher returns a function to call before each log entry is applied. That function makes the view prefetch the keys of the
+// next entries, about prefetchWindowKeys at a time.
+//
+// Prefetching matters for a backlog of entries, which is applied in large batches. Otherwise each lookup would wait for the disk
+// in turn, and the backlog could grow although the disk has spare capacity.
 func (m *Machine) prefetcher(view store.View, entries []Entry) func(entry int) {
 	p, ok := view.(store.Prefetcher)
 	if !ok {

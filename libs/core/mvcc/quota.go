@@ -21,8 +21,8 @@ func (p *Published) Quotas(*kvpb.QuotaListRequest) (*kvpb.QuotaResponse, error) 
 	return &kvpb.QuotaResponse{Revision: p.Revision, Quotas: p.quotas}, nil
 }
 
-// QuotasOf lists the quotas under whose prefix the principal may read or write a key. The usage of a quota says
-// something about all its keys, so it is hidden from a principal who may not read them all.
+// QuotasOf lists the quotas under whose prefix the principal may read or write a key. A quota's usage reveals something about all
+// keys under its prefix, so the usage is hidden from a principal who may not read them all.
 func (p *Published) QuotasOf(principal string, _ *kvpb.QuotaListRequest) (*kvpb.QuotaResponse, error) {
 	resp := &kvpb.QuotaResponse{Revision: p.Revision}
 	for _, q := range p.quotas {
@@ -39,7 +39,8 @@ func (p *Published) QuotasOf(principal string, _ *kvpb.QuotaListRequest) (*kvpb.
 	return resp, nil
 }
 
-// QuotaStep returns the command that a leader proposes while a quota has keys left to count, or nil.
+// QuotaStep returns the command that continues counting the existing keys under a quota's prefix, for the leader to propose. It
+// returns nil if no quota is being counted.
 func (p *Published) QuotaStep() *command.Command {
 	if !slices.ContainsFunc(p.quotas, (*kvpb.Quota).GetCounting) {
 		return nil

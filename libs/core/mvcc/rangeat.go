@@ -25,8 +25,10 @@ func CheckRangeAt(r *kvpb.RangeAtRequest) error {
 }
 
 // RangeAt reads a range as of a revision or a time. now is the caller's clock: as in RevisionAt, a time after both now and p.Time
-// is refused. Before the compacted revision, RangeAt answers from retained versions. If they do not show exactly what the range
-// contained, it fails with compacted.
+// is refused.
+//
+// Before the compacted revision, RangeAt answers from the versions that retention rules have kept. If those versions do not show
+// exactly what the range contained, RangeAt fails with api.KindCompacted.
 func (p *Published) RangeAt(r *kvpb.RangeAtRequest, now int64) (*kvpb.RangeAtResponse, error) {
 	if err := CheckRangeAt(r); err != nil {
 		return nil, err

@@ -7,31 +7,36 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// These constants describe the window of remembered message ids, for the code that proposes commands.
+// These constants describe the deduplication window, which remembers the message ids of recent commands. They are exported for
+// the code that proposes commands.
 const (
-	// IDRoomMax is the Published.IDRoom of an empty window. IDBytesMin is the least room that one id takes.
+	// IDRoomMax is the value of Published.IDRoom while no message id is remembered. IDBytesMin is the least number of bytes that
+	// one remembered id takes.
 	IDRoomMax  = dedup.RoomMax
 	IDBytesMin = dedup.IDBytesMin
 )
 
-// ErrFloorExpired refuses a write whose message id may have been evicted. Its kind tells clients of every release
-// that the outcome is unknown: this copy has no effect, but another may have had one.
+// ErrFloorExpired refuses a write whose message id may have been evicted from the deduplication window. Its kind tells clients of
+// every release that the outcome is unknown: this attempt has no effect, but an earlier attempt of the same write may have been
+// applied.
 var ErrFloorExpired = api.Errorf(api.KindTimeout, "the write arrived so late that the store cannot tell whether it has applied it before: read the keys that it writes before you send it again")
 
-// OldestFloor returns the lowest id floor (see command.Command.IdFloor) for which the window still has all later message ids.
+// OldestFloor returns the lowest id floor that CoversFloor accepts. Remembered message ids are numbered in order, and a command's
+// id floor (command.Command.IdFloor) is the number from which on the ids must still be remembered to detect a duplicate.
 func (p *Published) OldestFloor() uint64 { return p.ids.Tail + 1 }
 
-// CoversFloor reports whether the window has every message id from a floor on.
+// CoversFloor reports whether the deduplication window still has every message id whose number is floor or higher.
 func (p *Published) CoversFloor(floor uint64) bool { return p.ids.Covers(floor) }
 
-// ScaleWindow gives the window of message ids a small size, for simulations. It changes what entries do, so every
-// machine of the cluster needs the same size, each time it is opened and before it applies anything.
+// ScaleWindow sets how many message ids the deduplication window holds, so that simulations can use a small window. The size
+// affects the results of log entries, so every Machine of the cluster needs the same size, each time it is opened and before it
+// applies anything.
 func (m *Machine) ScaleWindow(ids int) { m.dedup.SetSize(ids) }
 
-// NextID returns the number that the next message id will have.
+// NextID returns the sequence number that the next message id will get in the deduplication window.
 func (p *Published) NextID() uint64 { return p.ids.Head }
 
-// IDRoom returns the bytes that new message ids may take before writes are refused.
+// IDRoom returns how many bytes the deduplication window has left for new message ids, before writes are refused.
 func (p *Published) IDRoom() int64 { return p.ids.Room(p.Roster) }
 
 // ForgetIDs returns the command that evicts the message ids with numbers below before, or nil if that is not worth a log entry

@@ -22,7 +22,8 @@ func (p *Published) RevisionAt(time, now int64) (int64, error) {
 		return 0, err
 	}
 	defer view.Close()
-	// Binary search. Invariant: the time of low is at most the requested time, and all revisions above high are later.
+	// Binary search. Invariant: the time of revision low is at most the requested time, and all revisions above high are after
+	// the requested time.
 	low, high := max(p.Compacted, 1), p.Revision
 	lowTime, err := stored.RevisionTime(view, low)
 	if err != nil {

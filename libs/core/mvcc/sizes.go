@@ -12,7 +12,7 @@ import (
 // CheckSizes validates a request for sizes, as Check does for a command.
 func CheckSizes(r *kvpb.SizesRequest) error { return sizes.Check(r) }
 
-// Sizes returns one page of the sizes of the folders and keys under a prefix.
+// Sizes returns one page of a report on how much space the folders and keys under a prefix use.
 func (p *Published) Sizes(r *kvpb.SizesRequest) (*kvpb.SizesResponse, error) {
 	if err := CheckSizes(r); err != nil {
 		return nil, err

@@ -9,32 +9,33 @@ import (
 	"github.com/kvorum/kvorum/libs/core/roster"
 )
 
-// Space is the free space of the voter that has the least, on its disk and within its quota. The zero Space is unlimited. Space
-// only decides which commands are proposed; applying an entry never depends on it.
+// Space describes the free space of the voter that has the least, both on its disk and within its storage quota. The zero Space
+// is unlimited. Space only decides which commands are proposed; applying a log entry never depends on it.
 type Space struct {
 	// Low is the no-space alarm: no data may be added.
 	Low bool
-	// CopyBytes is the space for copies of retained values while space is low.
+	// CopyBytes is how many bytes of replaced values the retention rules may copy while space is low.
 	CopyBytes int64
-	// SpareBytes is the space for the retention rules' markers of deletes, and for other small writes.
+	// SpareBytes is the space for the markers with which retention rules record deletes, and for other small writes.
 	SpareBytes int64
 	// DeleteBytes is the space for the rows that deletes themselves write. The quota does not limit those rows.
 	DeleteBytes int64
-	// Busy says that the commands in flight could copy more than CopyBytes.
+	// Busy says that the commands in flight could make retention rules copy more than CopyBytes.
 	Busy bool
 }
 
 // DeleteAllowanceBytes is how much deletes may write after each compaction, however full the disk is.
 const DeleteAllowanceBytes = 4 << 20
 
-// scarceBytes is the free space below which Cost should read a command's keys. Above it, any delete fits, apart from the rows of
-// retention rules and the large ranges that Cost estimates anyway.
+// scarceBytes is the free space below which Published.Cost should read the keys that a command deletes. With more free space, any
+// delete fits, apart from the rows of retention rules and large ranges, which Cost estimates without reading keys.
 const scarceBytes = 1 << 30
 
-// Scarce reports whether it is worth reading the keys of a command to know its cost.
+// Scarce reports whether free space is so low that Published.Cost should read the keys that a command deletes.
 func (s Space) Scarce() bool { return s.Low || min(s.SpareBytes, s.DeleteBytes) < scarceBytes }
 
-// Covers reports whether the rows of a command fit, in addition to others bytes for other commands.
+// Covers reports whether there is space for the rows of a command with the cost c. others is the number of bytes that other
+// commands need.
 func (s Space) Covers(c Cost, others int64) bool {
 	return (c.RuleBytes == 0 || c.RuleBytes+c.DeleteBytes+others <= s.SpareBytes) && (c.DeleteBytes == 0 || c.DeleteBytes+others <= s.DeleteBytes)
 }
@@ -42,8 +43,8 @@ func (s Space) Covers(c Cost, others int64) bool {
 // exhausted reports whether only commands that help to free space are accepted.
 func (s Space) exhausted() bool { return s.Low && s.SpareBytes <= 0 }
 
-// AddsData reports whether a command is refused whenever space is low: a put, alone or in any
-// branch of a transaction, a new lease, rule or bucket, or a rule that keeps more.
+// AddsData reports whether a command is refused whenever space is low. These commands are a put (alone or in any branch of a
+// transaction), the creation of a lease, retention rule or bucket, and a change that makes a retention rule keep more versions.
 func (p *Published) AddsData(c *command.Command) bool {
 	switch op := c.GetOp().(type) {
 	case *command.Command_Put:
@@ -51,7 +52,9 @@ func (p *Published) AddsData(c *command.Command) bool {
 	case *command.Command_LeaseGrant, *command.Command_Tick:
 		return true
 	case *command.Command_BucketSet:
-		old := p.Bucket(op.BucketSet.Name) // an update is allowed, because it can lower the history, unless a new TTL rewrites keys
+		// Updating a bucket is allowed, because it can shorten the history. A change of the TTL is refused, because it rewrites
+		// keys.
+		old := p.Bucket(op.BucketSet.Name)
 		return !op.BucketSet.Update || (old != nil && old.Settings.TtlMillis != op.BucketSet.Settings.GetTtlMillis())
 	case *command.Command_BucketWrite:
 		return op.BucketWrite.Operation == kvpb.BucketWriteRequest_PUT
@@ -73,8 +76,8 @@ func (p *Published) Fits(c *command.Command, cost Cost, s Space) bool {
 	case s.Low && p.AddsData(c), s.exhausted() && !p.helps(c), !s.Covers(cost, 0):
 		return false
 	}
-	// In cluster version 3, a delete cannot postpone the copying of retained values. Space is measured only at intervals, so
-	// there must be room for several entries.
+	// In cluster version 3, a delete cannot postpone the copying of retained values. Free space is measured only at intervals, so
+	// there must be room for the copies of several log entries.
 	const entries = 8
 	if s.Low && p.Roster.GetVersion() < roster.Version4 && s.CopyBytes < entries*int64(p.m.limits.retention.CopyBytes) {
 		return cost.CopyBytes == 0
@@ -122,7 +125,7 @@ func (p *Published) NextSweep(now int64, s Space) (*command.Command, error) {
 		}
 		due = due || sweep.LowSpace != p.rules.Low()
 	case due && s.Low && s.CopyBytes < int64(limits.CopyBytes):
-		// A sweep of version 3 does all kinds of work, so it waits if it would copy too much.
+		// In cluster version 3, a sweep cannot skip the copying of values, so the whole sweep waits if it would copy too much.
 		err = p.readRetained(func(r *retained.Reader) (err error) {
 			due, err = r.CopiesWithin(limits, max(s.CopyBytes, 0))
 			return err
@@ -134,8 +137,8 @@ func (p *Published) NextSweep(now int64, s Space) (*command.Command, error) {
 	return &command.Command{Op: &command.Command_Sweep{Sweep: sweep}}, nil
 }
 
-// AlarmSweep returns a Sweep command that stops later commands from copying retained values. It returns nil if there is enough
-// space for those copies, or if the state has stopped them already.
+// AlarmSweep returns a Sweep command that stops later commands from copying values into retention rules. It returns nil if there
+// is enough space for those copies, or if an earlier sweep has already stopped the copying.
 func (p *Published) AlarmSweep(s Space) *command.Command {
 	if (!s.Low && !s.Busy) || p.rules.Len() == 0 || p.rules.Low() || p.Roster.GetVersion() < roster.Version4 {
 		return nil
@@ -156,5 +159,5 @@ func (p *Published) Uncopied() (prefix string, ok bool) {
 	return "", false
 }
 
-// RemovingRules reports whether sweeps have yet to delete the versions of a removed rule.
+// RemovingRules reports whether sweeps have yet to delete the versions that a removed retention rule has kept.
 func (p *Published) RemovingRules() bool { return p.rules.Removing() }

@@ -13,9 +13,12 @@ import (
 	"github.com/kvorum/kvorum/libs/core/roster"
 )
 
-// A delete writes rowsPerDelete rows for each key: the tombstone and the change. The end of a lease or TTL writes one more. A
-// delete also writes up to rowsPerRule rows for each retention rule that covers the key: the replaced version, the marker, the
-// head, and entries of the expiry queue and the index. Each row has the size of the key plus about rowBytes.
+// These constants estimate the rows that a delete writes for each key. Each row has the size of the key plus about rowBytes.
+//
+//   - The delete itself writes rowsPerDelete rows: the tombstone and the change record. The end of a lease or TTL writes one
+//     more.
+//   - Each retention rule that covers the key writes up to rowsPerRule rows: the replaced version, the delete marker, the key's
+//     head row, and entries of the rule's expiry queue and index.
 const (
 	rowsPerDelete = 2
 	rowsPerRule   = 6
@@ -26,10 +29,11 @@ const (
 type Cost struct {
 	DeleteBytes int64 // the command's own rows
 	RuleBytes   int64 // the rows of retention rules, without values
-	CopyBytes   int64 // an upper bound of the values that it copies into retention rules
+	CopyBytes   int64 // an upper bound of the bytes of values that the command copies into retention rules
 }
 
-// deletionKind says what is written for a deleted key, apart from the rows of administrators' rules.
+// deletionKind says what is written for a deleted key: how many rows, and whether a bucket's retention rule keeps a marker and
+// the old value. It does not affect the retention rules that administrators have set.
 type deletionKind struct {
 	rows                      int64
 	bucketMarker, bucketValue bool
@@ -129,7 +133,8 @@ func (k *costEstimate) deleteRange(r *kvpb.DeleteRangeRequest) {
 	}
 }
 
-// segment adds the cost of deleting the keys of a segment, assuming that each costs as much as the first.
+// segment adds the cost of deleting a segment, which is a run of adjacent keys with a stored count. It assumes that each key
+// costs as much as the first.
 func (k *costEstimate) segment(first string, keys int64) {
 	one := costEstimate{p: k.p}
 	one.key([]byte(first), plainDelete)
@@ -137,7 +142,7 @@ func (k *costEstimate) segment(first string, keys int64) {
 	k.DeleteBytes, k.RuleBytes, k.left = k.DeleteBytes+keys*one.DeleteBytes, k.RuleBytes+keys*one.RuleBytes, k.left-int(keys)
 }
 
-// bucketStep adds one step of a bucket's purge or deletion.
+// bucketStep adds the cost of one step of a bucket's purge or deletion.
 func (k *costEstimate) bucketStep(name string, bulk bool) {
 	key, end := bucket.Range(name)
 	k.left = k.p.m.limits.purgeKeys
@@ -147,7 +152,8 @@ func (k *costEstimate) bucketStep(name string, bulk bool) {
 	k.keys(key, end, bucketPurge, func(key []byte) int { return buckets.StepWeight(k.p.Roster, key) })
 }
 
-// keys adds the first keys of a range, until their weights reach k.left.
+// keys adds the cost of deleting the first keys of a range. It subtracts each key's weight from k.left, and stops when k.left is
+// used up.
 func (k *costEstimate) keys(key, end []byte, kind deletionKind, weight func(key []byte) int) {
 	if !k.scan && k.p.rules.Overlaps(key, end) {
 		k.CopyBytes += int64(k.p.m.limits.retention.CopyBytes)
@@ -189,7 +195,8 @@ func (k *costEstimate) read(fn func(*pending.Source) error) {
 	}
 }
 
-// pass adds the cost of changing a rule: the change runs one step of the rule's pass, which may copy values.
+// pass adds the cost of changing a retention rule. The change runs one step of the rule's background pass over its keys, which
+// may copy values.
 func (k *costEstimate) pass(r *retained.Rule) {
 	if r != nil && r.Holding() {
 		k.CopyBytes += int64(k.p.m.limits.retention.CopyBytes)

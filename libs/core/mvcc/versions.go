@@ -25,8 +25,8 @@ func CheckVersions(r *kvpb.VersionsRequest) error {
 	return nil
 }
 
-// Versions returns the changes of a range, newest first. It lists the uncompacted changes first, and then the records as of the
-// compacted revision together with the retained versions. Event.last is not set.
+// Versions returns the changes of a range, newest first. It lists the changes after the compacted revision first. Then it lists
+// the records as of the compacted revision, together with the versions that retention rules have kept. Event.last is not set.
 //
 // Apart from the events that it returns, a page costs at most one pass over the keys of the range, however much was written to
 // other keys.
@@ -89,14 +89,14 @@ func (p *Published) openHistory() (_ *Published, view, compacted store.View, err
 type versionsPage struct {
 	p         *Published
 	r         *kvpb.VersionsRequest
-	src       *pending.Source // as of p
+	src       *pending.Source // reads the state as of p
 	before    api.Position    // the changes at and after this position have been handled
 	limit     int
 	bytesLeft int
 	resp      *kvpb.VersionsResponse
 }
 
-// Full reports whether the page ends before an event at a position, and if so sets More.
+// Full reports whether the page must end before the event at the given position, and if so sets More in the response.
 func (v *versionsPage) Full(at api.Position) bool {
 	if n := len(v.resp.Events); n >= v.limit || (n > 0 && v.bytesLeft <= 0) {
 		last := v.resp.Events[n-1]
@@ -105,7 +105,7 @@ func (v *versionsPage) Full(at api.Position) bool {
 	return v.resp.More
 }
 
-// Add adds an event, or sets More if it does not fit.
+// Add adds an event to the page, or sets More in the response if the event does not fit.
 func (v *versionsPage) Add(e *kvpb.Event) error {
 	size := 0
 	for _, kv := range [...]*kvpb.KeyValue{e.Kv, e.PrevKv} {

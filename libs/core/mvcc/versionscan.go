@@ -15,9 +15,9 @@ import (
 // visiting one key in the store.
 const changesPerKey = 8
 
-// uncompacted adds the changes after the compacted revision. It reads the change records backwards, which is cheapest if the
-// range is written often. Once that has cost as much as a pass over the range's keys, it asks the store which log entries wrote
-// to the range, and reads only the change records of those entries.
+// uncompacted adds the changes after the compacted revision to the page. It first reads all change records backwards, which is
+// cheapest if the range is written often. Once those reads have cost as much as a pass over the range's keys, it asks the store
+// which log entries wrote to the range, and reads only the change records of those entries.
 func (v *versionsPage) uncompacted() error {
 	budget := 0
 	scanner, indexed := v.src.View.(store.WriteScanner)
@@ -68,8 +68,8 @@ func (v *versionsPage) entries(scanner store.WriteScanner) (indexes []uint64, al
 	if len(v.r.RangeEnd) == 0 {
 		upper = append(slices.Clone(lower), 0)
 	}
-	// Ask for two more entries than the page needs: one shows whether there is another page, and the newest may have been read
-	// already.
+	// Ask for two more log entries than the page needs. One extra entry shows whether there is another page, and the newest entry
+	// may have been read already.
 	want, floor, calls := v.limit-len(v.resp.Events)+2, v.p.compactedTS, 0
 	trim := func() {
 		slices.Sort(indexes)
@@ -100,7 +100,7 @@ func (v *versionsPage) entries(scanner store.WriteScanner) (indexes []uint64, al
 	return indexes, len(indexes) < want, err
 }
 
-// walkEntry adds the changes of one entry.
+// walkEntry adds the changes of one log entry to the page.
 func (v *versionsPage) walkEntry(index uint64) error {
 	view, err := v.p.m.st.Read(store.EndOf(index))
 	if err != nil {
@@ -121,12 +121,13 @@ func (v *versionsPage) walkEntry(index uint64) error {
 	return v.walk(func(r *stored.ChangeRecord, _ int) bool { return r.Index == index })
 }
 
-// walk adds the changes before v.before, for as long as take accepts their records.
+// walk reads the change records backwards from v.before, and adds their changes to the page. It stops at the first record that
+// the function take rejects.
 func (v *versionsPage) walk(take func(r *stored.ChangeRecord, changes int) bool) error {
 	if v.uncompactedDone() {
 		return nil
 	}
-	// A change record is stored under the last of its revisions, so the scan must start from that revision's key.
+	// A change record is stored under the last of its revisions, so the backward scan must start from that revision's key.
 	upper, err := v.recordAfter()
 	if err != nil {
 		return err
@@ -179,8 +180,8 @@ func (v *versionsPage) recordAfter() ([]byte, error) {
 	return stored.AppendChangeKey(nil, r.Last+1, 0), nil
 }
 
-// matches appends a copy of r, positioned at the change, for each change in the record that belongs on the page. It also returns
-// the total number of changes in the record.
+// matches reads the change record r. For each change that belongs on the page, it appends a copy of r that is positioned at that
+// change. It also returns the total number of changes in the record.
 func (v *versionsPage) matches(r *stored.ChangeRecord, matches []stored.ChangeRecord) (_ []stored.ChangeRecord, changes int, err error) {
 	for ; ; changes++ {
 		if ok, err := r.Next(); err != nil {
@@ -194,7 +195,7 @@ func (v *versionsPage) matches(r *stored.ChangeRecord, matches []stored.ChangeRe
 	}
 }
 
-// addChanges adds changes, the last one first.
+// addChanges adds the events of the given changes to the page, in reverse order.
 func (v *versionsPage) addChanges(changes []stored.ChangeRecord) error {
 	var values valueReader
 	defer func() { values.close() }()

@@ -11,7 +11,7 @@ func (r *Replica) appliedAsLearner() uint64 {
 	return max(r.applied.index, 1)
 }
 
-// appliedOf returns the applied index that a follower has reported, as described at Follower.Applied.
+// appliedOf returns the applied index that a follower has reported, or 1 if it has not reported yet. See Follower.Applied.
 func (r *Replica) appliedOf(id uint64) uint64 {
 	if index, reported := r.appliedBy[id]; reported {
 		return index

@@ -8,10 +8,12 @@ import (
 
 // catchUp interleaves a leader's work for a lagging follower with new requests.
 //
-// For each acknowledgement from a lagging follower, raft reads the entries of the next message from the disk. A whole window of
-// acknowledgements arrives together, so every step would take as long as reading Tuning.InflightBytes. Instead, each step has a
-// budget of bytes to read. Once the budget is spent, further acknowledgements are deferred to the next step, which is due at
-// once. To raft, that looks like network delay.
+// For each acknowledgement from a lagging follower, raft reads the entries of the next message from the disk. The
+// acknowledgements of all messages in flight arrive together, so every step of the replica's loop would take as long as reading
+// Tuning.InflightBytes.
+//
+// To avoid that, each step has a budget of bytes to read. Once the budget is spent, further acknowledgements are deferred to the
+// next step, which is due at once. To raft, that looks like network delay.
 type catchUp struct {
 	budget   int // bytes that this step may still read; negative once it is spent
 	appended int // bytes that this step has added to the log
@@ -19,8 +21,8 @@ type catchUp struct {
 	probed   []uint64 // followers whose heartbeat response has caused a read in this step
 }
 
-// catchUpFactor sets a step's read budget, as a multiple of the bytes that the previous step appended to the log. A lagging
-// follower therefore catches up under any write load.
+// catchUpFactor sets how many bytes of the log one step may read for lagging followers, as a multiple of the bytes that the
+// previous step appended. A lagging follower therefore catches up under any write load.
 const catchUpFactor = 4
 
 // Entries implements raft.Storage. A read that is cut off by maxSize is charged to the step's catch-up budget.
@@ -43,9 +45,11 @@ func (r *Replica) deferAck(m *raftpb.Message) bool {
 	return true
 }
 
-// stepHeartbeatResponse passes a heartbeat response to raft, unless an earlier one from the same follower has already caused a
-// log read in this step. While raft probes a follower's log, each response makes it read the same entries again, and hundreds of
-// responses arrive together when a congested link recovers. To raft, the dropped responses look like lost messages.
+// stepHeartbeatResponse passes a heartbeat response to raft, unless an earlier response from the same follower has already caused
+// a log read in this step.
+//
+// While raft probes a follower's log, each response makes raft read the same entries again, and hundreds of responses arrive
+// together when a congested link recovers. To raft, the dropped responses look like lost messages.
 func (r *Replica) stepHeartbeatResponse(m *raftpb.Message) {
 	c := &r.catchUp
 	if slices.Contains(c.probed, m.GetFrom()) {

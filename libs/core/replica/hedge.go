@@ -7,25 +7,27 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// hedge halves the messages of a leader's read rounds in a cluster of three voters. One follower's
-// response completes a round, so the heartbeat to the slower follower is sent only if the round is
-// still open after Tuning.NoticeDelay.
+// hedge halves the messages with which a leader confirms linearizable reads in a cluster of three voters. Each confirmation is a
+// round of heartbeats, which one follower's response completes. So the heartbeat to the slower follower is sent only if the round
+// is still incomplete after Tuning.NoticeDelay.
 //
-// That only delays or drops a message, which Raft tolerates. Periodic heartbeats go to everybody.
+// Holding back that heartbeat only delays or drops a message, which Raft tolerates. Periodic heartbeats go to all followers.
 type hedge struct {
-	// slower is the follower that did not respond first to a probe round, or 0 if that is not known. A probe round is a read
-	// round whose heartbeats go to both followers at once.
+	// slower is the follower that did not respond first to a probe round, or 0 if that is not known. A probe round confirms reads
+	// with heartbeats that go to both followers at once.
 	slower uint64
 	probe  []byte          // the context of the probe round's heartbeats
-	armed  bool            // the next heartbeat belongs to a read round
+	armed  bool            // the next heartbeat belongs to a round that confirms reads
 	held   *raftpb.Message // the delayed heartbeat of the newest round; a response to it also confirms earlier rounds
-	due    int64           // when to send held; set by the oldest open round
+	due    int64           // when to send the heartbeat in held; determined by the oldest incomplete round
 }
 
-// forget discards which follower is slower, so that the next read round is a probe round.
+// forget discards which follower is slower, so that the next round of heartbeats for reads goes to both followers and measures
+// that again.
 func (h *hedge) forget() { h.slower, h.probe = 0, nil }
 
-// hold keeps a read round's heartbeat to the slower follower until the time due, and reports whether it has kept m.
+// hold delays m until the time due, if m is the heartbeat to the slower follower in a round that confirms reads. It reports
+// whether it has kept m.
 func (h *hedge) hold(m *raftpb.Message, due int64) bool {
 	if !h.armed || m.GetType() != raftpb.MsgHeartbeat {
 		return false
@@ -46,7 +48,8 @@ func (h *hedge) hold(m *raftpb.Message, due int64) bool {
 	return true
 }
 
-// noteResponse learns from the first response to the probe which follower is the slower one.
+// noteResponse learns which follower is slower, from the first response to a round of heartbeats that went to both followers at
+// once.
 func (r *Replica) noteResponse(m *raftpb.Message) {
 	if r.hedge.slower != 0 || m.GetType() != raftpb.MsgHeartbeatResp || len(m.GetContext()) == 0 ||
 		!bytes.Equal(m.GetContext(), r.hedge.probe) || len(r.voters) != 3 || !slices.Contains(r.voters, m.GetFrom()) {
@@ -59,7 +62,7 @@ func (r *Replica) noteResponse(m *raftpb.Message) {
 	}
 }
 
-// sendHedge sends the held heartbeat once it is due.
+// sendHedge sends the delayed heartbeat to the slower follower, once that heartbeat is due.
 func (r *Replica) sendHedge() {
 	if h := r.hedge; h.held != nil && r.now >= h.due {
 		r.hedge = hedge{}

@@ -5,10 +5,10 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// pendingTransfer is a leader's request that this node take over (MsgTimeoutNow). Raft ignores that request while a membership
-// change is not applied yet, for example this node's own promotion, and the leader would then wait for an election timeout. So
-// the request is kept, and is given to raft again after each apply until that timeout has passed. To raft, that looks like
-// network delay.
+// pendingTransfer is a leader's request that this node take over the leadership (MsgTimeoutNow). Raft ignores that request while
+// a membership change, for example this node's own promotion, is not applied yet. The leader would then wait for an election
+// timeout. So the request is kept, and is given to raft again each time entries have been applied, until that timeout has passed.
+// To raft, that looks like network delay.
 type pendingTransfer struct {
 	message *raftpb.Message // nil if no transfer is pending
 	until   int64

@@ -5,15 +5,16 @@ import (
 	"sort"
 )
 
-// line is the queue of proposals that are not in a log entry yet. It implements weighted fair queueing among senders, weighted by
-// bytes; a "turn" is a virtual time. So a write of an idle sender goes ahead of all but the first write of a busy sender, and a
-// full queue drops the busy sender's writes. Each sender's writes stay in order, except that urgent writes go ahead of all
-// others.
+// line is the queue of proposals that are not in a log entry yet. It implements fair queueing among senders, weighted by bytes:
+// each proposal gets a virtual finish time, called its turn, and proposals are served in that order.
+//
+// So a write of an idle sender goes ahead of all but the first write of a busy sender, and a full queue drops the busy sender's
+// writes. Each sender's writes stay in order, except that urgent writes go ahead of all others.
 type line struct {
-	waiting []queued // sorted by turn
+	waiting []queued // sorted by their virtual finish times
 	bytes   int
 	turn    int64            // the current virtual time: the bytes served so far to a sender that always has a proposal waiting
-	newest  map[string]int64 // for each sender, the turn of its newest waiting proposal
+	newest  map[string]int64 // for each sender, the virtual finish time of its newest waiting proposal
 }
 
 type queued struct {
@@ -21,12 +22,12 @@ type queued struct {
 	turn int64
 }
 
-// lineKeptMax is the largest capacity that an empty line keeps for the next proposals.
+// lineKeptMax is the largest capacity that the queue of proposals keeps allocated while it is empty.
 const lineKeptMax = 512
 
 func newLine() line { return line{newest: map[string]int64{}} }
 
-// cost is the virtual time by which a proposal delays its sender's next proposal.
+// cost is the virtual time by which a proposal delays its sender's next proposal in the fair queue.
 func (p *Proposal) cost() int64 { return int64(len(p.Command) + proposalBytes) }
 
 func (l *line) add(p Proposal) {
@@ -63,7 +64,8 @@ func (l *line) take(n int) []Proposal {
 		if w.Priority == Urgent {
 			continue
 		}
-		// Advancing to w.turn would put a small write behind the large ones of all other senders.
+		// The virtual time advances by only a share of the proposal's cost. Advancing it to w.turn would put a new small write
+		// behind the large writes of all other senders.
 		l.turn = min(w.turn, max(l.turn+w.cost()/int64(max(len(l.newest), 1)), w.turn-w.cost()))
 		if l.newest[w.Sender] <= w.turn {
 			delete(l.newest, w.Sender)

@@ -10,16 +10,16 @@ import (
 // logHolds keeps every node from truncating the log entries that a lagging follower still needs. The follower can then catch up
 // from whichever node leads next, even after a snapshot that an earlier leader began to send.
 //
-// A heartbeat response carries the index of the snapshot that its sender is receiving. A heartbeat
-// carries the lowest index after which a follower needs the log: see piggyback.
+// A heartbeat response carries the index of the snapshot that its sender is receiving. A leader's heartbeat carries the lowest
+// index after which some follower still needs the log's entries: see piggyback.
 type logHolds struct {
 	receiving uint64 // the index of the snapshot that this node is receiving, or 0
-	announced uint64 // the index that this leader's heartbeats carry, or 0
+	announced uint64 // the index after which followers need the log, as this leader's heartbeats announce it, or 0
 	leader    logHold
-	follower  logHold // a single hold is enough, because only one snapshot is sent at a time
+	follower  logHold // the snapshot that a follower is receiving; one is enough, because only one snapshot is sent at a time
 }
 
-// logHold is an index, and when a peer last reported it.
+// logHold is an index after which a peer needs the log's entries, and the time when the peer last reported it.
 type logHold struct {
 	index uint64
 	at    int64

@@ -78,8 +78,7 @@ type Follower struct {
 	// known to match the leader's.
 	Heard int64
 	Has   uint64
-	// Applied is the index that a learner has reported last, and 1 before its first heartbeat response.
-	// Voters report 0.
+	// Applied is the applied index that a learner has reported last, or 1 before its first heartbeat response. Voters report 0.
 	Applied uint64
 }
 

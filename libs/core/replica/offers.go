@@ -3,16 +3,16 @@ package replica
 // A follower that is able to take over the leadership says so with an offer in its heartbeat responses (see piggyback). The
 // leader chooses its successor among the followers with an offer (see succession.go).
 
-// candidacy is the state from which a follower computes its offer.
+// candidacy is the state from which a follower computes its offer to take over the leadership.
 type candidacy struct {
 	// reaches is the number of voters that this node reaches, itself included. It is 0 while the node is not fit to lead.
 	reaches int
-	// fanOut is whether this node has a route to a fan-out.
+	// fanOut is whether this node has a NATS route to a watch fan-out.
 	fanOut bool
 	// Since steadySince, the node has been fit to lead and has responded to heartbeats without a break.
 	// respondedAt is the time of the newest response.
 	steadySince, respondedAt int64
-	// resigned suppresses this node's offers for a while after it has handed over to a healthier node.
+	// resigned suppresses this node's offers to lead for a while after it has transferred the leadership to a healthier node.
 	resigned holdDown
 }
 
@@ -25,9 +25,9 @@ type offer struct {
 // current commit index, so a node counts as caught up if it has reached the older mark.
 type commitMark struct{ older, newer uint64 }
 
-// SetFitness reports how many voters this node reaches, itself included, or 0 if it should not lead: for
-// example, because it is stopping or has no space. A node's priority counts only after it
-// has been fit for Tuning.PriorityWait.
+// SetFitness reports how many voters this node reaches, itself included. Pass 0 if the node should not lead, for example because
+// it is stopping or has no disk space. A node's leader priority counts only after the node has been fit to lead for
+// Tuning.PriorityWait.
 func (r *Replica) SetFitness(reaches int) {
 	if r.candidacy.reaches == 0 {
 		r.candidacy.steadySince = r.now
@@ -35,12 +35,13 @@ func (r *Replica) SetFitness(reaches int) {
 	r.candidacy.reaches = reaches
 }
 
-// SetFanOutRoute reports whether this node has a NATS route to a watch fan-out. A leader with such a route does not hand over to
-// a node without one, because nobody would publish that node's events. The exceptions are a leader that is isolated or whose disk
-// has stalled, and calls of HandOver and HandOverTo.
+// SetFanOutRoute reports whether this node has a NATS route to a watch fan-out. A leader with such a route does not transfer the
+// leadership to a node without one, because nobody would publish that node's events. The exceptions are a leader that is isolated
+// or whose disk has stalled, and calls of HandOver and HandOverTo.
 func (r *Replica) SetFanOutRoute(routed bool) { r.candidacy.fanOut = routed }
 
-// Pin keeps this leader from handing over by priority for a while, because an operator has chosen it.
+// Pin marks this leader as chosen by an operator. For a while, it then does not transfer the leadership to a node with a higher
+// leader priority.
 func (r *Replica) Pin() { r.pin(r.role.Term) }
 
 func (r *Replica) pin(term uint64) {
@@ -48,7 +49,8 @@ func (r *Replica) pin(term uint64) {
 	r.succession.pinnedUntil = r.now + holdDownFactor*r.cfg.Tuning.PriorityWait
 }
 
-// nextOffer returns what this node offers in the heartbeat response that it is about to send.
+// nextOffer returns this node's offer to take over the leadership, for the heartbeat response that it is about to send. The offer
+// is zero if the node should not lead.
 func (r *Replica) nextOffer() offer {
 	c := &r.candidacy
 	if r.now-c.respondedAt > r.electionTimeout() {

@@ -2,8 +2,8 @@ package replica
 
 import "go.etcd.io/raft/v3/raftpb"
 
-// piggyback is the replica's own data in raft's messages. It travels in fields that raft does not
-// use in messages of that type. A zero value is not sent, and a release that predates a row ignores it.
+// piggyback is the replica's own data in raft's messages. It travels in fields that raft does not use in messages of that type. A
+// zero value is not sent. A release that predates a row of the following table ignores that field.
 //
 //	message           field       data
 //	MsgVoteResp       Vote        clock
@@ -16,11 +16,11 @@ import "go.etcd.io/raft/v3/raftpb"
 //	                  RejectHint  offer.priority
 //	MsgTimeoutNow     Vote        chosen, as the receiver's id
 //
-// The table is a wire format: nodes of different releases exchange it. The receiver clears these fields,
-// so raft never sees their values. What remains to be checked for a new version of raft is that it has not
-// begun to use one of them itself, or to send msgReport to peers.
+// The table is a wire format: nodes of different releases exchange it. The receiver clears these fields, so raft never sees their
+// values. Before upgrading raft, check that it has not begun to use one of these fields itself, or to send messages of the type
+// msgReport to peers.
 type piggyback struct {
-	clock   int64  // the sender's wall clock, so a leader knows those of a majority from its election on
+	clock   int64  // the sender's wall clock; votes carry it so that a new leader knows the clocks of a majority at once
 	hold    uint64 // the index after which the log must be kept: see logHolds
 	applied uint64 // a learner's applied index
 	offer   offer  // the sender's offer to take over the leadership; absent if offer.reaches is 0
@@ -31,7 +31,7 @@ type piggyback struct {
 // that type to a peer.
 const msgReport = raftpb.MsgBeat
 
-// putInto encodes what a message of this type carries.
+// putInto writes into m the fields of p that a message of m's type carries.
 func (p piggyback) putInto(m *raftpb.Message) {
 	put := func(field **uint64, value uint64) {
 		if value != 0 {

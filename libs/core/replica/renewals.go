@@ -6,10 +6,10 @@ import (
 	"github.com/kvorum/kvorum/libs/core/command"
 )
 
-// Applying a large delete can take longer than a lease's TTL. So that leases survive, a renewal whose quorum round is complete
-// need not wait for a stalled apply. It is answered from the state that is already applied, unless one of the committed entries
-// that it would skip concerns its leases, or users or roles. The skipped entries have not been acknowledged to their clients yet,
-// so the renewal can be linearized before them.
+// Applying a large delete can take longer than a lease's TTL. So that leases survive, a renewal that a quorum has confirmed need
+// not wait for such a stalled apply. The renewal is answered from the state that is already applied, unless one of the committed
+// but unapplied entries concerns its leases, or users or roles. The unapplied entries have not been acknowledged to their clients
+// yet, so the renewal can be linearized before them.
 
 // Renewal names the leases that a Read renews.
 type Renewal struct{ Leases []int64 }
@@ -47,8 +47,9 @@ func (a *applying) affects(r *Renewal) bool {
 	return a.changes.all || (len(a.changes.leases) > 0 && slices.ContainsFunc(r.Leases, func(id int64) bool { return a.changes.leases[id] }))
 }
 
-// expediteRenewals lets renewals skip a stalled apply. Among the reads that this step releases, it finds the renewals that no
-// unapplied entry affects, and releases them at the applied index instead.
+// expediteRenewals keeps lease renewals from waiting for a log entry that takes long to apply. Among the reads that this step
+// releases, it finds the renewals that no unapplied entry affects, and releases those at the applied index instead of their read
+// index.
 func (r *Replica) expediteRenewals() {
 	if q := r.proposals.applying; len(q) == 0 || r.now-q[0].committed < r.cfg.Tuning.ApplyStall {
 		return

@@ -5,9 +5,9 @@ import (
 	"slices"
 )
 
-// A client repeats a write whose answer is late. Replicating the repeat would add load just when the
-// cluster is slow. So it waits for the copy that is already in the log, and shares that copy's result.
-// The state machine still recognises every repeat that is not caught here.
+// A client retries a write whose answer is late. Replicating the retry would add load just when the cluster is slow. So the retry
+// waits for the first attempt, which is already in the log, and shares its result. The state machine still recognises every retry
+// that is not caught here.
 
 // Repeat is a retried proposal whose command is already in a log entry. It is not added to the log again.
 type Repeat struct {
@@ -40,8 +40,8 @@ func (q *proposals) track(g *group) {
 	}
 }
 
-// untrack forgets the message ids of a group. It must be called for every group that leaves proposals.proposed, or never enters
-// it.
+// untrack forgets the message ids of a group, the proposals of one log entry. It must be called for every group that leaves
+// proposals.proposed, or never enters it.
 func (q *proposals) untrack(g *group) {
 	for i := range g.proposals {
 		if id := g.proposals[i].MsgID; q.inFlight[id].group == g {
@@ -50,7 +50,8 @@ func (q *proposals) untrack(g *group) {
 	}
 }
 
-// abandon untracks a group, and returns all of its proposals that still wait for an outcome.
+// abandon forgets the message ids of a group, and returns all of the group's proposals and retries that still wait for an
+// outcome.
 func (q *proposals) abandon(g *group) (waiting []Proposal) {
 	q.untrack(g)
 	if !g.expired {
@@ -62,8 +63,8 @@ func (q *proposals) abandon(g *group) (waiting []Proposal) {
 	return waiting
 }
 
-// expire returns the proposals that have timed out. Each repeat times out at its own deadline. The entry's own proposals time out
-// together, at the latest of their deadlines.
+// expire returns the group's proposals that have timed out. Each retry in g.repeats times out at its own deadline. The proposals
+// in the log entry itself time out together, at the latest of their deadlines.
 func (g *group) expire(now int64) (over []Proposal) {
 	if !g.expired && !slices.ContainsFunc(g.proposals, func(p Proposal) bool { return p.Deadline >= now }) {
 		g.expired, over = true, append(over, g.proposals...)

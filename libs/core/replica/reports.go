@@ -11,13 +11,14 @@ import (
 // latencyTimeoutsMax is the most by which measured latencies may extend a timeout, in election timeouts.
 const latencyTimeoutsMax = 8
 
-// reports exchanges measurements with the other voters.
+// reports exchanges measurements of disk and network latency with the other voters.
 type reports struct {
 	latency.Monitor
 	due int64
-	// distance caches this node's latency.Estimate.Distance as of the last interval, because every step needs it.
+	// distance caches this node's shortest round-trip time to a quorum (latency.Estimate.Distance) as of the last measurement
+	// interval, because every step needs it.
 	distance int64
-	// diskMeasured is the end of the last interval with a write to the log.
+	// diskMeasured is the end of the last measurement interval in which this node wrote to its log.
 	diskMeasured int64
 }
 
@@ -52,13 +53,13 @@ func (r *Replica) QuorumLatency() int64 {
 	return min(r.reports.Commit(), latencyTimeoutsMax*r.electionTimeout())
 }
 
-// quorumSilence is how long a follower may be silent before its leader stops counting on it.
+// quorumSilence is how long a leader may hear nothing from a follower before it treats that follower as unreachable.
 func (r *Replica) quorumSilence() int64 { return r.cfg.Tuning.QuorumSilence + r.reports.distance }
 
 // Latencies are a node's measurements, in nanoseconds.
 type Latencies struct {
-	// Sync is the median duration of its recent writes to the log, or 0 if that is unknown. SyncAge is the
-	// time since the last one.
+	// Sync is the median duration of the node's recent durable writes to the log, or 0 if that is unknown. SyncAge is the time
+	// since the last such write.
 	Sync, SyncAge int64
 	RoundTrips    map[uint64]latency.RoundTrip // by voter
 }

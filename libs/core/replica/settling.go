@@ -11,10 +11,10 @@ import (
 // vote of a member that has been removed and no longer exists.
 type confChangeBarrier struct {
 	known uint64 // the commit index on the disk
-	// first and last bound the log indexes that may hold membership changes beyond known. There is no such change if last is at
-	// most known.
+	// first and last bound the log indexes that may hold membership changes beyond the commit index on the disk. There is no such
+	// change if last is at most known.
 	first, last uint64
-	held        *ApplyTask // committed entries that wait because they include such a change
+	held        *ApplyTask // committed entries that are not applied yet, because they include a membership change beyond known
 }
 
 // append records an entry that is about to be written to the log. The entry replaces all entries from its index on.
@@ -42,8 +42,8 @@ func (s *confChangeBarrier) discreet(commit *uint64) *uint64 {
 	return &before
 }
 
-// take returns the task if it may be applied now. Otherwise it holds the task, after any entries that it already holds, and
-// returns nil.
+// take returns the task if its entries may be applied now. Otherwise the barrier keeps those entries, after any that it already
+// holds, and take returns nil.
 func (s *confChangeBarrier) take(t *ApplyTask) *ApplyTask {
 	if s.held != nil {
 		s.held.Entries = append(s.held.Entries, t.Entries...)
@@ -72,8 +72,9 @@ func (s *confChangeBarrier) drop() (t *ApplyTask) {
 	return t
 }
 
-// settle records that a commit index is on the disk. A leader sends it to the followers at once, above all to
-// those that a change removes: it will not contact them afterwards.
+// settle records that a commit index is durable on the disk. If that index includes a new membership change, a leader sends the
+// index to the followers at once. This matters most for the followers that the change removes, because the leader will not
+// contact them afterwards.
 func (r *Replica) settle(commit uint64) {
 	s := &r.settling
 	announce := s.covers(commit)
@@ -84,7 +85,8 @@ func (r *Replica) settle(commit uint64) {
 	}
 }
 
-// sendHeartbeats sends a leader's heartbeats ahead of their time, with the commit index that is on its disk.
+// sendHeartbeats sends a leader's heartbeats immediately, without waiting for raft's timer. They carry the commit index that is
+// on the leader's disk.
 func (r *Replica) sendHeartbeats(term uint64) {
 	r.rn.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
 		if id != r.cfg.ID {

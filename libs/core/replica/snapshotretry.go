@@ -6,9 +6,9 @@ import (
 	"go.etcd.io/raft/v3"
 )
 
-// snapshotBackoff delays the next snapshot for a follower whose transfers keep failing, for example
-// because its disk is full: each attempt scans the leader's state. Raft is told of a failure only after
-// the delay. Until then it sends that follower nothing but heartbeats, and others can get a snapshot.
+// snapshotBackoff delays the next snapshot for a follower whose transfers keep failing, for example because its disk is full. The
+// delay is needed because each attempt scans the leader's state. Raft is told of a failure only after the delay. Until then, raft
+// sends that follower nothing but heartbeats, and other followers can get a snapshot.
 type snapshotBackoff struct {
 	to       uint64
 	failures int64 // consecutive failed transfers

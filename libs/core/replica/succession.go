@@ -11,25 +11,25 @@ import (
 	"github.com/kvorum/kvorum/libs/core/replica/internal/latency"
 )
 
-// A leader hands over to a follower that would be a better leader: first by connectivity, then by
-// latency, and then by priority. None of these plays a part in elections, so they cannot delay one.
+// A leader transfers the leadership to a follower that would be a better leader, judging first by connectivity, then by latency,
+// and then by priority. None of these criteria plays a part in elections, so they cannot delay an election.
 
 const (
 	// A node is slower than another if its latency exceeds twice the other's plus latencyMargin.
 	latencyMargin = 10 * millisecond
-	// A node with a higher priority may be far from its peers because it is near the clients. So this much of its distance is
-	// ignored when latencies are compared. The allowance is smaller for a follower than for a leader, or the leadership could
-	// move back and forth.
+	// A node with a higher leader priority may have a long round trip to its peers because it is near the clients. So this much
+	// of its round-trip time is ignored when latencies are compared. The allowance is smaller for a follower than for a leader;
+	// otherwise the leadership could move back and forth.
 	preferredFollowerDistance = 150 * millisecond
 	preferredLeaderDistance   = 200 * millisecond
-	// evidenceNeeded is the evidence that a transfer for health requires. An interval that shows a healthier follower adds 1 to
-	// the evidence, and an interval that shows none subtracts 1.
+	// evidenceNeeded is the score at which a leader transfers the leadership to a healthier follower. Each measurement interval
+	// that shows a healthier follower adds 1 to the score, and each that shows none subtracts 1.
 	evidenceNeeded = 7
-	// isolatedWeight is the evidence that an interval adds while the leader reaches no majority. That case is urgent, because
-	// lease renewals fail meanwhile.
+	// isolatedWeight is what a measurement interval adds to the score for a transfer while the leader reaches no majority. That
+	// case is urgent, because lease renewals fail meanwhile.
 	isolatedWeight = 3
-	// holdDownFactor times Tuning.PriorityWait is the longest pause of a holdDown, and also how long a leader that an operator
-	// has chosen stays pinned.
+	// holdDownFactor times Tuning.PriorityWait is the longest pause between leadership transfers (see holdDown). It is also how
+	// long the effect of Replica.Pin lasts.
 	holdDownFactor = 60
 )
 
@@ -44,7 +44,7 @@ type Move struct {
 // MoveReason says in which respect the new leader is better than the old one.
 type MoveReason string
 
-// The reasons for a Move. A long round trip has its cause in the network or in a lack of CPU.
+// These are the reasons for a Move. MoveRoundTrip can be caused by the network or by a lack of CPU.
 const (
 	MoveConnectivity MoveReason = "connectivity"
 	MoveDisk         MoveReason = "disk"
@@ -54,17 +54,18 @@ const (
 
 // succession is a leader's state for choosing a successor.
 type succession struct {
-	// offers has the newest offer of each follower that can lead.
+	// offers has the newest offer to take over the leadership from each follower that can lead.
 	offers   map[uint64]offer
-	evidence int // that a follower is healthier: from 0 to evidenceNeeded
-	// byPriority delays this node's next transfer by priority.
+	evidence int // the score that a follower is healthier than this leader, from 0 to evidenceNeeded
+	// byPriority delays this node's next transfer of the leadership to a node with a higher priority.
 	byPriority holdDown
 	// chosen is the node to which an operator has asked this leader to hand over, or 0.
 	chosen uint64
 	// transferUntil is when the newest transfer should be complete.
 	transferUntil int64
-	// An operator has chosen this node as the leader of pinnedTerm. Until pinnedUntil, the node does not hand over by priority,
-	// and latency comparisons ignore pinnedDistance, the distance that the node had when it was chosen.
+	// An operator has chosen this node as the leader of pinnedTerm. Until pinnedUntil, the node does not transfer the leadership
+	// because of priority. Until then, latency comparisons also ignore pinnedDistance, the round-trip time to a quorum that the
+	// node had when it was chosen.
 	pinnedTerm                  uint64
 	pinnedUntil, pinnedDistance int64
 }
@@ -75,7 +76,7 @@ type holdDown struct{ until, pause int64 }
 func (h *holdDown) begin(now, shortest int64) {
 	longest := holdDownFactor * shortest
 	if now < h.until {
-		return // a repeated attempt
+		return // a repeated attempt at the same transfer does not lengthen the pause
 	}
 	if now-h.until > longest {
 		h.pause = 0
@@ -91,8 +92,8 @@ type candidate struct {
 	latency.Estimate
 }
 
-// slowerThan returns the respect in which c is much slower than other, or "" if it is not much slower. It compares only the
-// measurements that both nodes have. Up to excused nanoseconds of c's distance are ignored.
+// slowerThan returns whether c is much slower than other because of its disk or its round trips, or "" if c is not much slower.
+// It compares only the measurements that both nodes have. Up to excused nanoseconds of c's shortest round-trip time are ignored.
 func (c candidate) slowerThan(other candidate, excused int64) MoveReason {
 	var disk, link int64 // by how much c's sync time and round trip exceed twice those of other
 	if c.Sync > 0 && other.Sync > 0 {
@@ -110,7 +111,8 @@ func (c candidate) slowerThan(other candidate, excused int64) MoveReason {
 	return MoveRoundTrip
 }
 
-// compareWithFollowers runs once per interval of measurements, and begins a transfer if one is due.
+// compareWithFollowers runs once per measurement interval. It begins a transfer of the leadership if a follower has proved to be
+// a better leader.
 func (r *Replica) compareWithFollowers(diskMeasured bool) {
 	s := &r.succession
 	if !r.role.Leading {
@@ -149,7 +151,8 @@ func (r *Replica) bestMove() Move {
 		slow := slices.ContainsFunc(append(candidates, self), func(other candidate) bool {
 			return other.reaches >= c.reaches && c.slowerThan(other, excusedIf(c.priority > other.priority, preferredFollowerDistance)) != ""
 		})
-		// Nobody would publish the events of a leader without a route to a fan-out.
+		// Skip a candidate that is slow, reaches fewer voters, or lacks this leader's route to a watch fan-out. Without such a
+		// route, nobody would publish its events.
 		if slow || c.reaches < self.reaches || (self.fanOut && !c.fanOut && !r.isolated()) {
 			continue
 		}
@@ -168,7 +171,7 @@ func (r *Replica) bestMove() Move {
 	return Move{}
 }
 
-// isolated reports whether the clients of most voters cannot reach this node.
+// isolated reports whether this node reaches no majority of the voters, so that the clients of most voters cannot reach it.
 func (r *Replica) isolated() bool {
 	return r.candidacy.reaches > 0 && r.candidacy.reaches <= len(r.voters)/2
 }
@@ -205,16 +208,16 @@ func (r *Replica) candidates() (all []candidate) {
 	return all
 }
 
-// moveLeadership begins a transfer, and starts a hold-down so that the leadership does not flap. As the hold-downs grow, a
-// preferred node that keeps failing is tried less and less often, and a node that is slow only while it leads offers to lead less
-// and less often.
+// moveLeadership begins a transfer of the leadership, and starts a pause (see holdDown) so that the leadership does not flap. The
+// pauses grow with repeated transfers. So a node with a higher priority that keeps failing is tried less and less often, and a
+// node that is slow only while it leads offers to lead less and less often.
 func (r *Replica) moveLeadership(move Move) {
 	hold := &r.candidacy.resigned
 	if move.Reason == MovePriority {
 		hold = &r.succession.byPriority
 	}
 	hold.begin(r.now, r.cfg.Tuning.PriorityWait)
-	r.succession.evidence /= 2 // a failed transfer is repeated after a pause
+	r.succession.evidence /= 2 // so a failed transfer for health is repeated only after a pause
 	r.effects.Move = &move
 	r.transfer(move.To, false)
 }

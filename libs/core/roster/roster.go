@@ -66,7 +66,8 @@ func change(r *command.Roster, c *command.Change) error {
 	return api.Errorf(api.KindBadRequest, "the membership change is empty")
 }
 
-// raise moves the cluster from version 0 to version 1. It records the members, which version 0 does not keep in the state.
+// raise moves the cluster from version 0 to version 1. It records the members in the roster, because version 0 does not keep them
+// in the state.
 func raise(r, found *command.Roster) (*command.Roster, error) {
 	if r.GetVersion() != 0 || found.Version != 1 {
 		return nil, api.Errorf(api.KindBadRequest, "cluster version %d cannot follow %d", found.Version, r.GetVersion())
@@ -136,8 +137,8 @@ func remove(r *command.Roster, id uint64) error {
 	return nil
 }
 
-// update replaces a member's addresses. A member without a name also gets the name and incarnation of the node that takes its
-// place.
+// update replaces a member's addresses. A member without a name is a reserved place: it also gets the name and incarnation of the
+// node that takes that place.
 func update(r *command.Roster, m *command.Member) error {
 	old := Find(r, m.Id)
 	if old == nil {
@@ -179,7 +180,8 @@ func IDs(r *command.Roster) []uint64 {
 	return ids
 }
 
-// Named returns the member with a name, or nil. It never returns a reserved place, which has no name.
+// Named returns the member with the given name, or nil. It never returns a member that only reserves a place for a future node,
+// and so has no name.
 func Named(r *command.Roster, name string) *command.Member {
 	for _, m := range r.GetMembers() {
 		if m.Name == name && name != "" {

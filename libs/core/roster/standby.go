@@ -6,9 +6,11 @@ import (
 	"github.com/kvorum/kvorum/libs/core/command"
 )
 
-// A standby is a permanent learner. It is marked by an incarnation whose low bits are standbyTag, because a field of its own
-// would need a new cluster version. No other node has such an incarnation: the tag is even, and all releases draw odd
-// incarnations. The roster keeps a member's first incarnation, so the member remains a standby after the loss of its disk.
+// A standby is a permanent learner. It is marked in its incarnation, the random number that identifies a node's data directory:
+// the low bits are standbyTag. A field of its own would have needed a new cluster version.
+//
+// No other node has such an incarnation, because the tag is even, and all releases draw odd incarnations. The roster keeps a
+// member's first incarnation, so the member remains a standby after the loss of its disk.
 const (
 	standbyTag  = 0x57be
 	standbyMask = 0xffff

@@ -23,22 +23,29 @@ const Version3 = 3
 // state. Entries written below it keep their meaning.
 const Version4 = 4
 
-// Version5 is the cluster version that introduced the elapsed time of times to live, and requests above
-// api.MaxRequestBytes.
+// Version5 is the cluster version that introduced the recorded elapsed time, with which a new leader continues the timers of
+// leases and TTLs, and requests larger than api.MaxRequestBytes.
 const Version5 = 5
 
 // Version6 is the cluster version that introduced quotas, limits of users, the minimum lifetime of message
 // ids, and deletes of large ranges.
 const Version6 = 6
 
-// Version7 is the cluster version that introduced transactions that put and delete the same key, dry runs,
-// leases with more than api.MaxLeaseKeys keys, and the allowance of locks above a history quota. From this
-// version on, a put can return a key to its bucket, a bucket counts its hidden markers separately, and the
-// purges of buckets remove values from remembered replies.
+// Version7 is the cluster version that introduced:
+//
+//   - transactions that put and delete the same key, and dry runs
+//   - leases with more than api.MaxLeaseKeys keys
+//   - an allowance for the keys of locks above a quota's limit of history
+//   - puts that return a key to the ownership of its bucket
+//   - a separate count of the markers of expired keys, which a bucket can hide
+//   - the removal of purged values from remembered replies by the purges of buckets
 const Version7 = 7
 
-// Version8 is the cluster version from which commands carry an id floor and the auth revision of their sender's login, all
-// members announce their cluster on their NATS routes, and a node can join while there is a standby.
+// Version8 is the cluster version from which on:
+//
+//   - commands carry command.Command.IdFloor, and the auth revision of their sender's login
+//   - all members announce their cluster on their NATS routes
+//   - a node can join while there is a standby
 const Version8 = 8
 
 // Require returns an error of kind unavailable if r has a lower version than a feature
@@ -57,8 +64,8 @@ const uidBytes = 16
 // that are known to support that version; it must cover all members of r.
 //
 // Version 1 is entered with a Found change, which records the members. Later versions are entered with a Raise change, a field
-// that programs of version 1 cannot decode. Those programs stop at such an entry, whereas they would reject a Found and continue
-// with a different state.
+// that programs of version 1 cannot decode. That makes those programs stop at the entry. If Found were used instead, they would
+// reject the change and continue with a different state.
 func NextVersion(r, ready *command.Roster) (*command.Change, error) {
 	if r.GetVersion() == 0 {
 		first := proto.CloneOf(ready)
@@ -89,8 +96,8 @@ func raiseVersion(r *command.Roster, to *command.Raise) error {
 	return nil
 }
 
-// uid derives a cluster's UID from its members. Their incarnations are random numbers
-// drawn for each data directory, so clusters with the same names get different UIDs.
+// uid derives a cluster's UID from its members. Their incarnations are random numbers drawn for each data directory, so two
+// clusters whose members have the same names get different UIDs.
 func uid(members []*command.Member) string {
 	var b []byte
 	for _, m := range members {

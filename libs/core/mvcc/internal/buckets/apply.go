@@ -36,7 +36,8 @@ type Store interface {
 	Scan(key, end []byte, fn func(key []byte, k Key) (bool, error)) error
 	// PurgeRange purges all keys of [key, end), like Key.Purge. Key.Select must have been called for exactly these keys.
 	PurgeRange(key, end []byte)
-	// SetTTLs changes the times to live of keys, but neither their revisions nor the starts of their timers.
+	// SetTTLs changes the times to live of keys. It changes neither the keys' revisions nor the times at which their timers
+	// started.
 	SetTTLs([]TTL) error
 }
 
@@ -52,12 +53,12 @@ type Key interface {
 // Record is what buckets need to know of a live key.
 type Record struct {
 	Create, Mod, Lease, TTLMillis int64
-	OwnTTLMillis                  int64 // the time to live that its last put asked for: 0, bucket.NoExpiry or a duration
+	OwnTTLMillis                  int64 // the time to live that the key's last put asked for: 0, bucket.NoExpiry or a duration
 	ValueBytes                    int
-	Owned                         bool // it was created through a bucket
+	Owned                         bool // the key was created through a bucket
 }
 
-// Applier applies the feature's commands.
+// Applier applies the commands that create, write to, purge and delete buckets.
 type Applier struct {
 	// SetQuota is called when the max_bytes of a bucket changes.
 	SetQuota func(name string, maxBytes int64) error
@@ -88,8 +89,8 @@ func (a *Applier) Set() Set { return a.buckets }
 // Removals returns the deletions and purges in progress.
 func (a *Applier) Removals() Removals { return a.removals }
 
-// Claims implements feature.Owner. A key can be owned only if its bucket exists. Otherwise it stays an ordinary key, which a
-// bucket that is created later adopts.
+// Claims implements feature.Owner. A bucket can own a key only if the bucket exists. Otherwise the key stays an ordinary key: a
+// bucket that is created later shows it, but does not own it.
 func (a *Applier) Claims(key []byte) bool { return a.buckets.Find(string(api.BucketOf(key))) != nil }
 
 func (a *Applier) version() uint32 { return a.store.Command().Roster.GetVersion() }
@@ -172,7 +173,7 @@ func (a *Applier) changeQuota(name string, old *stored, maxBytes int64) error {
 	return a.SetQuota(name, maxBytes)
 }
 
-// removeBucket deletes a bucket's row and rule. The command must not fail afterwards.
+// removeBucket deletes a bucket's row and its retention rule. The command must not fail afterwards.
 func (a *Applier) removeBucket(old *stored) error {
 	a.store.DeleteRow(rowKey(old.Name))
 	a.digest(old.Name, nil)

@@ -35,9 +35,9 @@ import (
 //	(3) A step deletes keys, and moves the cursor if it has left none of the purge's keys behind.
 //	(4) A step reaches the end of the range. In the state hiding, that must be a step that deletes nothing.
 //
-// A purge that ends with its first step, or whose request does not set Background, stores nothing. In the states stored and
-// hiding, a purge that could need transition 1 is refused with errRemoving. Deleting the bucket ends the purge in any state: see
-// delete.go.
+// A purge that ends with its first step, or whose request does not set Background, stores nothing in the bucket's row. In the
+// states "stored" and "hiding" of the diagram above, a purge that could need transition (1) is refused with errRemoving. Deleting
+// the bucket ends the purge in any state: see delete.go.
 //
 // A restore replays the steps from the journal. The backup's events delete the keys, so a replayed step removes only
 // older entries and markers. The flags of the journaled request say which transition the step has made:
@@ -49,10 +49,11 @@ import (
 //	any              none                                 keeps the state, and does not move the cursor
 //	stored, hiding   background                           (4)
 //
-// So if a restore stops before the last step, the new cluster's leader repeats the steps from the last cursor that the
-// backup has: the one in the bucket's saved row, or else the beginning.
+// If a restore stops before the last step of a purge, the new cluster's leader repeats the steps from the last cursor that the
+// backup has. That is the cursor in the bucket's saved row, or else the beginning of the range.
 
-// hiding reports whether the bucket's rule hides the keys of a purge.
+// hiding reports whether a purge is in progress during which the bucket's retention rule hides the keys that have yet to be
+// deleted.
 func (b *stored) hiding() bool { return len(b.PurgingFrom) > 0 }
 
 // purgeStep returns the request that continues the bucket's purge in the background, or nil. b may be nil.
@@ -79,7 +80,7 @@ func (b *stored) removalStep(rules *retained.Rules) *kvpb.BucketPurgeRequest {
 	return b.purgeStep(rules)
 }
 
-// RemovalSteps returns the removalStep of each removal.
+// RemovalSteps returns the request for the next step of each deletion or purge in progress. See removalStep.
 func (all Set) RemovalSteps(removals Removals, rules *retained.Rules) (steps []*kvpb.BucketPurgeRequest) {
 	for _, r := range removals {
 		steps = append(steps, all[r.bucket].removalStep(rules))
@@ -90,7 +91,7 @@ func (all Set) RemovalSteps(removals Removals, rules *retained.Rules) (steps []*
 // beginBulkPurge does the first step of a bulk purge of all entries. For a small bucket, it does nothing and returns nil.
 func (a *Applier) beginBulkPurge(in *stored, rule *retained.Rule, r *kvpb.BucketPurgeRequest) (resp *kvpb.BucketPurgeResponse, err error) {
 	keys, begun := rule.Keys, proto.CloneOf(r)
-	if in.hiding() { // the restarted rule must also hide the keys that the old one hides
+	if in.hiding() { // the restarted retention rule must also hide the keys that the old rule hides
 		begun.Background = true
 	} else if r.Background && !a.store.Command().Replayed {
 		keys, err = a.rules.Writer().LiveKeys(rule)
@@ -133,9 +134,11 @@ func (a *Applier) purgeToStore(r *kvpb.BucketPurgeRequest) *kvpb.BucketPurgeRequ
 	return &kvpb.BucketPurgeRequest{Bucket: r.Bucket, Filter: r.Filter, From: filter.Key, Before: before}
 }
 
-// advancePurge moves the cursor of the purge in progress past the keys of the step r, if that step has left none of the purge's
-// keys behind. It reports whether the purge has ended. If the rule hides keys, only a step that deletes nothing can end the
-// purge, because the rule records deletes after the command has been applied.
+// advancePurge moves the cursor of the purge in progress past the keys of the step r, unless that step has skipped keys that the
+// purge must delete. It reports whether the purge has ended.
+//
+// If the bucket's retention rule hides the purged keys, only a step that deletes nothing can end the purge, because the rule
+// records deletes after the command has been applied.
 func (a *Applier) advancePurge(in *stored, rule *retained.Rule, purge, r *kvpb.BucketPurgeRequest, step *kvpb.BucketPurgeResponse) (ended bool, err error) {
 	switch {
 	case a.store.Command().Replayed:
@@ -158,8 +161,8 @@ func (a *Applier) advancePurge(in *stored, rule *retained.Rule, purge, r *kvpb.B
 	return true, a.storePurge(in, nil, nil)
 }
 
-// storePurge stores the state of a purge in the bucket's row: hiddenFrom for the state hiding, or purge for the state stored. If
-// both are nil, the purge has ended.
+// storePurge stores the progress of a background purge in the bucket's row. hiddenFrom is the cursor of a purge whose keys the
+// retention rule hides, and purge is the next step of any other purge. If both are nil, the purge has ended.
 func (a *Applier) storePurge(in *stored, hiddenFrom []byte, purge *kvpb.BucketPurgeRequest) error {
 	next := proto.CloneOf(in.Bucket)
 	next.PurgingFrom, next.Purge = hiddenFrom, proto.CloneOf(purge)

@@ -16,7 +16,7 @@ import (
 // Owner saves and verifies a bucket with its retention rule. It implements retention.Owner.
 type Owner struct{}
 
-// Save adds to a rule in a backup the bucket that owns the rule, if there is one.
+// Save sets r.Owner to the bucket that owns the retention rule r, if there is one, so that the backup includes the bucket.
 func (Owner) Save(view store.View, r *kvpb.BackupRule) (err error) {
 	if r.Bucket {
 		r.Owner, err = readRow(view, string(api.BucketOf(r.Prefix)))
@@ -24,7 +24,7 @@ func (Owner) Save(view store.View, r *kvpb.BackupRule) (err error) {
 	return err
 }
 
-// Verify checks a bucket and its rule in a backup. It refuses a combination that no request could have created.
+// Verify checks a bucket and its retention rule in a backup. It refuses a combination that no request could have created.
 func (Owner) Verify(r *kvpb.BackupRule) error {
 	b := r.Owner
 	if b == nil {
@@ -54,11 +54,11 @@ func (Owner) Verify(r *kvpb.BackupRule) error {
 	return nil
 }
 
-// Load does nothing: buckets are loaded with their rules.
+// Load does nothing: buckets are loaded with their retention rules.
 func (*Applier) Load(*kvpb.BackupPage) error { return nil }
 
-// Replay applies a command from a backup's journal. For a purge, it returns more until the whole recorded range is done, because
-// the steps of a replay need not end where the original steps did.
+// Replay applies a command from a backup's journal. For a purge, it sets the result more until the whole recorded range is done,
+// because the steps of a replay need not end where the original steps did.
 func (a *Applier) Replay(c *command.Command, p *kvpb.BackupPage) (more bool, err error) {
 	first := a.replayed != c
 	a.replayed = c
@@ -81,9 +81,11 @@ func (a *Applier) Replay(c *command.Command, p *kvpb.BackupPage) (more bool, err
 	return len(r.From) > 0, err
 }
 
-// correctPurge corrects a purge step that was journaled in cluster version 3. If such a step stopped at its limit of live keys,
-// To records where it stopped. But the step had already removed the older entries of the keys beyond To. The following steps then
-// found nothing to remove there, and were not journaled. So correctPurge clears To for such a step.
+// correctPurge corrects a purge step that was journaled in cluster version 3, by clearing r.To if the step stopped at its limit
+// of live keys.
+//
+// In that case r.To records where the step stopped, but the step had already removed the older entries of the keys beyond r.To.
+// The following steps then found nothing to remove there, and were not journaled.
 func (a *Applier) correctPurge(r *kvpb.BucketPurgeRequest, p *kvpb.BackupPage) error {
 	visited := 0
 	for _, e := range p.Events {

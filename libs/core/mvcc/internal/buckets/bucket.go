@@ -28,8 +28,9 @@
 // version 4.
 //
 // The invariant of a removal is that no write or linearizable read of the current state relies on a key that a later step will
-// delete. The bucket's own requests skip such keys. Once the cluster has capability.GuardedRemovals, those of the other APIs are
-// refused with a retryable error (removal.go). Their serializable reads can still see such keys.
+// delete. The bucket's own requests skip the keys that are about to be deleted. Once the cluster has capability.GuardedRemovals,
+// requests of the other APIs that need those keys are refused with a retryable error (removal.go). Serializable reads of the
+// other APIs can still see the keys.
 package buckets
 
 import (
@@ -49,7 +50,8 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// Feature is the definition of the feature. Buckets are saved inside their retention rules: see Owner.
+// Feature registers buckets as a feature of the state machine. It has no Backup, because a backup saves each bucket with its
+// retention rule: see Owner.
 var Feature = feature.Definition{
 	Owns:       func(c *command.Command) bool { return c.BucketRequest() != nil },
 	Check:      func(c *command.Command) *api.Error { return bucket.Check(c.BucketRequest()) },
@@ -66,9 +68,9 @@ const Prefix = 'b'
 type stored struct {
 	*kvpb.Bucket // its field State is nil; it is never modified
 	prefix       string
-	window       int64 // see duplicateWindow
-	// oldest caches a lower bound for the revisions of all entries, and oldestLast for the last entry of each key. They only
-	// speed up reads, and may differ between nodes.
+	window       int64 // the time in nanoseconds for which the duplicate_id of a write is remembered
+	// oldest caches a lower bound for the revisions of all of the bucket's entries. oldestLast does the same for only the last
+	// entry of each key. Both only speed up reads, and may differ between nodes.
 	oldest, oldestLast atomic.Pointer[oldestEntry]
 }
 
@@ -79,7 +81,7 @@ func newStored(b *kvpb.Bucket) *stored {
 	return &stored{Bucket: b, prefix: api.BucketPrefix(b.Name), window: duplicateWindow(b)}
 }
 
-// withoutCursors returns what responses show of a bucket's row.
+// withoutCursors returns a bucket as responses show it: without the progress of a purge or deletion, which is internal.
 func withoutCursors(b *kvpb.Bucket) *kvpb.Bucket {
 	return &kvpb.Bucket{Name: b.Name, Settings: b.Settings, Id: b.Id, CreatedNanos: b.CreatedNanos}
 }
@@ -126,7 +128,8 @@ func (b *stored) rule(rules *retained.Rules) (*retained.Rule, error) {
 	return nil, fmt.Errorf("%w: bucket %q has no retention rule", store.ErrCorrupt, b.Name)
 }
 
-// hides reports whether gets and expected revisions ignore a marker.
+// hides reports whether a delete marker is invisible to gets and to writes with an expected revision. That is so for the marker
+// of an expired key, if the bucket shows such markers only to watchers.
 func (b *stored) hides(marker *retained.Version) bool {
 	return marker.Expired && b.hidesExpiries()
 }

@@ -9,21 +9,23 @@ import (
 )
 
 // Most of the work of removing a key is in the bucket's retention rule. So the first bulk step of emptying a large bucket only
-// restarts the rule, which replaces it by an empty one. Sweeps delete the old rule's rows later, and the new rule has no rows for
-// the keys that it has not adopted yet. The following steps can then delete runs of adjacent keys as ranges.
+// restarts the rule, which means replacing it by an empty rule. Sweeps delete the old rule's rows later. The new rule has no rows
+// for the existing keys that it has not indexed (adopted) yet, so the following steps can delete runs of adjacent keys as ranges.
 //
-// In the journal, the flag Bulk is set only on a step that has restarted the rule or stored a purge.
+// In the journal, the flag Bulk is set only on a step that has restarted the retention rule, or has stored a purge in the
+// bucket's row.
 
-// A bulk step may delete BulkFactor times as many keys as an ordinary step. The factor is bounded because a backup must hold all
-// events of a revision in one page.
+// A bulk step of a purge or deletion may delete BulkFactor times as many keys as an ordinary step. The factor is bounded because
+// a backup must hold all events of a revision in one page.
 const BulkFactor = 16
 
-// restarts reports whether the first bulk step of emptying a bucket restarts its rule.
+// restarts reports whether the first bulk step of emptying a bucket replaces the bucket's retention rule by an empty one.
 func (a *Applier) restarts(rule *retained.Rule) bool {
 	return a.store.Command().Replayed || rule.Counts.Versions > int64(2*a.StepKeys)
 }
 
-// restart removes all entries of a bucket except the current values, by restarting its rule. It records c in the journal.
+// restart removes all entries of a bucket except the current values, by replacing its retention rule by an empty one. It records
+// c in the journal.
 func (a *Applier) restart(rule *retained.Rule, c *command.Command) (*kvpb.BucketPurgeResponse, error) {
 	now := a.store.Command()
 	resp := &kvpb.BucketPurgeResponse{Revision: now.Revision, Purged: rule.Counts.Versions - rule.Keys}
@@ -34,8 +36,9 @@ func (a *Applier) restart(rule *retained.Rule, c *command.Command) (*kvpb.Bucket
 	return resp, a.rules.Writer().Restart(rule, now.Revision, c.GetBucketPurge().GetBackground())
 }
 
-// deleteRun is a faster form of deleteOwned. It deletes the run of owned, selected keys at the start of [from, end) as one range.
-// If the run is not longer than an ordinary step, it changes nothing and returns false.
+// deleteRun is a faster form of deleteOwned. It finds the consecutive keys at the start of [from, end) that the bucket owns and
+// that drop selects, and deletes them as one range. If an ordinary step could delete that many keys, deleteRun changes nothing
+// and returns false.
 func (a *Applier) deleteRun(rule *retained.Rule, from, end []byte, drop retained.Drop, resp *kvpb.BucketPurgeResponse) (bool, error) {
 	if a.store.Command().Replayed { // the backup's events have already deleted the keys
 		return false, nil

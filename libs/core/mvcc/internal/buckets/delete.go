@@ -42,9 +42,9 @@ func (all Set) DeletionStep() (step *kvpb.BucketDeleteRequest) {
 	return step
 }
 
-// deleteBucket does one step of a bucket's deletion. The first step hides the bucket, so no key can be created through it behind
-// the cursor. The last step removes the bucket's row and its rule, and sweeps then delete the rule's remaining rows. Only these
-// two steps are journaled.
+// deleteBucket does one step of a bucket's deletion. The first step hides the bucket, so that no key can be created through the
+// bucket in the range that the deletion has already passed. The last step removes the bucket's row and its retention rule, and
+// sweeps then delete the rule's remaining rows. Only the first and the last step are journaled.
 func (a *Applier) deleteBucket(r *kvpb.BucketDeleteRequest) (*kvpb.BucketPurgeResponse, error) {
 	in, token := a.buckets[r.Bucket], bucket.Continue(r.Bucket)
 	continues := bytes.Equal(r.From, token)
@@ -52,7 +52,7 @@ func (a *Applier) deleteBucket(r *kvpb.BucketDeleteRequest) (*kvpb.BucketPurgeRe
 		if rule := a.rules.Rules().Find(in.prefix, true); rule != nil && a.restarts(rule) {
 			begun := &kvpb.BucketDeleteRequest{Bucket: r.Bucket, From: token, Bulk: true}
 			resp, err := a.restart(rule, &command.Command{Op: &command.Command_BucketDelete{BucketDelete: begun}})
-			resp.Next, resp.Purged = token, 0 // a deletion counts only keys
+			resp.Next, resp.Purged = token, 0 // the response to a deletion counts only keys, and this step has deleted none
 			return resp, cmp.Or(err, a.storeDeletion(in, []byte(in.prefix)))
 		}
 	}
@@ -60,7 +60,7 @@ func (a *Applier) deleteBucket(r *kvpb.BucketDeleteRequest) (*kvpb.BucketPurgeRe
 	case a.store.Command().Replayed && continues && in != nil:
 		return &kvpb.BucketPurgeResponse{}, a.storeDeletion(in, []byte(in.prefix))
 	case a.store.Command().Replayed || a.version() < roster.Version4:
-		return a.deleteBucketFrom(in, r.From, r, false) // in this older form, the bucket accepts writes until the last step
+		return a.deleteBucketFrom(in, r.From, r, false) // in this older form of deletion, the bucket accepts writes until the last step
 	case continues && !in.deleting(): // the deletion has finished; any bucket with this name is a new one
 		return &kvpb.BucketPurgeResponse{Revision: a.store.Command().Revision}, nil
 	}
@@ -98,7 +98,7 @@ func (a *Applier) deleteBucketFrom(in *stored, from []byte, r *kvpb.BucketDelete
 		from = all.Key
 	}
 	resp, drop, deleted := &kvpb.BucketPurgeResponse{}, retained.Drop{Match: all.Match}, false
-	if bulk && rule.Counts.Versions-rule.Keys <= int64(a.StepKeys) { // deleteRun does not count older entries
+	if bulk && rule.Counts.Versions-rule.Keys <= int64(a.StepKeys) { // few older entries are left; deleteRun would not count them toward the step's limit
 		deleted, err = a.deleteRun(rule, from, all.End, drop, resp)
 	}
 	if !deleted && err == nil {
@@ -118,8 +118,8 @@ func (a *Applier) deleteBucketFrom(in *stored, from []byte, r *kvpb.BucketDelete
 	return resp, err
 }
 
-// nextDeletionStep returns the key at which the next step begins, or nil if this step is the last. Every step but the last also
-// removes the older entries of its keys, so those entries count toward its limit.
+// nextDeletionStep returns the key at which the next step of a bucket's deletion begins, or nil if this step is the last. Every
+// step but the last also removes the older entries of its keys, so those entries count toward the step's limit.
 func (a *Applier) nextDeletionStep(rule *retained.Rule, from, end []byte) (next []byte, err error) {
 	limit, keys, entries, last := a.StepKeys, 0, 0, true
 	err = a.store.Scan(from, end, func(key []byte, _ Key) (bool, error) {

@@ -12,7 +12,8 @@ import (
 // defaultWindowMillis is JetStream's default duplicate window.
 const defaultWindowMillis = 120_000
 
-// duplicateWindow returns, in nanoseconds, the window that the KeyValue API reports for a bucket.
+// duplicateWindow returns for how many nanoseconds a bucket remembers the duplicate_id of a write. It is the duplicate window
+// that the KeyValue API reports for the bucket.
 func duplicateWindow(b *kvpb.Bucket) int64 {
 	var config struct {
 		Name   string `json:"name"`

@@ -14,17 +14,17 @@ import (
 )
 
 const (
-	// listMax bounds a page of buckets with their settings.
+	// listMax is the maximum number of buckets in one page of List, if the page includes their settings.
 	listMax = 128
 	// oldestSearchMax bounds the search for a bucket's oldest entry, which has to skip the index rows of overwritten entries. In
 	// a bucket with more entries than this, only this many revisions are searched.
 	oldestSearchMax = 4096
-	// unadoptedMax bounds the entries that are read to complete the counts of a bucket whose rule is still adopting its keys, for
-	// example after a purge.
+	// unadoptedMax bounds how many entries are read to complete a bucket's counts while its retention rule has not yet indexed
+	// (adopted) all existing keys, for example after a purge.
 	unadoptedMax = 4096
 )
 
-// Find returns a bucket without its state, or nil. The caller must not change it.
+// Find returns a bucket without its statistics (the field State), or nil. The caller must not change it.
 func (all Set) Find(name string) *kvpb.Bucket {
 	if b := all.live(name); b != nil {
 		return b.Bucket
@@ -32,7 +32,7 @@ func (all Set) Find(name string) *kvpb.Bucket {
 	return nil
 }
 
-// Info returns a bucket with as much of its state as the principal may see.
+// Info returns a bucket with as much of its statistics (kvpb.BucketState) as the principal may see.
 func (s *Snapshot) Info(principal, name string) (*kvpb.BucketResponse, error) {
 	b, err := s.reader(name)
 	if err != nil {
@@ -67,7 +67,7 @@ func (s *Snapshot) List(principal string, r *kvpb.BucketListRequest) (*kvpb.Buck
 	return resp, nil
 }
 
-// describe returns the bucket with its state.
+// describe returns the bucket with its statistics. They are hidden if the principal may not read all of the bucket's keys.
 func (b *reader) describe(principal string) (*kvpb.Bucket, error) {
 	described, state := withoutCursors(b.Bucket), &kvpb.BucketState{}
 	described.State = state
@@ -118,8 +118,8 @@ type oldestEntry struct {
 	revision int64
 }
 
-// before returns a position before all entries that o bounds. It returns the zero position if o is nil or newer than the
-// snapshot.
+// before returns a position that precedes all of the bucket's entries according to the cached lower bound o. It returns the zero
+// position if o is nil or newer than the snapshot.
 func (b *reader) before(o *oldestEntry) api.Position {
 	if o != nil && o.asOf <= b.snapshot.TS {
 		return api.End(o.revision - 1)

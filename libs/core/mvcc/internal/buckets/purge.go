@@ -48,7 +48,7 @@ func (a *Applier) purgeBucket(r *kvpb.BucketPurgeRequest) (*kvpb.BucketPurgeResp
 		end = stop
 	}
 	deleted := false
-	if r.Keep == 0 && r.Bulk && resp.Purged == 0 { // a deferred delete cannot change the rows that Drop has written
+	if r.Keep == 0 && r.Bulk && resp.Purged == 0 { // only if Drop has removed nothing, because a deferred delete cannot change the rows that Drop has written
 		deleted, err = a.deleteRun(rule, from, end, drop, resp)
 	}
 	if r.Keep == 0 && !deleted && err == nil {
@@ -65,7 +65,8 @@ func (a *Applier) purgeBucket(r *kvpb.BucketPurgeRequest) (*kvpb.BucketPurgeResp
 	case running != nil:
 		ended, err = a.advancePurge(in, rule, running, r, resp)
 	}
-	// Even a step that found nothing is recorded: a restore may have versions that a sweep had removed here.
+	// From cluster version 4 on, even a step that found nothing is journaled, because a restored state may still have versions
+	// that a sweep had already removed in this cluster.
 	old := a.version() < roster.Version4
 	resp.Revision = a.store.Command().CurrentRevision()
 	if resp.Purged > 0 || !old {
@@ -74,7 +75,7 @@ func (a *Applier) purgeBucket(r *kvpb.BucketPurgeRequest) (*kvpb.BucketPurgeResp
 		if began {
 			done.Before = begun.Before
 		}
-		if old { // see correctPurge
+		if old { // before cluster version 4, the journal records where the deletion of live keys stopped: see correctPurge
 			stop = resp.Next
 		}
 		if stop != nil {
@@ -86,7 +87,7 @@ func (a *Applier) purgeBucket(r *kvpb.BucketPurgeRequest) (*kvpb.BucketPurgeResp
 }
 
 // requireOneStep refuses a purge that may need more than one step. It is called while another purge is in progress, because a
-// bucket can store only one.
+// bucket's row can store the progress of only one purge.
 func (a *Applier) requireOneStep(rule *retained.Rule, name string, from, end []byte) error {
 	atOnce, err := a.rules.Writer().DropsAtOnce(rule, from, end)
 	if err != nil {
@@ -106,8 +107,10 @@ func (a *Applier) requireOneStep(rule *retained.Rule, name string, from, end []b
 }
 
 // deleteOwned deletes the keys in [from, end) that drop selects and that were created through a bucket. Before cluster version 4,
-// they must have been created through this bucket. It counts them in resp. If they are too many for one step, it sets resp.Next
-// to the first key that it has not visited.
+// the keys must have been created through this very bucket.
+//
+// It counts the deleted keys in resp. If there are too many keys for one step, it sets resp.Next to the first key that it has not
+// visited.
 func (a *Applier) deleteOwned(rule *retained.Rule, from, end []byte, drop retained.Drop, resp *kvpb.BucketPurgeResponse) error {
 	if a.store.Command().Replayed { // the backup's events have already deleted the keys
 		return nil

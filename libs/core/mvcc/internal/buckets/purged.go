@@ -45,7 +45,7 @@ func purgedByStep(r *kvpb.BucketPurgeRequest, next []byte) feature.Purged {
 			end = stop
 		}
 	}
-	if keyspace.Unbounded(end) { // a request can name this key as its end, which selects nothing
+	if keyspace.Unbounded(end) { // as an end, "\x00" would mean unbounded; but here it is a real bound from the request, which selects nothing
 		end = key
 	}
 	return feature.Purged{Key: key, End: end, Match: filter.Match}

@@ -14,7 +14,7 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// pageEntries bounds a page of entries.
+// pageEntries is the maximum number of a bucket's entries in one page.
 const pageEntries = 4096
 
 // State is what a read needs of the state machine.
@@ -22,7 +22,8 @@ type State interface {
 	feature.State
 	// LastAt opens the last state that had the given earlier revision. The caller closes its view.
 	LastAt(revision int64) (State, error)
-	// SkipOwned returns the same state, but its scans may skip owned keys whose last write is at or before the revision through.
+	// SkipOwned returns a reader of the same state whose scans may skip a key if a bucket owns it and its last write is at or
+	// before the revision through.
 	SkipOwned(through int64) feature.State
 }
 
@@ -43,8 +44,8 @@ type reader struct {
 	*retained.Reader
 	snapshot *Snapshot
 	rule     *retained.Rule
-	newest   bool                         // it reads the snapshot's state, not an earlier one
-	purged   func(*retained.Version) bool // see purgedEntries
+	newest   bool                         // the reader reads the snapshot's state, and not an earlier state
+	purged   func(*retained.Version) bool // reports whether a purge in progress has yet to remove an entry; may be nil
 }
 
 func (s *Snapshot) reader(name string) (*reader, error) {
@@ -59,9 +60,10 @@ func (s *Snapshot) reader(name string) (*reader, error) {
 	return &reader{stored: b, Reader: readerOf(s.State, s.Rules, rule), snapshot: s, rule: rule, newest: true, purged: purgedEntries(b.Bucket)}, nil
 }
 
-// readerOf returns a reader for one rule. It skips the keys that the rule hides without reading their values.
+// readerOf returns a reader for a bucket's retention rule. The reader skips the keys that a purge in progress hides, without
+// reading their values.
 func readerOf(state State, rules *retained.Rules, rule *retained.Rule) *retained.Reader {
-	if rule.Purging && rule.Adopting() { // once the rule has an index, hidden keys must count toward a scan's budget
+	if rule.Purging && rule.Adopting() { // only until the rule has indexed all keys; afterwards, hidden keys must count toward a scan's budget
 		return retention.Reader(state.SkipOwned(rule.Since.Revision), rules)
 	}
 	return retention.Reader(state, rules)
@@ -243,8 +245,8 @@ func entryBytes(v *retained.Version, r *kvpb.BucketEntriesRequest) int64 {
 	return size + v.Size
 }
 
-// fill adds versions to a page until it is full. Restored keys of one revision have the same
-// position: a page cannot end between them.
+// fill adds versions to a page until it is full. Keys of one revision that were restored from a backup can have the same
+// position, and a page must not end between such keys.
 func (b *reader) fill(page *kvpb.BucketEntriesResponse, versions []*retained.Version, r *kvpb.BucketEntriesRequest) error {
 	left := b.pageBytes(r)
 	for i, v := range versions {
@@ -269,7 +271,8 @@ func (b *reader) count(r *kvpb.BucketEntriesRequest, q retained.Query) (int64, e
 	return b.Count(b.rule, q)
 }
 
-// selectsAll reports whether a request is for all keys and revisions, and the rule's counts are complete.
+// selectsAll reports whether a request is for all keys and revisions of the newest state, and the counts of the bucket's
+// retention rule are complete.
 func (b *reader) selectsAll(r *kvpb.BucketEntriesRequest) bool {
 	whole := len(r.Filters) == 0 || (len(r.Filters) == 1 && string(r.Filters[0]) == b.prefix+">")
 	return whole && r.After.GetRevision() == 0 && b.newest && !b.rule.Adopting() && b.purged == nil

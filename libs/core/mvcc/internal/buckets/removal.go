@@ -16,18 +16,21 @@ import (
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/retained"
 )
 
-// A removal is the deletion of a bucket, or a purge that the leader finishes in the background. It is certain from its first step
-// on, but its keys exist until a step reaches them. Meanwhile, a request that depends on such a key is refused: a write would be
-// lost, and a reader would rely on a key that is about to be deleted. So, to writes and linearizable reads of the current state,
-// a removal appears as a single change at its first revision. Only events, serializable reads and reads of earlier revisions show
-// its steps. The bucket's own requests are not refused; they skip the entries that are about to be removed.
+// A removal is the deletion of a bucket, or a purge that the leader finishes in the background. After its first step it can no
+// longer be cancelled, but its keys exist until a step reaches them.
+//
+// Meanwhile, a request that depends on one of those keys is refused: a write would be lost, and a reader would rely on a key that
+// is about to be deleted. The bucket's own requests are not refused; they skip the entries that are about to be removed.
+//
+// So, to writes and linearizable reads of the current state, a removal appears as a single change at its first revision. Only
+// events, serializable reads and reads of earlier revisions show the individual steps.
 
-// stillRemoving must never change: isRemoving recognizes the error by this text, and that decides what the replicated state
-// remembers. The node rewords the error in its reply.
+// stillRemoving is the end of the message of errRemoving, and must never change. isRemoving recognizes the error by this text,
+// which decides whether the replicated state remembers the error with a message id. The node rewords the error in its reply.
 const stillRemoving = " is still removing keys: try again. If this lasts, a node lacks disk space: add some, or run kvorum defrag --compact"
 
-// errRemoving returns the error for a request that a removal blocks. The state does not remember it under the request's message
-// id, so a retry can succeed.
+// errRemoving returns the error for a request that is blocked by a bucket's deletion or purge in progress. The state does not
+// remember the error under the request's message id, so a retry can succeed.
 func errRemoving(name string) error {
 	return api.Errorf(api.KindUnavailable, "a deletion or purge of the bucket %q%s", name, stillRemoving)
 }
@@ -45,7 +48,7 @@ type removal struct {
 	before int64 // only entries before this revision are removed; 0 in a deletion, which removes all
 }
 
-// removalOf returns the removal that the request for its next step describes.
+// removalOf returns the remaining work of a deletion or purge, given the request for its next step.
 func removalOf(next *kvpb.BucketPurgeRequest) removal {
 	filter, from, end := purgeRange(next)
 	return removal{bucket: next.Bucket, keys: keyspace.Of(from, end), filter: filter, before: next.Before}
@@ -57,10 +60,11 @@ func (r removal) selects(key []byte, revision int64) bool {
 	return inTime && r.keys.Contains(key) && r.filter.Match(key)
 }
 
-// Removals lists the removals in progress, sorted by bucket. It is immutable: a change creates a new slice.
+// Removals lists the deletions and background purges in progress, sorted by bucket. It is immutable: a change creates a new
+// slice.
 type Removals []removal
 
-// with returns the removals after a change of a bucket. b is nil if it is gone.
+// with returns the list as it is after the named bucket has changed to b. b is nil if the bucket no longer exists.
 func (all Removals) with(name string, b *stored, rules *retained.Rules) Removals {
 	next := slices.DeleteFunc(slices.Clone(all), func(r removal) bool { return r.bucket == name })
 	if step := b.removalStep(rules); step != nil {
@@ -70,8 +74,8 @@ func (all Removals) with(name string, b *stored, rules *retained.Rules) Removals
 	return next
 }
 
-// Check returns an *api.Error if a request needs a key that is about to be removed, or if its ranges have more
-// than searchMax other keys that would have to be read to rule that out.
+// Check returns an *api.Error if a request needs a key that a deletion or purge in progress is about to remove. It also returns
+// that error if it would have to read more than searchMax other keys of the request's ranges to find out.
 func (all Removals) Check(s feature.State, needs []auth.Need, searchMax int) error {
 	if mutant.Is(mutant.RemovalUnguarded) {
 		return nil
@@ -100,8 +104,8 @@ func (all Removals) Check(s feature.State, needs []auth.Need, searchMax int) err
 	return nil
 }
 
-// purgedEntries returns a function that reports whether a stored purge has yet to remove an entry, or nil if there is no stored
-// purge. The other removals need no such function: a deletion hides the whole bucket, and in a bulk purge the rule hides the
+// purgedEntries returns a function that reports whether the purge in b.Purge has yet to remove an entry, or nil if b.Purge is not
+// set. Other removals need no such function: a deletion hides the whole bucket, and in a bulk purge the retention rule hides the
 // entries.
 func purgedEntries(b *kvpb.Bucket) func(*retained.Version) bool {
 	if b.Purge == nil {
@@ -114,7 +118,7 @@ func purgedEntries(b *kvpb.Bucket) func(*retained.Version) bool {
 	}
 }
 
-// continues reports whether the step r covers everything that a stored purge would remove from its cursor on.
+// continues reports whether the purge request r covers everything that the purge in progress has yet to remove.
 func continues(r, purge *kvpb.BucketPurgeRequest) bool {
 	sameKeys := allKeys(r) || bytes.Equal(r.Filter, purge.Filter)
 	sameRevisions := r.Before == 0 || r.Before >= purge.Before

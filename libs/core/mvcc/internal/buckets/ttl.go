@@ -68,7 +68,8 @@ func followingTTL(key Record, old, next int64) int64 {
 	return cappedTTL(key.TTLMillis, next) // the key was put through another API, or before capability.OwnTTL
 }
 
-// cappedTTL returns an entry's own time to live, limited to that of its bucket. In ofBucket and in the result, 0 means no expiry.
+// cappedTTL returns an entry's own time to live, limited to the bucket's time to live, ofBucket. In ofBucket and in the result, 0
+// means no expiry.
 func cappedTTL(own, ofBucket int64) int64 {
 	if own == bucket.NoExpiry {
 		return 0

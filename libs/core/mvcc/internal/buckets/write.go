@@ -7,7 +7,7 @@ import (
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/retained"
 )
 
-// writeEntry adds a put or a marker to a bucket.
+// writeEntry adds an entry to a bucket: a put, or the marker of a delete or purge.
 func (a *Applier) writeEntry(r *kvpb.BucketWriteRequest) (*kvpb.BucketWriteResponse, error) {
 	in := a.buckets.live(string(api.BucketOf(r.Key)))
 	if in == nil {
@@ -70,8 +70,8 @@ func (a *Applier) expectEntry(in *stored, key []byte, want int64) error {
 		if err != nil {
 			return err
 		}
-		// A watcher has seen the revision of a hidden marker, whereas a get has found nothing. So accept both that revision and
-		// 0.
+		// The marker of an expired key may be visible only to watchers. A watcher has then seen the marker's revision, whereas a
+		// get has found nothing. So accept both that revision and 0.
 		if marker != nil && (!in.hides(marker) || marker.Mod == want) {
 			last = marker.Mod
 		}

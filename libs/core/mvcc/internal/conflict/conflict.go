@@ -85,9 +85,11 @@ func deleteOf(r *kvpb.DeleteRangeRequest, op int) write {
 	return w
 }
 
-// putAndDeleted returns a key that one operation puts and another deletes, or nil. Both lists are sorted by key. Of the deletes
-// that begin at or before a put, only two matter: the one that reaches furthest, and, in case that belongs to the put's own
-// operation, the furthest one of another operation.
+// putAndDeleted returns a key that one operation puts and another operation deletes, or nil. Both lists must be sorted by key.
+//
+// For each put, it needs to check only two of the deletes that begin at or before the put's key. The first is the delete with the
+// greatest end. In case that delete belongs to the put's own operation, the second is the delete with the greatest end among the
+// other operations.
 func putAndDeleted(puts, deletes []write) []byte {
 	none := write{end: []byte{}, op: -1} // covers no key
 	first, second := none, none

@@ -32,7 +32,7 @@ func Check(ops []*kvpb.RequestOp) *api.Error {
 	}
 	_, _, conflict := WritesOf(ops)
 	if conflict == nil {
-		return nil // the usual case, and the cheaper check
+		return nil // the usual case; WritesOf is cheaper than checkRewrites
 	}
 	_, err := checkRewrites(ops)
 	return err
@@ -41,8 +41,9 @@ func Check(ops []*kvpb.RequestOp) *api.Error {
 // checkRewrites refuses the conflicts in a branch that etcd refuses.
 func checkRewrites(ops []*kvpb.RequestOp) (possibleWrites, *api.Error) {
 	c := rewriteCheck{putBy: map[string]int{}}
-	// A delete of this level conflicts with all puts, so it is added first. A put of this level conflicts
-	// with all deletes, so it is added last. Only nested transactions are compared in their order.
+	// A delete directly in this branch conflicts with any put of its keys, so these deletes are added first. A put directly in
+	// this branch conflicts with any delete of its key, so these puts are added last. Only for nested transactions does the order
+	// of the operations matter.
 	for _, op := range ops {
 		r := op.GetDeleteRange()
 		switch {

@@ -15,8 +15,9 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// A brief slot leaves out what the request already says, above all keys and values. That is safe because a repeated
-// command has the same request: the slot has a hash of it, and a command with another hash is refused. The body is
+// A brief slot is a compact encoding of a remembered reply. It leaves out what the request already says, above all keys and
+// values. That is safe because a retry has the same request: the slot stores the request's hash, and a command with another hash
+// is refused. The slot's body is
 //
 //	for a put:            state
 //	for a transaction:    succeeded 1 | one result for each operation of the branch that ran | [metadata]
@@ -32,16 +33,16 @@ import (
 // the six bytes 1 | 5 1 0 0 | 0, followed by the metadata. A repeated command gets the key and the value from its own
 // request.
 //
-// Any other response needs a full slot, because it has data that the request lacks, such as a previous value.
+// Any other response is stored in full, because it has data that the request lacks, such as a previous value.
 
-// VersionBriefSlots is the first cluster version that writes brief slots.
+// VersionBriefSlots is the first cluster version that stores remembered replies in the compact "brief" encoding described above.
 const VersionBriefSlots = 1
 
-// briefSlots reports whether the cluster's version allows brief slots.
+// briefSlots reports whether the cluster's version allows the compact "brief" encoding of remembered replies.
 func briefSlots(r *command.Roster) bool { return r.GetVersion() >= VersionBriefSlots }
 
-// appendBrief appends the body of a brief slot for the response to c. It returns false if the response
-// needs a full slot.
+// appendBrief appends the compact encoding of the response to c, which omits what the request says. It returns false if the
+// response must be stored in full.
 func appendBrief(b []byte, c *command.Command, msg proto.Message) (body []byte, ok bool) {
 	switch r := msg.(type) {
 	case *kvpb.PutResponse:
@@ -49,7 +50,7 @@ func appendBrief(b []byte, c *command.Command, msg proto.Message) (body []byte, 
 	case *kvpb.TxnResponse:
 		b = append(b, stored.Bit(r.Succeeded))
 		ops := query.Branch(c.GetTxn(), r.Succeeded)
-		var made stored.RevisionMeta // the metadata that the ranges have returned
+		var made stored.RevisionMeta // the revision's metadata, as the transaction's ranges have returned it
 		for i, one := range r.Responses {
 			put := one.GetPut()
 			if put != nil && put.PrevKv == nil {
@@ -79,7 +80,7 @@ func hasPut(p *kvpb.PutRequest, r *kvpb.RangeResponse, revision int64) bool {
 	return kv.ModRevision == revision && !kv.BucketOwned && bytes.Equal(kv.Key, p.Key) && bytes.Equal(kv.Value, p.Value)
 }
 
-// briefResult is the inverse of appendBrief.
+// briefResult rebuilds the response to c from the slot's compact encoding. It is the inverse of appendBrief.
 func (s *slot) briefResult(c *command.Command) (proto.Message, error) {
 	cut := cutter{rest: s.body}
 	var msg proto.Message

@@ -14,8 +14,9 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// Window holds the remembered message ids. Ids are numbered in the order of their commands. The ids of one log entry share
-// records, in that order, and a record is deleted together with its last id.
+// Window holds the remembered message ids, each in a slot together with its command's reply. Ids are numbered in the order of
+// their commands. The slots of one log entry are stored together, in that order, in rows called records. A record is deleted when
+// its last id is evicted.
 //
 // Memory holds only a hash of each id. A lookup finds candidates by their hash, and compares the id itself with the stored slot.
 type Window struct {
@@ -24,7 +25,7 @@ type Window struct {
 	ring   []dedupEntry // the entry of id number n is at index n mod len(ring)
 	tail   uint64       // the number of the oldest id
 	head   uint64       // the number of the next id
-	bytes  int          // the sum of slot.counted over all ids
+	bytes  int          // the size of all remembered ids and replies, as the sum of slot.counted
 	open   openSlots    // the record that the current log entry fills
 	// fresh has the encoded slots of the records that the store does not have yet, by the number of each record's first slot.
 	fresh   map[uint64][]byte
@@ -32,16 +33,18 @@ type Window struct {
 	index   replyIndex
 }
 
-// dedupEntry is an element of the ring, which is also a chained hash table. Ids whose hashes are equal modulo the ring's length
-// form a chain from the newest to the oldest. A chain ends at the first id that has been evicted. newest belongs to the hash
-// bucket at this index of the ring, and the other fields belong to the id that is stored here.
+// dedupEntry is an element of Window.ring. The ring is both a circular buffer of message ids and a chained hash table. The field
+// newest belongs to the hash bucket at this index, and the other fields belong to the id that is stored at this index.
+//
+// Ids whose hashes are equal modulo the ring's length form a chain from the newest to the oldest. A chain ends at the first id
+// that has been evicted.
 type dedupEntry struct {
 	newest uint64 // 1 + the number of the newest id in this bucket's chain
 	older  uint64 // 1 + the number of the next older id in this id's chain
 	hash   uint64
-	size   uint32 // see slot.counted
+	size   uint32 // the bytes that the id and its reply count for in the window's size
 	place  uint16 // the number of slots before this id's slot in its record
-	values bool   // see slot.mayHaveValues
+	values bool   // the remembered reply may contain values of keys
 }
 
 // openSlots is the record that collects the slots of the log entry that is being applied.
@@ -59,14 +62,14 @@ func (d *Window) at(number uint64) *dedupEntry { return &d.ring[number%uint64(le
 // Hash returns the hash by which a message id is found. It differs between processes.
 func (d *Window) Hash(msgID string) uint64 { return maphash.String(d.seed, msgID) }
 
-// fromSame reports whether a command from the principal now can be a retry of a command from the principal before. Normally the
-// two must be equal. But if any users exist, authentication may have been enabled or disabled between the attempts, so the
-// anonymous principal matches any other.
+// fromSame reports whether a command can be a retry of an earlier command, judging by their principals, now and before. Normally
+// the two principals must be equal. But if any users exist, authentication may have been enabled or disabled between the
+// attempts, so the anonymous principal matches any other.
 func fromSame(before, now string, users bool) bool {
 	return before == now || (users && (before == auth.Anonymous || now == auth.Anonymous))
 }
 
-// Open reads the window from a view of the state that m describes.
+// Open reads the remembered message ids from a view of the state. m is the meta record of that state.
 func Open(view store.View, m *stored.Meta, l Limits) (*Window, error) {
 	d := &Window{limits: l, seed: maphash.MakeSeed(), tail: m.DedupTail, head: m.DedupTail, fresh: map[uint64][]byte{}}
 	if n := m.DedupHead - m.DedupTail; n > uint64(l.idsMax()) {
@@ -143,7 +146,7 @@ func (d *Window) link(hash uint64, size, place uint32) {
 	list.newest = d.head
 }
 
-// Writer changes the window on behalf of one batch.
+// Writer adds and evicts remembered message ids on behalf of one batch of log entries.
 type Writer struct {
 	*Window
 	out    *pending.Output
@@ -156,7 +159,7 @@ func (d *Window) NewWriter(b *pending.Batch, sum *pending.Digest) Writer {
 	return Writer{Window: d, out: &b.Output, src: &b.Src, digest: sum}
 }
 
-// EndBatch is called when the store has the records of the batch.
+// EndBatch must be called once the batch has been written to the store. It drops the batch's records from memory.
 func (d *Window) EndBatch() { clear(d.fresh) }
 
 // evict forgets the oldest id, and deletes its record if that was the record's last id.
@@ -184,7 +187,7 @@ func (d *Window) Recall(view store.View, hash uint64, c *command.Command, users 
 	return res, err == nil, err
 }
 
-// find reads the slot of a command's id, if it is in the window.
+// find reads the slot with the remembered reply to a command's message id, if that id is still remembered.
 func (d *Window) find(view store.View, hash uint64, c *command.Command, users bool) (s slot, found bool, err error) {
 	if len(d.ring) == 0 {
 		return slot{}, false, nil
@@ -200,7 +203,7 @@ func (d *Window) find(view store.View, hash uint64, c *command.Command, users bo
 	return slot{}, false, nil
 }
 
-// slot reads the slot of a number in the window.
+// slot reads the slot of the remembered message id with the given sequence number.
 func (d *Window) slot(view store.View, number uint64) (s slot, err error) {
 	place := uint64(d.at(number).place)
 	slots, err := d.record(view, number-place)
@@ -234,7 +237,8 @@ func (d *Window) record(view store.View, first uint64) ([]byte, error) {
 	return decodeSlotRecord(recordKey, b)
 }
 
-// Remember adds a command's result to the window. Below cluster version 6, it also evicts the oldest ids if the window is full.
+// Remember stores a command's result under its message id. Below cluster version 6, it also evicts the oldest ids if the window
+// is full.
 func (d *Writer) Remember(hash uint64, c *command.Command, res *Reply, r *command.Roster) error {
 	s := slot{number: d.head, principal: c.Principal, msgID: c.MsgId, hash: c.RequestHash}
 	if err := s.setResult(c, res, briefSlots(r), d.limits.ResultBytes, d.bodyBuf[:0]); err != nil {
@@ -262,7 +266,7 @@ func (d *Writer) Remember(hash uint64, c *command.Command, res *Reply, r *comman
 	return nil
 }
 
-// CloseSlots writes the open record, if there is one.
+// CloseSlots adds the row with the replies that Remember has collected for the current log entry to the batch, if there are any.
 func (d *Writer) CloseSlots(r *command.Roster) {
 	o := &d.open
 	if o.count == 0 {

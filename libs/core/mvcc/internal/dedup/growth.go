@@ -10,10 +10,10 @@ import (
 // Below cluster version 6, each new message id evicts the oldest ones as soon as the window exceeds its size. A flood
 // of writes can then evict an id before its sender has had the time to retry.
 //
-// From version 6 on, a new id evicts nothing, and the window grows beyond its size instead. The state machine has no
-// clock, so the leader decides which ids are old enough: it proposes a tick with the number of the first id that must
-// stay. The tick evicts older ids, but only until the window is back at its size. If the window reaches Limits.Growth
-// times its size, writes with new ids are refused until a tick has made room.
+// From cluster version 6 on, a new message id evicts nothing, and the window grows beyond its configured size instead. The state
+// machine has no clock, so the leader decides which ids are old enough to evict: it proposes a Tick command with the number of
+// the first id that must stay. The Tick evicts older ids, but only until the window is back at its configured size. If the window
+// reaches Limits.Growth times that size, writes with new ids are refused until a Tick has made room.
 //
 // For example, with a size of 3 ids and a growth of 2:
 //
@@ -25,25 +25,28 @@ import (
 const (
 	// DefaultGrowth is Limits.Growth outside tests.
 	DefaultGrowth = 8
-	// forgetRecordsMax bounds the records that one tick deletes.
+	// forgetRecordsMax bounds how many records of remembered replies one Tick command deletes.
 	forgetRecordsMax = 16_384
-	// A tick is worth a log entry once the window exceeds its size by 1/forgetSlack of that size.
+	// A Tick command that evicts ids is worth a log entry once the window exceeds its configured size by 1/forgetSlack of that
+	// size.
 	forgetSlack = 256
 
-	// RoomMax is the Room of an empty window with the default limits.
+	// RoomMax is the result of Extent.Room for an empty window with the default limits.
 	RoomMax = DefaultGrowth * api.DedupWindowBytes
-	// IDBytesMin converts the limit on the number of ids into bytes: no id counts for less in Room.
+	// IDBytesMin is the least number of bytes that one message id counts for in Extent.Room. It converts the limit on the number
+	// of ids into bytes.
 	IDBytesMin = api.DedupWindowBytes / api.DedupWindowIDs
 )
 
-// ErrFull refuses a write with a new message id while the window cannot grow. It is not remembered.
+// ErrFull refuses a write with a new message id while the window of remembered ids cannot grow. This error is not remembered with
+// the id, so a retry can succeed.
 var ErrFull = api.Errorf(api.KindOverloaded, "too many writes with a message id in the last %d s: try again later", api.DedupMinMillis/1000)
 
 // Extent is an immutable copy of the window's bounds, which any goroutine may use.
 type Extent struct {
 	// The window has the ids with the numbers in [Tail, Head). Neither number ever decreases.
 	Tail, Head uint64
-	// Bytes is the sum of slot.counted over those ids.
+	// Bytes is the size of the window's ids and replies, as the sum of slot.counted.
 	Bytes  int
 	limits Limits
 }
@@ -57,13 +60,14 @@ func (d *Window) SetSize(ids int) { d.limits.IDs = ids }
 // Len returns the number of ids in the window.
 func (w Extent) Len() int { return int(w.Head - w.Tail) }
 
-// Covers reports whether the window still has every id from a floor on: see command.Command.IdFloor. A floor beyond the next id
-// comes from another store, and is not covered.
+// Covers reports whether the window still has every message id that was remembered since floor, a position in the sequence of ids
+// (see command.Command.IdFloor). A floor beyond the next id comes from another store, and is not covered.
 func (w Extent) Covers(floor uint64) bool {
 	return floor == 0 || (w.Tail < floor && floor <= w.Head+1) || mutant.Is(mutant.FloorIgnored)
 }
 
-// retainsIDs reports whether the window grows in this cluster, so that only ticks evict ids.
+// retainsIDs reports whether, at this cluster version, the window grows instead of evicting an old id for each new one. Only Tick
+// commands then evict ids.
 func (l *Limits) retainsIDs(r *command.Roster) bool {
 	return l.Growth > 1 && r.GetVersion() >= roster.Version6
 }
@@ -77,8 +81,8 @@ func (d *Window) Full(r *command.Roster) bool {
 	return l.retainsIDs(r) && (d.len() >= l.idsMax() || d.bytes >= l.Bytes*l.Growth)
 }
 
-// Forget applies a tick that allows the ids with numbers below before to be evicted. It does nothing if before is 0. The newest
-// id always stays. The digest gets the resulting tail:
+// Forget applies a Tick command that allows the message ids with numbers below before to be evicted. It does nothing if before is
+// 0. The newest id always stays. The resulting oldest id is added to the state's digest as
 //
 //	'F' | number of the oldest id 8
 func (d *Writer) Forget(before uint64, r *command.Roster) {
@@ -93,7 +97,7 @@ func (d *Writer) Forget(before uint64, r *command.Roster) {
 		}
 		d.evict()
 	}
-	// After a flood, the ring in memory shrinks again, by half with each tick.
+	// After a flood of writes, the ring in memory shrinks again, by half with each Tick command.
 	if len(d.ring) >= 4*l.IDs && d.len() < len(d.ring)/4 {
 		d.resize(len(d.ring) / 2)
 	}

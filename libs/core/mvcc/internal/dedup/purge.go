@@ -23,10 +23,11 @@ import (
 //	after a purge of key A     'd' 0: A(no results) B        'd' 2: C D
 //	after a purge of key D     'd' 0: A(no results) B        'd' 2: C D(no results)
 //
-// No command can get the reply to A any more, but its value was still stored, so it is removed too.
+// In the example, no command can get the reply to A any more, because A has been evicted. But the reply's value was still stored,
+// so the purge removes it too.
 
-// mayHaveValues reports whether the slot's body can contain values of keys. A plain or brief body never does, nor
-// does one whose results are omitted.
+// mayHaveValues reports whether the slot's remembered reply can contain values of keys. A reply in the compact "plain" or "brief"
+// encoding never does, nor does a reply whose results are omitted.
 func (s *slot) mayHaveValues() bool {
 	if s.plain || s.brief || s.omitted {
 		return false
@@ -36,8 +37,8 @@ func (s *slot) mayHaveValues() bool {
 
 // PurgeReplies removes the results from all stored replies that have a value of a purged key.
 //
-// The caller must remember the purge's own id first. Remember may delete the oldest record, and a command must not
-// both rewrite and delete a row.
+// The caller must first call Remember for the purge command's own message id. Remember may delete the oldest record, and a
+// command must not both rewrite and delete a row.
 func (d *Writer) PurgeReplies(purged *feature.Purged) error {
 	if d.len() == 0 {
 		return nil
@@ -58,8 +59,8 @@ func (d *Writer) PurgeReplies(purged *feature.Purged) error {
 	return nil
 }
 
-// purgeRecord rewrites the record whose first slot has the number first, if one of its replies has a purged value.
-// For each such reply that is still in the window, the digest gets
+// purgeRecord rewrites the record whose first slot has the number first, if one of its replies has a purged value. For each
+// rewritten reply that has not been evicted, it adds this to the state's digest:
 //
 //	'Q' | number 8
 //
@@ -93,7 +94,8 @@ func (d *Writer) purgeRecord(first uint64, purged *feature.Purged) error {
 	return nil
 }
 
-// replaceRecord gives a record other slots. The open record has no row yet: CloseSlots writes it.
+// replaceRecord replaces the encoded slots of the record whose first slot has the number first. The record of the current log
+// entry has no row yet, so it is changed in memory, and CloseSlots writes it later.
 func (d *Writer) replaceRecord(first uint64, slots []byte) {
 	if d.open.count > 0 && d.open.first == first {
 		d.open.data = slots
@@ -104,13 +106,13 @@ func (d *Writer) replaceRecord(first uint64, slots []byte) {
 	d.fresh[first] = slots
 }
 
-// purge omits the slot's results if they have a value of a purged key, and reports whether it did. The slot's counted
-// size stays the same, so a purge does not change when ids are evicted.
+// purge removes the results from the slot's reply if they contain a value of a purged key, and reports whether it did. The result
+// of slot.counted stays the same, so a purge does not change when ids are evicted.
 func (s *slot) purge(purged *feature.Purged) (lostResults bool, err error) {
 	if !s.mayHaveValues() {
 		return false, nil
 	}
-	reply, err := s.result(nil) // only a brief slot needs the command
+	reply, err := s.result(nil) // the command is needed only for the "brief" encoding, which has no values
 	if err != nil || !anyValue(reply.Response, purged.Contains) {
 		return false, err
 	}

@@ -9,9 +9,11 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// replyIndex lets a purge find the records with values of its keys, without reading all records. Only purges fill it,
-// each with the replies that were remembered since the last one, so other commands pay nothing for it. It exists only
-// in memory and may differ between nodes. That is harmless, because it can only name too many records, and a purge
+// replyIndex lets a purge find the records of remembered replies that contain values of the purged keys, without reading all
+// records. Only purges fill the index, each with the replies that were remembered since the previous purge, so other commands pay
+// nothing for it.
+//
+// The index exists only in memory and may differ between nodes. That is harmless: at worst it names too many records, and a purge
 // leaves a record without purged values unchanged.
 //
 // For example, a purge finds the ids 0 to 99 in the window. It reads their records, indexes them, and sets next to
@@ -21,14 +23,14 @@ type replyIndex struct {
 	// tree is nil before the first purge. Entries are never removed: when half of the indexed ids have been evicted,
 	// the index starts anew.
 	tree ordered.Tree[replyKey]
-	// Invariant: the tree has the keys of all values in the replies with the numbers in [from, next) that are still
-	// in the window.
+	// The replies with the numbers in [from, next) have been indexed. Invariant: for each such reply that has not been evicted,
+	// the tree has the keys of all values in the reply.
 	from, next uint64
 	// bytes estimates the memory of the tree. Once it exceeds Limits.IndexBytes, next stops advancing.
 	bytes int
 }
 
-// replyKey says that a record has, or once had, a value of a key.
+// replyKey says that a record of remembered replies contains, or once contained, a value of a key.
 type replyKey struct {
 	key   string
 	first uint64 // the number of the record's first slot
@@ -61,10 +63,10 @@ func (x *replyIndex) find(d *Window, view store.View, purged *feature.Purged) ([
 	return records, nil
 }
 
-// catchUp indexes the replies from x.next on. If the index becomes full, it returns the remaining records that may
-// have values, which the purge must all read.
+// catchUp indexes the replies from number x.next on. If the index becomes full, catchUp returns the remaining records that may
+// contain values, and the purge must read all of them.
 func (x *replyIndex) catchUp(d *Window, view store.View) (unindexed []uint64, err error) {
-	previous := d.head // the record that was handled last; no record begins at the head
+	previous := d.head // the first slot of the record that was handled last; initially a number at which no record begins
 	for number := x.next; number < d.head; number++ {
 		full := x.bytes > d.limits.IndexBytes
 		if !full {

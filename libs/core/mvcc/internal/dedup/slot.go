@@ -57,7 +57,7 @@ func (s *slot) counted() int {
 	return 29 + len(s.principal) + len(s.msgID) + len(s.hash) + s.size
 }
 
-// Reply is the result of a command. It has the fields of mvcc.Result, which describes them.
+// Reply is the result of a command. It has the same fields as mvcc.Result, where they are described.
 type Reply struct {
 	Response  proto.Message
 	Err       *api.Error
@@ -151,7 +151,7 @@ func (c *cutter) bytes(n uint64) []byte {
 	return b
 }
 
-// appendSlotRecord appends the record of some slots.
+// appendSlotRecord appends the value of the row that stores the encoded slots: a checksum, the format and the slots.
 func appendSlotRecord(b, recordKey []byte, format byte, slots []byte) []byte {
 	start := len(b)
 	b = append(append(b, 0, 0, 0, 0, format), slots...)
@@ -215,7 +215,7 @@ func appendPutState(b []byte, kv *kvpb.KeyValue) []byte {
 	return b
 }
 
-// putState is the inverse of appendPutState, for a put of the slot's revision.
+// putState decodes the response to a put at the slot's revision, without the key. It is the inverse of appendPutState.
 func (s *slot) putState(c *cutter) *kvpb.PutResponse {
 	kv := &kvpb.KeyValue{ModRevision: s.revision}
 	for _, v := range [...]*int64{&kv.CreateRevision, &kv.Version, &kv.Lease, &kv.TtlMillis} {
@@ -224,7 +224,7 @@ func (s *slot) putState(c *cutter) *kvpb.PutResponse {
 	return &kvpb.PutResponse{Revision: s.revision, Kv: kv}
 }
 
-// plainResult is the response of a plain slot.
+// plainResult decodes the response of a slot in the "plain" encoding, which is used for a put without prev_kv.
 func (s *slot) plainResult() (*kvpb.PutResponse, error) {
 	c := cutter{rest: s.body}
 	r := s.putState(&c)
@@ -235,7 +235,7 @@ func (s *slot) plainResult() (*kvpb.PutResponse, error) {
 	return r, nil
 }
 
-// result is the inverse of setResult, for a repeated command.
+// result decodes the remembered reply for c, which is a retry of the slot's command. It is the inverse of setResult.
 func (s *slot) result(c *command.Command) (Reply, error) {
 	res := Reply{Revision: s.revision, Duplicate: true, Omitted: s.omitted}
 	if s.brief {

@@ -30,7 +30,8 @@ func (d *Window) FitsTwo(r *command.Roster) bool {
 	return !d.limits.retainsIDs(r) || (!d.Full(r) && d.len()+2 <= d.limits.idsMax())
 }
 
-// RememberWrite adds the slot that WrittenAfter finds.
+// RememberWrite remembers the time and revision of a write to a bucket under the message id and principal of name, so that
+// WrittenAfter finds them.
 func (d *Writer) RememberWrite(name *command.Command, time, revision int64, r *command.Roster) error {
 	timed := &command.Command{MsgId: name.MsgId, Principal: name.Principal, RequestHash: binary.BigEndian.AppendUint64([]byte{'T'}, uint64(time))}
 	return d.Remember(d.Hash(name.MsgId), timed, &Reply{Response: &kvpb.BucketWriteResponse{Revision: revision}, Revision: revision}, r)

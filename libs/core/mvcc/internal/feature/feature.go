@@ -23,7 +23,7 @@ type Definition struct {
 	Check func(*command.Command) *api.Error
 	// Replayable reports whether a restore accepts a command of the feature from the journal.
 	Replayable func(*command.Command) bool
-	// Temporary, if not nil, reports whether one of the feature's errors ends by itself. Such an error is not
+	// Temporary, if not nil, reports whether the cause of one of the feature's errors goes away by itself. Such an error is not
 	// remembered with a message id, so that a retry can succeed.
 	Temporary func(error) bool
 	// Purges, if not nil, returns the keys whose values a successful command of the feature has purged, or
@@ -37,15 +37,15 @@ type Definition struct {
 // that applies entries calls it. Readers get immutable snapshots from methods of the concrete type.
 //
 // If a command fails with an *api.Error, its changes of user keys are rolled back. A feature's rows, its effects on the digest
-// and the Applier's own state are not, so an Applier changes them only once the command can no longer fail. Any other error stops
-// the state machine.
+// and the Applier's own state are not rolled back, so an Applier changes them only once the command can no longer fail. Any other
+// error stops the state machine.
 type Applier interface {
 	// Apply applies a command that has passed Check.
 	Apply(*command.Command) (proto.Message, error)
-	// Replay applies one step of the command in a page's journal entry during a restore, after the page's events. It must not
-	// change any user key. If it returns more, it has updated the command for the next step, and is called again.
+	// Replay applies one step of a journaled command during a restore, after the events of the same backup page. It must not
+	// change any user key. If it sets the result more, it has updated the command for the next step, and is called again.
 	Replay(*command.Command, *kvpb.BackupPage) (more bool, err error)
-	// Load loads the feature's part of a page, which its Verifier has accepted.
+	// Load loads the feature's data from a page of a backup. The feature's Verifier has already accepted the page.
 	Load(*kvpb.BackupPage) error
 }
 
@@ -54,8 +54,8 @@ type Applier interface {
 type Observer interface {
 	// EndCommand is called after every command. A failed command has no changes.
 	EndCommand(muts []store.Mutation) ([]store.Mutation, error)
-	// EndPart precedes EndCommand for a large delete, which can no longer fail. Each of these calls
-	// sees only the next part of its changes. A row is still written at most once per command.
+	// EndPart is called before EndCommand for a large delete, which can no longer fail and is committed in parts. Each call of
+	// either method sees only the next part of the command's changes. A row is still written at most once per command.
 	EndPart(muts []store.Mutation) ([]store.Mutation, error)
 	// Spilled may follow EndPart. It means that all mutations so far have been written to the store and can be read from view, so
 	// the Observer need no longer keep them. Earlier views stay open until the batch ends.
@@ -78,11 +78,11 @@ type Retainer interface {
 	// WantsValues reports whether the Retainer may read the values that the current command deletes. A large delete then passes
 	// on the small values that its scan has read anyway.
 	WantsValues() bool
-	// Written returns about how many bytes of rows the Retainer has added to the batch. Above a limit, the state machine ends the
-	// batch.
+	// Written returns about how many bytes of rows the Retainer has added to the batch. Once that number exceeds a limit, the
+	// state machine ends the batch.
 	Written() int
-	// Hold returns the oldest TS as of which the Retainer has yet to read values, or 0. The store must keep that state, even if
-	// it has been compacted.
+	// Hold returns the oldest timestamp at which the Retainer has yet to read values, or 0. The store must keep the state at that
+	// timestamp, even if it has been compacted.
 	Hold() store.TS
 	// Close is called at the end of every batch, also of one that has failed.
 	Close()
@@ -107,7 +107,7 @@ type Command struct {
 	Revision  int64           // the store's revision before the command
 	Compacted int64           // the store's compacted revision
 	Changes   int             // the number of changes of keys that the command has made so far
-	Deferred  int             // the number of further keys that it will delete when it commits
+	Deferred  int             // the number of further keys that the command will delete when it commits
 	Roster    *command.Roster // during a restore, it has version 3 while a command is replayed, and otherwise version 0
 	Replayed  bool            // a restore is replaying the command from the journal
 }
@@ -119,7 +119,8 @@ func (c Command) CurrentRevision() int64 { return c.Revision + int64(min(c.Chang
 type Store interface {
 	// Command describes the current command.
 	Command() Command
-	// Digest adds an effect to the digest of the state. The effect must begin with a tag that nothing else uses.
+	// Digest adds an encoded change of state to the digest by which nodes compare their states. The encoding must begin with a
+	// tag that nothing else uses.
 	Digest(effect []byte)
 	// Journal records c in the journal, as the command that a restore replays in place of the current command.
 	Journal(c *command.Command)
@@ -133,10 +134,10 @@ type Rows interface {
 
 // Backup writes and verifies one part of a backup.
 type Backup interface {
-	// Save adds the feature's data to a page until the page is full. It starts at the cursor from, which is empty at first and
-	// otherwise comes from a client, so it may be invalid. It returns the next cursor, or nil at the end.
+	// Save adds the feature's data to a page until the page is full. It returns the next cursor, or nil at the end. It starts at
+	// the cursor from, which is empty for the first page. Later cursors come from a client, so they may be invalid.
 	Save(s State, page Page, from []byte) (next []byte, err error)
-	// In reports whether a page contains data of this part.
+	// In reports whether a page contains data of this feature.
 	In(*kvpb.BackupPage) bool
 	NewVerifier() Verifier
 }
@@ -152,14 +153,15 @@ type Page interface {
 type Verifier interface {
 	// Verify checks the next page of a backup of the given revision.
 	Verify(p *kvpb.BackupPage, revision int64, keys Keys) error
-	// Complete returns an error if the part cannot end after the pages so far.
+	// Complete returns an error if the feature's data in the pages so far is incomplete.
 	Complete() error
 }
 
 // Keys reports whether a backup has a live key with this create revision and version.
 type Keys func(key []byte, create, version int64) (bool, error)
 
-// AppendEffect appends an effect for a digest: the tag, then each field after its length in 4 bytes.
+// AppendEffect encodes a change of state for Store.Digest. It appends the tag, and then each field preceded by its length in 4
+// bytes.
 func AppendEffect(b []byte, tag byte, fields ...[]byte) []byte {
 	b = append(b, tag)
 	for _, f := range fields {

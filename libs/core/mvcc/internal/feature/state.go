@@ -5,7 +5,7 @@ import "github.com/kvorum/kvorum/libs/core/store"
 // Record is the state of a key after a put, or the deletion of a key.
 type Record struct {
 	Key []byte
-	// Mod and Sub are the position of the change. Create is the key's create revision, also in a deletion.
+	// Mod and Sub are the revision and sub-revision of the change. Create is the key's create revision, also in a deletion.
 	Mod, Sub, Create int64
 	Version, Lease   int64
 	TTL              int64 // the key's own time to live in milliseconds
@@ -18,7 +18,7 @@ type Record struct {
 
 	// Deleted is set in a deletion. Expired and Purged give its cause.
 	Deleted, Expired, Purged bool
-	// Owned says that the key was created for an Owner.
+	// Owned says that the key belongs to a feature that implements Owner, such as a bucket.
 	Owned bool
 }
 
@@ -28,16 +28,17 @@ type State interface {
 	View() store.View
 	// Record returns the record of a live key.
 	Record(key []byte) (r Record, found bool, err error)
-	// Replaced is like Record, as of before the current command. If brief is set, the record may lack its value, time, author and
-	// note. Only an Applier may call it.
+	// Replaced is like Record, but reads the state before the current command. If brief is set, the record may lack its value,
+	// time, author and note. Only an Applier may call it.
 	Replaced(key []byte, brief bool) (r Record, found bool, err error)
 	// Scan calls fn with the records of a range in key order and without their values, until fn returns false.
 	Scan(key, end []byte, fn func(Record) (bool, error)) error
 	// Count returns the number of live keys in a range, without reading them all.
 	Count(key, end []byte) (int64, error)
-	// Value reads the value of a key as of a TS that Retainer.Hold protects. If at is 0, it reads the current value.
+	// Value reads the value of a key as of the timestamp at, which Retainer.Hold must have kept from being discarded. If at is 0,
+	// it reads the current value.
 	Value(key []byte, at store.TS) ([]byte, error)
-	// Spend charges bytes of an answer to the read's budget. A long read also calls it with 0 at intervals.
-	// Its error ends the read.
+	// Spend charges bytes of an answer to the read's resource budget. A long read also calls Spend(0) at intervals. If Spend
+	// returns an error, the read must end.
 	Spend(bytes int) error
 }

@@ -29,8 +29,8 @@ import (
 const (
 	// Prefix is the first byte of the journal's state keys.
 	Prefix = 'J'
-	// Length is how many entries the newest state has. Older entries are read from earlier states, until those states are
-	// compacted.
+	// Length is how many journal entries the newest state keeps. Older entries are read from earlier states, until those states
+	// are compacted.
 	Length = 4096
 )
 
@@ -78,7 +78,7 @@ type Outcome struct {
 	AuthRevision uint64 // the auth revision after the change in Auth
 }
 
-// Writer adds entries.
+// Writer adds entries to the journal.
 type Writer struct {
 	Store Store
 	Last  uint64 // the number of the newest entry
@@ -133,7 +133,7 @@ func (w *Writer) write(e *kvpb.JournalEntry, ts store.TS) error {
 	return nil
 }
 
-// writeAuth stores the changes of users and roles that the newest entry stands for, if they fit into a row.
+// writeAuth stores the changes of users and roles that belong to the newest journal entry, if they fit into a row.
 func (w *Writer) writeAuth(r *kvpb.AuthChangeRequest, revision uint64) error {
 	a := &kvpb.BackupAuth{Revision: revision, Continues: true}
 	for _, c := range r.Changes {

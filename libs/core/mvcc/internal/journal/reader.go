@@ -18,7 +18,7 @@ func ChangesAuth(e *kvpb.JournalEntry) bool {
 	return len(e.Command) == 0 && e.Lease == nil && !e.Swept && !e.MadeRevision
 }
 
-// Reader reads the entries of a state and of earlier ones.
+// Reader reads the journal entries of a state, and can move back to earlier states for older entries.
 type Reader struct {
 	View store.View // Rewind may replace it; the caller closes the final view
 	Last uint64     // the newest entry in View

@@ -102,7 +102,7 @@ func (s *Set) Split(i Interval) (inside, outside []Interval) {
 	if s.uppers == nil {
 		return nil, []Interval{i}
 	}
-	rest := i // the part of i that is in neither result yet
+	rest := i // the part of i that has not been added to inside or outside yet
 	s.uppers.Ascend(s.from(i.Lower).Lower, func(lower, upper string) bool {
 		common := Interval{max(lower, rest.Lower), min(upper, rest.Upper)}
 		if common.Lower < common.Upper {

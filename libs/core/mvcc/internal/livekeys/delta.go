@@ -10,7 +10,7 @@ import (
 type delta struct {
 	bounds
 	through store.TS                // the later timestamp
-	keys    btree.Map[string, bool] // true: live only at through; false: live only for the scan
+	keys    btree.Map[string, bool] // the keys that differ; true if a key is live only at the later timestamp, false if only at the scan's
 }
 
 // extend advances d.through to ts. changes must be all changes between the two timestamps.
@@ -28,13 +28,14 @@ func (d *delta) extend(changes []Change, ts store.TS) {
 	}
 }
 
-// undo translates the live keys of b from through to the scan's timestamp.
+// undo takes the keys in b that are live at d.through, and returns those that are live at the scan's timestamp.
 func (d *delta) undo(b bounds, keys []string) []string { return d.patch(b, keys, false) }
 
 // redo is the inverse of undo.
 func (d *delta) redo(b bounds, keys []string) []string { return d.patch(b, keys, true) }
 
-// patch adds the differing keys whose value equals add, and removes the others.
+// patch returns a sorted list of keys with the differences in b applied. It adds each key whose value in d.keys equals add, and
+// removes the other keys of d.keys.
 func (d *delta) patch(b bounds, keys []string, add bool) []string {
 	if d.keys.Len() == 0 {
 		return keys

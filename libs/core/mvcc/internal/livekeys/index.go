@@ -19,7 +19,7 @@ import (
 
 // Limits bound the memory of an Index.
 type Limits struct {
-	SpanKeys int // keys per span, the unit of eviction
+	SpanKeys int // the maximum number of keys in a span, the cached range that is the unit of eviction
 	Bytes    int // the memory of all spans; the cache for old timestamps takes another 1/pastShare of it
 	LogBytes int // the memory of the log of changes
 }
@@ -41,7 +41,8 @@ func (c Change) bytes() int { return len(c.Key) + changeOverhead }
 // Index is the cache. It is safe for concurrent use. A nil Index caches nothing.
 type Index struct {
 	limits Limits
-	// past is the cache for timestamps below floor. Its keys are prefixed with their timestamp, and it never advances.
+	// past is the cache for scans at timestamps below floor, which the log of changes no longer reaches. Its keys are prefixed
+	// with their timestamp, and Advance is never called on it.
 	past *Index
 
 	mu       sync.Mutex
@@ -65,8 +66,9 @@ type Clear struct {
 	TS           store.TS
 }
 
-// Advance moves the index to ts. changes and clears must be complete since the previous call, and each must be in timestamp
-// order. A clear precedes the changes of its own timestamp. The store must already have them.
+// Advance moves the index to the timestamp ts. changes and clears must be complete since the previous call, and each list must be
+// in timestamp order. A clear takes effect before the changes with the same timestamp. All changes and clears must already be
+// written to the store.
 func (x *Index) Advance(ts store.TS, changes []Change, clears ...Clear) {
 	if x == nil {
 		return

@@ -8,15 +8,15 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// visitCounter is implemented by iterators of a store that can tell what a scan has cost. Scans of
-// other stores all count as expensive.
+// visitCounter is implemented by the iterators of a store that can tell what a scan has cost. If an iterator does not implement
+// it, every scan counts as expensive.
 type visitCounter interface {
 	// Visited returns the number of versions and tombstones visited so far.
 	Visited() int
 }
 
-// A scan counts as expensive if it visits at least visitsPerKey versions for each live key, plus visitsMin. Below that, it is at
-// least as fast as a Get of each key.
+// A scan counts as expensive if it visits at least visitsPerKey versions for each live key, plus visitsMin. A scan that visits
+// fewer versions is at least as fast as a Get of each key.
 const (
 	visitsPerKey = 4
 	visitsMin    = 16
@@ -29,7 +29,7 @@ type iterator struct {
 	prefix  string // precedes all keys and bounds in the index: see Index.past
 	view    store.View
 	reverse bool
-	rest    bounds // the parts after the current one
+	rest    bounds // the part of the range that follows the current part
 	delta   delta
 	err     error
 
@@ -40,7 +40,7 @@ type iterator struct {
 	record  bool           // false if the scan is too old to be cached
 	gap     bounds         // the part of the gap that has not been cached
 	scanned []string       // the keys found in gap, in scan order
-	visited int            // the visits that scan had made before it reached gap
+	visited int            // how many versions the store's iterator had visited before it reached gap
 }
 
 func (it *iterator) Next() bool {
@@ -94,8 +94,8 @@ func (it *iterator) nextPart() {
 	}
 }
 
-// unseen returns the changes that delta lacks. It fails if the log has dropped some, or if delta has
-// outgrown the log's limit. The caller holds the index's mutex.
+// unseen returns the logged changes that it.delta does not include yet. It returns false if the log has dropped some of them, or
+// if it.delta has outgrown the log's memory limit. The caller holds the index's mutex.
 func (it *iterator) unseen() ([]Change, bool) {
 	if it.delta.keys.Len()*changeOverhead > it.index.limits.LogBytes {
 		return nil, false
@@ -131,7 +131,7 @@ func (it *iterator) nextInGap() bool {
 	return it.err == nil
 }
 
-// cacheScanned caches the gap up to and including the last scanned key.
+// cacheScanned calls cache for the uncached range that is being scanned, up to and including the last scanned key.
 func (it *iterator) cacheScanned() {
 	if last := it.scanned[len(it.scanned)-1]; it.reverse {
 		it.cache(bounds{last, it.gap.upper})
@@ -140,7 +140,8 @@ func (it *iterator) cacheScanned() {
 	}
 }
 
-// cache adds the first part of the gap, whose keys are it.scanned, to the index if it was expensive.
+// cache adds part to the index if it was expensive to scan. part is the beginning of the uncached range it.gap, and it.scanned
+// has its keys.
 func (it *iterator) cache(part bounds) {
 	x, keys := it.index, it.scanned
 	it.gap, it.scanned = it.after(it.gap, part), keys[:0]
@@ -206,8 +207,8 @@ func Stable(it store.Iterator) bool {
 	return ok && own.scan == nil
 }
 
-// Skip makes an ascending iterator continue at a later key, without reading those before it. It does
-// nothing to the iterator of a nil Index.
+// Skip makes an ascending iterator continue at a later key, without reading the keys in between. It does nothing if the iterator
+// comes from a nil Index.
 func Skip(it store.Iterator, to []byte) {
 	if own, ok := it.(*iterator); ok {
 		own.Close()

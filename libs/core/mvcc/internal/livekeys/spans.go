@@ -62,7 +62,8 @@ func (ss *spans) before(key string) (found *span) {
 	return found
 }
 
-// first returns the first part of b, and the span that covers it. The span is nil for a gap.
+// first returns the longest beginning of b that is either in one span or not cached at all. It also returns that span, or nil if
+// the range is not cached.
 func (ss *spans) first(b bounds) (bounds, *span) {
 	if s := ss.containing(b.lower); s != nil {
 		return bounds{b.lower, min(b.upper, s.upper)}, s
@@ -96,7 +97,7 @@ func (ss *spans) insert(s *span) {
 	ss.rebalance(s)
 }
 
-// clear caches a range as empty. Spans that overlap it keep their parts outside.
+// clear records in the cache that a range has no live keys. Spans that overlap the range keep their parts outside it.
 func (ss *spans) clear(b bounds) {
 	parts := []*span{{bounds: b}}
 	for s := ss.before(b.upper); s != nil && s.upper > b.lower; s = ss.before(b.upper) {

@@ -1,5 +1,5 @@
-// Package lockqueue finds the contenders of a lock or an election in their order. The contenders are ordinary keys.
-// Queues caches their order in memory, and a View reads from the keys what the cache lacks.
+// Package lockqueue finds the contenders of a lock or an election in their order. The contenders are ordinary keys. Queues caches
+// their order in memory, and a View reads a queue from the store if the cache lacks it.
 package lockqueue
 
 import (
@@ -96,8 +96,8 @@ func (q *View) readQueue(s *pending.Source, name []byte) (all []Contender, err e
 	return all, nil
 }
 
-// Answer loads into the cache the queue that a reader has most recently failed to find there, unless it is cached by now. The
-// goroutine that applies entries calls it.
+// Answer loads into the cache the lock queue that a reader most recently missed in the cache, unless that queue is cached by now.
+// It is called by the goroutine that applies log entries.
 func (q *Queues) Answer(src *pending.Source) error {
 	name := q.asked.Swap(nil)
 	if name == nil {

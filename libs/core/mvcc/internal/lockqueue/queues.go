@@ -78,8 +78,8 @@ func New(bytesMax int) *Queues {
 	return &Queues{Tree: ordered.NewTree(less), max: bytesMax}
 }
 
-// Live returns a view of the current queues, for the goroutine that applies entries. Queues that it reads from the state are
-// added to the cache.
+// Live returns a view of the current queues, for the goroutine that applies log entries. When that view has to read a queue from
+// the state, it adds the queue to the cache.
 func (q *Queues) Live() View { return View{q.Tree, q.keep} }
 
 // Show returns an immutable view for readers.
@@ -151,7 +151,7 @@ func (q *Queues) Follow(changes []*pending.Version) error {
 			}
 			q.shown, q.bytes = nil, q.bytes-PlaceBytes
 		} else if q.grow(PlaceBytes) {
-			q.bytes = 0 // this contender's queue was dropped too, so it is not added
+			q.bytes = 0 // grow has emptied the cache, including this contender's queue, so the contender is not added
 		} else {
 			q.Tree.Set(p)
 		}

@@ -39,7 +39,8 @@ type Slab[T any] struct {
 // NewSlab returns a slab whose first allocation has room for n values.
 func NewSlab[T any](n int) Slab[T] { return Slab[T]{next: n} }
 
-// slabMax bounds the values of one allocation, because a reference to any of them keeps all of them in memory.
+// slabMax bounds the number of values in one allocation of a Slab, because a reference to any value keeps the whole allocation in
+// memory.
 const slabMax = 64
 
 // One returns a new zero value.
@@ -53,7 +54,7 @@ func (s *Slab[T]) One() *T {
 	return v
 }
 
-// AttachmentKey returns the state key of an attachment in the arena's memory.
+// AttachmentKey returns the state key of the row that attaches a key to the lease id. The result is allocated in the arena.
 func (a *Arena) AttachmentKey(id int64, key []byte) []byte {
 	return stored.AppendAttachmentKey(a.Alloc(stored.AttachmentHeaderBytes+len(key)), id, key)
 }

@@ -12,14 +12,15 @@ type Batch struct {
 	// current command, and every write has that TS.
 	Src Source
 
-	// Output and Rows have the writes of the committed commands and of the current command. Rollback removes the latter.
+	// Output and Rows have the writes of the committed commands and of the current command. Rollback removes those of the current
+	// command.
 	Output
 	Rows Rows // the rows of leases, which become mutations when their command commits
 
-	// Changes are the current command's changes, in the order of their subs. Unless the command rewrites keys, there is at most
-	// one for each key. A large delete has only one part of its changes here at a time.
+	// Changes are the current command's changes, in the order of their sub-revisions. There is at most one for each key, unless
+	// the command both puts and deletes a key. A large delete has only one part of its changes here at a time.
 	Changes  []*Version
-	FirstSub int                 // the sub of Changes[0]; it is 0 except in the later parts of a large delete
+	FirstSub int                 // the sub-revision of Changes[0]; it is 0 except in the later parts of a large delete
 	RevMeta  stored.RevisionMeta // the metadata of the current command's revision; zero before cluster version 3
 
 	mark int                // the number of mutations before the current command
@@ -84,8 +85,8 @@ func (b *Batch) Write(v *Version, oldChunks int) {
 	b.Changes = append(b.Changes, v)
 }
 
-// WriteRecord adds the rows of a version and deletes the chunks that it no longer needs. Unlike Write, it changes
-// neither the overlay nor Changes.
+// WriteRecord adds the rows of a key's new version, and deletes the chunks of the old value that the new value does not
+// overwrite. Unlike Write, it changes neither the overlay nor Changes.
 func (b *Batch) WriteRecord(v *Version, oldChunks int) {
 	key := stored.AppendUserKey(b.Arena.Alloc(1+len(v.Key)), v.Key)
 	mut := store.Mutation{Key: key, TS: v.TS, Delete: v.Deleted}

@@ -10,7 +10,7 @@ import (
 func (b *Batch) KeepChanges(revision int64, total, recordBytesMax int) {
 	o := &b.open
 	if b.FirstSub == 0 {
-		// After a rollback to another release, that release may replay this entry, and must split its records at the same
+		// After a downgrade, an earlier release may replay this log entry, and must split the change records at the same
 		// revisions. So the size is computed as in earlier releases: 0.2.0 has no metadata, and 0.3.0 counts the metadata for
 		// every revision, even where it is not stored.
 		size := 4
@@ -36,7 +36,7 @@ func (b *Batch) KeepChanges(revision int64, total, recordBytesMax int) {
 	}
 }
 
-// CloseChanges writes the open change record, if there is one.
+// CloseChanges adds the change record that KeepChanges has been filling to the batch's mutations, if it has any changes.
 func (b *Batch) CloseChanges(block int, last bool) {
 	o := &b.open
 	if o.Changes == 0 {

@@ -13,7 +13,8 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// Segments holds all segments (see stored.Segment) in memory, including the changes of the log entry that is being applied.
+// Segments holds all segments in memory, including the changes of the log entry that is being applied. A segment is a range of
+// user keys with the number of its live keys: see stored.Segment.
 type Segments struct {
 	Tree    ordered.Tree[*stored.Segment]
 	shown   ordered.Tree[*stored.Segment] // a copy of Tree for readers; nil if Tree has changed since the last copy
@@ -86,8 +87,8 @@ func (s *Segments) around(g *stored.Segment) (before, after *stored.Segment) {
 	return before, after
 }
 
-// touch returns a segment that the current log entry may modify. On the first call for g, that is a copy which replaces g in the
-// tree, because readers may still use g.
+// touch returns a version of the segment g that the current log entry may modify. The first call for g replaces g in the tree by
+// a copy, because readers may still use g.
 func (s *Segments) touch(g *stored.Segment) *stored.Segment {
 	if g.Entry == nil {
 		g = &stored.Segment{First: g.First, Keys: g.Keys, Entry: &stored.SegmentEntry{}}
@@ -97,7 +98,7 @@ func (s *Segments) touch(g *stored.Segment) *stored.Segment {
 	return g
 }
 
-// reshape sets a segment's number of keys after a split or a join at the end of the entry.
+// reshape sets a segment's number of keys after segments were split or joined at the end of the log entry.
 func (s *Segments) reshape(g *stored.Segment, keys int64) *stored.Segment {
 	g = s.touch(g)
 	g.Keys, g.Entry.Shaped = keys, true
@@ -129,7 +130,7 @@ func (s *Segments) Count(changes []*Version) {
 }
 
 // WriteSegments writes the rows of the segments that the log entry at index has changed. It must be called after the entry's
-// other writes. It splits segments with more than full keys, and joins small ones.
+// other writes. full is the maximum number of keys in a segment: larger segments are split, and small ones are joined.
 func (b *Batch) WriteSegments(s *Segments, index uint64, full int) error {
 	if len(s.touched) == 0 {
 		return nil
@@ -160,7 +161,8 @@ func (b *Batch) writeSegment(g *stored.Segment, index uint64) {
 	e, end := g.Entry, b.Src.TS
 	key := stored.AppendSegmentKey(b.Arena.Alloc(1+len(g.First)), g.First)
 	if len(e.Steps) > 0 {
-		// A split or join writes a version at the end of the entry. If that has the same TS, it replaces this version.
+		// A split or join writes its own version of the row at the end of the entry. If both versions would have the same
+		// timestamp, only that later one is written.
 		if ts := store.At(index, int(e.Steps[0].Command)); ts < end || !e.Shaped {
 			row := b.Row(key, stored.AppendSteps(nil, e.Steps), index, uint64(e.Keys))
 			row.TS = ts
@@ -174,8 +176,8 @@ func (b *Batch) writeSegment(g *stored.Segment, index uint64) {
 	}
 }
 
-// shape splits a segment that has more than full keys, or joins a small segment with a neighbour. Any two neighbours together
-// then have at least full/4 keys.
+// shape splits a segment that has more keys than the maximum, full, or joins a small segment with a neighbour. Any two neighbours
+// together then have at least full/4 keys.
 func (s *Segments) shape(g *stored.Segment, src *Source, full int64) error {
 	if g.Keys > full {
 		return s.split(g, src, full)

@@ -42,9 +42,10 @@ import (
 // only by accident. In a command with deferred deletes, 'R' comes first, and the effects of features precede each part of the
 // changes.
 //
-// Results and the encoded rows are not hashed. But the size of a remembered result decides which id is the oldest in 'I' (see
-// dedup.slot.counted). So, like effects, the replies and error texts of batch.permit and batch.execute must be the same in all
-// programs that support a cluster version. Errors of Check are not remembered, and their texts may change.
+// Results and the encoded rows are not hashed. But the size of a remembered result decides when message ids are evicted (see
+// dedup.slot.counted), and the oldest id is hashed under the tag 'I'. So the replies and error texts of batch.permit and
+// batch.execute must be the same in all programs that support a cluster version. Errors of Check are not remembered, and their
+// texts may change.
 type Digest struct {
 	FastValues bool
 
@@ -52,10 +53,10 @@ type Digest struct {
 	buf []byte
 }
 
-// digestBufBytes is how much is gathered before it is hashed.
+// digestBufBytes is how many bytes a Digest buffers before it hashes them.
 const digestBufBytes = 4 << 10
 
-// longValueBytes is the size from which FastValues applies to a value.
+// longValueBytes is the size from which a value is represented by its xxHash, if Digest.FastValues is set.
 const longValueBytes = 1024
 
 // NewDigest returns a digest that is ready for Begin.
@@ -80,10 +81,10 @@ func (d *Digest) flush() {
 	d.buf = d.buf[:0]
 }
 
-// Tag adds one byte.
+// Tag adds one byte to the digest.
 func (d *Digest) Tag(b byte) { d.buf = append(d.buf, b) }
 
-// Effect adds an effect that a feature has encoded.
+// Effect adds a change of state to the digest, as a feature has encoded it.
 func (d *Digest) Effect(encoded []byte) {
 	if len(d.buf)+len(encoded) > digestBufBytes {
 		d.flush()
@@ -91,14 +92,14 @@ func (d *Digest) Effect(encoded []byte) {
 	d.buf = append(d.buf, encoded...)
 }
 
-// Words adds numbers of 8 bytes each.
+// Words adds numbers to the digest, in 8 bytes each.
 func (d *Digest) Words(v ...uint64) {
 	for _, w := range v {
 		d.buf = binary.BigEndian.AppendUint64(d.buf, w)
 	}
 }
 
-// Bytes adds a byte string after its length. A long string is hashed directly, without a copy into the buffer.
+// Bytes adds the length of b and then b to the digest. A long b is hashed directly, without a copy into the buffer.
 func (d *Digest) Bytes(b []byte) {
 	d.buf = binary.BigEndian.AppendUint32(d.buf, uint32(len(b)))
 	if len(d.buf)+len(b) <= digestBufBytes {
@@ -109,20 +110,20 @@ func (d *Digest) Bytes(b []byte) {
 	d.h.Write(b)
 }
 
-// Text adds a string after its length.
+// Text adds the length of s and then s to the digest.
 func (d *Digest) Text(s string) {
 	d.buf = binary.BigEndian.AppendUint32(d.buf, uint32(len(s)))
 	d.buf = append(d.buf, s...)
 }
 
-// Revision adds the effect 'R'.
+// Revision adds a new revision to the digest, with its timestamp and its number of changes.
 func (d *Digest) Revision(revision int64, ts uint64, changes int) {
 	d.buf = append(d.buf, 'R')
 	d.Words(uint64(revision), ts)
 	d.buf = binary.BigEndian.AppendUint32(d.buf, uint32(changes))
 }
 
-// Changes adds the effect of each put and deletion.
+// Changes adds each put and deletion of a key to the digest.
 func (d *Digest) Changes(changes []*Version) {
 	for _, v := range changes {
 		switch {
@@ -165,7 +166,7 @@ func (d *Digest) put(v *Version) {
 	d.Words(xxhash.Sum64(v.Rec.Value))
 }
 
-// Loaded adds the effect 'K', for a key that is written without a new revision: by a restore, or with a new time to live.
+// Loaded adds to the digest a key that is written without a new revision: by a restore, or with a new time to live.
 func (d *Digest) Loaded(v *Version) {
 	d.buf = append(d.buf, 'K')
 	d.Words(uint64(v.Rec.Mod))
@@ -173,7 +174,7 @@ func (d *Digest) Loaded(v *Version) {
 	d.RevMeta(&v.Rec.RevMeta)
 }
 
-// RevMeta adds the effect 'S', unless the metadata is zero.
+// RevMeta adds a revision's time, author and note to the digest, unless the metadata is zero.
 func (d *Digest) RevMeta(s *stored.RevisionMeta) {
 	if s.Time != 0 {
 		d.buf = append(d.buf, 'S')
@@ -183,7 +184,7 @@ func (d *Digest) RevMeta(s *stored.RevisionMeta) {
 	}
 }
 
-// Time adds the effect 'W', if the state has a time.
+// Time adds the state's current time to the digest, if the state has a time.
 func (d *Digest) Time(m *stored.Meta) {
 	if m.Time != 0 {
 		d.buf = append(d.buf, 'W')
@@ -191,13 +192,13 @@ func (d *Digest) Time(m *stored.Meta) {
 	}
 }
 
-// Compacted adds the effect 'C'.
+// Compacted adds a compaction up to the given revision to the digest.
 func (d *Digest) Compacted(revision int64) {
 	d.buf = append(d.buf, 'C')
 	d.Words(uint64(revision))
 }
 
-// Granted adds the effect 'L', and 'Y' if the lease has an owner.
+// Granted adds the grant of a lease to the digest, with the lease's owner if it has one.
 func (d *Digest) Granted(id int64, l *stored.Lease) {
 	d.buf = append(d.buf, 'L')
 	d.Words(uint64(id), uint64(l.TTLMillis), uint64(l.Granted))
@@ -207,26 +208,26 @@ func (d *Digest) Granted(id int64, l *stored.Lease) {
 	}
 }
 
-// Revoked adds the effect 'V'.
+// Revoked adds the end of a lease to the digest.
 func (d *Digest) Revoked(id int64) {
 	d.buf = append(d.buf, 'V')
 	d.Words(uint64(id))
 }
 
-// Roster adds the effect 'G'.
+// Roster adds the encoded roster, which has the cluster's members and version, to the digest.
 func (d *Digest) Roster(encoded []byte) {
 	d.buf = append(d.buf, 'G')
 	d.Bytes(encoded)
 }
 
-// Auth adds the row of a user, a role or the settings. encoded is nil if the row was deleted.
+// Auth adds the row of a user, a role or the auth settings to the digest. encoded is nil if the row was deleted.
 func (d *Digest) Auth(key, encoded []byte) {
 	d.buf = append(d.buf, 'U')
 	d.Bytes(key)
 	d.Bytes(encoded)
 }
 
-// Tagged adds an effect that consists of a tag and one number.
+// Tagged adds a tag and one number to the digest. The comment of Digest lists the tags.
 func (d *Digest) Tagged(tag byte, n int64) {
 	d.buf = append(d.buf, tag)
 	d.Words(uint64(n))

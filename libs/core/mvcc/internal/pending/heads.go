@@ -12,14 +12,15 @@ import (
 type HeadReader struct {
 	src   *Source
 	keys  [][]byte   // the keys that are not read yet
-	own   []*Version // the batch's own versions, from the next key on
+	own   []*Version // the versions that the batch itself has written, from the next key on
 	ahead []*hotPlace
 	it    store.Iterator
 	here  bool // the iterator is at a key
 	reads int  // how many keys were not in the cache
 }
 
-// A scan begins after walkMin lookups, provided that the remaining range has at most WalkMax keys for each wanted key.
+// A HeadReader switches from lookups to a scan after walkMin lookups, provided that the remaining range has at most WalkMax keys
+// for each wanted key.
 const (
 	walkMin = 64
 	WalkMax = 4
@@ -44,7 +45,8 @@ func (r *HeadReader) Close() {
 	}
 }
 
-// Next reads the next key. changed says that the batch has changed it, in which case it is not evicted.
+// Next reads the record of the next key, and evicts the key from the cache of recent writes. If the current batch has changed the
+// key, Next sets changed and does not evict it.
 func (r *HeadReader) Next() (rec stored.Record, found, changed bool, err error) {
 	key := r.keys[0]
 	if len(r.ahead) == 0 {

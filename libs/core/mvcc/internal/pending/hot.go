@@ -13,10 +13,10 @@ import (
 // without its value, or that the key does not exist. It reflects the state before the current batch, and saves a read of the
 // store for each write. Its contents affect only speed.
 //
-// Hot is a hash table with open addressing. It identifies a key by a 128-bit cryptographic hash, and does not store the key
-// itself. A key is in one of the hotReach places that start at the index given by its hash. If all of them are taken and the
-// table cannot grow, the key evicts the one with the oldest write. Places contain no pointers, so the garbage collector need not
-// scan them.
+// Hot is a hash table with open addressing, whose slots are called places. It identifies a key by a 128-bit cryptographic hash,
+// and does not store the key itself. A key is in one of the hotReach consecutive places that start at the index given by its
+// hash. If all of them are taken and the table cannot grow, a new key evicts the key with the oldest write among them. Places
+// contain no pointers, so the garbage collector need not scan them.
 type Hot struct {
 	places     []hotPlace
 	tombstones []RangeTombstone
@@ -26,21 +26,22 @@ type Hot struct {
 type hotPlace struct {
 	id                               hotID
 	mod, create, version, lease, ttl int64
-	sub, size                        uint32 // sub includes hotOwned
+	sub, size                        uint32 // the field sub also holds the bit hotOwned
 }
 
-// hotOwned is the bit of hotPlace.sub that stores stored.Record.Owned. No sub is large enough to need that bit.
+// hotOwned is the bit of hotPlace.sub that stores stored.Record.Owned. No sub-revision is large enough to need that bit.
 const hotOwned = 1 << 31
 
-// hotID is the first half of a key's SHA-256. It is all zero in a place that was never used.
+// hotID is the first half of a key's SHA-256. It is all zero in a slot of the hash table that was never used.
 type hotID [16]byte
 
-// hotNobody marks the place of an evicted key. A search must continue past it, unlike at a place that was never used.
+// hotNobody marks the slot of an evicted key in the hash table. A search must continue past it, unlike at a slot that was never
+// used.
 var hotNobody = hotID{15: 1}
 
 const (
 	hotReach = 16
-	// The table starts with hotPlacesMin places, and doubles up to hotPlacesMax, which is 12 MiB for about 200,000 keys.
+	// The hash table starts with hotPlacesMin slots, and doubles up to hotPlacesMax, which is 12 MiB for about 200,000 keys.
 	hotPlacesMin = 3 << 8
 	hotPlacesMax = 3 << 16
 )
@@ -53,7 +54,7 @@ func idOf(key []byte) hotID {
 	return hotID(sum[:])
 }
 
-// find returns the place of a key. If the key is not in the cache, it returns the place that the key would take.
+// find returns a key's slot in the hash table. If the key is not in the cache, it returns the slot that the key would take.
 func (h *Hot) find(id hotID) (p *hotPlace, known bool) {
 	at, _ := bits.Mul64(binary.LittleEndian.Uint64(id[:]), uint64(len(h.places)-hotReach))
 	reach := h.places[at : at+hotReach]
@@ -62,7 +63,7 @@ func (h *Hot) find(id hotID) (p *hotPlace, known bool) {
 		switch q := &reach[i]; {
 		case q.id == id:
 			return q, true
-		case q.id == hotID{}: // a used place never becomes free again, so the key cannot be further on
+		case q.id == hotID{}: // a used slot never becomes free again, so the key cannot be in a later slot
 			return q, false
 		case q.mod < p.mod:
 			p = q
@@ -87,15 +88,15 @@ func (p *hotPlace) record() stored.Record {
 	}
 }
 
-// take returns the place's record, and evicts its key.
+// take returns the record in this slot of the hash table, and evicts its key.
 func (p *hotPlace) take() (rec stored.Record, exists bool) {
 	rec, exists = p.record(), p.version > 0
 	*p = hotPlace{id: hotNobody}
 	return rec, exists
 }
 
-// FindAll returns the places of several keys, with nil for each key that is not cached. It is much faster than separate lookups,
-// because the processor overlaps the memory loads.
+// FindAll returns the hash table's slots for several keys, with nil for each key that is not cached. It is much faster than
+// separate lookups, because the processor overlaps the memory loads.
 func (h *Hot) FindAll(keys [][]byte) []*hotPlace {
 	ids, places := make([]hotID, len(keys)), make([]*hotPlace, len(keys))
 	for i, key := range keys {

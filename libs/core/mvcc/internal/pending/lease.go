@@ -71,7 +71,7 @@ func (r *Rows) Sample(id int64, l *stored.Lease, boundaries [][]byte) (keys [][]
 	return keys, nil
 }
 
-// sampleStored is the part of Sample that reads the store. It skips the attachments that the batch has changed.
+// sampleStored is the part of Sample that reads the store. It skips the keys whose attachment to the lease the batch has changed.
 func (r *Rows) sampleStored(id int64, boundaries [][]byte) (keys [][]byte, err error) {
 	lower, upper := stored.AttachmentBounds(id)
 	for {

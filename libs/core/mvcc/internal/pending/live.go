@@ -9,7 +9,7 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// AppendLiveChanges appends the creations and deletions among a command's changes.
+// AppendLiveChanges appends the creations and deletions among a command's changes, in the form that the cache of live keys takes.
 func AppendLiveChanges(to []livekeys.Change, changes []*Version) []livekeys.Change {
 	for i, v := range changes {
 		if v.Adds != 0 {
@@ -19,7 +19,7 @@ func AppendLiveChanges(to []livekeys.Change, changes []*Version) []livekeys.Chan
 	return to
 }
 
-// AppendLiveClears appends the deletion of whole intervals.
+// AppendLiveClears appends the deletions of whole intervals of keys, in the form that the cache of live keys takes.
 func AppendLiveClears(to []livekeys.Clear, deleted []keyrange.Interval, ts store.TS) []livekeys.Clear {
 	for _, i := range deleted {
 		lower, upper := stored.UserBounds(i.Request())

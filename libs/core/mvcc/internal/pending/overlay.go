@@ -20,15 +20,17 @@ type Version struct {
 	Expired   bool   // deleted because its lease or time to live expired
 	Purged    bool   // deleted by a purge of the NATS KeyValue API
 	transient bool   // a put whose key the same command has deleted again
-	Forgotten bool   // Hot need not be updated: the key is evicted already, or a range tombstone covers it
+	Forgotten bool   // the cache Hot needs no update, because it has evicted the key or a range tombstone covers the key
 	Adds      int8   // the change in the number of live keys: 1, 0 or -1
 	Replaced  uint32 // the size of the value that this version replaces
 	Ended     int64  // for a deletion, the create revision of the deleted key
 	// Rec is the new record, with its whole value even if that is stored in chunks. For a deletion, it has only the metadata.
 	Rec *stored.Record
-	// Was is the deleted record, if a range delete or a rewrite has deleted the key. It may lack its value.
+	// Was is the deleted record, if the key was deleted as part of a range, or by the command that had put it. It may lack its
+	// value.
 	Was *stored.Record
-	// older is the key's previous version in the batch: from an earlier command, or in a rewrite from the same command.
+	// older is the key's previous version in the batch. It is from an earlier command, or from the same command if that both puts
+	// and deletes the key.
 	older *Version
 }
 
@@ -44,12 +46,12 @@ type Overlay struct {
 	kept  logSize    // the lengths of All and hides before the current command
 	ts    store.TS   // the TS of the last write; a read at or after it sees the newest state
 
-	hides    []*hiddenRange     // in the order in which they were deleted
-	deferred []*hiddenByCommand // in the order of their commands
+	hides    []*hiddenRange     // the ranges that large deletes have hidden, in the order of the deletes
+	deferred []*hiddenByCommand // one element for each command that has hidden ranges, in the order of the commands
 
-	// Caches that keep ranges from visiting all of the batch's writes:
+	// These caches keep range reads from visiting all of the batch's writes:
 	empty       keyrange.Set               // the intervals in which scans have found no live key in the newest state
-	emptyBefore map[store.TS]*keyrange.Set // the same for earlier states, by their TS
+	emptyBefore map[store.TS]*keyrange.Set // the empty intervals of earlier states, by their TS
 	versionSums prefixsum.LogSums[*Version]
 	hideSums    prefixsum.LogSums[*hiddenRange]
 
@@ -107,25 +109,26 @@ func (o *Overlay) rollback(ts store.TS) {
 // Current returns the versions that the current command has written.
 func (o *Overlay) Current() []*Version { return o.All[o.kept.versions:] }
 
-// Costly reports whether further entries should go into a new batch, because reading this overlay has become expensive: it hides
-// ranges, or its number of versions or of visits exceeds limit.
+// Costly reports whether further log entries should go into a new batch, because reading this overlay has become expensive. That
+// is so if a large delete has hidden a range, or if the overlay has more than limit versions, or reads have made more than limit
+// visits.
 func (o *Overlay) Costly(limit int) bool {
 	return len(o.deferred) > 0 || max(len(o.All), o.visits) > limit
 }
 
-// Work returns how many versions and hidden ranges reads have visited, those of counts included.
+// Work returns how many versions and hidden ranges have been visited by reads, including reads that count keys.
 func (o *Overlay) Work() int { return o.visits + o.versionSums.Visits + o.hideSums.Visits }
 
-// Own returns the batch's newest version of key at or before ts, even if a hidden range covers it. It returns nil if there is
-// none.
+// Own returns the batch's newest version of key at or before ts, even if a large delete has hidden the key since. It returns nil
+// if there is none.
 func (o *Overlay) Own(key []byte, ts store.TS) *Version {
 	o.pivot.Key = key
 	v, _ := o.tree.Get(&o.pivot)
 	return v.asOf(ts)
 }
 
-// Find returns the state of key at ts, taking hidden ranges into account. It returns nil if the batch has not changed the key by
-// then.
+// Find returns the state of key at ts. A key in a range that a large delete has hidden is returned as deleted. Find returns nil
+// if the batch has not changed the key by ts.
 func (o *Overlay) Find(key []byte, ts store.TS) *Version {
 	v, since := o.Own(key, ts), store.TS(0)
 	if v != nil {
@@ -145,8 +148,8 @@ func (o *Overlay) Newest(fn func(*Version)) {
 	})
 }
 
-// between lists, for each key of [lower, upper), its newest version at or
-// before ts, deletions and hidden ones included, in order. A nil upper means no bound.
+// between lists, in key order, the newest version at or before ts of each key in [lower, upper). It includes deletions, and
+// versions that a large delete has hidden. A nil upper means no bound.
 func (o *Overlay) between(lower, upper []byte, ts store.TS) []*Version {
 	var found []*Version
 	o.pivot.Key = lower

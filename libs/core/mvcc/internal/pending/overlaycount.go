@@ -31,23 +31,24 @@ import (
 //
 // So [e, h) has stored(h) - stored(c) - 2 keys. The store has 3 keys in [c, h), which gives 1: the key g.
 
-// rank is the number of live keys that are less than some key. Its value is stored(anchor) + offset. The first term
-// is never computed alone: Count asks the store for the difference between two of them.
+// rank is the number of live keys that are less than some key. Its value is the number of keys in the store that are less than
+// anchor, plus offset. The store's number is never computed alone: Count asks the store for the number of keys between two
+// anchors.
 type rank struct {
-	// anchor is the key itself, or for a hidden key the anchor of the hidden range's lower bound.
-	// Invariant: a greater key never has a lesser anchor.
+	// anchor is the key up to which the store's keys are counted. It is the ranked key itself or, if a large delete has hidden
+	// that key, the anchor of the deleted range's lower bound. Invariant: a greater key never has a lesser anchor.
 	anchor string
 	// offset is the correction for the batch's changes. It can be negative.
 	offset int64
 }
 
-// logSize names a moment in the batch by the lengths that the overlay's two logs had then.
+// logSize identifies a moment in the batch by the lengths that Overlay.All and Overlay.hides had then.
 type logSize struct {
 	versions int // the length of Overlay.All
 	hides    int // the length of Overlay.hides
 }
 
-// size returns the present lengths of the logs.
+// size returns the present lengths of o.All and o.hides.
 func (o *Overlay) size() logSize { return logSize{len(o.All), len(o.hides)} }
 
 // Count returns the number of live keys in a request's range as of the source's TS. A range without an end gets an
@@ -63,8 +64,8 @@ func (s *Source) Count(key, end []byte) (int64, error) {
 	lower := s.Overlay.rank(keys.Lower, s.TS)
 	upper := s.Overlay.rank(keys.Upper, s.TS)
 	correction := upper.offset - lower.offset
-	// The store has no key between equal anchors. Nor does it have one below "\x00", and it must not be asked: as the
-	// end of a request's range, "\x00" means that there is no end.
+	// The store's keys are counted in [lower.anchor, upper.anchor). Skip the store if that range is empty. A range that ends at
+	// "\x00" is empty too, and must not be passed to the store, because a request's end of "\x00" means that there is no end.
 	if upper.anchor <= max(lower.anchor, "\x00") {
 		return correction, nil
 	}
@@ -72,7 +73,8 @@ func (s *Source) Count(key, end []byte) (int64, error) {
 	return inStore + correction, err
 }
 
-// CountRest is Count for the keys that follow a page. Only counts of published revisions are cached.
+// CountRest is like Count, for the keys of a range that follow a returned page. The count is cached only for a published
+// revision, and not inside a batch.
 func (s *Source) CountRest(key, end []byte) (int64, error) {
 	if s.Overlay == nil {
 		return s.Reader.CountRest(key, end)
@@ -80,23 +82,23 @@ func (s *Source) CountRest(key, end []byte) (int64, error) {
 	return s.Count(key, end)
 }
 
-// rank returns the rank of a key as of ts.
+// rank returns the number of live keys that are less than key, as of ts.
 //
-// If hidden ranges cover the key, the sum starts after the last of them. Every later hidden range then lies wholly
-// below or wholly above the key, so its weight counts in full or not at all.
+// If large deletes have hidden ranges that contain the key, the sum of the batch's changes starts after the last of those
+// deletes. Every later hidden range then lies wholly below or wholly above the key, so its keys count in full or not at all.
 func (o *Overlay) rank(key string, ts store.TS) rank {
 	keyBytes := []byte(key)
 	result, from := rank{anchor: key}, logSize{}
-	// The 0 asks for any delete that covers the key, even if the key was put again afterwards.
+	// Passing 0 as the key's write time finds any delete that covers the key, even if the key was put again afterwards.
 	part, hidden := o.hidden(keyBytes, 0, ts)
-	if hidden { // part.of is that delete
+	if hidden { // part.of is the last delete that covers the key
 		result, from = part.of.rank, part.of.after
 	}
-	// Both logs are sorted by TS, so the entries that a read at ts sees are at their beginning.
+	// o.All and o.hides are sorted by timestamp, so a read at ts sees a prefix of each.
 	versions := sort.Search(len(o.All), func(i int) bool { return o.All[i].TS > ts })
 	hides := sort.Search(len(o.hides), func(i int) bool { return o.hides[i].ts > ts })
-	// Before adds up the weights of lesser keys, beginning at the index in from. o.kept does not affect the sum: it
-	// only says which entries a rollback can remove, so that they are not cached together with older ones.
+	// Before adds up the changes in the number of lesser keys, beginning at the index in from. o.kept does not affect the sum. It
+	// only says which elements a rollback can remove, so that their sums are not cached together with those of older elements.
 	result.offset += o.versionSums.Before(keyBytes, o.All[:versions], from.versions, o.kept.versions)
 	result.offset += o.hideSums.Before(keyBytes, o.hides[:hides], from.hides, o.kept.hides)
 	return result

@@ -27,20 +27,22 @@ type hiddenRange struct {
 	lower []byte   // the lower bound of the range
 	ts    store.TS // the TS of the command that has deleted it
 	keys  int64    // the number of live keys that it had
-	// rank is the rank of lower before the delete. Right after the delete, every key in the range has that rank.
+	// rank is the number of live keys below lower before the delete. Right after the delete, every key in the range has that
+	// rank.
 	rank rank
-	// after has the lengths of the overlay's logs right after the delete. rank accounts for all entries up to there.
+	// after has the lengths of Overlay.All and Overlay.hides right after the delete. The field rank accounts for all their
+	// elements up to those lengths.
 	after logSize
 }
 
-// hiddenByCommand describes the hidden ranges as of one command that has hidden some. Overlay.deferred has one for
-// each such command, in the order of their TS.
+// hiddenByCommand describes all ranges that large deletes have hidden, as of one command. Overlay.deferred has one for each
+// command that has hidden a range, in the order of their timestamps.
 type hiddenByCommand struct {
 	ts store.TS // the TS of the command
 	// own is the union of the ranges that this command has hidden.
 	own keyrange.Set
-	// parts has the ranges of this command and of all earlier ones, by their lower bounds.
-	// Invariant: the parts are disjoint, and each belongs to the last delete that covers its keys.
+	// parts has the ranges that this command and all earlier commands have hidden, by their lower bounds. Invariant: the parts
+	// are disjoint, and each belongs to the last delete that covers its keys.
 	parts ordered.Map[string, hiddenPart]
 }
 
@@ -68,8 +70,8 @@ func (o *Overlay) Hide(i keyrange.Interval, keys int, ts store.TS) []keyrange.In
 	return added
 }
 
-// hiddenBy returns the entry of the current command. The command's first delete creates it, with a copy of the parts
-// so far.
+// hiddenBy returns the element of o.deferred for the current command, whose timestamp is ts. The command's first call creates the
+// element, with a copy of the ranges that earlier commands have hidden.
 func (o *Overlay) hiddenBy(ts store.TS) *hiddenByCommand {
 	var parts ordered.Map[string, hiddenPart]
 	if len(o.deferred) == 0 {
@@ -86,14 +88,14 @@ func (o *Overlay) hiddenBy(ts store.TS) *hiddenByCommand {
 	return command
 }
 
-// cover adds a part, and cuts its keys out of the existing parts.
+// cover adds a hidden interval to c.parts, and removes its keys from the intervals that it overlaps.
 func (c *hiddenByCommand) cover(added hiddenPart) {
-	// A part that reaches beyond the new one keeps its upper end.
+	// An existing interval that ends beyond the added one keeps its keys above the added one.
 	crossing := c.partFrom(added.Upper)
 	if crossing.Upper > added.Upper {
 		c.parts.Set(added.Upper, hiddenPart{keyrange.Interval{Lower: added.Upper, Upper: crossing.Upper}, crossing.of})
 	}
-	// The overlapping parts are removed from the last to the first. The first one may keep its lower end.
+	// Remove the overlapping intervals from the last to the first. The first one keeps any keys below the added interval.
 	for {
 		old := c.partBelow(added.Upper)
 		if old.Upper <= added.Lower {
@@ -128,8 +130,9 @@ func (c *hiddenByCommand) partBelow(key string) (found hiddenPart) {
 	return found
 }
 
-// hidden reports whether a read at ts finds a key hidden, and if so returns the part that hides it. written is the TS
-// of the key's version in the overlay, or 0 for a key in the store. Only a later delete hides a version.
+// hidden reports whether a large delete hides a key from a read at ts, and if so returns the hidden interval. written is the
+// timestamp of the key's version in the overlay, or 0 for a key in the store. A delete hides only the versions that were written
+// before it.
 func (o *Overlay) hidden(key []byte, written, ts store.TS) (hiddenPart, bool) {
 	visible := sort.Search(len(o.deferred), func(i int) bool { return o.deferred[i].ts > ts })
 	if visible == 0 {

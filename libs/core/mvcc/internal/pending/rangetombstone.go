@@ -13,7 +13,7 @@ type RangeTombstone struct {
 	Revision int64  // the revision of the delete
 }
 
-// tombstonesMax bounds the range tombstones, which every lookup in the cache checks.
+// tombstonesMax bounds the number of range tombstones, because every lookup in the cache checks them all.
 const tombstonesMax = 16
 
 // deletedSince reports whether a range tombstone covers a key's record with this mod revision.
@@ -26,8 +26,8 @@ func (h *Hot) deletedSince(key []byte, mod int64) bool {
 	return false
 }
 
-// AddTombstones adds range tombstones, the newest last. If they become too many, it evicts all records
-// older than the newest one instead.
+// AddTombstones adds range tombstones, which must be ordered from the oldest to the newest. If the cache would have too many
+// tombstones, it drops them all, and evicts all records that are older than the newest tombstone.
 func (h *Hot) AddTombstones(added []RangeTombstone) {
 	h.tombstones = append(h.tombstones, added...)
 	if len(h.tombstones) <= tombstonesMax {

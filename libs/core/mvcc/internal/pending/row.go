@@ -27,7 +27,7 @@ type Rows struct {
 	View store.View
 	tree ordered.Tree[*rowVersion] // nil before the first write
 	undo []*rowVersion             // one for each row that the current command has written
-	// leases is the number of elements at the start of undo that KeepFinal has left there.
+	// leases is the number of rows of leases that KeepFinal has held back. They are at the start of undo.
 	leases int
 	// detached has the leases whose attachments in View have all been deleted: see Detach.
 	detached map[int64]bool
@@ -84,9 +84,9 @@ func (r *Rows) Keep(muts []store.Mutation) []store.Mutation {
 	return muts
 }
 
-// KeepFinal is like Keep, for a large delete that can no longer fail but has not ended. It is called before a spill, which writes
-// muts to the store and replaces View. It holds back the rows of leases that still have keys: they may change again, and a
-// command may write only one version of a row.
+// KeepFinal is like Keep, for a large delete that can no longer fail but has not ended. It is called before the batch writes muts
+// to the store early and replaces View. It holds back the rows of leases that still have keys, because those rows may change
+// again, and a command may write only one version of a row.
 func (r *Rows) KeepFinal(muts []store.Mutation) []store.Mutation {
 	for _, v := range r.undo[r.leases:] {
 		if v.Key[0] == stored.PrefixAttachment || stored.IsEmptyLease(&v.Mutation) {
@@ -112,7 +112,7 @@ func (r *Rows) rollback() {
 	r.undo = r.undo[:0]
 }
 
-// attachments calls fn with the keys that have an attachment to a lease, in no order.
+// attachments calls fn with each key that an attachment row ties to the lease id, in no particular order.
 func (r *Rows) attachments(id int64, fn func(key []byte)) error {
 	lower, upper := stored.AttachmentBounds(id)
 	if !r.detached[id] {
@@ -135,8 +135,8 @@ func (r *Rows) attachments(id int64, fn func(key []byte)) error {
 	return nil
 }
 
-// Detach records that a lease has no attachments any more. The current command must be unable to fail, and must delete the
-// attachments' rows itself. They bypass Rows because there may be very many, and no later command reads them.
+// Detach records that no keys are attached to a lease any more. The current command must be unable to fail, and must delete the
+// attachment rows itself. Those deletions bypass Rows because there may be very many, and no later command reads them.
 func (r *Rows) Detach(id int64) {
 	if r.detached == nil {
 		r.detached = map[int64]bool{}

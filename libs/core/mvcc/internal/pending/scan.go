@@ -23,9 +23,9 @@ import (
 //	d     yes     hidden    passes an absent key, and moves the store's iterator to f without reading e
 //	g     yes               returns the stored record
 //
-// A transaction that deletes many keys and then asks many times for the first remaining one would pass the deleted
-// keys each time. So a scan records a long run of absent keys in the overlay as an empty interval, and later scans
-// jump over that.
+// Consider a transaction that deletes many keys and then repeatedly asks for the first remaining key. Each of its scans would
+// step over all deleted keys. To avoid that, a scan records a long run of absent keys in the overlay as an empty interval, and
+// later scans jump over that interval.
 
 const (
 	// fetchMax bounds the versions that a scan takes from the overlay at once.
@@ -83,7 +83,8 @@ type scanner struct {
 	reverse bool
 	whole   keyrange.Interval // the range of the scan; it never changes
 
-	// If atStoredKey is set, the iterator is at the store's next key. Otherwise the store has no more keys.
+	// it iterates over the store. If atStoredKey is set, it is positioned at the store's next key. Otherwise the store has no
+	// more keys.
 	it          store.Iterator
 	atStoredKey bool
 
@@ -101,7 +102,7 @@ type scanner struct {
 	runFirst, runLast []byte
 }
 
-// origin says which of the two sequences has the next key.
+// origin says whether the next key of a scan comes from the overlay, from the store or from both.
 type origin int
 
 const (
@@ -138,15 +139,15 @@ func (c *scanner) nextOrigin() origin {
 	return inBoth
 }
 
-// fetch takes the next versions from the overlay if none are left. Most scans end early, so it takes 2 at first, and
-// about twice as many each time.
+// fetch refills c.fetched from the overlay if it is empty. Most scans end early, so the first fetch takes 2 versions, and each
+// later fetch about twice as many as the one before.
 func (c *scanner) fetch() {
 	if len(c.fetched) > 0 || c.unfetched.Lower >= c.unfetched.Upper {
 		return
 	}
 	overlay, rest := c.src.Overlay, c.unfetched
 	c.fetchSize = min(2*c.fetchSize+2, fetchMax)
-	c.unfetched = keyrange.Interval{} // unless take stops early
+	c.unfetched = keyrange.Interval{} // nothing remains unfetched, unless take below stops early
 	take := func(newest *Version) bool {
 		switch {
 		case string(newest.Key) >= rest.Upper:
@@ -178,7 +179,7 @@ func (c *scanner) after(i, passed keyrange.Interval) keyrange.Interval {
 	return keyrange.Interval{Lower: max(i.Lower, passed.Upper), Upper: i.Upper}
 }
 
-// advance moves past the next key in each sequence that has it.
+// advance moves past the next key in the overlay, in the store, or in both, as from says.
 func (c *scanner) advance(from origin) {
 	if from != inStore {
 		c.fetched = c.fetched[1:]
@@ -211,8 +212,8 @@ func (c *scanner) passIfAbsent(from origin) bool {
 	return true
 }
 
-// extendRun adds an absent key to the current run. If an earlier scan has found an empty interval around the key,
-// both sequences jump over that interval.
+// extendRun adds an absent key to the current run of consecutive absent keys. If an earlier scan has found an empty interval
+// around the key, the scan jumps over that interval in both the overlay and the store.
 func (c *scanner) extendRun(key []byte) {
 	if c.runLength == 0 {
 		c.runFirst = key
@@ -229,8 +230,8 @@ func (c *scanner) extendRun(key []byte) {
 	c.skipStored(empty)
 }
 
-// skipStored moves the store's iterator beyond an interval, if it is inside. An iterator cannot seek, so it is
-// replaced.
+// skipStored moves the store's iterator beyond an interval, if the iterator is inside the interval. An iterator cannot seek, so a
+// new one is opened.
 func (c *scanner) skipStored(i keyrange.Interval) {
 	if !c.atStoredKey || !i.Contains(c.storedKey()) {
 		return
@@ -245,8 +246,8 @@ func (c *scanner) skipStored(i keyrange.Interval) {
 	c.atStoredKey = c.it.Next()
 }
 
-// endRun ends the current run, and records a long one as an empty interval. It records nothing after an error of the
-// store, which may have made the scan miss live keys.
+// endRun ends the current run of consecutive absent keys, and records a long run as an empty interval. It records nothing after
+// an error of the store, which may have made the scan miss live keys.
 func (c *scanner) endRun() {
 	if c.runLength >= emptyRunMin && c.it.Err() == nil {
 		least, greatest := c.runFirst, c.runLast

@@ -9,8 +9,9 @@ import (
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/stored"
 )
 
-// SettleRewrites prepares the commit of a command that may have changed keys more than once. It stores the
-// transient puts, and leaves only the last of the command's mutations of each state key.
+// SettleRewrites prepares the commit of a command that may have changed keys more than once. It writes separate rows for the puts
+// whose keys the same command has deleted again, which are called transient. It then keeps only the command's last mutation of
+// each state key.
 func (b *Batch) SettleRewrites() error {
 	for _, v := range b.Changes {
 		put := v.older
@@ -18,7 +19,7 @@ func (b *Batch) SettleRewrites() error {
 			continue
 		}
 		put.transient = true
-		v.Was = put.Rec // retention rules cannot find it in the state before the command
+		v.Was = put.Rec // retention rules cannot find the deleted record in the state before the command
 		if err := b.writeTransient(put); err != nil {
 			return err
 		}

@@ -64,8 +64,8 @@ type LogSums[T Weighted] struct {
 
 // sortedBlock has the sums of one block.
 type sortedBlock[T Weighted] struct {
-	// last is the block's last element in the log. A rollback that changes any element of the block also replaces
-	// this one, so the block is valid exactly as long as the log has this element there.
+	// last is the block's last element in the log. A rollback that changes any element of the block also replaces the last
+	// element. So the cached sums are valid exactly as long as the log still has this element at the block's end.
 	last T
 	sums Sums
 }
@@ -73,15 +73,15 @@ type sortedBlock[T Weighted] struct {
 // sortedBlockMin is the size below which blocks are not worth sorting.
 const sortedBlockMin = 16
 
-// Before returns the sum of the weights in log[from:] whose keys are less than key. kept is the length to which a
-// rollback would cut the log. No block crosses that length, so a rollback does not waste a large one.
+// Before returns the sum of the weights in log[from:] whose keys are less than key. kept is the length to which a rollback would
+// cut the log. No sorted block crosses that length, so a rollback does not invalidate a large block.
 func (s *LogSums[T]) Before(key []byte, log []T, from, kept int) (sum int64) {
 	for from < len(log) {
 		limit := len(log)
 		if from < kept {
 			limit = min(limit, kept)
 		}
-		// The block has the largest power of two as its size that ends within the limit and divides from.
+		// The block's size is the largest power of two that divides from and keeps the block's end within limit.
 		fits, divides := bits.Len(uint(limit-from))-1, bits.TrailingZeros(uint(from))
 		to := from + 1<<min(fits, divides)
 		if to-from >= sortedBlockMin {

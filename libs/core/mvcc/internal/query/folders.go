@@ -14,7 +14,7 @@ import (
 // pageFoldersMax bounds the folders of a page, because each one takes a seek in the store.
 const pageFoldersMax = 1000
 
-// CheckFolders refuses a valid range that cannot be listed by folders.
+// CheckFolders returns an error if an otherwise valid range request cannot be answered as a listing of folders.
 func CheckFolders(r *kvpb.RangeRequest) error {
 	if r.CountOnly || r.SortTarget != kvpb.RangeRequest_KEY || r.SortOrder == kvpb.RangeRequest_DESCEND {
 		return api.Errorf(api.KindBadRequest, "folders are listed in the order of their names, and not counted: omit order, sort_by and count_only")
@@ -26,12 +26,13 @@ func CheckFolders(r *kvpb.RangeRequest) error {
 	return nil
 }
 
-// oneLevel fills the page with the keys directly below a prefix, and an entry for each folder. A folder is listed only if its
-// name is in the range. So a client can continue after a folder as it does after a key, and permission to read the range includes
-// the whole folder.
+// oneLevel fills the page with the keys directly below a prefix, and with one entry for each folder below the prefix. A folder is
+// listed only if its name is in the requested range. This lets a client continue after a folder as it does after a key, and
+// ensures that permission to read the range covers the whole folder.
 func (p *Page) oneLevel() error {
-	// Later pages begin at other keys, so the prefix's length is taken from the range's end, which has the same length apart from
-	// final 0xff bytes. Without a prefix, the end has one byte, so a key's leading slash does not end a folder.
+	// The prefix's length is taken from the range's end, because on later pages the range's start is no longer the prefix. The
+	// end has the same length as the prefix, apart from final 0xff bytes. Without a prefix, the end has one byte, so a key's
+	// leading slash does not end a folder.
 	prefixBytes := len(p.r.RangeEnd)
 	from, folders := p.r.Key, 0
 	return p.src.Scan(p.r.Key, p.r.RangeEnd, false, func(i *stored.Item) (bool, error) {

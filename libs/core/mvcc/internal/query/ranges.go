@@ -151,14 +151,14 @@ type Answer struct {
 	Reads       bool // the transaction is a read that does not go through the log
 }
 
-// Take accounts for n more bytes of results.
+// Take subtracts n bytes of results from a.Left, and sets a.Over if they do not fit.
 func (a *Answer) Take(n int) {
 	a.Left -= n
 	a.Over = a.Over || a.Left < 0
 }
 
-// Page answers a range of a transaction. Once the results no longer fit, it reads nothing. A range may be truncated only by its
-// own max_bytes. If the transaction's limit truncates it, Over is set.
+// Page answers a range request inside a transaction. Once the transaction's results no longer fit, it reads nothing. A range may
+// be truncated only by its own max_bytes: if the transaction's size limit truncates the range, Page sets a.Over.
 func (a *Answer) Page(src *pending.Source, r *kvpb.RangeRequest) (*kvpb.RangeResponse, error) {
 	if a.Over {
 		return &kvpb.RangeResponse{}, nil

@@ -21,8 +21,8 @@ const SortBytesMax = 64 << 20
 // sorted answers a range that is sorted by something other than its keys. It keeps in memory only the keys that can still be on
 // the page. Unless it sorts by value, it loads values only after the page is known.
 //
-// A command in the log is refused if all the keys and values that it sorts exceed SortBytesMax, although they are not all kept.
-// Earlier releases did that, and all nodes must get the same result.
+// If the range is part of a command in the log, it is refused when all the keys and values that it sorts exceed SortBytesMax,
+// although they are not all kept in memory. Earlier releases refused such a command, and all nodes must get the same result.
 func (p *Page) sorted(logged bool) error {
 	first := newFirst(p)
 	seen := 0
@@ -71,7 +71,7 @@ func (p *Page) sorted(logged bool) error {
 // ErrSortTooLarge refuses a sort of more than SortBytesMax.
 var ErrSortTooLarge = api.Errorf(api.KindTooLarge, "sorting takes more than %d bytes of keys and values: narrow the range or sort by key", SortBytesMax)
 
-// fill reads the values of a page that has none yet.
+// fill reads the values of the keys that are on the page.
 func (p *Page) fill() error {
 	for _, kv := range p.Resp.Kvs {
 		rec, found, err := p.src.Get(kv.Key)
@@ -137,7 +137,8 @@ func compareBy(t kvpb.RangeRequest_SortTarget, a, b *stored.Record) int {
 	}
 }
 
-// beyond reports whether a key is not needed, given the number and the total size of the candidates that sort before it.
+// beyond reports whether a key is too far back in the sort order to be needed for the page. others and bytes are the number and
+// the total size of the candidates that sort before the key.
 func (f *topKeys) beyond(others, bytes int) bool {
 	return (f.page.limit > 0 && int64(others) > f.page.limit) || (others > 1 && bytes > f.page.bytesMax)
 }

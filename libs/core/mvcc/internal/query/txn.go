@@ -32,7 +32,8 @@ func RunTxn(o Operator, r *kvpb.TxnRequest, path *[]bool) (*kvpb.TxnResponse, er
 	return resp, nil
 }
 
-// opResult is the result of one operation, with room for the most frequent kinds.
+// opResult is the result of one operation. It embeds the wrappers for ranges and puts, the most frequent operations, to save
+// allocations.
 type opResult struct {
 	resp  kvpb.ResponseOp
 	found kvpb.ResponseOp_Range

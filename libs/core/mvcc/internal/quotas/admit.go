@@ -14,7 +14,8 @@ import (
 type demand struct {
 	amounts
 	listed, puts bool
-	// putsData says that some of the command's puts are not contenders of locks, so api.LockAllowanceBytes does not apply.
+	// putsData says that the command puts a key that is not a lock's contender. The extra allowance for locks,
+	// api.LockAllowanceBytes, then does not apply.
 	putsData bool
 	// mostRetained is an upper bound of what retention rules can add to amounts.bytes.
 	mostRetained int64
@@ -30,7 +31,8 @@ func (a *Applier) Admit() (err error) {
 		key, before, after := a.store.Sizes(sub)
 		puts := after > 0 || (after == 0 && string(key) != api.CompactionKey) // compaction must always be possible
 		if before < 0 && after < 0 && err == nil {
-			// A bucket writes a marker even for a delete of a key that has no entries. That frees nothing, so it counts as a put.
+			// A bucket writes a delete marker even for a key that has no entries. Such a delete frees nothing, so it counts as a
+			// put.
 			puts, err = a.rules.Writer().Empty(key)
 		}
 		a.demand(key, before, after, puts, puts && !a.isLock(key, a.store.Lease(sub)))
@@ -97,7 +99,7 @@ func (a *Applier) admit(q *quota) error {
 	case exceeds(used.bytes, d.bytes, q.limit.bytes):
 		return api.Errorf(api.KindQuotaExceeded, "the prefix %q would exceed its quota of %d bytes: delete keys, purge retained versions, or raise the quota",
 			q.prefix, q.limit.bytes)
-	case exceeds(0, history, q.limit.history): // also refuses a new key: deleting it would add history, and deletes are never refused
+	case exceeds(0, history, q.limit.history): // a full history also refuses a new key, because its later delete adds history and is never refused
 		return api.Errorf(api.KindQuotaExceeded, "the prefix %q would exceed its quota of %d bytes of uncompacted history: wait for compaction, or raise the quota",
 			q.prefix, q.limit.history)
 	}

@@ -34,7 +34,7 @@ type Store interface {
 	Deferred(fn func(key []byte, before int64) error) error
 }
 
-// Applier applies the feature's commands, keeps the usage up to date, and refuses commands that exceed a quota.
+// Applier applies the commands that set quotas, keeps the quotas' usage up to date, and refuses commands that exceed a quota.
 type Applier struct {
 	store    Store
 	rules    *retention.Applier
@@ -146,8 +146,8 @@ func (a *Applier) remove(q *quota, ts store.TS) {
 	a.all.link()
 }
 
-// step continues the counting of existing keys for one quota. The quotas take turns, so that a small one does not wait for a
-// large one.
+// step continues counting the keys that existed before a quota was created, for one quota. The quotas take turns, so that a quota
+// with few keys does not wait for one with many.
 func (a *Applier) step() error {
 	counting := slices.DeleteFunc(slices.Clone(a.all), func(q *quota) bool { return !q.counting() })
 	if len(counting) == 0 {

@@ -9,7 +9,7 @@ import (
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/retention"
 )
 
-// backup is the part of a backup with the limits of quotas. A restore counts the usage again.
+// backup saves and verifies the limits of quotas in a backup. Their usage is counted again after a restore.
 type backup struct{}
 
 func (backup) In(p *kvpb.BackupPage) bool { return len(p.Quotas) > 0 }

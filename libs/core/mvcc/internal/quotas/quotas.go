@@ -6,8 +6,8 @@
 // Keys that existed before the quota are counted in steps, in key order, behind a cursor. Only changes of keys before the cursor
 // adjust the counters, so the counters are a lower bound until the cursor has reached the end.
 //
-// History is the difference of two totals: the bytes that were replaced since the quota was created, and what that
-// total was at the compacted revision. A compaction reads the latter from the state as of that revision's log entry.
+// A quota's usage of history is the difference of two totals: the bytes that were replaced since the quota was created, and the
+// same total as of the compacted revision. A compaction reads the second total from the state as of that revision's log entry.
 //
 // # Rows
 //
@@ -31,7 +31,7 @@ import (
 	"github.com/kvorum/kvorum/libs/core/roster"
 )
 
-// Feature is the definition of the feature.
+// Feature registers quotas as a feature of the state machine.
 var Feature = feature.Definition{
 	Owns:       func(c *command.Command) bool { return c.GetQuotaSet() != nil || c.GetQuotaStep() != nil },
 	Check:      func(c *command.Command) *api.Error { return check(c.GetQuotaSet()) },
@@ -66,10 +66,10 @@ type quota struct {
 	limit  amounts
 	counters
 
-	parent *quota // the nearest earlier quota that covers all its keys
-	place  int    // its index in Applier.all
-	dirty  bool   // its counters have changed in the current entry
-	demand demand // only during Admit
+	parent *quota // the nearest earlier quota in Applier.all whose prefix covers this quota's prefix
+	place  int    // the quota's index in Applier.all
+	dirty  bool   // the quota's counters have changed in the current log entry
+	demand demand // what the current command adds to the quota's usage; valid only during Admit
 }
 
 type counters struct {
@@ -100,7 +100,7 @@ func compare(a, b *quota) int {
 	return cmp.Or(bytes.Compare(a.prefix, b.prefix), cmp.Compare(kindOf(a.bucket), kindOf(b.bucket)))
 }
 
-// link sets the place and the parent of each quota.
+// link sets the fields place and parent of each quota, after the list has changed.
 func (x index) link() {
 	var last *quota
 	for i, q := range x {

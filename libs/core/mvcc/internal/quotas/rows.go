@@ -9,7 +9,7 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// The first bytes of the feature's state keys.
+// These are the first bytes of the state keys of a quota's two rows.
 const (
 	prefixLimits   = 'q'
 	prefixCounters = 'Q'

@@ -9,14 +9,15 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// ended is a quota's total of replaced bytes at the end of an entry.
+// ended records a quota's total of replaced bytes at the end of the log entry at index.
 type ended struct {
 	quota    *quota
 	index    uint64
 	replaced int64
 }
 
-// growthOf is what a change does to the usage, apart from retained versions. See Store.Sizes.
+// growthOf returns how a change of a key alters a quota's usage, not counting retained versions. before and after are the sizes
+// of the key's value, or -1 if the key does not exist.
 func growthOf(key []byte, before, after int64) (g amounts) {
 	if before >= 0 {
 		g = amounts{-int64(len(key)) - before, -1, int64(len(key)) + before}
@@ -48,7 +49,7 @@ func (a *Applier) addRetained(key []byte, bytes int64) { a.add(key, amounts{byte
 // EndPart implements feature.Observer.
 func (a *Applier) EndPart(muts []store.Mutation) ([]store.Mutation, error) { return a.EndCommand(muts) }
 
-// Spilled implements feature.Observer. The counters are in memory.
+// Spilled implements feature.Observer. It has nothing to do, because the counters are kept in memory.
 func (*Applier) Spilled(store.View) {}
 
 // EndCommand adds the command's changes to the usage.
@@ -87,7 +88,7 @@ func (a *Applier) EndEntry(index uint64, muts []store.Mutation) []store.Mutation
 	return muts
 }
 
-// EndBatch updates List.
+// EndBatch updates the list of quotas that List returns.
 func (a *Applier) EndBatch() {
 	if a.reshaped {
 		a.shown = make([]*kvpb.Quota, len(a.all))
@@ -103,8 +104,8 @@ func (a *Applier) EndBatch() {
 	a.ended, a.reshaped = a.ended[:0], false
 }
 
-// Compact subtracts from the usage the history that was replaced up to the end of the log entry at index, or all history if that
-// is the current entry. This is not rolled back, so the command must not fail afterwards.
+// Compact subtracts from each quota's usage the history that was replaced up to the end of the log entry at index. If index is
+// the current entry, it subtracts all history. The subtraction is not rolled back, so the command must not fail afterwards.
 func (a *Applier) Compact(index uint64) error {
 	if !slices.ContainsFunc(a.all, func(q *quota) bool { return q.used().history > 0 }) {
 		return nil

@@ -48,24 +48,24 @@ func (r *Restore) checkEntries(p *kvpb.BackupPage) (*command.Command, error) {
 	return c, nil
 }
 
-// Sweep returns the command that replays a sweep.
+// Sweep returns the command with which a restore replays a sweep, a step of the retention rules' background work.
 func Sweep() *command.Command {
 	return &command.Command{Op: &command.Command_Sweep{Sweep: &command.Sweep{}}}
 }
 
-// markingsOf returns, by revision, how a page's deletes must be marked in buckets. Revisions with the default markers are left
-// out. c is the command to replay for the page.
+// markingsOf returns, by revision, which markers the deletes of a page must leave in buckets. Revisions with the default markers
+// are left out. c is the command to replay for the page.
 func markingsOf(p *kvpb.BackupPage, c *command.Command) map[int64]retained.Marking {
 	markings := map[int64]retained.Marking{}
 	for _, e := range entriesOf(p) {
-		if e.MadeRevision { // in cluster version 3, the entries of purges and deletions lack NoMarkers
+		if e.MadeRevision { // in cluster version 3, the journal entries of purges and deletions do not set NoMarkers
 			markings[e.Revision] = retained.Marking{TTLMillis: e.MarkerTtlMillis, NoMarker: e.NoMarkers || (e == p.Entry && c.BucketRequest() != nil)}
 		}
 	}
 	return markings
 }
 
-// finalLeases returns the last change of each lease that a page's entries name.
+// finalLeases returns the last change of each lease that a page's journal entries name.
 func finalLeases(p *kvpb.BackupPage) (leases []*kvpb.BackupLease) {
 	seen := map[int64]bool{}
 	for _, e := range slices.Backward(entriesOf(p)) {

@@ -106,8 +106,8 @@ func CheckMetadata(kv *kvpb.KeyValue) error {
 	return nil
 }
 
-// MarksAbsentKey reports whether an event of a backup can be a bucket's marker for a key that
-// did not exist.
+// MarksAbsentKey reports whether an event of a backup can be the delete marker that a bucket writes even for a key that does not
+// exist.
 func MarksAbsentKey(e *kvpb.Event) bool {
 	write := &kvpb.BucketWriteRequest{Key: e.Kv.Key}
 	return e.Type == kvpb.Event_DELETE && !e.Expired && e.Kv.TimeNanos > 0 && bucket.Check(write) == nil

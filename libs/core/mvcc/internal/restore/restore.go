@@ -19,7 +19,7 @@ type Target interface {
 	Begin(revision int64)
 	// Keys adds the leases and keys of a page. The keys sort after all earlier ones.
 	Keys(*kvpb.BackupPage) error
-	// Part adds a feature's part of a page, if verify accepts it.
+	// Part adds a feature's data from a page, if verify accepts it. number is the feature's index in Rules.Parts.
 	Part(number int, p *kvpb.BackupPage, verify func(feature.Keys) error) error
 	// Revisions applies consecutive revisions. A revision changes each key at most once, unless its Rewrites is set.
 	Revisions([]Revision) error
@@ -41,7 +41,7 @@ type Rules struct {
 type Restore struct {
 	Revision int64            // the revision reached so far; 0 before the first page
 	Followed bool             // events have been applied on top of the keys
-	Auth     *kvpb.BackupAuth // the newest users and roles, unchecked
+	Auth     *kvpb.BackupAuth // the newest users and roles in the backup; not validated yet
 
 	target    Target
 	rules     Rules
@@ -49,7 +49,7 @@ type Restore struct {
 	count     int64              // the number of keys that the pages announce
 	loaded    int64              // the number of keys received
 	last      []byte             // the last key received
-	keysEnded bool               // a feature's part has begun
+	keysEnded bool               // a page with a feature's data has been added, so no more keys may follow
 	put       *command.Command   // reused to check keys
 }
 

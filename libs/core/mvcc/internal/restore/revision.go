@@ -22,8 +22,10 @@ type keyChanges struct {
 	deleted bool // the last event is a delete
 }
 
-// newRevision refuses events that put a key twice, or delete it twice in a row. It does not track the keys that occur only in
-// packed runs of deletes, which can have millions of keys. For those, the Target refuses the delete of a key that does not exist.
+// newRevision builds a Revision from its events. It refuses events that put a key twice, or delete it twice in a row.
+//
+// It does not track the keys that occur only in packed runs of deletes (see package deleterun), which can have millions of keys.
+// For those keys, the Target refuses the delete of a key that does not exist.
 func newRevision(events []*kvpb.Event, marking retained.Marking) (Revision, error) {
 	r := Revision{Events: events, Marking: marking}
 	if len(events) == 1 && !deleterun.Is(events[0]) {

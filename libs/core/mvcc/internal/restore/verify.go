@@ -13,12 +13,12 @@ import (
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/feature"
 )
 
-// Fingerprints is a Target that builds no state. It keeps no keys or values: 16 bytes for each key, and a map
-// entry for each key that has a lease or is changed by an event.
+// Fingerprints is a Target that verifies a backup without building a state. It keeps no keys or values, only 16 bytes for each
+// key, and a map entry for each key that has a lease or is changed by an event.
 type Fingerprints struct {
 	base      []keyState        // one element for each of the backup's keys
 	sorted    bool              // base is sorted by hash, so no more keys may be added
-	changed   map[uint64]uint64 // fingerprints by hash; overrides base
+	changed   map[uint64]uint64 // the fingerprints of the keys that events have changed, by the key's hash; overrides base
 	leaseOf   map[uint64]int64  // the lease of each key that has one, by the key's hash
 	leaseKeys map[int64]int
 }
@@ -84,8 +84,8 @@ func (f *Fingerprints) Leases(leases []*kvpb.BackupLease) error {
 // Replay implements Target.
 func (*Fingerprints) Replay(*command.Command, *kvpb.BackupPage) error { return nil }
 
-// unpacked applies one delete from a packed run. Its key must exist, because a run never contains a bucket's marker for an absent
-// key.
+// unpacked applies one delete from a packed run of deletes (see package deleterun). The deleted key must exist, because a run
+// never contains a bucket's marker for an absent key.
 func (f *Fingerprints) unpacked(e *kvpb.Event) error {
 	if f.find(xxhash.Sum64(e.Kv.Key)) == absentKey {
 		return MismatchError(e.Kv)

@@ -6,18 +6,18 @@ import (
 	"github.com/kvorum/kvorum/internal/keys/keyspace"
 )
 
-// Saved is one item of a rule in a backup. The items of a key are numbered. Item 0 records what was removed from the key's list,
-// and is omitted if there is nothing to record. Item i + 1 is row i of the list.
+// Saved is one item of a retention rule's data in a backup. The items of a key are numbered. Item 0 records what was removed from
+// the key's list of versions, and is omitted if there is nothing to record. Item i + 1 is the list's i-th stored version.
 type Saved struct {
 	Key []byte
 	// Row is nil in item 0.
 	Row *Version
-	// Gone and Created are set only in item 0. They are the newest marker and the newest creation that were removed
-	// from the list.
+	// Gone and Created are set only in item 0. Gone is the newest delete marker, and Created the newest creation of the key, that
+	// the rule has removed from the key's list of versions.
 	Gone, Created Moment
 }
 
-// Place is where a backup of a rule continues. The zero Place is the beginning.
+// Place is the cursor at which the backup of a retention rule continues. The zero Place is the beginning.
 type Place struct {
 	Key  []byte
 	Item uint64 // the number of the next item of Key
@@ -36,8 +36,8 @@ func PlaceOf(b []byte) Place {
 	return Place{Key: b[8:], Item: binary.BigEndian.Uint64(b)}
 }
 
-// Save calls fn with a rule's items in order, beginning at a place. If fn declines an item, Save returns that item's
-// place. At the end it returns nil.
+// Save calls fn with the backup items of a retention rule in order, beginning at the cursor from. If fn declines an item, Save
+// returns the cursor of that item. After the last item it returns nil.
 func (r *Reader) Save(rule *Rule, from Place, fn func(Saved) (taken bool, err error)) (next *Place, err error) {
 	err = r.lists(rule, keyspace.Range{Lower: from.Key}, false, func(l *list) (bool, error) {
 		for i := from.Item; i <= uint64(l.rows()); i++ {
@@ -63,7 +63,7 @@ func (r *Reader) Save(rule *Rule, from Place, fn func(Saved) (taken bool, err er
 	return next, err
 }
 
-// LoadRule adds a rule of a backup to a state that already has all keys. It ignores the saved counts, because loading
+// LoadRule adds a retention rule from a backup to a state that already has all keys. It ignores the saved counts, because loading
 // computes them again.
 func (w *Writer) LoadRule(saved Rule) error {
 	r := w.create(Rule{
@@ -74,11 +74,11 @@ func (w *Writer) LoadRule(saved Rule) error {
 	if err := w.pass(r); err != nil {
 		return err
 	}
-	r.requestPass() // the backup may have been taken before a pass was finished
+	r.requestPass() // the backup may have been taken before a background pass over the rule's keys was finished
 	return nil
 }
 
-// Load adds the next item of a rule that LoadRule has added.
+// Load adds the next item from a backup to a retention rule that LoadRule has added.
 func (w *Writer) Load(rule *Rule, item Saved) error {
 	l, err := w.list(w.edit(rule), item.Key)
 	if err != nil {

@@ -22,8 +22,8 @@
 //	5         delete     [1, 4)   1: v2, 2: v3, 3: marker               none
 //	6         put "v4"   [2, 4)   2: v3, 3: marker                      v4
 //
-// A write therefore needs only point lookups, however many rows were deleted before it. A large delete scans the
-// heads of its range instead.
+// Because the head has the numbers of a list's rows, a write needs only point lookups, however many rows were deleted before it.
+// A large delete scans the heads of its range instead.
 //
 // A bucket's rule also has a revision index, with an entry for each row and each live record, so that its versions
 // can be read in the order of revisions. layout.go has the keys of all rows.
@@ -41,14 +41,14 @@
 //
 // # Uncopied values and holds
 //
-// A log entry may copy only a bounded amount of values, but one delete can replace gigabytes. Beyond the bound, a row
-// gets no value. It has the TS as of which the store's own history still has the value. The rule then has a hold:
-// Rules.Hold keeps the store from discarding that history, even after a compaction. A pass copies the values, and the
-// hold ends with it.
+// A log entry may copy only a bounded amount of values, but one delete can replace gigabytes. Beyond the bound, a version's row
+// gets no value. Instead, the row has the timestamp at which the store's own history still has the value. The rule then has a
+// hold: Rules.Hold keeps the store from discarding that history, even after a compaction. A later pass over the rule's keys
+// copies the values, and the hold ends when that pass ends.
 //
 // # Low space
 //
-// A Sweep can announce that space is low. From then on, writes copy only small values, and sweeps only as much as
-// they are told. A pass that may copy nothing skips those values, so that it still trims all lists. Its rule keeps a
-// hold until a later pass has copied them or finds them removed.
+// A Sweep command can announce that disk space is low. From then on, writes copy only small values, and each sweep copies only as
+// much as its command allows. If a sweep may copy nothing, its pass skips the uncopied values, so that it can still trim all
+// lists. The rule keeps its hold until a later pass has copied the skipped values or finds them removed.
 package retained

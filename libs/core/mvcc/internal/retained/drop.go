@@ -7,22 +7,24 @@ import (
 	"github.com/kvorum/kvorum/internal/keys/keyspace"
 )
 
-// Drop says which versions of each key Writer.Drop removes. It never removes a live record.
+// Drop says which retained versions of each key Writer.Drop removes. The current value of an existing key (its live record) is
+// never removed.
 type Drop struct {
-	// Keep is how many of the newest versions stay, the live record or marker included.
+	// Keep is how many of a key's newest versions stay, including its current value or its delete marker.
 	Keep int64
 	// Before, if it is not 0, protects the versions at and after this revision.
 	Before int64
-	// Markers says that the marker of a deleted key can be removed too. Otherwise it stays like a live record.
+	// Markers says that the marker of a deleted key can be removed too. Otherwise the marker stays, like the current value of an
+	// existing key.
 	Markers bool
-	// WholeKeys says that a step ends only between keys, even if one has more rows than a step may remove.
+	// WholeKeys says that a step ends only between keys, even if one key has more versions than a step may remove.
 	WholeKeys bool
 	// Match, if it is not nil, selects keys of the range.
 	Match func(key []byte) bool
 }
 
-// Drop does one step of removing versions of a range from one rule, or from all rules if rule is nil. It returns the
-// number of removed versions, and the key at which another command must continue, or nil.
+// Drop does one step of removing the retained versions of a range of keys from one retention rule, or from all rules if rule is
+// nil. It returns the number of removed versions, and the key at which another command must continue, or nil.
 //
 // A version that several rules keep counts once. For example, if one rule loses 2 versions of a key and another loses
 // 5, the key counts for 5.
@@ -58,7 +60,7 @@ func (w *Writer) Drop(rule *Rule, key, end []byte, d Drop) (dropped int64, next 
 	return dropped, next, nil
 }
 
-// DropsAtOnce reports whether one step of Drop is certain to finish a range of a rule.
+// DropsAtOnce reports whether a single call of Drop is certain to finish the given range of keys in a retention rule.
 func (w *Writer) DropsAtOnce(rule *Rule, key, end []byte) (bool, error) {
 	lists, next, err := w.firstLists([]*Rule{rule}, keyspace.Of(key, end))
 	var rows int64
@@ -68,9 +70,9 @@ func (w *Writer) DropsAtOnce(rule *Rule, key, end []byte) (bool, error) {
 	return next == nil && rows <= int64(w.budget.StepRows), err
 }
 
-// firstLists returns the first lists of a range in several rules, sorted by key. It chooses next so that there are
-// about Limits.StepRows of them, and returns every list whose key is less than next. next is nil if the lists reach
-// the end of the range.
+// firstLists returns the version lists of the first keys of a range in several retention rules, sorted by key. It returns every
+// list whose key is less than next, and chooses next so that there are about Limits.StepRows lists. next is nil if the lists
+// reach the end of the range.
 //
 // For example, with a limit of 3, one rule has lists for a, c and e, and another for a, b and c. Merged, they are a,
 // a, b, c, c, e. The result is a, a, b, and next is c. The lists of one key are never separated.
@@ -98,8 +100,8 @@ func (w *Writer) firstLists(rules []*Rule, keys keyspace.Range) (lists []*list, 
 	return lists, next, nil
 }
 
-// dropFrom removes the rows that d selects from one list. It returns false if the budget ran out before the list was
-// finished.
+// dropFrom removes the versions that d selects from one key's list. It returns false if the step's budget of rows ran out before
+// the list was finished.
 func (w *Writer) dropFrom(l *list, d Drop) (dropped int64, done bool, err error) {
 	if d.Match != nil && !d.Match(l.key) {
 		return 0, true, nil

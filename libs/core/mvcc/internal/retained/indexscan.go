@@ -7,25 +7,28 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 )
 
-// The index keeps its deleted rows in the store until after the next compaction, and one step of an iterator can pass
-// any number of them. So the index is scanned in windows of revisions, between which the cost is checked. A window
-// grows while it is cheap. For example, a scan from revision 100 that finds nothing reads [100, 104), [104, 120),
-// [120, 184), and so on.
+// The store keeps the deleted rows of a bucket's revision index until after the next compaction, and one step of an iterator can
+// pass any number of them. So the index is scanned in ranges of revisions, called windows, and the cost is checked between them.
+// The windows grow as long as they are cheap to scan. For example, a scan from revision 100 that finds nothing reads [100, 104),
+// [104, 120), [120, 184), and so on.
 //
-// Costs are in index rows: the unit is the cost of reading one.
+// The unit of all costs below is the cost of reading one index row.
 const (
-	// windowGrowth is the size of the first window, and the factor by which a window grows.
+	// windowGrowth is the number of revisions in the first window that an index scan reads, and the factor by which the windows
+	// grow.
 	windowGrowth = 4
-	// A window has at most windowRevisions, unless the scan would then need more than windowsMax windows.
+	// One window of an index scan covers at most windowRevisions revisions, unless the scan would then need more than windowsMax
+	// windows.
 	windowRevisions = 4096
 	windowsMax      = 64
-	// rowsPerWindow is the cost of opening a window.
+	// rowsPerWindow is the cost, in index rows, of opening an iterator for one window of revisions.
 	rowsPerWindow = 16
-	// rowsPerResult is what each version of a page adds to the budget. It is about the cost of returning it.
+	// rowsPerResult is added to a scan's budget for each version that goes into the page. It is about the cost, in index rows, of
+	// returning the version.
 	rowsPerResult = 16
-	// rowsPerSearch is the cost of finding that a deleted key has a newer version.
+	// rowsPerSearch is the cost, in index rows, of finding that a deleted key has a newer version.
 	rowsPerSearch = 12
-	// skippedPerRow is how many deleted rows cost as much as one that is read.
+	// skippedPerRow is how many deleted index rows an iterator can skip for the cost of reading one row.
 	skippedPerRow = 4
 )
 
@@ -42,9 +45,10 @@ type indexScan struct {
 	from []byte
 	// last is the last revision that the scan covers.
 	last int64
-	// window is the number of revisions in the next window. It never exceeds windowMax.
+	// window is the number of revisions that the next iterator covers. It never exceeds windowMax.
 	window, windowMax int64
-	// budget is the cost that the scan may still spend. An overdraft is carried over to the next call of advance.
+	// budget is the cost that the scan may still spend. If it becomes negative, the deficit is carried over to the next call of
+	// advance.
 	budget int64
 
 	// found counts the selected versions so far. Unless the scan is counting, versions has them in order.
@@ -52,8 +56,8 @@ type indexScan struct {
 	versions []*Version
 	// replaced counts the rows that were passed because their key has a newer version.
 	replaced int64
-	// full says that the page takes only versions with the same position as its last one. more says that a later
-	// version was found, which ends the scan.
+	// full says that the page has reached its limit, and takes only further versions with the same position as its last one. more
+	// says that a version after the full page was found, which ends the scan.
 	full, more bool
 }
 
@@ -92,7 +96,7 @@ func (s *indexScan) advance(budget int64) (done bool, err error) {
 	return true, nil
 }
 
-// scan reads one window, which ends before the state key to. It stops earlier if the budget is used up.
+// scan reads the index rows from s.from up to the state key to, which is excluded. It stops earlier if the budget is used up.
 func (s *indexScan) scan(to []byte) error {
 	c := s.r.rows.scan(s.from, to)
 	defer c.close()
@@ -180,7 +184,7 @@ func (s *indexScan) version(stateKey []byte) (*Version, error) {
 			v = row
 		}
 		replaced = s.q.NewestOnly && row.Position().After(at)
-		return !row.Position().After(at) || replaced // the newest row is read first, and then ends the search
+		return !row.Position().After(at) || replaced // search reads the newest row first; if that replaces the version, returning true ends the search
 	})
 	switch {
 	case err != nil || replaced:

@@ -7,9 +7,11 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// largeDelete holds the writes of a large delete after its first part. Sorting millions of writes into rows.written
-// would be slow, and it is not needed: the command changes each key once, and different keys share no rows. So while
-// it records one key, the Writer needs to read only the writes for that key, which are the last few of a plain list.
+// largeDelete holds the Writer's mutations for a large delete, which is committed in parts, from the second part on. They are in
+// a plain slice, because sorting millions of mutations into rows.written would be slow.
+//
+// Sorting is not needed: the command changes each key once, and different keys share no rows. So while the Writer records one
+// key, it needs to read only the mutations for that key, which are at the end of the slice.
 //
 // For example, a delete of the keys a to f in parts of two keys makes these calls:
 //
@@ -21,17 +23,17 @@ import (
 //	Record e, Record f    the writes go to muts
 //	EndCommand            returns them, and moves all of muts to rows.written for later commands
 type largeDelete struct {
-	// muts has the writes since the first part or the last spill, at most one for each state key.
+	// muts has the writes since the first part, or since the last call of Spilled, at most one for each state key.
 	muts []store.Mutation
 	// returned says that EndPart has already returned muts[:returned].
 	returned int
-	// current says that muts[current:] are the writes for the list that is being changed.
+	// current says that muts[current:] are the writes for the key and retention rule that are being changed.
 	current int
-	// heads has the scans that replace lookups of heads, by the id of their rule.
+	// heads has the scans that replace lookups of keys' head rows, by the id of their retention rule.
 	heads map[uint64]*headScan
 }
 
-// find returns the write of a state key among those for the current list, or nil.
+// find returns the write of a state key among b.muts[b.current:], or nil.
 func (b *largeDelete) find(stateKey []byte) *store.Mutation {
 	for i := b.current; i < len(b.muts); i++ {
 		if bytes.Equal(b.muts[i].Key, stateKey) {
@@ -41,7 +43,7 @@ func (b *largeDelete) find(stateKey []byte) *store.Mutation {
 	return nil
 }
 
-// write adds a write for the current list, or replaces an earlier one of the same state key.
+// write adds a write for the key that is being recorded, or replaces its earlier write of the same state key.
 func (b *largeDelete) write(m store.Mutation) {
 	earlier := b.find(m.Key)
 	if earlier != nil {
@@ -51,8 +53,8 @@ func (b *largeDelete) write(m store.Mutation) {
 	b.muts = append(b.muts, m)
 }
 
-// EndPart appends the new writes of a large delete that will continue with other keys. Until EndCommand, only Record, EndPart and
-// Spilled may be called. rest returns a range whose keys are likely to come next, in order.
+// EndPart ends one part of a large delete that will continue with other keys, and appends the part's writes to muts. Until
+// EndCommand, only Record, EndPart and Spilled may be called. rest returns a range whose keys are likely to come next, in order.
 func (w *Writer) EndPart(muts []store.Mutation, rest func() keyspace.Range) []store.Mutation {
 	b := w.rows.largeDelete
 	if b == nil {
@@ -64,15 +66,16 @@ func (w *Writer) EndPart(muts []store.Mutation, rest func() keyspace.Range) []st
 	return muts
 }
 
-// Spilled may follow EndPart. view has all writes so far, so the Writer forgets them and reads from that view.
+// Spilled may follow EndPart, to say that all writes so far are in the store and visible in view. The Writer then drops them from
+// memory, and reads from view.
 func (w *Writer) Spilled(view store.View) {
 	b := w.rows.largeDelete
 	b.muts, b.returned, b.current = b.muts[:0], 0, 0
 	w.rows.view, w.rows.written = view, newWritten()
 }
 
-// endLargeDelete appends the writes of the last part. It moves all writes that were not spilled to rows.written,
-// where later commands of the batch find them.
+// endLargeDelete appends the writes of a large delete's last part to muts. It moves the writes that the store does not have yet
+// to rows.written, where later commands of the batch find them.
 func (w *Writer) endLargeDelete(muts []store.Mutation) []store.Mutation {
 	b := w.rows.largeDelete
 	for i := range b.muts {

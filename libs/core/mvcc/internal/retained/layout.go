@@ -39,7 +39,8 @@ const (
 	// kindBytes is the length of a row's key up to and including its kind.
 	kindBytes = 1 + 8 + 1
 
-	// A value of more than InlineBytes is stored in chunks, so that lists are cheap to read.
+	// A value of more than InlineBytes is stored in separate chunk rows, so that a key's versions are cheap to read without their
+	// values.
 	InlineBytes = 4 << 10
 	chunkBytes  = 512 << 10
 )
@@ -54,7 +55,7 @@ func rowsOf(id uint64, kind byte, spare int) []byte {
 
 func headKey(id uint64, key []byte) []byte { return append(rowsOf(id, kindHead, len(key)), key...) }
 
-// headKeys returns the state keys of the heads of a range.
+// headKeys returns the range of state keys that has the head rows of the given user keys, in the retention rule with this id.
 func headKeys(id uint64, keys keyspace.Range) keyspace.Range {
 	upper := rowsOf(id, kindHead+1, 0)
 	if keys.Upper != nil {
@@ -91,8 +92,8 @@ func indexKey(id uint64, at api.Position, key []byte) []byte {
 	return append(binary.BigEndian.AppendUint32(b, uint32(at.Sub)), key...)
 }
 
-// ScanOnly reports whether a state key is in an expiry queue or a revision index. Those are never
-// read one at a time, and nearly every write adds new ones.
+// ScanOnly reports whether a state key is in a retention rule's expiry queue or revision index. Those rows are only scanned and
+// never looked up, and nearly every write adds new ones.
 func ScanOnly(stateKey []byte) bool {
 	return len(stateKey) >= kindBytes && stateKey[0] == PrefixRows && (stateKey[kindBytes-1] == kindIndex || stateKey[kindBytes-1] == kindExpiry)
 }
@@ -102,7 +103,7 @@ func checksum(stateKey, b []byte) uint32 { return row.Checksum(stateKey, b) }
 // codec encodes or decodes the fields of a row. Its methods take pointers, and either append the fields or fill them.
 // So each kind of row lists its fields once, in a method that serves both directions.
 type codec struct {
-	b        []byte // encoding: the row so far; decoding: the rest
+	b        []byte // while encoding, the row so far; while decoding, the bytes that remain
 	decoding bool
 	short    bool // a field was missing
 }
@@ -118,7 +119,8 @@ func (c *codec) seal(stateKey []byte) []byte {
 	return c.b
 }
 
-// decoder verifies a row. Decoded bytes are parts of it.
+// decoder verifies a row's checksum and format, and returns a codec that decodes it. Decoded byte slices share memory with the
+// row.
 func decoder(stateKey, row []byte) (codec, error) {
 	if len(row) < rowHeaderBytes || binary.BigEndian.Uint32(row) != checksum(stateKey, row[4:]) {
 		return codec{}, corrupt(stateKey, "has a wrong checksum")
@@ -129,7 +131,7 @@ func decoder(stateKey, row []byte) (codec, error) {
 	return codec{b: row[rowHeaderBytes:], decoding: true}, nil
 }
 
-// done reports whether the decoded row had exactly the expected fields.
+// done returns an error unless the decoded row had exactly the expected fields.
 func (c *codec) done(stateKey []byte) error {
 	if c.short || len(c.b) > 0 {
 		return corrupt(stateKey, "is malformed")

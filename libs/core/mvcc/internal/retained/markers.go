@@ -8,24 +8,25 @@ import (
 )
 
 const (
-	// lookupsPerIterator is how many lookups precede the opening of an iterator, so that an iterator that turns out
-	// to be useless adds little to the cost.
+	// lookupsPerIterator is how many delete markers a markerReader looks up before it opens an iterator. An iterator that turns
+	// out to be useless then adds little to the total cost.
 	lookupsPerIterator = 64
-	// stepsPerLookup is about how many steps of an iterator cost as much as a lookup that misses the key index.
+	// stepsPerLookup is about how many steps of an iterator cost as much as one lookup that misses the store's key index.
 	stepsPerLookup = 16
-	// stepsSavedMax bounds the steps that an iterator saves up for passing the rows of other keys.
+	// stepsSavedMax bounds the unused steps that a markerIterator may accumulate, and later spend on skipping the rows of other
+	// keys.
 	stepsSavedMax = 256
-	// lengthsMax bounds the iterators of a scan.
+	// lengthsMax bounds the iterators of a markerReader, which opens one for each length of key.
 	lengthsMax = 128
 )
 
-// markerReader reads the markers of deleted keys in key order. After a large delete, the markers are close together,
-// and an iterator reads them faster than lookups. Where they are far apart, lookups are faster, so the reader
-// switches between the two. It does not see the writes of a batch.
+// markerReader reads the markers of deleted keys in key order. It switches between lookups and iterators. An iterator is faster
+// if the markers are close together, as after a large delete. Lookups are faster if they are far apart. A markerReader does not
+// see the writes of a batch.
 //
-// For example, 1,000 adjacent keys have been deleted. The first 64 markers are looked up, and an iterator reads the
-// others. Each marker allows it 16 more steps, of which it needs only a few. If the next marker is 10,000 rows away,
-// the iterator uses up its saved steps and is closed, and lookups begin again.
+// For example, 1,000 adjacent keys have been deleted. The first 64 markers are looked up, and an iterator reads the others. For
+// each marker, the iterator's allowance grows by 16 steps, of which it needs only a few. If the next marker is 10,000 rows away,
+// the iterator uses up its allowance and is closed, and lookups begin again.
 type markerReader struct {
 	r *Reader
 	// upper is the end of the range of user keys that is being read.
@@ -44,7 +45,7 @@ type markerIterator struct {
 	steps   int            // the steps that the iterator may still take; at most stepsSavedMax
 }
 
-// last returns the newest version of a list that is not empty. It is valid until the next call.
+// last returns the newest version of a key, whose list of versions must not be empty. The result is valid until the next call.
 func (m *markerReader) last(l *list) (*Version, error) {
 	i := m.byLength[len(l.key)]
 	if !l.deleted || l.rows() > stepsPerLookup || (i == nil && len(m.byLength) == lengthsMax) {
@@ -75,7 +76,7 @@ func (m *markerReader) last(l *list) (*Version, error) {
 		return nil, err
 	}
 	m.marker = Version{Key: l.key, rule: l.rule.id, number: l.next - 1}
-	m.marker.fields(&c) // a marker has no value, which would be in the iterator's memory
+	m.marker.fields(&c) // a marker has no value, so nothing refers to the iterator's memory
 	return &m.marker, c.done(stateKey)
 }
 

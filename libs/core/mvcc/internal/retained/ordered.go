@@ -9,7 +9,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 )
 
-// Query selects versions of a rule.
+// Query selects among the versions that a retention rule keeps.
 type Query struct {
 	// Match, if it is not nil, selects keys.
 	Match func(key []byte) bool
@@ -23,8 +23,8 @@ type Query struct {
 	Limit      int          // the size of a page; at least 1
 	NewestOnly bool         // only the newest version of each key is selected
 	KeysOnly   bool         // the caller needs no values
-	First      bool         // this is the first page of a listing, which can afford to read all lists
-	// Full, if it is not nil, may be called with the versions in order, and reports whether they are enough.
+	First      bool         // this is the first page of a listing, which can afford to read the versions of all keys
+	// Full, if it is not nil, may be called with each version in order, and reports whether the page is now full.
 	Full func(*Version) bool
 }
 
@@ -37,15 +37,17 @@ type Span struct {
 }
 
 const (
-	// rowsPerList is about how many index rows cost as much as reading one list.
+	// rowsPerList is about how many rows of the revision index cost as much to read as one key's list of versions.
 	rowsPerList = 4
-	// A query's first budget is firstBudget lists, or 1/firstBudget of its limit if that is more.
+	// A query first gets the budget to read the version lists of firstBudget keys, or of Query.Limit/firstBudget keys if that is
+	// more.
 	firstBudget = 16
 	// seekAfter is the number of unselected keys after which a scan considers a seek.
 	seekAfter = 32
-	// listsPerLookup is about how many lists cost as much as looking up one version.
+	// listsPerLookup is about how many keys' version lists can be scanned for the cost of looking up one version.
 	listsPerLookup = 4
-	// A first page stops using the index once that has found nothing at the cost of reading 1/giveUpShare of the bucket's lists.
+	// The query for a first page gives up on the revision index once the index has yielded nothing at the cost of scanning
+	// 1/giveUpShare of the bucket's keys.
 	giveUpShare = 32
 )
 
@@ -88,7 +90,8 @@ func (r *Reader) Count(rule *Rule, q Query) (n int64, err error) {
 		}
 		return s.found, err
 	}
-	// All revisions of a bucket are counted. Only spans with unselected keys, and single keys, need a scan.
+	// The query covers all revisions of a bucket. A scan is needed only for single keys, and for spans in which some keys are not
+	// selected.
 	spans := s.spans
 	s.spans, s.unbounded = nil, true
 	for _, span := range spans {
@@ -129,21 +132,22 @@ func (r *Reader) countAll(rule *Rule, keys keyspace.Range, newestOnly bool) (n i
 	return n, err
 }
 
-// listScan answers a query by reading the lists of its spans in key order. It can be paused and continued.
+// listScan answers a query by reading the version list of each key in the query's spans, in key order. It can be paused and
+// continued.
 type listScan struct {
 	r    *Reader
 	rule *Rule
 	q    Query
 	// top collects the page. It is nil if the scan only counts.
 	top *Top
-	// unbounded says that all revisions are counted, so the heads suffice and no row is read.
+	// unbounded says that all revisions are counted. The numbers in each key's head row then suffice, and no version is read.
 	unbounded bool
-	// found counts the selected versions that the scan has seen. For a page that is not NewestOnly, it sees only
-	// some.
+	// found counts the selected versions that the scan has seen. A scan that builds a page without Query.NewestOnly does not see
+	// them all.
 	found int64
 
-	// spans are those that are not finished. The first of them continues at the key from, or at its beginning if from
-	// is nil.
+	// spans are the ranges of keys that the scan has not finished. The first of them continues at the key from, or at its
+	// beginning if from is nil.
 	spans []Span
 	from  []byte
 
@@ -156,7 +160,7 @@ type listScan struct {
 func (r *Reader) newScan(rule *Rule, q Query) *listScan {
 	q.Through = cmp.Or(q.Through, math.MaxInt64)
 	q.Limit = max(q.Limit, 1)
-	q.After.Sub = min(q.After.Sub, math.MaxInt32) // the index has 4 bytes for the next sub
+	q.After.Sub = min(q.After.Sub, math.MaxInt32) // a key of the revision index has only 4 bytes for a sub-revision, and a scan starts at Sub+1
 	s := &listScan{r: r, rule: rule, q: q, spans: q.Spans}
 	if len(s.spans) == 0 {
 		all := rule.keys()
@@ -175,14 +179,13 @@ func (s *listScan) keys(span Span) keyspace.Range {
 
 // run answers the query. If the index scan finished first, run returns it. Otherwise run returns nil, and s has the result.
 //
-// A bucket's rule can answer in two ways. The cost of reading the lists grows with the number of keys in the spans. The cost of
-// reading the index grows with the number of versions between the selected ones, which is not known in advance. So the two scans
-// take turns with the same budget, which doubles each round, until one has finished. A query thus costs at most a small multiple
-// of the cheaper way.
+// A bucket's retention rule can answer in two ways: by reading the version list of each key, or by reading the revision index.
+// The cost of the first grows with the number of keys in the spans. The cost of the second grows with the number of versions
+// between the selected ones, which is not known in advance. So the two scans alternate with the same budget, which doubles each
+// round, until one has finished. A query thus costs at most a small multiple of the cheaper way.
 //
-// For example, a bucket has a million keys. A query for a span of 40 keys gets budgets of 16 and then 32 lists, and
-// the lists finish in the second round. A query for the first 10 versions of all keys is finished by the index in its
-// first turn.
+// For example, a bucket has a million keys. For a span of 40 keys, the scan of the keys gets budgets of 16 and then 32 keys, and
+// finishes in the second round. For the first 10 versions of all keys, the scan of the index finishes in its first round.
 func (s *listScan) run() (*indexScan, error) {
 	if s.q.After.Revision > s.q.Through {
 		return nil, nil
@@ -192,15 +195,15 @@ func (s *listScan) run() (*indexScan, error) {
 		return nil, err
 	}
 	index := newIndexScan(s)
-	budget := int64(max(s.q.Limit/firstBudget, firstBudget)) // in lists
-	if s.keys(s.spans[0]).Covers(s.rule.keys()) {            // then the index is usually cheaper, so it begins
+	budget := int64(max(s.q.Limit/firstBudget, firstBudget)) // the unit is the cost of reading one key's list
+	if s.keys(s.spans[0]).Covers(s.rule.keys()) {            // for all keys of the bucket, the index is usually cheaper, so it is tried first
 		done, err := index.advance(budget * rowsPerList)
 		if err != nil || done {
 			return index, err
 		}
 	}
-	// After most keys were deleted or rewritten, the index begins with a long run of replaced versions. A first page
-	// then stops spending on the index.
+	// After most keys were deleted or rewritten, the revision index begins with a long run of replaced versions. The query for a
+	// first page may then give up on the index.
 	keys := s.rule.Keys + s.rule.Deleted
 	mayGiveUp := s.q.First && s.rule.Counts.Versions-keys >= keys/2
 	for ; ; budget *= 2 {
@@ -221,7 +224,8 @@ func (s *listScan) run() (*indexScan, error) {
 	}
 }
 
-// advance continues the scan for about the cost of reading budget lists. It reports whether all spans are finished.
+// advance continues the scan. budget is about how many keys' version lists it may read. It reports whether all spans are
+// finished.
 func (s *listScan) advance(budget int64) (done bool, err error) {
 	for len(s.spans) > 0 && budget > 0 && err == nil {
 		span := s.spans[0]
@@ -257,7 +261,7 @@ func (s *listScan) advance(budget int64) (done bool, err error) {
 	return len(s.spans) == 0, err
 }
 
-// miss notes a key that is not selected. It returns the key to which the scan should seek, or nil.
+// miss counts a key that the query does not select. It returns the key to which the scan should seek, or nil.
 //
 // A seek costs as much as passing many keys, so miss waits until the scan has spent that much on keys that the seek
 // would have skipped. At the 32nd miss, it only asks where the next selected key can be. If the scan is still before
@@ -274,7 +278,7 @@ func (s *listScan) miss(span Span, key []byte) []byte {
 	return nil
 }
 
-// add offers the selected versions of one list.
+// add calls offer with the selected versions of one key.
 func (s *listScan) add(l *list, markers *markerReader) error {
 	switch {
 	case s.rule.Hides(l.live):
@@ -305,7 +309,7 @@ func (s *listScan) add(l *list, markers *markerReader) error {
 	return nil
 }
 
-// offer counts a version if the query selects its position, and gives a copy to the page. It returns false if the
+// offer counts a version if the query selects its position, and adds a copy to the page's candidates. It returns false if the
 // position is not selected or is beyond the page.
 func (s *listScan) offer(v *Version) bool {
 	if s.q.hides(v) {

@@ -9,10 +9,12 @@ import (
 
 // Earlier offers to top the retained versions of a range that precede a position, from all rules. top.NewestFirst must be set.
 //
-// It works in two rounds, to read few rows. The first round offers only the newest such row of each list. A key whose
-// newest row is not selected cannot have an older one that is, so the second round reads further rows only for the
-// selected keys. For example, with a limit of 2, a has the revisions 9 and 8, b has 7 and 2, and c has 5 and 4. The
-// first round selects 9 and 7. The second offers 8 and 2, and never reads 4. The result is 9 and 8.
+// Earlier works in two rounds, to read few rows. The first round offers only the newest version before the position of each key.
+// If top does not select that version, it would not select an older one of the same key either. So the second round reads older
+// versions only for the selected keys.
+//
+// For example, with a limit of 2, key a has the revisions 9 and 8, b has 7 and 2, and c has 5 and 4. The first round selects 9
+// and 7. The second offers 8 and 2, and never reads 4. The result is 9 and 8.
 func (r *Reader) Earlier(key, end []byte, before api.Position, top *Top) error {
 	keys := keyspace.Of(key, end)
 	old := func(v *Version) bool { return before.After(v.Position()) }
@@ -44,8 +46,8 @@ func (r *Reader) Earlier(key, end []byte, before api.Position, top *Top) error {
 	return nil
 }
 
-// offerOlder offers to top the remaining rows of a key, from new to old, until top refuses a row. It starts below the newest row
-// for which old is true.
+// offerOlder adds a key's older retained versions to top, from new to old, until top refuses one. It starts just below the newest
+// version for which the function old is true.
 func (r *Reader) offerOlder(rule *Rule, key []byte, old func(*Version) bool, top *Top) error {
 	l, err := r.list(rule, key)
 	if err != nil {
@@ -55,7 +57,7 @@ func (r *Reader) offerOlder(rule *Rule, key []byte, old func(*Version) bool, top
 	if err != nil {
 		return err
 	}
-	for i := n - 2; i >= 0; i-- { // the first round has offered row n-1
+	for i := n - 2; i >= 0; i-- { // the first round of Earlier has offered version n-1
 		v, err := r.versionAt(l, i)
 		if err != nil {
 			return err
@@ -67,7 +69,7 @@ func (r *Reader) offerOlder(rule *Rule, key []byte, old func(*Version) bool, top
 	return r.live.Check()
 }
 
-// Previous returns the newest row of a key from before a revision, or nil if no rule has one.
+// Previous returns the newest retained version of a key from before a revision, or nil if no retention rule has one.
 func (r *Reader) Previous(key []byte, revision int64) (*Version, error) {
 	for _, rule := range r.Rules.Covering(nil, key) {
 		l, err := r.list(rule, key)
@@ -92,8 +94,8 @@ func (s *Rules) containing(keys keyspace.Range) (rules []*Rule) {
 	return rules
 }
 
-// Complete reports whether one rule has every version of a range, from the creation of each key on. That rule must
-// have existed at the revision since. Keys that were deleted before it was set are disregarded.
+// Complete reports whether a single retention rule has every version of a range, from the creation of each key on. That rule must
+// already have existed at the revision given by since. Keys that were deleted before the rule was set are disregarded.
 func (r *Reader) Complete(key, end []byte, since int64) (bool, error) {
 	keys := keyspace.Of(key, end)
 	for _, rule := range r.Rules.containing(keys) {
@@ -116,9 +118,9 @@ func (r *Reader) Complete(key, end []byte, since int64) (bool, error) {
 	return false, nil
 }
 
-// beginWithCreations checks the rules that were set before a revision. It reports whether each of their lists in a
-// range that begins at or before that revision begins with the creation of its key. If one does not, the key has a
-// history that a rule set at that revision lacks.
+// beginWithCreations looks for history that a retention rule set at the given revision would lack. It examines the rules that
+// were set earlier. It returns false if one of them has a key in the range whose oldest retained version is at or before that
+// revision, and is not the key's creation.
 func (r *Reader) beginWithCreations(keys keyspace.Range, revision int64) (bool, error) {
 	for _, rule := range r.Rules.overlapping(keys) {
 		if rule.Since.Revision >= revision {
@@ -137,7 +139,7 @@ func (r *Reader) beginWithCreations(keys keyspace.Range, revision int64) (bool, 
 	return true, nil
 }
 
-// knowsKeysSince returns the moment from which on the rule has a list for every key that has existed.
+// knowsKeysSince returns the moment from which on the rule has a record of every key that has existed under its prefix.
 func (r *Rule) knowsKeysSince() Moment {
 	if r.Forgotten.Revision > r.Since.Revision {
 		return r.Forgotten
@@ -145,7 +147,7 @@ func (r *Rule) knowsKeysSince() Moment {
 	return r.Since
 }
 
-// oldest returns the rule that covers a range and has known its keys the longest, or nil.
+// oldest returns, among the retention rules that cover a whole range, the one with the earliest knowsKeysSince, or nil.
 func (s *Rules) oldest(keys keyspace.Range) (oldest *Rule) {
 	for _, rule := range s.containing(keys) {
 		if oldest == nil || rule.knowsKeysSince().Revision < oldest.knowsKeysSince().Revision {
@@ -158,13 +160,13 @@ func (s *Rules) oldest(keys keyspace.Range) (oldest *Rule) {
 // Instant is a point in history.
 type Instant struct {
 	Revision int64
-	// ByTime says that the revision stands for a time: see RevisionAt. A key that was created
-	// after the revision is then known not to have existed only if its creation has a known time.
+	// ByTime says that Revision was derived from a time by RevisionAt. If a key was created after Revision, it is then known to
+	// have been absent at that time only if the time of its creation is known.
 	ByTime bool
 }
 
-// stateIn returns the record that a list's key had at a revision, or nil if the key did not exist then. known is
-// false if the list cannot tell.
+// stateIn returns the record that the key of the version list l had at an instant, or nil if the key did not exist then. known is
+// false if the retained versions cannot tell.
 //
 // For example, a key was created at revision 4, updated at 6 and 8, and deleted at 11. The rule was set at revision
 // 1, and the list still has the put of 8 and the marker:
@@ -185,13 +187,13 @@ func (r *Reader) stateIn(l *list, at Instant) (v *Version, known bool, err error
 	case v != nil:
 		return v, true, nil
 	}
-	// The list begins after the revision. If a marker after the revision may be missing, so may a whole earlier life
-	// of the key.
+	// All retained versions are after the revision. If the rule may lack a delete marker from after the revision, the key may
+	// have existed then and have been deleted since without a trace.
 	if revision < max(l.rule.knowsKeysSince().Revision, l.gone.Revision) {
 		return nil, false, nil
 	}
-	// No such marker is missing, so the key existed at the revision only if its oldest version had been created by
-	// then.
+	// The rule lacks no delete marker from after the revision. So the key existed at the revision only if the create revision of
+	// its oldest retained version is not later.
 	oldest, err := r.versionAt(l, 0)
 	if err != nil || oldest == nil || oldest.Create == 0 {
 		return nil, true, err
@@ -224,9 +226,9 @@ func (r *Reader) state(key []byte, at Instant) (v *Version, known bool, err erro
 
 // At calls fn with the records that a range had at an instant, in key order, until fn returns false.
 //
-// If the state of a key is not known, At stops there, and returns false for exact and the key as unknown. If no
-// single rule has known all keys of the range since the instant, a key could be missing without a trace. At then
-// returns false at once, without a key.
+// If the state of a key is not known, At stops there, sets exact to false, and returns that key in unknown. If no single
+// retention rule has tracked all keys of the range since the instant, a key could be missing without a trace. At then returns
+// false at once, without a key.
 func (r *Reader) At(key, end []byte, at Instant, fn func(*Version) (bool, error)) (exact bool, unknown []byte, err error) {
 	keys := keyspace.Of(key, end)
 	if keys.Empty() {
@@ -259,11 +261,12 @@ func (r *Reader) At(key, end []byte, at Instant, fn func(*Version) (bool, error)
 	return unknown == nil, unknown, err
 }
 
-// RevisionAt turns a time into a revision for At. Of the revisions that the lists of a range mention, it returns the newest whose
-// time is at or before the given time, or 0 if there is none.
+// RevisionAt turns a time into a revision for At. It considers the revisions that the retention rules have recorded for a range,
+// and returns the newest whose time is at or before the given time, or 0 if there is none.
 //
-// The store may have had a later revision at that time. But if At is exact for the result with ByTime set, the range was the same
-// at both revisions: At would not be exact if a change before the time could be missing from the lists.
+// The store may have had a later revision at that time. But if At, with ByTime set, is exact for the returned revision, the range
+// was the same at both revisions. That is because At is not exact if a change before the time could be missing from the retained
+// versions.
 func (r *Reader) RevisionAt(key, end []byte, time int64) (revision int64, err error) {
 	keys := keyspace.Of(key, end)
 	consider := func(m Moment) {

@@ -7,7 +7,7 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// Live gives access to the live records, as of the same moment as the rows.
+// Live gives access to the current records of user keys, as of the same state as the retention rules' rows.
 type Live interface {
 	// Get returns a key's record, or nil.
 	Get(key []byte) (*Version, error)
@@ -18,7 +18,8 @@ type Live interface {
 	Scan(key, end []byte, fn func(*Version) (bool, error)) error
 	// Count returns the number of records in a request's range, without reading them all.
 	Count(key, end []byte) (int64, error)
-	// Value reads a key's value as of a TS that Rules.Hold protects. If at is 0, it reads the current value.
+	// Value reads a key's value as of the timestamp at, which Rules.Hold must have kept from being discarded. If at is 0, it
+	// reads the current value.
 	Value(key []byte, at store.TS) ([]byte, error)
 	// Check is called regularly during long reads. Its error ends the read.
 	Check() error
@@ -27,7 +28,7 @@ type Live interface {
 // checkEvery is the number of rows that a scan passes between calls of Live.Check.
 const checkEvery = 64
 
-// Reader reads the lists of rules. Ranges are given as in requests: a key alone, or with an end.
+// Reader reads the versions that retention rules keep. Ranges are given as in requests: a key alone, or with an end.
 type Reader struct {
 	// Rules are those of the state that is read.
 	Rules *Rules
@@ -40,12 +41,12 @@ func NewReader(view store.View, rules *Rules, live Live) *Reader {
 	return &Reader{Rules: rules, rows: rows{view: view}, live: live}
 }
 
-// list is a key's list in one rule. A Writer changes the embedded head, and then calls save.
+// list is the list of versions that one retention rule has of one key. A Writer changes the embedded head, and then calls save.
 type list struct {
 	rule *Rule
 	key  []byte
 	head
-	// storedHead is the head as the rows have it. save compares the two.
+	// storedHead is the head as it was last read or written. save compares it with the field head to find what has changed.
 	storedHead head
 	// live is the key's live record. It is nil if the key does not exist, and also if the record was not read.
 	live *Version
@@ -70,7 +71,8 @@ func (l *list) readable() int64 {
 	return l.rows()
 }
 
-// list reads a key's head, but not its live record. A key without a head has an empty list.
+// list reads a key's head row, which says which versions the rule has, but not the key's live record. A key without a head row
+// has an empty list.
 func (r *Reader) list(rule *Rule, key []byte) (*list, error) {
 	l, stateKey := &list{rule: rule, key: key}, headKey(rule.id, key)
 	row, err := r.rows.head(rule.id, stateKey)
@@ -80,7 +82,7 @@ func (r *Reader) list(rule *Rule, key []byte) (*list, error) {
 	return l, l.decodeHead(stateKey, row)
 }
 
-// fullList reads a key's head and live record.
+// fullList is like list, but also reads the key's live record.
 func (r *Reader) fullList(rule *Rule, key []byte) (*list, error) {
 	l, err := r.list(rule, key)
 	if err == nil && !l.deleted {
@@ -89,8 +91,8 @@ func (r *Reader) fullList(rule *Rule, key []byte) (*list, error) {
 	return l, err
 }
 
-// versionAt returns version i of a list, where 0 is the oldest. For the index after the last row, it returns l.live,
-// which may be nil.
+// versionAt returns version i of a key's list, where 0 is the oldest. For the index after the last retained version, it returns
+// the live record l.live, which may be nil.
 func (r *Reader) versionAt(l *list, i int64) (*Version, error) {
 	if i == l.rows() {
 		return l.live, nil
@@ -105,14 +107,14 @@ func (r *Reader) versionAt(l *list, i int64) (*Version, error) {
 	return v, c.done(stateKey)
 }
 
-// search returns the number of versions at the old end of a list for which old is true. old must be false for all
-// versions after the first one for which it is false.
+// search returns for how many of a key's versions the function old is true. Those must be the oldest versions: once old is false
+// for a version, it must be false for all newer ones.
 //
 // It is a binary search that tries the newest version first, because most reads ask for that. For example, in a list
 // with the revisions 3, 5, 8 and 9, a search for those up to 6 reads 9, 5 and 8, and returns 2.
 func (r *Reader) search(l *list, old func(*Version) bool) (int64, error) {
 	low, high := int64(0), l.readable()
-	for i := high - 1; low < high; i = (low + high) / 2 { // the newest is the most likely
+	for i := high - 1; low < high; i = (low + high) / 2 { // start with the newest version, which most reads ask for
 		v, err := r.versionAt(l, i)
 		if err != nil {
 			return 0, err
@@ -126,7 +128,8 @@ func (r *Reader) search(l *list, old func(*Version) bool) (int64, error) {
 	return low, nil
 }
 
-// newest returns the newest version of a list for which old is true, or nil. old is as for search.
+// newest returns the newest version of a key for which the function old is true, or nil. old must meet the same condition as for
+// search.
 func (r *Reader) newest(l *list, old func(*Version) bool) (found *Version, err error) {
 	_, err = r.search(l, func(v *Version) bool {
 		if old(v) {
@@ -140,9 +143,9 @@ func (r *Reader) newest(l *list, old func(*Version) bool) (found *Version, err e
 	return found, nil
 }
 
-// lists calls fn with the lists of a range that have a head, in key order, until fn returns false. If withLive is
-// set, it also reads the live records, and includes the keys that have a live record but no head. Only a Writer may
-// keep a list after fn has returned.
+// lists calls fn with the version list of each key in a range that has a head row, in key order, until fn returns false. If
+// withLive is set, it also reads the live records, and includes the keys that have a live record but no head row. Only a Writer
+// may keep a list after fn has returned.
 func (r *Reader) lists(rule *Rule, keys keyspace.Range, withLive bool, fn func(*list) (bool, error)) error {
 	keys = keys.Intersect(rule.keys())
 	if keys.Empty() {
@@ -172,15 +175,15 @@ func (r *Reader) lists(rule *Rule, keys keyspace.Range, withLive bool, fn func(*
 	return err
 }
 
-// listMerger joins two sequences that are sorted by key: the heads of a rule, and the live records. For example,
-// heads for a and b and live records for b and c give three lists: a with only a head, b with both, and c with only a
-// live record.
+// listMerger joins two sequences that are sorted by key: a retention rule's head rows, which describe each key's retained
+// versions, and the live records. For example, head rows for a and b and live records for b and c give three lists: a with only a
+// head row, b with both, and c with only a live record.
 type listMerger struct {
 	r    *Reader
 	rule *Rule
 	fn   func(*list) (bool, error)
 
-	// If more is set, heads is at the first head that has not been reported.
+	// heads iterates over the head rows. If more is set, it is at the first row that has not been passed to fn.
 	heads *cursor
 	more  bool
 
@@ -189,7 +192,7 @@ type listMerger struct {
 	current *list // the list that was reported last
 }
 
-// newList returns an empty list. It reuses the memory of the previous one, except in a Writer.
+// newList returns an empty list of versions. It reuses the memory of the previous list, except in a Writer, which may keep lists.
 func (m *listMerger) newList(key []byte, live *Version) *list {
 	if m.current == nil || m.r.rows.written != nil {
 		m.current = new(list)
@@ -198,8 +201,8 @@ func (m *listMerger) newList(key []byte, live *Version) *list {
 	return m.current
 }
 
-// through reports all lists up to and including that of a live record. For nil, it reports all remaining lists. It
-// returns false if the scan must end.
+// through passes to fn the version lists of all keys up to and including the key of the record live. If live is nil, it passes
+// all remaining lists. It returns false if the scan must end.
 func (m *listMerger) through(live *Version) (bool, error) {
 	for m.more && (live == nil || bytes.Compare(m.heads.key[kindBytes:], live.Key) <= 0) {
 		l := m.newList(bytes.Clone(m.heads.key[kindBytes:]), nil)
@@ -265,7 +268,7 @@ func (r *Reader) Rows(rule *Rule, key []byte) (int64, error) {
 	return l.rows(), err
 }
 
-// Marker returns the marker of a deleted key; nil if the key exists, or the rule has none.
+// Marker returns the marker of a key's deletion. It returns nil if the key exists, or if the retention rule has no marker for it.
 func (r *Reader) Marker(rule *Rule, key []byte) (*Version, error) {
 	l, err := r.list(rule, key)
 	if err != nil || !l.deleted {

@@ -4,21 +4,22 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// Marking is what a bucket's command specifies about the markers of its deletes. It does not affect an
-// administrator's rules.
+// Marking is what a bucket's command specifies about the markers that record its deletes. It affects only the bucket's retention
+// rule, and not the rules that administrators have set.
 type Marking struct {
 	Purge     bool  // the key's earlier versions are removed, and only the marker stays
-	NoMarker  bool  // the key's whole list is removed
-	Bulk      bool  // with NoMarker: use a faster way to remove the list, which has a different effect on the digest
+	NoMarker  bool  // all versions of the key are removed, and no marker stays
+	Bulk      bool  // with NoMarker: use a faster way to remove the versions, which has a different effect on the digest
 	TTLMillis int64 // if it is not 0, the marker is kept this long, whatever the policy says
 }
 
-// dropsPerWrite bounds the rows that a write removes from a list that is too long. A write adds up to two rows, so
-// with three the list shrinks after its rule was lowered. The rule's pass does the rest.
+// dropsPerWrite bounds how many old versions one write removes from a key that has too many. A write adds up to two versions, so
+// removing three makes the key's list shrink after the retention rule's limit was lowered. The rule's background pass removes the
+// rest.
 const dropsPerWrite = 3
 
-// Record adds a change of the current command to its key's list in each rule that covers the key. Live must already
-// have the change.
+// Record adds a change of the current command to the key's list of versions in each retention rule that covers the key. The
+// Writer's Live must already show the change.
 func (w *Writer) Record(change *Version, m Marking) error {
 	w.covering = w.Rules.Covering(w.covering[:0], change.Key)
 	for _, r := range w.covering {
@@ -46,7 +47,8 @@ func (w *Writer) Record(change *Version, m Marking) error {
 	return nil
 }
 
-// record adds a change to one list. Growth predicts its effect on the bytes of rows, so the two must agree.
+// record adds a change to a key's list of versions in one retention rule. Growth predicts how many bytes this adds, so the two
+// methods must agree.
 //
 // For example, a rule keeps 3 versions, a key has the rows v1 and v2 and the live record v3, and the change deletes
 // it. First v3 gets a row. Then v1 is removed, because only 2 versions may precede the change. Last, the marker gets
@@ -64,11 +66,11 @@ func (w *Writer) record(l *list, change Version, m Marking) error {
 		}
 	}
 
-	// The previous newest version becomes an earlier one. A marker has its row already.
+	// The key's newest version is no longer the newest. If that is a delete marker, it has its row already.
 	w.setMarker(l, nil)
 	if change.Deleted || change.Version > 1 {
-		// The replaced record needs no row if the rule keeps no earlier versions. But if older rows remain for now,
-		// leaving it out would make a gap.
+		// The replaced record need not be retained if the rule keeps no earlier versions. But if older versions remain for now,
+		// leaving it out would make a gap in the key's history.
 		needsRow := keep > 0 || l.rows() > drops
 		if err := w.replace(l, change.Mod, needsRow); err != nil {
 			return err
@@ -89,7 +91,7 @@ func (w *Writer) record(l *list, change Version, m Marking) error {
 
 	// The change becomes the newest version.
 	r.Last = change.Mod
-	if r.Bucket && change.Deleted && m.Bulk { // the same result as below, without writing and deleting the marker
+	if r.Bucket && change.Deleted && m.Bulk { // the same result as the code below, without writing and then deleting the marker
 		if change.Mod > r.Forgotten.Revision {
 			r.Forgotten, w.rulesChanged = Moment{change.Mod, change.Time}, true
 		}
@@ -114,8 +116,8 @@ func (w *Writer) record(l *list, change Version, m Marking) error {
 	return nil
 }
 
-// replace handles the live record that a change at the given revision has replaced, if there was one. It takes the
-// record out of a bucket's counts and index, and gives it a row if archive is set.
+// replace handles the live record that a change at the given revision has replaced, if there was one. It takes the record out of
+// a bucket's counts and revision index, and retains it as an earlier version if archive is set.
 func (w *Writer) replace(l *list, revision int64, archive bool) error {
 	if !archive && !l.rule.tracksNew && !l.rule.adopted(l.key) {
 		return nil
@@ -133,8 +135,9 @@ func (w *Writer) replace(l *list, revision int64, archive bool) error {
 	return w.archive(l, *prev, prev.Mod == revision)
 }
 
-// archive gives a row to a live record that is being replaced. The value is copied if it fits into the budget, or if
-// it is small and space is low. Otherwise the row refers to the store's history, and the rule gets a hold.
+// archive retains a live record that is being replaced, as a row of the retention rule. The value is copied if it fits into the
+// budget, or if it is small and space is low. Otherwise the row refers to the value in the store's history, and holdValue keeps
+// that history from being discarded.
 //
 // transient says that the current command has also put the record. The store then has no version from which a sweep
 // could copy the value, so it is always copied.
@@ -159,7 +162,8 @@ func (w *Writer) archive(l *list, v Version, transient bool) error {
 	return nil
 }
 
-// holdValue keeps the store's state as of a TS until a pass has copied the rule's values from it.
+// holdValue keeps the store from discarding its state as of the timestamp at, until a background pass has copied the rule's
+// values from that state.
 func (w *Writer) holdValue(r *Rule, at store.TS) {
 	r.hold = earliest(r.hold, at)
 	mayBeMissed := r.requestPass()
@@ -169,7 +173,8 @@ func (w *Writer) holdValue(r *Rule, at store.TS) {
 	w.rulesChanged = true
 }
 
-// append adds a row at the new end of a list, with its index entry, and counts it.
+// append adds v as the newest row of a key's list of versions. It also updates the rule's counts and, for a bucket, the revision
+// index.
 func (w *Writer) append(l *list, v *Version) {
 	r := l.rule
 	v.rule, v.number = r.id, l.next
@@ -200,9 +205,9 @@ func (w *Writer) writeVersion(v *Version) {
 	}
 }
 
-// dropOldest removes the row at the old end of a list, which must have one. The head remembers a removed marker or
-// creation, so that reads of the past know where the list's knowledge ends. If the row was the last one of a deleted
-// key, the list disappears, and the rule remembers that in Forgotten.
+// dropOldest removes the oldest row of a key's list of versions, which must have a row. If that row is a delete marker or the
+// key's creation, the list's head records it, so that reads of the past know where the retained history ends. If the row was the
+// last one of a deleted key, the list disappears, and Rule.Forgotten records that.
 func (w *Writer) dropOldest(l *list) error {
 	v, err := w.versionAt(l, 0)
 	if err != nil {
@@ -222,7 +227,7 @@ func (w *Writer) dropOldest(l *list) error {
 		l.created = Moment{v.Mod, v.Time}
 	}
 	if v.valueAt != 0 && !r.removed && (!r.passing || r.nextHold != 0) {
-		r.requestPass() // a pass may have skipped the value, and only another one ends the hold
+		r.requestPass() // a pass may have skipped this uncopied value, and only another pass clears Rule.hold
 	}
 	l.first++
 	r.deletedRows++
@@ -239,8 +244,8 @@ func (w *Writer) dropOldest(l *list) error {
 	return nil
 }
 
-// setMarker records in the head and in the rule's counts that a list ends with this marker. For nil, it records that
-// the list does not end with a marker.
+// setMarker records in a list's head and in the rule's counts that the key's newest version is this delete marker. For nil, it
+// records that the newest version is not a marker.
 func (w *Writer) setMarker(l *list, marker *Version) {
 	deleted := marker != nil
 	expired := deleted && marker.inExpiries
@@ -249,7 +254,7 @@ func (w *Writer) setMarker(l *list, marker *Version) {
 	l.deleted, l.expired = deleted, expired
 }
 
-// countLive adds a live record to a bucket's counts and index if n is 1, and removes it if n is -1.
+// countLive adds a live record to the counts and the revision index of a bucket's rule if n is 1, and removes it if n is -1.
 func (w *Writer) countLive(r *Rule, v *Version, n int64) {
 	r.Counts.Versions += n
 	r.Keys += n
@@ -265,14 +270,15 @@ func (w *Writer) countLive(r *Rule, v *Version, n int64) {
 	r.Last = max(r.Last, v.Mod)
 }
 
-// mayExpose reports whether a bucket's list has lost rows; first is the number that its first row had before. The new oldest row
-// may be a marker with a time to live of its own, so the list's expiry must then be scheduled again.
+// mayExpose reports whether old versions were removed from a key's list in a bucket. first is the number that the list's oldest
+// row had before. The new oldest row may be a delete marker with a time to live of its own, so the caller must then schedule the
+// list's expiry again.
 func (w *Writer) mayExpose(l *list, first int64) bool {
 	return w.ExpireEarlierMarkers && l.rule.Bucket && l.first != first
 }
 
-// scheduleOldest lowers the list's due time to the expiry of its oldest row, if that is earlier. It does nothing if
-// that row is the newest version.
+// scheduleOldest lowers l.due, the time at which a sweep must next trim the key's list, to the expiry of the list's oldest row,
+// if that is earlier. It does nothing if that row is the key's newest version.
 func (w *Writer) scheduleOldest(l *list) error {
 	if l.length() < 2 {
 		return nil
@@ -284,8 +290,8 @@ func (w *Writer) scheduleOldest(l *list) error {
 	return err
 }
 
-// save writes a list's head and moves its entry in the expiry queue, as far as they have changed. Every change of a
-// list must end with it.
+// save writes the head row of a key's list of versions, and moves the key's entry in the expiry queue, if they have changed.
+// Every change of a list must end with a call of save.
 func (w *Writer) save(l *list) {
 	r := l.rule
 	if l.rows() == 0 {

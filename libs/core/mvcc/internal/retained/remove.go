@@ -10,31 +10,32 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 )
 
-// A scan also passes over the deleted rows that the store still has, so it can be slow although it returns little.
-// The number of those rows differs between replicas, and so it must not decide where a step ends. Where there can be
-// many, a Writer therefore bounds a scan by its range of state keys, which is the same on all replicas.
+// A scan also passes over the deleted rows that the store still has, so it can be slow although it returns little. The number of
+// deleted rows differs between replicas, so it must not decide where a step of work ends. If there can be many deleted rows, a
+// Writer instead limits the range of state keys that it scans, which is the same on all replicas.
 
-// windowShare sets the size of a bounded scan of the index: it covers 1/windowShare of the revisions that are left,
-// but at least Limits.ScanRows. So the scans become shorter towards the rule's last revision, where deleted rows are
-// dense.
+// windowShare sets the size of one step when the revision index of a removed rule is deleted with bounded scans. A step covers
+// 1/windowShare of the remaining revisions, but at least Limits.ScanRows. So the scans become shorter towards the rule's last
+// revision, where deleted rows are dense.
 const windowShare = 1024
 
-// churned reports whether a rule may have left many deleted rows in the store. Its scans are then bounded.
+// churned reports whether a retention rule may have left many deleted rows in the store. The Writer then limits the range of each
+// scan of the rule's rows.
 func (w *Writer) churned(r *Rule) bool { return r.deletedRows > w.limits.ScanRows }
 
-// remove takes a rule out of use, and does the first step of deleting its rows. Its hold ends, because nobody reads
-// its values any more.
+// remove takes a retention rule out of use, and does the first step of deleting its rows. The rule no longer keeps the store from
+// discarding history, because nobody reads its values any more.
 func (w *Writer) remove(r *Rule) error {
 	w.Rules.tree.Delete(slot{prefix: []byte(r.Prefix), bucket: r.Bucket})
 	r.removed, r.cursor, r.hold = true, nil, 0
-	r.passing = true // see deleteRows
+	r.passing = true // selects the first phase of deleteRows
 	w.Rules.removed = append(w.Rules.removed, r)
 	slices.SortFunc(w.Rules.removed, func(a, b *Rule) int { return cmp.Compare(a.id, b.id) })
 	return w.deleteRows(r)
 }
 
-// Restart replaces a bucket's rule by a new one, which has only the live records. revision is the store's current one.
-// With purging, the new rule hides the keys that were created through a bucket.
+// Restart replaces a bucket's retention rule by a new one, which has no earlier versions. revision is the store's current
+// revision. If purging is set, the new rule hides the existing keys that were created through a bucket.
 func (w *Writer) Restart(r *Rule, revision int64, purging bool) error {
 	next := Rule{Prefix: r.Prefix, Bucket: r.Bucket, Policy: r.Policy, Since: Moment{revision, w.now}, Last: r.Last, Purging: purging, tracksNew: purging}
 	if err := w.SetRule(r.Prefix, r.Bucket, Policy{}, revision); err != nil {
@@ -71,8 +72,8 @@ func (w *Writer) deleteRows(r *Rule) error {
 	return nil
 }
 
-// deleteLists deletes lists from the rule's cursor on. It returns the key at which the next step continues, or nil if
-// no list is left.
+// deleteLists deletes the retained versions of a removed rule's keys, from the rule's cursor on. It returns the key at which the
+// next step continues, or nil if no key is left.
 func (w *Writer) deleteLists(r *Rule) (next []byte, err error) {
 	lists, next, err := w.collect(r, keyspace.Range{Lower: r.cursor}, false, w.budget.StepRows)
 	if err != nil {
@@ -89,15 +90,15 @@ func (w *Writer) deleteLists(r *Rule) (next []byte, err error) {
 			w.save(l)
 			return l.key, nil
 		}
-		l.head = head{} // so that save deletes the head
+		l.head = head{} // an empty head makes save delete the key's head row
 		w.save(l)
 	}
 	return next, nil
 }
 
-// deleteIndex deletes index entries from the state key r.cursor on. The lists are gone, so each remaining entry
-// belongs to a live record, and r.Keys is their number. A bounded scan uses up the step's budget even if it finds
-// nothing.
+// deleteIndex deletes entries of a removed rule's revision index, from the state key r.cursor on. The retained versions are
+// already gone, so each remaining entry belongs to a live record, and r.Keys is their number. If the scan's range is limited (see
+// churned), the scan uses up the step's budget even if it finds nothing.
 func (w *Writer) deleteIndex(r *Rule) error {
 	if len(r.cursor) < indexKeyBytes {
 		r.cursor = indexKey(r.id, api.Position{}, nil)

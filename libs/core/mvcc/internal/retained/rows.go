@@ -14,7 +14,8 @@ type rows struct {
 	view store.View
 	// written has the batch's newest write of each state key, deletions included. It is nil outside a Writer.
 	written ordered.Tree[*store.Mutation]
-	// largeDelete is set from the first EndPart of a command until that command ends.
+	// largeDelete holds the writes of a delete that is committed in parts. It is set from the command's first EndPart until the
+	// command ends.
 	largeDelete *largeDelete
 	// pivot is reused for lookups in written.
 	pivot store.Mutation
@@ -70,7 +71,7 @@ type cursor struct {
 	consumed bool // the iterator must advance before it is used again
 
 	writes  ordered.Iterator[*store.Mutation]
-	atWrite bool   // writes is at a write, which may be beyond upper
+	atWrite bool   // the iterator writes is at a mutation, whose key may be beyond upper
 	upper   []byte // the end of the range, exclusive
 }
 
@@ -98,7 +99,7 @@ func (c *cursor) next() bool {
 			c.key, c.row, c.consumed = c.it.Key(), c.it.Value(), true
 			return c.it.Err() == nil
 		}
-		// The write comes first, or it replaces the stored row with the same key.
+		// The batch's write sorts before the stored row, or replaces the stored row with the same key.
 		write := c.writes.Item()
 		c.consumed = c.atStored && bytes.Equal(c.it.Key(), write.Key)
 		c.atWrite = c.writes.Next()

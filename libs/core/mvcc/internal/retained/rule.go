@@ -7,14 +7,15 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// Policy says which versions a rule keeps. An age of 0 means no limit. No age applies to a live record.
+// Policy says which versions a retention rule keeps. An age limit of 0 means no limit. No age limit applies to the current value
+// of an existing key.
 type Policy struct {
-	// Versions is the greatest length of a key's list, the live record or marker included.
+	// Versions is the greatest number of versions of one key, including its current value or its delete marker.
 	Versions int64
 	// ReplacedForMillis limits the time since a version was replaced, and MaxAgeMillis the time since it was written.
 	// They apply to all but the newest version of a key.
 	ReplacedForMillis, MaxAgeMillis int64
-	// DeletedForMillis is the time after a key's deletion at which its whole list is removed.
+	// DeletedForMillis is the time after a key's deletion at which all its versions are removed.
 	DeletedForMillis int64
 	// ExpiredForMillis, if it is not 0, replaces DeletedForMillis for a key that has expired.
 	ExpiredForMillis int64
@@ -23,8 +24,8 @@ type Policy struct {
 // Moment is a revision with its time in Unix nanoseconds.
 type Moment struct{ Revision, Time int64 }
 
-// Counts are sums over a rule's lists. Only a bucket's rule counts live records, and while it is Adopting, it counts
-// only those that its pass has reached.
+// Counts are sums over all keys of a retention rule. Only a bucket's rule counts live records, the current values of keys. While
+// that rule is Adopting, it counts only the live records that its first pass over the keys has reached.
 type Counts struct {
 	Versions  int64 // the number of rows, markers included, and of counted live records
 	Bytes     int64 // the size of the keys and values of those versions
@@ -32,8 +33,8 @@ type Counts struct {
 	LiveBytes int64 // the part of Bytes that is due to live records
 	Deleted   int64 // the number of keys whose newest version is a marker
 
-	// Expiries is the part of the other counts that is due to the markers of expired keys, which a bucket can hide.
-	// It is zero for other rules, and lacks the markers that were written before cluster version 7.
+	// Expiries is the share of the markers of expired keys in the other counts, so that a bucket can hide those markers. It is
+	// zero for a rule without a bucket, and lacks the markers that were written before cluster version 7.
 	Expiries Expiries
 }
 
@@ -55,10 +56,10 @@ type Rule struct {
 	Counts
 	// Since is when the rule was created. The rule knows nothing of versions that had been replaced by then.
 	Since Moment
-	// Forgotten is the newest deletion whose whole list was removed. Before it, a key may have existed of which the
-	// rule has no trace.
+	// Forgotten is the newest deletion of a key whose versions have all been removed since. Before that moment, a key may have
+	// existed of which the rule has no trace.
 	Forgotten Moment
-	// Last is the newest revision that a list of the rule has had. No row or index entry has a later one.
+	// Last is the newest revision that the rule has recorded for any key. None of its rows or index entries has a later revision.
 	Last int64
 	// Purging says that the rule hides the keys that a purge has yet to delete: see hidden.go.
 	Purging bool
@@ -67,8 +68,8 @@ type Rule struct {
 	id uint64
 	// dirty says that the rule's row is out of date. It is not stored, and is false between log entries.
 	dirty bool
-	// removed says that the rule is out of use, and only waits for its rows to be deleted. remove.go describes what
-	// passing and cursor then mean.
+	// removed says that the rule is out of use, and only waits for its rows to be deleted. Writer.deleteRows describes what the
+	// fields passing and cursor then mean.
 	removed bool
 
 	// due is a lower bound for the times in the expiry queue. It is 0 only if the queue is empty.
@@ -78,21 +79,24 @@ type Rule struct {
 	// deletedRows is about how many rows the rule has ever deleted. See Writer.churned.
 	deletedRows int64
 
-	// passing says that a pass over the rule's keys is under way. The pass has visited the keys before cursor.
+	// passing says that a background pass over the rule's keys is under way, which Sweep commands advance. The pass has visited
+	// the keys before cursor.
 	passing bool
 	cursor  []byte
-	// passAgain says that another pass must follow the current one. Invariant: it implies passing.
+	// passAgain says that another pass over the rule's keys must follow the current one. Invariant: passAgain implies passing.
 	passAgain bool
 	// adopting says that the live records from cursor on are neither counted nor indexed yet. It is set only during
 	// the first pass of a bucket's rule.
 	adopting bool
-	// tracksNew exempts the records that were written after Since from adoption: they are counted and indexed at once.
+	// tracksNew says that live records written after Since are counted and indexed at once, without waiting for the rule's first
+	// pass to reach them.
 	tracksNew bool
 
-	// hold is a lower bound for the valueAt of all uncopied rows. It is 0 only if there are none.
+	// hold is the timestamp from which on the store must keep its history, because the rule has yet to copy values from it. It is
+	// a lower bound for Version.valueAt of all those versions, and is 0 only if there are none.
 	hold store.TS
-	// nextHold is what hold becomes when the current pass ends. It covers the rows that the pass may have missed or
-	// has skipped, and is 0 if there are none.
+	// nextHold is what the field hold becomes when the current pass ends. It covers the uncopied values that the pass may have
+	// missed or has skipped, and is 0 if there are none.
 	nextHold store.TS
 }
 
@@ -112,12 +116,12 @@ func (r *Rule) fields(c *codec) {
 	}
 }
 
-// Adopting reports whether the rule has yet to count and index keys that are older than itself.
-// Reads are correct meanwhile, but those in revision order cost more.
+// Adopting reports whether a bucket's rule has yet to count and index keys that existed before the rule. Reads are correct
+// meanwhile, but reads in revision order cost more.
 func (r *Rule) Adopting() bool { return r.adopting }
 
-// Through returns a copy of the rule for reading a view of the given revision. The rule's row is written once per log
-// entry, so a view from within an entry has a row whose Last can be too low.
+// Through returns a copy of the rule whose Last is the given revision, for reading a view of that revision. The stored Last can
+// be too low for a view from within a log entry, because the rule's row is written only once per entry.
 func (r *Rule) Through(revision int64) *Rule {
 	through := *r
 	through.Last = revision
@@ -127,23 +131,24 @@ func (r *Rule) Through(revision int64) *Rule {
 // keys returns the range of the keys that the rule covers.
 func (r *Rule) keys() keyspace.Range { return keyspace.Prefix([]byte(r.Prefix)) }
 
-// adopted reports whether the rule belongs to a bucket, and its first pass has already passed the key.
+// adopted reports whether the rule belongs to a bucket, and its first pass, which counts and indexes the existing keys, has
+// already visited the key.
 func (r *Rule) adopted(key []byte) bool {
 	return r.Bucket && (!r.adopting || string(key) < string(r.cursor))
 }
 
-// adoptable reports whether a live record is counted and indexed when the first pass reaches it.
+// adoptable reports whether the rule's first pass over its keys must count and index a live record when it reaches that record.
 func (r *Rule) adoptable(v *Version) bool { return !r.Hides(v) && !r.tracksAtOnce(v.Mod) }
 
 func (r *Rule) tracksAtOnce(revision int64) bool { return r.tracksNew && revision > r.Since.Revision }
 
-// tracks reports whether a live record is counted and indexed.
+// tracks reports whether a live record is included in the rule's counts and revision index.
 func (r *Rule) tracks(v *Version) bool {
 	return r.tracksAtOnce(v.Mod) || (r.adopted(v.Key) && !r.Hides(v))
 }
 
-// requestPass makes sure that a pass will visit every key after this call. If the current pass has already passed some keys,
-// another pass must follow it, and requestPass returns true.
+// requestPass makes sure that a background pass will visit every key of the rule after this call. If the current pass has already
+// visited some keys, another pass must follow it, and requestPass returns true.
 func (r *Rule) requestPass() (another bool) {
 	another = r.passing && len(r.cursor) > 0
 	r.passing = true
@@ -151,8 +156,9 @@ func (r *Rule) requestPass() (another bool) {
 	return another
 }
 
-// needsPass reports whether a sweep has keys of the rule to visit. paused says that the sweep may copy nothing,
-// because space is low. Adoption adds rows too, so it then waits, unless the pass may end a hold.
+// needsPass reports whether a sweep has keys of the rule to visit. paused says that the sweep may copy no values, because space
+// is low. The first pass of a bucket's rule adds index rows, so it then waits too, unless it may release history that the rule
+// holds (see Rule.hold).
 func (r *Rule) needsPass(paused bool) bool {
 	if paused {
 		return r.passing && (!r.adopting || r.hold != 0)
@@ -160,8 +166,8 @@ func (r *Rule) needsPass(paused bool) bool {
 	return r.passing || r.hold != 0
 }
 
-// expiry returns the time at which a version that has a row expires, or 0 for never. newest says that it is the
-// marker at the end of its list, with which the whole list expires.
+// expiry returns the time at which a retained version expires, or 0 for never. newest says that the version is a delete marker
+// and the key's newest version; all versions of the key then expire with it.
 //
 // For example, a put was written at 10 s and replaced at 50 s. With a MaxAgeMillis of 60 s and a ReplacedForMillis of
 // 30 s, the limits are 70 s and 80 s, so it expires at 70 s.

@@ -11,17 +11,17 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// Rules is the set of all rules. A Writer changes its own copy, and that copy never changes again after the Writer's
+// Rules is the set of all retention rules. A Writer changes its own copy, and that copy never changes again after the Writer's
 // batch.
 type Rules struct {
 	// tree has the rules that are in use.
 	tree ordered.Tree[slot]
 	// removed has the removed rules that still have rows, sorted by id.
 	removed []*Rule
-	// hold is the earliest hold of the rules in tree, or 0. It is up to date between commands.
+	// hold is the earliest Rule.hold of the rules in tree, or 0. It is up to date between commands.
 	hold store.TS
 
-	// These two are stored in the shared row, which has the key of a rule with the id 0.
+	// These two fields are stored in one row, which has the state key that a rule with the id 0 would have.
 	lastID uint64 // the greatest id that a rule has ever had
 	low    bool   // the last sweep has said that space is low
 }
@@ -57,7 +57,7 @@ func ReadRules(view store.View) (*Rules, error) {
 	return s, it.Err()
 }
 
-// load adds the content of one row: a rule, or the shared row.
+// load adds the content of one row to s. The row is either a rule, or the row with the id 0 that stores lastID and low.
 func (s *Rules) load(stateKey, row []byte) error {
 	c, err := decoder(stateKey, row)
 	if err != nil {
@@ -117,10 +117,10 @@ func (s *Rules) All() iter.Seq[*Rule] {
 
 // Covering appends the rules that cover a key, the one with the longest prefix first.
 //
-// It walks backwards from the key through the sorted rules. When it meets a rule that does not cover the key, any
-// further match must be a prefix of both, so it starts again at what they have in common. For example, with the rules
-// /a, /a/b, /a/c and the key /a/d/x, the walk meets /a/c and starts again at /a/. There it finds /a, without having
-// visited /a/b.
+// Covering walks backwards from the key through the sorted rules. When it meets a rule that does not cover the key, any further
+// matching rule must be a prefix of both the key and that rule's prefix. So the walk starts again at their common prefix. For
+// example, with the rules /a, /a/b, /a/c and the key /a/d/x, the walk meets /a/c and starts again at /a/. There it finds /a,
+// without having visited /a/b.
 func (s *Rules) Covering(rules []*Rule, key []byte) []*Rule {
 	for len(key) > 0 {
 		// common stays 0 if the walk reaches the first rule, which ends the loop.
@@ -158,10 +158,12 @@ func (s *Rules) overlapping(keys keyspace.Range) []*Rule {
 	return rules
 }
 
-// Hold returns the oldest TS as of which the store must still be readable, or 0 if no value is uncopied.
+// Hold returns the oldest timestamp at which the store must stay readable, because a retention rule has yet to copy values from
+// that state. It returns 0 if all values are copied.
 func (s *Rules) Hold() store.TS { return s.hold }
 
-// Due reports whether a Sweep at the given time has work to do. paused says that it may copy nothing.
+// Due reports whether a Sweep at the given time has work to do. paused says that the sweep may copy no values, because space is
+// low.
 func (s *Rules) Due(now int64, paused bool) bool {
 	for r := range s.All() {
 		if r.needsPass(paused) || (r.due != 0 && r.due <= now) {

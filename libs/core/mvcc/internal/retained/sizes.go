@@ -4,7 +4,7 @@ import (
 	"github.com/kvorum/kvorum/internal/keys/keyspace"
 )
 
-// Size is the bytes of the rows that one rule has for a key.
+// Size is the number of bytes of the versions that one retention rule keeps of a key.
 type Size struct {
 	Key   []byte
 	Bytes int64
@@ -13,7 +13,7 @@ type Size struct {
 // Sizes returns the sizes of the first keys of a range, in key order. It stops after reading about the given number of rows. The
 // result covers the keys before next, which is nil at the end of the range.
 func (r *Reader) Sizes(keys keyspace.Range, rows int) (sizes []Size, next []byte, err error) {
-	w := &Writer{Reader: *r, limits: Limits{StepRows: rows}} // only a Writer may keep lists; this one writes nothing
+	w := &Writer{Reader: *r, limits: Limits{StepRows: rows}} // measure keeps lists after a scan, which only a Writer may do; this Writer writes nothing
 	w.rows.written = newWritten()
 	next, err = w.measure(r.Rules.overlapping(keys), keys, func(key []byte, n int64) { sizes = append(sizes, Size{key, n}) })
 	return sizes, next, err

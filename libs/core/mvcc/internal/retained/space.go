@@ -4,8 +4,8 @@ import (
 	"github.com/kvorum/kvorum/internal/keys/keyspace"
 )
 
-// smallBytes is the size of the largest value that is copied at once even while space is low. Such a value takes no more space
-// than the other rows of its delete, and copying it saves a pass.
+// smallBytes is the size of the largest replaced value that a retention rule copies at once even while space is low. Such a value
+// takes no more space than the other rows of its delete, and copying it at once saves a later background pass.
 const smallBytes = 256
 
 // Low reports whether the last sweep said that space is low.
@@ -23,8 +23,9 @@ func (w *Writer) setLow(low bool) {
 	}
 }
 
-// skipValue reports whether the row firstUncopied of a list lacks its value. If it does, the rule keeps a hold for it
-// beyond the current pass. That hold also covers the later rows of the list, whose values are newer.
+// skipValue reports whether the version number l.firstUncopied of a key still lacks its value. If so, the rule keeps the store's
+// history with that value beyond the current pass (see Rule.nextHold). That also protects the key's later versions, whose values
+// are newer.
 func (w *Writer) skipValue(l *list) (bool, error) {
 	v, err := w.versionAt(l, l.firstUncopied-l.first)
 	if err != nil {
@@ -34,14 +35,14 @@ func (w *Writer) skipValue(l *list) (bool, error) {
 	return v.valueAt != 0, nil
 }
 
-// Holding reports whether the rule has values that are yet to be copied.
+// Holding reports whether the rule has yet to copy replaced values from the store's history.
 func (r *Rule) Holding() bool { return r.hold != 0 }
 
 // Overlaps reports whether a rule covers a part of a request's range.
 func (s *Rules) Overlaps(key, end []byte) bool { return len(s.overlapping(keyspace.Of(key, end))) > 0 }
 
-// CopiesWithin reports whether the next step of the passes is sure to copy at most the given number of bytes. It is
-// for cluster version 3, whose sweeps cannot be given a limit.
+// CopiesWithin reports whether the next sweep's passes over the rules' keys are sure to copy at most the given number of bytes.
+// It is for cluster version 3, whose sweeps cannot be given a limit.
 func (r *Reader) CopiesWithin(limits Limits, bytes int64) (bool, error) {
 	bytesLeft := bytes
 	for rule := range r.Rules.All() {

@@ -9,8 +9,8 @@ import (
 	"github.com/kvorum/kvorum/internal/keys/keyspace"
 )
 
-// Sweep does one step of the work that Rules.Due reports. It records whether space is low. If it is, the step stops
-// copying values after copyBytes.
+// Sweep does one step of the retention rules' background work: it expires versions, continues passes over keys, and deletes the
+// rows of removed rules. It also records whether space is low. If so, the step stops copying values after copyBytes.
 func (w *Writer) Sweep(low bool, copyBytes int64) error {
 	budget := w.limits
 	if low {
@@ -28,7 +28,7 @@ func (w *Writer) Sweep(low bool, copyBytes int64) error {
 			passing = append(passing, r)
 		}
 	}
-	removed := slices.Clone(w.Rules.removed) // deleteRows changes the original
+	removed := slices.Clone(w.Rules.removed) // a copy, because deleteRows changes w.Rules.removed
 
 	// Each kind of work gets the whole budget, so that none starves the others.
 	if err := w.stepRules(expiring, budget, w.expire); err != nil {
@@ -56,12 +56,12 @@ func (w *Writer) stepRules(rules []*Rule, budget Limits, step func(*Rule) error)
 	return nil
 }
 
-// expire trims the lists whose entries in a rule's expiry queue are due. Trimming moves a list's entry to its next
-// expiry, or removes it. A list that the budget does not reach keeps its entry.
+// expire removes the expired versions of the keys whose entries in a rule's expiry queue are due. Each such key's entry then
+// moves to the key's next expiry, or is removed. A key that the step's budget does not reach keeps its entry.
 //
-// For example, at time 100 the queue has (80, a), (95, b) and (130, c). dueKeys returns a and b, and sets the rule's
-// due time to 130. After a has lost its oldest row, its next one expires at 110, and b has no rows left. The queue is
-// then (110, a), (130, c), and the rule is due at 110.
+// For example, at time 100 the queue has (80, a), (95, b) and (130, c). dueKeys returns a and b, and sets the rule's due time to
+// 130. Key a loses its oldest version, and its next version expires at 110. Key b has no versions left. The queue is then (110,
+// a), (130, c), and the rule is due at 110.
 func (w *Writer) expire(r *Rule) error {
 	keys, err := w.dueKeys(r)
 	if err != nil {
@@ -84,10 +84,10 @@ func (w *Writer) expire(r *Rule) error {
 	return nil
 }
 
-// lookAheadNanos bounds the search for the next entry of a queue that may have many deleted rows.
+// lookAheadNanos bounds how far into the future dueKeys scans an expiry queue that may have many deleted rows.
 const lookAheadNanos = 30e9
 
-// dueKeys returns the keys of the first due entries in the queue, as many as the budget allows. It sets r.due to a
+// dueKeys returns the keys of the first due entries in a rule's expiry queue, as many as the budget allows. It sets r.due to a
 // lower bound for the other entries, so the caller must lower r.due again for each returned key that stays queued.
 func (w *Writer) dueKeys(r *Rule) (keys [][]byte, err error) {
 	horizon := int64(math.MaxInt64)
@@ -96,7 +96,7 @@ func (w *Writer) dueKeys(r *Rule) (keys [][]byte, err error) {
 	}
 	queue := w.rows.scan(expiryKey(r.id, r.due, nil), expiryKey(r.id, horizon, nil))
 	defer queue.close()
-	r.due = horizon // unless the scan finds an earlier entry that it does not return
+	r.due = horizon // lowered below if the scan finds an earlier entry that it does not return
 	for queue.next() {
 		if len(queue.key) <= expiryKeyBytes {
 			return nil, corrupt(queue.key, "has a malformed key")
@@ -114,11 +114,11 @@ func (w *Writer) dueKeys(r *Rule) (keys [][]byte, err error) {
 	return keys, queue.err()
 }
 
-// trim removes the oldest row of a list for as long as the list is too long or that row has expired. It leaves the
-// list's due time at the next expiry. It returns false if the budget ran out first.
+// trim removes a key's oldest retained version for as long as the key has too many versions or that version has expired. It sets
+// l.due to the key's next expiry. It returns false if the budget ran out first.
 func (w *Writer) trim(l *list) (done bool, err error) {
 	r := l.rule
-	var listExpiry int64 // when the whole list of a deleted key expires; 0 for never
+	var listExpiry int64 // when all versions of a deleted key expire; 0 for never
 	if l.deleted {
 		marker, err := w.versionAt(l, l.rows()-1)
 		if err != nil {
@@ -147,8 +147,8 @@ func (w *Writer) trim(l *list) (done bool, err error) {
 	return true, nil
 }
 
-// collect returns the first n lists of a range, and the key of the next list or nil. The caller can then change them,
-// which it must not do during a scan.
+// collect returns the version lists of the first n keys of a range, and the next key or nil. The caller can then change the
+// lists, which it must not do during a scan.
 func (w *Writer) collect(r *Rule, keys keyspace.Range, withLive bool, n int) (lists []*list, next []byte, err error) {
 	err = w.lists(r, keys, withLive, func(l *list) (bool, error) {
 		if len(lists) >= n {
@@ -161,17 +161,18 @@ func (w *Writer) collect(r *Rule, keys keyspace.Range, withLive bool, n int) (li
 	return lists, next, err
 }
 
-// pass continues a rule's pass from its cursor, as far as the budget allows.
+// pass continues the background pass over a retention rule's keys from the rule's cursor, as far as the budget allows. It calls
+// visit for each key.
 //
-// For example, a rule has uncopied values as of TS 10, so its hold is 10. Its pass has reached the key m when a
-// delete at TS 21 leaves the value of b uncopied. The pass will not come back to b, so holdValue sets passAgain, and
-// nextHold to 20. When the pass ends, the hold becomes 20 and a second pass begins. When that one ends, the hold
-// becomes 0.
+// For example, a rule has yet to copy values from the state at timestamp 10, so Rule.hold is 10. The pass has reached the key m
+// when a delete at timestamp 21 leaves the value of b uncopied. The pass will not come back to b, so holdValue sets passAgain,
+// and sets nextHold to 20. When the pass ends, hold becomes 20 and a second pass begins. When the second pass ends, hold becomes
+// 0.
 func (w *Writer) pass(r *Rule) error {
 	if !r.needsPass(w.copiesPaused) {
 		return nil
 	}
-	r.passing = true // it was false if an earlier pass has skipped values, and left only a hold
+	r.passing = true // it is false here if an earlier pass has ended with skipped values, for which r.hold is still set
 	lists, next, err := w.collect(r, keyspace.Range{Lower: r.cursor}, r.adopting, w.budget.StepRows)
 	if err != nil {
 		return err
@@ -195,8 +196,9 @@ func (w *Writer) pass(r *Rule) error {
 	return nil
 }
 
-// visit does the work of a pass for one list: it trims the list, copies its values, and adopts its live record. It
-// returns false if the budget ran out first, and the next step then visits the list again.
+// visit does the work of a background pass for one key: it removes excess and expired versions, copies the values that are still
+// uncopied, and counts and indexes the key's live record. It returns false if the budget ran out first, and the next step then
+// visits the key again.
 func (w *Writer) visit(l *list) (done bool, err error) {
 	if w.budget.StepRows <= 0 {
 		return false, nil
@@ -224,13 +226,14 @@ func (w *Writer) visit(l *list) (done bool, err error) {
 		}
 	}
 	w.budget.StepRows--
-	if l.live != nil && l.rule.adoptable(l.live) { // only an adopting pass reads live records
+	if l.live != nil && l.rule.adoptable(l.live) { // l.live is read only during the first pass of a bucket's rule
 		w.countLive(l.rule, l.live, 1)
 	}
 	return true, nil
 }
 
-// copyValue copies the value of row i of a list from the store's history into the row, unless the row has it already.
+// copyValue copies the value of a key's i-th retained version from the store's history into the version's row, unless the row has
+// it already.
 func (w *Writer) copyValue(l *list, i int64) error {
 	w.budget.StepRows--
 	v, err := w.versionAt(l, i)

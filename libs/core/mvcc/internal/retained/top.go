@@ -20,7 +20,8 @@ type Top struct {
 
 	// versions are the candidates. They are sorted and free of duplicates only right after trim.
 	versions []*Version
-	// cut says that versions have been left out. Invariant: those are all after bound, and no candidate is.
+	// cut says that versions have been left out. Invariant: all omitted versions are after bound, and no candidate is after
+	// bound.
 	cut   bool
 	bound api.Position
 }
@@ -40,7 +41,8 @@ func (t *Top) Add(v *Version) bool {
 	if t.beyond(v) {
 		return false
 	}
-	// Sorting at powers of two keeps the amortized cost logarithmic, also with many ties.
+	// The candidates are sorted only when their number is a power of two. That keeps the amortized cost logarithmic, also if many
+	// have the same position.
 	t.versions = append(t.versions, v)
 	if len(t.versions) >= 2*t.Limit && len(t.versions)&(len(t.versions)-1) == 0 {
 		t.trim()
@@ -51,7 +53,8 @@ func (t *Top) Add(v *Version) bool {
 // beyond reports whether a version is already known to be beyond the limit.
 func (t *Top) beyond(v *Version) bool { return t.cut && t.compare(v.Position(), t.bound) > 0 }
 
-// trim sorts the candidates, removes duplicates, and cuts them at the first change of position from the limit on.
+// trim sorts the candidates and removes duplicates. It then keeps the first t.Limit candidates, and any further ones with the
+// same position as the last of those.
 func (t *Top) trim() {
 	order := func(a, b *Version) int {
 		return cmp.Or(t.compare(a.Position(), b.Position()), bytes.Compare(a.Key, b.Key))

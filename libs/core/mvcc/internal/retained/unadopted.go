@@ -2,16 +2,19 @@ package retained
 
 import "github.com/kvorum/kvorum/internal/keys/keyspace"
 
-// LiveKeys counts the keys that a rule covers, whether or not it has adopted or hides them.
+// LiveKeys counts the existing keys under a retention rule's prefix, including those that the rule has not indexed yet, and those
+// that it hides for a purge.
 func (r *Reader) LiveKeys(rule *Rule) (int64, error) {
 	all := rule.keys()
 	return r.live.Count(all.Lower, all.End())
 }
 
-// AsAdopted returns the counts and the last revision that a bucket's rule will have once it has adopted all existing keys. If the
-// rule is still adopting and has more than limit versions, including hidden ones, AsAdopted does not scan the keys, and complete
-// is false. Only counts.Versions and counts.Keys are correct then, and if the rule is Purging, even they lack the keys that are
-// not adopted yet.
+// AsAdopted returns the counts and the last revision that a bucket's retention rule will have once it has adopted (counted and
+// indexed) all existing keys.
+//
+// If the rule is still adopting and has more than limit versions, including hidden ones, AsAdopted does not scan the keys, and
+// complete is false. Only counts.Versions and counts.Keys are correct then. If the rule is also Purging, even these two lack the
+// keys that are not adopted yet.
 func (r *Reader) AsAdopted(rule *Rule, limit int64) (counts Counts, last int64, complete bool, err error) {
 	counts, last = rule.Counts, rule.Last
 	if !rule.adopting {

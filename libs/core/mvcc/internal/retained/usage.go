@@ -7,18 +7,18 @@ import (
 	"github.com/kvorum/kvorum/internal/keys/keyspace"
 )
 
-// Step describes one change of a key for Growth: a put, or a delete without a Marking.
+// Step describes one change of a key for Writer.Growth: a put, or a delete with the default Marking.
 type Step struct {
 	Replaced int64 // the size of the key's value before the change; negative if the key did not exist
 	Deleted  bool
 }
 
-// Growth predicts by how much Record would change the bytes of rows, for all changes that a command makes to a key.
-// It changes nothing. The steps must be given together and in order, because a later one can remove a row that an
-// earlier one has added.
+// Growth predicts by how many bytes Record would change the size of a key's retained versions, for all changes that a command
+// makes to the key. It changes nothing. The steps must be given together and in order, because a later step can remove a version
+// that an earlier step has added.
 //
-// For example, a rule keeps 2 versions of the key k, whose one row has 11 bytes and whose live value has 30. A put
-// adds a row of 1 + 30 bytes and removes the old one, so the growth is 20.
+// For example, a rule keeps 2 versions of the key "k". The key's one retained version has 11 bytes, and its current value has 30.
+// A put retains a version of 1 + 30 bytes and removes the old one, so the growth is 20.
 func (w *Writer) Growth(key []byte, steps ...Step) (growth int64, err error) {
 	w.covering = w.Rules.Covering(w.covering[:0], key)
 	for _, r := range w.covering {
@@ -42,7 +42,8 @@ func (w *Writer) Growth(key []byte, steps ...Step) (growth int64, err error) {
 				rows, added = rows+1, append(added, int64(len(key)))
 			}
 		}
-		// The list keeps its newest rows. The variable stay counts the new rows among them; the others are existing rows.
+		// The rule keeps the key's newest versions. The variable stay counts how many of them are newly added; the others exist
+		// already.
 		stay := min(rows, int64(len(added)))
 		for _, size := range added[int64(len(added))-stay:] {
 			growth += size
@@ -56,7 +57,7 @@ func (w *Writer) Growth(key []byte, steps ...Step) (growth int64, err error) {
 	return growth, nil
 }
 
-// Empty reports whether no rule has a row for a key.
+// Empty reports whether no retention rule has a retained version or delete marker of a key.
 func (w *Writer) Empty(key []byte) (bool, error) {
 	w.covering = w.Rules.Covering(w.covering[:0], key)
 	for _, r := range w.covering {
@@ -68,14 +69,14 @@ func (w *Writer) Empty(key []byte) (bool, error) {
 	return true, nil
 }
 
-// Usage adds up the bytes of the rows of a range in all rules, removed ones included. If that takes more than one
-// step, the total covers the keys before next. Otherwise next is nil.
+// Usage adds up the bytes of the retained versions of a range in all retention rules, including removed rules. If that takes more
+// than one step, the total covers the keys before next. Otherwise next is nil.
 func (w *Writer) Usage(keys keyspace.Range) (total int64, next []byte, err error) {
 	next, err = w.measure(slices.Concat(w.Rules.overlapping(keys), w.Rules.removed), keys, func(_ []byte, n int64) { total += n })
 	return total, next, err
 }
 
-// measure calls add with the bytes of each list that one step of Usage covers, in key order.
+// measure calls add with the bytes that each rule retains of each key, in key order, for as many keys as one step covers.
 func (w *Writer) measure(rules []*Rule, keys keyspace.Range, add func(key []byte, bytes int64)) (next []byte, err error) {
 	lists, next, err := w.firstLists(rules, keys)
 	if err != nil {
@@ -96,7 +97,7 @@ func (w *Writer) measure(rules []*Rule, keys keyspace.Range, add func(key []byte
 	return next, nil
 }
 
-// oldestBytes adds up the bytes of the first rows of a list.
+// oldestBytes adds up the bytes of a key's oldest retained versions. rows is how many.
 func (w *Writer) oldestBytes(l *list, rows int64) (total int64, err error) {
 	for i := range rows {
 		v, err := w.versionAt(l, i)

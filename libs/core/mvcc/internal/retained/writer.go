@@ -13,20 +13,21 @@ type Limits struct {
 	StepRows int
 	// CopyBytes is how many bytes of values the commands of one log entry copy together.
 	CopyBytes int
-	// ScanRows is how many rows a rule may have deleted before scans of its rows are bounded. It is also the least
-	// number of revisions that such a scan of the index covers.
+	// ScanRows is how many rows a retention rule may have deleted before each scan of its rows is limited in range (see
+	// Writer.churned). It is also the least number of revisions that such a scan of the revision index covers.
 	ScanRows int64
 }
 
-// Digest receives the effects of commands: a tag, a rule's prefix or a key, and numbers.
+// Digest adds a change of the retention state to the digest by which nodes compare their states. A change consists of a tag, a
+// rule's prefix or a key, and numbers.
 type Digest func(tag byte, key []byte, numbers ...int64)
 
-// The tags of effects.
+// These tags identify the changes that are passed to a Digest. Each comment lists the key argument, and then the numbers.
 const (
-	effectRule    = 'r' // prefix; id, bucket, policy, since
-	effectKept    = 'k' // key; id, revision, sub, replaced, flags
-	effectDropped = 'd' // key; id, revision
-	effectLow     = 'l' // no key; whether space is low
+	effectRule    = 'r' // a rule was set: its prefix; id, bucket, policy, since
+	effectKept    = 'k' // a version was retained: its key; rule id, revision, sub, replaced, flags
+	effectDropped = 'd' // a version was removed: its key; rule id, revision
+	effectLow     = 'l' // free space has become low or sufficient: no key; whether space is low
 )
 
 // Writer makes the changes of one batch of commands, and reads its own writes. For each command, you call Begin, then
@@ -36,8 +37,8 @@ const (
 // batch.
 type Writer struct {
 	Reader
-	// ExpireEarlierMarkers says that a marker's own time to live takes effect as soon as the marker becomes the
-	// oldest version of its key. In cluster version 3, it takes effect only when the key's list is next trimmed.
+	// ExpireEarlierMarkers says that a delete marker's own time to live takes effect as soon as the marker becomes the oldest
+	// version of its key. In cluster version 3, the time to live takes effect only when the key's versions are next trimmed.
 	ExpireEarlierMarkers bool
 	// Version7 says that new rows record Version.Owned, and that new markers of expired keys are counted in
 	// Counts.Expiries.
@@ -55,7 +56,7 @@ type Writer struct {
 	dirty []*Rule
 	// covering is reused for the rules that cover a key.
 	covering []*Rule
-	// bytes is the result of Written.
+	// bytes is about how many bytes of rows the batch has written.
 	bytes int
 
 	// The remaining fields describe the current command.
@@ -65,10 +66,10 @@ type Writer struct {
 	// muts has the command's writes that have not been returned yet, at most one for each state key. They are also in
 	// rows.written.
 	muts []*store.Mutation
-	// budget is what is left of the limits. StepRows starts anew with each command, and CopyBytes with each log
-	// entry. Both can become negative.
+	// budget is the unused part of limits. Its StepRows is reset for each command, and its CopyBytes for each log entry. Both can
+	// become negative.
 	budget Limits
-	// copiesPaused says that the command's passes copy no values, because space is low.
+	// copiesPaused says that the current command's passes over keys copy no replaced values, because space is low.
 	copiesPaused bool
 	// rulesChanged says that the command has changed more of a rule than its counts. Such a rule's row is written with the
 	// command, and not at the end of the entry.
@@ -84,7 +85,7 @@ func NewWriter(view store.View, rules *Rules, live Live, limits Limits, digest D
 	}
 }
 
-// Begin starts a command with its TS and time. It does nothing if that is the current one.
+// Begin starts a command with its timestamp and time. It does nothing if that command has already begun.
 func (w *Writer) Begin(ts store.TS, now int64) {
 	if ts == w.ts {
 		return
@@ -126,8 +127,8 @@ func (w *Writer) appendWrites(muts []store.Mutation) []store.Mutation {
 	return muts
 }
 
-// EndEntry appends the rows of the rules whose counts the commands of an entry have changed. These rows are written
-// once per entry, so a view as of an earlier command of the entry has the counts from before.
+// EndEntry appends the rows of the retention rules whose counts were changed by the commands of a log entry. These rows are
+// written once per entry, so a view as of a command in the middle of the entry has the counts from before the entry.
 func (w *Writer) EndEntry(index uint64, muts []store.Mutation) []store.Mutation {
 	w.ts = store.EndOf(index)
 	w.writeRules()
@@ -157,7 +158,7 @@ func (w *Writer) write(stateKey, row []byte) {
 	added := new(mut)
 	earlier, replaced := w.rows.written.Set(added)
 	if replaced && earlier.TS == w.ts {
-		*earlier = mut // w.muts points to earlier
+		*earlier = mut // overwrite in place, because w.muts points to the earlier mutation
 		w.rows.written.Set(earlier)
 		return
 	}
@@ -214,8 +215,8 @@ func (w *Writer) SetRule(prefix string, bucket bool, p Policy, revision int64) e
 	return w.remove(r)
 }
 
-// create gives a new rule its id and adds it. A bucket's rule begins with a pass that adopts the existing keys.
-// Another rule needs none, because it does not count live records.
+// create gives a new retention rule its id and adds it. A bucket's rule begins with a background pass that counts and indexes the
+// existing keys. Other rules need no such pass, because they do not count live records.
 func (w *Writer) create(r Rule) *Rule {
 	w.Rules.lastID++
 	w.writeShared()
@@ -223,11 +224,11 @@ func (w *Writer) create(r Rule) *Rule {
 	return w.edit(&r)
 }
 
-// writeShared writes the shared row, which has the last id and the flag for low space.
+// writeShared writes the row that all rules share, which has Rules.lastID and Rules.low.
 func (w *Writer) writeShared() {
 	last, c, stateKey := int64(w.Rules.lastID), encoder(8), ruleKey(0)
 	c.ints(&last)
-	if w.Rules.low { // absent otherwise, as in cluster version 3
+	if w.Rules.low { // the flag is omitted when false, so that the row is the same as in cluster version 3
 		c.flags(&w.Rules.low)
 	}
 	w.write(stateKey, c.seal(stateKey))

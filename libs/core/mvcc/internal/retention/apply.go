@@ -15,29 +15,31 @@ import (
 // Store is what an Applier needs of the state machine.
 type Store interface {
 	feature.Store
-	// Read reads rows as of before the batch, and records as of the current command.
+	// Read returns a state that shows the features' rows as of before the batch, and the records of user keys as of the current
+	// command.
 	Read() feature.State
 	// ChangedKey returns the key of a change of the current command, and Change returns the whole change.
 	ChangedKey(sub int) []byte
 	Change(sub int) feature.Record
-	// RestOfRange returns the keys from the last change to the end of the large delete that covers it, if any.
+	// RestOfRange returns the keys from the last changed key to the end of the large delete's range that contains that key, if
+	// there is one.
 	RestOfRange() keyspace.Range
 }
 
-// Applier applies the feature's commands, and retains the versions that any command replaces.
+// Applier applies the commands for retention rules, and retains the versions that any command replaces.
 type Applier struct {
 	// Marking says which markers the current command's deletes leave. EndCommand resets it.
 	Marking retained.Marking
 	// LoadOwner is called during a restore with the bucket of each rule that belongs to a bucket.
 	LoadOwner func(*kvpb.Bucket) error
-	// Account is passed on to retained.Writer.Account.
+	// Account, if not nil, is told the bytes of each retained version that is added or removed. See retained.Writer.Account.
 	Account func(key []byte, bytes int64)
 
 	store  Store
 	limits *retained.Limits
 	rules  *retained.Rules    // changed only through writer, which owns a copy
 	writer *retained.Writer   // the current batch's writer; nil until a command needs it
-	effect []byte             // reused for digests
+	effect []byte             // a buffer that the method digest reuses
 	loaded []*kvpb.BackupRule // the rules that a restore has loaded, by their number in the backup
 }
 
@@ -80,7 +82,7 @@ func (a *Applier) Written() int {
 	return a.writer.Written()
 }
 
-// digest adds an effect of package retained:
+// digest adds a change that package retained reports to the state's digest, encoded as
 //
 //	'H' | tag 1 | length 4 | key | numbers, 8 each
 func (a *Applier) digest(tag byte, key []byte, numbers ...int64) {
@@ -91,7 +93,7 @@ func (a *Applier) digest(tag byte, key []byte, numbers ...int64) {
 	a.store.Digest(a.effect)
 }
 
-// record gives the command's changes to the rules that cover them.
+// record passes the current command's changes to the retention rules that cover their keys.
 func (a *Applier) record() error {
 	if a.rules.Len() == 0 {
 		return nil

@@ -19,18 +19,19 @@ type Owner interface {
 	Verify(*kvpb.BackupRule) error
 }
 
-// backup is the part of a backup with the rules and their versions.
+// backup saves and verifies the retention rules and their versions in a backup.
 type backup struct{ owner Owner }
 
 func (backup) In(p *kvpb.BackupPage) bool { return len(rulesOf(p))+len(p.Versions) > 0 }
 
-// Guard returns an invalid rule, which is added as the last rule of a page with quotas. Older releases would silently ignore the
-// quotas. They refuse this rule instead, and print its prefix, which is a message for the user.
+// Guard returns a deliberately invalid retention rule, which is added as the last rule of a backup page with quotas. Without it,
+// older releases would silently ignore the quotas. With it, they refuse the page and print the rule's prefix, which is a message
+// for the user.
 func Guard() []*kvpb.BackupRule {
 	return []*kvpb.BackupRule{{Prefix: []byte("(this backup has quotas: use a newer release)")}}
 }
 
-// rulesOf returns the rules of a page without the guard.
+// rulesOf returns the retention rules of a page, without the invalid rule that Guard adds.
 func rulesOf(p *kvpb.BackupPage) []*kvpb.BackupRule {
 	if last := len(p.Rules) - 1; len(p.Quotas) > 0 && last >= 0 && p.Rules[last].Versions == 0 {
 		return p.Rules[:last]
@@ -40,8 +41,8 @@ func rulesOf(p *kvpb.BackupPage) []*kvpb.BackupRule {
 
 func (b backup) NewVerifier() feature.Verifier { return &verifier{owner: b.owner} }
 
-// Save implements feature.Backup. It writes each rule, followed by the rule's versions. A cursor with a place continues within
-// the versions:
+// Save implements feature.Backup. It writes each retention rule, followed by the rule's versions. If the cursor includes a
+// retained.Place, the page continues within that rule's versions:
 //
 //	number of the rule 4 | [retained.Place]
 func (b backup) Save(s feature.State, page feature.Page, from []byte) (next []byte, err error) {

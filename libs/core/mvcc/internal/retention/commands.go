@@ -43,7 +43,7 @@ func (a *Applier) SetRule(prefix string, bucket bool, p retained.Policy) error {
 
 // Drop calls retained.Writer.Drop for the current command.
 func (a *Applier) Drop(rule *retained.Rule, key, end []byte, d retained.Drop) (dropped int64, next []byte, err error) {
-	d.WholeKeys = a.store.Command().Roster.GetVersion() >= roster.Version4 // so that the journal can name the step's range
+	d.WholeKeys = a.store.Command().Roster.GetVersion() >= roster.Version4 // end steps only between keys, so that the journal can record a step as a range of keys
 	return a.Writer().Drop(rule, key, end, d)
 }
 
@@ -80,7 +80,7 @@ func (a *Applier) purge(r *kvpb.PurgeRequest) (resp *kvpb.PurgeResponse, err err
 	return resp, err
 }
 
-// Show converts a rule for an answer.
+// Show converts a retention rule to the message that responses contain.
 func Show(r *retained.Rule) *kvpb.RetentionRule {
 	return &kvpb.RetentionRule{
 		Prefix: []byte(r.Prefix), Versions: r.Policy.Versions, ForMillis: r.ReplacedForMillis, Revision: r.Since.Revision,

@@ -14,7 +14,7 @@ func Reader(s feature.State, rules *retained.Rules) *retained.Reader {
 	return retained.NewReader(s.View(), rules, liveRecords{s})
 }
 
-// Event converts a version, without its value.
+// Event converts a version to an event, without its value.
 func Event(v *retained.Version) *kvpb.Event {
 	kv := &kvpb.KeyValue{Key: bytes.Clone(v.Key), ModRevision: v.Mod, TimeNanos: v.Time, Author: v.Author, Note: v.Note}
 	if v.Deleted {
@@ -39,7 +39,7 @@ type History struct {
 	Compacted int64
 }
 
-// RevisionAt returns a revision at which the range was as at the request's time.
+// RevisionAt returns a revision at which the range had the same contents as at the request's time.
 func (h History) RevisionAt(r *kvpb.RangeAtRequest) (int64, error) {
 	revision, err := h.Rows.RevisionAt(r.Key, r.RangeEnd, r.TimeNanos)
 	if err != nil {
@@ -56,7 +56,7 @@ func (h History) RevisionAt(r *kvpb.RangeAtRequest) (int64, error) {
 	return revision, err
 }
 
-// RangeAt adds the keys as of resp.AtRevision to resp, up to about maxBytes, which it charges to spend.
+// RangeAt adds the keys as of resp.AtRevision to resp, up to about maxBytes. It calls spend with the size of each added key.
 func (h History) RangeAt(r *kvpb.RangeAtRequest, resp *kvpb.RangeAtResponse, maxBytes int, spend func(bytes int) error) error {
 	left := int64(maxBytes)
 	if r.MaxBytes > 0 {
@@ -111,14 +111,14 @@ type Page interface {
 	Add(*kvpb.Event) error
 }
 
-// Versions adds about limit versions that precede a position, newest first. records reads the live records as of the compacted
-// revision.
+// Versions adds to page about limit versions that precede the position before, newest first. records reads the keys as of the
+// compacted revision.
 func (h History) Versions(records *retained.Reader, r *kvpb.VersionsRequest, before api.Position, limit int, resp *kvpb.VersionsResponse, page Page) error {
 	if bound := (api.Position{Revision: h.Compacted + 1}); before.After(bound) {
 		before = bound
 	}
 	top := &retained.Top{Limit: limit, NewestFirst: true}
-	since := resp.Revision // a rule must have existed at this revision to have all earlier versions of those records
+	since := resp.Revision // the history is complete only if a retention rule already existed at this revision
 	err := records.Records(r.Key, r.RangeEnd, func(rec *retained.Version) (bool, error) {
 		if rec.Version > 1 {
 			since = h.Compacted

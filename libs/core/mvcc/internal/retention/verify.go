@@ -17,7 +17,8 @@ type verifier struct {
 	owner   Owner
 	rules   []*kvpb.BackupRule
 	version *kvpb.BackupVersion // the version that was checked last
-	// unfinished means that the last version is a put whose successor is neither the live key nor has been seen yet.
+	// unfinished means that the version checked last is a put, and that the version which replaced it is not the key's current
+	// value. That next version must still follow in the backup.
 	unfinished bool
 }
 
@@ -65,7 +66,7 @@ func validMoment(m *kvpb.BackupMoment, revision int64) bool {
 	return m.GetRevision() >= 0 && m.GetRevision() <= revision && m.GetTimeNanos() >= 0
 }
 
-// follows checks that a version is in order, and leaves no gap in its key's list.
+// follows checks that a version is in order, and leaves no gap in its key's history.
 func (o *verifier) follows(v *kvpb.BackupVersion) error {
 	if v.Rule < 0 || v.Rule >= int64(len(o.rules)) || !bytes.HasPrefix(v.Key, o.rules[v.Rule].Prefix) {
 		return errors.New("it has no rule")
@@ -91,7 +92,7 @@ func (o *verifier) follows(v *kvpb.BackupVersion) error {
 	return nil
 }
 
-// Complete checks the end of the last key's list.
+// Complete checks that the versions of the last key lead up to its current value or its deletion.
 func (o *verifier) Complete() error {
 	if o.unfinished {
 		return fmt.Errorf("the backup is missing the change that replaced revision %d of the key %q", o.version.Event.Kv.ModRevision, o.version.Key)

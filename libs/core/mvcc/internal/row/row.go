@@ -2,8 +2,9 @@
 //
 //	crc32c 4 | format 1 | words, 8 each | tail
 //
-// The checksum covers the state key and everything after itself. The owner of a key decides how many
-// words its row has, what they mean, and whether it has a tail.
+// A word is a 64-bit integer, and the tail is any bytes that follow the words. The checksum covers the state key and everything
+// after the checksum. The package that owns a state key decides how many words its row has, what they mean, and whether the row
+// has a tail.
 package row
 
 import (
@@ -41,7 +42,8 @@ func Append(b, stateKey, tail []byte, words ...uint64) []byte {
 	return b
 }
 
-// Decode fills words, and sets tail to the rest of b. If tail is nil, the row must have none.
+// Decode verifies the encoded row b, fills words with its integers, and sets tail to the remaining bytes. If tail is nil, no
+// bytes may remain.
 func Decode(stateKey, b []byte, words []uint64, tail *[]byte) error {
 	if len(b) < HeaderBytes || binary.BigEndian.Uint32(b) != Checksum(stateKey, b[4:]) {
 		return fmt.Errorf("%w: row %q", store.ErrCorrupt, stateKey)

@@ -21,11 +21,11 @@ type writer struct {
 	scratch  []byte
 }
 
-// run writes the parts until the page is full.
+// run writes the sections of the backup in order, until the page is full.
 func (w *writer) run() error {
 	q := w.q
 	for q.part != partEnd {
-		var next []byte // the part's cursor
+		var next []byte // the cursor within the current section
 		var err error
 		switch {
 		case q.part == partAuth:

@@ -13,19 +13,19 @@ import (
 
 // BackupQuery asks for one page of a backup. All pages show the same state as the first page, whichever node answers.
 type BackupQuery struct {
-	// Held is a view of that state, or nil. After any page but the last, the view stays open, which keeps compactions from
-	// discarding the state. The caller must pass it to the query for the next page, or close it.
+	// Held is a view of the state that is being backed up, or nil. After any page but the last, the view stays open, which keeps
+	// compactions from discarding the state. The caller must pass it to the query for the next page, or close it.
 	Held store.View
 
 	ask  *kvpb.BackupRequest
 	head *kvpb.BackupPage // the fields that all pages have
 	ts   store.TS         // the TS of the state; 0 before the first page
-	part byte             // the part in which the page begins
-	from []byte           // the cursor in that part
+	part byte             // the section of the backup in which the page begins
+	from []byte           // the cursor within that section
 }
 
-// The parts of a backup, in order. The features' parts follow from partFeatures on. The cursor is the index of a change for users
-// and roles, the last id for leases, and the next key for keys.
+// These are the parts (sections) of a backup, in order. The features' parts follow from partFeatures on. Each part has its own
+// kind of cursor: the index of a change in partAuth, the last lease id in partLeases, and the next key in partKeys.
 const (
 	partAuth byte = iota
 	partLeases

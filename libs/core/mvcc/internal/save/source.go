@@ -49,12 +49,12 @@ type State interface {
 	Keys(from []byte, more func(key []byte) bool, fn func(kv *kvpb.KeyValue, sub int64)) error
 }
 
-// Source writes the pages of one node.
+// Source produces the pages of backups from one node's state.
 type Source struct {
 	Store    Store
 	Features []feature.Backup
 	Cluster  uint64
-	Roster   *command.Roster // the newest
+	Roster   *command.Roster // the newest roster of the cluster
 	Now      int64           // Unix time in milliseconds
 	MaxBytes int             // the approximate size of a page
 }
@@ -67,7 +67,7 @@ func (s *Source) Page(q *BackupQuery) (page []byte, err error) {
 			q.Held = nil
 		}
 	}()
-	first := &kvpb.BackupPage{} // what only the first page has
+	first := &kvpb.BackupPage{} // the fields that only the first page has
 	switch {
 	case q.ts == 0 && q.ask.Entry != 0:
 		err = s.beginEntry(q, first)
@@ -92,7 +92,8 @@ func (s *Source) Page(q *BackupQuery) (page []byte, err error) {
 	return w.buf, err
 }
 
-// open opens a state as q.Held, and sets the head of its pages. It returns the journal's last entry.
+// open opens a state as q.Held, and sets the fields that all its pages share in q.head. It also returns the number of the
+// journal's last entry.
 func (s *Source) open(q *BackupQuery, revision int64) (state *Snapshot, last uint64, err error) {
 	if state, err = s.Store.Open(revision); err != nil {
 		return nil, 0, err
@@ -125,8 +126,8 @@ func (s *Source) begin(q *BackupQuery, first *kvpb.BackupPage) error {
 	return err
 }
 
-// smallRevisionBytes is the size up to which a revision's description is always included, because it fits into the smallest
-// reply.
+// smallRevisionBytes is the size up to which the result of describe is always included in a backup, because it fits into the
+// smallest reply.
 const smallRevisionBytes = 512
 
 // describe returns what a restore needs, in addition to the keys, to reconstruct the events of the backup's revision: their
@@ -144,9 +145,9 @@ func (s *Source) describe(revision int64) (*kvpb.BackupRevision, error) {
 	return described, nil
 }
 
-// beginEntry adds one entry of the journal to the first page, or a batch of entries of about MaxBytes. If a single entry changed
-// users or roles, its pages contain all users and roles. For an entry that does not exist yet, there is one page with the current
-// revision and members.
+// beginEntry begins the answer to a request for the journal. It adds one journal entry to the first page, or a batch of entries
+// of about MaxBytes. If a single entry is returned and it changed users or roles, the pages also contain all users and roles. For
+// an entry that does not exist yet, there is one page with the current revision and members.
 func (s *Source) beginEntry(q *BackupQuery, first *kvpb.BackupPage) error {
 	state, last, err := s.open(q, 0)
 	if err != nil {

@@ -54,7 +54,7 @@ type State struct {
 	Versions    store.VersionScanner
 	CompactedTS store.TS // the TS of the compacted revision
 	Retained    *retained.Reader
-	Spend       func(bytes int) error // see stored.Reader.Budget
+	Spend       func(bytes int) error // charges bytes to the read's budget: see stored.Reader.Budget
 }
 
 // page is a response that is being built.
@@ -74,7 +74,7 @@ func (s State) Page(r *kvpb.SizesRequest, limits Limits) (*kvpb.SizesResponse, e
 	}
 	p := &page{State: s, request: r, left: limits, resp: &kvpb.SizesResponse{}}
 	unseen := keys
-	if r.FromVersion != 0 { // an earlier page has the retained versions of the first key
+	if r.FromVersion != 0 { // the page continues within a key, whose retained versions an earlier page has counted
 		unseen.Lower = append(slices.Clip(keys.Lower), 0)
 	}
 	var err error
@@ -151,8 +151,8 @@ func (p *page) begin(key []byte) bool {
 	return true
 }
 
-// addRetained adds the keys that have only retained versions and sort before the given key, or all such keys if that is nil. It
-// returns false if the page is full.
+// addRetained adds the keys that have only retained versions and sort before the key before. If before is nil, it adds all
+// remaining such keys. It returns false if the page is full.
 func (p *page) addRetained(before []byte) bool {
 	for len(p.retained) > 0 && (before == nil || bytes.Compare(p.retained[0].Key, before) < 0) {
 		if !p.begin(p.retained[0].Key) {

@@ -17,9 +17,9 @@ import (
 // A revision's metadata is stored only if changeHasRevisionMeta is set in its field "command". Otherwise it equals the metadata
 // of the previous revision in the record, or is zero for the first revision. Records of format 2 have no metadata.
 //
-// The record's key has the last of its revisions, so that a seek to any revision finds the record that holds it. A revision with
-// more than BlockChanges changes has records of its own: numbered blocks of BlockChanges changes each, where the first change of
-// a block has the sub block*BlockChanges. Every other record is block 0.
+// A record's state key has the last of its revisions, so that a seek to any revision finds the record that holds it. A revision
+// with more than BlockChanges changes has records of its own, which are numbered blocks of BlockChanges changes each. The first
+// change of a block has the sub-revision block*BlockChanges. Every other record is block 0.
 //
 // The records of one entry can overlap: when release 0.3.0 replayed an entry of an earlier release, it wrote its own records next
 // to the existing ones. Overlapping records agree, and readers skip the changes that they have already seen.
@@ -31,8 +31,9 @@ const (
 	changeFormatRevisionMeta = 3
 	changeHasRevisionMeta    = 1 << 15
 	ChangeHeaderBytes        = 4 + 1 + 1 + 8 + 8
-	// BlockChanges is the number of changes in a block. It is small enough that a block of the longest keys fits into a state
-	// value, and it is fixed so that a division gives the block of a sub.
+	// BlockChanges is the number of changes in a block, which is one change record of a large revision. It is small enough that a
+	// block of the longest keys fits into one value of the store. It is fixed, so that dividing a sub-revision by it gives the
+	// block's number.
 	BlockChanges = 128
 )
 
@@ -124,7 +125,7 @@ func (o *OpenChanges) AppendTo(b, recordKey []byte, last bool) []byte {
 type ChangeRecord struct {
 	First, Last int64
 	Block       int
-	Complete    bool // no other block follows
+	Complete    bool // no further block of the same revision follows
 	Index       uint64
 
 	// The current change, after Next has returned true:
@@ -132,7 +133,7 @@ type ChangeRecord struct {
 	At      api.Position
 	TS      store.TS     // the TS of its revision
 	RevMeta RevisionMeta // the metadata of its revision
-	End     bool         // it is the last change of its revision
+	End     bool         // the current change is the last of its revision
 
 	rest []byte
 	left int // how many changes of the current revision are left in rest

@@ -7,8 +7,8 @@ import (
 	"github.com/kvorum/kvorum/internal/keys/keyspace"
 )
 
-// countCacheRanges is the size of the cache: about that many lists can be paged through concurrently without counting their
-// remaining keys again.
+// countCacheRanges is the number of ranges in a CountCache. About that many listings can be paged through concurrently without
+// counting their remaining keys again.
 const countCacheRanges = 256
 
 // CountCache makes paging through a long list cheap. Every page reports how many keys its whole range has, so without
@@ -31,8 +31,8 @@ type countedRange struct {
 	keys     int64
 }
 
-// leadsTo reports whether rest is what remains of r after some pages. Ascending pages raise the key of a range, and
-// descending pages lower its end.
+// leadsTo reports whether the range rest can be what remains of r after some pages were read. Ascending pages raise a range's
+// start, and descending pages lower its end.
 func (r *countedRange) leadsTo(rest *countedRange) bool {
 	if r.revision != rest.revision {
 		return false
@@ -46,7 +46,7 @@ func (r *countedRange) leadsTo(rest *countedRange) bool {
 	return r.end > rest.end || keyspace.Unbounded([]byte(r.end))
 }
 
-// nearest returns the cached range with the fewest keys that leads to rest, or nil.
+// nearest returns the cached range with the fewest keys of which rest is a remainder (see leadsTo), or nil.
 func (c *CountCache) nearest(rest *countedRange) (found *countedRange) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

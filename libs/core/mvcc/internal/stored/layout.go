@@ -48,7 +48,8 @@ const (
 	PrefixMeta       = 'm'
 )
 
-// RecordBytes is the approximate size limit of a record that holds several revisions or several remembered ids.
+// RecordBytes is the approximate size limit of a row that holds the changes of several revisions, or several remembered message
+// ids.
 const RecordBytes = 32 << 10
 
 // AppendUserKey appends the state key of a user key's record.
@@ -69,10 +70,10 @@ func AppendChangeKey(b []byte, revision int64, block int) []byte {
 	return binary.BigEndian.AppendUint32(b, uint32(block))
 }
 
-// SlotKeyBytes is the length of the key of a record of remembered ids.
+// SlotKeyBytes is the length of the state key of a row of remembered message ids.
 const SlotKeyBytes = 1 + 8
 
-// AppendSlotKey appends the state key of the record of remembered ids that begins with a number.
+// AppendSlotKey appends the state key of a row of remembered message ids. first is the sequence number of the row's first id.
 func AppendSlotKey(b []byte, first uint64) []byte {
 	return binary.BigEndian.AppendUint64(append(b, PrefixDedup), first)
 }
@@ -93,7 +94,7 @@ func AppendLeaseKey(b []byte, id int64) []byte {
 	return binary.BigEndian.AppendUint64(append(b, PrefixLease), uint64(id))
 }
 
-// AttachmentHeaderBytes is the length of an attachment's state key before the user key.
+// AttachmentHeaderBytes is the number of bytes before the user key in the state key of a row that attaches a key to a lease.
 const AttachmentHeaderBytes = 1 + 8
 
 // AppendAttachmentKey appends the state key of the row that attaches a key to a lease.
@@ -101,7 +102,7 @@ func AppendAttachmentKey(b []byte, id int64, key []byte) []byte {
 	return append(binary.BigEndian.AppendUint64(append(b, PrefixAttachment), uint64(id)), key...)
 }
 
-// AttachmentBounds returns the range of the state keys of one lease's attachments.
+// AttachmentBounds returns the range of state keys of the rows that attach keys to the lease id.
 func AttachmentBounds(id int64) (lower, upper []byte) {
 	lower = AppendAttachmentKey(nil, id, nil)
 	if uint64(id) == math.MaxUint64 {

@@ -8,19 +8,20 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// Lease is the state of one lease. Each attached key has an attachment row, and its record names the lease. Most leases have only
-// one key, so one key is stored inline here instead, without an attachment row. Such a lease needs only one row.
+// Lease is the state of one lease. Each key that is attached to the lease names it in the key's record, and has a separate
+// attachment row. The exception is one key, which is stored in the field Inline instead. Most leases have only one key, and so
+// need only one row.
 type Lease struct {
 	TTLMillis int64
 	Granted   store.TS // the TS of the grant, which distinguishes this lease from others that had the same id
 	Keys      int64    // the number of attached keys
 	Inline    []byte   // the attached key that has no attachment row; may be empty
-	Since     int64    // see mvcc.Timer.Since
+	Since     int64    // the cluster's elapsed time at which the lease's timer started: see mvcc.Timer.Since
 	Owner     uint64   // the id of the user who granted it, from cluster version 6 on; 0 for none
 }
 
-// These flags are set in the word of a lease's row that has the number of keys. They say which optional words precede the inline
-// key, in this order.
+// These flags are high bits of the number of keys in a lease's row. They say which optional 8-byte fields precede the inline key,
+// in this order.
 const (
 	LeaseHasSince = 1 << 63
 	LeaseHasOwner = 1 << 62

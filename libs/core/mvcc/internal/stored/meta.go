@@ -21,8 +21,8 @@ type Meta struct {
 	Revision    int64
 	Compacted   int64    // the compacted revision; 0 before the first compaction
 	CompactedTS store.TS // the TS of the compacted revision
-	DedupTail   uint64   // the number of the oldest remembered id
-	DedupHead   uint64   // the number of the next id
+	DedupTail   uint64   // the sequence number of the oldest remembered message id
+	DedupHead   uint64   // the sequence number that the next message id will get
 	Digest      [32]byte
 	Time        int64 // see Published.Time
 	TimedSince  int64 // see Published.TimedSince

@@ -20,23 +20,24 @@ func (s *Reader) Iterator(lower, upper []byte, reverse bool) store.Iterator {
 // reads cheaper or bound them.
 type Reader struct {
 	View store.View
-	// TS is the TS as of which the reader reads. It is needed if that can be inside a log entry, and may be 0 for a view as of
-	// the end of an entry.
+	// TS is the timestamp as of which the reader reads. It must be set if that timestamp can be in the middle of a log entry. It
+	// may be 0 for a view as of the end of an entry.
 	TS store.TS
 	// Budget is called before a read keeps more bytes in memory, and at intervals with 0 bytes. If it returns an error, the read
 	// ends. It may be nil.
 	Budget func(bytes int) error
 
-	// Segments are the segments of the view, or of a newer state. If it is nil, a count reads the segments' rows.
+	// Segments has the numbers of live keys by range (see Segment), as of the view or of a newer state. If it is nil, a count
+	// reads the segments' rows.
 	Segments ordered.Tree[*Segment]
-	Later    []livekeys.Change // the creations and deletions between the view and Segments, if those are newer
+	Later    []livekeys.Change // the creations and deletions of keys between the view and Segments, if Segments is newer
 	Sums     *SegmentSums      // speeds up repeated counts over segments; nil outside a batch
 
-	Live   *livekeys.Index // nil: ranges are scanned in the store
+	Live   *livekeys.Index // the cache of live keys; if nil, ranges are scanned in the store
 	ViewTS store.TS        // the TS of the view, which the index of live keys needs
 
-	Counts   *CountCache // nil: the rest of a list is counted again for each page
-	Revision int64       // the revision of the view, under which the cache keeps its counts
+	Counts   *CountCache // if nil, the keys after a page are counted again for each page
+	Revision int64       // the revision of the view, under which Counts caches its results
 
 	buf []byte // is reused for state keys
 }
@@ -44,7 +45,7 @@ type Reader struct {
 // BudgetEvery is how many keys a scan passes between two calls of Reader.Budget.
 const BudgetEvery = 64
 
-// Spend asks the budget, if there is one, for more bytes.
+// Spend calls s.Budget, if it is set, with the number of bytes that the read is about to keep in memory.
 func (s *Reader) Spend(bytes int) error {
 	if s.Budget == nil {
 		return nil

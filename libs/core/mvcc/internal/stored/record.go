@@ -16,9 +16,12 @@ import (
 //	[flags 1] | [ttl 8] | [own ttl 8] | [metadata] | [crc32c 4] | value
 //
 // Format 1 has none of the optional fields, and format 2 has only the time to live. Format 3 has flags, which say which fields
-// follow; it is used only if the other formats do not suffice. The first checksum covers the user key and everything after
-// itself. The second checksum, from cluster version 6 on, does not cover the value, so that a delete need not read the value. A
-// value of more than ChunkBytes is stored separately, in ceil(size/ChunkBytes) chunks:
+// follow; it is used only if the other formats do not suffice.
+//
+// The first checksum covers the user key and everything after that checksum. The second checksum exists from cluster version 6
+// on. It does not cover the value, so that a delete need not read the value.
+//
+// A value of more than ChunkBytes is stored separately, in ceil(size/ChunkBytes) chunks:
 //
 //	crc32c 4 | mod 8 | data
 //
@@ -31,7 +34,7 @@ type Record struct {
 	OwnTTL                      int64        // see kvpb.KeyValue.OwnTtlMillis; pending.Source.Head may leave it out
 	Value                       []byte       // nil if the value is in chunks that were not read
 	Owned                       bool         // the key was created through a bucket
-	HeadSum                     bool         // the record has the second checksum; pending.Source.Head may leave this unset
+	HeadSum                     bool         // the record has a second checksum, which omits the value; pending.Source.Head may leave this unset
 	Lent                        bool         // Value is in memory that an iterator will reuse
 	RevMeta                     RevisionMeta // the metadata of the revision Mod; pending.Source.Head may leave it out
 }
@@ -44,8 +47,8 @@ const (
 	recordTTLBytes    = 8
 	ChunkHeaderBytes  = 4 + 8
 	ChunkBytes        = 512 << 10
-	// RecordHeadBytes bounds the size of a record's fields before the value, not counting OwnTTL. A record with a longer inline
-	// value gets the second checksum.
+	// RecordHeadBytes bounds the size of a record's fields before the value, not counting OwnTTL. A record whose inline value is
+	// longer than this gets a second checksum, which omits the value.
 	RecordHeadBytes = recordHeaderBytes + 1 + recordTTLBytes + RevisionMetaFixedBytes + api.MaxUserNameBytes + api.MaxNoteBytes + 4
 )
 
@@ -149,8 +152,8 @@ func RecordHead(stateKey, value []byte) []byte {
 	return value[:len(value)-len(inline)]
 }
 
-// decodeHead reads a record without its value from its first bytes. Unless the store has verified
-// them, the record must have the second checksum.
+// decodeHead decodes a record without its value from the first bytes of its encoding. Unless the store has verified those bytes,
+// the record must have the second checksum, which omits the value.
 func decodeHead(key, b []byte, verified bool) (r Record, ok bool) {
 	if len(b) < recordHeaderBytes {
 		return Record{}, false

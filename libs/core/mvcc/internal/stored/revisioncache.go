@@ -6,8 +6,8 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// RevisionCache keeps the timestamps of revisions that were read recently, for the further pages of
-// a list. The timestamp of a published revision never changes.
+// RevisionCache keeps the timestamps of revisions that were read recently, so that the further pages of a listing need not look
+// them up. The timestamp of a published revision never changes.
 type RevisionCache [64]atomic.Pointer[timedRevision]
 
 type timedRevision struct {

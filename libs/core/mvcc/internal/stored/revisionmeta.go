@@ -24,7 +24,7 @@ func RevisionMetaOf(kv *kvpb.KeyValue) RevisionMeta {
 	return RevisionMeta{Time: kv.GetTimeNanos(), Author: kv.GetAuthor(), Note: kv.GetNote()}
 }
 
-// Show sets the metadata's fields of kv.
+// Show copies the time, author and note into kv.
 func (s *RevisionMeta) Show(kv *kvpb.KeyValue) {
 	kv.TimeNanos, kv.Author, kv.Note = s.Time, s.Author, s.Note
 }

@@ -14,11 +14,13 @@ import (
 // segment. The first segment begins with the empty key, so every key belongs to a segment. The segments' rows allow a range to be
 // counted without visiting all of its keys.
 //
-// A log entry writes the row of each segment in which it creates or deletes keys once, however many of its commands do so. The
-// row has the TS of the first such command, and lists the changes of the later commands, so that the count is known for every
-// revision inside the entry. At the end of the entry, a segment that has grown too large is split, and a small segment is joined
-// with a neighbour. Those rows have the TS of the end of the entry. The boundaries of segments depend on limits.segmentKeys,
-// which may differ between nodes; no answer depends on them.
+// If a log entry creates or deletes keys in a segment, it writes the segment's row only once, however many of its commands do so.
+// The row has the timestamp of the first such command, and lists the changes of the later commands, so that the count is known
+// for every revision inside the entry.
+//
+// At the end of the entry, a segment that has grown too large is split, and a small segment is joined with a neighbour. The
+// resulting rows have the timestamp of the end of the entry. The boundaries of segments depend on limits.segmentKeys, which may
+// differ between nodes; no answer depends on the boundaries.
 //
 // A corrupt row fails its checksum. An intact row with a wrong count is detected when the segment is split, which visits its
 // keys, or when the count becomes negative.
@@ -53,8 +55,8 @@ func AppendSteps(b []byte, steps []SegmentStep) []byte {
 	return b
 }
 
-// SegmentKeys returns a segment's number of keys as of ts. words and tail are those of the row that is visible at ts. It undoes
-// the steps of the commands after ts.
+// SegmentKeys returns a segment's number of keys as of ts. words and tail are the fields of the segment's row that is visible at
+// ts. The row has the count at the end of a log entry, so SegmentKeys subtracts the changes of that entry's commands after ts.
 func SegmentKeys(words [2]uint64, tail []byte, ts store.TS) (int64, error) {
 	keys := int64(words[1])
 	for len(tail) > 0 {

@@ -12,15 +12,16 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// A transient put is one whose key a later operation of the same transaction deletes. The store has one
-// version of a key for each command, which is then the delete. No range can see the put, but its event
-// needs the value. So the put is stored as a kvpb.KeyValue in protobuf, in chunks of ChunkBytes:
+// A transient put is a put whose key is deleted by a later operation of the same transaction. The store keeps only one version of
+// a key for each command, and that is the delete. No range can see the put, but its event needs the value. So the put is stored
+// separately as a kvpb.KeyValue in protobuf, in chunks of ChunkBytes:
 //
 //	'i' | revision 8 | sub 4 | chunk 1    a row with the size of the whole message as its word
 //
 // The change record marks the put as transient, and Trim removes these rows together with the change records.
 
-// TransientKey returns the common beginning of the state keys of a transient put's chunks.
+// TransientKey returns the prefix of the state keys that store a transient put, which is a put whose key the same transaction
+// deletes.
 func TransientKey(revision, sub int64) []byte {
 	key := binary.BigEndian.AppendUint64([]byte{PrefixTransient}, uint64(revision))
 	return binary.BigEndian.AppendUint32(key, uint32(sub))

@@ -1,8 +1,8 @@
 // Package latency measures how fast each voter would be as the leader.
 //
-// A leader cannot tell from its own measurements whether it is slow or everybody is. So every voter
-// measures its disk and its round trips to all other voters, and reports the result to them. The round trips
-// pass through the consensus loops of both nodes, so a lack of CPU shows in them too.
+// A leader cannot tell from its own measurements whether only it is slow or all nodes are. So every voter measures its disk and
+// its round trips to all other voters, and reports the result to them. The round trips pass through the consensus loops of both
+// nodes, so a lack of CPU lengthens them too.
 //
 // Times and durations are in nanoseconds. Only availability depends on the results.
 package latency
@@ -13,8 +13,8 @@ import (
 	"time"
 )
 
-// Interval is the mean time between two calls of Monitor.CloseInterval. The actual times should be
-// random, or they could always miss the pauses of a node whose CPU is throttled.
+// Interval is the mean time between two calls of Monitor.CloseInterval. The actual times should be random. Otherwise the
+// measurements could always miss the periodic pauses of a node whose CPU is throttled.
 const Interval = int64(500 * time.Millisecond)
 
 // A leader does more work than its followers, so its measurements include queueing delay that any other leader would have too.
@@ -26,9 +26,9 @@ const (
 	queueingMax        = int64(150 * time.Millisecond)
 )
 
-// Estimate has a voter's medians over the last seconds. A field is 0 while it is unknown.
+// Estimate has the medians of a voter's latencies over the last seconds. A field is 0 while it is unknown.
 type Estimate struct {
-	// Sync is the duration of a durable write to its log.
+	// Sync is the duration of a durable write to the voter's log.
 	Sync int64
 	// RoundTrip is the round-trip time within which the voter reaches a quorum.
 	RoundTrip int64
@@ -48,10 +48,10 @@ type Monitor struct {
 type peer struct {
 	roundTrips window
 	newest     report
-	heard      int64 // when newest arrived; 0 if the peer is silent
+	heard      int64 // when the report in newest arrived; 0 if the peer is silent
 }
 
-// SetVoters names this node and all voters. It keeps what is known about those that remain.
+// SetVoters sets the ids of this node and of all voters. It keeps the measurements of the peers that remain voters.
 func (m *Monitor) SetVoters(self uint64, voters []uint64) {
 	peers := map[uint64]*peer{}
 	for _, id := range voters {
@@ -151,8 +151,8 @@ func (m *Monitor) Commit() int64 {
 	return m.quorum(m.lastSync, func(p *peer) int64 { return p.roundTrips.shortest() + p.newest.LastSync })
 }
 
-// quorum returns the longest duration in the fastest majority. Peers whose duration is 0 are unknown,
-// and the result is 0 if no majority is known.
+// quorum returns the longest duration within the fastest majority of the voters. own is this node's duration. A peer whose
+// duration is 0 counts as unknown, and the result is 0 if the durations of a majority are not known.
 func (m *Monitor) quorum(own int64, duration func(*peer) int64) int64 {
 	known := []int64{own}
 	for _, p := range m.peers {

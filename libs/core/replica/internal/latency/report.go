@@ -5,7 +5,7 @@ import "encoding/binary"
 // report is what a voter sends to each other voter once per interval. It is encoded as its fields in
 // this order, each in 8 big-endian bytes. Further bytes are ignored.
 type report struct {
-	// Sent is the sender's clock.
+	// Sent is the time on the sender's clock at which the report was sent.
 	Sent int64
 	// Echo is the Sent field of the newest report that the sender got from the receiver, plus the time since that report arrived.
 	// It is 0 if there was no report. The receiver's clock minus Echo is a round-trip time, so reports need no replies.

@@ -3,7 +3,7 @@ package latency
 import "slices"
 
 const (
-	// windowSize samples are kept, one per interval.
+	// windowSize is how many samples a window keeps, one per measurement interval.
 	windowSize = 9
 	// samplesMin is the number of samples that a median requires.
 	samplesMin = 5
@@ -11,8 +11,8 @@ const (
 	spreadFactor = 4
 )
 
-// window has the shortest duration that was measured in each of the last intervals. Intervals without
-// a measurement are left out.
+// window is a sliding window of latency samples. It has the shortest duration that was measured in each of the last measurement
+// intervals. Intervals without a measurement are left out.
 type window struct {
 	samples []int64 // oldest first
 	current int64   // the shortest duration in the current interval; 0 if there is none yet
@@ -24,7 +24,8 @@ func (w *window) observe(took int64) {
 	}
 }
 
-// closeInterval reports whether the interval had a measurement.
+// closeInterval ends the current measurement interval, and adds its sample to the window. It reports whether the interval had a
+// measurement.
 func (w *window) closeInterval() bool {
 	if w.current == 0 {
 		return false
@@ -36,7 +37,7 @@ func (w *window) closeInterval() bool {
 	return true
 }
 
-// shortest returns 0 if there is no sample.
+// shortest returns the smallest sample, or 0 if there is none.
 func (w *window) shortest() int64 {
 	if len(w.samples) == 0 {
 		return 0
@@ -45,7 +46,7 @@ func (w *window) shortest() int64 {
 }
 
 // median returns the median of the samples minus the given queueing delay, or 0 if there are too few samples. The less the
-// samples vary, the less is subtracted: time in a queue varies, whereas network distance does not.
+// samples vary, the less is subtracted, because time in a queue varies, whereas the latency of the network itself does not.
 func (w *window) median(queueing int64) int64 {
 	if len(w.samples) < samplesMin {
 		return 0

@@ -1,32 +1,32 @@
 package pacer
 
 const (
-	// A batch that expects at least manyRequests waits waitPerRequest longer for each of them. That is about the time that a
-	// saturated machine needs to turn a reply into the client's next request.
+	// If a batch expects at least manyRequests requests, its wait is extended by waitPerRequest for each of them. That is about
+	// the time that a saturated machine needs to turn a reply into the client's next request.
 	manyRequests   = 8
 	waitPerRequest = millisecond * 150 / 1000
-	// After more than toleratedMisses consecutive waits have timed out, the next batches do not wait. Their number doubles with
-	// each further timeout, up to 2^backoffMax.
+	// After more than toleratedMisses consecutive waits have timed out, the next batches start without waiting. The number of
+	// such batches doubles with each further timeout, up to 2^backoffMax.
 	toleratedMisses = 2
 	backoffMax      = 5
 )
 
-// batchWait delays a log entry or a read round until the clients of the previous one have sent their
-// next requests. Clients in a loop would otherwise split into groups that wait for each other's
-// batches, each of which costs as much as one for all.
+// batchWait delays a batch (a log entry, or a quorum round for reads) until the clients of the previous batch have sent their
+// next requests. Otherwise, clients that each send a request after every reply would split into groups that wait for each other's
+// batches. Each of those batches would cost as much as one batch for all clients.
 type batchWait struct {
 	want  int   // the number of requests that starts the batch at once
 	until int64 // from this time on, the batch starts with fewer requests; 0 if there is no wait
-	// For a closed loop (see closedLoop), the wait ends when no request has arrived for pause, and at the time limit at the
-	// latest. Otherwise limit is 0.
+	// While the clients form a closed loop (see closedLoop), the wait ends when no request has arrived for the duration pause, or
+	// at the time limit at the latest. Otherwise limit is 0.
 	pause, limit int64
-	// misses counts the waits in a row that timed out, as they do if clients arrive at random. The
-	// next skip batches then do not wait.
+	// misses counts the consecutive waits that timed out, as waits do if requests arrive at random. skip is how many of the next
+	// batches start without waiting as a result.
 	misses, skip int
 }
 
 // begin starts the wait after a batch has completed. expected is the number of requests in that batch and in the queue. The wait
-// times out after least, or later if many requests are expected, but never later than after most.
+// times out after the duration least, or later if many requests are expected, but at the latest after the duration most.
 func (w *batchWait) begin(expected int, now, least, most int64) {
 	w.until, w.limit = 0, 0
 	if most <= 0 {
@@ -44,8 +44,9 @@ func (w *batchWait) begin(expected int, now, least, most int64) {
 	}
 }
 
-// beginForLoop starts a wait for all expected requests except the stragglers, whereas begin waits for 7/8
-// of them. It ignores the backoff, and also ends when no request has arrived for pause.
+// beginForLoop is like begin, for clients that form a closed loop (see closedLoop). It waits for all expected requests except a
+// few (see stragglers), whereas begin waits for 7/8 of them. It waits even after earlier timeouts. The wait also ends when no
+// request has arrived for the duration pause.
 func (w *batchWait) beginForLoop(expected int, now, least, most, pause int64) {
 	w.skip = 0
 	w.begin(expected, now, least, most)
@@ -54,7 +55,7 @@ func (w *batchWait) beginForLoop(expected int, now, least, most, pause int64) {
 	w.arrived(now)
 }
 
-// arrived extends the wait of a closed loop when a request arrives.
+// arrived is called when a request arrives. It extends a wait that beginForLoop has started.
 func (w *batchWait) arrived(now int64) {
 	if w.limit > 0 {
 		w.until = min(now+w.pause, w.limit)

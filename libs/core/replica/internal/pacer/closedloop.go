@@ -1,20 +1,21 @@
 package pacer
 
 const (
-	// trialBatches is the credit with which a trial starts. A batch that looks like a closed loop adds 1, and any other batch
-	// subtracts 1. At 0, the trial has failed.
+	// trialBatches is the credit with which a test for a closed loop starts (see closedLoop). A batch that looks like a closed
+	// loop adds 1 to the credit, and any other batch subtracts 1. At 0, the test has failed.
 	trialBatches = 3
-	// provenBatches is the upper limit of the credit, so a closed loop survives a short stall of its clients.
-	// Reaching it resets the backoff.
+	// provenBatches is the upper limit of closedLoop.credit. A high credit lets the assumption of a closed loop survive a short
+	// stall of the clients. Reaching the limit resets the backoff between tests.
 	provenBatches   = 16
 	trialBackoffMin = 50 * millisecond
 	trialBackoffMax = 3200 * millisecond
 )
 
-// closedLoop detects clients that send their next request only after a reply. They are served fastest
-// by one batch for all of them, at any rate. The test is to stop pipelining for a few batches: once such
-// clients share a batch, hardly any request arrives while it is in flight. Random arrivals fail that test,
-// which is then repeated with exponential backoff.
+// closedLoop detects clients that send their next request only after a reply. At any request rate, such clients are served
+// fastest by one batch for all of them.
+//
+// The test is to run only one batch at a time for a few batches. Once such clients share a batch, hardly any request arrives
+// while the batch is in flight. Requests that arrive at random fail the test, which is then repeated with exponential backoff.
 type closedLoop struct {
 	credit           int
 	backoff, retryAt int64
@@ -27,16 +28,19 @@ func stragglers(clients int) int { return (clients + 8) / 16 }
 // assumed reports whether the clients are currently treated as a closed loop, so that batches run one at a time.
 func (c *closedLoop) assumed() bool { return c.credit > 0 }
 
-// suspect starts a trial, if one is due.
+// suspect starts a test for a closed loop, unless a closed loop is assumed already or the backoff after the last test has not
+// ended.
 func (c *closedLoop) suspect(now int64) {
 	if !c.assumed() && now >= c.retryAt {
 		c.credit = trialBatches
 	}
 }
 
-// observe updates the credit after a batch. The batch looks like a closed loop if it had several requests, few requests arrived
-// while it was in flight, and the wait for its clients did not time out. The last condition is needed because random arrivals can
-// fill large batches too after a burst. Each of those batches is larger than the one before, until the waits time out.
+// observe updates c.credit after a batch. The batch looks like a closed loop if it had several requests, few requests arrived
+// while it was in flight, and the wait for its clients did not time out.
+//
+// The last condition is needed because, after a burst, randomly arriving requests can fill large batches too. Each of those
+// batches is larger than the one before, until the waits time out.
 func (c *closedLoop) observe(completed, queued int, timedOut bool, now int64) {
 	switch {
 	case !c.assumed():

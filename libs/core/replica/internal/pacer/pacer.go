@@ -1,6 +1,6 @@
-// Package pacer decides when a batch of requests, a log entry or a read round, may start. It
-// reads no clock: times and durations are arguments, in nanoseconds of a monotonic clock.
-// The tests of package replica measure its effect on whole clusters.
+// Package pacer decides when a batch of requests may start. A batch is a log entry for writes, or a quorum round for reads. The
+// package reads no clock: times and durations are arguments, in nanoseconds of a monotonic clock. The tests of package replica
+// measure its effect on whole clusters.
 package pacer
 
 import "math"
@@ -8,35 +8,35 @@ import "math"
 const millisecond = int64(1_000_000)
 
 const (
-	// gapPerRequest is added to the gap for each request in the last rateWindow or so:
-	// 0.25 ms at 1,000 requests per second.
+	// The interval between batches (see Pacer.Gap) grows by gapPerRequest for each request that arrived in about the last
+	// rateWindow. That is 0.25 ms at 1,000 requests per second.
 	rateWindow    = 32 * millisecond
 	gapPerRequest = rateWindow / 4096
 	// lowLoad and highLoad are the values of Pacer.load at 250 and at 2,000 requests per second.
 	lowLoad  = 8 * gapPerRequest
 	highLoad = 64 * gapPerRequest
-	// gapMin is the shortest gap: timers are not precise enough for less.
+	// gapMin is the shortest interval that a Pacer enforces between batches, because timers are not precise enough for less.
 	gapMin = millisecond * 3 / 4
-	// The shortest duration of a batch is remembered for one to two windows. The window is longer under load, because lasting
-	// saturation would otherwise be mistaken for a greater network distance.
+	// The shortest duration of a batch is remembered for one to two periods of baseWindow. Under load, the period is the longer
+	// busyBaseWindow, because lasting saturation would otherwise be mistaken for a higher network latency.
 	baseWindow     = 500 * millisecond
 	busyBaseWindow = 30_000 * millisecond
 )
 
-// Pacer decides when a log entry or a read round may start while earlier ones are in flight. Without
-// load that is at once. Under load, batches are a gap apart, so that requests share their cost.
+// Pacer decides when a batch (a log entry, or a quorum round for reads) may start while earlier batches are in flight. Without
+// load, a batch starts at once. Under load, the Pacer enforces an interval between batches, called the gap, so that more requests
+// share the cost of each batch.
 //
-// The gap grows with the request rate, and with the queueing delay: the time that recent batches took
-// beyond the shortest one. That is how a saturated CPU or disk shows, on any node of the quorum and at
-// any distance.
+// The gap grows with the request rate and with the queueing delay. The queueing delay is how much longer recent batches took than
+// the shortest batch. It reveals a saturated CPU or disk on any node of the quorum, whatever the network latency is.
 type Pacer struct {
 	gapMax            int64
 	last, completedAt int64 // when the newest batch started, and when a batch last completed
 
-	load, loadAt int64 // the part of the gap that is due to the request rate, and when it was computed
+	load, loadAt int64 // the part of the interval between batches that is due to the request rate, and when it was computed
 	queueing     int64 // the moving average of the queueing delay
 	took         int64 // the duration of the newest batch
-	// base is the shortest duration of a batch since baseAt, and oldBase is the shortest in the window before.
+	// base is the shortest duration of a batch since the time baseAt, and oldBase is the shortest in the period before baseAt.
 	base, oldBase, baseAt int64
 
 	loop      closedLoop
@@ -54,7 +54,8 @@ func (p *Pacer) Arrived(now int64) {
 }
 
 // Gap returns the time between the starts of overlapping batches. It is 0 while there is spare capacity. At a low request rate,
-// the queueing delay counts only in part: it has other causes then, and batching would not reduce it.
+// only a part of the queueing delay is added, because the delay then has other causes than load, and batching would not reduce
+// it.
 func (p *Pacer) Gap() int64 {
 	if p.loop.assumed() {
 		return p.gapMax
@@ -107,14 +108,14 @@ func (p *Pacer) Completed(took, now int64) {
 	}
 }
 
-// Drained is called when the last batch in flight has completed. The next batch may then wait for the clients of that batch to
-// send new requests: see batchWait. In a closed loop it waits for nearly all of them, and otherwise at most for the rest of the
-// gap.
+// Drained is called when the last batch in flight has completed. The next batch may then wait for the clients of the completed
+// batch to send new requests: see batchWait. If the clients form a closed loop (see closedLoop), the next batch waits for nearly
+// all of them. Otherwise it waits at most until the interval from Gap has passed.
 func (p *Pacer) Drained(completed, queued int, now, least int64) {
 	p.loop.observe(completed, queued, p.returning.timedOut(), now)
 	if p.loop.assumed() {
-		// If no request arrives for as long as a batch takes, the missing clients are slow or distant.
-		// The others could have been served meanwhile.
+		// The wait ends if no request arrives for as long as a batch takes. The missing clients are then slow or distant, and the
+		// other clients could have been served in that time.
 		p.returning.beginForLoop(completed+queued, now, least, p.gapMax, p.took)
 		return
 	}
