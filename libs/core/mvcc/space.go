@@ -44,7 +44,8 @@ func (s Space) Covers(c Cost, others int64) bool {
 func (s Space) exhausted() bool { return s.Low && s.SpareBytes <= 0 }
 
 // AddsData reports whether a command is refused whenever space is low. These commands are a put (alone or in any branch of a
-// transaction), the creation of a lease, retention rule or bucket, and a change that makes a retention rule keep more versions.
+// transaction), a Tick, the creation of a lease, retention rule or bucket, a change of a bucket's TTL, and a change that makes an
+// administrator's retention rule keep more versions.
 func (p *Published) AddsData(c *command.Command) bool {
 	switch op := c.GetOp().(type) {
 	case *command.Command_Put:
