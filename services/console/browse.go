@@ -32,8 +32,8 @@ type listing struct {
 	Count      int64  // the number of all keys with the prefix
 	Next       string // where the next page begins, "" on the last one
 	Revision   int64
-	Unmeasured string // why folders lack their sizes
-	Flat       bool   // the node cannot list folders, so their keys are entries too
+	Unmeasured string // why the sizes of some folders are missing
+	Flat       bool   // the node cannot list folders, so the keys in folders are listed as entries too
 }
 
 // list reads a page of a listing. Only the values that fit into the first reply get a preview.

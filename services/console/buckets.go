@@ -92,7 +92,7 @@ var setBucketForm = form{
 		config := jsapi.InfoOf(b).Config
 		_, stored := jsapi.StoredConfig(b)
 		native := update && !stored
-		if native { // the bucket was not configured through that API, whose rules must not change hidden settings
+		if native { // the bucket was not configured through the KeyValue API, whose rules must not change settings that this form hides
 			config = jsapi.StreamConfig{Name: config.Name, Subjects: config.Subjects, AllowMsgTTL: config.AllowMsgTTL}
 		}
 		if ttl := f.duration("ttl"); ttl != config.MaxAge {

@@ -25,8 +25,9 @@ type Config struct {
 	Logger    *slog.Logger
 	// NATSCerts are the CA and client certificate for the nodes, instead of Nodes.
 	NATSCerts *certs.Source
-	// Hub has the options for connecting through a NATS hub. With hub credentials there is no login page, so Listen must be a
-	// loopback address or require client certificates.
+	// Hub has the options for connecting through an external NATS server (a hub) that has a leaf link to the cluster. With
+	// credentials for the hub, the console has no login page, so Listen must be a loopback address or require client
+	// certificates.
 	Hub hubflags.Options
 
 	certs          *certs.Source // the source of the certificates in TLS

@@ -105,8 +105,8 @@ func (d *deletion) nextPage(revision int64) string {
 // deleted is a key or folder that was deleted, with the page that previews its undo.
 type deleted struct{ Name, Undo string }
 
-// justDeleted returns what was deleted if the request's URL came from nextPage, and otherwise nil. The undo that it links to
-// keeps the keys that were written after the delete.
+// justDeleted returns the key or folder that was deleted if the request's URL came from deletion.nextPage, and otherwise nil. The
+// result links to an undo that keeps the keys that were written after the delete.
 func justDeleted(v *visit) *deleted {
 	for _, what := range []string{"key", "prefix"} {
 		if name := v.query("deleted-" + what); name != "" {

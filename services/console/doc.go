@@ -6,15 +6,15 @@
 // connection to the cluster, with only its user's permissions.
 //
 // Pages are rendered on the server from the templates in assets, within pageTimeout. Only an undo may take longer (undo.go). The
-// script refreshes parts of a page by fetching the same page again, and stores the viewer's choice to hide values. Everything
-// else works without the script.
+// console's JavaScript refreshes parts of a page by fetching the same page again, and stores the viewer's choice to hide values.
+// Everything else works without JavaScript.
 //
 // A page changes a key only on the condition that the key is still as the visitor has seen it (edit.go, delete.go, history.go).
 // Every other action is a form (form.go), and every list that links to forms is a table (table.go).
 //
 // Keys and values are untrusted bytes. They reach a page only through html/template, and bytes that are not text are shown as
-// escape sequences (internal/display). Keys are passed in the query of a URL, which can encode any byte. A form has its key in
-// its action URL, because browsers alter the content of a field that is not plain text.
+// escape sequences (internal/display). Keys are passed in the query of a URL, which can encode any byte. A form passes the key
+// that it changes in its action URL, because browsers alter the content of a field that is not plain text.
 //
 // guard.go keeps other sites out. A request that changes something must come from a page of this console, and a console on a
 // loopback address answers only to loopback host names.

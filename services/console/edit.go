@@ -15,32 +15,32 @@ import (
 	"github.com/kvorum/kvorum/services/console/internal/display"
 )
 
-// edit is a change of a value. It is saved in two steps: a preview, and then a write of exactly the previewed value, if the key
-// is unchanged. Repeating a save after a lost reply writes only once.
+// edit is a visitor's change of a key's value. It is saved in two steps: a preview, and then a write of exactly the previewed
+// value, if nobody else has changed the key. Repeating a save after a lost reply writes only once.
 type edit struct {
 	Prefix   string // the folder of a new key
 	Name     string // the rest of a new key, after Prefix
 	Key      string
 	Revision int64 // the mod revision that the edit is based on; 0 for a new key
 	Value    []byte
-	Hex      bool   // it is typed as hex digits
+	Hex      bool   // the value is typed as hex digits
 	Field    string // the text in the form's value field
 	CRLF     bool   // lines end as on Windows
 	TTL      string
 	Lease    int64
 	Note     string
-	Reviewed string // the result of sum for the last preview
+	Reviewed string // the result of edit.sum for the last preview
 	ID       string // the message id of the save, so that a repeat writes only once
 
 	Diff     *display.Comparison // what saving would change
 	Theirs   *display.Comparison // what somebody else has changed meanwhile
 	Conflict bool
 	Exists   bool // the name of a new key is taken
-	Gone     bool // somebody else has deleted it
+	Gone     bool // somebody else has deleted the key
 	Unsaved  bool // there is something to save
 	Wrong    string
 	Invalid  bool   // Wrong is a syntax error in the value, which can be saved anyway
-	Warning  string // about the name of a new key
+	Warning  string // a warning about the name of a new key
 	Expiry   string // how saving would change the key's lease or time to live
 	Again    bool   // saving the previewed edit failed, and may be retried
 	JSON     bool   // the value is JSON, so it can be formatted
@@ -134,7 +134,7 @@ func (e *edit) review(v *visit) error {
 		e.Lease = 0
 	}
 	diff := display.Compare(e.Key, before, append([]byte{}, e.Value...))
-	ttl, _ := moment.ParseDuration(e.TTL) // read has checked it
+	ttl, _ := moment.ParseDuration(e.TTL) // edit.read has validated e.TTL
 	e.Diff, e.Unsaved = &diff, !diff.Same || ttl != kv.TTL
 	if was, will := display.Expiry(kv.Lease, kv.TTL), display.Expiry(e.Lease, ttl); was != will || e.Lease != leased {
 		e.Expiry = "The key will have " + will + "."
@@ -179,7 +179,7 @@ func (e *edit) save(v *visit) error {
 
 // write puts the key's new value. A put also replaces the lease or time to live, so write sets those again.
 func (e *edit) write(v *visit) error {
-	ttl, _ := moment.ParseDuration(e.TTL) // read has checked it
+	ttl, _ := moment.ParseDuration(e.TTL) // edit.read has validated e.TTL
 	opts := []client.WriteOption{client.IfRevision(e.Revision), client.MsgID(e.ID)}
 	if e.Lease != 0 {
 		opts = append(opts, client.WithLease(e.Lease))

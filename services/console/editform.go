@@ -14,7 +14,7 @@ import (
 	"github.com/kvorum/kvorum/services/console/internal/display"
 )
 
-// take bases the edit on a state of the key.
+// take bases the edit on a version of the key: it copies that version's mod revision, lease and time to live.
 func (e *edit) take(kv client.KeyValue) {
 	e.Revision, e.Lease, e.TTL = kv.ModRevision, kv.Lease, ""
 	if kv.TTL != 0 {

@@ -88,7 +88,7 @@ func (v *visit) sendToLogin() {
 	}
 	v.s.endSession(v.r)
 	if v.r.Header.Get(headerRenews) != "" {
-		v.w.WriteHeader(http.StatusUnauthorized) // the script then reloads the whole page
+		v.w.WriteHeader(http.StatusUnauthorized) // the page's JavaScript then reloads the whole page
 		return
 	}
 	target := "/login"

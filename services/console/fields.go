@@ -13,8 +13,8 @@ import (
 	"github.com/kvorum/kvorum/internal/input/userinput"
 )
 
-// zoneField is filled by the script with the browser's time zone, such as Europe/Berlin. Without the script, pages show and parse
-// times in UTC.
+// zoneField is a hidden field that the page's JavaScript fills with the browser's time zone, such as Europe/Berlin. Without
+// JavaScript, pages show and parse times in UTC.
 var zoneField = field{Name: "zone", Type: fieldHidden}
 
 // parsed parses a field. An empty field is 0. An invalid field sets f.invalid, which keeps the action from being applied.
@@ -89,7 +89,8 @@ func (f *formView) checkFields() {
 	}
 }
 
-// Warned returns a fingerprint of the warnings. A page that shows them submits it, which confirms that the visitor has seen them.
+// Warned returns a hash of the warnings about the visitor's input. A form that shows the warnings submits this hash, which
+// confirms that the visitor has seen them.
 func (f *formView) Warned() string { return fingerprint(f.Warnings) }
 
 // numberField, durationField and sizeField are the exact inverses of number, duration and size.

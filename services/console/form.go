@@ -15,16 +15,17 @@ import (
 )
 
 // form is an action that asks for confirmation. A GET shows the state that the action affects. A POST reads that state again, and
-// applies the action only if the state is unchanged. After any failure the form is shown again with the visitor's input, so its
-// list of fields must not depend on the cluster.
+// applies the action only if the state is unchanged. After any failure, the form is shown again with the visitor's input. That
+// must work without the cluster, so the list of fields must not depend on a request to the cluster.
 type form struct {
 	Title, Text string
 	Button      string
 	Danger      bool
 	Previews    bool   // the fields select the affected state, so the form has a preview button
 	Back        string // the page to return to
-	// About is the query parameter that holds the Subject, which replaces a field of that name. No other field is read from the
-	// URL, so that a link cannot supply a value that the page does not show.
+	// About names the query parameter that holds formView.Subject, the key, prefix or name that the form is about. That parameter
+	// replaces the form's field of the same name. No other field is read from the URL, so that a link cannot supply a value that
+	// the page does not show.
 	About  string
 	Fields []field
 	// load reads the state, and calls formView.confirm if there is something to apply.
@@ -33,7 +34,7 @@ type form struct {
 
 // The types of a field, besides text.
 const (
-	fieldPassword = "password" // never sent back: the script keeps it in the browser
+	fieldPassword = "password" // never sent back to the browser; the page's JavaScript keeps it there
 	fieldCheckbox = "checkbox"
 	fieldOneOf    = "radio"
 	fieldAnyOf    = "list"
@@ -60,7 +61,7 @@ type formView struct {
 	Facts    []fact
 	Notes    []string
 	Keys     []keyChange
-	Seen     string // fingerprint of the state that is shown
+	Seen     string // a hash of the state that the page shows
 	Alert    string
 	Warnings []string // about the visitor's input
 	Done     string   // set by apply to report something instead of returning to Back

@@ -19,7 +19,7 @@ func guarded(cfg *Config, next http.Handler) http.Handler {
 		h.Set("X-Content-Type-Options", "nosniff")
 		h.Set("Cross-Origin-Opener-Policy", "same-origin")
 		h.Set("Cross-Origin-Resource-Policy", "same-origin")
-		// Not no-referrer: browsers would then omit the origin of submitted forms.
+		// The policy is not no-referrer, because browsers would then omit the origin of submitted forms.
 		h.Set("Referrer-Policy", "same-origin")
 		h.Set("Cache-Control", "no-store")
 		if cfg.local() && !loopback(hostOf(r.Host)) {

@@ -22,9 +22,10 @@ const (
 	// previewsBytes bounds the values that are read for a page. Further values have no preview.
 	previewsBytes = 4 << 20
 
-	// sizesPatience bounds the measuring of the folders on a page.
+	// sizesPatience bounds the time for measuring the sizes of the folders on a page.
 	sizesPatience = 1500 * time.Millisecond
-	// eventsMax bounds the changes on a page, and rangesMax the readable ranges from which they are collected.
+	// eventsMax bounds the changes on a page. rangesMax bounds the key ranges from which they are collected, for a user who may
+	// read only some ranges.
 	eventsMax = 200
 	rangesMax = 100
 	// scanKeysMax and scanBytesMax bound what one search reads, in requests of scanPageBytes.
@@ -47,7 +48,7 @@ const (
 	verdictFresh = time.Second
 	verdictWait  = 2 * time.Second
 	verdictKept  = 10 * time.Second
-	// A sample that shows no quorum is retried every electionPoll, for up to electionWait.
+	// If a sample of the cluster's status shows no quorum, the sample is repeated every electionPoll, for up to electionWait.
 	electionWait = 2 * time.Second
 	electionPoll = 200 * time.Millisecond
 )

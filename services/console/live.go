@@ -43,8 +43,8 @@ type liveView struct {
 	Ranges   int          // the number of ranges that are followed, if the user may read more of them; otherwise 0
 }
 
-// livePage shows the latest changes, or those after a position. The script polls it with the
-// position of the last page, so nothing is missed and no connection is held open.
+// livePage shows the latest changes, or the changes after a position. The page's JavaScript polls it with the position at which
+// the last response ended, so no change is missed and no connection is held open.
 func livePage(v *visit) error {
 	view := liveView{Prefix: v.query("prefix"), Crumbs: crumbs(v.query("prefix")), Folder: strings.HasSuffix(v.query("prefix"), "/")}
 	if display.IsText([]byte(view.Prefix)) {
@@ -70,7 +70,7 @@ func livePage(v *visit) error {
 
 func (view *liveView) read(v *visit, ranges []keyspace.Range) error {
 	var now kvpb.RangeResponse
-	// With both options, a node answers even while a bucket's purge has yet to remove the key.
+	// With both CountOnly and KeysOnly, a node answers even while a bucket's purge has yet to remove the key.
 	from, err := v.Exchange(v.ctx, api.SubjectRange, &kvpb.RangeRequest{Key: ranges[0].Lower, CountOnly: true, KeysOnly: true}, &now)
 	if err != nil {
 		return err
@@ -92,8 +92,8 @@ func (view *liveView) read(v *visit, ranges []keyspace.Range) error {
 
 var errMore = errors.New("there are more changes")
 
-// follow reads the changes after a position from the fan-out, which costs little for a quiet prefix. It returns false if they do
-// not fit on a page, or are compacted.
+// follow reads the changes after a position from the watch fan-out, which costs little for a prefix with few changes. It returns
+// false if the changes do not fit on a page, or are compacted.
 func (view *liveView) follow(v *visit, ranges []keyspace.Range, after, now api.Position) (done bool, err error) {
 	view.After = after
 	if !now.After(after) {
@@ -123,8 +123,8 @@ func (view *liveView) follow(v *visit, ranges []keyspace.Range, after, now api.P
 	return true, nil
 }
 
-// latest reads the newest changes in the ranges up to view.After, however many other keys were written since. It reports whether
-// they are all the changes after the given position.
+// latest reads the newest changes in the key ranges up to view.After, however many other keys were written since those changes.
+// complete reports whether they are all the changes after the position after.
 func (view *liveView) latest(v *visit, ranges []keyspace.Range, after api.Position) (complete bool, err error) {
 	lists, more := make([][]change, len(ranges)), make([]bool, len(ranges))
 	compacted := make([]int64, len(ranges))
@@ -153,7 +153,8 @@ func (view *liveView) latest(v *visit, ranges []keyspace.Range, after api.Positi
 		if !more[i] {
 			continue
 		}
-		// This range has more changes than were read. Drop older changes of the other ranges, which would hide that gap.
+		// This key range has more changes than were read. Drop the changes of the other ranges that are older than the oldest one
+		// read here, because showing them would hide that gap.
 		if last := list[len(list)-1].Position; last.After(after) {
 			after, complete = api.Position{Revision: last.Revision, Sub: last.Sub - 1}, false
 		}

@@ -37,9 +37,9 @@ type locksView struct {
 	May       *rights
 	Leases    []client.Lease
 	More      bool // there are more leases than were read
-	// Limited says that the user may not list leases, so these are the leases of the keys that the user may read.
+	// Limited says that the user may not list leases, so Leases has only the leases of the keys that the user may read.
 	Limited bool
-	Prefix  string // if set, only its keys are scanned
+	Prefix  string // if set, only the keys with this prefix are scanned
 	Scanned int64  // the number of keys scanned, if the scan is incomplete
 }
 

@@ -53,8 +53,8 @@ func (s *server) cookie(r *http.Request, value string, maxAge int) *http.Cookie 
 	}
 }
 
-// ownPage matches the console's pages, with any query. It admits no other path, because
-// http.Redirect and browsers normalise some into the address of another site, such as /./\host.
+// ownPage matches the paths of the console's pages, with any query. It admits no other path, because http.Redirect and browsers
+// normalise some paths, such as /./\host, into the address of another site.
 var ownPage = regexp.MustCompile(`^/[a-z-]*(\?[^\x00-\x20\x7f]*)?$`)
 
 // nextOf returns the page of this console to redirect to after the login.

@@ -42,8 +42,8 @@ func Run(ctx context.Context, cfg Config) error {
 		scheme, serve = "https", func() error { return web.ServeTLS(l, "", "") }
 	}
 	cfg.Logger.Info("serving the console", "url", scheme+"://"+l.Addr().String(), "nats", svc.RedactURLs(cfg.NATS), "readOnly", cfg.ReadOnly)
-	// Connect and start sampling at once, so that the first page has data. Not with TLS: such a cluster usually requires a login,
-	// and would log the attempt as an authentication error.
+	// Connect and start sampling the cluster's status at once, so that the first page has data. That is skipped with TLS: a
+	// cluster with TLS usually requires a login, and would log the attempt as an authentication error.
 	if cfg.NATSCerts == nil && cfg.Nodes == nil {
 		go func() { _, _ = s.visitors.anyone(ctx) }() // visitors see the error
 	}

@@ -17,7 +17,7 @@ type sampler struct {
 
 	mu      sync.Mutex
 	samples []sample // the newest one last
-	fanouts []fanout // as of the last examination
+	fanouts []fanout // the fan-outs that answered the last health check
 
 	examiner examiner
 }
@@ -72,8 +72,8 @@ func (p *sampler) run(ctx context.Context) {
 	}
 }
 
-// settled takes the sample that follows last. Before it reports that the quorum is lost, it waits for an election to finish, as
-// requests do.
+// settled takes the sample of the cluster's status that follows last. If the quorum seems to be newly lost, it first waits for an
+// election to finish, as requests do, and takes the sample again.
 func settled(ctx context.Context, last sample, take func(context.Context) sample) sample {
 	lost := func(s sample) bool { return len(s.Members) > 0 && !s.quorate() }
 	for deadline := time.Now().Add(electionWait); ; {

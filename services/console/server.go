@@ -121,7 +121,7 @@ func (s *server) changing(p page) http.Handler {
 	return s.page(p)
 }
 
-// headerRenews is set by the script when it refreshes a page.
+// headerRenews is set by the page's JavaScript when it refreshes a page automatically.
 const headerRenews = "Console-Renews"
 
 func (s *server) visitorOf(ctx context.Context, r *http.Request) (*visitor, error) {

@@ -28,8 +28,8 @@ func storedPast(ctx context.Context, c *client.Client, key string, at int64) (*k
 	return p, nil
 }
 
-// completeRevision extends a page that ends inside a revision with the key's earlier changes in that
-// revision, of which there are at most two. The next page can then start at the revision before.
+// completeRevision extends a page of a key's versions that ends inside a revision. It adds the key's earlier changes in that
+// revision, of which there are at most two. The next page can then start at the previous revision.
 func completeRevision(ctx context.Context, c *client.Client, key string, page *client.VersionsPage) error {
 	for page.More && len(page.Events) > 0 {
 		last := page.Events[len(page.Events)-1].Position

@@ -85,7 +85,7 @@ func newTemplates(readOnly bool) (*templates, error) {
 	return l, err
 }
 
-// files serves the static assets. An asset whose URL has the current stamp may be cached forever.
+// files serves the static assets. An asset whose URL has the current hash of all assets (l.stamp) may be cached forever.
 func (l *templates) files() http.Handler {
 	server := http.FileServerFS(assets)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -125,7 +125,8 @@ func sectionOf(path string) string {
 	return path
 }
 
-// cookieHidesValues is set by the script. The server reads it, so that values are hidden before the script runs.
+// cookieHidesValues is set by the page's JavaScript. The server reads the cookie, so that values are already hidden before the
+// JavaScript runs.
 const cookieHidesValues = "kvorum-hides-values"
 
 // show answers with a page.

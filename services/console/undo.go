@@ -38,7 +38,7 @@ type undo struct {
 	span        client.Span
 	then        moment.Moment
 	onlyDeleted bool // keys that exist are neither overwritten nor deleted
-	onlyNext    bool // only the revision after the moment then is reverted
+	onlyNext    bool // only the one revision that follows the field then is reverted
 	resume      bool // with onlyNext, keys that already have their earlier state are no conflict
 	ephemeral   bool // keys with a lease or TTL are included
 	skipped     int
@@ -94,8 +94,8 @@ func (u *undo) loadRevision(v *visit, f *formView) error {
 	return u.offer(v, f, 0, 0)
 }
 
-// offer adds a preview at the current revision to the page, and offers to apply it. An undo that needs several transactions
-// starts from the revision previewed, which the visitor has seen.
+// offer adds a preview of the undo at the current revision to the page, and offers to apply the undo. previewed is the revision
+// of the preview that the visitor has seen. An undo that needs several transactions is computed from the state at that revision.
 func (u *undo) offer(v *visit, f *formView, current, previewed int64) error {
 	ctx, cancel := v.prolonged()
 	defer cancel()
@@ -122,9 +122,11 @@ func (u *undo) offer(v *visit, f *formView, current, previewed int64) error {
 	return nil
 }
 
-// previewed returns the revision and the time of the preview that a request applies, or the current ones if the request is itself
-// a preview. It also sets them for the next page. That page gets the current revision, because it shows that revision. It keeps
-// the time, so that "2 hours ago" stays the same moment.
+// previewed returns the revision and the time of the preview that the submitted form confirms. If the request is itself a
+// preview, it returns the current revision and time.
+//
+// It also sets both hidden fields for the page that is rendered next. That page gets the current revision, because it shows that
+// revision. It gets the returned time, so that "2 hours ago" stays the same moment.
 func (f *formView) previewed(current int64) (revision int64, at time.Time) {
 	revision, badRevision := strconv.ParseInt(f.get("previewed-revision"), 10, 64)
 	at, badTime := time.Parse(time.RFC3339Nano, f.get("previewed-time"))
@@ -136,13 +138,13 @@ func (f *formView) previewed(current int64) (revision int64, at time.Time) {
 	return revision, at
 }
 
-// prolonged returns the visit's context with undoTimeout in the place of pageTimeout, which then
-// bounds each request to the cluster. It still ends when the browser disconnects.
+// prolonged returns a copy of the visit's context that lasts for undoTimeout instead of pageTimeout. Each single request to the
+// cluster is still bounded by pageTimeout. The context still ends when the browser disconnects.
 func (v *visit) prolonged() (context.Context, context.CancelFunc) {
 	// This fails only for a writer without deadlines.
 	_ = http.NewResponseController(v.w).SetWriteDeadline(time.Now().Add(undoTimeout + pageTimeout))
 	ctx, cancel := context.WithCancel(context.WithoutCancel(v.ctx))
-	timer := time.AfterFunc(undoTimeout, cancel) // a deadline would replace that of each request
+	timer := time.AfterFunc(undoTimeout, cancel) // a timer, because a deadline would replace the timeout of each request
 	unlink := context.AfterFunc(v.r.Context(), cancel)
 	return ctx, func() {
 		timer.Stop()
@@ -151,7 +153,7 @@ func (v *visit) prolonged() (context.Context, context.CancelFunc) {
 	}
 }
 
-// changes yields what the undo changes in the state of a revision.
+// changes yields the changes that the undo would make to the store as of the given revision.
 func (u *undo) changes(ctx context.Context, c *client.Client, revision int64) iter.Seq2[changeset.Change, error] {
 	u.skipped, u.warning = 0, ""
 	warn := func(warning string) { u.warning = cmp.Or(u.warning, warning) }

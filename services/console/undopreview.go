@@ -25,7 +25,7 @@ var errUndoNeedsPrefix = &pageError{
 type undoPreview struct {
 	plan    changeset.Plan
 	keys    []keyChange // one for each change
-	state   []byte      // a hash of both sides of the changes
+	state   []byte      // a hash of the keys before and after the changes
 	more    bool        // there are further changes
 	inParts bool        // the changes need several transactions
 }

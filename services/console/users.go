@@ -235,7 +235,7 @@ func (f *formView) setOwnLogin(v *visit, l *client.Login) error {
 	defer cancel()
 	key, err := v.s.visitors.login(ctx, v.user, l.Password)
 	if err != nil {
-		return outcome // if that is nil, the next page asks for a login
+		return outcome // if outcome is nil, the next page asks for a login
 	}
 	v.s.endSession(v.r)
 	http.SetCookie(v.w, v.s.cookie(v.r, key, 0))

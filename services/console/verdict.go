@@ -20,8 +20,8 @@ type examiner struct {
 	running chan struct{} // closed when the examination in progress ends; nil if there is none
 }
 
-// get returns a recent verdict. It starts examine in the background unless the last one is fresh, and
-// waits for it until ctx ends.
+// get returns a recent verdict on the cluster's health. Unless the last verdict is fresh, it starts examine in the background,
+// and waits for the result until ctx ends.
 func (x *examiner) get(ctx context.Context, examine func() diagnosis.Verdict) (v diagnosis.Verdict, ok bool) {
 	x.mu.Lock()
 	if x.running == nil && time.Since(x.at) >= verdictFresh {
@@ -48,7 +48,8 @@ func (x *examiner) get(ctx context.Context, examine func() diagnosis.Verdict) (v
 	return x.verdict, time.Since(x.at) < verdictKept
 }
 
-// judge returns the verdict on a sample. own is the console's certificate for the nodes, or nil.
+// judge returns the verdict on the cluster's health, given the statuses of all nodes. own is the console's certificate for the
+// nodes, or nil.
 func (p *sampler) judge(ctx context.Context, all []client.NodeStatus, own *certs.Source) (diagnosis.Verdict, bool) {
 	ctx, cancel := context.WithTimeout(ctx, verdictWait)
 	defer cancel()

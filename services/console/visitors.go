@@ -12,8 +12,8 @@ import (
 	"github.com/kvorum/kvorum/libs/client"
 )
 
-// visitor has a connection to the cluster, for one logged-in user, or for all anonymous ones while the cluster
-// has no authentication.
+// visitor holds a connection to the cluster. Each logged-in user's session has its own. While the cluster has no authentication,
+// all anonymous browsers share one.
 type visitor struct {
 	*client.Client
 	user    string // "" for the anonymous visitor
@@ -85,7 +85,7 @@ func (vs *visitors) refused(v *visitor) {
 
 // login begins a session of a user and returns its key.
 func (vs *visitors) login(ctx context.Context, user, password string) (string, error) {
-	if vs.cfg.Hub.Creds != "" { // the hub would accept those credentials, and ignore the password
+	if vs.cfg.Hub.Creds != "" { // the NATS hub would accept the console's own credentials, and ignore the password
 		return "", api.Errorf(api.KindAuthNotEnabled, "the console has its own credentials")
 	}
 	if user == "" || password == "" { // a hub would log an empty user in as its no_auth_user

@@ -71,7 +71,7 @@ func (s *Set) Without(scale Scale, node string) bool {
 }
 
 // First reports whether a node is the StatefulSet's first and only pod. It returns an error if another pod has left a volume
-// behind, because that may hold the data of an existing cluster.
+// behind, because that volume may hold the data of an existing cluster.
 func (s *Set) First(ctx context.Context, node string) (bool, error) {
 	if node != s.name+"-0" {
 		return false, nil
@@ -161,7 +161,8 @@ func (s *Set) get(ctx context.Context, group, object, kind string, answer any) (
 	return json.Unmarshal(text, answer)
 }
 
-// request rereads the token each time, because Kubernetes rotates it hourly.
+// request builds the HTTP request for a Kubernetes object. It rereads the service account's token each time, because Kubernetes
+// rotates the token hourly.
 func (s *Set) request(ctx context.Context, group, object string) (*http.Request, error) {
 	token, err := os.ReadFile(filepath.Join(s.account, "token"))
 	if err != nil {

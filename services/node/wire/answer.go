@@ -26,9 +26,9 @@ type Answer struct {
 	Response proto.Message
 }
 
-// Answer encodes a response in the form of the request. revision is the store's revision for the reply's headers. If a page of
-// results does not fit into a message, Answer shortens it; JSON can be several times as large as the data in it. A response that
-// cannot be shortened enough fails with too_large, unless AllowLargeReply permits it.
+// Answer encodes a response in the same encoding as the request. revision is the store's revision for the reply's headers. If a
+// page of results does not fit into a message, Answer shortens the page. That happens because JSON can be several times as large
+// as the data in it. A response that cannot be shortened enough fails with too_large, unless AllowLargeReply permits its size.
 func (r *Request) Answer(resp proto.Message, revision int64) (Answer, error) {
 	a, err := r.write(resp, revision)
 	for err == nil && !r.Fits(a) {
@@ -81,7 +81,8 @@ func (r *Request) Result(res mvcc.Result) (Answer, error) {
 	return a, err
 }
 
-// response converts a command's result into the response to the request. They differ for requests that run as a transaction.
+// response converts a command's result into the response to the request. The two differ for requests that are executed as a
+// transaction, such as an unlock.
 func (r *Request) response(res *mvcc.Result) (proto.Message, error) {
 	switch ask := r.Ask.(type) {
 	case *kvpb.UnlockRequest:
@@ -142,7 +143,7 @@ func keyHeader(kv *kvpb.KeyValue, revision int64) nats.Header {
 	if kv == nil {
 		return nats.Header{api.HeaderRevision: {number(revision)}}
 	}
-	// Every get and put passes here, so the usual values share one string and one array.
+	// Every get and put passes here. To save allocations, the values of the usual headers share one string and one array.
 	names := [...]string{api.HeaderRevision, api.HeaderCreateRevision, api.HeaderModRevision, api.HeaderVersion, api.HeaderTime}
 	var ends [len(names) + 1]int
 	text := make([]byte, 0, 128)

@@ -41,7 +41,8 @@ func Logins(ask *kvpb.AuthChangeRequest) (all []*kvpb.Login) {
 	return all
 }
 
-// checkNewLogin never quotes a rejected value, which may be a password or a private key.
+// checkNewLogin validates the credentials that a change gives to a user. Its errors never quote a rejected value, which may be a
+// password or a private key.
 func checkNewLogin(l *kvpb.Login) error {
 	switch {
 	case l.Password != "" && len(l.PasswordHash) > 0:
@@ -55,7 +56,7 @@ func checkNewLogin(l *kvpb.Login) error {
 		}
 	}
 	for i, k := range l.Nkeys {
-		// Newer versions of package nkeys accept these, but no node could verify their logins.
+		// Newer versions of package nkeys accept post-quantum keys, but no node could verify a login with such a key.
 		if strings.HasPrefix(k, "UPQ") {
 			return api.Errorf(api.KindBadRequest, "nkeys[%d] is a post-quantum nkey, but only Ed25519 is supported: create one with `kvorum user key`", i)
 		}
@@ -66,8 +67,8 @@ func checkNewLogin(l *kvpb.Login) error {
 	return nil
 }
 
-// withoutSecrets returns a copy without passwords, password hashes and the token key, so that they cannot be guessed from the
-// request's hash.
+// withoutSecrets returns a copy of a change of users without passwords, password hashes and the token key. The request's hash is
+// computed from this copy, so that the secrets cannot be guessed from that hash.
 func withoutSecrets(ask *kvpb.AuthChangeRequest) *kvpb.AuthChangeRequest {
 	ask = proto.CloneOf(ask)
 	for _, l := range Logins(ask) {
@@ -81,8 +82,9 @@ func withoutSecrets(ask *kvpb.AuthChangeRequest) *kvpb.AuthChangeRequest {
 	return ask
 }
 
-// PlanAuth builds the command of a request whose passwords have been hashed. A retry has different password hashes, because they
-// are salted. The request hash leaves them out, so the retry is recognized as the same request.
+// PlanAuth builds the command of a change of users whose passwords have been hashed. A retry has different password hashes,
+// because they are salted. The request hash, by which a retry is recognized as the same request, therefore leaves the password
+// hashes out.
 func (r *Request) PlanAuth() (err error) {
 	ask := r.Ask.(*kvpb.AuthChangeRequest)
 	for _, l := range Logins(ask) {

@@ -33,7 +33,7 @@ func (r *Request) completeRead(ask *kvpb.RangeRequest, h headers) error {
 	return mvcc.CheckRange(ask)
 }
 
-// takeName sets *name to the lock name at the end of the subject, if the operation has it there.
+// takeName sets *name to the lock name at the end of the subject, if the operation takes the name from the subject.
 func (r *Request) takeName(m *nats.Msg, name *[]byte) (err error) {
 	if pattern := r.Operation.Subjects[0]; pattern[len(pattern)-1] != '>' {
 		return nil // the name is in the body

@@ -12,6 +12,7 @@
 // Parsing refuses everything that can be refused without reading the state, including unknown fields and unknown Kv- headers. So
 // a Request is well formed.
 //
-// A reply must fit into one NATS message. If it does not, a page of results ends early and the client asks for the rest. A write
-// has already taken effect by then, so its reply omits what the write has read, and says so in a header.
+// A reply must fit into one NATS message. If the reply to a read does not, its page of results ends early and the client asks for
+// the rest. A write has already taken effect when its reply is found to be too large. So that reply omits the values that the
+// write has read, and says so in a header.
 package wire

@@ -70,7 +70,7 @@ func errHeader(name string, known []string) error {
 var txnFields = map[string]string{api.HeaderIfRevision: `"if"`, api.HeaderTTL: `"ttl" in each put`, api.HeaderLease: `"lease" in each put`}
 
 // jetStreamHeaders lists the JetStream headers that change what a write does, each with advice on what to use instead. Earlier
-// releases have served requests with these headers, so they are reported as ignored instead of refused.
+// releases have served requests with these headers, so such a request is not refused. Its reply reports the headers as ignored.
 var jetStreamHeaders = map[string]string{
 	"Nats-Expected-Last-Subject-Sequence":         "use " + api.HeaderIfRevision,
 	"Nats-Expected-Last-Subject-Sequence-Subject": "compare the other key in " + api.SubjectTxn,
@@ -95,7 +95,7 @@ func (h headers) ignored() (all []string) {
 	return slices.CompactFunc(all, strings.EqualFold)
 }
 
-// flag reads true or false; false where the header is absent.
+// flag parses a header whose value must be true or false. It returns false if the header is absent.
 func (h headers) flag(name string) (bool, error) {
 	switch v, ok := h.get(name); {
 	case !ok || v == "false":
@@ -120,7 +120,7 @@ func (h headers) revision(name string) (rev int64, present bool, err error) {
 	return n, true, nil
 }
 
-// lease reads a lease id, 16 hex digits; 0 where the header is absent.
+// lease parses the header with a lease id of 16 hex digits. It returns 0 if the header is absent.
 func (h headers) lease() (int64, error) {
 	v, ok := h.get(api.HeaderLease)
 	if !ok {
@@ -133,8 +133,8 @@ func (h headers) lease() (int64, error) {
 	return int64(n), nil
 }
 
-// ttl reads a time to live in milliseconds; 0 where the header is absent. Zero is
-// refused here, as it would mean none; the bounds are checked with the command.
+// ttl parses the header with a time to live, and returns milliseconds, or 0 if the header is absent. An explicit zero is refused
+// here, because it would mean no time to live. The minimum and maximum are checked later, when the command is validated.
 func (h headers) ttl() (millis int64, err error) {
 	v, ok := h.get(api.HeaderTTL)
 	if !ok {
@@ -148,7 +148,7 @@ func (h headers) ttl() (millis int64, err error) {
 	return d.Milliseconds(), nil
 }
 
-// serializable reads the consistency that a read asks for.
+// serializable reports whether a read's consistency header asks for a serializable read instead of a linearizable one.
 func (h headers) serializable() (bool, error) {
 	switch v, ok := h.get(api.HeaderConsistency); {
 	case !ok || v == api.ConsistencyLinearizable:

@@ -7,7 +7,8 @@ import (
 )
 
 // AllowLargeReply sets the size limit, headers included, for a reply that cannot be shortened because it has a value above
-// api.MaxRequestBytes. Another node may have accepted that value, so this node's --max-request-bytes does not apply.
+// api.MaxRequestBytes. That value may have been written through another node, so this node's --max-request-bytes does not limit
+// the reply.
 func (r *Request) AllowLargeReply(bytes int) { r.largeLimit = bytes }
 
 // FitsLarge is like Fits, but uses the limit of AllowLargeReply.

@@ -14,14 +14,15 @@ type Operation struct {
 	Name string
 	// Subjects are the subject patterns of its requests. A final ">" stands for a key, a prefix or the name of a lock.
 	Subjects []string
-	// Leader says that only the leader answers it. Otherwise any node does.
+	// Leader says that only the leader answers the operation. Otherwise any node does.
 	Leader bool
-	// Waits says that a request may wait for as long as its client asks. It cannot be part of a batch, whose other parts it would
-	// delay.
+	// Waits says that a request may wait for as long as its client asks. Such a request cannot be part of a batch, because it
+	// would delay the replies to the other parts.
 	Waits bool
 	// Reserved says that the operation has capacity that bulk traffic cannot use up.
 	Reserved bool
-	// Ordered says that the requests of all such operations are handled in the order of their arrival.
+	// Ordered says that the operation is one of those, such as put and delete, whose requests are all handled in the order of
+	// their arrival.
 	Ordered bool
 	// read decodes a message, and sets the request's Ask and form.
 	read reader

@@ -42,8 +42,8 @@ func (r *Request) ErrTooLarge(a Answer) error {
 		len(a.Body), api.HeaderContentType, api.ContentProtobuf)
 }
 
-// shorten ends a page after about this share of its elements, so that the client asks for the
-// rest. It returns false if resp is not a page, or has only one element.
+// shorten truncates a page of results to about the fraction share of its elements, so that the client asks for the rest. It
+// returns false if resp is not a page, or has only one element.
 func shorten(resp proto.Message, share float64) bool {
 	switch page := resp.(type) {
 	case *kvpb.RangeResponse:
@@ -79,8 +79,8 @@ func keep[T any](list *[]T, share float64, more *bool) bool {
 	return true
 }
 
-// keepPositions is like keep, but does not end the page between two events with the same position. After a restore, all keys of
-// one revision have the same position.
+// keepPositions truncates a list of events like keep, but does not end the page between two events with the same position. After
+// a restore from a backup, all keys of one revision have the same position.
 func keepPositions[T any](list *[]T, share float64, more *bool, event func(T) *kvpb.Event) bool {
 	all := *list
 	kept := min(max(1, int(share*float64(len(all)))), len(all)-1)

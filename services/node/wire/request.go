@@ -34,7 +34,7 @@ type Request struct {
 	Command *command.Command
 	Entry   []byte
 	MsgID   string
-	// VerifiedSince is for PlanAuth: see command.Command.
+	// VerifiedSince is copied into the command by PlanAuth: see the field of that name in command.Command.
 	VerifiedSince uint64
 	// Claim replaces Entry for a request that joins the queue of a lock or election, which may take two commands.
 	Claim *lock.Claim
@@ -81,8 +81,8 @@ func (op *Operation) ParseWithin(m *nats.Msg, principal string, limits mvcc.Limi
 	return r, nil
 }
 
-// EntryBytesMax bounds Entry. It is above the limit on keys and values, which does not count
-// reads or the overhead of each operation.
+// EntryBytesMax returns the largest allowed size of Entry. That is above the request's limit on keys and values, because that
+// limit does not count reads or the overhead of each operation.
 func (r *Request) EntryBytesMax() int {
 	return store.MaxCommandBytes + r.limits.RequestBytes - api.MaxRequestBytes
 }

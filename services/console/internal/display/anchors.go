@@ -7,9 +7,9 @@ import (
 
 // edits returns, for each line of a, its index in b, or -1 if the line was removed or changed.
 //
-// This is a patience diff. It first matches the anchors, and then the equal lines directly after and
-// before each anchor. For a = [x } y] and b = [x } z y], the anchors are x, } and y, and the result is
-// [0 1 3].
+// This is a patience diff. It first matches anchor lines, which occur exactly once on each side (see anchors). It then matches
+// the equal lines directly after and before each anchor. For example, if a has the lines [x } y] and b has [x } z y], the anchors
+// are x, } and y, and the result is [0 1 3].
 func edits(a, b []string) []int {
 	stay := make([]int, len(a))
 	for i := range stay {

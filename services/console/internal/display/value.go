@@ -45,8 +45,8 @@ func Show(key string, value []byte) Value {
 	return s
 }
 
-// isIndentable reports whether the indentation of JSON stays in proportion to its size. It is the
-// product of lines and depth, so a value of one megabyte could need gigabytes.
+// isIndentable reports whether the spaces that indenting a JSON value would add stay in proportion to the value's size. Their
+// number is the product of lines and depth, so a value of one megabyte could need gigabytes.
 func isIndentable(value []byte) bool {
 	var depth, spaces int64
 	quoted := false
@@ -72,8 +72,8 @@ func isIndentable(value []byte) bool {
 	return true
 }
 
-// View is a Value with the validation and highlighting that only a key's own page shows. They need a parser, which is too slow to
-// run for each side of each diff.
+// View is a Value with the syntax check and highlighting that only a key's own page shows. Both need a parser, which is too slow
+// to run for each side of each diff.
 type View struct {
 	Value
 	Wrong string           // the syntax error, if the value is invalid in its expected format
@@ -99,7 +99,7 @@ func (s Value) View() View {
 	return view
 }
 
-// InvalidValue is a syntax error as a sentence; "" for nil.
+// InvalidValue formats a syntax error as a sentence. It returns "" if err is nil.
 func InvalidValue(err *syntax.Error) string {
 	if err == nil {
 		return ""

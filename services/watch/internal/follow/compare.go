@@ -24,7 +24,8 @@ func (e *ReplacedError) Error() string {
 	return fmt.Sprintf("the store has gone back from revision %d, as after a restore of its volumes: save a backup and restore it, so that all clients notice", e.Revision)
 }
 
-// Snapshot returns the snapshot from which to answer a request. If the log is in doubt, it first compares the log with the store.
+// Snapshot returns the snapshot of the in-memory event log from which to answer a request. If the log may be outdated (see
+// fanout.Freshness), it is first compared with the store.
 func (f *Reader) Snapshot(ctx context.Context) (*fanout.Snapshot, error) {
 	if err := f.compare(ctx); err != nil {
 		return nil, api.Errorf(api.KindUnavailable, "the fan-out cannot tell whether it is current: try again (%v)", err)
@@ -33,8 +34,8 @@ func (f *Reader) Snapshot(ctx context.Context) (*fanout.Snapshot, error) {
 	return s, nil
 }
 
-// Admit records a node's poll, and reports whether the poll may be answered. If not, it starts a comparison with the store, so
-// that a later poll can be answered.
+// Admit records a node's poll, and reports whether the poll may be answered. If not, Admit starts comparing the in-memory event
+// log with the store, so that a later poll can be answered.
 func (f *Reader) Admit(ctx context.Context, poll delivery.Poll) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -58,7 +59,8 @@ func (f *Reader) inDoubt() bool {
 	return f.freshness.InDoubt()
 }
 
-// compare ends a pause and, if the log is in doubt, compares it with the store: see fanout.Freshness.
+// compare makes the Reader resume if it has paused reading events. If the in-memory event log may be outdated, compare then
+// compares the log with the store: see fanout.Freshness.
 func (f *Reader) compare(ctx context.Context) error {
 	f.Hurry()
 	if !f.inDoubt() {
@@ -85,8 +87,8 @@ func (f *Reader) compare(ctx context.Context) error {
 		return err
 	}
 	f.update(page, func() {})
-	// Wait for the events that a pause has delayed. If that times out, the lag has another cause, and the comparison still
-	// counts.
+	// Wait until the Reader has read the events that were committed while it paused. If the wait times out, the lag has another
+	// cause, and the comparison with the store still counts as done.
 	wait.Until(limited, func() bool {
 		s, _ := f.Latest()
 		return !position.End(page.Revision).After(s.Through())
@@ -97,7 +99,8 @@ func (f *Reader) compare(ctx context.Context) error {
 	return nil
 }
 
-// checkExists makes a linearizable read at a revision, and ends the replica if the store does not have it.
+// checkExists makes a linearizable read at a revision. If the store does not have that revision, it stops this replica of the
+// fan-out with a ReplacedError.
 func (f *Reader) checkExists(ctx context.Context, revision int64) error {
 	ctx, done := f.limit.Apply(ctx, Timeout)
 	defer done()

@@ -11,8 +11,8 @@
 // A log never has a gap. If the next events are compacted or skipped, the Reader begins a new log at the store's current
 // revision, and earlier events must be requested from the nodes.
 //
-// A Reader follows only one store. [Nodes] checks the cluster UID of every reply, and ends the replica if the UID changes. A
-// store that has gone back to an earlier revision ends the replica too, with a [ReplacedError].
+// A Reader follows only one store. [Nodes] checks the cluster UID of every reply, and stops this replica of the fan-out if the
+// UID changes. If the store has gone back to an earlier revision, the replica stops too, with a [ReplacedError].
 package follow
 
 import (
@@ -45,7 +45,7 @@ type Options struct {
 	Log      *slog.Logger
 	// Discarded is the Revision of the ReplacedError that has ended the previous Reader, or 0.
 	Discarded int64
-	// Observe is called with each page, before a snapshot has its events.
+	// Observe is called with each page of events, before any snapshot includes those events.
 	Observe func(*kvpb.FeedResponse)
 }
 
@@ -84,7 +84,8 @@ func Start(ctx context.Context, o Options) (*Reader, error) {
 
 func (f *Reader) now() fanout.Instant { return fanout.Instant(time.Since(f.started)) }
 
-// tell reports an event to f.demand, with the mutex held and the current time. holds queries f.demand in the same way.
+// tell calls a method of f.demand that records an event, with f.mu held and with the current time. The method holds does the same
+// for a query of f.demand.
 func (f *Reader) tell(event func(*fanout.Demand, fanout.Instant)) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -97,11 +98,11 @@ func (f *Reader) holds(condition func(*fanout.Demand, fanout.Instant) bool) bool
 	return condition(f.demand, f.now())
 }
 
-// named returns a connection whose polls carry the fan-out's name, so that the nodes keep the history that it needs across a
-// compaction.
+// named returns a connection whose polls carry the fan-out's name, so that the nodes keep the history that the fan-out needs
+// across a compaction.
 func (f *Reader) named(nc feed.Conn) feed.Conn { return feed.Named(nc, "the fan-out "+f.Name) }
 
-// restart begins a new log at the end of the store.
+// restart discards the in-memory event log, and begins a new one at the store's current revision.
 func (f *Reader) restart(ctx context.Context) error {
 	var page *kvpb.FeedResponse
 	err := wait.Retry(ctx, time.Duration(fanout.RetryAfter), func() (err error) {
@@ -116,7 +117,7 @@ func (f *Reader) restart(ctx context.Context) error {
 	return nil
 }
 
-// startAfter begins a new log at the revision of the node that has sent a page.
+// startAfter begins a new in-memory event log at the revision that the node which sent the page had applied.
 func (f *Reader) startAfter(page *kvpb.FeedResponse) {
 	start := position.End(page.Revision)
 	f.feed.Restart(start)
@@ -180,7 +181,7 @@ func (f *Reader) PollAgain() {
 	f.feed.Again()
 }
 
-// Hurry records that somebody waits for events, and ends a pause.
+// Hurry records that a node or client is waiting for events. If the Reader has paused reading events, it resumes.
 func (f *Reader) Hurry() {
 	f.tell((*fanout.Demand).Hurry)
 	f.hurried.Notify()
@@ -204,7 +205,8 @@ func (f *Reader) Check() error {
 	return nil
 }
 
-// streaming is the connection of the feed. While somebody waits for events, the leader answers one poll with several pages.
+// streaming is the connection on which the Reader polls the event feed. While a node or client is waiting for events, it asks the
+// leader to answer one poll with several pages.
 type streaming struct{ *Reader }
 
 // RequestMsgWithContext implements feed.Conn.

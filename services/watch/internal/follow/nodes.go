@@ -13,12 +13,12 @@ import (
 	"github.com/kvorum/kvorum/libs/feed"
 )
 
-// Nodes is a replica's connection to the nodes of one store. A reply from another store ends the replica, and a new replica
-// starts without the old window, position and cached permissions.
+// Nodes is the connection of a fan-out replica to the nodes of one store. A reply from another store stops the replica by calling
+// Fail. A new replica then starts without the old one's events in memory, position and cached permissions.
 type Nodes struct {
 	*nats.Conn
 	Fail   func(error)
-	uid    atomic.Pointer[[]string] // as a header's value; nil while the nodes send none
+	uid    atomic.Pointer[[]string] // the cluster UID as a header's value; nil while the nodes send none
 	purged atomic.Int64
 }
 
@@ -63,8 +63,8 @@ func (n *Nodes) Checked(reply *nats.Msg, err error) (*nats.Msg, error) {
 // Purged returns the highest delivery.HeaderPurged of all replies.
 func (n *Nodes) Purged() int64 { return n.purged.Load() }
 
-// Check returns an error unless a message with this cluster UID belongs to the store. It adopts the first UID that it sees, and
-// ends the replica if it later sees a different one.
+// Check returns an error unless a message with this cluster UID belongs to the store. It adopts the first UID that it sees. If it
+// later sees a different UID, it stops the fan-out's replica by calling Fail.
 func (n *Nodes) Check(uid string) error {
 	for uid != "" {
 		switch known := n.uid.Load(); {

@@ -12,7 +12,7 @@ import (
 	"github.com/kvorum/kvorum/libs/feed"
 )
 
-// errPause makes Run pause.
+// errPause makes Reader.Run pause reading events.
 var errPause = errors.New("nobody waits for events")
 
 // take adds a page of the feed to the log.
@@ -34,8 +34,8 @@ func (f *Reader) take(page *kvpb.FeedResponse) error {
 	return errPause
 }
 
-// pause waits for fanout.Pause before the next page, or until Hurry is called. It keeps pausing for as long as it can skip the
-// new events: see fanout.Demand.
+// pause waits for fanout.Pause before the next page of events is read, or until Hurry is called. It pauses again for as long as
+// no watcher needs the new events and they can be skipped: see fanout.Demand.
 func (f *Reader) pause(ctx context.Context) {
 	for {
 		select {
@@ -50,7 +50,8 @@ func (f *Reader) pause(ctx context.Context) {
 	}
 }
 
-// skip begins a new log at the end of the store if the demand allows that, and reports whether it has.
+// skip discards the in-memory event log and begins a new one at the store's current revision, if fanout.Demand says that nobody
+// needs the events in between. It reports whether it did.
 func (f *Reader) skip(ctx context.Context) bool {
 	if !f.holds((*fanout.Demand).Unwatched) {
 		return false

@@ -13,9 +13,9 @@ const (
 	TimeoutMax = 30 * time.Second
 )
 
-// AdaptiveTimeout bounds one kind of request to the nodes. It is short at first, because a node may
-// hang, and then twice as long as the slowest recent request. So it doubles with each expiry, and a
-// request that always takes long succeeds when it is repeated. The zero value is ready for use.
+// AdaptiveTimeout bounds one kind of request to the nodes. The timeout is short at first, because a node may hang. Later it is
+// twice as long as the slowest recent request. So the timeout doubles each time that it expires, and a request that always takes
+// long succeeds when it is repeated. The zero value is ready for use.
 type AdaptiveTimeout struct {
 	mu      sync.Mutex
 	slowest time.Duration

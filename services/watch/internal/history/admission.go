@@ -16,7 +16,7 @@ import (
 type admission struct {
 	pending *fair.Pool      // the bytes of unanswered requests
 	slots   *fair.Semaphore // one for each request that is being answered
-	scans   *fair.Semaphore // one for each scan of the window
+	scans   *fair.Semaphore // one for each scan of the events in memory
 }
 
 func newAdmission() *admission {
@@ -34,8 +34,8 @@ func senderOf(m *nats.Msg) fair.Sender {
 	return fair.Identify(principal, m.Header, m.Reply)
 }
 
-// await waits up to admitWait for a slot. Waiting is better than refusing at once: a refusal costs as much as an answer, and the
-// client would retry.
+// await waits up to admitWait until fewer than RequestsMax requests are being answered, and takes a slot. Waiting is better than
+// refusing at once: a refusal costs as much as an answer, and the client would retry.
 func (a *admission) await(ctx context.Context, s fair.Sender) bool {
 	ctx, cancel := context.WithTimeout(ctx, admitWait)
 	defer cancel()

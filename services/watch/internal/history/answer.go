@@ -69,7 +69,8 @@ func (q *Server) encode(op operation, s *fanout.Snapshot, req *request, limit in
 		if err != nil || len(body) <= room {
 			return body, err
 		}
-		// One event with large values may exceed the room. In JSON, a smaller page is tried first.
+		// A single event with large values may exceed room, as long as it fits into limit. For JSON, a smaller page is tried
+		// first.
 		if (req.protobuf || smallest) && len(body) <= limit-q.headerBytes() {
 			return body, nil
 		}

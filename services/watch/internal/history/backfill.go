@@ -11,14 +11,16 @@ import (
 	"github.com/kvorum/kvorum/services/watch/internal/follow"
 )
 
-// backfiller runs one fanout.Backfill at a time. Requests that wait for it usually find that it has covered their positions too.
+// backfiller runs one fanout.Backfill at a time: a read of the events from before this replica started. Requests that wait for a
+// running backfill usually find that it has read the events that they need too.
 type backfiller struct {
 	turn    chan struct{} // a semaphore that allows one backfill at a time, and guards retryAt
 	retryAt time.Time     // after a failure, no backfill starts before this time
 }
 
-// backfill reads the events from before the replica's start, as far back as the ranges need. If that fails or times out, the
-// ranges are reported as changed, which is always safe. A slow backfill continues in the background, for later requests.
+// backfill reads the events from before this replica of the fan-out started, as far back as the ranges of a kv.sync request need.
+// If that fails or times out, the reply reports the ranges as changed, which is always safe. A slow backfill continues in the
+// background, for later requests.
 func (q *Server) backfill(s *fanout.Snapshot, ranges []*kvpb.SyncRange) {
 	f := &q.backfiller
 	for timeout := time.After(follow.Timeout); s.Backfill(ranges) != nil; {

@@ -12,8 +12,9 @@ import (
 	"github.com/kvorum/kvorum/services/watch/internal/follow"
 )
 
-// confirm answers kv.sync with ranges. A range that the sender may not read is always
-// reported as changed: that reveals nothing, and its watch then fails on kv.history.
+// confirm answers a kv.sync request that lists key ranges, by which a client checks that its watches have missed no event. A
+// range that the sender may not read is always reported as changed. That reveals nothing, and the watch on that range then gets
+// an error from kv.history.
 func (q *Server) confirm(s *fanout.Snapshot, req *request, m *kvpb.SyncRequest) (answer *kvpb.SyncResponse, err error) {
 	if err := checkRanges(m.Ranges); err != nil {
 		return nil, err
@@ -68,10 +69,10 @@ func checkRanges(ranges []*kvpb.SyncRange) error {
 	return nil
 }
 
-// pacer bounds the rate of confirmations of all clients together, without state per
-// client: each answer reserves the next free time slot for its client's next request.
-// Senders are hashed to queues, and the busy queues share the rate equally. So a sender that
-// ignores its pauses lengthens only those of its own queue.
+// pacer bounds the rate of the kv.sync requests with ranges of all clients together, without state per client. Each answer
+// reserves the next free time slot for that client's next request, and tells the client to pause until then. Senders are hashed
+// to queues, and the busy queues share the rate equally. So a sender that ignores its pauses lengthens only the pauses in its own
+// queue.
 type pacer struct {
 	mu   sync.Mutex
 	free [pacerQueues]time.Time

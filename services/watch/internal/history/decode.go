@@ -95,8 +95,8 @@ func (req *request) decode(m ranged) (fanout.Range, error) {
 	return r, err
 }
 
-// hasUnknown reports unknown fields in a request and its position. checkRanges
-// looks at the ranges of kv.sync.
+// hasUnknown reports whether a request, or the position in it, has unknown protobuf fields. The ranges of a kv.sync request are
+// checked by checkRanges instead.
 func hasUnknown(m proto.Message) bool {
 	if len(m.ProtoReflect().GetUnknown()) > 0 {
 		return true

@@ -12,8 +12,8 @@ import (
 	"github.com/kvorum/kvorum/services/watch/internal/follow"
 )
 
-// decode decodes a request. A large request needs one of the slots for scans, which also bounds the memory that invalid requests
-// can take.
+// decode decodes a request. A large request is decoded in admission.scan, which limits concurrency, and so also bounds the memory
+// that invalid requests can take.
 func (q *Server) decode(req *request, m ranged) (keys fanout.Range, err error) {
 	if len(req.body) <= pendingBytes/pendingRequests {
 		return req.decode(m)
@@ -32,7 +32,7 @@ func (q *Server) readable(req *request, m ranged) (fanout.Range, error) {
 	return keys, err
 }
 
-// history answers kv.history: from the window, or from the nodes.
+// history answers kv.history from the events in memory, or asks the nodes for older events.
 func (q *Server) history(s *fanout.Snapshot, req *request) (proto.Message, error) {
 	m := new(kvpb.HistoryRequest)
 	keys, err := q.readable(req, m)

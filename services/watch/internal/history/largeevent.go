@@ -11,9 +11,9 @@ import (
 	"github.com/kvorum/kvorum/services/watch/internal/follow"
 )
 
-// largeEventCache keeps the last page from a node whose only event exceeded the requested size.
-// The client is then refused, and asks again with a higher limit. Fetching the event for each of
-// those requests and their repeats can keep a slow route too busy to deliver any answer in time.
+// largeEventCache keeps the last page from a node whose only event exceeded the requested size. The client that asked for the
+// page is refused, and asks again with a higher limit. Without the cache, the event would be fetched for each of those requests
+// and their retries. That can keep a slow route too busy to deliver any answer in time.
 type largeEventCache struct {
 	mu      sync.Mutex
 	request *kvpb.FeedRequest

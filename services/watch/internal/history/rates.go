@@ -13,9 +13,9 @@ import (
 	"github.com/kvorum/kvorum/services/watch/internal/follow"
 )
 
-// rates enforces the users' limits of requests per second. The allowance is separate from the allowances on the nodes, so a user
-// who is throttled there keeps its watches. A user's limit is fetched in the background, and the user is unlimited until it
-// arrives.
+// rates enforces the users' limits of requests per second. The fan-out counts separately from the nodes, so a user who is
+// throttled on the nodes keeps its watches. A user's limit is fetched in the background, and the user is unlimited until the
+// limit has arrived.
 type rates struct {
 	mu       sync.Mutex
 	revision int64            // the auth revision for which the limits were fetched
@@ -45,7 +45,7 @@ func (l *rates) admit(ctx context.Context, p *permits, principal string, now tim
 		r = new(rate)
 		l.of[principal] = r
 	}
-	// The last attempt may have failed, or reached a node that lags.
+	// Fetch the limit again if it is outdated: the last attempt may have failed, or may have reached a node that lags.
 	if int64(r.status.GetAuthRevision()) < revision && now.Sub(r.asked) > follow.Timeout {
 		r.asked = now
 		go l.fetch(ctx, p, principal, r)

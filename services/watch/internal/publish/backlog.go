@@ -9,10 +9,11 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 )
 
-// overtakenFor is how long the watchers of a node may still ask for compacted history after it was last behind the compaction.
+// overtakenFor is how long a node's watchers may still ask for compacted history after that node's position was last behind the
+// compacted revision.
 const overtakenFor = 3 * time.Second
 
-// backlog tracks the position that a node's stream has reached. Any goroutine may use it.
+// backlog tracks the position up to which events have been sent to one node. Any goroutine may use it.
 type backlog struct {
 	mu   sync.Mutex
 	sent api.Position
@@ -42,8 +43,9 @@ func (b *backlog) position() api.Position {
 	return b.sent
 }
 
-// Snapshot returns the Reader's snapshot, but postpones a compaction that some stream has not reached yet (see fanout.Delayed).
-// Together with the methods of the Reader, it implements history.Source.
+// Snapshot returns the Reader's snapshot of the events in memory. If the events sent to some node have not reached a compaction
+// yet, the snapshot postpones that compaction (see fanout.Delayed). Together with the methods of the Reader, Snapshot implements
+// history.Source.
 func (p *Streamer) Snapshot(ctx context.Context) (*fanout.Snapshot, error) {
 	s, err := p.Reader.Snapshot(ctx)
 	if err != nil {

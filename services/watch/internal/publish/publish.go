@@ -1,8 +1,8 @@
 // Package publish answers the polls of the nodes, and sends a stream of events to each node that has chosen this fan-out.
 //
 // Every node polls every fan-out. The goroutine in [Streamer.Run] owns the table of nodes, and answers each poll with an offer,
-// which says how far this fan-out has read. The node chooses a fan-out by the offers. Its next polls name that fan-out, a stream
-// id, and the position after which it needs events.
+// which says how far this fan-out has read. The node chooses a fan-out by the offers. The node's next polls name that fan-out, a
+// stream id, and the position after which the node needs events.
 //
 // For each new stream id, the Streamer ends the node's previous stream and starts a goroutine that owns a fanout.Stream
 // (stream.go). That goroutine takes events from the snapshots of follow.Reader, or from the nodes if the events are older, and
@@ -30,7 +30,8 @@ import (
 	"github.com/kvorum/kvorum/services/watch/internal/follow"
 )
 
-// Streamer is the fan-out's end of the delivery. Set its exported fields, and call Run once.
+// Streamer sends streams of events from the fan-out to the nodes, which deliver them to their subscribers. Set its exported
+// fields, and call Run once.
 type Streamer struct {
 	*follow.Reader
 	Bus *natsbus.ClientBus

@@ -58,8 +58,8 @@ func (s *stream) run(ctx context.Context, polls <-chan delivery.Poll, backlog *b
 	}
 }
 
-// readStore fetches older events from any node, or else from the leader. It tells the node that the events are compacted only if
-// the leader says so.
+// readStore fetches older events from any node, or else from the leader. It tells the node that receives this stream that the
+// events are compacted only if the leader says so.
 func (s *stream) readStore(ctx context.Context, log *fanout.Snapshot, request *kvpb.FeedRequest) {
 	for _, subject := range []string{feed.SubjectAny, feed.SubjectLeader} {
 		page, err := s.Ask(ctx, subject, request)
@@ -73,8 +73,8 @@ func (s *stream) readStore(ctx context.Context, log *fanout.Snapshot, request *k
 	wait.Sleep(ctx, time.Duration(fanout.BeatEvery))
 }
 
-// announcedBytes is the size from which a batch is preceded by an empty batch that announces its size. The node then allows time
-// for the transfer.
+// announcedBytes is the size from which a batch of events is preceded by an empty batch that announces the size. The receiving
+// node then allows more time for the transfer.
 const announcedBytes = 64 << 10
 
 func (s *stream) send(batch *delivery.Batch, messages []fanout.Message) {
