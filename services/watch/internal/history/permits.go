@@ -17,9 +17,10 @@ import (
 	"github.com/kvorum/kvorum/services/watch/internal/follow"
 )
 
-// permits caches which principal may read which range. A node makes each decision: the fan-out asks it to count the range's keys
-// in the principal's name. While authentication is disabled, anonymous senders need no check. A decision is cached until the feed
-// reports a new auth revision. So the revocation of a permission takes effect after the fan-out's own lag, as it does for events.
+// permits caches which principal may read which key range. A node makes each decision: the fan-out asks the node, in the
+// principal's name, to count the range's keys. While authentication is disabled, anonymous senders need no check. A decision is
+// cached until the event feed reports a new auth revision. So the revocation of a permission takes effect here after the
+// fan-out's own lag, as it does for events.
 type permits struct {
 	limit follow.AdaptiveTimeout
 	nc    *nats.Conn // must never be used to send replies: see natsbus.ClientBus.Delegate
@@ -30,7 +31,7 @@ type permits struct {
 	mu       sync.Mutex
 	revision int64 // the auth revision for which known is valid
 	known    map[reader]*permit
-	bytes    int // of known
+	bytes    int // the size of known
 }
 
 const usersUnknown = -1

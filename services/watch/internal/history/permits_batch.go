@@ -73,7 +73,7 @@ func (p *permits) permit(revision int64, r reader) {
 	p.bytes += r.size()
 }
 
-// allowed is the permit of all readers that were allowed together.
+// allowed is the cached decision that all readers share whose permission was confirmed by a transaction in permits.denied.
 var allowed = func() *permit {
 	p := &permit{done: make(chan struct{})}
 	close(p.done)
