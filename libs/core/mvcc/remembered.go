@@ -21,11 +21,13 @@ const (
 // applied.
 var ErrFloorExpired = api.Errorf(api.KindTimeout, "the write arrived so late that the store cannot tell whether it has applied it before: read the keys that it writes before you send it again")
 
-// OldestFloor returns the lowest id floor that CoversFloor accepts. Remembered message ids are numbered in order, and a command's
-// id floor (command.Command.IdFloor) is the number from which on the ids must still be remembered to detect a duplicate.
+// OldestFloor returns the lowest id floor, other than 0 for unknown, that CoversFloor accepts. Remembered message ids are
+// numbered in order, and a command's id floor (command.Command.IdFloor) is the number from which on the ids must still be
+// remembered to detect a duplicate. A floor counts the ids from 1, whereas NextID counts them from 0.
 func (p *Published) OldestFloor() uint64 { return p.ids.Tail + 1 }
 
-// CoversFloor reports whether the deduplication window still has every message id whose number is floor or higher.
+// CoversFloor reports whether the deduplication window still has every message id from an id floor on (see OldestFloor). It
+// accepts the floor 0, which means unknown, and refuses a floor beyond the next id.
 func (p *Published) CoversFloor(floor uint64) bool { return p.ids.Covers(floor) }
 
 // ScaleWindow sets how many message ids the deduplication window holds, so that simulations can use a small window. The size

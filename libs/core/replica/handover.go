@@ -57,8 +57,8 @@ func (r *Replica) transfer(to uint64, byOperator bool) {
 	r.rn.TransferLeader(to)
 }
 
-// tickRaft advances raft's clock. If raft abandons a leadership transfer before succession.transferUntil, tickRaft starts the
-// transfer again at once.
+// tickRaft advances raft's clock. If raft abandons a leadership transfer before succession.transferUntil, and the chosen follower
+// is still responding, tickRaft starts the transfer again at once.
 //
 // Raft abandons a transfer after one election timeout, and then accepts writes again. The next write would leave the chosen
 // follower behind, so that the follower would lose its election.

@@ -85,8 +85,8 @@ func (r *Replica) settle(commit uint64) {
 	}
 }
 
-// sendHeartbeats sends a leader's heartbeats immediately, without waiting for raft's timer. They carry the commit index that is
-// on the leader's disk.
+// sendHeartbeats sends a leader's heartbeats immediately, without waiting for raft's timer. Each carries the commit index that is
+// on the leader's disk, or the last index that the follower is known to have, if that is lower.
 func (r *Replica) sendHeartbeats(term uint64) {
 	r.rn.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
 		if id != r.cfg.ID {

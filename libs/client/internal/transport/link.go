@@ -42,10 +42,12 @@ type link struct {
 	uploading   atomic.Int64 // see retry.Silence.Uploading
 	interrupted atomic.Int64 // see retry.Silence.Interrupted
 
-	mu       sync.Mutex
-	ctx      context.Context // ends when the current connection breaks
-	cancel   context.CancelFunc
-	nextPong chan struct{} // closed when the next ping has been answered; nil if nobody waits for a ping
+	mu     sync.Mutex
+	ctx    context.Context // ends when the current connection breaks
+	cancel context.CancelFunc
+	// nextPong is closed when the next ping has been answered, has failed, or was skipped because the connection is down. It is
+	// nil if nobody waits for a ping.
+	nextPong chan struct{}
 	pinging  bool
 }
 

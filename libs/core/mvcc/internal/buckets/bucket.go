@@ -128,8 +128,8 @@ func (b *stored) rule(rules *retained.Rules) (*retained.Rule, error) {
 	return nil, fmt.Errorf("%w: bucket %q has no retention rule", store.ErrCorrupt, b.Name)
 }
 
-// hides reports whether a delete marker is invisible to gets and to writes with an expected revision. That is so for the marker
-// of an expired key, if the bucket shows such markers only to watchers.
+// hides reports whether a delete marker is invisible to gets. That is so for the marker of an expired key, if the bucket shows
+// such markers only to watchers. A write may then expect either the revision 0 or the marker's revision.
 func (b *stored) hides(marker *retained.Version) bool {
 	return marker.Expired && b.hidesExpiries()
 }

@@ -54,8 +54,9 @@ type Applier interface {
 type Observer interface {
 	// EndCommand is called after every command. A failed command has no changes.
 	EndCommand(muts []store.Mutation) ([]store.Mutation, error)
-	// EndPart is called before EndCommand for a large delete, which can no longer fail and is committed in parts. Each call of
-	// either method sees only the next part of the command's changes. A row is still written at most once per command.
+	// EndPart is called before EndCommand for a large delete, which can no longer fail. The delete is atomic, but its changes are
+	// processed in parts, and each call of either method sees only the next part. A row is still written at most once per
+	// command.
 	EndPart(muts []store.Mutation) ([]store.Mutation, error)
 	// Spilled may follow EndPart. It means that all mutations so far have been written to the store and can be read from view, so
 	// the Observer need no longer keep them. Earlier views stay open until the batch ends.

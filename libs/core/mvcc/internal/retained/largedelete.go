@@ -7,7 +7,7 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// largeDelete holds the Writer's mutations for a large delete, which is committed in parts, from the second part on. They are in
+// largeDelete holds the Writer's mutations for a large delete, which is processed in parts, from the second part on. They are in
 // a plain slice, because sorting millions of mutations into rows.written would be slow.
 //
 // Sorting is not needed: the command changes each key once, and different keys share no rows. So while the Writer records one

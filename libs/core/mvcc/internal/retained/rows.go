@@ -14,7 +14,7 @@ type rows struct {
 	view store.View
 	// written has the batch's newest write of each state key, deletions included. It is nil outside a Writer.
 	written ordered.Tree[*store.Mutation]
-	// largeDelete holds the writes of a delete that is committed in parts. It is set from the command's first EndPart until the
+	// largeDelete holds the writes of a delete that is processed in parts. It is set from the command's first EndPart until the
 	// command ends.
 	largeDelete *largeDelete
 	// pivot is reused for lookups in written.

@@ -121,7 +121,7 @@ func (r *Rule) fields(c *codec) {
 func (r *Rule) Adopting() bool { return r.adopting }
 
 // Through returns a copy of the rule whose Last is the given revision, for reading a view of that revision. The stored Last can
-// be too low for a view from within a log entry, because the rule's row is written only once per entry.
+// be too low for a view from within a log entry, because the rule's row is usually written only at the end of the entry.
 func (r *Rule) Through(revision int64) *Rule {
 	through := *r
 	through.Last = revision

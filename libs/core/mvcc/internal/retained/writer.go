@@ -127,8 +127,8 @@ func (w *Writer) appendWrites(muts []store.Mutation) []store.Mutation {
 	return muts
 }
 
-// EndEntry appends the rows of the retention rules whose counts were changed by the commands of a log entry. These rows are
-// written once per entry, so a view as of a command in the middle of the entry has the counts from before the entry.
+// EndEntry appends the rows of the retention rules whose counts were changed by the commands of a log entry. A change of only the
+// counts does not write a rule's row at once, so a view as of a command in the middle of the entry can have outdated counts.
 func (w *Writer) EndEntry(index uint64, muts []store.Mutation) []store.Mutation {
 	w.ts = store.EndOf(index)
 	w.writeRules()
