@@ -108,7 +108,9 @@ func (u *undo) offer(v *visit, f *formView, current, previewed int64) error {
 		return nil
 	}
 	state := []any{p.state}
-	if p.inParts { // the hash may not cover all changes, so the options that select them must match too
+	// The form is confirmed only if the changes are still those of its preview, which p.state identifies. The preview of an undo
+	// in parts can omit changes, so the options that select the changes must be the same too.
+	if p.inParts {
 		state = append(state, u.then.Revision, u.then.Time.UnixNano(), u.onlyDeleted, u.resume, u.ephemeral, u.span)
 	}
 	f.confirm(func() error {

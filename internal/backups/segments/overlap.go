@@ -111,7 +111,7 @@ func (w *Writer) SwitchChain() error {
 	return w.beginChain(base)
 }
 
-// DropBase gives up the base in the background, if there is one. A later Prune removes its object.
+// DropBase abandons the full backup that is being written in the background, if there is one. A later Prune removes its object.
 func (w *Writer) DropBase() { w.overlap.base = nil }
 
 // catchingUp reports whether the previous chain has changes that the newest one has not saved yet.

@@ -18,7 +18,7 @@ func WithinShare(own, left int64) bool { return own <= shareFactor*left }
 // never too low. It is too high if two senders collide, which happens to a given pair with a probability of 2^-20.
 type Usage struct{ rows [2][columns]atomic.Int64 }
 
-// Add adds n to a sender's amount and returns the sum.
+// Add adds n to the usage of a sender, and returns the new estimate of that usage.
 func (u *Usage) Add(s Sender, n int64) int64 {
 	return min(u.rows[0][s.ID%columns].Add(n), u.rows[1][s.ID/columns%columns].Add(n))
 }

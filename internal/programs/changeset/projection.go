@@ -38,7 +38,8 @@ func errProjected(prefix string, limit int64, unit string) error {
 	return api.Errorf(api.KindQuotaExceeded, "with all parts together, the prefix %q would exceed its quota of %d %s", prefix, limit, unit)
 }
 
-// growthUnder returns what changes add to the usage of a prefix, and whether they put a key there.
+// growthUnder returns how much the usage of a prefix grows if the given changes are applied, and whether any of them puts a key
+// below that prefix.
 func growthUnder(prefix string, changes []Change) (growth client.QuotaAmounts, puts bool) {
 	for _, c := range changes {
 		if !strings.HasPrefix(c.Key(), prefix) {

@@ -12,7 +12,8 @@ import (
 	"github.com/kvorum/kvorum/services/natskv/internal/backend"
 )
 
-// Ack takes an acknowledgement from an account, and reports whether its consumer exists.
+// Ack processes an acknowledgement that a client of the given account has sent, and reports whether the acknowledged consumer
+// exists.
 func (s *Set) Ack(account string, a jsapi.Ack) bool {
 	c := s.find(ID{account, a.Bucket, a.Consumer})
 	if c == nil || c.incarnation != a.Incarnation {

@@ -40,7 +40,7 @@ type reader struct {
 	bytes   int
 }
 
-// directory reads the files below dir. In their keys, the path dir is replaced with the path given as keys.
+// directory reads the files below dir. The parameter keys is the path that takes the place of dir in the key of each file.
 func (r *reader) directory(dir, keys string) error {
 	version, _ := r.root.Readlink(path.Join(dir, volumeLink)) // empty in an ordinary directory
 	if !strings.HasPrefix(version, "..") || version == ".." || strings.Contains(version, "/") {

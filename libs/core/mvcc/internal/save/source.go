@@ -19,7 +19,7 @@ import (
 type Store interface {
 	// Open opens the state as of a revision, 0 being the newest.
 	Open(revision int64) (*Snapshot, error)
-	// ReadAt opens the state as of a TS, which has the given revision.
+	// ReadAt opens the state as of the timestamp ts. revision is the revision that the store had at that timestamp.
 	ReadAt(ts store.TS, revision int64) (store.View, error)
 	// Read returns a reader of a view as of ts.
 	Read(view store.View, ts store.TS) State
