@@ -14,9 +14,9 @@ import (
 // relayedMax bounds, for each subject, the relayed requests that wait for the leader's answer.
 const relayedMax = 64
 
-// relayToLeader forwards a node's requests for the leader's stamp and users (see package stamp) if that node has no route to the
-// leader. It does so until the bus closes. The clients of such a node still get events and history from the fan-out, so the node
-// must learn whose credentials have changed.
+// relayToLeader forwards a node's requests for the leader's id floor and users (see package stamp) if that node has no route to
+// the leader. It does so until the bus closes. The clients of such a node still get events and history from the fan-out, so the
+// node must learn whose credentials have changed.
 func relayToLeader(bus *natsbus.ClientBus) error {
 	nc, err := bus.Internal()
 	if err != nil {

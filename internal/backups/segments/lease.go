@@ -164,7 +164,7 @@ func (w *Writer) awaitLease() (*Catalog, error) {
 // of that segment's lease. It reports whether the other writer has released its lease, and fails if that writer is still running.
 //
 // A writer that is stopping first saves its last changes with a lease. So a writer counts as running only if it has not released
-// the lease within closeTimeout of its new segment.
+// the lease within closeTimeout after watchSegments has found its first new segment.
 func (w *Writer) watchSegments(c *Catalog, leased int64, left time.Duration) (released bool, err error) {
 	newest, deadline := leased, time.Now().Add(left)
 	for {

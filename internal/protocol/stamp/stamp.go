@@ -20,7 +20,8 @@ const Header = "Request-Stamp"
 // Stamp is what a node knew when it read a request from its client. A field that is 0 is unknown, and is not checked.
 type Stamp struct {
 	// Floor is the id floor that the node had received from its leader. The store numbers the message ids of the writes that it
-	// applies, and no earlier copy of this request can have a number below Floor.
+	// applies. No earlier copy of this request can have a number below Floor, provided that the client repeats a write only
+	// within the time that Schedule allows for.
 	Floor uint64
 	// AuthRevision is the revision of users and roles that the node had enforced on all of its connections.
 	AuthRevision uint64

@@ -26,9 +26,9 @@ const (
 	// submittedMax bounds the calls of a stream that are submitted to this node and not yet answered. It is below the node's
 	// limit for one sender.
 	submittedMax = 4096
-	// plainPatience replaces forwarder.patience for writes without a reply subject. Their publisher may be paused meanwhile, so
-	// plainPatience is shorter than the time after which a paused connection has missed too many pings. It also bounds how late a
-	// node that was partitioned can apply a write.
+	// plainPatience replaces forwarder.patience for writes with Request.Plain, which have no reply subject. Their publisher may
+	// be paused meanwhile, so plainPatience is shorter than the time after which a paused connection has missed too many pings.
+	// It also bounds how late a node that was partitioned can apply a write.
 	plainPatience = 30 * time.Second
 	// lastAttempt is the time that must be left until a call's deadline for the call to be retried after a refusal.
 	lastAttempt = 400 * time.Millisecond
@@ -258,8 +258,8 @@ func (f *forwarder) settle(c *call, reply *nats.Msg, e *api.Error) {
 }
 
 // mayRepeat reports whether another attempt is safe and may succeed. A call that an overloaded node has refused is not retried,
-// unless it is a write without a reply subject, which would otherwise be lost. Even such a write is not retried if a rate limit
-// has refused it.
+// unless it has Request.Plain set. Such a write has no reply subject, and would otherwise be lost. Even that write is not retried
+// if a rate limit has refused it.
 func (c *call) mayRepeat(e *api.Error) bool {
 	if c.Subject == api.SubjectBucketPurge && removals.Refused(e) { // purgeInTurn retries it, after it has set Before
 		return false

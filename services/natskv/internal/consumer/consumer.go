@@ -42,8 +42,8 @@ type consumer struct {
 	reply string
 	// connection identifies the client's connection, and is empty if that is unknown.
 	connection string
-	// identity is a hash of the account, the client's inbox and the filters. So it stays the same when a client replaces its
-	// consumer.
+	// identity is a hash of the account, the client's inbox, the filters and the setting HeadersOnly. So it stays the same when a
+	// client replaces its consumer.
 	identity digest
 	// incarnation differs between consumers of the same name, so that an acknowledgement for an earlier consumer is not applied
 	// to this one.

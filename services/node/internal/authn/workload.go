@@ -14,9 +14,9 @@ import (
 // A workload token is a JWT of an issuer in --issuers-file. It is verified only once: when a client connects, or when a gateway
 // exchanges it for a session token. The connection or session ends when the workload token expires.
 
-// workload returns the parsed token if it is to be verified as a workload token, and otherwise nil. For a JWT whose issuer is not
-// in --issuers-file, it returns nil if the JWT is signed with --jwt-key-file. Any other JWT of an unlisted issuer is returned, so
-// that Issuers.Verify refuses it and logs why.
+// workload returns the parsed token if it is to be verified as a workload token, and otherwise nil. The result is nil if the node
+// has no --issuers-file, and for the nodes' own tokens. For a JWT whose issuer is not in that file, the result is also nil if the
+// JWT is signed with --jwt-key-file. Otherwise such a JWT is returned, so that Issuers.Verify refuses it and logs why.
 func (t Tokens) workload(token string) *issuers.Token {
 	if !isJWT(token) {
 		return nil

@@ -85,8 +85,9 @@ func (r *request) Permitted(p *mvcc.Published) error {
 	return r.permit(p.Judge, p.Permit)
 }
 
-// permit authorizes a request. It refuses the request if the sender logged in before the user's credentials last changed. Some
-// types of request have rules of their own. For any other request, permit passes the required permissions to check.
+// permit authorizes a request. It refuses the request if the user's credentials have changed after the auth revision in the
+// request's stamp, because the sender's login may then be outdated. Some types of request have rules of their own. For any other
+// request, permit passes the required permissions to check.
 func (r *request) permit(users *auth.View, check func(principal string, needs []auth.Need) error) error {
 	if users.LoginOutdated(r.Parsed.Principal, r.stamp.AuthRevision) {
 		return auth.ErrLoginOutdated

@@ -153,9 +153,9 @@ func parse(r *request) (err error) {
 }
 
 // checkStamp completes the request's stamp (see stamps.go). A client may send its own id floor (stamp.Stamp.Floor), which marks
-// how far back the cluster must remember message ids to recognize a retry. checkStamp refuses a write whose client's floor has
-// expired, as happens after the client was idle. The reply has the current floor, and the client sends the write again at once.
-// So the refused attempt takes no log entry, and is neither counted nor logged.
+// how far back the cluster must remember message ids to recognize a retry. On a leader that serves requests, checkStamp refuses a
+// write whose client's floor has expired, as happens after the client was idle. The reply has the current floor, and the client
+// sends the write again at once. So the refused attempt takes no log entry, and is neither counted nor logged.
 func checkStamp(r *request) error {
 	r.completeStamp(r.state)
 	raft := r.server.Raft
@@ -230,7 +230,8 @@ func (r *request) refusalOrRepeat(err error) error {
 }
 
 // catchUp calls resume, on a read worker, once the node has applied everything that is committed now. If the node cannot catch
-// up, the request fails. If the request is a write that has been parsed, its sender's later writes wait behind it meanwhile.
+// up, the request fails. If the request is a parsed write of an ordered operation, such as a put, its sender's later ordered
+// writes wait behind it meanwhile (see keepsOrder).
 func (r *request) catchUp(resume func()) {
 	r.current = true
 	r.keepPlace()
