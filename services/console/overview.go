@@ -101,10 +101,10 @@ func curves(samples []sample) []curve {
 // brief formats a duration with about two significant digits.
 func brief(d time.Duration) string {
 	for _, unit := range []struct {
-		of   time.Duration
+		size time.Duration
 		name string
 	}{{time.Second, "s"}, {time.Millisecond, "ms"}, {time.Microsecond, "µs"}} {
-		if f := float64(d) / float64(unit.of); f >= 9.95 {
+		if f := float64(d) / float64(unit.size); f >= 9.95 {
 			return fmt.Sprintf("%.0f\u2009%s", f, unit.name)
 		} else if f >= 1 {
 			return fmt.Sprintf("%.1f\u2009%s", f, unit.name)

@@ -15,11 +15,11 @@ type sessions[T interface{ leave() }] struct {
 }
 
 type session[T any] struct {
-	of    T
+	value T
 	timer *time.Timer // ends the session after idleTime
 }
 
-func (s *sessions[T]) begin(of T) (key string, ok bool) {
+func (s *sessions[T]) begin(value T) (key string, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.all) >= sessionsMax {
@@ -29,22 +29,22 @@ func (s *sessions[T]) begin(of T) (key string, ok bool) {
 		s.all = map[string]*session[T]{}
 	}
 	key = rand.Text()
-	s.all[key] = &session[T]{of, time.AfterFunc(idleTime, func() { s.end(key) })}
+	s.all[key] = &session[T]{value, time.AfterFunc(idleTime, func() { s.end(key) })}
 	return key, true
 }
 
 // get finds a session. If use is true, it restarts the session's idle timer.
-func (s *sessions[T]) get(key string, use bool) (of T, ok bool) {
+func (s *sessions[T]) get(key string, use bool) (value T, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	one := s.all[key]
 	if one == nil {
-		return of, false
+		return value, false
 	}
 	if use {
 		one.timer.Reset(idleTime)
 	}
-	return one.of, true
+	return one.value, true
 }
 
 func (s *sessions[T]) end(key string) {
@@ -54,7 +54,7 @@ func (s *sessions[T]) end(key string) {
 	s.mu.Unlock()
 	if one != nil {
 		one.timer.Stop()
-		one.of.leave()
+		one.value.leave()
 	}
 }
 

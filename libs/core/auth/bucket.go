@@ -53,5 +53,5 @@ func (v *View) Allows(principal string, n Need) bool {
 		return true
 	}
 	u := v.byID[principal]
-	return u != nil && v.of(u).allow(n)
+	return u != nil && v.rightsOf(u).allow(n)
 }

@@ -15,7 +15,7 @@ func (v *View) OwnLogin(principal string, r *kvpb.AuthChangeRequest) *kvpb.Login
 		return nil
 	}
 	u, l := v.User(principal), r.Changes[0].GetSetLogin()
-	if u == nil || l == nil || l.Name != u.Name || v.of(u).root {
+	if u == nil || l == nil || l.Name != u.Name || v.rightsOf(u).root {
 		return nil
 	}
 	return l

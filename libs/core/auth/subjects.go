@@ -33,7 +33,7 @@ func (v *View) Subjects(principal string) Subjects {
 	if u == nil {
 		return Subjects{}
 	}
-	r := v.of(u)
+	r := v.rightsOf(u)
 	switch {
 	case r.root || r.read.Covers(everything):
 		return all

@@ -49,7 +49,7 @@ func (v *View) Name(principal string) string {
 	return principal
 }
 
-func (v *View) of(u *command.AuthUser) *rights {
+func (v *View) rightsOf(u *command.AuthUser) *rights {
 	if r, ok := v.rights.Load(u.Name); ok {
 		return r.(*rights)
 	}
@@ -67,7 +67,7 @@ func (v *View) Permit(principal string, needs []Need, keys func(lease int64) ([]
 	if u == nil {
 		return errNobody(principal)
 	}
-	r := v.of(u)
+	r := v.rightsOf(u)
 	if r.root {
 		return nil
 	}

@@ -31,7 +31,7 @@ type large struct {
 
 	held []heldPart
 	last struct { // the last result of encode, for other watches of the same scope
-		of      largeKey
+		key     largeKey
 		batch   weak.Pointer[Batch]
 		tooMany bool
 	}
@@ -152,10 +152,10 @@ func (l *large) encode(ctx context.Context, r *revision) (*Batch, error) {
 		return nil, ctx.Err()
 	}
 	key := largeKey{r.watch.scope, r.number, r.generation, r.compacted}
-	if b := l.last.batch.Value(); l.last.of == key && b != nil {
+	if b := l.last.batch.Value(); l.last.key == key && b != nil {
 		b.unsent.Add(1)
 		return b, nil
-	} else if l.last.of == key && l.last.tooMany {
+	} else if l.last.key == key && l.last.tooMany {
 		return nil, errNoMemory
 	}
 	b, size := &Batch{last: r.number, unsent: new(atomic.Int32)}, 0
@@ -170,7 +170,7 @@ func (l *large) encode(ctx context.Context, r *revision) (*Batch, error) {
 		b.parts, l.held = append(b.parts, wire), append(l.held, heldPart{weak.Make(&wire[0]), len(wire), b.unsent})
 		return nil
 	})
-	l.last.of, l.last.batch, l.last.tooMany = key, (weak.Pointer[Batch]{}), size > l.bytesMax
+	l.last.key, l.last.batch, l.last.tooMany = key, (weak.Pointer[Batch]{}), size > l.bytesMax
 	if err != nil {
 		b.Sent()
 		return nil, err

@@ -44,8 +44,8 @@ type login struct {
 	until time.Time
 }
 
-// of returns the login of a user, and adds an empty one if there is none.
-func (l *Logins) of(user string) *login {
+// loginOf returns the login of a user, and adds an empty one if there is none.
+func (l *Logins) loginOf(user string) *login {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	one := l.byUser[user]
@@ -78,7 +78,7 @@ func (l *login) current() string {
 
 // forget forgets a token that the nodes have refused.
 func (l *Logins) forget(user, token string) {
-	one := l.of(user)
+	one := l.loginOf(user)
 	one.mu.Lock()
 	defer one.mu.Unlock()
 	if one.token == token {
@@ -112,7 +112,7 @@ func loginAsGateway(ctx context.Context, st *store.Store, req *kvpb.LoginRequest
 // enter returns a context that acts as the user of a client certificate, or anonymously while authentication is disabled. An
 // error is a gRPC error that can be returned to the client.
 func (l *Logins) enter(ctx context.Context, user string) (context.Context, error) {
-	one := l.of(user)
+	one := l.loginOf(user)
 	one.mu.Lock()
 	defer one.mu.Unlock()
 	if token := one.current(); token != "" {

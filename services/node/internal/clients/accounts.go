@@ -113,8 +113,8 @@ func newTable(users *auth.View, old *table) *table {
 	return t
 }
 
-// of returns the account of a principal. An unknown principal, such as that of a user who has just
+// entryOf returns the account of a principal. An unknown principal, such as that of a user who has just
 // been deleted, gets the anonymous account.
-func (t *table) of(principal string) *account {
+func (t *table) entryOf(principal string) *account {
 	return cmp.Or(t.accounts[principal], t.accounts[auth.Anonymous])
 }

@@ -19,7 +19,7 @@ type Answered struct {
 // Count adds a request to the counters of its principal. connection returns the name of the sender's connection. Computing that
 // name has a cost, so Count calls connection only while Ledger.Sample is measuring, and when a lease is granted.
 func (l *Ledger) Count(r Answered, connection func() string) {
-	a := l.current().of(r.Principal)
+	a := l.current().entryOf(r.Principal)
 	a.requests.Add(1)
 	a.received.Add(int64(r.Received))
 	a.sent.Add(int64(r.Sent))

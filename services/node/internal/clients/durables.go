@@ -55,7 +55,7 @@ func (l *Ledger) abandoned(t *table) (rows []connection) {
 			continue
 		}
 		rows = append(rows, connection{ConnectionUsage: &kvpb.ConnectionUsage{
-			Id: usage.ID(l.node+usage.ConsumerSuffix, number), User: t.of(d.principal).name, Kind: usage.KindConsumer,
+			Id: usage.ID(l.node+usage.ConsumerSuffix, number), User: t.entryOf(d.principal).name, Kind: usage.KindConsumer,
 			Name: d.name, AgeMillis: idle.Milliseconds(), Usage: &kvpb.Usage{Watches: 1},
 		}})
 	}

@@ -28,14 +28,14 @@ type enforcement struct {
 // AdmitConnection reports whether a principal that already has open connections may have another. An administrator always may,
 // but Run closes a connection above the limit after administratorVisit.
 func (l *Ledger) AdmitConnection(principal string, open int) bool {
-	a := l.current().of(principal)
+	a := l.current().entryOf(principal)
 	limit := a.limits().GetConnections()
 	return limit == 0 || int64(open) < limit || a.administrator()
 }
 
 // RefusedConnection counts a connection that the NATS server has refused for its user's limit.
 func (l *Ledger) RefusedConnection(principal string) {
-	a := l.current().of(principal)
+	a := l.current().entryOf(principal)
 	a.throttle(limitConnections, 1)
 	a.refusals.Add(1)
 }

@@ -75,7 +75,7 @@ func (l *Ledger) Report(from string, ask *kvpb.GatewayRequest) (*kvpb.GatewayRes
 	t := l.current()
 	r := report{Report: ask, Trusted: t.users == nil || from == auth.Gateway, from: from, at: time.Now()}
 	if !r.Trusted {
-		name := t.of(from).name
+		name := t.entryOf(from).name
 		for _, u := range ask.Users {
 			u.Name = name
 		}
@@ -98,7 +98,7 @@ func (l *Ledger) Report(from string, ask *kvpb.GatewayRequest) (*kvpb.GatewayRes
 	for _, n := range ask.Throttled {
 		user := t.users.Users[n.User]
 		if user != nil {
-			a := t.of(auth.ID(user))
+			a := t.entryOf(auth.ID(user))
 			a.throttle(limitConnections, n.Connections)
 			a.throttle(limitWatches, n.Watches)
 		}

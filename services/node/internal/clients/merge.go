@@ -15,7 +15,7 @@ import (
 // userTable has the total usage of each user, by name. The Usage of an entry is never nil.
 type userTable map[string]*kvpb.UserUsage
 
-func (t userTable) of(name string) *kvpb.UserUsage {
+func (t userTable) entryOf(name string) *kvpb.UserUsage {
 	if t[name] == nil {
 		t[name] = &kvpb.UserUsage{Name: name, Usage: new(kvpb.Usage)}
 	}
@@ -24,7 +24,7 @@ func (t userTable) of(name string) *kvpb.UserUsage {
 
 func (t userTable) add(rows ...*kvpb.UserUsage) {
 	for _, u := range rows {
-		sum := t.of(u.GetName())
+		sum := t.entryOf(u.GetName())
 		sum.Connections += u.GetConnections()
 		usage.Add(sum.Usage, u.GetUsage())
 	}
@@ -53,7 +53,7 @@ func (l *Ledger) Merge(ask *kvpb.ClientsRequest, samples []Sample) *kvpb.Clients
 		served.add(s.Served...)
 		connections = append(connections, s.Connections...)
 		for _, u := range s.Senders {
-			usage.Add(senders.of(u.Sender), u.Usage)
+			usage.Add(senders.entryOf(u.Sender), u.Usage)
 		}
 		for _, r := range s.Gateways {
 			other, known := gateways[r.Report.Id]
@@ -69,7 +69,7 @@ func (l *Ledger) Merge(ask *kvpb.ClientsRequest, samples []Sample) *kvpb.Clients
 		}
 	}
 	for name, u := range served {
-		usage.Raise(users.of(name).Usage, u.Usage)
+		usage.Raise(users.entryOf(name).Usage, u.Usage)
 	}
 	users.setLeasesAndLimits(l.state())
 	limit := int(cmp.Or(ask.Limit, usage.RowsDefault))
@@ -96,7 +96,7 @@ func (t userTable) setLeasesAndLimits(p *mvcc.Published) {
 	for name, u := range p.Judge.Users {
 		leases := p.LeasesOf(u)
 		if leases > 0 || t[name] != nil {
-			row := t.of(name)
+			row := t.entryOf(name)
 			row.Usage.Leases, row.Limits = leases, u.Limits
 		}
 	}

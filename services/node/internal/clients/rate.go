@@ -63,7 +63,7 @@ func (l *Ledger) Admit(principal string, ask proto.Message, writeBytes int, now 
 	if principal == auth.Anonymous {
 		return nil
 	}
-	a := l.current().of(principal)
+	a := l.current().entryOf(principal)
 	if a.limiter == nil || exempt(ask, a) {
 		return nil
 	}

@@ -126,7 +126,7 @@ func usageOf(t natsbus.Traffic) *kvpb.Usage {
 // describe returns the row of a connection, given its counters at both ends of a period.
 func (l *Ledger) describe(t *table, now, before natsbus.Traffic, period time.Duration, gateways []report) connection {
 	c := connection{ConnectionUsage: &kvpb.ConnectionUsage{
-		Id: usage.ID(l.node, now.ID), User: t.of(now.Principal).name, Kind: usage.KindNATS,
+		Id: usage.ID(l.node, now.ID), User: t.entryOf(now.Principal).name, Kind: usage.KindNATS,
 		Address: now.Address, Name: usage.Clip(now.Name), AgeMillis: time.Since(now.Start).Milliseconds(),
 		Usage: usage.Rates(usageOf(now), usageOf(before), period),
 	}}
@@ -150,13 +150,13 @@ func (l *Ledger) addHeld(t *table, users userTable, senders bySender) {
 	for _, a := range t.accounts {
 		a.watches.mu.Lock()
 		for e := a.watches.consumers.Front(); e != nil; e = e.Next() {
-			senders.of(sender{a.name, e.Value.(*consumer).connection}).Watches++
-			users.of(a.name).Usage.Watches++
+			senders.entryOf(sender{a.name, e.Value.(*consumer).connection}).Watches++
+			users.entryOf(a.name).Usage.Watches++
 		}
 		a.watches.mu.Unlock()
 	}
 	for _, s := range l.leases.prune() {
-		senders.of(s).Leases++
-		users.of(s.User).Usage.Leases++
+		senders.entryOf(s).Leases++
+		users.entryOf(s.User).Usage.Leases++
 	}
 }

@@ -29,7 +29,7 @@ func newSender(user, connection string) sender { return sender{user, usage.Clip(
 // bySender has the cost of each sender.
 type bySender map[sender]*kvpb.Usage
 
-func (b bySender) of(s sender) *kvpb.Usage {
+func (b bySender) entryOf(s sender) *kvpb.Usage {
 	if b[s] == nil {
 		b[s] = new(kvpb.Usage)
 	}
@@ -52,7 +52,7 @@ func (w *window) count(s sender, refused bool) {
 		if s.Connection == "" || w.counts == nil || len(w.counts) >= sendersMax {
 			return
 		}
-		u = w.counts.of(newSender(s.User, s.Connection))
+		u = w.counts.entryOf(newSender(s.User, s.Connection))
 	}
 	u.Requests++
 	if refused {

@@ -64,7 +64,7 @@ func (a *account) errWatches() error {
 // AdmitConsumer counts a consumer of the KeyValue API as a watch until release is called, or refuses the consumer. end is called
 // if the limit is later lowered and leaves no room for the consumer. end must not block.
 func (l *Ledger) AdmitConsumer(principal, connection string, end func(error)) (release func(), err error) {
-	a := l.current().of(principal)
+	a := l.current().entryOf(principal)
 	w := &a.watches
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -90,7 +90,7 @@ func (l *Ledger) AdmitConsumer(principal, connection string, end func(error)) (r
 // leaves out all KeyValue consumers, because their connections are unknown. A number that is too low does no harm: Run enforces
 // the limit in any case.
 func (l *Ledger) Held(principal string) (connections, watches int64) {
-	a := l.current().of(principal)
+	a := l.current().entryOf(principal)
 	all, consumers := l.connectionsOf(principal, &a.watches), a.watches.consumerCount()
 	limit := a.limits().GetWatches()
 	if limit > 0 && subscriptions(all)+consumers >= limit {

@@ -17,9 +17,9 @@ import (
 // throttled on the nodes keeps its watches. A user's limit is fetched in the background, and the user is unlimited until the
 // limit has arrived.
 type rates struct {
-	mu       sync.Mutex
-	revision int64            // the auth revision for which the limits were fetched
-	of       map[string]*rate // by principal
+	mu          sync.Mutex
+	revision    int64 // the auth revision for which the limits were fetched
+	byPrincipal map[string]*rate
 }
 
 type rate struct {
@@ -38,12 +38,12 @@ func (l *rates) admit(ctx context.Context, p *permits, principal string, now tim
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.revision != revision {
-		l.revision, l.of = revision, map[string]*rate{}
+		l.revision, l.byPrincipal = revision, map[string]*rate{}
 	}
-	r := l.of[principal]
+	r := l.byPrincipal[principal]
 	if r == nil {
 		r = new(rate)
-		l.of[principal] = r
+		l.byPrincipal[principal] = r
 	}
 	// Fetch the limit again if it is outdated: the last attempt may have failed, or may have reached a node that lags.
 	if int64(r.status.GetAuthRevision()) < revision && now.Sub(r.asked) > follow.Timeout {

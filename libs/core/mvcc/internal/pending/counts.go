@@ -58,8 +58,8 @@ func OpenSegments(view store.View) (Segments, error) {
 	return s, it.Err()
 }
 
-// of returns the segment that contains a key.
-func (s *Segments) of(key []byte) (found *stored.Segment) {
+// containing returns the segment that contains a key.
+func (s *Segments) containing(key []byte) (found *stored.Segment) {
 	s.pivot.First = string(key)
 	ordered.Descend(s.Tree, &s.pivot, func(g *stored.Segment) bool {
 		found = g
@@ -113,7 +113,7 @@ func (s *Segments) Count(changes []*Version) {
 			continue
 		}
 		if g == nil || string(v.Key) < g.First || (next != nil && string(v.Key) >= next.First) {
-			g = s.touch(s.of(v.Key))
+			g = s.touch(s.containing(v.Key))
 			next = nil
 			if len(changes) > 1 {
 				_, next = s.around(g)
@@ -240,7 +240,7 @@ func (s *Segments) Fill(kvs []*kvpb.KeyValue, first bool, full int) {
 		n := min(size, len(kvs))
 		g := &stored.Segment{First: string(kvs[0].Key)}
 		if first {
-			g = s.of(nil)
+			g = s.containing(nil)
 		}
 		s.reshape(g, int64(n))
 		kvs = kvs[n:]

@@ -91,8 +91,8 @@ func (o *Overlay) rank(key string, ts store.TS) rank {
 	result, from := rank{anchor: key}, logSize{}
 	// Passing 0 as the key's write time finds any delete that covers the key, even if the key was put again afterwards.
 	part, hidden := o.hidden(keyBytes, 0, ts)
-	if hidden { // part.of is the last delete that covers the key
-		result, from = part.of.rank, part.of.after
+	if hidden { // part.deletion is the last delete that covers the key
+		result, from = part.deletion.rank, part.deletion.after
 	}
 	// o.All and o.hides are sorted by timestamp, so a read at ts sees a prefix of each.
 	versions := sort.Search(len(o.All), func(i int) bool { return o.All[i].TS > ts })

@@ -49,7 +49,7 @@ type hiddenByCommand struct {
 // hiddenPart is a part of a hidden range that no later delete covers.
 type hiddenPart struct {
 	keyrange.Interval
-	of *hiddenRange // the delete; its range contains the interval
+	deletion *hiddenRange // the delete; its range contains the interval
 }
 
 // deletedVersion is what Overlay.Find returns for any hidden key. It is never changed.
@@ -93,7 +93,7 @@ func (c *hiddenByCommand) cover(added hiddenPart) {
 	// An existing interval that ends beyond the added one keeps its keys above the added one.
 	crossing := c.partFrom(added.Upper)
 	if crossing.Upper > added.Upper {
-		c.parts.Set(added.Upper, hiddenPart{keyrange.Interval{Lower: added.Upper, Upper: crossing.Upper}, crossing.of})
+		c.parts.Set(added.Upper, hiddenPart{keyrange.Interval{Lower: added.Upper, Upper: crossing.Upper}, crossing.deletion})
 	}
 	// Remove the overlapping intervals from the last to the first. The first one keeps any keys below the added interval.
 	for {
@@ -103,7 +103,7 @@ func (c *hiddenByCommand) cover(added hiddenPart) {
 		}
 		c.parts.Delete(old.Lower)
 		if old.Lower < added.Lower {
-			c.parts.Set(old.Lower, hiddenPart{keyrange.Interval{Lower: old.Lower, Upper: added.Lower}, old.of})
+			c.parts.Set(old.Lower, hiddenPart{keyrange.Interval{Lower: old.Lower, Upper: added.Lower}, old.deletion})
 		}
 	}
 	c.parts.Set(added.Lower, added)
@@ -140,5 +140,5 @@ func (o *Overlay) hidden(key []byte, written, ts store.TS) (hiddenPart, bool) {
 	}
 	o.visits++
 	part := o.deferred[visible-1].partFrom(string(key))
-	return part, part.Contains(key) && written < part.of.ts
+	return part, part.Contains(key) && written < part.deletion.ts
 }
