@@ -30,7 +30,7 @@ func (s *Space) Admit(c *command.Command, entryBytes int, permitted func() bool)
 	}
 	p := s.raft.State()
 	adds := s.quota.bytes > 0 && p.AddsData(c)
-	if adds && !s.quota.admit(entryBytes) {
+	if adds && !s.quota.admit(entryBytes, s.store.State().Bytes) {
 		return Reservation{}, s.refusal(p, true)
 	}
 	cost, err := p.Cost(c, c.GetPut() == nil && s.least().Scarce() && permitted())

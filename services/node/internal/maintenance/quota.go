@@ -29,9 +29,14 @@ type quota struct {
 
 // admit reports whether a write of the given size fits into the quota. A write that does not fit raises the alarm, as in etcd. A
 // write counts as used space only once it is answered. Otherwise a retry could be refused because of the space that its own first
-// attempt takes.
-func (q *quota) admit(bytes int) bool {
-	if q.bytes > 0 && q.used.Load()+int64(bytes) > q.bytes {
+// attempt takes. Before admit raises the alarm, it measures the state with read, because space may have been reclaimed since the
+// last sample.
+func (q *quota) admit(bytes int, read func() uint64) bool {
+	exceeds := func() bool { return q.bytes > 0 && q.used.Load()+int64(bytes) > q.bytes }
+	if exceeds() && !q.over.Load() {
+		q.sample(read)
+	}
+	if exceeds() {
 		q.alarm(true)
 	}
 	return !q.over.Load()

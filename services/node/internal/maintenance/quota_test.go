@@ -3,6 +3,8 @@ package maintenance
 import (
 	"log/slog"
 	"testing"
+
+	"github.com/kvorum/kvorum/internal/testkit/must"
 )
 
 // A write that does not fit is refused, whether what came before it is in the state yet or not.
@@ -11,7 +13,7 @@ func TestQuota(t *testing.T) {
 	look := func(size uint64) { q.sample(func() uint64 { return size }) }
 	admit := func(what string, bytes int, want bool) {
 		t.Helper()
-		if got := q.admit(bytes); got != want || q.over.Load() == want {
+		if got := q.admit(bytes, func() uint64 { return uint64(q.used.Load()) }); got != want || q.over.Load() == want {
 			t.Errorf("%s: admitted %t, alarm %t", what, got, q.over.Load())
 		}
 	}
@@ -33,7 +35,13 @@ func TestQuota(t *testing.T) {
 	admit("too little room to end the alarm", 1, false)
 	look(950)
 	admit("room again", 50, true)
-	if !new(quota).admit(1) {
+	if !new(quota).admit(1, nil) {
 		t.Error("there is a bound without a quota")
 	}
+}
+
+func TestSpaceReclaimedSinceTheLastSampleIsFree(t *testing.T) {
+	q := &quota{bytes: 1000, log: slog.New(slog.DiscardHandler)}
+	q.sample(func() uint64 { return 900 })
+	must.Equal(t, q.admit(200, func() uint64 { return 100 }), true)
 }
