@@ -147,7 +147,17 @@ func testFlags(t *testing.T, released string) {
 	flag := regexp.MustCompile(`(?m)^ +(?:-\w, )?(--[a-z-]+)`)
 	help := func(programs string, args []string) []string {
 		out, _ := exec.Command(filepath.Join(programs, args[0]), append(args[1:], "--help")...).CombinedOutput()
-		return flag.FindAllString(string(out), -1)
+		flags := flag.FindAllString(string(out), -1)
+		if _, global, ok := strings.Cut(string(out), "Global flags: --"); ok { // only their names: kvorum --help describes them
+			names := strings.Fields(strings.ReplaceAll("--"+global, ";", ""))
+			described, _ := exec.Command(filepath.Join(programs, args[0]), "--help").CombinedOutput()
+			for _, match := range flag.FindAllStringSubmatch(string(described), -1) {
+				if slices.Contains(names, match[1]) {
+					flags = append(flags, match[0])
+				}
+			}
+		}
+		return flags
 	}
 	for _, program := range []string{"kvorum-node", "kvorum-watch", "kvorum-etcd", "kvorum dev", "kvorum put", "kvorum get", "kvorum del", "kvorum list", "kvorum txn", "kvorum watch", "kvorum history", "kvorum lease", "kvorum lock", "kvorum elect", "kvorum compact", "kvorum status"} {
 		args := strings.Fields(program)
