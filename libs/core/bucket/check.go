@@ -13,7 +13,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// NoExpiry, as the time to live of a put, means that the key does not expire even if the bucket has a time to live.
+// NoExpiry is the time to live of a put whose key must not expire, even if the bucket has a time to live.
 const NoExpiry = -1
 
 // filterBytesMax bounds the total size of the key filters in one request.

@@ -82,7 +82,7 @@ func Absent(path string) bool {
 	return errors.Is(err, fs.ErrNotExist)
 }
 
-// Guard, when deferred, recovers from a panic and sets *err to a corruption error. Badger panics on corrupt files.
+// Guard recovers from a panic and sets *err to a corruption error. Callers defer it, because Badger panics on corrupt files.
 func Guard(dir string, err *error) {
 	if r := recover(); r != nil {
 		*err = Corruptf(dir, "the files are corrupt: %v", FirstLine(r))

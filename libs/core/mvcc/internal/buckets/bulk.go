@@ -15,8 +15,8 @@ import (
 // In the journal, the flag Bulk is set only on a step that has restarted the retention rule, or has stored a purge in the
 // bucket's row.
 
-// A bulk step of a purge or deletion may delete BulkFactor times as many keys as an ordinary step. The factor is bounded because
-// a backup must hold all events of a revision in one page.
+// BulkFactor is how many times more keys a bulk step of a purge or deletion may delete than an ordinary step. It is bounded
+// because a backup must hold all events of a revision in one page.
 const BulkFactor = 16
 
 // restarts reports whether the first bulk step of emptying a bucket replaces the bucket's retention rule by an empty one.
