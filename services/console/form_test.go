@@ -57,15 +57,24 @@ func (b *browser) follow(page, path string) string {
 	return page
 }
 
+var continueLink = regexp.MustCompile(`href="([^"]*)">Continue<`)
+
 // done submits a form that must succeed, and opens the page that it leads to.
 func (b *browser) done(page string, changes ...string) string {
 	b.t.Helper()
 	resp := b.submit(page, changes...)
-	b.read(http.StatusSeeOther, resp)
+	next := resp.Header.Get("Location")
+	if resp.StatusCode == http.StatusOK { // a busy node has not confirmed a change of users within a second
+		notice := b.read(http.StatusOK, resp)
+		has(b.t, notice, "The change is stored.")
+		next = html.UnescapeString(continueLink.FindStringSubmatch(notice)[1])
+	} else {
+		b.read(http.StatusSeeOther, resp)
+	}
 	if resp.Header.Get("Set-Cookie") != "" {
 		b.cookie, _, _ = strings.Cut(resp.Header.Get("Set-Cookie"), ";")
 	}
-	page = b.open(http.StatusOK, resp.Header.Get("Location"))
+	page = b.open(http.StatusOK, next)
 	lacks(b.t, page, "<i a=")
 	return page
 }
