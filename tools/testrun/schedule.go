@@ -7,7 +7,7 @@ import (
 
 // How many slots the running phases may have together; see phase.slots.
 const (
-	ciSlots     = 6
+	ciSlots     = 8
 	stressSlots = 10
 )
 
