@@ -53,7 +53,7 @@ func TestConformance(t *testing.T) {
 }
 
 func TestKilledProcessIsLostOthersAreNot(t *testing.T) {
-	t.Parallel()
+	// It is not parallel: until its exec, a child process holds the listeners of other tests, which then cannot listen again.
 	configs := peerConfigs(t, 7, 3)
 	sinks := map[uint64]*sink{1: {}, 2: {}}
 	one, two := startPeer(t, configs[1], sinks[1]), startPeer(t, configs[2], sinks[2])
