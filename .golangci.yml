@@ -49,9 +49,6 @@ linters:
       # What a test leaves unchecked shows in what it checks next.
       - path: _test\.go
         linters: [errcheck]
-      # One deprecated package is built on the other.
-      - path: libs/core/fanout/
-        text: SA1019
       # Close takes a lock only to wait for the handlers that hold it.
       - path: libs/natsbus/internal/peer/peer\.go
         text: SA2001

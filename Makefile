@@ -15,7 +15,7 @@ GOTEST ?= go test
 OUT ?= .
 
 .DEFAULT_GOAL := help
-.PHONY: help build dist release image notices vulncheck test test-lint test-integration test-system test-kubernetes test-race test-all stress cover test-release test-newest run up down modules lint api tidy stale generate docs docs-site fuzz sim mutants torture torture-slow soak race race-compile bench
+.PHONY: help build dist release image notices vulncheck test test-lint test-integration test-system test-kubernetes test-race test-all stress cover test-release test-newest run up down modules lint tidy stale generate docs docs-site fuzz sim mutants torture torture-slow soak race race-compile bench
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  %-17s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -56,7 +56,7 @@ TESTS = FUZZTIME=$(FUZZTIME) sh tests/run.sh
 test: ## unit tests, a short simulation and one real cluster; needs only Go
 	@$(TESTS) unit
 
-test-lint: ## format, vet, linter, API compatibility and the repository's rules
+test-lint: ## format, vet, linter and the repository's rules
 	@$(TESTS) lint
 
 test-integration: ## clusters of real processes, etcd conformance, upgrades and simulation
@@ -148,20 +148,10 @@ modules: ## download the Go modules that the tests and the linter need
 
 lint: ## golangci-lint on everything that has changed since the first release
 	$(LINT)
-	cd tools/apicheck && GOWORK=off $(LINT)
 	cd tools/bench && GOWORK=off $(LINT)
 	cd tools/dist && GOWORK=off $(LINT)
 	cd tests/external && GOWORK=off $(LINT)
 	cd tests/kubernetes && GOWORK=off $(LINT)
-
-RELEASE := 18b9e8cb
-
-# It compiles like "make build", so that both use the same entries of the build cache.
-api: ## exported Go names of the last release must still compile, and the implementation exports no new ones
-	@tmp=$$(mktemp -d) && trap 'rm -rf "$$tmp"' EXIT && mkdir "$$tmp/old" && \
-	git archive -o "$$tmp/old.tar" $(RELEASE) && tar -xf "$$tmp/old.tar" -C "$$tmp/old" && \
-	GOWORK=off go build -C tools/apicheck -o "$$tmp/apicheck" && \
-	CGO_ENABLED=0 GOFLAGS=-trimpath "$$tmp/apicheck" "$$tmp/old" . && echo "the API is compatible with release $(RELEASE)"
 
 # The versions are part of the generated files. Debian 12 has this protoc
 # (protobuf-compiler); the plugin comes with

@@ -125,7 +125,7 @@ var _ store.Node = (*Store)(nil)
 
 // Open opens or, on the first start, creates a node's storage. It fails with
 // ErrInUse, ErrOtherCluster, ErrOtherNode, ErrNewerFormat, ErrNoSpace,
-// ErrNoMapping, ErrDescriptors or store.ErrCorrupt, wrapped in a text that names the
+// datadir.ErrNoMapping, datadir.ErrDescriptors or store.ErrCorrupt, wrapped in a text that names the
 // directory and says what to do.
 func Open(cfg Config) (s *Store, err error) {
 	if err := datadir.CheckDescriptors(); err != nil {

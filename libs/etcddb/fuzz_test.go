@@ -24,12 +24,12 @@ func FuzzRecord(f *testing.F) {
 		}
 		path, db := edit(t, func(tx *bbolt.Tx) error { return tx.Bucket(buckets[int(bucket)%len(buckets)]).Put(k, v) })
 		must.OK(t, db.Close())
-		err := Read(path, t.TempDir(), func(p *kvpb.BackupPage) error {
+		err := ReadReporting(path, t.TempDir(), func(p *kvpb.BackupPage) error {
 			if p.Revision < 1 {
 				t.Errorf("revision %d", p.Revision)
 			}
 			return nil
-		})
+		}, nil)
 		_ = err // of the damage that was done
 	})
 }

@@ -161,22 +161,3 @@ func TestFollowEndsWithItsContext(t *testing.T) {
 		t.Errorf("ends with %v", err)
 	}
 }
-
-func TestNewest(t *testing.T) {
-	for name, c := range map[string]struct {
-		leader []any
-		want   api.Position
-	}{
-		"empty":     {[]any{&kvpb.FeedResponse{}}, api.Position{}},
-		"some":      {[]any{&kvpb.FeedResponse{Revision: 7}}, api.End(7)},
-		"compacted": {[]any{&api.Error{Kind: api.KindCompacted, Message: "gone", Compacted: 5}, &kvpb.FeedResponse{Revision: 7}}, api.End(7)},
-	} {
-		t.Run(name, func(t *testing.T) {
-			nc := connect(t)
-			script(t, nc, feed.SubjectLeader, c.leader...)
-			if got, err := feed.Newest(t.Context(), nc, feed.Internal); err != nil || got != c.want {
-				t.Errorf("newest is %v, %v; want %v", got, err, c.want)
-			}
-		})
-	}
-}

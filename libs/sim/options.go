@@ -44,8 +44,6 @@ type Options struct {
 
 	// Load of each group of clients, 0 for none.
 	KV, Watchers, Leases, Locks int64
-	// Deprecated: Broadcast has no effect. Each node gets a stream.
-	Broadcast int64
 	// DeliveryFaults is the percentage of polls, offers and batches that are lost, late or repeated before healing.
 	DeliveryFaults int64
 	// Late is the load of clients whose requests outlast the window of message ids, and whose password changes.

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -18,8 +17,6 @@ import (
 	"time"
 
 	"github.com/spf13/pflag"
-
-	"github.com/kvorum/kvorum/internal/system/freeport"
 )
 
 func TestExitCode(t *testing.T) {
@@ -145,23 +142,5 @@ func TestReadSecret(t *testing.T) {
 	}
 	if _, err := ReadSecret("/no/such/file"); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("a missing file: %v", err)
-	}
-}
-
-// Ports that are given out are not those of outgoing connections, and no two
-// listeners get the same.
-func TestListenFree(t *testing.T) {
-	seen := map[int]bool{}
-	for range 20 {
-		l, err := ListenFree()
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer l.Close()
-		port := l.Addr().(*net.TCPAddr).Port
-		if port < freeport.First || port >= freeport.Last || seen[port] {
-			t.Errorf("port %d", port)
-		}
-		seen[port] = true
 	}
 }

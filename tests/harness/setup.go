@@ -12,8 +12,3 @@ func setUp(t testing.TB) (end func()) {
 		}
 	}
 }
-
-// Verdict has no effect.
-//
-// Deprecated: no failed check is run again, so checks need no mark.
-func Verdict(testing.TB) (end func()) { return func() {} }

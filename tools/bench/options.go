@@ -87,8 +87,6 @@ func flags(args []string) (o options, err error) {
 	f.IntVar(&o.holdKeys, "hold-keys", 100_000, "keys of the hold rows; a lease of Kvorum takes no more than the default")
 	f.BoolVar(&o.holdWatch, "hold-watch", false, "in the hold rows, also measure watchers of the writers' keys")
 	f.BoolVar(&o.holdCold, "hold-cold", false, "in the hold rows, evict the servers' files from the page cache first; needs Linux 6.5 and CAP_SYS_NICE")
-	f.Int("objects", 0, "")
-	_ = f.MarkDeprecated("objects", `it has no effect: "bench kubernetes" measures a real control plane`) // fails only for an unknown flag
 	f.IntVar(&o.valueBytes, "value-bytes", 256, "size of a value")
 	f.DurationVar(&o.rowTimeout, "row-timeout", 2*time.Minute, "bound for a row besides its measurement")
 	f.DurationVar(&o.loadTimeout, "load-timeout", 20*time.Minute, "bound for the keys row")

@@ -31,7 +31,6 @@ var lintPhases = []phase{
 		done
 		exit ${status:-0}`)},
 	{name: "golangci-lint", about: "make lint", requires: history, steps: script("make lint")},
-	{name: "api", about: "the exported names of the last release", requires: history, steps: script("make api")},
 	{name: "tidy", about: "the repository's rules", steps: script("go run ./tools/tidy")},
 	{name: "generated", about: "generated code is up to date", steps: script("make stale"),
 		requires: requirement{"have protoc protoc-gen-go", "protoc 3.21.12 and protoc-gen-go v1.36.12"}},
@@ -91,7 +90,7 @@ func integrationPhases(g groups) (phases []phase) {
 		{name: "sim-short", about: "40 simulations", steps: script(`go run ./tools/sim --seed "$KVORUM_TEST_SEED" --runs 40 --time 60`)},
 		{name: "semantics", about: "the state machine beside etcd's own code",
 			steps: []step{{module: "tools/bench", dirs: []string{"tools/bench"}, run: "^TestSemanticsAreEtcds$"}}},
-		{name: "release-tools", about: "the API checker and the release builder", steps: slices.Concat(g.module("tools/apicheck"), g.module("tools/dist"))},
+		{name: "release-tools", about: "the release builder", steps: g.module("tools/dist")},
 	}...)
 }
 

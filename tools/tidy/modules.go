@@ -7,7 +7,7 @@ import (
 
 // apart are the modules beside the product's: what they require would otherwise
 // decide the versions that are shipped, and that users of the client get.
-var apart = map[string]bool{"tools/apicheck/go.mod": true, "tools/bench/go.mod": true, "tools/dist/go.mod": true, "tests/external/go.mod": true, "tests/kubernetes/go.mod": true}
+var apart = map[string]bool{"tools/bench/go.mod": true, "tools/dist/go.mod": true, "tests/external/go.mod": true, "tests/kubernetes/go.mod": true}
 
 var (
 	goLine      = regexp.MustCompile(`(?m)^go (\S+)$`)

@@ -58,15 +58,11 @@
 //
 // At each beat, the publisher sends a tail message with the last position of every prefix and key that has changed since the
 // previous beat. It then sends one progress message, which says that everything up to the position Kv-Through, including the
-// tails, was published earlier on this connection. Kv-Sequence numbers the progress messages of an epoch. Each history answer
-// carries the epoch, and the last sequence number that was sent before the answer.
+// tails, was published earlier on this connection. Kv-Sequence numbers the progress messages.
 //
-// After a gap in the sequence numbers, or in a new epoch, a watcher asks for history. The publisher skips a number on purpose
-// when it had to leave out tails or events.
+// After a gap in the sequence numbers, a watcher asks for history. The publisher skips a number on purpose when it had to leave
+// out tails, and the numbers jump with each new stream.
 //
 // Progress messages without a gap do not prove that the watcher's other subscriptions are in effect. So a watcher that receives
 // no events advances L only when Snapshot.Confirm says that its range has not changed.
-//
-// The public package libs/core/fanout has aliases of some types of this package. A new exported method of such a type becomes
-// public API.
 package fanout

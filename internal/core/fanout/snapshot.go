@@ -26,9 +26,6 @@ type Snapshot struct {
 	delayed   int64 // the compacted revision that Delayed has postponed, or 0
 	purged    int64 // see WithoutPurged
 	discarded int64 // see Log.Discarded
-	// Only SnapshotOf sets the next two fields.
-	sequence  uint64
-	heldUntil Instant
 }
 
 // lastCompaction returns the compacted revision that errors report. Unlike s.compacted, which Delayed may have lowered, it is the
@@ -43,9 +40,8 @@ func (s *Snapshot) mayBeDiscarded(p api.Position) bool {
 // valuesFrom is the first revision whose values may be returned.
 func (s *Snapshot) valuesFrom() int64 { return max(s.compacted, s.purged) }
 
-// Epoch and Sequence are for the headers of an answer. Through is the position up to which the snapshot has the events.
+// Epoch is for the header of an answer. Through is the position up to which the snapshot has the events.
 func (s *Snapshot) Epoch() api.Epoch      { return s.epoch }
-func (s *Snapshot) Sequence() uint64      { return s.sequence }
 func (s *Snapshot) Through() api.Position { return s.view.Through() }
 
 // Sync answers kv.sync for a range.

@@ -24,9 +24,7 @@ type watcher struct {
 	// delivered is what the caller got: one element for each delivery.
 	delivered [][]place
 
-	joined   bool
-	epoch    api.Epoch // newest seen
-	sequence uint64    // of the last progress or answer
+	sequence uint64 // of the last progress message
 	asking   bool
 	ask      int // number of the outstanding ask
 }
@@ -82,10 +80,8 @@ func (w *watcher) subscribed(name string) bool {
 
 // answer is what kv.history tells.
 type answer struct {
-	ask      int
-	epoch    api.Epoch
-	sequence uint64
-	page     fanout.Page
+	ask  int
+	page fanout.Page
 }
 
 // receive takes a message or an answer and reports whether to ask history.
@@ -95,20 +91,15 @@ func (w *watcher) receive(m any) bool {
 	}
 	msg := m.(fanout.Message)
 	head := func(name string) string { return strings.Join(msg.Header[name], "") }
-	epoch := must(api.ParseEpoch(head(api.HeaderEpoch)))
-	newer := epoch.Compare(w.epoch) > 0
-	if newer {
-		w.epoch, w.joined = epoch, false
-	}
 	if msg.Subject == api.SubjectProgress {
 		through := must(api.ParsePosition(head(api.HeaderThrough)))
 		n := must(strconv.ParseUint(head(api.HeaderSequence), 10, 64))
-		return w.progress(epoch, n, through)
+		return w.progress(n, through)
 	}
 	if !strings.HasPrefix(msg.Subject, api.SubjectWatch) {
-		return newer || must(api.ParsePosition(head(api.HeaderThrough))).After(w.at)
+		return must(api.ParsePosition(head(api.HeaderThrough))).After(w.at)
 	}
-	return w.event(msg, head) || newer
+	return w.event(msg, head)
 }
 
 func (w *watcher) event(msg fanout.Message, head func(string) string) (ask bool) {
@@ -165,17 +156,13 @@ func (w *watcher) reach(through api.Position) {
 	}
 }
 
-func (w *watcher) progress(epoch api.Epoch, n uint64, through api.Position) (ask bool) {
-	if epoch.Compare(w.epoch) < 0 || w.asking {
-		return false
-	}
-	if !w.joined || n != w.sequence+1 {
-		w.joined = false
-		return true
-	}
+func (w *watcher) progress(n uint64, through api.Position) (ask bool) {
+	gap := n != w.sequence+1
 	w.sequence = n
-	w.reach(through)
-	return false
+	if !gap && !w.asking {
+		w.reach(through)
+	}
+	return gap
 }
 
 func (w *watcher) answered(a answer) (ask bool) {
@@ -189,11 +176,7 @@ func (w *watcher) answered(a answer) (ask bool) {
 		}
 	}
 	w.reach(a.page.Through)
-	if a.page.More || a.epoch.Compare(w.epoch) < 0 {
-		return true
-	}
-	w.joined, w.epoch, w.sequence = true, a.epoch, a.sequence
-	return false
+	return a.page.More
 }
 
 func eventPlace(e *kvpb.Event) place {

@@ -6,25 +6,29 @@ import (
 	"testing"
 
 	"github.com/kvorum/kvorum/internal/core/fanout"
+	"github.com/kvorum/kvorum/internal/protocol/delivery"
+	"github.com/kvorum/kvorum/internal/protocol/position"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// published makes a holder that has published the events.
-func published(l fanout.Limits, start api.Position, events ...*kvpb.Event) (*fanout.Publisher, []fanout.Message) {
-	p := fanout.NewPublisher(l, start)
-	p.Take(api.Epoch{Term: 1, N: 1})
-	p.Add(events, api.Position{Revision: events[len(events)-1].Kv.ModRevision, Sub: events[len(events)-1].Sub})
-	return p, drain(p)
+// logOf returns a log that has the events.
+func logOf(start api.Position, events ...*kvpb.Event) *fanout.Log {
+	log := fanout.NewLog(fanout.Limits{}, start)
+	log.Add(&kvpb.FeedResponse{Events: events, Through: position.Wire(fanout.Reached(events[len(events)-1]))})
+	return log
 }
 
 func TestMessages(t *testing.T) {
 	gone := put("/db/primary", 9, 0, true)
 	gone.Type, gone.Kv = kvpb.Event_DELETE, &kvpb.KeyValue{Key: gone.Kv.Key, ModRevision: 9}
 	long := "/db/" + strings.Repeat("x", 1100)
-	p, all := published(fanout.Limits{}, api.Position{Revision: 3},
+	start := api.Position{Revision: 3}
+	log := logOf(start,
 		put("/db/primary", 7, 0, false), put("/other", 7, 1, false), put("/db/standby", 7, 2, true),
-		put("foo", 8, 0, true), gone, put(long, 10, 0, true))
+		put("foo", 8, 0, true), gone, put(long, 10, 0, true)).Snapshot()
+	stream := fanout.NewStream(fanout.Limits{}, delivery.Poll{HasLeader: true, After: start}, func(string) bool { return true })
+	_, all, _ := stream.Next(log, 0)
 	want := []string{
 		"kvwatch.db.primary put 7.0 3.0+ 3.0+ 3.0 lease 00000000000f7f3a",
 		"kvwatch.other put 7.1 7.0+ 3.0 lease 00000000000f7f3a",
@@ -48,9 +52,9 @@ func TestMessages(t *testing.T) {
 		t.Errorf("Kv-Key %q", k)
 	}
 
-	p.Beat()
+	_, beat, _ := stream.Next(log, fanout.BeatEvery)
 	var tails []string
-	for _, m := range drain(p) {
+	for _, m := range beat {
 		tails = append(tails, m.Subject+" "+m.Header[api.HeaderThrough][0])
 	}
 	wantTails := "kvtail.under 10.0,kvtail.under.db 10.0,kvtail.key.db.primary 9.0,kvtail.key.other 7.1," +
@@ -61,7 +65,7 @@ func TestMessages(t *testing.T) {
 }
 
 func TestHistory(t *testing.T) {
-	p, _ := published(fanout.Limits{}, api.End(4),
+	log := logOf(api.End(4),
 		put("/a/1", 5, 0, false), put("/b/1", 5, 1, true), put("/a/2", 6, 0, true), put("/a/1", 7, 0, true))
 	everything := fanout.Range{Key: []byte{0}, End: []byte{0}}
 	a := fanout.Range{Key: []byte("/a/"), End: []byte("/a0")}
@@ -87,15 +91,15 @@ func TestHistory(t *testing.T) {
 			if c.q.Bytes == 0 {
 				c.q.Bytes = 1 << 20
 			}
-			if got := pageText(p.View().History(c.q)); got != c.want {
+			if got := pageText(fanout.ViewOf(log).History(c.q)); got != c.want {
 				t.Errorf("got  %s\nwant %s", got, c.want)
 			}
 		})
 	}
-	if last := p.View().Last(fanout.Range{Key: []byte("/b/1")}); last != (api.Position{Revision: 5, Sub: 1}) {
+	if last := fanout.ViewOf(log).Last(fanout.Range{Key: []byte("/b/1")}); last != (api.Position{Revision: 5, Sub: 1}) {
 		t.Errorf("last of /b/1: %v", last)
 	}
-	if last := p.View().Last(fanout.Range{Key: []byte("/c")}); last != api.End(4) {
+	if last := fanout.ViewOf(log).Last(fanout.Range{Key: []byte("/c")}); last != api.End(4) {
 		t.Errorf("last of /c: %v", last)
 	}
 }
@@ -117,21 +121,17 @@ func pageText(page fanout.Page, ok bool) string {
 
 // The window stays within its bounds, and a view does not change while it moves.
 func TestWindowIsBounded(t *testing.T) {
-	p := fanout.NewPublisher(fanout.Limits{WindowBytes: 1 << 20}, api.Position{})
-	p.Take(api.Epoch{Term: 1, N: 1})
+	log := fanout.NewLog(fanout.Limits{WindowBytes: 1 << 20}, api.Position{})
 	var old *fanout.View
 	for r := int64(1); r <= 5000; r++ {
 		e := put("/a", r, 0, true)
 		e.Kv.Value = make([]byte, 2000)
-		p.Add([]*kvpb.Event{e}, api.End(r))
-		for p.Batch() != nil {
-			p.Done()
-		}
+		log.Add(&kvpb.FeedResponse{Events: []*kvpb.Event{e}, Through: position.Wire(api.End(r))})
 		if r == 100 {
-			old = p.View()
+			old = fanout.ViewOf(log)
 		}
 	}
-	v := p.View()
+	v := fanout.ViewOf(log)
 	if kept := v.Through().Revision - v.From().Revision; kept < 300 || kept > 600 {
 		t.Errorf("keeps %d events of about 2300 bytes in 1 MiB", kept)
 	}
@@ -139,13 +139,4 @@ func TestWindowIsBounded(t *testing.T) {
 	if !ok || len(page.Events) != 50 || page.Through != api.End(100) {
 		t.Errorf("the old view: %d events through %v", len(page.Events), page.Through)
 	}
-}
-
-// drain publishes all there is.
-func drain(p *fanout.Publisher) (all []fanout.Message) {
-	for m := p.Batch(); m != nil; m = p.Batch() {
-		all = append(all, m...)
-		p.Done()
-	}
-	return all
 }

@@ -5,45 +5,39 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sort"
-	"strconv"
 	"strings"
 
 	"github.com/kvorum/kvorum/internal/core/fanout"
+	"github.com/kvorum/kvorum/internal/protocol/delivery"
+	"github.com/kvorum/kvorum/internal/protocol/position"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// world is a store, two replicas of the fan-out and watchers, with the network
-// between them: each replica's messages reach a watcher in order, with runs of
-// them lost, and late.
+// world is a store, two replicas of the fan-out, a node and its watchers. The node takes a stream from one replica. Its messages
+// reach each watcher in order, but late, and runs of them are lost.
 type world struct {
 	*rand.Rand
 	limits   fanout.Limits
 	truth    []*kvpb.Event
 	revision int64
-	replicas [2]*fanout.Publisher
-	holder   int // -1: nobody
-	epoch    api.Epoch
-	progress api.Position // last one published
-	sequence uint64       // of that
-	highest  api.Position // of all that were published
-	beating  bool         // the holder's beat is not all published
+	now      fanout.Instant
+	logs     [2]*fanout.Log
+	source   int // the replica that runs the stream
+	stream   *fanout.Stream
+	poll     delivery.Poll // has the node's position
 	watchers []*watcher
-	links    [][2]*link // of each watcher with each replica
+	links    []*link // of each watcher
 	// mutate, where set, alters a message before it is published; false drops it.
 	mutate func(fanout.Message) bool
 	// knowing: the replicas know who subscribes.
 	knowing bool
 }
 
-// link carries messages from one replica to one watcher.
+// link carries messages and answers to one watcher.
 type link struct {
 	inbox []any
 	cut   bool
-	// lostProgress: since it was cut. A cut that begins and ends between two
-	// progress messages is noticed as long as it does not fall among the tails
-	// of one beat, where no real cut is short enough.
-	lostProgress bool
 }
 
 var keys = func() (keys [][]byte) {
@@ -57,12 +51,12 @@ var keys = func() (keys [][]byte) {
 }()
 
 func newWorld(seed uint64, mutate func(fanout.Message) bool) *world {
-	w := &world{Rand: rand.New(rand.NewPCG(seed, 1)), holder: -1, mutate: mutate}
+	w := &world{Rand: rand.New(rand.NewPCG(seed, 1)), mutate: mutate}
 	w.limits = fanout.Limits{QueueEvents: 30, Prefixes: 8 << w.IntN(4), Tails: 10 + w.IntN(50),
 		Batch: 1 + w.IntN(8), WindowEvents: 20 + w.IntN(500), WindowBytes: 1 << 20}
 	w.knowing = seed%2 == 0
-	for i := range w.replicas {
-		w.replicas[i] = w.publisher(i, api.Position{})
+	for i := range w.logs {
+		w.logs[i] = fanout.NewLog(w.limits, api.Position{})
 	}
 	for _, prefix := range []string{"", "a", "a.b", "c", "~.x"} {
 		w.watchers = append(w.watchers, newWatcher(prefix, false))
@@ -71,8 +65,9 @@ func newWorld(seed uint64, mutate func(fanout.Message) bool) *world {
 		w.watchers = append(w.watchers, newWatcher(key, true))
 	}
 	for range w.watchers {
-		w.links = append(w.links, [2]*link{{}, {}})
+		w.links = append(w.links, new(link))
 	}
+	w.open(0)
 	return w
 }
 
@@ -117,129 +112,80 @@ func (w *world) after(p api.Position, n int) ([]*kvpb.Event, api.Position) {
 	return events, eventPlace(last).pos
 }
 
-func (w *world) feed(i, n int) {
-	if r := w.replicas[i]; r.Room() {
-		r.Add(w.after(r.Fed(), n))
-	}
+// feed gives a replica the next page of at most n events.
+func (w *world) feed(i, n int) { w.logs[i].Add(w.page(w.logs[i].Snapshot().Through(), n)) }
+
+func (w *world) page(after api.Position, n int) *kvpb.FeedResponse {
+	events, through := w.after(after, n)
+	return &kvpb.FeedResponse{Events: events, Through: position.Wire(through)}
 }
 
+// publish delivers the stream's next batch, or answers its request for events that the log lacks.
 func (w *world) publish() {
-	if w.holder < 0 {
+	log := w.logs[w.source].Snapshot()
+	batch, messages, request := w.stream.Next(log, w.now)
+	if request != nil {
+		w.stream.Stored(log, w.page(position.Clamped(request.After), 1+w.IntN(40)))
+	}
+	if batch == nil {
 		return
 	}
-	r := w.replicas[w.holder]
-	for _, m := range r.Batch() {
-		if m.Subject == "" {
-			continue
-		}
+	for _, m := range messages {
 		if w.mutate == nil || w.mutate(m) {
 			w.send(m)
 		}
-		if m.Subject == api.SubjectProgress {
-			w.beating = false
-			w.sequence = must(strconv.ParseUint(m.Header[api.HeaderSequence][0], 10, 64))
-			w.progress = must(api.ParsePosition(m.Header[api.HeaderThrough][0]))
-			if w.progress.After(w.highest) {
-				w.highest = w.progress
-			}
-			if w.IntN(5) > 0 {
-				w.replicas[1-w.holder].Skip(w.progress)
-			}
-		}
 	}
-	r.Done()
+	w.poll.After, w.poll.Received = batch.Through, batch.Offset+batch.Size
+	w.stream.Poll(w.poll)
 }
 
 func (w *world) send(m fanout.Message) {
 	for i, watcher := range w.watchers {
-		l := w.links[i][w.holder]
-		switch {
-		case !watcher.subscribed(m.Subject):
-		case !l.cut:
+		if l := w.links[i]; watcher.subscribed(m.Subject) && !l.cut {
 			l.inbox = append(l.inbox, m)
-		case m.Subject == api.SubjectProgress:
-			l.lostProgress = true
 		}
 	}
 }
 
-// grant lets a replica publish in a new epoch.
-func (w *world) grant(i int) {
-	if w.holder == i && w.IntN(2) == 0 { // it came late, in the same epoch
-		w.replicas[i].Lose()
-		w.replicas[i].Take(w.epoch)
-		w.beating = true
-		return
-	}
-	w.revoke()
-	w.epoch.N++
-	if w.IntN(4) == 0 {
-		w.epoch = api.Epoch{Term: w.epoch.Term + 1, N: 1}
-	}
-	w.holder, w.beating, w.sequence = i, true, 0
-	w.replicas[i].Take(w.epoch)
+// open lets the node take a new stream from a replica.
+func (w *world) open(i int) {
+	w.poll = delivery.Poll{HasLeader: true, Stream: w.poll.Stream + 1_000_000, After: w.poll.After}
+	w.source, w.stream = i, fanout.NewStream(w.limits, w.poll, w.subscribed)
 }
 
-func (w *world) revoke() {
-	if w.holder >= 0 {
-		w.replicas[w.holder].Lose()
-		w.holder = -1
-	}
-}
-
-// restart replaces a replica by a new process, which begins at the last
-// progress, or at the end of the store where it hears of none.
+// restart replaces a replica by a new process, which begins at the end of the store.
 func (w *world) restart(i int) {
-	if w.holder == i {
-		w.revoke()
+	w.logs[i] = fanout.NewLog(w.limits, api.End(w.revision))
+	if w.source == i {
+		w.open(w.IntN(2))
 	}
-	start := api.End(w.revision)
-	if w.holder >= 0 {
-		start = w.progress
-	}
-	w.replicas[i] = w.publisher(i, start)
 }
 
-// publisher is told of a subscription like any server: not at once, and not while
-// the link is cut.
-func (w *world) publisher(i int, start api.Position) *fanout.Publisher {
-	p := fanout.NewPublisher(w.limits, start)
-	if w.knowing {
-		p.Interest = func(subject string) bool {
-			for n, watcher := range w.watchers {
-				if watcher.subscribed(subject) && !w.links[n][i].cut {
-					return true
-				}
-			}
-			return subject == api.SubjectProgress
+// subscribed is what a replica knows of the node's subscribers. A watcher whose link is cut has no subscription.
+func (w *world) subscribed(subject string) bool {
+	for i, watcher := range w.watchers {
+		if watcher.subscribed(subject) && !w.links[i].cut {
+			return true
 		}
 	}
-	return p
+	return !w.knowing || subject == api.SubjectProgress
 }
 
-// ask sends a history request to the publishing replica, whose answer queues up
-// behind what it published.
+// ask sends a history request to the stream's replica, whose answer queues up behind what the node has delivered.
 func (w *world) ask(i int) {
-	c := w.watchers[i]
+	c, l := w.watchers[i], w.links[i]
 	c.asking = true
 	c.ask++
-	if w.holder < 0 || w.links[i][w.holder].cut {
+	if l.cut {
 		return
 	}
-	r := w.replicas[w.holder]
-	a := answer{ask: c.ask, epoch: w.epoch, sequence: r.Sequence()}
-	if w.mutate != nil {
-		a.sequence = w.sequence
-	}
-	view := r.View()
+	view := fanout.ViewOf(w.logs[w.source])
 	limit := 1 + w.IntN(20)
 	page, ok := view.History(fanout.Query{Range: c.keys, Since: c.at, Limit: limit, Bytes: 1 << 20})
 	if !ok {
 		page = w.stored(c, limit, view.Through())
 	}
-	a.page = page
-	l := w.links[i][w.holder]
-	l.inbox = append(l.inbox, a)
+	l.inbox = append(l.inbox, answer{ask: c.ask, page: page})
 }
 
 // stored is a node's answer, whose store may be ahead of what is published, or
@@ -263,11 +209,8 @@ func (w *world) stored(c *watcher, limit int, published api.Position) (page fano
 
 // receive lets a watcher work off some of what reached it.
 func (w *world) receive(i, n int) {
-	for range n {
-		l := w.links[i][w.IntN(2)]
-		if len(l.inbox) == 0 {
-			continue
-		}
+	l := w.links[i]
+	for range min(n, len(l.inbox)) {
 		m := l.inbox[0]
 		l.inbox = l.inbox[1:]
 		if w.watchers[i].receive(m) {
@@ -276,19 +219,10 @@ func (w *world) receive(i, n int) {
 	}
 }
 
-// cut begins to lose what a replica sends to a watcher.
-func (w *world) cut(i, replica int) {
-	*w.links[i][replica] = link{inbox: w.links[i][replica].inbox, cut: true}
-}
-
 // heal ends some cuts.
 func (w *world) heal() {
-	for i := range w.links {
-		for _, l := range w.links[i] {
-			if l.cut && (l.lostProgress || !w.beating) && w.IntN(3) == 0 {
-				l.cut = false
-			}
-		}
+	for _, l := range w.links {
+		l.cut = l.cut && w.IntN(3) > 0
 	}
 }
 

@@ -16,8 +16,7 @@ func TestEveryRequestHasARow(t *testing.T) {
 	found := 0
 	protoregistry.GlobalTypes.RangeMessages(func(m protoreflect.MessageType) bool {
 		name := string(m.Descriptor().FullName())
-		// GrantRequest is between the fan-out and the leader.
-		if strings.HasPrefix(name, "kvorum.v1.") && strings.HasSuffix(name, "Request") && name != "kvorum.v1.GrantRequest" {
+		if strings.HasPrefix(name, "kvorum.v1.") && strings.HasSuffix(name, "Request") {
 			found++
 			if !slices.ContainsFunc(All, func(op Op) bool { return op.Request.ProtoReflect().Type() == m }) {
 				t.Errorf("%s has no row in table.go", name)

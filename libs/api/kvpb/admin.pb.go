@@ -1,4 +1,4 @@
-// Requests about single nodes, which libs/api/ADMIN.md specifies, and the fan-out's internal grant.
+// Requests about single nodes, which libs/api/ADMIN.md specifies.
 //
 // Field numbers are never reused. Unknown fields in a request are refused.
 
@@ -213,199 +213,11 @@ func (x *DefragmentResponse) GetUpTo() uint64 {
 	return 0
 }
 
-// GrantRequest is a fan-out replica's wish to publish, or to go on publishing.
-type GrantRequest struct {
-	state   protoimpl.MessageState `protogen:"open.v1"`
-	Replica string                 `protobuf:"bytes,1,opt,name=replica,proto3" json:"replica,omitempty"`  // unique per process start
-	Held    *Epoch                 `protobuf:"bytes,2,opt,name=held,proto3" json:"held,omitempty"`        // the grant that it still holds, if any
-	Release bool                   `protobuf:"varint,3,opt,name=release,proto3" json:"release,omitempty"` // give it up now
-	// How far the replica has published; absent before it has begun to follow the store.
-	Published *Position `protobuf:"bytes,4,opt,name=published,proto3" json:"published,omitempty"`
-	// The shortest round trip of these requests to the leader of a term. The nearest replica gets the grant.
-	RoundTripMicros int64  `protobuf:"varint,5,opt,name=round_trip_micros,json=roundTripMicros,proto3" json:"round_trip_micros,omitempty"`
-	RoundTripTerm   uint64 `protobuf:"varint,6,opt,name=round_trip_term,json=roundTripTerm,proto3" json:"round_trip_term,omitempty"`
-	Yielded         *Epoch `protobuf:"bytes,7,opt,name=yielded,proto3" json:"yielded,omitempty"`                             // a grant whose renewal was refused, and under which it publishes no more
-	RoutedNodes     uint32 `protobuf:"varint,8,opt,name=routed_nodes,json=routedNodes,proto3" json:"routed_nodes,omitempty"` // the number of nodes to which the replica has a route
-	ForMillis       int64  `protobuf:"varint,9,opt,name=for_millis,json=forMillis,proto3" json:"for_millis,omitempty"`       // how long the grant must last to be renewed in time; 0: the default
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
-}
-
-func (x *GrantRequest) Reset() {
-	*x = GrantRequest{}
-	mi := &file_libs_api_kvpb_admin_proto_msgTypes[4]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *GrantRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*GrantRequest) ProtoMessage() {}
-
-func (x *GrantRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_admin_proto_msgTypes[4]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use GrantRequest.ProtoReflect.Descriptor instead.
-func (*GrantRequest) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_admin_proto_rawDescGZIP(), []int{4}
-}
-
-func (x *GrantRequest) GetReplica() string {
-	if x != nil {
-		return x.Replica
-	}
-	return ""
-}
-
-func (x *GrantRequest) GetHeld() *Epoch {
-	if x != nil {
-		return x.Held
-	}
-	return nil
-}
-
-func (x *GrantRequest) GetRelease() bool {
-	if x != nil {
-		return x.Release
-	}
-	return false
-}
-
-func (x *GrantRequest) GetPublished() *Position {
-	if x != nil {
-		return x.Published
-	}
-	return nil
-}
-
-func (x *GrantRequest) GetRoundTripMicros() int64 {
-	if x != nil {
-		return x.RoundTripMicros
-	}
-	return 0
-}
-
-func (x *GrantRequest) GetRoundTripTerm() uint64 {
-	if x != nil {
-		return x.RoundTripTerm
-	}
-	return 0
-}
-
-func (x *GrantRequest) GetYielded() *Epoch {
-	if x != nil {
-		return x.Yielded
-	}
-	return nil
-}
-
-func (x *GrantRequest) GetRoutedNodes() uint32 {
-	if x != nil {
-		return x.RoutedNodes
-	}
-	return 0
-}
-
-func (x *GrantRequest) GetForMillis() int64 {
-	if x != nil {
-		return x.ForMillis
-	}
-	return 0
-}
-
-type GrantResponse struct {
-	state     protoimpl.MessageState `protogen:"open.v1"`
-	Granted   bool                   `protobuf:"varint,1,opt,name=granted,proto3" json:"granted,omitempty"`
-	Epoch     *Epoch                 `protobuf:"bytes,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
-	ForMillis int64                  `protobuf:"varint,3,opt,name=for_millis,json=forMillis,proto3" json:"for_millis,omitempty"` // from the moment the request was sent
-	Holder    string                 `protobuf:"bytes,4,opt,name=holder,proto3" json:"holder,omitempty"`                         // who holds it, if not the asker; during a handover, who gets it next
-	// How far the holder has published, or for a new holder its predecessors, if that is known.
-	Resume        *Position `protobuf:"bytes,5,opt,name=resume,proto3" json:"resume,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *GrantResponse) Reset() {
-	*x = GrantResponse{}
-	mi := &file_libs_api_kvpb_admin_proto_msgTypes[5]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *GrantResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*GrantResponse) ProtoMessage() {}
-
-func (x *GrantResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_admin_proto_msgTypes[5]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use GrantResponse.ProtoReflect.Descriptor instead.
-func (*GrantResponse) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_admin_proto_rawDescGZIP(), []int{5}
-}
-
-func (x *GrantResponse) GetGranted() bool {
-	if x != nil {
-		return x.Granted
-	}
-	return false
-}
-
-func (x *GrantResponse) GetEpoch() *Epoch {
-	if x != nil {
-		return x.Epoch
-	}
-	return nil
-}
-
-func (x *GrantResponse) GetForMillis() int64 {
-	if x != nil {
-		return x.ForMillis
-	}
-	return 0
-}
-
-func (x *GrantResponse) GetHolder() string {
-	if x != nil {
-		return x.Holder
-	}
-	return ""
-}
-
-func (x *GrantResponse) GetResume() *Position {
-	if x != nil {
-		return x.Resume
-	}
-	return nil
-}
-
 var File_libs_api_kvpb_admin_proto protoreflect.FileDescriptor
 
 const file_libs_api_kvpb_admin_proto_rawDesc = "" +
 	"\n" +
-	"\x19libs/api/kvpb/admin.proto\x12\tkvorum.v1\x1a\x16libs/api/kvpb/kv.proto\"#\n" +
+	"\x19libs/api/kvpb/admin.proto\x12\tkvorum.v1\"#\n" +
 	"\x11MoveLeaderRequest\x12\x0e\n" +
 	"\x02to\x18\x01 \x01(\tR\x02to\",\n" +
 	"\x12MoveLeaderResponse\x12\x16\n" +
@@ -415,25 +227,7 @@ const file_libs_api_kvpb_admin_proto_rawDesc = "" +
 	"\x12DefragmentResponse\x12\x1f\n" +
 	"\vstate_bytes\x18\x01 \x01(\x04R\n" +
 	"stateBytes\x12\x13\n" +
-	"\x05up_to\x18\x02 \x01(\x04R\x04upTo\"\xdd\x02\n" +
-	"\fGrantRequest\x12\x18\n" +
-	"\areplica\x18\x01 \x01(\tR\areplica\x12$\n" +
-	"\x04held\x18\x02 \x01(\v2\x10.kvorum.v1.EpochR\x04held\x12\x18\n" +
-	"\arelease\x18\x03 \x01(\bR\arelease\x121\n" +
-	"\tpublished\x18\x04 \x01(\v2\x13.kvorum.v1.PositionR\tpublished\x12*\n" +
-	"\x11round_trip_micros\x18\x05 \x01(\x03R\x0froundTripMicros\x12&\n" +
-	"\x0fround_trip_term\x18\x06 \x01(\x04R\rroundTripTerm\x12*\n" +
-	"\ayielded\x18\a \x01(\v2\x10.kvorum.v1.EpochR\ayielded\x12!\n" +
-	"\frouted_nodes\x18\b \x01(\rR\vroutedNodes\x12\x1d\n" +
-	"\n" +
-	"for_millis\x18\t \x01(\x03R\tforMillis\"\xb5\x01\n" +
-	"\rGrantResponse\x12\x18\n" +
-	"\agranted\x18\x01 \x01(\bR\agranted\x12&\n" +
-	"\x05epoch\x18\x02 \x01(\v2\x10.kvorum.v1.EpochR\x05epoch\x12\x1d\n" +
-	"\n" +
-	"for_millis\x18\x03 \x01(\x03R\tforMillis\x12\x16\n" +
-	"\x06holder\x18\x04 \x01(\tR\x06holder\x12+\n" +
-	"\x06resume\x18\x05 \x01(\v2\x13.kvorum.v1.PositionR\x06resumeB(Z&github.com/kvorum/kvorum/libs/api/kvpbb\x06proto3"
+	"\x05up_to\x18\x02 \x01(\x04R\x04upToB(Z&github.com/kvorum/kvorum/libs/api/kvpbb\x06proto3"
 
 var (
 	file_libs_api_kvpb_admin_proto_rawDescOnce sync.Once
@@ -447,28 +241,19 @@ func file_libs_api_kvpb_admin_proto_rawDescGZIP() []byte {
 	return file_libs_api_kvpb_admin_proto_rawDescData
 }
 
-var file_libs_api_kvpb_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+var file_libs_api_kvpb_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
 var file_libs_api_kvpb_admin_proto_goTypes = []any{
 	(*MoveLeaderRequest)(nil),  // 0: kvorum.v1.MoveLeaderRequest
 	(*MoveLeaderResponse)(nil), // 1: kvorum.v1.MoveLeaderResponse
 	(*DefragmentRequest)(nil),  // 2: kvorum.v1.DefragmentRequest
 	(*DefragmentResponse)(nil), // 3: kvorum.v1.DefragmentResponse
-	(*GrantRequest)(nil),       // 4: kvorum.v1.GrantRequest
-	(*GrantResponse)(nil),      // 5: kvorum.v1.GrantResponse
-	(*Epoch)(nil),              // 6: kvorum.v1.Epoch
-	(*Position)(nil),           // 7: kvorum.v1.Position
 }
 var file_libs_api_kvpb_admin_proto_depIdxs = []int32{
-	6, // 0: kvorum.v1.GrantRequest.held:type_name -> kvorum.v1.Epoch
-	7, // 1: kvorum.v1.GrantRequest.published:type_name -> kvorum.v1.Position
-	6, // 2: kvorum.v1.GrantRequest.yielded:type_name -> kvorum.v1.Epoch
-	6, // 3: kvorum.v1.GrantResponse.epoch:type_name -> kvorum.v1.Epoch
-	7, // 4: kvorum.v1.GrantResponse.resume:type_name -> kvorum.v1.Position
-	5, // [5:5] is the sub-list for method output_type
-	5, // [5:5] is the sub-list for method input_type
-	5, // [5:5] is the sub-list for extension type_name
-	5, // [5:5] is the sub-list for extension extendee
-	0, // [0:5] is the sub-list for field type_name
+	0, // [0:0] is the sub-list for method output_type
+	0, // [0:0] is the sub-list for method input_type
+	0, // [0:0] is the sub-list for extension type_name
+	0, // [0:0] is the sub-list for extension extendee
+	0, // [0:0] is the sub-list for field type_name
 }
 
 func init() { file_libs_api_kvpb_admin_proto_init() }
@@ -476,14 +261,13 @@ func file_libs_api_kvpb_admin_proto_init() {
 	if File_libs_api_kvpb_admin_proto != nil {
 		return
 	}
-	file_libs_api_kvpb_kv_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_libs_api_kvpb_admin_proto_rawDesc), len(file_libs_api_kvpb_admin_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   6,
+			NumMessages:   4,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -130,25 +130,6 @@ func TestPollOfARange(t *testing.T) {
 	}
 }
 
-// A poll for events that matter to somebody passes the others.
-func TestPollForHeeded(t *testing.T) {
-	r := New(10, 3, bytesMax)
-	subscribed := false
-	look := func(timeUp bool) (*kvpb.FeedResponse, Next) {
-		p := poll(t, &kvpb.FeedRequest{After: after(10)})
-		p.Heed(func([]byte) bool { return subscribed })
-		return p.Look(r, timeUp)
-	}
-	r.Add([]*kvpb.Event{event(11, 0)}, 11, 3)
-	if _, next := look(false); next != Wait {
-		t.Errorf("an event for nobody: %v, want to wait", next)
-	}
-	subscribed = true
-	if a, next := look(false); next != Send || len(a.Events) != 1 || a.Events[0].Kv.ModRevision != 11 {
-		t.Errorf("an event for somebody: %v %v", next, a)
-	}
-}
-
 func TestPollIsBounded(t *testing.T) {
 	for says, r := range map[string]*kvpb.FeedRequest{
 		"after -1.0":   {After: &kvpb.Position{Revision: -1}},

@@ -8,6 +8,7 @@ import (
 
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/core/command"
+	"github.com/kvorum/kvorum/libs/core/mvcc"
 )
 
 func TestTxnLimit(t *testing.T) {
@@ -20,7 +21,7 @@ func TestTxnLimit(t *testing.T) {
 		{128, 200, 1, ""}, {129, 200, 1, api.KindUnavailable}, {200, 200, 2, ""}, {201, 200, 2, api.KindTooManyOps},
 	} {
 		body := `{"then":[` + strings.Repeat(`{"get":{"key":"a"}},`, c.ops-1) + `{"put":{"key":"a","value":""}}]}`
-		_, err := Find(api.SubjectTxn).ParseWithLimit(&nats.Msg{Subject: api.SubjectTxn, Data: []byte(body)}, "", c.limit, &command.Roster{Version: c.version})
+		_, err := Find(api.SubjectTxn).ParseWithin(&nats.Msg{Subject: api.SubjectTxn, Data: []byte(body)}, "", mvcc.Limits{TxnOps: c.limit, RequestBytes: api.MaxRequestBytes}, &command.Roster{Version: c.version})
 		if api.KindOf(err) != c.want {
 			t.Errorf("%+v: %v", c, err)
 		}

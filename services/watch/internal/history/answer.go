@@ -3,7 +3,6 @@ package history
 import (
 	"context"
 	"errors"
-	"strconv"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -40,7 +39,7 @@ func (q *Server) answer(op operation, m *nats.Msg, sender fair.Sender) (nats.Hea
 	}
 	h := nats.Header{
 		api.HeaderEpoch:    {s.Epoch().String()},
-		api.HeaderSequence: {strconv.FormatUint(s.Sequence(), 10)},
+		api.HeaderSequence: {"0"},
 	}
 	if req.protobuf {
 		h[api.HeaderContentType] = []string{api.ContentProtobuf}

@@ -27,26 +27,17 @@ func run(seed uint64, mutate func(fanout.Message) bool) error {
 			w.publish()
 			w.heal()
 		case 14:
-			if w.holder >= 0 {
-				w.replicas[w.holder].Beat()
-				w.beating = true
-			}
+			w.now += fanout.BeatEvery
 		case 15:
 			if w.IntN(8) == 0 {
-				w.grant(i)
+				w.open(i)
 			}
-			w.replicas[i].Skip(w.highest) // late, perhaps to the holder
 		case 16:
-			switch w.IntN(15) {
-			case 0:
+			if w.IntN(8) == 0 {
 				w.restart(i)
-			case 1:
-				w.replicas[i].Reset(api.End(w.revision))
-			case 2:
-				w.revoke()
 			}
 		case 17:
-			w.cut(c, i)
+			w.links[c].cut = true
 		case 18:
 			if w.watchers[c].asking || w.IntN(10) == 0 {
 				w.ask(c) // the answer may be lost: asked again by a timer
@@ -60,24 +51,21 @@ func run(seed uint64, mutate func(fanout.Message) bool) error {
 
 // settle heals everything, lets all of it arrive and checks.
 func settle(w *world) error {
-	if w.holder < 0 {
-		w.grant(w.IntN(2))
-	}
-	for i := range w.watchers {
-		for r := range w.links[i] {
-			w.links[i][r].cut = false
-		}
+	for _, l := range w.links {
+		l.cut = false
 	}
 	for range 8 {
-		r := w.replicas[w.holder]
-		for r.Beat(); r.Batch() != nil || api.End(w.revision).After(r.Fed()); {
-			w.feed(w.holder, 30)
+		for api.End(w.revision).After(w.poll.After) {
+			w.feed(w.source, 30)
 			w.publish()
 		}
+		w.feed(w.source, len(w.truth))
+		w.now += fanout.BeatEvery
+		w.publish()
 		for i, c := range w.watchers {
 			for range 100 {
 				w.receive(i, 20)
-				if c.asking && len(w.links[i][0].inbox)+len(w.links[i][1].inbox) == 0 {
+				if c.asking && len(w.links[i].inbox) == 0 {
 					w.ask(i)
 				}
 			}
@@ -128,12 +116,11 @@ func TestFaultsAreFound(t *testing.T) {
 		},
 		"no tails": func(m fanout.Message) bool { return !strings.HasPrefix(m.Subject, "kvtail.") },
 		"no sequence is left out": func() func(fanout.Message) bool {
-			n := make(map[string]int)
+			n := 0
 			return func(m fanout.Message) bool {
 				if m.Subject == api.SubjectProgress {
-					epoch := m.Header[api.HeaderEpoch][0]
-					n[epoch]++
-					m.Header[api.HeaderSequence] = []string{strconv.Itoa(n[epoch])}
+					n++
+					m.Header[api.HeaderSequence] = []string{strconv.Itoa(n)}
 				}
 				return true
 			}
@@ -148,52 +135,5 @@ func TestFaultsAreFound(t *testing.T) {
 			}
 			t.Error("not found")
 		})
-	}
-}
-
-// A route that broke and came back since the last progress may have lost a tail:
-// the next progress leaves out a number, so that every watch asks.
-func TestRoutesThatChanged(t *testing.T) {
-	p := fanout.NewPublisher(fanout.Limits{}, api.End(1))
-	p.Take(api.Epoch{Term: 1, N: 1})
-	routes := uint64(7)
-	numbers := func() (list []uint64) {
-		for {
-			p.Batch()
-			p.Over(func() uint64 { return routes })
-			batch := p.Batch()
-			if batch == nil {
-				return list
-			}
-			for _, m := range batch {
-				if m.Subject == api.SubjectProgress {
-					n, err := strconv.ParseUint(m.Header[api.HeaderSequence][0], 10, 64)
-					if err != nil {
-						t.Fatal(err)
-					}
-					list = append(list, n)
-				}
-			}
-			p.Done()
-		}
-	}
-	beat := func(want uint64) {
-		t.Helper()
-		p.Beat()
-		if got := numbers(); len(got) != 1 || got[0] != want {
-			t.Fatalf("progress %v, want %d", got, want)
-		}
-	}
-	first := numbers()[0] // of Take
-	beat(first + 1)
-	beat(first + 2)
-	routes++
-	beat(first + 4)
-	beat(first + 5)
-	p.Beat()
-	p.Batch() // made before the change
-	routes++
-	if got := numbers(); got[0] != first+7 {
-		t.Fatalf("progress %v, want %d", got, first+7)
 	}
 }
