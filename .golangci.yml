@@ -50,7 +50,7 @@ linters:
       - path: _test\.go
         linters: [errcheck]
       # Close takes a lock only to wait for the handlers that hold it.
-      - path: libs/natsbus/internal/peer/peer\.go
+      - path: internal/natsbus/internal/peer/peer\.go
         text: SA2001
 
 formatters:

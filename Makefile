@@ -1,7 +1,7 @@
 # Everything a developer runs. Needs Go and nothing else; the test targets say what
 # they left out where more would be needed.
 
-# Empty: the one in libs/svc/version.go. Programs print it with --version.
+# Empty: the one in internal/svc/version.go. Programs print it with --version.
 VERSION ?=
 MODULE  := github.com/kvorum/kvorum
 # The binaries.
@@ -21,7 +21,7 @@ help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  %-17s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 # gRPC's unused tracing links html/template, which stops the linker from removing unused methods: a fifth of a node.
-BUILD := CGO_ENABLED=0 go build -buildvcs=auto -trimpath -tags grpcnotrace -ldflags "-s -w -X $(MODULE)/libs/svc.Version=$(VERSION)" -o bin/
+BUILD := CGO_ENABLED=0 go build -buildvcs=auto -trimpath -tags grpcnotrace -ldflags "-s -w -X $(MODULE)/internal/svc.Version=$(VERSION)" -o bin/
 
 build: ## static binaries in bin/
 	$(BUILD) $(PROGRAMS)
@@ -94,7 +94,7 @@ test-newest: ## the newest Go, nats-server, Badger, raft, grpc-go and NATS clien
 fuzz: ## every fuzz target for FUZZTIME (make fuzz FUZZTIME=1m)
 	@FUZZTIME=$(FUZZTIME) sh tests/fuzz.sh
 
-mutants: ## every planted mistake must be found (libs/sim/TRACK-RECORD.md)
+mutants: ## every planted mistake must be found (internal/testkit/sim/TRACK-RECORD.md)
 	@$(TESTS) mutants
 
 # One run takes TIME simulated seconds and a while of healing; SEED=0 draws one.
@@ -157,7 +157,7 @@ lint: ## golangci-lint on everything that has changed since the first release
 # (protobuf-compiler); the plugin comes with
 # go install google.golang.org/protobuf/cmd/protoc-gen-go@v1.36.12
 generate: ## protobuf code; needs protoc 3.21.12 and protoc-gen-go v1.36.12
-	protoc -I . --go_out=$(OUT) --go_opt=module=$(MODULE) libs/api/kvpb/*.proto libs/core/command/command.proto
+	protoc -I . --go_out=$(OUT) --go_opt=module=$(MODULE) libs/api/kvpb/*.proto internal/core/command/command.proto
 
 docs: ## the generated references of commands and flags
 	go run ./tools/man --markdown --out docs/reference

@@ -17,7 +17,7 @@ RUN go mod download
 COPY . .
 ARG VERSION
 ARG TARGETARCH
-RUN GOARCH=${TARGETARCH} go build -trimpath -tags grpcnotrace -ldflags "-s -w -X github.com/kvorum/kvorum/libs/svc.Version=${VERSION}" \
+RUN GOARCH=${TARGETARCH} go build -trimpath -tags grpcnotrace -ldflags "-s -w -X github.com/kvorum/kvorum/internal/svc.Version=${VERSION}" \
     -o /out/bin/ ./tools/kvorum ./services/node/cmd/kvorum-node ./services/watch/cmd/kvorum-watch ./services/etcd/cmd/kvorum-etcd \
     ./services/console/cmd/kvorum-console
 # Backups in S3 need the public CAs, if the builder has them. It may lack cp.

@@ -16,13 +16,13 @@ import (
 	"filippo.io/age"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/backups/backup"
 	"github.com/kvorum/kvorum/internal/backups/encryption"
 	"github.com/kvorum/kvorum/internal/backups/objstore"
 	"github.com/kvorum/kvorum/internal/backups/segments"
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/internal/testkit/s3test"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/backup"
 )
 
 const continuous = "s3://" + s3test.Bucket + "/" + s3test.Prefix + "continuous"

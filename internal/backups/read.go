@@ -1,5 +1,5 @@
 // Package backups opens the backup at a location, which is a local path or s3://BUCKET/KEY. The backup can be a single file, a
-// directory of libs/backup, or a set of segments, and may be encrypted. Commands use this package, so they need not know those
+// directory of internal/backups/backup, or a set of segments, and may be encrypted. Commands use this package, so they need not know those
 // formats and stores.
 package backups
 
@@ -15,19 +15,19 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/kvorum/kvorum/internal/backups/backup"
 	"github.com/kvorum/kvorum/internal/backups/encryption"
 	"github.com/kvorum/kvorum/internal/backups/objstore"
 	"github.com/kvorum/kvorum/internal/backups/objstore/s3"
 	"github.com/kvorum/kvorum/internal/backups/segments"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/backup"
 )
 
 // Source is an open backup, which can be read once.
 type Source struct {
 	location string
 	ids      encryption.Identities
-	// At most one of file and catalog is set. If neither is, libs/backup opens the location.
+	// At most one of file and catalog is set. If neither is, internal/backups/backup opens the location.
 	file    io.ReadCloser
 	catalog *segments.Catalog
 
@@ -63,7 +63,7 @@ func (s *Source) openLocal() error {
 		return err
 	case info.IsDir():
 		_, err = s.scan(objstore.Dir(s.location))
-	// libs/backup opens .events files itself, because they may end without a trailer.
+	// internal/backups/backup opens .events files itself, because they may end without a trailer.
 	case filepath.Ext(s.location) != ".events":
 		s.file, err = os.Open(s.location)
 	}

@@ -13,11 +13,11 @@ import (
 	"regexp"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/backups/backup"
 	"github.com/kvorum/kvorum/internal/backups/encryption"
 	"github.com/kvorum/kvorum/internal/backups/objstore"
 	"github.com/kvorum/kvorum/internal/backups/objstore/s3"
 	"github.com/kvorum/kvorum/internal/backups/segments"
-	"github.com/kvorum/kvorum/libs/backup"
 )
 
 const (

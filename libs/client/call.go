@@ -7,11 +7,11 @@ import (
 	"github.com/nats-io/nuid"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/kvorum/kvorum/internal/protocol/ops"
-	"github.com/kvorum/kvorum/internal/protocol/retry"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client/internal/transport"
+	"github.com/kvorum/kvorum/libs/shared/ops"
+	"github.com/kvorum/kvorum/libs/shared/retry"
 )
 
 // Call sends a message of the contract to one of its subjects, as protobuf, with

@@ -4,11 +4,11 @@ import (
 	"context"
 	"iter"
 
-	"github.com/kvorum/kvorum/internal/protocol/position"
-	"github.com/kvorum/kvorum/internal/protocol/retry"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client/internal/transport"
+	"github.com/kvorum/kvorum/libs/shared/position"
+	"github.com/kvorum/kvorum/libs/shared/retry"
 )
 
 // HistoryOption says what History gives.

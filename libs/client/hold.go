@@ -4,10 +4,10 @@ import (
 	"context"
 	"sync"
 
-	"github.com/kvorum/kvorum/internal/flow/failpoint"
-	"github.com/kvorum/kvorum/internal/protocol/retry"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client/internal/transport"
+	"github.com/kvorum/kvorum/libs/shared/failpoint"
+	"github.com/kvorum/kvorum/libs/shared/retry"
 )
 
 // hold is a name that a session holds.

@@ -3,9 +3,9 @@ package client
 import (
 	"time"
 
-	"github.com/kvorum/kvorum/internal/protocol/position"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/shared/position"
 )
 
 // KeyValue is one key as of one revision.

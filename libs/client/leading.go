@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"context"
 
-	"github.com/kvorum/kvorum/internal/flow/wait"
-	"github.com/kvorum/kvorum/internal/protocol/retry"
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/shared/retry"
+	"github.com/kvorum/kvorum/libs/shared/wait"
 )
 
 // RunWhileLeader runs fn while this process leads the election of a name, and

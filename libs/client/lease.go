@@ -6,9 +6,9 @@ import (
 	"math"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/protocol/leaseinfo"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/shared/leaseinfo"
 )
 
 // Lease is a lease as one answer told it. Its id is written as 16 hex digits

@@ -6,10 +6,10 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/kvorum/kvorum/internal/protocol/retry"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client/internal/transport"
+	"github.com/kvorum/kvorum/libs/shared/retry"
 )
 
 // Member is a member of the cluster. To identify a member in a call, its Name is enough:

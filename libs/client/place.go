@@ -6,11 +6,11 @@ import (
 
 	"github.com/nats-io/nuid"
 
-	"github.com/kvorum/kvorum/internal/flow/failpoint"
-	"github.com/kvorum/kvorum/internal/protocol/retry"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client/internal/transport"
+	"github.com/kvorum/kvorum/libs/shared/failpoint"
+	"github.com/kvorum/kvorum/libs/shared/retry"
 )
 
 // A request for a name waits as long as the lease would live without renewal,

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/protocol/retry"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client/internal/transport"
+	"github.com/kvorum/kvorum/libs/shared/retry"
 )
 
 // acrossLogin runs one step of a long wait, such as the wait for a lock. It repeats the step while it fails only because the

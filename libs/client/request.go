@@ -8,10 +8,10 @@ import (
 	"github.com/nats-io/nats.go"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/kvorum/kvorum/internal/protocol/ops"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client/internal/transport"
+	"github.com/kvorum/kvorum/libs/shared/ops"
 )
 
 // encode returns the request for a message of the contract.

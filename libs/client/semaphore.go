@@ -3,8 +3,8 @@ package client
 import (
 	"context"
 
-	"github.com/kvorum/kvorum/internal/protocol/slots"
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/shared/slots"
 )
 
 // Semaphore is a lock that a limited number of sessions hold at the same time. Its queue is fair. It

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/protocol/retry"
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/shared/retry"
 )
 
 // slotRecheck is how long a semaphore's waiter or holder relies on its watch before it reads the store again. It must read again

@@ -1,8 +1,8 @@
 package client
 
 import (
-	"github.com/kvorum/kvorum/internal/keys/keyspace"
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/shared/keyspace"
 )
 
 // Span is a set of keys that are neighbours in bytewise order.

@@ -8,9 +8,9 @@ import (
 	"math"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/protocol/position"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/shared/position"
 )
 
 // VersionsQuery selects a page of Versions. The zero value is the newest page.

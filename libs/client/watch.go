@@ -6,9 +6,9 @@ import (
 	"iter"
 	"sync"
 
-	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client/watchstate"
+	"github.com/kvorum/kvorum/libs/shared/wait"
 )
 
 // WatchOption says where a watch begins.

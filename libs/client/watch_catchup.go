@@ -8,12 +8,12 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/kvorum/kvorum/internal/flow/failpoint"
-	"github.com/kvorum/kvorum/internal/protocol/position"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client/internal/transport"
 	"github.com/kvorum/kvorum/libs/client/watchstate"
+	"github.com/kvorum/kvorum/libs/shared/failpoint"
+	"github.com/kvorum/kvorum/libs/shared/position"
 )
 
 const (

@@ -8,12 +8,12 @@ import (
 	"github.com/nats-io/nats.go"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/kvorum/kvorum/internal/flow/wait"
-	"github.com/kvorum/kvorum/internal/protocol/position"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client/internal/transport"
 	"github.com/kvorum/kvorum/libs/client/watchstate"
+	"github.com/kvorum/kvorum/libs/shared/position"
+	"github.com/kvorum/kvorum/libs/shared/wait"
 )
 
 const (

@@ -8,10 +8,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/protocol/retry"
-	"github.com/kvorum/kvorum/internal/protocol/usage"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/shared/retry"
+	"github.com/kvorum/kvorum/libs/shared/usage"
 )
 
 // watchLimit keeps a client within its user's limit of watches. A node cannot refuse a single subscription; it closes the

@@ -5,9 +5,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/protocol/retry"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client/internal/transport"
+	"github.com/kvorum/kvorum/libs/shared/retry"
 )
 
 const (

@@ -22,8 +22,8 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/kvorum/kvorum/internal/core/fanout"
+	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/libs/client"
-	"github.com/kvorum/kvorum/libs/core/roster"
 	"github.com/kvorum/kvorum/services/node"
 	"github.com/kvorum/kvorum/services/watch"
 )

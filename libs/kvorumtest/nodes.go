@@ -9,10 +9,10 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/kvorum/kvorum/internal/hosted"
+	"github.com/kvorum/kvorum/internal/core/roster"
+	"github.com/kvorum/kvorum/internal/svc"
 	"github.com/kvorum/kvorum/libs/client"
-	"github.com/kvorum/kvorum/libs/core/roster"
-	"github.com/kvorum/kvorum/libs/svc"
+	"github.com/kvorum/kvorum/services/hosted"
 	"github.com/kvorum/kvorum/services/node"
 )
 

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kvorum/kvorum/internal/svc"
 	"github.com/kvorum/kvorum/internal/testkit/waittest"
-	"github.com/kvorum/kvorum/libs/svc"
 )
 
 func TestKeyPageHasNATSCommands(t *testing.T) {

@@ -7,11 +7,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/keys/keyspace"
-	"github.com/kvorum/kvorum/internal/protocol/position"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/libs/shared/keyspace"
+	"github.com/kvorum/kvorum/libs/shared/position"
 	"github.com/kvorum/kvorum/services/console/internal/display"
 )
 

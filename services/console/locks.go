@@ -9,10 +9,10 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/kvorum/kvorum/internal/keys/keyspace"
-	"github.com/kvorum/kvorum/internal/protocol/slots"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/libs/shared/keyspace"
+	"github.com/kvorum/kvorum/libs/shared/slots"
 	"github.com/kvorum/kvorum/services/console/internal/display"
 )
 

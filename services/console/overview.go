@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/programs/diagnosis"
+	"github.com/kvorum/kvorum/internal/admin/diagnosis"
 	"github.com/kvorum/kvorum/services/console/internal/display"
 )
 

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"strings"
 
+	"github.com/kvorum/kvorum/internal/admin/sizes"
 	"github.com/kvorum/kvorum/internal/input/userinput"
-	"github.com/kvorum/kvorum/internal/programs/sizes"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/services/console/internal/display"
 )

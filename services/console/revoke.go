@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/kvorum/kvorum/internal/protocol/slots"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/libs/shared/slots"
 	"github.com/kvorum/kvorum/services/console/internal/display"
 )
 

@@ -6,9 +6,9 @@ import (
 	"strings"
 
 	"github.com/kvorum/kvorum/internal/input/userinput"
-	"github.com/kvorum/kvorum/internal/keys/keyspace"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/libs/shared/keyspace"
 )
 
 // accessNames are indexed by client.Access.

@@ -9,9 +9,9 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/svc"
 	"github.com/kvorum/kvorum/internal/system/tlslog"
 	"github.com/kvorum/kvorum/libs/client"
-	"github.com/kvorum/kvorum/libs/svc"
 )
 
 // Run serves until ctx ends. An error means that it could not start, or that the listener

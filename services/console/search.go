@@ -4,10 +4,10 @@ import (
 	"bytes"
 	"strings"
 
-	"github.com/kvorum/kvorum/internal/keys/keyspace"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/libs/shared/keyspace"
 	"github.com/kvorum/kvorum/services/console/internal/display"
 )
 

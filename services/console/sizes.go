@@ -3,7 +3,7 @@ package console
 import (
 	"context"
 
-	"github.com/kvorum/kvorum/internal/programs/sizes"
+	"github.com/kvorum/kvorum/internal/admin/sizes"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
 )

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/admin/changeset"
 	"github.com/kvorum/kvorum/internal/input/moment"
-	"github.com/kvorum/kvorum/internal/programs/changeset"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/services/console/internal/display"
 )

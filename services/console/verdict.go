@@ -5,9 +5,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/programs/diagnosis"
+	"github.com/kvorum/kvorum/internal/admin/diagnosis"
+	"github.com/kvorum/kvorum/internal/certs"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/certs"
 	"github.com/kvorum/kvorum/libs/client"
 )
 

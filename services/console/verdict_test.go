@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/programs/diagnosis"
+	"github.com/kvorum/kvorum/internal/admin/diagnosis"
 )
 
 // While an examination hangs, pages start no other, and soon stop showing the last verdict.

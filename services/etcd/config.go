@@ -10,14 +10,14 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"github.com/kvorum/kvorum/internal/programs/hubflags"
-	"github.com/kvorum/kvorum/internal/programs/policy"
+	"github.com/kvorum/kvorum/internal/certs"
 	"github.com/kvorum/kvorum/internal/protocol/timing"
+	"github.com/kvorum/kvorum/internal/svc"
+	"github.com/kvorum/kvorum/internal/svc/hubflags"
+	"github.com/kvorum/kvorum/internal/svc/monitor"
+	"github.com/kvorum/kvorum/internal/svc/policy"
 	"github.com/kvorum/kvorum/libs/api"
-	"github.com/kvorum/kvorum/libs/certs"
 	"github.com/kvorum/kvorum/libs/client"
-	"github.com/kvorum/kvorum/libs/monitor"
-	"github.com/kvorum/kvorum/libs/svc"
 	"github.com/kvorum/kvorum/services/etcd/internal/mux"
 )
 

@@ -4,8 +4,8 @@ import (
 	"log/slog"
 	"testing"
 
+	"github.com/kvorum/kvorum/internal/certs"
 	"github.com/kvorum/kvorum/internal/testkit/must"
-	"github.com/kvorum/kvorum/libs/certs"
 )
 
 // The file with the secret and that with the gateway's key alone mean the same.

@@ -9,11 +9,11 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"go.etcd.io/etcd/api/v3/version"
 
-	"github.com/kvorum/kvorum/internal/programs/etcdstatus"
+	"github.com/kvorum/kvorum/internal/svc/etcdstatus"
+	"github.com/kvorum/kvorum/internal/svc/monitor"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
-	"github.com/kvorum/kvorum/libs/monitor"
 	"github.com/kvorum/kvorum/services/etcd/internal/store"
 )
 

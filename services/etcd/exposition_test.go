@@ -12,10 +12,10 @@ import (
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v3election/v3electionpb"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v3lock/v3lockpb"
 
-	"github.com/kvorum/kvorum/internal/programs/etcdstatus"
+	"github.com/kvorum/kvorum/internal/svc/etcdstatus"
+	"github.com/kvorum/kvorum/internal/svc/monitor"
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/monitor"
 )
 
 // Dashboards and alerts go by names, types and labels: none of those in the file may

@@ -3,7 +3,7 @@ package etcd
 import (
 	"net"
 
-	"github.com/kvorum/kvorum/libs/svc"
+	"github.com/kvorum/kvorum/internal/svc"
 )
 
 // A gateway can connect to a NATS hub: an external NATS server that is linked to the cluster by a leaf node connection. The store

@@ -7,7 +7,7 @@ import (
 	"log/slog"
 	"net/http"
 
-	"github.com/kvorum/kvorum/libs/certs"
+	"github.com/kvorum/kvorum/internal/certs"
 )
 
 // probeTLS returns the TLS configuration for --check, or nil for a gateway without TLS. The probe sends no secret, so it does not

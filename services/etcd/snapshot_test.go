@@ -18,11 +18,11 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/backups/etcddb"
+	"github.com/kvorum/kvorum/internal/core/auth"
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/core/auth"
-	"github.com/kvorum/kvorum/libs/etcddb"
 	"github.com/kvorum/kvorum/services/etcd/internal/maintenance"
 	"github.com/kvorum/kvorum/services/etcd/internal/testkit"
 )

@@ -6,7 +6,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/kvorum/kvorum/internal/protocol/natskv/jsapi"
-	"github.com/kvorum/kvorum/libs/monitor"
+	"github.com/kvorum/kvorum/internal/svc/monitor"
 	"github.com/kvorum/kvorum/services/natskv/internal/consumer"
 )
 

@@ -4,10 +4,10 @@ import (
 	"context"
 	"slices"
 
-	"github.com/kvorum/kvorum/internal/programs/etcdstatus"
+	"github.com/kvorum/kvorum/internal/svc/etcdstatus"
+	"github.com/kvorum/kvorum/internal/svc/monitor"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/monitor"
 )
 
 // etcdFamilies are the metrics of an etcd member that etcd's standard alerts and dashboards use. Package raftnode exports the

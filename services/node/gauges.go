@@ -4,12 +4,12 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/core/member"
+	"github.com/kvorum/kvorum/internal/core/mvcc"
+	"github.com/kvorum/kvorum/internal/core/replica"
+	"github.com/kvorum/kvorum/internal/natsbus"
+	"github.com/kvorum/kvorum/internal/svc/monitor"
 	"github.com/kvorum/kvorum/libs/api"
-	"github.com/kvorum/kvorum/libs/core/member"
-	"github.com/kvorum/kvorum/libs/core/mvcc"
-	"github.com/kvorum/kvorum/libs/core/replica"
-	"github.com/kvorum/kvorum/libs/monitor"
-	"github.com/kvorum/kvorum/libs/natsbus"
 	"github.com/kvorum/kvorum/services/node/internal/clients"
 	"github.com/kvorum/kvorum/services/node/internal/server"
 )

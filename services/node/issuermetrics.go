@@ -3,7 +3,7 @@ package node
 import (
 	"time"
 
-	"github.com/kvorum/kvorum/libs/monitor"
+	"github.com/kvorum/kvorum/internal/svc/monitor"
 )
 
 var issuerLabel = []string{"issuer"}

@@ -12,11 +12,11 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/spf13/pflag"
 
+	"github.com/kvorum/kvorum/internal/core/auth"
+	"github.com/kvorum/kvorum/internal/core/roster"
+	"github.com/kvorum/kvorum/internal/natsbus"
 	"github.com/kvorum/kvorum/internal/protocol/stamp"
 	"github.com/kvorum/kvorum/libs/api"
-	"github.com/kvorum/kvorum/libs/core/auth"
-	"github.com/kvorum/kvorum/libs/core/roster"
-	"github.com/kvorum/kvorum/libs/natsbus"
 )
 
 // Hosted are the services that a program runs in its node's process, if the flags ask for them.

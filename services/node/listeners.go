@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/kvorum/kvorum/libs/natsbus"
+	"github.com/kvorum/kvorum/internal/natsbus"
 )
 
 // listenerFlags defines the flags of the WebSocket and leaf node listeners.

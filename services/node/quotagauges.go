@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/kvorum/kvorum/internal/svc/monitor"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/monitor"
 )
 
 // quotaSeriesMax bounds the number of quota limits that are exported as metrics.

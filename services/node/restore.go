@@ -15,10 +15,10 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/kvorum/kvorum/internal/backups/backup"
 	"github.com/kvorum/kvorum/internal/input/moment"
+	"github.com/kvorum/kvorum/internal/svc"
 	"github.com/kvorum/kvorum/internal/system/dirowner"
-	"github.com/kvorum/kvorum/libs/backup"
-	"github.com/kvorum/kvorum/libs/svc"
 	"github.com/kvorum/kvorum/services/node/internal/bootstrap"
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
 )

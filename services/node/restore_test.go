@@ -10,12 +10,12 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kvorum/kvorum/internal/backups/backup"
+	"github.com/kvorum/kvorum/internal/badgerstore"
+	rules "github.com/kvorum/kvorum/internal/core/joining"
+	"github.com/kvorum/kvorum/internal/core/mvcc"
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/backup"
-	"github.com/kvorum/kvorum/libs/badgerstore"
-	rules "github.com/kvorum/kvorum/libs/core/joining"
-	"github.com/kvorum/kvorum/libs/core/mvcc"
 	"github.com/kvorum/kvorum/services/node/internal/bootstrap"
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
 )

@@ -1,7 +1,7 @@
 package node
 
 import (
-	"github.com/kvorum/kvorum/libs/monitor"
+	"github.com/kvorum/kvorum/internal/svc/monitor"
 	"github.com/kvorum/kvorum/services/node/internal/clients"
 )
 

@@ -6,11 +6,11 @@ import (
 	"os"
 	"strings"
 
+	"github.com/kvorum/kvorum/internal/certs"
 	"github.com/kvorum/kvorum/internal/core/fanout"
-	"github.com/kvorum/kvorum/libs/certs"
-	"github.com/kvorum/kvorum/libs/core/mutant"
-	"github.com/kvorum/kvorum/libs/monitor"
-	"github.com/kvorum/kvorum/libs/svc"
+	"github.com/kvorum/kvorum/internal/core/mutant"
+	"github.com/kvorum/kvorum/internal/svc"
+	"github.com/kvorum/kvorum/internal/svc/monitor"
 )
 
 // Config says how a replica runs.

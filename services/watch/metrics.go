@@ -5,10 +5,10 @@ import (
 	"errors"
 	"sync/atomic"
 
+	"github.com/kvorum/kvorum/internal/certs"
+	"github.com/kvorum/kvorum/internal/natsbus"
+	"github.com/kvorum/kvorum/internal/svc/monitor"
 	"github.com/kvorum/kvorum/libs/api"
-	"github.com/kvorum/kvorum/libs/certs"
-	"github.com/kvorum/kvorum/libs/monitor"
-	"github.com/kvorum/kvorum/libs/natsbus"
 )
 
 // metrics are what operators see of the fan-out, for as long as the process runs.

@@ -12,16 +12,16 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kvorum/kvorum/internal/core/fanout"
+	"github.com/kvorum/kvorum/internal/feed"
+	"github.com/kvorum/kvorum/internal/natsbus"
 	"github.com/kvorum/kvorum/internal/protocol/delivery"
 	"github.com/kvorum/kvorum/internal/protocol/identity"
-	"github.com/kvorum/kvorum/internal/protocol/position"
+	"github.com/kvorum/kvorum/internal/svc"
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/internal/testkit/waittest"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/feed"
-	"github.com/kvorum/kvorum/libs/natsbus"
-	"github.com/kvorum/kvorum/libs/svc"
+	"github.com/kvorum/kvorum/libs/shared/position"
 )
 
 const (

@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/protocol/delivery"
+	"github.com/kvorum/kvorum/internal/svc"
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/internal/testkit/waittest"
 	"github.com/kvorum/kvorum/libs/api"
-	"github.com/kvorum/kvorum/libs/svc"
 	"github.com/kvorum/kvorum/services/watch"
 	"github.com/kvorum/kvorum/tests/harness"
 )

@@ -9,14 +9,14 @@ import (
 	"github.com/nats-io/nats.go"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/kvorum/kvorum/internal/flow/failpoint"
+	"github.com/kvorum/kvorum/internal/core/lock"
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/internal/testkit/waittest"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
-	"github.com/kvorum/kvorum/libs/core/lock"
 	"github.com/kvorum/kvorum/libs/kvorumtest"
+	"github.com/kvorum/kvorum/libs/shared/failpoint"
 )
 
 // The holder handles the deletion of its key before the answer to its release.

@@ -13,12 +13,12 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
 
+	"github.com/kvorum/kvorum/internal/certs"
+	"github.com/kvorum/kvorum/internal/certs/authority"
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/internal/testkit/must/natstest"
 	"github.com/kvorum/kvorum/internal/testkit/relay"
 	"github.com/kvorum/kvorum/internal/testkit/waittest"
-	"github.com/kvorum/kvorum/libs/certs"
-	"github.com/kvorum/kvorum/libs/certs/authority"
 	"github.com/kvorum/kvorum/libs/client"
 )
 

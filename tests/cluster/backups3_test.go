@@ -18,11 +18,11 @@ import (
 	"filippo.io/age"
 
 	"github.com/kvorum/kvorum/internal/backups"
+	"github.com/kvorum/kvorum/internal/backups/backup"
+	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/internal/testkit/s3test"
-	"github.com/kvorum/kvorum/libs/backup"
 	"github.com/kvorum/kvorum/libs/client"
-	"github.com/kvorum/kvorum/libs/core/roster"
 	"github.com/kvorum/kvorum/tests/harness"
 )
 

@@ -10,14 +10,14 @@ import (
 	"github.com/nats-io/nats.go"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/feed"
+	"github.com/kvorum/kvorum/internal/natsbus"
 	busidentity "github.com/kvorum/kvorum/internal/protocol/identity"
-	"github.com/kvorum/kvorum/internal/protocol/position"
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
-	"github.com/kvorum/kvorum/libs/feed"
-	"github.com/kvorum/kvorum/libs/natsbus"
+	"github.com/kvorum/kvorum/libs/shared/position"
 	"github.com/kvorum/kvorum/tests/harness"
 )
 

@@ -9,8 +9,8 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/kvorum/kvorum/internal/badgerstore"
 	"github.com/kvorum/kvorum/internal/testkit/must"
-	"github.com/kvorum/kvorum/libs/badgerstore"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tests/harness"
 )

@@ -10,10 +10,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/backups/backup"
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/backup"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tests/harness"
 )

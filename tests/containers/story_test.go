@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/svc"
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/client"
-	"github.com/kvorum/kvorum/libs/svc"
 )
 
 const prefix = "/containers/"

@@ -16,10 +16,10 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/kvorum/kvorum/internal/backups/etcddb"
+	"github.com/kvorum/kvorum/internal/backups/etcddb/live"
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/etcddb"
-	"github.com/kvorum/kvorum/libs/etcddb/live"
 	"github.com/kvorum/kvorum/tests/harness"
 	"github.com/kvorum/kvorum/tests/testseed"
 )

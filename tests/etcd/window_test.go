@@ -41,7 +41,7 @@ func TestNodeKeepsRecentEventsOnce(t *testing.T) {
 		}
 	}
 	// Without any, the profile would not show where the copies are.
-	if copies := liveBytes(t, pprof, "kvorum/libs/feed."); copies == 0 || copies > copiesMax {
+	if copies := liveBytes(t, pprof, "kvorum/internal/feed."); copies == 0 || copies > copiesMax {
 		t.Errorf("the readers of the feed keep %d bytes, want some, and at most %d", copies, copiesMax)
 	}
 }

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/internal/testkit/must"
+	"github.com/kvorum/kvorum/libs/shared/wait"
 )
 
 var (

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kvorum/kvorum/internal/svc"
 	"github.com/kvorum/kvorum/internal/testkit/must"
-	"github.com/kvorum/kvorum/libs/svc"
 	"github.com/kvorum/kvorum/tests/harness"
 )
 

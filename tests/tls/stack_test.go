@@ -16,10 +16,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/certs"
+	"github.com/kvorum/kvorum/internal/certs/authority"
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/internal/testkit/waittest"
-	"github.com/kvorum/kvorum/libs/certs"
-	"github.com/kvorum/kvorum/libs/certs/authority"
 	"github.com/kvorum/kvorum/services/console"
 	"github.com/kvorum/kvorum/tests/harness"
 )

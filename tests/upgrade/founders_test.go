@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/internal/testkit/must"
-	"github.com/kvorum/kvorum/libs/core/roster"
 	"github.com/kvorum/kvorum/tests/harness"
 )
 

@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/libs/shared/wait"
 	"github.com/kvorum/kvorum/tools/bench/internal/chart"
 	"github.com/kvorum/kvorum/tools/bench/internal/drivers"
 )

@@ -69,7 +69,7 @@ func (r *release) programs(t target) string { return filepath.Join(r.work, t.Str
 func (r *release) compile(out string, environment []string, packages ...string) error {
 	flags := "-s -w"
 	if r.given {
-		flags += " -X github.com/kvorum/kvorum/libs/svc.Version=" + r.version
+		flags += " -X github.com/kvorum/kvorum/internal/svc.Version=" + r.version
 	}
 	args := append([]string{"build", "-buildvcs=auto", "-trimpath", "-tags", "grpcnotrace", "-ldflags", flags, "-o", out + "/"}, packages...)
 	_, err := command(r.root, append([]string{"CGO_ENABLED=0", "GOWORK="}, environment...), "go", args...)

@@ -29,7 +29,7 @@ type release struct {
 
 func main() {
 	out := flag.String("out", "dist", "folder for the files")
-	version := flag.String("version", "", "version, such as v1.2.3 (default: the one in libs/svc/version.go)")
+	version := flag.String("version", "", "version, such as v1.2.3 (default: the one in internal/svc/version.go)")
 	only := flag.String("only", "", "make only files whose names contain one of these, separated by commas, such as _amd64.deb,darwin,.whl")
 	flag.Parse()
 	if flag.NArg() > 0 {

@@ -7,8 +7,8 @@ cd "$(dirname "$0")/../.."
 fail() { echo "release: $*" >&2 && exit 1; }
 tag=${1:-} image=${2:-}
 
-version=$(sed -n 's/^const release = "\(.*\)"$/\1/p' libs/svc/version.go)
-[ "$tag" = "v$version" ] || fail "TAG is \"$tag\", but libs/svc/version.go requires v$version"
+version=$(sed -n 's/^const release = "\(.*\)"$/\1/p' internal/svc/version.go)
+[ "$tag" = "v$version" ] || fail "TAG is \"$tag\", but internal/svc/version.go requires v$version"
 case $image in "" | *[!A-Za-z0-9._:/@-]*) fail "IMAGE is \"$image\", but must be a name such as registry.example.com/kvorum:$tag" ;; esac
 [ "$(grep -m 1 '^## ' CHANGELOG.md)" = "## $version" ] || fail "CHANGELOG.md does not begin with the section $version"
 for program in helm syft; do command -v $program >/dev/null || fail "$program is not installed"; done

@@ -8,9 +8,9 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/kvorum/kvorum/internal/svc"
+	"github.com/kvorum/kvorum/internal/svc/settings"
 	"github.com/kvorum/kvorum/internal/testkit/must"
-	"github.com/kvorum/kvorum/libs/svc"
-	"github.com/kvorum/kvorum/libs/svc/settings"
 )
 
 // made matches variables that Kubernetes makes for services, after the name of the service:

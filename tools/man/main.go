@@ -16,7 +16,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/kvorum/kvorum/libs/svc"
+	"github.com/kvorum/kvorum/internal/svc"
 )
 
 func main() { svc.Main("man", run) }

@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/kvorum/kvorum/internal/input/flaghelp"
-	"github.com/kvorum/kvorum/libs/svc"
+	"github.com/kvorum/kvorum/internal/svc"
 	"github.com/kvorum/kvorum/tools/kvorum/cli"
 )
 

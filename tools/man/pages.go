@@ -6,8 +6,8 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/kvorum/kvorum/libs/svc"
-	"github.com/kvorum/kvorum/libs/svc/settings"
+	"github.com/kvorum/kvorum/internal/svc"
+	"github.com/kvorum/kvorum/internal/svc/settings"
 	"github.com/kvorum/kvorum/services/console"
 	"github.com/kvorum/kvorum/services/etcd"
 	"github.com/kvorum/kvorum/services/node"

@@ -1,4 +1,4 @@
-// Command sim runs simulations of whole clusters (libs/sim) with random faults.
+// Command sim runs simulations of whole clusters (internal/testkit/sim) with random faults.
 // It runs them one after the other, in as many processes as there are
 // processors. When one fails, it stops and prints the command that replays it.
 package main
@@ -14,8 +14,8 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/kvorum/kvorum/libs/core/mutant"
-	"github.com/kvorum/kvorum/libs/sim"
+	"github.com/kvorum/kvorum/internal/core/mutant"
+	"github.com/kvorum/kvorum/internal/testkit/sim"
 )
 
 // A run keeps a few megabytes: memory is traded for time.

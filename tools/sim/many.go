@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kvorum/kvorum/libs/sim"
+	"github.com/kvorum/kvorum/internal/testkit/sim"
 )
 
 const (

@@ -51,7 +51,7 @@ func groupPackages(tests inventory) groups {
 		}
 		*group = append(*group, dir)
 	}
-	g.unit = first(g.unit, "libs/natsbus", "services/watch", "libs/sim", "libs/core/mvcc", "services/console", "services/etcd", "tools/kvorum/cli")
+	g.unit = first(g.unit, "internal/natsbus", "services/watch", "internal/testkit/sim", "internal/core/mvcc", "services/console", "services/etcd", "tools/kvorum/cli")
 	g.suites = first(g.suites, "tests/cluster", "tests/conformance", "tests/manual", "tests/upgrade", "tests/etcd")
 	return g
 }
@@ -83,7 +83,7 @@ func (g groups) tagged(tag string) step {
 func (g groups) concurrent() []string {
 	return filter(slices.Concat(g.unit, g.smoke, g.suites), func(dir string) bool {
 		return within(dir, "internal", "libs", "services", "tools/kvorum", "tools/torture/internal", "tests/client") &&
-			!within(dir, "libs/api", "libs/core", "internal/core", "libs/sim", "libs/check", "libs/client/watchstate") && concurrent(dir)
+			!within(dir, "libs/api", "internal/core", "internal/testkit/sim", "internal/testkit/check", "libs/client/watchstate") && concurrent(dir)
 	})
 }
 

@@ -64,7 +64,7 @@ func stressPhases(g groups) []phase {
 					go build -o "$TESTRUN_WORK/shipped" ./services/$program/cmd/kvorum-$program
 					if go tool nm "$TESTRUN_WORK/shipped" | grep -e core/mutant -e flow/failpoint; then echo "kvorum-$program contains code for tests"; exit 1; fi
 				done`},
-			{script: "go vet -tags mutants ./libs/core/mutant ./" + strings.Join(mutants.dirs, " ./")},
+			{script: "go vet -tags mutants ./internal/core/mutant ./" + strings.Join(mutants.dirs, " ./")},
 			mutants,
 		}},
 		{name: "fuzz-quick", about: "an unguided second for each fuzz target", slots: 4,

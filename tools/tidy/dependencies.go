@@ -9,38 +9,37 @@ import (
 // confined has all that a folder may import, besides itself, the standard library, protobuf and the
 // folders of contract. It lists what users link into their programs, and what the simulator runs.
 var confined = map[string][]string{
-	"libs/api":          nil,
-	"libs/client":       {"internal/flow", natsClient, "github.com/nats-io/nuid"},
-	"internal/flow":     nil,
-	"internal/keys":     nil,
-	"internal/protocol": {"internal/flow", natsClient},
-	"libs/core":         {"internal/core", raft, "github.com/tidwall/btree", "github.com/cespare/xxhash/v2"},
-	"internal/core":     {"libs/core", "github.com/cespare/xxhash/v2"},
-	"libs/sim":          {"internal/core", "libs/core", "libs/check", "libs/client/watchstate", "libs/feed/feedstate", raft},
-	"libs/check":        {"github.com/anishathalye/porcupine"},
+	"libs/api":               nil,
+	"libs/client":            {natsClient, "github.com/nats-io/nuid"},
+	"libs/shared":            nil,
+	"internal/protocol":      {natsClient},
+	"internal/core":          {raft, "github.com/tidwall/btree", "github.com/cespare/xxhash/v2"},
+	"internal/testkit/sim":   {"internal/core", "internal/testkit/check", "libs/client/watchstate", "internal/feed/feedstate", raft},
+	"internal/testkit/check": {"github.com/anishathalye/porcupine"},
 }
 
 var (
-	contract = []string{"libs/api", "internal/keys", "internal/protocol"}
+	contract = []string{"libs/api", "libs/shared", "internal/protocol"}
 	// deterministic folders do not reach a clock or a connection through the contract either.
-	deterministic = []string{"libs/api", "libs/core", "internal/core", "libs/sim", "libs/check"}
+	deterministic = []string{"libs/api", "internal/core", "internal/testkit/sim", "internal/testkit/check"}
 	// serverLibraries are not for clients, which use the public protocol like any user's program.
-	serverLibraries = []string{"libs/core", "internal/core", "libs/natsbus", "libs/badgerstore"}
-	clients         = []string{"services/etcd", "services/console", "tools/kvorum", "libs/feed", "internal/programs"}
+	serverLibraries = []string{"internal/core", "internal/natsbus", "internal/badgerstore"}
+	clients         = []string{"services/etcd", "services/console", "tools/kvorum", "internal/feed", "internal/admin", "internal/svc"}
 )
 
 func checkDependencies(t *tree, report func(string, string, ...any)) {
-	impure := t.importersOf("internal/flow", natsClient)
+	waiting := []string{"libs/shared/failpoint", "libs/shared/fair", "libs/shared/wait", natsClient}
+	impure := t.importersOf(waiting...)
 	t.productImports(func(f file, p string) {
 		owner := ownerOf(f.path)
 		allowed, isConfined := confined[owner]
 		switch {
-		case owner == "tools/kvorum" && p == "libs/core/mvcc": // it reads backups without a cluster
+		case owner == "tools/kvorum" && p == "internal/core/mvcc": // it reads backups without a cluster
 		case slices.Contains(clients, owner) && strings.Contains(f.path, "/internal/testkit/"): // only tests link it
 		case isConfined && !withinAny(p, slices.Concat(allowed, contract, []string{owner, protobuf})),
-			slices.Contains(deterministic, owner) && withinAny(p, contract) && impure[p],
+			slices.Contains(deterministic, owner) && withinAny(p, contract) && (impure[p] || withinAny(p, waiting)),
 			// A checker that shared code with the product would share its bugs.
-			owner == "libs/check" && within(p, "internal"),
+			owner == "internal/testkit/check" && withinAny(p, []string{"internal", "libs/shared"}) && !within(p, owner),
 			slices.Contains(clients, owner) && withinAny(p, serverLibraries):
 			report(f.path, "%s must not import %s", owner, p)
 		}

@@ -31,11 +31,12 @@ const (
 
 // layers has the folders of each layer. The longest folder that contains a package counts.
 var layers = map[layer][]string{
-	foundation:  {"libs/api", "internal/flow", "internal/input", "internal/keys", "internal/protocol", "internal/system"},
-	libraries:   {"libs", "internal/backups", "internal/core", "internal/programs"},
+	foundation: {"libs/api", "libs/shared", "internal/input", "internal/protocol", "internal/system"},
+	libraries: {"libs/client", "internal/admin", "internal/backups", "internal/badgerstore", "internal/certs", "internal/core",
+		"internal/feed", "internal/natsbus", "internal/svc"},
 	programs:    {"services", "tools/kvorum"},
-	hosts:       {"internal/hosted", "libs/kvorumtest", "services/node/cmd"},
-	development: {"examples", "libs/check", "libs/sim", "tests", "tools"}, // and every testkit
+	hosts:       {"services/hosted", "libs/kvorumtest", "services/node/cmd"},
+	development: {"examples", "tests", "tools"}, // and every testkit
 }
 
 func layerOf(p string) (found layer) {
@@ -53,9 +54,12 @@ func layerOf(p string) (found layer) {
 	return found
 }
 
-// ownerOf returns the program, library or folder of internal that contains p: its first two elements.
+// ownerOf returns the program, library or folder of internal that contains p: its first two elements, or three in the testkit.
 func ownerOf(p string) string {
 	parts := strings.Split(p, "/")
+	if within(p, "internal/testkit") {
+		return strings.Join(parts[:min(3, len(parts))], "/")
+	}
 	return strings.Join(parts[:min(2, len(parts))], "/")
 }
 
@@ -76,6 +80,8 @@ func checkLayers(t *tree, report func(string, string, ...any)) {
 		for _, p := range f.imports() {
 			switch dir, ours := strings.CutPrefix(p, module+"/"); {
 			case !ours:
+			case within(f.path, "libs") && own != hosts && !within(dir, "libs"):
+				report(f.path, "%s must not import %s, which is outside libs", ownerOf(f.path), dir)
 			case layerOf(dir) > own:
 				report(f.path, "%s must not import %s, which is in a higher layer", ownerOf(f.path), dir)
 			case own == programs && layerOf(dir) == programs && ownerOf(dir) != ownerOf(f.path):
@@ -94,12 +100,12 @@ func checkHomes(t *tree, report func(string, string, ...any)) {
 			switch {
 			case within(p, module+"/tools") && !within(f.path, "tools"):
 				report(f.path, "imports %s", p)
-			case within(p, badger) && !within(f.path, "libs/badgerstore"):
-				report(f.path, "imports Badger outside libs/badgerstore")
-			case within(p, natsServer) && !withinAny(f.path, []string{"libs/natsbus", "tests/hub/hubtest", "internal/testkit/must/natstest"}) && !f.test:
-				report(f.path, "imports nats-server outside libs/natsbus")
-			case within(p, "go.etcd.io") && !within(p, raft) && !withinAny(f.path, []string{"services/etcd", "libs/etcddb", "libs/kvorumtest", "tests/etcd", "tests/limits", "tests/purge", "tests/smoke", "tests/tokens", "tests/hub/clients", "tools/bench", "internal/testkit/probe", "tools/torture"}):
-				report(f.path, "imports %s: etcd's API stays in its gateway, in libs/etcddb, and in what tests and measures those", p)
+			case within(p, badger) && !within(f.path, "internal/badgerstore"):
+				report(f.path, "imports Badger outside internal/badgerstore")
+			case within(p, natsServer) && !withinAny(f.path, []string{"internal/natsbus", "tests/hub/hubtest", "internal/testkit/must/natstest"}) && !f.test:
+				report(f.path, "imports nats-server outside internal/natsbus")
+			case within(p, "go.etcd.io") && !within(p, raft) && !withinAny(f.path, []string{"services/etcd", "internal/backups/etcddb", "libs/kvorumtest", "tests/etcd", "tests/limits", "tests/purge", "tests/smoke", "tests/tokens", "tests/hub/clients", "tools/bench", "internal/testkit/probe", "tools/torture"}):
+				report(f.path, "imports %s: etcd's API stays in its gateway, in internal/backups/etcddb, and in what tests and measures those", p)
 			}
 		}
 	})
@@ -117,7 +123,7 @@ var pure = map[string][]string{
 
 func checkCore(t *tree, report func(string, string, ...any)) {
 	t.goFiles(func(f file) {
-		if !withinAny(f.path, []string{"libs/core", "internal/core"}) || f.test || f.generated {
+		if !withinAny(f.path, []string{"internal/core"}) || f.test || f.generated {
 			return
 		}
 		imports := f.imports()

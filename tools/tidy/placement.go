@@ -4,6 +4,7 @@ import (
 	"maps"
 	"path"
 	"slices"
+	"strings"
 )
 
 // checkPlacement keeps the root's internal for what is shared, and its test helpers in internal/testkit.
@@ -12,7 +13,7 @@ func checkPlacement(t *tree, report func(string, string, ...any)) {
 	shared := func(p string) bool { return within(p, "internal") && layerOf(p) != development }
 	users := map[string][]string{}
 	t.productImports(func(f file, p string) {
-		if owner := ownerOf(f.path); shared(p) && !slices.Contains(users[p], owner) {
+		if owner := ownerOf(f.path); layerOf(p) == foundation && !within(p, "libs/api") && !slices.Contains(users[p], owner) {
 			users[p] = append(users[p], owner)
 		}
 	})
@@ -22,7 +23,7 @@ func checkPlacement(t *tree, report func(string, string, ...any)) {
 		}
 	}
 	t.goFiles(func(f file) {
-		if !f.test && shared(f.path) && slices.Contains(slices.Collect(maps.Values(f.imports())), "testing") {
+		if !f.test && shared(f.path) && !strings.HasSuffix(f.syntax.Name.Name, "test") && slices.Contains(slices.Collect(maps.Values(f.imports())), "testing") {
 			report(f.path, "a test helper: move it to internal/testkit")
 		}
 	})

@@ -23,7 +23,7 @@ var rules = []rule{
 	{"homes", "a dependency with one home can be replaced there, and nothing that runs in production depends on a tool", checkHomes},
 	{"core", "the core is simulated: the same inputs must give the same outputs, so time, chance and I/O come in as arguments", checkCore},
 	{"modules", "whoever gets the client or a program by its path and a version gets all of it, and pays for nothing else", checkModules},
-	{"public", "every exported name of a public package is promised in all later releases", checkPublic},
+	{"public", "users should find only what is meant for them", checkPublic},
 	{"lines", "a file that nobody reads in one sitting is two files", checkLines},
 	{"bytes", "a clone carries every large file for ever; generate it or publish it elsewhere", checkBytes},
 	{"init", "what runs at import cannot be ordered, configured or tested", checkInit},

@@ -6,7 +6,7 @@ import (
 	"regexp"
 )
 
-const versionFile = "libs/svc/version.go"
+const versionFile = "internal/svc/version.go"
 
 var versionConstant = regexp.MustCompile(`(?m)^const release = "(.+)"$`)
 

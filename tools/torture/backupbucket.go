@@ -17,8 +17,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/internal/testkit/s3test"
+	"github.com/kvorum/kvorum/libs/shared/wait"
 )
 
 const (

@@ -4,7 +4,7 @@
 // what its clients saw. It starts three storage nodes, two fan-outs and two
 // gateways for etcd's clients, beside those in the nodes. It lets clients of every kind work
 // on them, injects one fault after the other, and compares the recorded
-// histories with what is promised (libs/check).
+// histories with what is promised (internal/testkit/check).
 //
 //	go run ./tools/torture --time 30m
 //	go run ./tools/torture --time 60s --faults kill-leader,pause-leader --seed 7

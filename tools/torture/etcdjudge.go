@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/kvorum/kvorum/internal/testkit/check"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/check"
 )
 
 // completeEtcd adds to the records of etcd's clients what its API does not tell, and checks that

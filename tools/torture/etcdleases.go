@@ -15,7 +15,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
 
-	"github.com/kvorum/kvorum/libs/check"
+	"github.com/kvorum/kvorum/internal/testkit/check"
 )
 
 const etcdLeaseClients = 6

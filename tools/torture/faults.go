@@ -9,8 +9,8 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/internal/testkit/network"
+	"github.com/kvorum/kvorum/libs/shared/wait"
 )
 
 // What a kind of fault needs.

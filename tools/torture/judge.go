@@ -16,11 +16,11 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/kvorum/kvorum/internal/protocol/position"
+	"github.com/kvorum/kvorum/internal/testkit/check"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/check"
 	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/libs/shared/position"
 	"github.com/kvorum/kvorum/tools/torture/internal/features"
 )
 

@@ -15,8 +15,8 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/kvorum/kvorum/libs/check"
-	"github.com/kvorum/kvorum/libs/check/workload"
+	"github.com/kvorum/kvorum/internal/testkit/check"
+	"github.com/kvorum/kvorum/internal/testkit/check/workload"
 )
 
 const (

@@ -11,10 +11,10 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/kvorum/kvorum/internal/testkit/check"
+	"github.com/kvorum/kvorum/internal/testkit/check/workload"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/check"
-	"github.com/kvorum/kvorum/libs/check/workload"
 )
 
 // keyValueFilters are what the KeyValue watchers watch, with the prefix of the native keys.

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kvorum/kvorum/libs/check"
+	"github.com/kvorum/kvorum/internal/testkit/check"
 	"github.com/kvorum/kvorum/libs/client"
 )
 

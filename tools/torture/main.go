@@ -14,8 +14,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/svc"
 	"github.com/kvorum/kvorum/internal/testkit/s3test"
-	"github.com/kvorum/kvorum/libs/svc"
 )
 
 func main() { svc.Main("torture", run) }
@@ -33,7 +33,7 @@ func run(ctx context.Context, args []string) error {
 	fs.StringVar(&o.bin, "bin", "", "folder with the programs that \"make build\" makes (default: built from this repository)")
 	fs.StringVar(&o.dir, "dir", "", "folder of the run, kept on failure (default a fresh one)")
 	fs.StringVar(&o.disk, "disk", "power", "disks of the nodes: power, which can fail, or host, which are this machine's")
-	fs.StringVar(&o.mutant, "mutant", "", "builds the services with this planted mistake (libs/sim/TRACK-RECORD.md), which has to be found")
+	fs.StringVar(&o.mutant, "mutant", "", "builds the services with this planted mistake (internal/testkit/sim/TRACK-RECORD.md), which has to be found")
 	fs.BoolVar(&o.containers, "containers", false, "tortures the stack of docker-compose.yml instead; to be run from the repository")
 	fs.BoolVar(&o.users, "users", true, "enable authentication, and grant and revoke the permissions of one client; --hub and --containers turn it off")
 	fs.BoolVar(&o.hub, "hub", false, "all clients connect to three stock NATS servers, configured by kvorum nats-config, which fail too")

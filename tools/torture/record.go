@@ -9,9 +9,9 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/testkit/check"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/check"
 )
 
 // recorder is what the clients of one phase saw. Its clock is monotonic.

@@ -14,8 +14,8 @@ import (
 	"filippo.io/age"
 
 	"github.com/kvorum/kvorum/internal/backups"
-	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/internal/testkit/s3test"
+	"github.com/kvorum/kvorum/libs/shared/wait"
 )
 
 // The S3 server fails independently of the cluster, for bucketFaultTime in every bucketFaultInterval.

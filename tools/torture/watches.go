@@ -9,9 +9,9 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/testkit/check"
+	"github.com/kvorum/kvorum/internal/testkit/check/workload"
 	"github.com/kvorum/kvorum/libs/api"
-	"github.com/kvorum/kvorum/libs/check"
-	"github.com/kvorum/kvorum/libs/check/workload"
 	"github.com/kvorum/kvorum/libs/client"
 )
 

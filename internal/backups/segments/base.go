@@ -12,9 +12,9 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/backups/backup"
 	"github.com/kvorum/kvorum/internal/backups/objstore"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/backup"
 )
 
 // Base is a full backup that begins a new chain of segments. It becomes part of the backup only once the chain's first segment

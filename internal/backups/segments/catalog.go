@@ -9,8 +9,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/backups/backup"
 	"github.com/kvorum/kvorum/internal/backups/objstore"
-	"github.com/kvorum/kvorum/libs/backup"
 )
 
 // Catalog is the structure of a backup, as its listing and a few headers show it.

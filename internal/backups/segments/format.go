@@ -11,8 +11,8 @@ import (
 	"regexp"
 	"strconv"
 
+	"github.com/kvorum/kvorum/internal/backups/backup"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/backup"
 )
 
 const (

@@ -32,9 +32,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/backups/backup"
 	"github.com/kvorum/kvorum/internal/backups/objstore"
-	"github.com/kvorum/kvorum/internal/flow/wait"
-	"github.com/kvorum/kvorum/libs/backup"
+	"github.com/kvorum/kvorum/libs/shared/wait"
 )
 
 const (

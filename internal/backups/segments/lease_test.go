@@ -13,9 +13,9 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/backups/backup"
 	"github.com/kvorum/kvorum/internal/backups/objstore"
 	"github.com/kvorum/kvorum/internal/testkit/must"
-	"github.com/kvorum/kvorum/libs/backup"
 )
 
 // bucket is a directory without an exclusive lock, like S3.

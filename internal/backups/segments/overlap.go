@@ -20,8 +20,8 @@ import (
 	"errors"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/backups/backup"
 	"github.com/kvorum/kvorum/internal/backups/objstore"
-	"github.com/kvorum/kvorum/libs/backup"
 )
 
 const (

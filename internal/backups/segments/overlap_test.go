@@ -10,8 +10,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/backups/backup"
 	"github.com/kvorum/kvorum/internal/testkit/must"
-	"github.com/kvorum/kvorum/libs/backup"
 )
 
 func addRevisions(w *Writer, last int64) (err error) {

@@ -11,8 +11,8 @@ import (
 	"io"
 	"io/fs"
 
+	"github.com/kvorum/kvorum/internal/backups/backup"
 	"github.com/kvorum/kvorum/internal/backups/encryption"
-	"github.com/kvorum/kvorum/libs/backup"
 )
 
 const (

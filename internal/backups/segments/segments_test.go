@@ -19,11 +19,11 @@ import (
 	"filippo.io/age"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/backups/backup"
 	"github.com/kvorum/kvorum/internal/backups/encryption"
 	"github.com/kvorum/kvorum/internal/backups/objstore"
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/backup"
 )
 
 var update = flag.Bool("update", false, "write testdata/vN for the current format, if it is missing")

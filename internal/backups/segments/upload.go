@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/backups/objstore"
-	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/libs/shared/wait"
 )
 
 // seal completes h as the header of the next segment, and uploads that segment. All earlier segments must have been saved.

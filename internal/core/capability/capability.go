@@ -1,7 +1,7 @@
 // Package capability names the features that each cluster version enables, from version 9 on.
 package capability
 
-import "github.com/kvorum/kvorum/libs/core/command"
+import "github.com/kvorum/kvorum/internal/core/command"
 
 // Capability is a feature that changes what commands do, what they store, or what is hashed. Its value is the cluster version
 // that enables it.

@@ -1,10 +1,10 @@
 package fanout
 
 import (
-	"github.com/kvorum/kvorum/internal/protocol/position"
+	"github.com/kvorum/kvorum/internal/core/mutant"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/core/mutant"
+	"github.com/kvorum/kvorum/libs/shared/position"
 )
 
 // Backfill reads the events from before a fan-out's start into the fan-out's table of the last position of each prefix and key.

@@ -3,9 +3,9 @@ package fanout
 import (
 	"math"
 
-	"github.com/kvorum/kvorum/internal/protocol/position"
+	"github.com/kvorum/kvorum/internal/core/mutant"
 	"github.com/kvorum/kvorum/libs/api"
-	"github.com/kvorum/kvorum/libs/core/mutant"
+	"github.com/kvorum/kvorum/libs/shared/position"
 )
 
 // beat starts a heartbeat for the current position: a tail message for each changed prefix and key, and then a progress message.

@@ -3,10 +3,10 @@ package fanout
 import (
 	"slices"
 
-	"github.com/kvorum/kvorum/internal/protocol/position"
+	"github.com/kvorum/kvorum/internal/core/mutant"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/core/mutant"
+	"github.com/kvorum/kvorum/libs/shared/position"
 )
 
 // CatchUp answers a kv.sync request that has ranges and asks for their events. For each range that the answer does not list as

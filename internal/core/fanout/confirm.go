@@ -3,10 +3,10 @@ package fanout
 import (
 	"bytes"
 
-	"github.com/kvorum/kvorum/internal/keys/keyspace"
-	"github.com/kvorum/kvorum/internal/protocol/position"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/shared/keyspace"
+	"github.com/kvorum/kvorum/libs/shared/position"
 )
 
 // Confirm answers a kv.sync request that has ranges. It lists each range that may have an event between the range's position and

@@ -1,8 +1,8 @@
 package fanout
 
 import (
+	"github.com/kvorum/kvorum/internal/core/mutant"
 	"github.com/kvorum/kvorum/internal/protocol/delivery"
-	"github.com/kvorum/kvorum/libs/core/mutant"
 )
 
 // Freshness decides when a fan-out must compare its log with the store before it answers requests or polls. After a Pause, the

@@ -2,9 +2,9 @@ package fanout
 
 import (
 	"github.com/kvorum/kvorum/internal/protocol/delivery"
-	"github.com/kvorum/kvorum/internal/protocol/position"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/shared/position"
 )
 
 // Log has the events that a fan-out has read from the feed. Its snapshots answer requests for history, and are the source of

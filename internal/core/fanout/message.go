@@ -8,10 +8,10 @@ import (
 
 	"github.com/kvorum/kvorum/internal/protocol/delivery"
 	"github.com/kvorum/kvorum/internal/protocol/eventwindow"
-	"github.com/kvorum/kvorum/internal/protocol/position"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/api/subject"
+	"github.com/kvorum/kvorum/libs/shared/position"
 )
 
 // Message is a NATS message to publish. It must not be changed once it has been published.

@@ -3,8 +3,8 @@ package fanout
 import (
 	"sync"
 
+	"github.com/kvorum/kvorum/internal/core/mutant"
 	"github.com/kvorum/kvorum/libs/api"
-	"github.com/kvorum/kvorum/libs/core/mutant"
 )
 
 // prefixes is the table of last positions. For each prefix and key, it gives the position of the last event, or an upper bound.

@@ -3,9 +3,9 @@ package fanout
 import (
 	"slices"
 
-	"github.com/kvorum/kvorum/internal/protocol/position"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/shared/position"
 )
 
 // queue holds the events that were received and not yet published, in order.

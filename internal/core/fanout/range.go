@@ -1,6 +1,6 @@
 package fanout
 
-import "github.com/kvorum/kvorum/internal/keys/keyspace"
+import "github.com/kvorum/kvorum/libs/shared/keyspace"
 
 // Range selects keys as the protocol's requests do. An empty End selects only Key, and the End "\0" selects every key >= Key. Any
 // other End selects [Key, End). If both fields are empty, all keys are selected.

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/protocol/delivery"
-	"github.com/kvorum/kvorum/internal/protocol/position"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/shared/position"
 )
 
 // pair is a node and its fan-out, between which a test carries the messages.

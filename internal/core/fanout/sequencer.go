@@ -1,9 +1,9 @@
 package fanout
 
 import (
-	"github.com/kvorum/kvorum/internal/protocol/position"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/shared/position"
 )
 
 // sequencer turns events into messages. At each heartbeat, it adds a tail message for each changed prefix and key, and a progress

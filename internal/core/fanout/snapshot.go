@@ -1,9 +1,9 @@
 package fanout
 
 import (
-	"github.com/kvorum/kvorum/internal/protocol/position"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/shared/position"
 )
 
 // HistoryEvents and HistoryBytes bound a page of the history.

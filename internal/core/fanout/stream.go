@@ -4,11 +4,11 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kvorum/kvorum/internal/core/mutant"
 	"github.com/kvorum/kvorum/internal/protocol/delivery"
-	"github.com/kvorum/kvorum/internal/protocol/position"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/core/mutant"
+	"github.com/kvorum/kvorum/libs/shared/position"
 )
 
 const (

@@ -3,8 +3,8 @@ package fanout
 import (
 	"strconv"
 
+	"github.com/kvorum/kvorum/internal/core/mutant"
 	"github.com/kvorum/kvorum/libs/api"
-	"github.com/kvorum/kvorum/libs/core/mutant"
 )
 
 // tails collects which prefixes and keys have changed since the last heartbeat. It produces the heartbeat's tail messages, each

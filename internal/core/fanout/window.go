@@ -1,10 +1,10 @@
 package fanout
 
 import (
+	"github.com/kvorum/kvorum/internal/core/mutant"
 	"github.com/kvorum/kvorum/internal/protocol/eventwindow"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/core/mutant"
 )
 
 // window holds the most recent events in memory. It belongs to one goroutine. The Views that it returns do not change, and any

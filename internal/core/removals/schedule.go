@@ -1,7 +1,7 @@
 // Package removals has a node's decisions about removals, which are the deletions of buckets and their purges in the background.
 // It decides which step the leader proposes next, and which error a request gets that must wait for a removal. The package does
 // no I/O, so the simulator runs it too. Nothing here is replicated state. The states of a purge are drawn in
-// libs/core/mvcc/internal/buckets/background.go.
+// internal/core/mvcc/internal/buckets/background.go.
 package removals
 
 import (
@@ -11,11 +11,11 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/core/bucket"
+	"github.com/kvorum/kvorum/internal/core/command"
+	"github.com/kvorum/kvorum/internal/core/mutant"
+	"github.com/kvorum/kvorum/internal/core/mvcc"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/core/bucket"
-	"github.com/kvorum/kvorum/libs/core/command"
-	"github.com/kvorum/kvorum/libs/core/mutant"
-	"github.com/kvorum/kvorum/libs/core/mvcc"
 )
 
 const (

@@ -7,12 +7,12 @@ import (
 
 	"google.golang.org/protobuf/encoding/prototext"
 
+	"github.com/kvorum/kvorum/internal/core/command"
+	"github.com/kvorum/kvorum/internal/core/mvcc"
+	"github.com/kvorum/kvorum/internal/core/roster"
+	"github.com/kvorum/kvorum/internal/core/store/memstore"
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/api"
-	"github.com/kvorum/kvorum/libs/core/command"
-	"github.com/kvorum/kvorum/libs/core/mvcc"
-	"github.com/kvorum/kvorum/libs/core/roster"
-	"github.com/kvorum/kvorum/libs/core/store/memstore"
 )
 
 // leader has a schedule, and a state machine whose steps remove one key each.

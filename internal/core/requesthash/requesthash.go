@@ -12,7 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kvorum/kvorum/internal/core/capability"
-	"github.com/kvorum/kvorum/libs/core/command"
+	"github.com/kvorum/kvorum/internal/core/command"
 )
 
 const (

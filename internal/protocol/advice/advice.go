@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/kvorum/kvorum/internal/protocol/ops"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/subject"
+	"github.com/kvorum/kvorum/libs/shared/ops"
 )
 
 // Key decodes the tokens that follow an operation's subject, such as "kv.get.". It is like subject.Decode, but its errors have

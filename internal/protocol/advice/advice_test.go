@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kvorum/kvorum/internal/protocol/ops"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/subject"
+	"github.com/kvorum/kvorum/libs/shared/ops"
 )
 
 var subjects = regexp.MustCompile(`\bkv(watch)?\.[^ ,;]+`)

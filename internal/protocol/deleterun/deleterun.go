@@ -12,9 +12,9 @@ import (
 	"encoding/binary"
 	"fmt"
 
-	"github.com/kvorum/kvorum/internal/keys/keyspace"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/shared/keyspace"
 )
 
 // keysMax bounds the deletes of a run.

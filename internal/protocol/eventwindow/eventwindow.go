@@ -10,10 +10,10 @@ import (
 	"sort"
 	"sync"
 
-	"github.com/kvorum/kvorum/internal/keys/keyblock"
-	"github.com/kvorum/kvorum/internal/keys/keyspace"
+	"github.com/kvorum/kvorum/internal/protocol/keyblock"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/shared/keyspace"
 )
 
 // A Window stores its events in chunks. A chunk is full when it has chunkEvents events, or 1/chunkShare of Limits.Bytes.

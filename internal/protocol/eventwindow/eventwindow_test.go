@@ -6,9 +6,9 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/kvorum/kvorum/internal/keys/keyspace"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/shared/keyspace"
 )
 
 // A view answers like a scan of all events up to its moment, however the window has changed since.

@@ -6,8 +6,8 @@ package largepage
 import (
 	"slices"
 
-	"github.com/kvorum/kvorum/internal/protocol/position"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/shared/position"
 )
 
 // Header with the value "true" asks a node to leave the events out of a large page. It does not

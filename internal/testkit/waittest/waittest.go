@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/libs/shared/wait"
 )
 
 // Timeout ends waits that would never finish, and none because the machine is busy.

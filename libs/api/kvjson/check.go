@@ -3,8 +3,8 @@ package kvjson
 import (
 	"google.golang.org/protobuf/proto"
 
-	"github.com/kvorum/kvorum/internal/keys/keyspace"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/shared/keyspace"
 )
 
 // check refuses a decoded message whose fields contradict each other. It also converts "prefix": true to the equivalent key

@@ -20,10 +20,10 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/kvorum/kvorum/internal/protocol/elements"
-	"github.com/kvorum/kvorum/internal/protocol/ops"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/shared/elements"
+	"github.com/kvorum/kvorum/libs/shared/ops"
 )
 
 // Unmarshal reads the JSON form of m, replacing what m held. It knows every request

@@ -9,9 +9,9 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/kvorum/kvorum/internal/keys/keyspace"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/shared/keyspace"
 )
 
 // ParseList makes a range request of the body of kv.list, which may be empty,

@@ -1,4 +1,4 @@
-// What a backup consists of. libs/api/ADMIN.md specifies the request, package libs/backup
+// What a backup consists of. libs/api/ADMIN.md specifies the request, package internal/backups/backup
 // the file.
 //
 // Field numbers are never reused. Unknown fields in a request are refused.

@@ -1,8 +1,8 @@
 package watchstate
 
 import (
-	"github.com/kvorum/kvorum/internal/protocol/position"
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/shared/position"
 )
 
 // Answer takes the answer to q.

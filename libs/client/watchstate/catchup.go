@@ -3,10 +3,10 @@ package watchstate
 import (
 	"slices"
 
-	"github.com/kvorum/kvorum/internal/keys/keyspace"
-	"github.com/kvorum/kvorum/internal/protocol/position"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/shared/keyspace"
+	"github.com/kvorum/kvorum/libs/shared/position"
 )
 
 // Split takes the reply to a kv.sync request that asked for the events of several key ranges. For each range, it returns the

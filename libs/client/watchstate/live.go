@@ -1,9 +1,9 @@
 package watchstate
 
 import (
-	"github.com/kvorum/kvorum/internal/protocol/position"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/shared/position"
 )
 
 // Live takes an event from the bus. One that follows without a gap is delivered

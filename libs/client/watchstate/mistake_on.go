@@ -6,7 +6,7 @@ import "sync/atomic"
 
 var planted atomic.Pointer[string]
 
-// Plant has every watch make one mistake, by its name in libs/core/mutant, and
+// Plant has every watch make one mistake, by its name in internal/core/mutant, and
 // the one before no more; any other name plants none.
 func Plant(name string) { planted.Store(&name) }
 

@@ -4,9 +4,9 @@ import (
 	"bytes"
 	"strings"
 
-	"github.com/kvorum/kvorum/internal/keys/keyspace"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/subject"
+	"github.com/kvorum/kvorum/libs/shared/keyspace"
 )
 
 // Scope is what must be subscribed to for a range of keys: the smallest key or

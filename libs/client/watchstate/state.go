@@ -3,9 +3,9 @@ package watchstate
 import (
 	"slices"
 
-	"github.com/kvorum/kvorum/internal/protocol/position"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/shared/position"
 )
 
 // Limits bound what a State keeps.

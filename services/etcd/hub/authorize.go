@@ -3,7 +3,7 @@ package hub
 import (
 	"context"
 
-	"github.com/kvorum/kvorum/internal/flow/fair"
+	"github.com/kvorum/kvorum/libs/shared/fair"
 )
 
 // Users returns the last auth revision that the watch hub has received, or 0 if authentication was disabled at that time. The

@@ -5,9 +5,9 @@ import (
 
 	"go.etcd.io/etcd/pkg/v3/adt"
 
-	"github.com/kvorum/kvorum/internal/keys/keyspace"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/shared/keyspace"
 )
 
 // scope is what decides which events a watch gets and how.

@@ -10,9 +10,9 @@ import (
 	"time"
 	"weak"
 
-	"github.com/kvorum/kvorum/internal/protocol/position"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/shared/position"
 	"github.com/kvorum/kvorum/services/etcd/internal/budget"
 )
 

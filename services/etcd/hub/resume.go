@@ -3,8 +3,8 @@ package hub
 import (
 	"context"
 
-	"github.com/kvorum/kvorum/internal/flow/fair"
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/shared/fair"
 )
 
 // Resumer is a Source that can let a watch resume across a compaction.

@@ -5,9 +5,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/flow/wait"
-	"github.com/kvorum/kvorum/internal/keys/keyspace"
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/shared/keyspace"
+	"github.com/kvorum/kvorum/libs/shared/wait"
 )
 
 // Spec is what a watch is to hear of.

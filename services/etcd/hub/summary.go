@@ -3,7 +3,7 @@ package hub
 import (
 	"slices"
 
-	"github.com/kvorum/kvorum/internal/keys/keyblock"
+	"github.com/kvorum/kvorum/internal/protocol/keyblock"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 

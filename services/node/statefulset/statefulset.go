@@ -22,7 +22,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kvorum/kvorum/libs/core/roster"
+	"github.com/kvorum/kvorum/internal/core/roster"
 )
 
 // account is the directory in which every pod finds its service account's token, namespace and CA certificate.

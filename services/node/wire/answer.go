@@ -8,11 +8,11 @@ import (
 	"github.com/nats-io/nats.go"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/core/lock"
+	"github.com/kvorum/kvorum/internal/core/mvcc"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvjson"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/core/lock"
-	"github.com/kvorum/kvorum/libs/core/mvcc"
 )
 
 // AnswerBytesMax is the size of the largest reply body that the bus carries, leaving room for headers.

@@ -3,9 +3,9 @@ package wire
 import (
 	"github.com/nats-io/nats.go"
 
+	"github.com/kvorum/kvorum/internal/core/mvcc"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/core/mvcc"
 )
 
 // completeRead copies the options in a read's headers into the request, and validates it.

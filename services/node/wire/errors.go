@@ -5,9 +5,9 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/kvorum/kvorum/internal/core/store"
 	"github.com/kvorum/kvorum/internal/protocol/advice"
 	"github.com/kvorum/kvorum/libs/api"
-	"github.com/kvorum/kvorum/libs/core/store"
 )
 
 // ErrUnknownOperation answers a request on a subject that belongs to no operation.

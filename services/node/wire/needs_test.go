@@ -8,11 +8,11 @@ import (
 	"github.com/nats-io/nats.go"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/kvorum/kvorum/internal/protocol/ops"
+	"github.com/kvorum/kvorum/internal/core/auth"
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/core/auth"
+	"github.com/kvorum/kvorum/libs/shared/ops"
 )
 
 func show(a auth.Need) string {
@@ -124,7 +124,7 @@ func TestNeedsOfEveryOperation(t *testing.T) {
 		_, users := r.Ask.(*kvpb.AuthChangeRequest) // its command is planned later
 		members := strings.HasPrefix(op.Name, "member-") && op.Name != "member-list" || op.Name == "disconnect"
 		if traits := ops.Of(r.Ask); traits.Has(ops.Write) != (r.Command != nil || users) || traits.Has(ops.Once) != members {
-			t.Errorf("%s: Write and Once in its row of internal/protocol/ops do not match what it does", op.Name)
+			t.Errorf("%s: Write and Once in its row of libs/shared/ops do not match what it does", op.Name)
 		}
 		var needs []string
 		for _, n := range r.Needs() {

@@ -3,9 +3,9 @@ package wire
 import (
 	"testing"
 
+	"github.com/kvorum/kvorum/internal/core/mvcc"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/core/mvcc"
 )
 
 func TestOmittedValueDiffersFromEmptyValue(t *testing.T) {

@@ -18,9 +18,9 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/kvorum/kvorum/internal/certs"
+	"github.com/kvorum/kvorum/internal/certs/authority"
 	"github.com/kvorum/kvorum/internal/testkit/must"
-	"github.com/kvorum/kvorum/libs/certs"
-	"github.com/kvorum/kvorum/libs/certs/authority"
 )
 
 const apiPort = "443"

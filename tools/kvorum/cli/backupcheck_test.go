@@ -9,11 +9,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kvorum/kvorum/internal/backups/backup"
+	"github.com/kvorum/kvorum/internal/backups/etcddb"
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/backup"
-	"github.com/kvorum/kvorum/libs/etcddb"
 	"github.com/kvorum/kvorum/tools/kvorum/cli"
 )
 

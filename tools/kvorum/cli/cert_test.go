@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kvorum/kvorum/libs/certs"
+	"github.com/kvorum/kvorum/internal/certs"
 )
 
 // The commands in the order in which people type them, with what each prints, in which

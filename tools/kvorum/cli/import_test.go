@@ -10,10 +10,10 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/backups/backup"
+	"github.com/kvorum/kvorum/internal/backups/etcddb"
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/backup"
-	"github.com/kvorum/kvorum/libs/etcddb"
 )
 
 // somePage is a small store.

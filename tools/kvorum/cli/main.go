@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/kvorum/kvorum/internal/input/flagvalue"
+	"github.com/kvorum/kvorum/internal/svc"
 	"github.com/kvorum/kvorum/libs/client"
-	"github.com/kvorum/kvorum/libs/svc"
 	"github.com/kvorum/kvorum/tools/kvorum/dev"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/cmdline"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/command"

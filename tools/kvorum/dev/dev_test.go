@@ -15,8 +15,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/internal/testkit/waittest"
+	"github.com/kvorum/kvorum/libs/shared/wait"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/shell"
 )
 

@@ -12,8 +12,8 @@ import (
 
 	"github.com/kvorum/kvorum/internal/input/flaghelp"
 	"github.com/kvorum/kvorum/internal/input/flagvalue"
+	"github.com/kvorum/kvorum/internal/svc"
 	"github.com/kvorum/kvorum/internal/system/dirowner"
-	"github.com/kvorum/kvorum/libs/svc"
 )
 
 // options are the flags of kvorum dev.

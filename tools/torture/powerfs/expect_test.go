@@ -10,8 +10,8 @@ import (
 	"maps"
 	"math"
 
-	"github.com/kvorum/kvorum/libs/badgerstore"
-	"github.com/kvorum/kvorum/libs/core/store"
+	"github.com/kvorum/kvorum/internal/badgerstore"
+	"github.com/kvorum/kvorum/internal/core/store"
 )
 
 // expectation is what a store must hold: all that was acknowledged, and before or

@@ -134,7 +134,7 @@ var (
 	cutsSeed = flag.Uint64("cuts.seed", 0, "the only seed of TestStore")
 )
 
-// TestStore cuts the power of libs/badgerstore. A seed decides what the store does
+// TestStore cuts the power of internal/badgerstore. A seed decides what the store does
 // and what a cut takes, but not the moment of the cut: repeat it.
 func TestStore(t *testing.T) {
 	seeds := testseed.New(t)

@@ -13,9 +13,9 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/kvorum/kvorum/libs/badgerstore"
-	"github.com/kvorum/kvorum/libs/core/store"
-	"github.com/kvorum/kvorum/libs/core/store/storetest"
+	"github.com/kvorum/kvorum/internal/badgerstore"
+	"github.com/kvorum/kvorum/internal/core/store"
+	"github.com/kvorum/kvorum/internal/core/store/storetest"
 )
 
 // event is what the child does to its store: said before, and again with Done

@@ -3,7 +3,7 @@ package keymap
 import (
 	"strings"
 
-	"github.com/kvorum/kvorum/internal/keys/keypattern"
+	"github.com/kvorum/kvorum/internal/protocol/keypattern"
 )
 
 // Filter selects stored keys, as in kvpb.BucketEntriesRequest: a segment * stands for any one

@@ -3,9 +3,9 @@ package transport
 import (
 	"context"
 
-	"github.com/kvorum/kvorum/internal/flow/fair"
-	"github.com/kvorum/kvorum/internal/protocol/ops"
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/shared/fair"
+	"github.com/kvorum/kvorum/libs/shared/ops"
 )
 
 // At most largeRequestsMax requests of more than largeRequestBytes are in flight. That many keep the leader busy. More would only

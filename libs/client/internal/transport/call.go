@@ -11,8 +11,8 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"github.com/kvorum/kvorum/internal/protocol/retry"
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/shared/retry"
 )
 
 // staleDecision is how long a decision to retry a write stays valid. If the retry has not been sent by then, the decision is made

@@ -14,7 +14,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"github.com/kvorum/kvorum/internal/protocol/retry"
+	"github.com/kvorum/kvorum/libs/shared/retry"
 )
 
 const (

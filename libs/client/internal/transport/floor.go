@@ -7,8 +7,8 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"github.com/kvorum/kvorum/internal/protocol/retry"
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/shared/retry"
 )
 
 // All attempts of a write carry the id floor (see api.HeaderRequestFloor) that the client had before the first attempt. With it,

@@ -9,8 +9,8 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"github.com/kvorum/kvorum/internal/protocol/retry"
 	"github.com/kvorum/kvorum/libs/client/internal/failover"
+	"github.com/kvorum/kvorum/libs/shared/retry"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kvorum/kvorum/internal/protocol/usage"
+	"github.com/kvorum/kvorum/libs/shared/usage"
 )
 
 // The cluster secret helps without a leader, and is no remedy for a workload whose issuer is down.

@@ -4,7 +4,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/protocol/retry"
+	"github.com/kvorum/kvorum/libs/shared/retry"
 )
 
 const (

@@ -7,8 +7,8 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"github.com/kvorum/kvorum/internal/protocol/retry"
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/shared/retry"
 )
 
 func TestPace(t *testing.T) {

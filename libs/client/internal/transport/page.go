@@ -7,9 +7,9 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"github.com/kvorum/kvorum/internal/flow/wait"
-	"github.com/kvorum/kvorum/internal/protocol/retry"
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/shared/retry"
+	"github.com/kvorum/kvorum/libs/shared/wait"
 )
 
 // Page is like Do, for a paginated read, whose caller requests the next page if a reply is truncated. Page limits the size of the

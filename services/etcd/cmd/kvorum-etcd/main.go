@@ -2,7 +2,7 @@
 package main
 
 import (
-	"github.com/kvorum/kvorum/libs/svc"
+	"github.com/kvorum/kvorum/internal/svc"
 	"github.com/kvorum/kvorum/services/etcd"
 )
 

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/libs/shared/wait"
 )
 
 // Garbage lets a response wait until other responses have released their memory. A response's memory is normally released when

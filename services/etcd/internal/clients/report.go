@@ -7,10 +7,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/flow/wait"
-	"github.com/kvorum/kvorum/internal/protocol/usage"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/shared/usage"
+	"github.com/kvorum/kvorum/libs/shared/wait"
 )
 
 // ID returns the id of the gateway in its reports.

@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/kvorum/kvorum/internal/flow/fair"
+	"github.com/kvorum/kvorum/libs/shared/fair"
 )
 
 // LimitJSON makes large puts and transactions of the JSON API wait in their sockets until they get an upload slot from turns.

@@ -16,7 +16,7 @@ import (
 	"google.golang.org/grpc/encoding"
 	"google.golang.org/grpc/test/bufconn"
 
-	"github.com/kvorum/kvorum/internal/flow/fair"
+	"github.com/kvorum/kvorum/libs/shared/fair"
 )
 
 // testedVersion is the release of grpc-go whose stream this package was reviewed for.

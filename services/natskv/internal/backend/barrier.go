@@ -3,7 +3,7 @@ package backend
 import (
 	"slices"
 
-	"github.com/kvorum/kvorum/internal/flow/fair"
+	"github.com/kvorum/kvorum/libs/shared/fair"
 )
 
 // A plain write has no reply subject, so it does not show which connection has sent it. The plain writes of a principal therefore

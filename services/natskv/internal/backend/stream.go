@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/kvorum/kvorum/internal/flow/fair"
+	"github.com/kvorum/kvorum/libs/shared/fair"
 )
 
 // stream is a queue that keeps the KeyValue writes of one client connection in order. A call that is not such a write has a

@@ -3,8 +3,8 @@ package consumer
 import (
 	"time"
 
+	"github.com/kvorum/kvorum/internal/natsbus"
 	"github.com/kvorum/kvorum/internal/protocol/natskv/jsapi"
-	"github.com/kvorum/kvorum/libs/natsbus"
 )
 
 const (

@@ -3,7 +3,7 @@ package consumer
 import (
 	"time"
 
-	"github.com/kvorum/kvorum/internal/flow/fair"
+	"github.com/kvorum/kvorum/libs/shared/fair"
 )
 
 // failureKept is how long a client has to ask for the replacement of a failed consumer.

@@ -1,9 +1,9 @@
 package consumer
 
 import (
+	"github.com/kvorum/kvorum/internal/natsbus"
 	"github.com/kvorum/kvorum/internal/protocol/natskv/jsapi"
 	"github.com/kvorum/kvorum/internal/protocol/natskv/keymap"
-	"github.com/kvorum/kvorum/libs/natsbus"
 	"github.com/kvorum/kvorum/services/natskv/internal/failover"
 )
 

@@ -3,8 +3,8 @@ package consumer
 import (
 	"sync/atomic"
 
-	"github.com/kvorum/kvorum/internal/flow/fair"
 	"github.com/kvorum/kvorum/internal/protocol/natskv/jsapi"
+	"github.com/kvorum/kvorum/libs/shared/fair"
 )
 
 const (

@@ -5,9 +5,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/flow/fair"
 	"github.com/kvorum/kvorum/internal/protocol/natskv/jsapi"
 	"github.com/kvorum/kvorum/internal/testkit/must"
+	"github.com/kvorum/kvorum/libs/shared/fair"
 )
 
 func TestPullsEndWithTheRightStatus(t *testing.T) {

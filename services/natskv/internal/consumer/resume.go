@@ -7,9 +7,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/flow/fair"
 	"github.com/kvorum/kvorum/internal/protocol/natskv/jsapi"
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/shared/fair"
 	"github.com/kvorum/kvorum/services/natskv/internal/failover"
 )
 

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/flow/fair"
 	"github.com/kvorum/kvorum/internal/protocol/natskv/jsapi"
+	"github.com/kvorum/kvorum/libs/shared/fair"
 )
 
 func newUnacked(nodeBytes *fair.Pool) *unacked {

@@ -1,8 +1,8 @@
 package consumer
 
 import (
-	"github.com/kvorum/kvorum/internal/flow/fair"
 	"github.com/kvorum/kvorum/internal/protocol/natskv/jsapi"
+	"github.com/kvorum/kvorum/libs/shared/fair"
 )
 
 const (

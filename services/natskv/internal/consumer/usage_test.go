@@ -5,9 +5,9 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/kvorum/kvorum/internal/flow/fair"
 	"github.com/kvorum/kvorum/internal/protocol/natskv/jsapi"
 	"github.com/kvorum/kvorum/internal/testkit/must"
+	"github.com/kvorum/kvorum/libs/shared/fair"
 )
 
 // Clients that crash leave durable consumers behind, each from another connection.

@@ -12,8 +12,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/keys/keypattern"
 	"github.com/kvorum/kvorum/internal/protocol/eventwindow"
+	"github.com/kvorum/kvorum/internal/protocol/keypattern"
 	"github.com/kvorum/kvorum/internal/protocol/natskv/jsapi"
 	"github.com/kvorum/kvorum/internal/protocol/natskv/keymap"
 	"github.com/kvorum/kvorum/libs/api"

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/programs/etcdstatus"
 	"github.com/kvorum/kvorum/internal/protocol/natskv/jsapi"
+	"github.com/kvorum/kvorum/internal/svc/etcdstatus"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )

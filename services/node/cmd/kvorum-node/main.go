@@ -5,8 +5,8 @@ package main
 import (
 	"context"
 
-	"github.com/kvorum/kvorum/internal/hosted"
-	"github.com/kvorum/kvorum/libs/svc"
+	"github.com/kvorum/kvorum/internal/svc"
+	"github.com/kvorum/kvorum/services/hosted"
 	"github.com/kvorum/kvorum/services/node"
 )
 

@@ -5,10 +5,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kvorum/kvorum/internal/svc"
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/internal/testkit/waittest"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/svc"
 )
 
 func TestProbe(t *testing.T) {

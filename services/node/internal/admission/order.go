@@ -4,7 +4,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/kvorum/kvorum/libs/core/replica"
+	"github.com/kvorum/kvorum/internal/core/replica"
 )
 
 // writeOrder keeps a sender's writes in the order of their arrival while one of them is delayed. Most writes are proposed by the

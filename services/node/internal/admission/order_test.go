@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/kvorum/kvorum/internal/flow/fair"
+	"github.com/kvorum/kvorum/libs/shared/fair"
 )
 
 func TestDelayedWriteKeepsItsPlace(t *testing.T) {

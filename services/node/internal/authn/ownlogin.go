@@ -5,9 +5,9 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/core/roster"
 )
 
 // VerifyOwnLogin checks the credentials of a user who changes their own password: the token that a gateway presents, or else

@@ -10,10 +10,10 @@ import (
 	"github.com/nats-io/nats.go"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/internal/core/auth"
+	"github.com/kvorum/kvorum/internal/core/command"
 	"github.com/kvorum/kvorum/internal/protocol/stamp"
-	"github.com/kvorum/kvorum/libs/core/auth"
-	"github.com/kvorum/kvorum/libs/core/command"
+	"github.com/kvorum/kvorum/libs/shared/wait"
 )
 
 // Users holds the users and roles by which a node accepts and closes connections. They come from the node's own state, or from

@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/flow/background"
+	"github.com/kvorum/kvorum/internal/system/background"
 )
 
 func TestBackupYieldsOnlyToWrites(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/kvorum/kvorum/libs/core/store"
+	"github.com/kvorum/kvorum/internal/core/store"
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
 )
 

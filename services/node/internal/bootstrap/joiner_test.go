@@ -7,12 +7,12 @@ import (
 	"testing/synctest"
 	"time"
 
+	rules "github.com/kvorum/kvorum/internal/core/joining"
 	"github.com/kvorum/kvorum/internal/protocol/timing"
+	"github.com/kvorum/kvorum/internal/svc"
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/internal/testkit/waittest"
 	"github.com/kvorum/kvorum/libs/api"
-	rules "github.com/kvorum/kvorum/libs/core/joining"
-	"github.com/kvorum/kvorum/libs/svc"
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
 )
 

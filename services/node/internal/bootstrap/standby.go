@@ -4,8 +4,8 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/kvorum/kvorum/libs/core/command"
-	"github.com/kvorum/kvorum/libs/svc"
+	"github.com/kvorum/kvorum/internal/core/command"
+	"github.com/kvorum/kvorum/internal/svc"
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
 )
 

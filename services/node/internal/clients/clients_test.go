@@ -10,13 +10,13 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/core/auth"
+	"github.com/kvorum/kvorum/internal/core/command"
+	"github.com/kvorum/kvorum/internal/core/mvcc"
+	"github.com/kvorum/kvorum/internal/natsbus"
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/core/auth"
-	"github.com/kvorum/kvorum/libs/core/command"
-	"github.com/kvorum/kvorum/libs/core/mvcc"
-	"github.com/kvorum/kvorum/libs/natsbus"
 )
 
 // The principals of the users.

@@ -3,9 +3,9 @@ package clients
 import (
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/core/mvcc"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/core/mvcc"
 )
 
 // Answered describes a request that the node has answered.

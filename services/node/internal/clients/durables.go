@@ -5,8 +5,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/protocol/usage"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/shared/usage"
 )
 
 // durables are the durable consumers of the KeyValue API on this node. They outlive their connections by up to a day, and count

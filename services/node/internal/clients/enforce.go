@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/protocol/usage"
-	"github.com/kvorum/kvorum/libs/natsbus"
+	"github.com/kvorum/kvorum/internal/natsbus"
+	"github.com/kvorum/kvorum/libs/shared/usage"
 )
 
 // administratorVisit is how long a user with the role root may keep a connection that exceeds the user's limit of connections.

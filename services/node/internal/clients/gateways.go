@@ -8,10 +8,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/protocol/usage"
+	"github.com/kvorum/kvorum/internal/core/auth"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/core/auth"
+	"github.com/kvorum/kvorum/libs/shared/usage"
 )
 
 const (

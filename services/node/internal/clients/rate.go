@@ -7,9 +7,9 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/kvorum/kvorum/internal/protocol/usage"
+	"github.com/kvorum/kvorum/internal/core/auth"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/core/auth"
+	"github.com/kvorum/kvorum/libs/shared/usage"
 )
 
 // limiter has a token bucket for each rate limit of a user. A bucket holds one second of its rate.

@@ -6,9 +6,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/protocol/usage"
+	"github.com/kvorum/kvorum/internal/core/mvcc"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/core/mvcc"
+	"github.com/kvorum/kvorum/libs/shared/usage"
 )
 
 const (

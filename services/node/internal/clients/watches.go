@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/protocol/usage"
-	"github.com/kvorum/kvorum/libs/natsbus"
+	"github.com/kvorum/kvorum/internal/natsbus"
+	"github.com/kvorum/kvorum/libs/shared/usage"
 )
 
 // watches counts the watches of one principal on this node: its subscriptions to events, and its consumers of the KeyValue API.

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"syscall"
 
-	"github.com/kvorum/kvorum/libs/core/command"
-	"github.com/kvorum/kvorum/libs/natsbus"
+	"github.com/kvorum/kvorum/internal/core/command"
+	"github.com/kvorum/kvorum/internal/natsbus"
 )
 
 // Self returns this node's entry for the roster.

@@ -6,8 +6,8 @@ import (
 	"crypto/tls"
 	"fmt"
 
-	"github.com/kvorum/kvorum/libs/core/bus"
-	"github.com/kvorum/kvorum/libs/natsbus"
+	"github.com/kvorum/kvorum/internal/core/bus"
+	"github.com/kvorum/kvorum/internal/natsbus"
 )
 
 // clientTLS returns the TLS configuration of the client listeners, and routeTLS that of the routes between nodes on both buses.

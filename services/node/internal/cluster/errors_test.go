@@ -6,8 +6,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/kvorum/kvorum/libs/badgerstore"
-	"github.com/kvorum/kvorum/libs/core/store"
+	"github.com/kvorum/kvorum/internal/badgerstore"
+	"github.com/kvorum/kvorum/internal/core/store"
 )
 
 // Which errors make a node rebuild itself, and which merely end it.

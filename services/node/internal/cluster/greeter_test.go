@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	rules "github.com/kvorum/kvorum/libs/core/joining"
-	"github.com/kvorum/kvorum/libs/natsbus"
+	rules "github.com/kvorum/kvorum/internal/core/joining"
+	"github.com/kvorum/kvorum/internal/natsbus"
 )
 
 // Who waits is told who is no help.

@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/kvorum/kvorum/libs/core/command"
+	"github.com/kvorum/kvorum/internal/core/command"
 )
 
 // DefaultToken is the cluster token of nodes that are given none.

@@ -3,9 +3,9 @@ package cluster
 import (
 	"sync"
 
-	"github.com/kvorum/kvorum/libs/badgerstore"
-	"github.com/kvorum/kvorum/libs/core/command"
-	rules "github.com/kvorum/kvorum/libs/core/joining"
+	"github.com/kvorum/kvorum/internal/badgerstore"
+	"github.com/kvorum/kvorum/internal/core/command"
+	rules "github.com/kvorum/kvorum/internal/core/joining"
 )
 
 // Metadata is the membership record in the node's data directory.

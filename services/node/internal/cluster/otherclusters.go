@@ -7,9 +7,9 @@ import (
 	"iter"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/internal/natsbus"
 	"github.com/kvorum/kvorum/internal/protocol/identity"
-	"github.com/kvorum/kvorum/libs/natsbus"
+	"github.com/kvorum/kvorum/libs/shared/wait"
 )
 
 // ErrOtherCluster means that another cluster runs where this node expects its own. Nothing is recorded in the data

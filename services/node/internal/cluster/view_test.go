@@ -4,10 +4,10 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/kvorum/kvorum/internal/badgerstore"
+	"github.com/kvorum/kvorum/internal/core/command"
+	rules "github.com/kvorum/kvorum/internal/core/joining"
 	"github.com/kvorum/kvorum/internal/testkit/must"
-	"github.com/kvorum/kvorum/libs/badgerstore"
-	"github.com/kvorum/kvorum/libs/core/command"
-	rules "github.com/kvorum/kvorum/libs/core/joining"
 )
 
 // A node goes by its data once that knows the members, and its --peers may be outdated. Those

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kvorum/kvorum/internal/svc"
 	"github.com/kvorum/kvorum/internal/system/atomicfile"
-	"github.com/kvorum/kvorum/libs/svc"
 )
 
 const marker = "PRIVATE_SECRET"

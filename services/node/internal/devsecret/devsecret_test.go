@@ -4,8 +4,8 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/kvorum/kvorum/internal/svc"
 	"github.com/kvorum/kvorum/internal/testkit/must"
-	"github.com/kvorum/kvorum/libs/svc"
 )
 
 func TestNoFallbackToThePublicSecret(t *testing.T) {

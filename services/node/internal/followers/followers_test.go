@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/core/mvcc"
+	"github.com/kvorum/kvorum/internal/core/store"
 	"github.com/kvorum/kvorum/libs/api"
-	"github.com/kvorum/kvorum/libs/core/mvcc"
-	"github.com/kvorum/kvorum/libs/core/store"
 )
 
 func horizon(compacted uint32) mvcc.Horizon {

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kvorum/kvorum/libs/core/mvcc"
+	"github.com/kvorum/kvorum/internal/core/mvcc"
 )
 
 const (

@@ -15,9 +15,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/keys/keyblock"
+	"github.com/kvorum/kvorum/internal/core/mvcc"
+	"github.com/kvorum/kvorum/internal/protocol/keyblock"
 	"github.com/kvorum/kvorum/libs/api"
-	"github.com/kvorum/kvorum/libs/core/mvcc"
 )
 
 const (

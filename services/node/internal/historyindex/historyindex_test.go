@@ -5,11 +5,11 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/kvorum/kvorum/internal/keys/keyspace"
+	"github.com/kvorum/kvorum/internal/core/mvcc"
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/core/mvcc"
+	"github.com/kvorum/kvorum/libs/shared/keyspace"
 )
 
 // history has one change in each revision, and counts those that are looked at.

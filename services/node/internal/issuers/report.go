@@ -7,7 +7,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/kvorum/kvorum/internal/programs/policy"
+	"github.com/kvorum/kvorum/internal/svc/policy"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 

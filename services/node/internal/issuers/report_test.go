@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kvorum/kvorum/internal/programs/policy"
+	"github.com/kvorum/kvorum/internal/svc/policy"
 	"github.com/kvorum/kvorum/internal/testkit/issuertest"
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/api"

@@ -8,7 +8,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"golang.org/x/time/rate"
 
-	"github.com/kvorum/kvorum/libs/natsbus"
+	"github.com/kvorum/kvorum/internal/natsbus"
 )
 
 // headerRequestInfo is the header in which the NATS server names the account of a principal's request.

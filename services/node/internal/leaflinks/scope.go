@@ -4,8 +4,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kvorum/kvorum/internal/natsbus"
 	"github.com/kvorum/kvorum/libs/api"
-	"github.com/kvorum/kvorum/libs/natsbus"
 )
 
 // scopeBytesMax bounds scope.Allow, so that a full table fits into one message. The subjects beyond it count as unreadable, which

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kvorum/kvorum/internal/natsbus"
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/api"
-	"github.com/kvorum/kvorum/libs/natsbus"
 )
 
 // linkWith returns a link that may read some subjects. A subject that begins with "!" is denied.

@@ -4,7 +4,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/kvorum/kvorum/libs/core/mvcc"
+	"github.com/kvorum/kvorum/internal/core/mvcc"
 )
 
 // allowance lets deletes continue on a disk without spare space, but only as fast as they are compacted. It tracks how much the

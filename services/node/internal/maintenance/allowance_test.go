@@ -3,7 +3,7 @@ package maintenance
 import (
 	"testing"
 
-	"github.com/kvorum/kvorum/libs/core/mvcc"
+	"github.com/kvorum/kvorum/internal/core/mvcc"
 )
 
 func TestAllowance(t *testing.T) {

@@ -3,8 +3,8 @@ package maintenance
 import (
 	"testing"
 
-	"github.com/kvorum/kvorum/libs/core/mvcc"
-	"github.com/kvorum/kvorum/libs/core/store"
+	"github.com/kvorum/kvorum/internal/core/mvcc"
+	"github.com/kvorum/kvorum/internal/core/store"
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
 )
 

@@ -3,9 +3,9 @@ package maintenance
 import (
 	"testing"
 
+	"github.com/kvorum/kvorum/internal/badgerstore"
+	"github.com/kvorum/kvorum/internal/core/store"
 	"github.com/kvorum/kvorum/libs/api"
-	"github.com/kvorum/kvorum/libs/badgerstore"
-	"github.com/kvorum/kvorum/libs/core/store"
 )
 
 // Clients retry unavailable forever, so a lasting lack of space must end with another kind.

@@ -4,7 +4,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/kvorum/kvorum/libs/core/store"
+	"github.com/kvorum/kvorum/internal/core/store"
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
 )
 

@@ -4,13 +4,13 @@ import (
 	"context"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/core/auth"
+	"github.com/kvorum/kvorum/internal/core/command"
+	"github.com/kvorum/kvorum/internal/core/mvcc"
 	"github.com/kvorum/kvorum/internal/core/removals"
-	"github.com/kvorum/kvorum/internal/flow/background"
-	"github.com/kvorum/kvorum/internal/flow/wait"
-	"github.com/kvorum/kvorum/libs/core/auth"
-	"github.com/kvorum/kvorum/libs/core/command"
-	"github.com/kvorum/kvorum/libs/core/mvcc"
-	"github.com/kvorum/kvorum/libs/core/roster"
+	"github.com/kvorum/kvorum/internal/core/roster"
+	"github.com/kvorum/kvorum/internal/system/background"
+	"github.com/kvorum/kvorum/libs/shared/wait"
 )
 
 // finishRemovals proposes the remaining steps of deleting or purging buckets, which are too large for one command.

@@ -4,9 +4,9 @@ import (
 	"context"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/core/command"
+	"github.com/kvorum/kvorum/internal/core/mvcc"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/core/command"
-	"github.com/kvorum/kvorum/libs/core/mvcc"
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
 )
 

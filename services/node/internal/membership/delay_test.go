@@ -5,8 +5,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/core/command"
 	"github.com/kvorum/kvorum/internal/protocol/timing"
-	"github.com/kvorum/kvorum/libs/core/command"
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
 	"github.com/kvorum/kvorum/services/node/statefulset"
 )

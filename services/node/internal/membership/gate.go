@@ -5,7 +5,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/kvorum/kvorum/libs/core/bus"
+	"github.com/kvorum/kvorum/internal/core/bus"
 )
 
 // Gate drops Raft's messages from a peer until a handshake with that peer has succeeded. So every peer that takes part in an

@@ -9,9 +9,9 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"github.com/kvorum/kvorum/internal/flow/wait"
-	rules "github.com/kvorum/kvorum/libs/core/joining"
-	"github.com/kvorum/kvorum/libs/core/member"
+	rules "github.com/kvorum/kvorum/internal/core/joining"
+	"github.com/kvorum/kvorum/internal/core/member"
+	"github.com/kvorum/kvorum/libs/shared/wait"
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
 )
 

@@ -12,15 +12,15 @@ import (
 	"github.com/nats-io/nats.go"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/kvorum/kvorum/internal/flow/wait"
-	"github.com/kvorum/kvorum/libs/core/command"
-	rules "github.com/kvorum/kvorum/libs/core/joining"
-	"github.com/kvorum/kvorum/libs/core/member"
-	"github.com/kvorum/kvorum/libs/core/roster"
+	"github.com/kvorum/kvorum/internal/core/command"
+	rules "github.com/kvorum/kvorum/internal/core/joining"
+	"github.com/kvorum/kvorum/internal/core/member"
+	"github.com/kvorum/kvorum/internal/core/roster"
+	"github.com/kvorum/kvorum/libs/shared/wait"
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
 )
 
-// Join makes a node with an empty disk a member, by the rules of libs/core/joining. It returns nil when the node is a member, or
+// Join makes a node with an empty disk a member, by the rules of internal/core/joining. It returns nil when the node is a member, or
 // an error if it cannot become one or ctx ends first.
 func (j *Manager) Join(ctx context.Context) error {
 	defer func() { j.self = j.data.Self(j.data.Get().Incarnation) }()

@@ -4,10 +4,10 @@ import (
 	"context"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/flow/wait"
+	rules "github.com/kvorum/kvorum/internal/core/joining"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	rules "github.com/kvorum/kvorum/libs/core/joining"
+	"github.com/kvorum/kvorum/libs/shared/wait"
 )
 
 // leaveRetry is the delay between attempts to leave the cluster. Retries are normal, because a leader must transfer its

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/flow/wait"
-	"github.com/kvorum/kvorum/libs/core/command"
+	"github.com/kvorum/kvorum/internal/core/command"
+	"github.com/kvorum/kvorum/libs/shared/wait"
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
 	"github.com/kvorum/kvorum/services/node/statefulset"
 )

@@ -3,9 +3,9 @@ package membership
 import (
 	"testing"
 
+	"github.com/kvorum/kvorum/internal/core/command"
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/internal/testkit/waittest"
-	"github.com/kvorum/kvorum/libs/core/command"
 	"github.com/kvorum/kvorum/services/node/statefulset"
 )
 

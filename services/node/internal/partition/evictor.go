@@ -4,8 +4,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/natsbus"
 	"github.com/kvorum/kvorum/libs/api"
-	"github.com/kvorum/kvorum/libs/natsbus"
 )
 
 const (

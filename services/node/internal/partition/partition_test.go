@@ -4,8 +4,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/kvorum/kvorum/internal/natsbus"
 	"github.com/kvorum/kvorum/libs/api"
-	"github.com/kvorum/kvorum/libs/natsbus"
 )
 
 func TestDetector(t *testing.T) {

@@ -4,8 +4,8 @@ import (
 	"context"
 	"log/slog"
 
-	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/internal/protocol/timing"
+	"github.com/kvorum/kvorum/libs/shared/wait"
 )
 
 // Watch sends the clients of a server to other nodes while this one is partitioned, until ctx ends.

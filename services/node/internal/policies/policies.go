@@ -13,11 +13,11 @@ import (
 	"github.com/nats-io/nats.go"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/kvorum/kvorum/internal/flow/wait"
-	"github.com/kvorum/kvorum/internal/programs/policy"
+	"github.com/kvorum/kvorum/internal/certs"
+	"github.com/kvorum/kvorum/internal/svc/policy"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/certs"
+	"github.com/kvorum/kvorum/libs/shared/wait"
 )
 
 // programsMax and bytesMax bound the stored policies for each kind of program. The limits are per kind so that gateways cannot

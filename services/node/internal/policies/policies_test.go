@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/programs/policy"
+	"github.com/kvorum/kvorum/internal/svc/policy"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )

@@ -2,7 +2,7 @@
 // that way.
 //
 // A poll asks for the events after a position. The caller keeps that position, so the node needs no subscription state, and any
-// node can answer the next poll. The rules are in libs/core/recent; this package adds the waiting and the limits.
+// node can answer the next poll. The rules are in internal/core/recent; this package adds the waiting and the limits.
 //
 // The applier adds the events of each apply to [Recent], a bounded buffer under a mutex, and wakes the waiting polls.
 // [Feed.Serve] runs each poll in a goroutine of its own, which
@@ -24,13 +24,13 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/flow/fair"
-	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/internal/core/auth"
+	"github.com/kvorum/kvorum/internal/core/mvcc"
+	events "github.com/kvorum/kvorum/internal/core/recent"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/core/auth"
-	"github.com/kvorum/kvorum/libs/core/mvcc"
-	events "github.com/kvorum/kvorum/libs/core/recent"
+	"github.com/kvorum/kvorum/libs/shared/fair"
+	"github.com/kvorum/kvorum/libs/shared/wait"
 	"github.com/kvorum/kvorum/services/node/internal/admission"
 	"github.com/kvorum/kvorum/services/node/internal/historyindex"
 )

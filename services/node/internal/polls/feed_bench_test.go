@@ -4,13 +4,13 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/kvorum/kvorum/internal/badgerstore"
+	"github.com/kvorum/kvorum/internal/core/command"
+	"github.com/kvorum/kvorum/internal/core/mvcc"
+	events "github.com/kvorum/kvorum/internal/core/recent"
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/badgerstore"
-	"github.com/kvorum/kvorum/libs/core/command"
-	"github.com/kvorum/kvorum/libs/core/mvcc"
-	events "github.com/kvorum/kvorum/libs/core/recent"
 )
 
 // BenchmarkFeed is what one put of 1 KiB costs on top of itself with a follower,

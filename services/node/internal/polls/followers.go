@@ -3,10 +3,10 @@ package polls
 import (
 	"time"
 
-	"github.com/kvorum/kvorum/internal/protocol/position"
+	"github.com/kvorum/kvorum/internal/core/auth"
+	"github.com/kvorum/kvorum/internal/core/mvcc"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/core/auth"
-	"github.com/kvorum/kvorum/libs/core/mvcc"
+	"github.com/kvorum/kvorum/libs/shared/position"
 )
 
 // followerName returns the name under which the nodes track a poll's sender and keep compacted history for it, or "" if they do

@@ -3,8 +3,8 @@ package polls
 import (
 	"sync"
 
+	events "github.com/kvorum/kvorum/internal/core/recent"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	events "github.com/kvorum/kvorum/libs/core/recent"
 )
 
 // Recent passes the newest events from the applier to the polls, and wakes the waiting polls when there are new events.

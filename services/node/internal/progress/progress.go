@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/shared/wait"
 )
 
 // The kinds of tasks, as in kvpb.Task.

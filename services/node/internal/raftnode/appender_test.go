@@ -5,8 +5,8 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/kvorum/kvorum/internal/flow/wait"
-	"github.com/kvorum/kvorum/libs/core/member"
+	"github.com/kvorum/kvorum/internal/core/member"
+	"github.com/kvorum/kvorum/libs/shared/wait"
 )
 
 // What was about to be sent when a write came is not kept waiting by the disk.

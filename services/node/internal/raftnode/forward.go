@@ -7,7 +7,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"github.com/kvorum/kvorum/libs/core/member"
+	"github.com/kvorum/kvorum/internal/core/member"
 )
 
 // Forwardable is a request that a follower can forward to the leader. The Tag of a client's replica.Proposal implements it.

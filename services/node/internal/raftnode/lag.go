@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/libs/shared/wait"
 )
 
 // watchLag fails reads that have waited too long for the state, and detects when the state is behind the leader's, as after a

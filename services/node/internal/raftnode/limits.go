@@ -3,9 +3,9 @@ package raftnode
 import (
 	"time"
 
+	"github.com/kvorum/kvorum/internal/core/replica"
 	"github.com/kvorum/kvorum/internal/protocol/timing"
 	"github.com/kvorum/kvorum/internal/system/hostmem"
-	"github.com/kvorum/kvorum/libs/core/replica"
 )
 
 const (

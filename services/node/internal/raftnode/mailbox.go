@@ -5,9 +5,9 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/kvorum/kvorum/internal/flow/wait"
-	"github.com/kvorum/kvorum/libs/core/member"
-	"github.com/kvorum/kvorum/libs/core/replica"
+	"github.com/kvorum/kvorum/internal/core/member"
+	"github.com/kvorum/kvorum/internal/core/replica"
+	"github.com/kvorum/kvorum/libs/shared/wait"
 )
 
 // inputs is what waits for the consensus goroutine.

@@ -3,7 +3,7 @@ package raftnode
 import (
 	"testing"
 
-	"github.com/kvorum/kvorum/libs/core/replica"
+	"github.com/kvorum/kvorum/internal/core/replica"
 )
 
 // An owner that is busy is not woken by what would only wait, and does not rest

@@ -5,9 +5,9 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/kvorum/kvorum/libs/core/member"
-	"github.com/kvorum/kvorum/libs/core/replica"
-	"github.com/kvorum/kvorum/libs/monitor"
+	"github.com/kvorum/kvorum/internal/core/member"
+	"github.com/kvorum/kvorum/internal/core/replica"
+	"github.com/kvorum/kvorum/internal/svc/monitor"
 )
 
 // Metrics count Raft's events. They outlive a Node, which is replaced when corrupt data is rebuilt.

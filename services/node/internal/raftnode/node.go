@@ -1,5 +1,5 @@
 // Package raftnode runs Raft in a node: the consensus loop, the log, the state machine, snapshots and the workers that serve
-// reads. The decisions are made by libs/core/member and libs/core/replica, which do no I/O. This package adds the goroutines, the
+// reads. The decisions are made by internal/core/member and internal/core/replica, which do no I/O. This package adds the goroutines, the
 // clock, the disk and the network. It knows requests only as [Proposer], [Reader] and [Forwardable], and reports what happens to
 // one [Observer].
 //
@@ -47,17 +47,17 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"github.com/kvorum/kvorum/internal/flow/background"
-	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/internal/core/bus"
+	"github.com/kvorum/kvorum/internal/core/command"
+	rules "github.com/kvorum/kvorum/internal/core/joining"
+	"github.com/kvorum/kvorum/internal/core/member"
+	"github.com/kvorum/kvorum/internal/core/mvcc"
+	"github.com/kvorum/kvorum/internal/core/replica"
+	"github.com/kvorum/kvorum/internal/core/store"
 	"github.com/kvorum/kvorum/internal/protocol/timing"
+	"github.com/kvorum/kvorum/internal/system/background"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/core/bus"
-	"github.com/kvorum/kvorum/libs/core/command"
-	rules "github.com/kvorum/kvorum/libs/core/joining"
-	"github.com/kvorum/kvorum/libs/core/member"
-	"github.com/kvorum/kvorum/libs/core/mvcc"
-	"github.com/kvorum/kvorum/libs/core/replica"
-	"github.com/kvorum/kvorum/libs/core/store"
+	"github.com/kvorum/kvorum/libs/shared/wait"
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
 )
 

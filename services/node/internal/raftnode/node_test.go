@@ -13,16 +13,16 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/kvorum/kvorum/internal/flow/background"
-	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/internal/core/auth"
+	"github.com/kvorum/kvorum/internal/core/command"
+	rules "github.com/kvorum/kvorum/internal/core/joining"
+	"github.com/kvorum/kvorum/internal/core/mvcc"
+	"github.com/kvorum/kvorum/internal/core/replica"
+	"github.com/kvorum/kvorum/internal/core/store/memstore"
+	"github.com/kvorum/kvorum/internal/system/background"
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/core/auth"
-	"github.com/kvorum/kvorum/libs/core/command"
-	rules "github.com/kvorum/kvorum/libs/core/joining"
-	"github.com/kvorum/kvorum/libs/core/mvcc"
-	"github.com/kvorum/kvorum/libs/core/replica"
-	"github.com/kvorum/kvorum/libs/core/store/memstore"
+	"github.com/kvorum/kvorum/libs/shared/wait"
 )
 
 // solo is the surroundings of a cluster of one: its Cluster, Observer and transport.

@@ -5,7 +5,7 @@ import (
 	"io"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/flow/background"
+	"github.com/kvorum/kvorum/internal/system/background"
 )
 
 // writeDelay measures how much writes are being delayed on this node. It adds two times: how long the oldest committed entry has

@@ -8,7 +8,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/kvorum/kvorum/libs/core/store"
+	"github.com/kvorum/kvorum/internal/core/store"
 )
 
 // watchedLog reports corrupt entries that Raft reads. Raft itself would silently send a snapshot instead of those entries, and

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"time"
 
-	"github.com/kvorum/kvorum/libs/core/member"
-	"github.com/kvorum/kvorum/libs/core/mvcc"
-	"github.com/kvorum/kvorum/libs/core/replica"
+	"github.com/kvorum/kvorum/internal/core/member"
+	"github.com/kvorum/kvorum/internal/core/mvcc"
+	"github.com/kvorum/kvorum/internal/core/replica"
 )
 
 // Reader is a read request that waits in the node. Either Run is called with a state that is new enough for the read, or Fail is

@@ -3,8 +3,8 @@ package raftnode
 import (
 	"sync"
 
-	"github.com/kvorum/kvorum/internal/flow/fair"
-	"github.com/kvorum/kvorum/libs/core/replica"
+	"github.com/kvorum/kvorum/internal/core/replica"
+	"github.com/kvorum/kvorum/libs/shared/fair"
 )
 
 // Scheduled is implemented by the Reader of a client's request. All other reads are the node's own, and have the priority Urgent.

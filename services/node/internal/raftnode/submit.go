@@ -3,7 +3,7 @@ package raftnode
 import (
 	"context"
 
-	"github.com/kvorum/kvorum/libs/core/mvcc"
+	"github.com/kvorum/kvorum/internal/core/mvcc"
 )
 
 // SubmitAndWait is like Submit, but waits until the command has been applied or has failed, or until ctx ends.

@@ -3,7 +3,7 @@ package raftnode
 import (
 	"context"
 
-	"github.com/kvorum/kvorum/libs/core/member"
+	"github.com/kvorum/kvorum/internal/core/member"
 )
 
 // Time returns the time that this node would write into an entry, as Unix time in

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kvorum/kvorum/libs/core/command"
-	"github.com/kvorum/kvorum/libs/core/joining"
-	"github.com/kvorum/kvorum/libs/core/roster"
+	"github.com/kvorum/kvorum/internal/core/command"
+	"github.com/kvorum/kvorum/internal/core/joining"
+	"github.com/kvorum/kvorum/internal/core/roster"
 )
 
 // LostMajority returns advice for a node without data if so many voters have lost their data that the others cannot elect a

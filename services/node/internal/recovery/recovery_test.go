@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kvorum/kvorum/libs/core/command"
-	"github.com/kvorum/kvorum/libs/core/joining"
-	"github.com/kvorum/kvorum/libs/core/roster"
+	"github.com/kvorum/kvorum/internal/core/command"
+	"github.com/kvorum/kvorum/internal/core/joining"
+	"github.com/kvorum/kvorum/internal/core/roster"
 )
 
 // A restore discards writes, so it is advised only if the cluster certainly cannot recover.

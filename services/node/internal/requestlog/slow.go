@@ -5,8 +5,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/core/auth"
 	"github.com/kvorum/kvorum/libs/api"
-	"github.com/kvorum/kvorum/libs/core/auth"
 )
 
 // linesPerSecond limits the rate of the log. When every request fails, a few lines are enough to show why.

@@ -9,14 +9,14 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/core/auth"
+	"github.com/kvorum/kvorum/internal/core/bucket"
+	"github.com/kvorum/kvorum/internal/core/command"
+	"github.com/kvorum/kvorum/internal/core/mvcc"
 	"github.com/kvorum/kvorum/internal/core/requesthash"
-	"github.com/kvorum/kvorum/internal/keys/keyspace"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/core/auth"
-	"github.com/kvorum/kvorum/libs/core/bucket"
-	"github.com/kvorum/kvorum/libs/core/command"
-	"github.com/kvorum/kvorum/libs/core/mvcc"
+	"github.com/kvorum/kvorum/libs/shared/keyspace"
 )
 
 const (

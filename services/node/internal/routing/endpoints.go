@@ -3,8 +3,8 @@ package routing
 import (
 	"github.com/nats-io/nats.go"
 
+	"github.com/kvorum/kvorum/internal/natsbus"
 	"github.com/kvorum/kvorum/libs/api"
-	"github.com/kvorum/kvorum/libs/natsbus"
 	"github.com/kvorum/kvorum/services/node/wire"
 )
 

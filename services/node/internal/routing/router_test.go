@@ -12,12 +12,12 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/internal/core/replica"
+	"github.com/kvorum/kvorum/internal/feed"
+	"github.com/kvorum/kvorum/internal/natsbus"
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/api"
-	"github.com/kvorum/kvorum/libs/core/replica"
-	"github.com/kvorum/kvorum/libs/feed"
-	"github.com/kvorum/kvorum/libs/natsbus"
+	"github.com/kvorum/kvorum/libs/shared/wait"
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
 	"github.com/kvorum/kvorum/services/node/wire"
 )

@@ -6,8 +6,8 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/kvorum/kvorum/internal/natsbus"
 	"github.com/kvorum/kvorum/libs/api"
-	"github.com/kvorum/kvorum/libs/natsbus"
 )
 
 // largeBytes is the size above which refusing a message takes less time than receiving it. A full writeQueue refuses larger

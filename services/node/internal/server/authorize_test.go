@@ -3,9 +3,9 @@ package server
 import (
 	"testing"
 
+	"github.com/kvorum/kvorum/internal/core/auth"
+	"github.com/kvorum/kvorum/internal/core/command"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/core/auth"
-	"github.com/kvorum/kvorum/libs/core/command"
 	"github.com/kvorum/kvorum/services/node/wire"
 )
 

@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/core/member"
+	"github.com/kvorum/kvorum/internal/core/mvcc"
+	"github.com/kvorum/kvorum/internal/core/replica"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/core/member"
-	"github.com/kvorum/kvorum/libs/core/mvcc"
-	"github.com/kvorum/kvorum/libs/core/replica"
 	"github.com/kvorum/kvorum/services/node/internal/raftnode"
 	"github.com/kvorum/kvorum/services/node/wire"
 )

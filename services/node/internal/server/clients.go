@@ -4,9 +4,9 @@ import (
 	"context"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/core/auth"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/core/auth"
 	"github.com/kvorum/kvorum/services/node/internal/clients"
 	"github.com/kvorum/kvorum/services/node/wire"
 )

@@ -1,8 +1,8 @@
 package server
 
 import (
-	"github.com/kvorum/kvorum/libs/core/mvcc"
-	"github.com/kvorum/kvorum/libs/core/roster"
+	"github.com/kvorum/kvorum/internal/core/mvcc"
+	"github.com/kvorum/kvorum/internal/core/roster"
 )
 
 // handler serves a request that has passed the checks in stages.go, and answers the request now or later. It must not block.

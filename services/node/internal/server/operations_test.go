@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/kvorum/kvorum/libs/core/replica"
+	"github.com/kvorum/kvorum/internal/core/replica"
 	"github.com/kvorum/kvorum/services/node/wire"
 )
 

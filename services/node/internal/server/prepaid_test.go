@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/core/mvcc"
 	"github.com/kvorum/kvorum/internal/testkit/must"
-	"github.com/kvorum/kvorum/libs/core/mvcc"
 	"github.com/kvorum/kvorum/services/node/wire"
 )
 

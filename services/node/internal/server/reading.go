@@ -4,10 +4,10 @@ import (
 	"errors"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/badgerstore"
+	"github.com/kvorum/kvorum/internal/core/mvcc"
+	"github.com/kvorum/kvorum/internal/core/store"
 	"github.com/kvorum/kvorum/libs/api"
-	"github.com/kvorum/kvorum/libs/badgerstore"
-	"github.com/kvorum/kvorum/libs/core/mvcc"
-	"github.com/kvorum/kvorum/libs/core/store"
 	"github.com/kvorum/kvorum/services/node/internal/raftnode"
 	"github.com/kvorum/kvorum/services/node/wire"
 )

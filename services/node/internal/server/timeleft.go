@@ -3,9 +3,9 @@ package server
 import (
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/core/mvcc"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/core/mvcc"
 )
 
 // timeLeft serves the three forms of kv.lease.info: about a key, several leases, or one lease.

@@ -4,9 +4,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/core/mvcc"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/core/mvcc"
 )
 
 // write proposes the request's command. When the command has been applied, request.Done answers with the result.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/kvorum/kvorum/libs/natsbus"
+	"github.com/kvorum/kvorum/internal/natsbus"
 )
 
 // oneClient records the floors under which its connection was closed.

@@ -5,10 +5,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/core/member"
+	"github.com/kvorum/kvorum/internal/core/replica"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/core/member"
-	"github.com/kvorum/kvorum/libs/core/replica"
 )
 
 // gatherDiagnostics returns the status with diagnostics. It may wait for connection attempts. So it runs on its own goroutine,

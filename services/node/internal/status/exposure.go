@@ -5,8 +5,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/shared/wait"
 )
 
 // allowsAnonymous reports whether authentication is known to be disabled. A node that is catching up cannot know that.

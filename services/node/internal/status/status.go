@@ -6,10 +6,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/core/member"
+	"github.com/kvorum/kvorum/internal/core/replica"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/core/member"
-	"github.com/kvorum/kvorum/libs/core/replica"
 )
 
 // gatherStatus gets the status from the consensus goroutine, and adds the fields that are too slow to compute there.

@@ -11,10 +11,10 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/kvorum/kvorum/internal/core/fanout"
-	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/internal/natsbus"
 	"github.com/kvorum/kvorum/internal/protocol/delivery"
 	"github.com/kvorum/kvorum/libs/api"
-	"github.com/kvorum/kvorum/libs/natsbus"
+	"github.com/kvorum/kvorum/libs/shared/wait"
 )
 
 // keepRoute keeps the local route open, over which events are written to the node's own NATS server, until ctx ends. The server

@@ -4,9 +4,9 @@ import (
 	"context"
 	"testing"
 
+	"github.com/kvorum/kvorum/internal/core/lock"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/core/lock"
 )
 
 // Waiters must retry if events are dropped, since one of those may have given them the lock.

@@ -26,14 +26,14 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/kvorum/kvorum/internal/core/fanout"
-	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/internal/feed"
 	"github.com/kvorum/kvorum/internal/protocol/delivery"
 	"github.com/kvorum/kvorum/internal/protocol/feedstream"
 	"github.com/kvorum/kvorum/internal/protocol/largepage"
-	"github.com/kvorum/kvorum/internal/protocol/position"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/feed"
+	"github.com/kvorum/kvorum/libs/shared/position"
+	"github.com/kvorum/kvorum/libs/shared/wait"
 )
 
 // Options are the settings of a Reader.

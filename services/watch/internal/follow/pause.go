@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/core/fanout"
+	"github.com/kvorum/kvorum/internal/feed"
 	"github.com/kvorum/kvorum/internal/protocol/largepage"
-	"github.com/kvorum/kvorum/internal/protocol/position"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/feed"
+	"github.com/kvorum/kvorum/libs/shared/position"
 )
 
 // errPause makes Reader.Run pause reading events.

@@ -6,9 +6,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kvorum/kvorum/internal/core/fanout"
+	"github.com/kvorum/kvorum/internal/feed"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/feed"
 	"github.com/kvorum/kvorum/services/watch/internal/follow"
 )
 

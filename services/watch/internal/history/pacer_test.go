@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/flow/fair"
+	"github.com/kvorum/kvorum/libs/shared/fair"
 )
 
 func TestPacerSpreadsClients(t *testing.T) {

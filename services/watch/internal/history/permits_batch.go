@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"github.com/kvorum/kvorum/internal/core/fanout"
+	"github.com/kvorum/kvorum/internal/natsbus"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/natsbus"
 )
 
 // denied returns the sorted indexes of the ranges that a principal may not read. It checks many ranges with one transaction, and

@@ -6,11 +6,11 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/core/fanout"
-	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/internal/feed"
 	"github.com/kvorum/kvorum/internal/protocol/delivery"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/feed"
+	"github.com/kvorum/kvorum/libs/shared/wait"
 )
 
 // stream performs the effects of one fanout.Stream.

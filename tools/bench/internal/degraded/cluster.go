@@ -12,9 +12,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/internal/system/process"
 	"github.com/kvorum/kvorum/internal/testkit/network"
+	"github.com/kvorum/kvorum/libs/shared/wait"
 	"github.com/kvorum/kvorum/tools/bench/internal/drivers"
 	"github.com/kvorum/kvorum/tools/torture/powerfs"
 )

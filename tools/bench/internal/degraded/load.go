@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/internal/testkit/probe"
+	"github.com/kvorum/kvorum/libs/shared/wait"
 )
 
 const (

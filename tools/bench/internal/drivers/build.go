@@ -44,7 +44,7 @@ func BuildOurs(ctx context.Context, bin string) error {
 	if err != nil {
 		version = "dev" // not a clone
 	}
-	version = " -X github.com/kvorum/kvorum/libs/svc.Version=" + strings.TrimSpace(version)
+	version = " -X github.com/kvorum/kvorum/internal/svc.Version=" + strings.TrimSpace(version)
 	return goBuild(ctx, root, version, bin+"/", "-tags=grpcnotrace", "./services/node/cmd/kvorum-node", "./services/watch/cmd/kvorum-watch",
 		"./services/etcd/cmd/kvorum-etcd", "./services/console/cmd/kvorum-console", "./tools/kvorum")
 }

@@ -15,8 +15,8 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
 
-	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/libs/shared/wait"
 	"github.com/kvorum/kvorum/tools/bench/internal/drivers"
 	"github.com/kvorum/kvorum/tools/bench/internal/procs"
 	"github.com/kvorum/kvorum/tools/bench/internal/stats"

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/libs/shared/wait"
 )
 
 // InParallel calls do for 0 to n-1 at the same time and gives one of its errors.

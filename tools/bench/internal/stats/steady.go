@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/libs/shared/wait"
 )
 
 // Steadily calls do in a new goroutine at every interval, for as long as the function during runs. It returns when

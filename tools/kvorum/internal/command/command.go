@@ -14,9 +14,9 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/kvorum/kvorum/libs/certs"
+	"github.com/kvorum/kvorum/internal/certs"
+	"github.com/kvorum/kvorum/internal/svc"
 	"github.com/kvorum/kvorum/libs/client"
-	"github.com/kvorum/kvorum/libs/svc"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/supervisor"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/token"
 )

@@ -10,8 +10,8 @@ import (
 	"github.com/nats-io/nkeys"
 
 	"github.com/kvorum/kvorum/internal/input/textfile"
+	"github.com/kvorum/kvorum/internal/svc"
 	"github.com/kvorum/kvorum/libs/api"
-	"github.com/kvorum/kvorum/libs/svc"
 )
 
 // reloading reads a file, and returns a function that yields the file's content, reading it again if it has changed. That

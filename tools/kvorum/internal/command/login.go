@@ -8,9 +8,9 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/kvorum/kvorum/internal/certs"
 	"github.com/kvorum/kvorum/internal/input/textfile"
-	"github.com/kvorum/kvorum/internal/programs/hubflags"
-	"github.com/kvorum/kvorum/libs/certs"
+	"github.com/kvorum/kvorum/internal/svc/hubflags"
 )
 
 // UserVariable is the environment variable for --user.

@@ -3,7 +3,7 @@ package command
 import (
 	"testing"
 
-	"github.com/kvorum/kvorum/libs/certs"
+	"github.com/kvorum/kvorum/internal/certs"
 )
 
 func TestLoginEnvironment(t *testing.T) {

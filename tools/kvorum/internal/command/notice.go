@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/svc"
 	"github.com/kvorum/kvorum/libs/client"
-	"github.com/kvorum/kvorum/libs/svc"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/term"
 )
 

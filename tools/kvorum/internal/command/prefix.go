@@ -4,9 +4,9 @@ import (
 	"context"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/libs/shared/wait"
 )
 
 // WhileUnavailable repeats run while it fails with a temporary error of the cluster.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/kvorum/kvorum/libs/svc/spelling"
+	"github.com/kvorum/kvorum/internal/svc/spelling"
 )
 
 // UsageError reports an invalid command line. The command has done nothing.

@@ -9,9 +9,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/libs/shared/wait"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/filesync"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/keyset"
 )

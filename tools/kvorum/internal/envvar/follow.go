@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/libs/shared/wait"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/keyset"
 )
 

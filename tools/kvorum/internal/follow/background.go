@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 
+	"github.com/kvorum/kvorum/internal/backups/backup"
 	"github.com/kvorum/kvorum/internal/backups/segments"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/backup"
 	"github.com/kvorum/kvorum/libs/client"
 )
 

@@ -7,10 +7,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/backups/backup"
 	"github.com/kvorum/kvorum/internal/backups/objstore"
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/backup"
 )
 
 // overdue is a destination that is up to date, and whose base is old.

@@ -16,13 +16,13 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kvorum/kvorum/internal/backups"
-	"github.com/kvorum/kvorum/internal/flow/wait"
-	"github.com/kvorum/kvorum/internal/protocol/position"
+	"github.com/kvorum/kvorum/internal/backups/backup"
+	"github.com/kvorum/kvorum/internal/feed"
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/backup"
-	"github.com/kvorum/kvorum/libs/feed"
+	"github.com/kvorum/kvorum/libs/shared/position"
+	"github.com/kvorum/kvorum/libs/shared/wait"
 )
 
 // fakeCluster is a cluster whose bases have no keys. It begins at revision 6, before journal entry 3.

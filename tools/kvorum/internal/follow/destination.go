@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/backups"
+	"github.com/kvorum/kvorum/internal/backups/backup"
 	"github.com/kvorum/kvorum/internal/backups/segments"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/backup"
 )
 
 // Draft is a full backup that is being written.

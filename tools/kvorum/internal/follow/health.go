@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/svc/monitor"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/monitor"
 )
 
 // baseFailuresMax is the number of bases (full backups) that must fail in a row before the backup is unhealthy. The alert

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/feed"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/feed"
 )
 
 const (

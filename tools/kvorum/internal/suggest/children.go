@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kvorum/kvorum/internal/keys/keyspace"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/libs/shared/keyspace"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/kvorum/kvorum/libs/svc"
+	"github.com/kvorum/kvorum/internal/svc"
 )
 
 // The real-time signals that Linux's C libraries leave to programs. Other systems have none.

@@ -18,7 +18,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/kvorum/kvorum/libs/svc"
+	"github.com/kvorum/kvorum/internal/svc"
 )
 
 const (

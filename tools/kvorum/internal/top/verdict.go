@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/programs/diagnosis"
+	"github.com/kvorum/kvorum/internal/admin/diagnosis"
 	"github.com/kvorum/kvorum/libs/client"
 )
 

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/certs/authority"
 	"github.com/kvorum/kvorum/internal/system/atomicfile"
-	"github.com/kvorum/kvorum/libs/certs/authority"
 )
 
 // PKI is a directory with a CA, its certificates, and the bundle of trusted CAs.

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/kvorum/kvorum/libs/certs"
-	"github.com/kvorum/kvorum/libs/certs/authority"
+	"github.com/kvorum/kvorum/internal/certs"
+	"github.com/kvorum/kvorum/internal/certs/authority"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kvorum/kvorum/libs/certs"
+	"github.com/kvorum/kvorum/internal/certs"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
 )
 

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/kvorum/kvorum/internal/programs/sizes"
+	"github.com/kvorum/kvorum/internal/admin/sizes"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
 )

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/admin/diagnosis"
 	"github.com/kvorum/kvorum/internal/input/flaghelp"
-	"github.com/kvorum/kvorum/internal/programs/diagnosis"
 	"github.com/kvorum/kvorum/libs/api/kvjson"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"

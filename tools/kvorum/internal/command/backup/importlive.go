@@ -12,9 +12,9 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/kvorum/kvorum/internal/backups"
-	"github.com/kvorum/kvorum/libs/certs"
-	"github.com/kvorum/kvorum/libs/etcddb/live"
-	"github.com/kvorum/kvorum/libs/svc"
+	"github.com/kvorum/kvorum/internal/backups/etcddb/live"
+	"github.com/kvorum/kvorum/internal/certs"
+	"github.com/kvorum/kvorum/internal/svc"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
 )
 

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/backups"
-	"github.com/kvorum/kvorum/libs/backup"
-	"github.com/kvorum/kvorum/libs/core/mvcc"
+	"github.com/kvorum/kvorum/internal/backups/backup"
+	"github.com/kvorum/kvorum/internal/core/mvcc"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
 )
 

@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/kvorum/kvorum/internal/programs/changeset"
+	"github.com/kvorum/kvorum/internal/admin/changeset"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
 )

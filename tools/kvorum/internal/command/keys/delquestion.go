@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/keys/keyspace"
 	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/libs/shared/keyspace"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
 )
 

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/admin/changeset"
 	"github.com/kvorum/kvorum/internal/input/moment"
-	"github.com/kvorum/kvorum/internal/programs/changeset"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/changelog"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/command"

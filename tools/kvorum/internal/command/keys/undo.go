@@ -7,7 +7,7 @@ import (
 	"math"
 	"strconv"
 
-	"github.com/kvorum/kvorum/internal/programs/changeset"
+	"github.com/kvorum/kvorum/internal/admin/changeset"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/suggest"

@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/input/flagvalue"
-	"github.com/kvorum/kvorum/internal/protocol/leaseinfo"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/libs/shared/leaseinfo"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
 )
 

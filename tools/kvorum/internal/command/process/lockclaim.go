@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"os"
 
-	"github.com/kvorum/kvorum/internal/protocol/slots"
 	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/libs/shared/slots"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
 )
 

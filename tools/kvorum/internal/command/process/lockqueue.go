@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/kvorum/kvorum/internal/protocol/slots"
 	"github.com/kvorum/kvorum/libs/api/kvjson"
 	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/libs/shared/slots"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
 )
 

@@ -1,0 +1,174 @@
+package retention
+
+import (
+	"bytes"
+
+	"github.com/kvorum/kvorum/internal/core/mvcc/internal/feature"
+	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retained"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+)
+
+// Reader returns a reader of the retained versions of a state, which has these rules.
+func Reader(s feature.State, rules *retained.Rules) *retained.Reader {
+	return retained.NewReader(s.View(), rules, liveRecords{s})
+}
+
+// Event converts a version to an event, without its value.
+func Event(v *retained.Version) *kvpb.Event {
+	kv := &kvpb.KeyValue{Key: bytes.Clone(v.Key), ModRevision: v.Mod, TimeNanos: v.Time, Author: v.Author, Note: v.Note}
+	if v.Deleted {
+		return &kvpb.Event{Type: kvpb.Event_DELETE, Kv: kv, Sub: v.Sub, Expired: v.Expired, Purged: v.Purged}
+	}
+	kv.CreateRevision, kv.Version, kv.Lease, kv.TtlMillis = v.Create, v.Version, v.Lease, v.TTL
+	return &kvpb.Event{Kv: kv, Sub: v.Sub}
+}
+
+func keyValueOf(r *retained.Reader, v *retained.Version, withValue bool) (kv *kvpb.KeyValue, err error) {
+	kv = Event(v).Kv
+	kv.BucketOwned = v.Owned
+	if withValue {
+		kv.Value, err = r.Value(v)
+	}
+	return kv, err
+}
+
+// History answers reads from before the compacted revision with the retained versions of the newest state.
+type History struct {
+	Rows      *retained.Reader
+	Compacted int64
+}
+
+// RevisionAt returns a revision at which the range had the same contents as at the request's time.
+func (h History) RevisionAt(r *kvpb.RangeAtRequest) (int64, error) {
+	revision, err := h.Rows.RevisionAt(r.Key, r.RangeEnd, r.TimeNanos)
+	if err != nil {
+		return 0, err
+	}
+	// The revision represents the time only if the state of every key in the range is known, including the keys of later pages.
+	exact, unknown := false, []byte(nil)
+	if revision > 0 {
+		exact, unknown, err = h.Rows.At(r.Key, r.RangeEnd, retained.Instant{Revision: revision, ByTime: true}, func(*retained.Version) (bool, error) { return true, nil })
+	}
+	if err == nil && !exact {
+		err = h.errNotRetained(r, unknown)
+	}
+	return revision, err
+}
+
+// RangeAt adds the keys as of resp.AtRevision to resp, up to about maxBytes. It calls spend with the size of each added key.
+func (h History) RangeAt(r *kvpb.RangeAtRequest, resp *kvpb.RangeAtResponse, maxBytes int, spend func(bytes int) error) error {
+	left := int64(maxBytes)
+	if r.MaxBytes > 0 {
+		left = min(left, r.MaxBytes)
+	}
+	exact, unknown, err := h.Rows.At(r.Key, r.RangeEnd, retained.Instant{Revision: resp.AtRevision}, func(v *retained.Version) (bool, error) {
+		size := len(v.Key) + len(v.Author) + len(v.Note) + feature.KeyOverheadBytes
+		if !r.KeysOnly {
+			size += int(v.Size)
+		}
+		n := int64(len(resp.Kvs))
+		left -= int64(size)
+		if n > 0 && (left < 0 || n == r.Limit) {
+			resp.More = true
+			return false, nil
+		}
+		if err := spend(size); err != nil {
+			return false, err
+		}
+		kv, err := keyValueOf(h.Rows, v, !r.KeysOnly)
+		resp.Kvs = append(resp.Kvs, kv)
+		return true, err
+	})
+	if err == nil && !exact {
+		err = h.errNotRetained(r, unknown)
+	}
+	return err
+}
+
+// errNotRetained returns the error for a read before the compacted revision that the retained versions cannot answer. key, if not
+// nil, is the key whose state is unknown.
+func (h History) errNotRetained(r *kvpb.RangeAtRequest, key []byte) *api.Error {
+	e := api.Errorf(api.KindCompacted, "revision %d has been compacted, up to %d", r.Revision, h.Compacted)
+	if r.TimeNanos != 0 {
+		e = api.Errorf(api.KindCompacted, "%s is before the uncompacted history", api.AppendTime(nil, r.TimeNanos))
+	}
+	if len(r.RangeEnd) == 0 {
+		key = r.Key
+	}
+	if key != nil {
+		e = api.Errorf(e.Kind, "%s, and the version that key %q had then is not retained", e.Message, key)
+	} else {
+		e.Message += ", and no retention rule covers the whole range at that point"
+	}
+	e.Compacted = h.Compacted
+	return e
+}
+
+// Page adds events to a kvpb.VersionsResponse. It sets the response's More field when an event does not fit.
+type Page interface {
+	Full(at api.Position) bool
+	Add(*kvpb.Event) error
+}
+
+// Versions adds to page about limit versions that precede the position before, newest first. records reads the keys as of the
+// compacted revision.
+func (h History) Versions(records *retained.Reader, r *kvpb.VersionsRequest, before api.Position, limit int, resp *kvpb.VersionsResponse, page Page) error {
+	if bound := (api.Position{Revision: h.Compacted + 1}); before.After(bound) {
+		before = bound
+	}
+	top := &retained.Top{Limit: limit, NewestFirst: true}
+	since := resp.Revision // the history is complete only if a retention rule already existed at this revision
+	err := records.Records(r.Key, r.RangeEnd, func(rec *retained.Version) (bool, error) {
+		if rec.Version > 1 {
+			since = h.Compacted
+		}
+		if before.After(rec.Position()) {
+			top.Add(rec)
+		}
+		return true, nil
+	})
+	if err == nil {
+		err = h.Rows.Earlier(r.Key, r.RangeEnd, before, top)
+	}
+	if err != nil {
+		return err
+	}
+	versions, more := top.Result()
+	for _, v := range versions {
+		if page.Full(v.Position()) {
+			return nil
+		}
+		from := h.Rows
+		if v.Live() {
+			from = records
+		}
+		e, err := h.event(v, from, r)
+		if err == nil {
+			err = page.Add(e)
+		}
+		if err != nil || resp.More {
+			return err
+		}
+	}
+	resp.More = more
+	if more {
+		return nil
+	}
+	complete, err := h.Rows.Complete(r.Key, r.RangeEnd, since)
+	resp.Truncated = !complete
+	return err
+}
+
+// event converts a version to an event, and reads its value with the reader from.
+func (h History) event(v *retained.Version, from *retained.Reader, r *kvpb.VersionsRequest) (e *kvpb.Event, err error) {
+	e = Event(v)
+	if e.Kv, err = keyValueOf(from, v, !r.KeysOnly); err != nil || !r.PrevKv || v.Version == 1 {
+		return e, err
+	}
+	prev, err := h.Rows.Previous(v.Key, v.Mod)
+	if err == nil && prev != nil && !prev.Deleted {
+		e.PrevKv, err = keyValueOf(h.Rows, prev, !r.KeysOnly)
+	}
+	return e, err
+}

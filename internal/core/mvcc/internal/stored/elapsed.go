@@ -1,0 +1,51 @@
+package stored
+
+import (
+	"encoding/binary"
+	"fmt"
+
+	"github.com/kvorum/kvorum/internal/core/mvcc/internal/row"
+	"github.com/kvorum/kvorum/internal/core/store"
+)
+
+// ElapsedKey is the state key of the row with the cluster's elapsed time, the clock for leases that package lease describes. The
+// row exists from the first Tick command on. The row of a lease or of a key's time to live stores the elapsed time at which its
+// timer started, unless that is 0. A Tick is added to the state's digest as
+//
+//	'E' | elapsed 8 | for each lease that exists: 'N' | id 8
+var ElapsedKey = []byte{PrefixElapsed}
+
+// ReadElapsed returns the cluster's elapsed time in milliseconds, which is 0 before the first Tick command.
+func ReadElapsed(view store.View) (int64, error) {
+	var millis [1]uint64
+	_, err := row.Get(view, ElapsedKey, millis[:], nil)
+	return int64(millis[0]), err
+}
+
+// AppendSince appends the elapsed time at which a timer started to the tail of a row. It appends nothing for 0.
+func AppendSince(tail []byte, since int64) []byte {
+	if since == 0 {
+		return tail
+	}
+	return binary.BigEndian.AppendUint64(tail, uint64(since))
+}
+
+// TTLSince returns the elapsed time at which a key's timer started, given the tail of the row of its time to live.
+func TTLSince(stateKey, tail []byte) (int64, error) {
+	switch len(tail) {
+	case 0:
+		return 0, nil
+	case 8:
+		return int64(binary.BigEndian.Uint64(tail)), nil
+	}
+	return 0, fmt.Errorf("%w: row %q has a tail of %d bytes", store.ErrCorrupt, stateKey, len(tail))
+}
+
+// ReadTTLSince returns the elapsed time (see ElapsedKey) at which the timer of a key's time to live started.
+func ReadTTLSince(view store.View, key []byte) (int64, error) {
+	stateKey, tail := AppendTTLKey(nil, key), []byte(nil)
+	if _, err := row.Get(view, stateKey, make([]uint64, 2), &tail); err != nil {
+		return 0, err
+	}
+	return TTLSince(stateKey, tail)
+}

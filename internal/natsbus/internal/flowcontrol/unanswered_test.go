@@ -1,0 +1,57 @@
+package flowcontrol
+
+import (
+	"testing"
+	"time"
+
+	"github.com/kvorum/kvorum/libs/shared/fair"
+)
+
+func TestTurnEndsWithItsReplyTimeoutOrConnection(t *testing.T) {
+	var u unanswered
+	now, turns, delivered := time.Now(), fair.NewUploads(100), int64(7)
+	conn := &replies{delivered: func() int64 { return delivered }}
+	for i := range 4 {
+		u.requests = append(u.requests, largeRequest{conn, delivered, turns.TryBegin(fair.Named("a"), 1), now.Add(time.Duration(i + 1))})
+	}
+	expect := func(after string, want int) {
+		t.Helper()
+		if u.poll(now); len(u.requests) != want {
+			t.Fatalf("%d turns after %s, want %d", len(u.requests), after, want)
+		}
+	}
+	expect("earlier messages", 4)
+	delivered++
+	expect("one reply", 3)
+	now = now.Add(2)
+	expect("one timeout", 2)
+	conn.closed.Store(true)
+	expect("the end of the connection", 0)
+}
+
+func TestAbandonedRequestGivesUpItsTurn(t *testing.T) {
+	none, sender, now := func() int64 { return 0 }, fair.Named("a"), time.Now()
+	u := NewUploads(100, none)
+	turn := u.turns.TryBegin(sender, 50)
+	turn.Arrived(50)
+	u.unanswered.requests = []largeRequest{{replies: &replies{delivered: none}, turn: turn, expires: now.Add(replyWaitMax)}}
+	u.Abandon()
+	if u.unanswered.poll(now) || u.turns.TryBegin(sender, 50) == nil {
+		t.Error("the request still has its turn")
+	}
+}
+
+func TestPipelineKeepsOneTurn(t *testing.T) {
+	const size = 1 << 20
+	u, turns := unanswered{onePerInbox: true}, fair.NewUploads(8*size)
+	defer u.expire()
+	inbox := &replies{delivered: func() int64 { return 0 }}
+	for i := range 20 {
+		turn := turns.TryBegin(fair.Named("client"), size)
+		if turn == nil {
+			t.Fatalf("request %d has to wait", i)
+		}
+		turn.Arrived(size)
+		u.add(inbox, turn, 0)
+	}
+}

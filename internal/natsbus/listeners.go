@@ -1,0 +1,110 @@
+package natsbus
+
+import (
+	"cmp"
+	"crypto/tls"
+	"fmt"
+	"net/url"
+
+	"github.com/nats-io/nats-server/v2/server"
+
+	"github.com/kvorum/kvorum/internal/natsbus/internal/embedded"
+	"github.com/kvorum/kvorum/internal/natsbus/internal/leafs"
+)
+
+// Doors are the optional WebSocket and leaf node listeners of the client bus. Their clients
+// authenticate like all others and have the same rights. If the client port has TLS, they require it.
+type Doors struct {
+	// Websocket is the host:port at which browsers connect. If it is empty, there is no WebSocket listener.
+	Websocket string
+	// Origins lists the origins of the web pages that may connect, such as https://app.example.com. If it is empty, a page must
+	// come from the host and port of the WebSocket listener itself. Clients other than browsers send no origin, and need none.
+	Origins []string
+	// Leaf is the host:port at which the NATS servers of other sites connect as leaf nodes. If it is empty, there is no such
+	// listener. A leaf node logs in like a client, and all of its own clients have the permissions of that user.
+	Leaf string
+	// LeafMaxPayload is the smallest max_payload of the servers that connect to Leaf; 0 means DefaultLeafMaxPayload. The smallest
+	// value of all nodes applies to the whole cluster.
+	LeafMaxPayload int
+	// LeafOldServers lets nats-server before 2.15 connect to Leaf. All leaf nodes then log a
+	// harmless error when they connect.
+	LeafOldServers bool
+}
+
+// leafPlaceholder is the address that the leaf port advertises for nats-server before 2.15, which refuses a leaf port that
+// advertises no address. It is not a valid URL, so leaf nodes log it and never dial it. A real address could lead them to another
+// store: in a restored copy, for example, to the original store.
+const leafPlaceholder = "ignore this error - Kvorum advertises no address:0"
+
+// CheckOrigins validates Origins.
+func (d *Doors) CheckOrigins() error {
+	for _, origin := range d.Origins {
+		u, err := url.Parse(origin)
+		if err != nil || (u.Scheme != "https" && u.Scheme != "http") || u.Host == "" || u.Path != "" || u.RawQuery != "" {
+			return fmt.Errorf("invalid origin %q: want a scheme and host, such as https://app.example.com", origin)
+		}
+	}
+	if len(d.Origins) > 0 && d.Websocket == "" {
+		return fmt.Errorf("WebSocket origins are set, but there is no WebSocket listener")
+	}
+	return nil
+}
+
+// check validates the settings, and fails if a listener cannot be opened. The NATS server would only log such a failure.
+func (d *Doors) check() error {
+	if err := cmp.Or(d.CheckOrigins(), d.CheckLeafMaxPayload()); err != nil {
+		return err
+	}
+	for what, listen := range map[string]string{"websockets": d.Websocket, "leaf nodes": d.Leaf} {
+		if listen == "" {
+			continue
+		}
+		if _, _, err := embedded.SplitListen(listen); err != nil {
+			return err
+		}
+		if err := embedded.CheckFree(what, listen); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// open adds the listeners to the options of a server.
+func (d *Doors) open(opts *server.Options, c *tls.Config) error {
+	if d.Websocket != "" {
+		host, port, err := embedded.SplitListen(d.Websocket)
+		if err != nil {
+			return err
+		}
+		opts.Websocket = server.WebsocketOpts{
+			Host: host, Port: port, TLSConfig: c, NoTLS: c == nil,
+			SameOrigin: len(d.Origins) == 0, AllowedOrigins: d.Origins,
+		}
+	}
+	if d.Leaf != "" {
+		host, port, err := embedded.SplitListen(d.Leaf)
+		if err != nil {
+			return err
+		}
+		opts.LeafNode = server.LeafNodeOpts{
+			Host: host, Port: port, TLSConfig: c, NoAdvertise: true, IsolateLeafnodeInterest: true,
+			// This deadline is the server's only bound on the data that is queued for a leaf node.
+			WriteDeadline: ClientWriteDeadline, WriteTimeout: server.WriteTimeoutPolicyClose,
+		}
+		if d.LeafOldServers {
+			opts.LeafNode.NoAdvertise, opts.LeafNode.Advertise = false, leafPlaceholder
+		}
+	}
+	return nil
+}
+
+// WebsocketURL is where browsers connect, ws://host:port or wss://host:port.
+func (b *ClientBus) WebsocketURL() string { return b.server.NATS.WebsocketURL() }
+
+// CheckLeafMaxPayload validates LeafMaxPayload.
+func (d *Doors) CheckLeafMaxPayload() error {
+	if d.LeafMaxPayload != 0 && d.LeafMaxPayload < leafs.PayloadStep {
+		return fmt.Errorf("%d bytes is too small: want at least 64KiB", d.LeafMaxPayload)
+	}
+	return nil
+}

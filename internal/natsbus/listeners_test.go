@@ -1,0 +1,120 @@
+package natsbus
+
+import (
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/kvorum/kvorum/internal/certs"
+	"github.com/kvorum/kvorum/internal/natsbus/internal/testkit"
+	"github.com/kvorum/kvorum/internal/testkit/must"
+	"github.com/kvorum/kvorum/internal/testkit/must/connect"
+	"github.com/kvorum/kvorum/tests/harness"
+)
+
+// Who comes by websocket logs in, asks and sees events like all others, also after the
+// server's options have changed.
+func TestWebsockets(t *testing.T) {
+	d, b := bystander(t, true)
+	cfg := d.config("b", b.RouteAddress())
+	cfg.Doors.Websocket = "127.0.0.1:0"
+	b = startClient(t, cfg)
+	mirror(t, b)
+	for range 2 {
+		if _, err := nats.Connect(b.WebsocketURL()); err == nil {
+			t.Error("a client without credentials is let in")
+		}
+		nc := connect.NATS(t, b.WebsocketURL(), as("7"))
+		if got := answer(t, nc, "kv.get.x"); got != "kvas.7.kv.get.x" {
+			t.Errorf("it asks as %q", got)
+		}
+		events := make(chan *nats.Msg, 1000)
+		listen(t, nc, "kvwatch.db.>", "", events)
+		publishAll(t, b)
+		if got := until(t, events); got != "kvwatch.db.first kvwatch.db.last " {
+			t.Errorf("it sees %q", got)
+		}
+		must.OK(t, b.SetRoutes(nil))
+	}
+}
+
+// With certificates, nobody comes in without TLS, also where other clients may.
+func TestDoorsWithTLS(t *testing.T) {
+	w := testkit.NewWorld(t)
+	cfg := clientConfig("a", "127.0.0.1:0")
+	cfg.Doors, cfg.AllowPlain = Doors{Websocket: "127.0.0.1:0", Leaf: harness.FreePorts(t, 1)[0]}, true
+	var err error
+	cfg.TLS, err = w.Source(certs.Node, "a").ServerConfig()
+	must.OK(t, err)
+	b, trusting := startClient(t, cfg), w.Source(certs.User, "alice").ClientConfig()
+	mirror(t, b)
+	nc := connect.NATS(t, b.WebsocketURL(), nats.Secure(trusting))
+	answer(t, nc, "kv.get.x")
+	if nc, err := nats.Connect(strings.Replace(b.WebsocketURL(), "wss://", "ws://", 1)); err == nil {
+		nc.Close()
+		t.Error("a websocket without TLS is let in")
+	}
+	leaf, plain := far(t, b, "", trusting), far(t, b, "", nil)
+	mustEventually(t, "requests are answered", func() bool { _, err := leaf.Request("kv.get.x", nil, time.Second); return err == nil })
+	if _, err := plain.Request("kv.get.x", nil, time.Second); err == nil {
+		t.Error("a leaf node without TLS is let in")
+	}
+}
+
+// A page of another site that somebody opens cannot use the browser to reach the store.
+func TestOriginsOfPages(t *testing.T) {
+	for _, c := range []struct {
+		allowed    []string
+		origin     string // SELF: the websocket's own
+		wantStatus int
+	}{
+		{nil, "", http.StatusSwitchingProtocols},
+		{nil, "SELF", http.StatusSwitchingProtocols},
+		{nil, "https://elsewhere.example", http.StatusForbidden},
+		{[]string{"https://app.example"}, "https://app.example", http.StatusSwitchingProtocols},
+		{[]string{"https://app.example"}, "http://app.example", http.StatusForbidden},
+		{[]string{"https://app.example"}, "https://elsewhere.example", http.StatusForbidden},
+	} {
+		cfg := clientConfig("a", "127.0.0.1:0")
+		cfg.Doors = Doors{Websocket: "127.0.0.1:0", Origins: c.allowed}
+		at := strings.Replace(startClient(t, cfg).WebsocketURL(), "ws://", "http://", 1)
+		req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, at, nil)
+		must.OK(t, err)
+		req.Header = http.Header{"Connection": {"Upgrade"}, "Upgrade": {"websocket"}, "Sec-Websocket-Version": {"13"}, "Sec-Websocket-Key": {"dGhlIHNhbXBsZSBub25jZQ=="}}
+		if c.origin != "" {
+			req.Header.Set("Origin", strings.Replace(c.origin, "SELF", at, 1))
+		}
+		resp, err := http.DefaultClient.Do(req)
+		must.OK(t, err)
+		_ = resp.Body.Close()
+		if resp.StatusCode != c.wantStatus {
+			t.Errorf("%+v: status %d", c, resp.StatusCode)
+		}
+	}
+}
+
+// What is wrong with a door is said at the start.
+func TestDoorsThatDoNotOpen(t *testing.T) {
+	taken := startClient(t, clientConfig("a", "127.0.0.1:0"))
+	address := strings.TrimPrefix(taken.URL(), "nats://")
+	for says, d := range map[string]Doors{
+		"websockets: cannot listen on " + address: {Websocket: address},
+		"leaf nodes: cannot listen on " + address: {Leaf: address},
+		`"app.example.com": want`:                 {Websocket: "127.0.0.1:0", Origins: []string{"app.example.com"}},
+		"no WebSocket listener":                   {Origins: []string{"https://app.example.com"}},
+		"want HOST:PORT":                          {Leaf: "7422"},
+	} {
+		cfg := clientConfig("b", "127.0.0.1:0")
+		cfg.Doors = d
+		b, err := StartClient(cfg)
+		if err == nil {
+			b.Close()
+		}
+		if err == nil || !strings.Contains(err.Error(), says) {
+			t.Errorf("%+v: %v, want %q", d, err, says)
+		}
+	}
+}
