@@ -137,8 +137,8 @@ tidy: stale ## the repository's own rules, and generated code up to date
 
 # The Go module proxy has the linter's source. With the module cache as the first proxy, only the first run needs the network.
 LINTER = GOPROXY="file://$$(go env GOMODCACHE)/cache/download,$$(go env GOPROXY)" go run github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
-# Lines from before the first release stay as they are.
-LINT   = $(LINTER) run --new-from-rev df563af
+# The commit that moved the packages. From an earlier one, git finds no renames, and the first release's lines count as new.
+LINT   = $(LINTER) run --new-from-rev 3a38efeb
 
 # The tests compile at a low priority, at which a download's handshake can time out.
 modules: ## download the Go modules that the tests and the linter need
@@ -146,7 +146,7 @@ modules: ## download the Go modules that the tests and the linter need
 	for module in tools/*/go.mod tests/*/go.mod; do GOWORK=off go -C "$$(dirname $$module)" mod download || exit 1; done
 	out=$$(GOFLAGS=-n $(LINTER) 2>&1) || { echo "$$out"; exit 1; }
 
-lint: ## golangci-lint on everything that has changed since the first release
+lint: ## golangci-lint on all new lines
 	$(LINT)
 	cd tools/bench && GOWORK=off $(LINT)
 	cd tools/dist && GOWORK=off $(LINT)

@@ -17,7 +17,7 @@ const (
 	protobuf   = "google.golang.org/protobuf"
 )
 
-// layer is a row of the table in ARCHITECTURE.md. A package imports from its own layer and from lower ones.
+// layer groups the rows of the table in ARCHITECTURE.md. A package imports from its own layer and from lower ones.
 type layer int
 
 const (
@@ -37,6 +37,18 @@ var layers = map[layer][]string{
 	programs:    {"services", "tools/kvorum"},
 	hosts:       {"services/hosted", "libs/kvorumtest", "services/node/cmd"},
 	development: {"examples", "tests", "tools"}, // and every testkit
+}
+
+// libraryImports has the folders that each library in internal may import, besides libs/api and libs/shared.
+var libraryImports = map[string][]string{
+	"internal/core":        {"internal/protocol"},
+	"internal/badgerstore": {"internal/core", "internal/system"},
+	"internal/natsbus":     {"internal/core", "internal/protocol", "internal/system"},
+	"internal/certs":       {"internal/input", "internal/system"},
+	"internal/backups":     {"internal/core", "internal/input", "internal/protocol", "internal/system"},
+	"internal/feed":        {"libs/client", "internal/protocol"},
+	"internal/svc":         {"libs/client", "internal/certs", "internal/input", "internal/system"},
+	"internal/admin":       {"libs/client", "internal/protocol", "internal/svc"},
 }
 
 func layerOf(p string) (found layer) {
@@ -77,15 +89,19 @@ func checkLayers(t *tree, report func(string, string, ...any)) {
 			report(f.path, "its folder is in no layer: see \"Where code goes\" in ARCHITECTURE.md")
 			return
 		}
+		owner := ownerOf(f.path)
+		allowed := libraryImports[owner]
 		for _, p := range f.imports() {
 			switch dir, ours := strings.CutPrefix(p, module+"/"); {
 			case !ours:
 			case within(f.path, "libs") && own != hosts && !within(dir, "libs"):
-				report(f.path, "%s must not import %s, which is outside libs", ownerOf(f.path), dir)
+				report(f.path, "%s must not import %s, which is outside libs", owner, dir)
 			case layerOf(dir) > own:
-				report(f.path, "%s must not import %s, which is in a higher layer", ownerOf(f.path), dir)
-			case own == programs && layerOf(dir) == programs && ownerOf(dir) != ownerOf(f.path):
-				report(f.path, "%s must not import %s, which is part of another program", ownerOf(f.path), dir)
+				report(f.path, "%s must not import %s, which is in a higher layer", owner, dir)
+			case own == libraries && allowed != nil && !withinAny(dir, append([]string{owner, "libs/api", "libs/shared"}, allowed...)):
+				report(f.path, "imports %s, but %s may import only %s", dir, owner, strings.Join(allowed, ", "))
+			case own == programs && layerOf(dir) == programs && ownerOf(dir) != owner:
+				report(f.path, "%s must not import %s, which is part of another program", owner, dir)
 			case within(f.path, commands) && strings.HasPrefix(dir, commands+"/"):
 				report(f.path, "commands must not import each other: move what they share to %s", commands)
 			}

@@ -44,8 +44,6 @@ var base = map[string]string{
 // TestRules breaks the base in one way at a time and demands the violation.
 func TestRules(t *testing.T) {
 	doc := "// Package x is.\npackage x\n\n"
-	defer func(listed []string) { publicPackages = listed }(publicPackages)
-	publicPackages = append(publicPackages, "internal/core")
 	tests := []struct {
 		rule, path, content string
 		want                string // what a violation contains; empty: none
@@ -66,12 +64,15 @@ func TestRules(t *testing.T) {
 		{"layers", "services/node/x.go", doc + `import _ "` + module + `/services/hosted"`, "higher layer"},
 		{"layers", "services/node/x.go", doc + `import _ "` + module + `/internal/testkit/must"`, "higher layer"},
 		{"layers", "internal/natsbus/x.go", doc + `import _ "` + module + `/internal/natsbus/internal/testkit"`, "higher layer"},
+		{"layers", "libs/client/x.go", doc + `import _ "` + module + `/internal/protocol/x"`, "outside libs"},
+		{"layers", "internal/certs/x.go", doc + `import _ "` + module + `/libs/client"`, "internal/certs may import only"},
+		{"layers", "internal/certs/x.go", doc + `import _ "` + module + `/libs/api"`, ""},
 		{"layers", "libs/kvorumtest/x.go", doc + `import _ "` + module + `/services/node"`, ""},
 		{"layers", "tools/kvorum/internal/command/keys/x.go", doc + `import _ "` + module + `/tools/kvorum/internal/command/admin"`, "each other"},
 		{"layers", "tools/kvorum/internal/command/keys/x.go", doc + `import _ "` + module + `/tools/kvorum/internal/command"`, ""},
 		{"dependencies", "libs/client/x.go", doc + `import _ "google.golang.org/grpc"`, "must not import"},
 		{"dependencies", "internal/core/x.go", doc + `import _ "` + module + `/internal/protocol/remote"`, "must not import"},
-		{"dependencies", "internal/testkit/check/x.go", doc + `import _ "` + module + `/internal/keys/x"`, "must not import"},
+		{"dependencies", "internal/testkit/check/x.go", doc + `import _ "` + module + `/libs/shared/x"`, "must not import"},
 		{"placement", "services/node/x.go", doc + `import _ "` + module + `/internal/system/x"`, "move it to services/node/internal"},
 		{"placement", "internal/system/x/x.go", doc + `import _ "testing"`, "test helper"},
 		{"placement", "internal/testkit/x/x.go", doc + `import _ "testing"`, ""},
@@ -91,9 +92,9 @@ func TestRules(t *testing.T) {
 		{"modules", "tools/bench/go.mod", "module x\n\ngo 1.25.0\n", "go 1.25.0, but"},
 		{"modules", "go.mod", "module x\n\ngo 1.26.0\n\nreplace x.y/z => ../z\n", "replaces or excludes"},
 		{"modules", "go.mod", "module x\n\ngo 1.26.0\n\nexclude (\n\tx.y/z v1.0.0\n)\n", "replaces or excludes"},
-		{"public", "internal/core/x/x.go", doc, "public package"},
-		{"public", "internal/core/internal/x/x.go", doc, ""},
-		{"public", "internal/core/x/x_test.go", doc, ""},
+		{"public", "services/node/x/x.go", doc, "public package"},
+		{"public", "services/node/internal/x/x.go", doc, ""},
+		{"public", "services/node/x/x_test.go", doc, ""},
 		{"public", "tools/tidy/x/x.go", "// Command x is.\npackage main\n", ""},
 		{"version", "CHANGELOG.md", "# Changelog\n\n## 1.2.3\n", ""},
 		{"version", "CHANGELOG.md", "# Changelog\n\n## 1.2.30\n", "does not have the version"},

@@ -148,7 +148,7 @@ func TestRefused(t *testing.T) {
 		{&kvpb.DeleteRangeResponse{}, `{"new":nul}`, `$.new: malformed value`},
 		{&kvpb.DeleteRangeResponse{}, `{"new":` + strings.Repeat("[", 9999), `nested too deeply`},
 		{&kvpb.TxnResponse{}, `{"results":[{"new":{}}]}`, `$.results[0]: want exactly one of`},
-		{&kvpb.JournalEntry{}, `{}`, `no JSON form`},
+		{&kvpb.Batch{}, `{}`, `no JSON form`},
 	} {
 		err := kvjson.Unmarshal([]byte(c.body), c.m)
 		if api.KindOf(err) != api.KindBadRequest || !strings.Contains(err.Error(), c.says) {
@@ -161,7 +161,7 @@ func TestRefused(t *testing.T) {
 
 func TestMarshalRefuses(t *testing.T) {
 	for name, m := range map[string]proto.Message{
-		"internal message": &kvpb.JournalEntry{},
+		"internal message": &kvpb.Batch{},
 		"empty op":         &kvpb.TxnRequest{Success: []*kvpb.RequestOp{{}}},
 		"empty result":     &kvpb.TxnResponse{Responses: []*kvpb.ResponseOp{{}}},
 		"order":            &kvpb.RangeRequest{SortOrder: 9},
