@@ -8,6 +8,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/core/capability"
 	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/internal/protocol/natskv/jsapi"
 	"github.com/kvorum/kvorum/internal/protocol/natskv/keymap"
@@ -113,7 +114,7 @@ func (r *request) setBucket(body []byte, update bool) (any, error) {
 // deleteBucket deletes a bucket, which can take several requests to the store. Like purgeBucket, it answers after the last
 // request, and continues even if its client stops waiting.
 func (r *request) deleteBucket([]byte) (any, error) {
-	ask := &kvpb.BucketDeleteRequest{Bucket: r.bucket, Bulk: r.hasVersion8()}
+	ask := &kvpb.BucketDeleteRequest{Bucket: r.bucket, Bulk: r.has(capability.BulkSteps)}
 	for {
 		var step kvpb.BucketPurgeResponse
 		begun := len(ask.From) > 0

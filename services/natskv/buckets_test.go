@@ -67,7 +67,7 @@ type steppingNode struct {
 	steps chan func()
 }
 
-func (steppingNode) ClusterVersion() uint32 { return roster.Version8 }
+func (steppingNode) ClusterVersion() uint32 { return 8 }
 
 func (n steppingNode) Submit(principal string, m *nats.Msg, done func(*nats.Msg)) bool {
 	var deletion kvpb.BucketDeleteRequest

@@ -7,6 +7,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/kvorum/kvorum/internal/core/capability"
 	"github.com/kvorum/kvorum/internal/feed"
 	"github.com/kvorum/kvorum/internal/protocol/natskv/jsapi"
 	"github.com/kvorum/kvorum/internal/protocol/natskv/keymap"
@@ -30,10 +31,10 @@ func (r *request) write(subject string, header, data []byte) error {
 	}
 	to := r.to(api.SubjectBucketWrite, true)
 	r.bucket, to.Bucket, to.Note = w.Bucket, w.Bucket, w.Note
-	to.Plain = r.isPlainWrite() && r.hasVersion8()
+	to.Plain = r.isPlainWrite() && r.has(capability.Stamps)
 	if w.MsgID != "" { // message ids are scoped to a stream, and may have any length
 		sum := sha256.Sum256([]byte(w.Bucket + " " + w.MsgID))
-		if r.hasVersion8() {
+		if r.has(capability.DuplicateWindows) {
 			w.Request.DuplicateId, to.MayBeRepeat = sum[:16], true
 		} else {
 			to.MsgID = hex.EncodeToString(sum[:16])

@@ -7,7 +7,6 @@ import (
 	"github.com/nats-io/nats.go"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -24,7 +23,7 @@ type purgeStep struct {
 	done func(*nats.Msg)
 }
 
-func (purgingNode) ClusterVersion() uint32 { return roster.Version8 }
+func (purgingNode) ClusterVersion() uint32 { return 8 }
 
 func (n purgingNode) Submit(principal string, m *nats.Msg, done func(*nats.Msg)) bool {
 	switch m.Subject {

@@ -10,7 +10,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/kvorum/kvorum/internal/core/auth"
-	"github.com/kvorum/kvorum/internal/core/roster"
+	"github.com/kvorum/kvorum/internal/core/capability"
 	"github.com/kvorum/kvorum/internal/natsbus"
 	"github.com/kvorum/kvorum/internal/protocol/natskv/jsapi"
 	"github.com/kvorum/kvorum/internal/protocol/stamp"
@@ -199,9 +199,8 @@ func (s *service) purged() int64 {
 	return 0
 }
 
-// hasVersion8 reports whether the cluster version is at least 8. That version supports clients' duplicate ids, the refusal of
-// late writes by their stamps, and bulk steps in deletions and purges.
-func (s *service) hasVersion8() bool { return s.hasVersion(roster.Version8) }
+// has reports whether the cluster has a capability.
+func (s *service) has(c capability.Capability) bool { return s.hasVersion(uint32(c)) }
 
 // hasVersion reports whether the cluster has at least this version. ClusterVersion is optional for a Node.
 func (s *service) hasVersion(version uint32) bool {

@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/kvorum/kvorum/internal/core/auth"
-	"github.com/kvorum/kvorum/internal/core/roster"
+	"github.com/kvorum/kvorum/internal/core/capability"
 	"github.com/kvorum/kvorum/internal/natsbus"
 	"github.com/kvorum/kvorum/internal/protocol/stamp"
 	"github.com/kvorum/kvorum/libs/api"
@@ -72,7 +72,7 @@ func (h KeyValueHost) Revision() int64 { return h.node.raft.State().Revision }
 func (h KeyValueHost) Supported() error {
 	// A node that is behind the leader may have an outdated cluster version.
 	behind := h.node.raft.Behind()
-	err := roster.Require(h.node.raft.State().Roster, roster.Version3, "the NATS KeyValue API")
+	err := capability.Buckets.Require(h.node.raft.State().Roster, "the NATS KeyValue API")
 	if err != nil && behind {
 		return api.Errorf(api.KindUnavailable, "this node is catching up or has no leader: try again, or use another node")
 	}

@@ -187,7 +187,7 @@ func TestDeleteRetainedBelowTheQuota(t *testing.T) {
 func TestDeleteRetainedWithoutSpaceDuringUpgrade(t *testing.T) {
 	c := harness.StartFrom(t, harness.ThirdRelease(t), harness.Options{NodeFlags: []string{"--quota-bytes", "20000000"}})
 	f := newRetainedFill(t, c)
-	c.AwaitVersion(len(c.Nodes), roster.Version3)
+	c.AwaitVersion(len(c.Nodes), 3)
 	c.Nodes[2].Terminate()
 	harness.RestartFrom(harness.Bin(), c.Nodes[:2]...)
 	var refusal error
@@ -199,7 +199,7 @@ func TestDeleteRetainedWithoutSpaceDuringUpgrade(t *testing.T) {
 	f.follow(refusal, "retain PREFIX --remove")
 	f.deleteBucket()
 	must.OK(t, must.Err(f.cl.DeleteRange(f.ctx, client.Prefix("/app/"))))
-	if version := c.Status(f.ctx, f.cl, 0).GetClusterVersion(); version != roster.Version3 {
+	if version := c.Status(f.ctx, f.cl, 0).GetClusterVersion(); version != 3 {
 		t.Errorf("the cluster has version %d", version)
 	}
 	c.Nodes[2].From(harness.Bin()) // a defragmentation fails if a member is down

@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	"github.com/kvorum/kvorum/internal/admin/diagnosis"
-	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/internal/testkit/waittest"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -43,7 +42,7 @@ func TestSkippedReleaseIsRefused(t *testing.T) {
 		}
 		c := harness.StartFrom(t, released, harness.Options{})
 		if harness.IsRelease(released, 3) { // below its own version, it splits change records differently
-			c.AwaitVersion(len(c.Nodes), roster.Version3)
+			c.AwaitVersion(len(c.Nodes), 3)
 		}
 		l, node := &load{t: t, c: c}, c.Nodes[0]
 		l.burst(syscall.SIGKILL, 0)

@@ -22,7 +22,7 @@ import (
 func TestVersion7(t *testing.T) {
 	released := harness.FourthRelease(t)
 	c := harness.StartFrom(t, released, harness.Options{Fanouts: 1})
-	c.AwaitVersion(len(c.Nodes), roster.Version6)
+	c.AwaitVersion(len(c.Nodes), 6)
 	kvorum := func(programs, name string, args ...string) string {
 		args = append([]string{name, "--server", c.URLs[0], "--timeout", "30s"}, args...)
 		return harness.Output(t, exec.Command(filepath.Join(programs, "kvorum"), args...))

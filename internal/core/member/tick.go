@@ -3,11 +3,11 @@ package member
 import (
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/core/capability"
 	"github.com/kvorum/kvorum/internal/core/command"
 	"github.com/kvorum/kvorum/internal/core/mutant"
 	"github.com/kvorum/kvorum/internal/core/mvcc"
 	"github.com/kvorum/kvorum/internal/core/replica"
-	"github.com/kvorum/kvorum/internal/core/roster"
 )
 
 // Tick commands, which record the elapsed time and lease renewals, write rows that stay until the next compaction. A compaction
@@ -59,7 +59,7 @@ func (m *Member) proposeTick(t *command.Tick, deadline int64, tag any) {
 func (m *Member) tick() {
 	l := m.Leases
 	millis, due := l.clock.Tick()
-	if !due || m.now < l.nextTick || m.roster.GetVersion() < roster.Version5 || l.uncompacted.bytes > uncompactedBytesMax {
+	if !due || m.now < l.nextTick || !capability.ElapsedTime.In(m.roster) || l.uncompacted.bytes > uncompactedBytesMax {
 		return
 	}
 	l.nextTick = m.now + l.clock.Timing().TickMillis*millisecond/2 + m.Replica.QuorumLatency()

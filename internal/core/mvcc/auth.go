@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kvorum/kvorum/internal/core/auth"
+	"github.com/kvorum/kvorum/internal/core/capability"
 	"github.com/kvorum/kvorum/internal/core/command"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/pending"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/row"
@@ -122,7 +123,7 @@ func (b *batch) permit(c *command.Command) error {
 	if b.judge == nil || c.GetExpire() != nil || c.GetTick() != nil {
 		return nil
 	}
-	if b.roster.GetVersion() >= roster.Version2 {
+	if capability.OwnPassword.In(b.roster) {
 		if own := b.judge.OwnLogin(c.Principal, c.GetAuth()); own != nil {
 			return b.judge.PermitOwnLogin(own, c.VerifiedSince)
 		}
@@ -130,7 +131,7 @@ func (b *batch) permit(c *command.Command) error {
 	needs := auth.OfCommand(c)
 	// Check the keys that the command names before the keys of its leases, so that the error for a forbidden key does not depend
 	// on which keys a lease has.
-	if b.roster.GetVersion() >= roster.Version4 && slices.ContainsFunc(needs, func(n auth.Need) bool { return n.Lease != 0 }) {
+	if capability.LeaseKeysLast.In(b.roster) && slices.ContainsFunc(needs, func(n auth.Need) bool { return n.Lease != 0 }) {
 		if err := b.judge.PermitKeys(c.Principal, needs); err != nil {
 			return err
 		}

@@ -81,7 +81,7 @@ func TestBulkSteps(t *testing.T) {
 func TestBulkStepsAreStable(t *testing.T) {
 	sum := sha256.New()
 	for seed := range uint64(12) {
-		b, next := randomBucketAt(t, seed, roster.Version8), []byte(nil)
+		b, next := randomBucketAt(t, seed, 8), []byte(nil)
 		request := []string{`bucket_delete`, `bucket_purge`}[seed%2]
 		for step := 0; step == 0 || len(next) > 0; step++ {
 			msg, _ := b.must(bucketCommand(t, fmt.Sprintf(`%s {bucket: "a" from: %q bulk: %t}`, request, next, step%4 != 3)))
@@ -120,7 +120,7 @@ func (b *bucketMachine) describeBucket() string {
 }
 
 func TestBucketFieldsNeedVersion8(t *testing.T) {
-	b := newBucketMachineAt(t, defaultLimits, roster.Version7)
+	b := newBucketMachineAt(t, defaultLimits, 7)
 	b.run(`bucket_set {name: "a"}`)
 	for _, text := range []string{
 		`bucket_purge {bucket: "a" bulk: true}`, `bucket_purge {bucket: "a" background: true}`, `bucket_delete {bucket: "a" bulk: true}`,

@@ -123,7 +123,7 @@ func TestBucketDeletionIsRestored(t *testing.T) {
 // In cluster version 3, a key that is created behind the steps outlives its bucket, and the next one.
 func TestKeysThatOutlivedTheirBucket(t *testing.T) {
 	for _, remove := range []bool{false, true} {
-		b := largeBucket(t, roster.Version3)
+		b := largeBucket(t, 3)
 		next := b.deleteStep(nil)
 		b.run(`bucket_write {key: "/a/0"}`)
 		for next != nil {
@@ -133,17 +133,17 @@ func TestKeysThatOutlivedTheirBucket(t *testing.T) {
 		b.purgeAll(&kvpb.BucketPurgeRequest{Bucket: "a"}, false)
 		b.wantKeys("/a/0", "/a/3x")
 
-		b.raiseTo(roster.Version4)
+		b.raiseTo(4)
 		b.purgeAll(&kvpb.BucketPurgeRequest{Bucket: "a"}, remove)
 		b.wantKeys("/a/3x")
 	}
 }
 
 func TestBucketDeletionAcrossAnUpgrade(t *testing.T) {
-	b := largeBucket(t, roster.Version3)
+	b := largeBucket(t, 3)
 	next := b.deleteStep(nil)
 	b.run(`bucket_write {key: "/a/0"}`)
-	b.raiseTo(roster.Version4)
+	b.raiseTo(4)
 	for next != nil {
 		next = b.deleteStep(next)
 	}

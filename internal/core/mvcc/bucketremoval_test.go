@@ -117,7 +117,7 @@ func TestWritesDuringAPurge(t *testing.T) {
 
 // Entries of cluster version 8 keep their meaning, and a deletion that has begun then is guarded from version 9 on.
 func TestRemovalAcrossAnUpgrade(t *testing.T) {
-	b := removedBucket(t, roster.Version8)
+	b := removedBucket(t, 8)
 	b.run(removals[4])
 	if step := b.m.Published().PurgeStep(); step != nil {
 		t.Errorf("version 8 has stored %v", step)

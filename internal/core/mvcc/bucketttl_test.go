@@ -80,7 +80,7 @@ func TestBucketTTLChanges(t *testing.T) {
 
 // Keys that were put in cluster version 8 have no record of their own time to live, and later ones keep it in backups.
 func TestOwnTTLAcrossAnUpgradeAndARestore(t *testing.T) {
-	b := newBucketMachineAt(t, defaultLimits, roster.Version8)
+	b := newBucketMachineAt(t, defaultLimits, 8)
 	b.run(`bucket_set {name: "a" settings {allow_ttl: true}}`, `bucket_write {key: "/a/old" ttl_millis: -1}`)
 	b.raiseTo(roster.Version)
 	b.run(`bucket_write {key: "/a/base" ttl_millis: -1}`)

@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/kvorum/kvorum/internal/core/command"
-	"github.com/kvorum/kvorum/internal/core/roster"
 )
 
 func putAndRangeAt(t *testing.T, revision int64) *command.Command {
@@ -16,7 +15,7 @@ func putAndRangeAt(t *testing.T, revision int64) *command.Command {
 // The cache of live keys lacks a batch's own deletes, so a long batch must not pass them again for each revision.
 func TestExpensiveReadsEndBatch(t *testing.T) {
 	const keys = 1000
-	f, cost := deferringFixture(t, roster.Version6)
+	f, cost := deferringFixture(t, 6)
 	f.limits.large.entryChanges = keys
 	f.putMany(keys, "k%04d", nil, 0)
 	p := f.Published()
@@ -34,7 +33,7 @@ func TestExpensiveReadsEndBatch(t *testing.T) {
 
 // After a restart, the segments of earlier revisions are only in the store.
 func TestTransactionsCountOldRevisionOnce(t *testing.T) {
-	f, cost := deferringFixture(t, roster.Version6)
+	f, cost := deferringFixture(t, 6)
 	f.limits.segmentKeys = 4
 	f.putMany(1000, "k%04d", nil, 0)
 	p := f.Published()

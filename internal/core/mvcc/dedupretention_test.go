@@ -71,7 +71,7 @@ func forget(before uint64) *command.Command {
 // A flood is refused instead of evicting ids, whether it fills the window by count or by bytes.
 func TestFloodEvictsNoID(t *testing.T) {
 	for _, bytes := range []int{1 << 20, 4000} {
-		m := newIDMachine(t, roster.Version6, bytes)
+		m := newIDMachine(t, 6, bytes)
 		for m.Published().IDRoom() > 0 {
 			if res := m.write(); res.Err != nil || len(m.writes) > m.limits.dedup.IDs*m.limits.dedup.Growth {
 				t.Fatalf("write %d: %v", len(m.writes), res.Err)
@@ -100,7 +100,7 @@ func TestFloodEvictsNoID(t *testing.T) {
 }
 
 func TestIDsAreEvictedAtOnceBeforeVersion6(t *testing.T) {
-	m := newIDMachine(t, roster.Version5, 1<<20)
+	m := newIDMachine(t, 5, 1<<20)
 	for range 20 {
 		m.write(forget(math.MaxUint64))
 	}
@@ -108,7 +108,7 @@ func TestIDsAreEvictedAtOnceBeforeVersion6(t *testing.T) {
 }
 
 func TestRecall(t *testing.T) {
-	m := newIDMachine(t, roster.Version6, 1<<20)
+	m := newIDMachine(t, 6, 1<<20)
 	m.write()
 	res, found, err := m.Recall(m.writes[0])
 	must(t, err)

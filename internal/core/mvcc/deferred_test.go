@@ -12,7 +12,6 @@ import (
 
 	"github.com/kvorum/kvorum/internal/core/command"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/keyrange"
-	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/internal/core/store"
 	"github.com/kvorum/kvorum/internal/core/store/memstore"
 	"github.com/kvorum/kvorum/internal/protocol/deleterun"
@@ -100,7 +99,7 @@ func (f *fixture) putMany(n int, format string, value []byte, lease int64) {
 // The model has the results of deferred deletes. This is about their cost, and events that Apply leaves out.
 func TestLargeDelete(t *testing.T) {
 	const keys, valueBytes = 1000, 2000
-	f, cost := deferringFixture(t, roster.Version6)
+	f, cost := deferringFixture(t, 6)
 	f.setUp(`1 x lease_grant { id: 7 ttl_millis: 5000 }`)
 	f.setUp(`1 x retain { prefix: "k" versions: 2 }`)
 	f.putMany(keys-1, "k%04d", make([]byte, valueBytes), 7)
@@ -136,7 +135,7 @@ func TestLargeDelete(t *testing.T) {
 }
 
 func TestLargeDeleteSharesTimers(t *testing.T) {
-	f, _ := deferringFixture(t, roster.Version6)
+	f, _ := deferringFixture(t, 6)
 	for i := range 2*alsoGoneMax + 10 {
 		must(t, f.applyTexts(fmt.Sprintf(`put { key: "k%04d" ttl_millis: 9000 }`, i)))
 	}
@@ -153,7 +152,7 @@ func TestLargeDeleteSharesTimers(t *testing.T) {
 
 func TestLargeDeleteSpillsEmptyLeases(t *testing.T) {
 	const leases = 500
-	f, cost := deferringFixture(t, roster.Version6)
+	f, cost := deferringFixture(t, 6)
 	for id := int64(1); id <= leases; id++ {
 		must(t, f.applyTexts(fmt.Sprintf(`lease_grant { id: %d ttl_millis: 9000 }`, id)))
 		f.putMany(1, fmt.Sprintf("k%04d/%%d", id), nil, id)
@@ -172,7 +171,7 @@ func TestLargeDeleteSpillsEmptyLeases(t *testing.T) {
 // The cache of live keys is not told of the keys of a large delete, so it must forget them.
 func TestLargeDeleteResetsLiveKeys(t *testing.T) {
 	f := newFixture(t)
-	f.roster, f.limits.large.entryChanges, f.limits.listedEvents = &command.Roster{Version: roster.Version6}, 0, 0
+	f.roster, f.limits.large.entryChanges, f.limits.listedEvents = &command.Roster{Version: 6}, 0, 0
 	f.putMany(20, "k%02d", nil, 0)
 	for _, want := range []int{20, 0} {
 		resp, err := f.Published().Range(&kvpb.RangeRequest{Key: []byte("k"), RangeEnd: []byte("l")})
@@ -185,7 +184,7 @@ func TestLargeDeleteResetsLiveKeys(t *testing.T) {
 
 // The old values of a deleted range are still on the disk, and the next split of its segment would read them.
 func TestLargeDeleteIsCachedAsEmpty(t *testing.T) {
-	f, cost := deferringFixture(t, roster.Version6)
+	f, cost := deferringFixture(t, 6)
 	f.putMany(100, "k%02d", nil, 0)
 	f.applyTimed(deleteCommand("k", "l"))
 	cost.keys = 0
@@ -200,7 +199,7 @@ func TestLargeDeleteLeavesCacheAfterSomeValues(t *testing.T) {
 	const keys, valueBytes = 80, 2000
 	digests := map[any]bool{}
 	for cached := range keys {
-		f, cost := deferringFixture(t, roster.Version6)
+		f, cost := deferringFixture(t, 6)
 		f.limits.liveValueBytes = cached * valueBytes
 		f.putMany(keys, "k%02d", nil, 0)
 		f.applyTimed(deleteCommand("k", "l"))
@@ -223,9 +222,9 @@ func TestDeleteIsRefusedBeforeTheWork(t *testing.T) {
 		version, keys, visits int
 		format, want          string
 	}{
-		{roster.Version5, 1000, 2 * segmentKeysMax, "k%04d", "the range has more than 300 keys to delete: delete it in parts"},
-		{roster.Version6, 2001, 2 * segmentKeysMax, "k%04d", "the range has more than 2000 keys to delete: delete it in parts"},
-		{roster.Version6, 31, 100, "k%0999d", "the keys to delete have more than 30000 bytes: delete the range in parts"},
+		{5, 1000, 2 * segmentKeysMax, "k%04d", "the range has more than 300 keys to delete: delete it in parts"},
+		{6, 2001, 2 * segmentKeysMax, "k%04d", "the range has more than 2000 keys to delete: delete it in parts"},
+		{6, 31, 100, "k%0999d", "the keys to delete have more than 30000 bytes: delete the range in parts"},
 	} {
 		f, cost := deferringFixture(t, c.version)
 		f.putMany(c.keys, c.format, []byte("value"), 0)
@@ -241,7 +240,7 @@ func TestDeleteIsRefusedBeforeTheWork(t *testing.T) {
 }
 
 func TestCostOfLargeDeleteNeedsNoScan(t *testing.T) {
-	f, _ := deferringFixture(t, roster.Version6)
+	f, _ := deferringFixture(t, 6)
 	f.setUp(`1 x retain { prefix: "k" versions: 2 }`)
 	f.putMany(1999, "k%04d", nil, 0)
 	exact, err := f.Published().Cost(deleteCommand("k", "l"), true)
@@ -256,7 +255,7 @@ func TestCostOfLargeDeleteNeedsNoScan(t *testing.T) {
 // Entries of long transactions have the same results whether or not deletes are deferred, and as on a map.
 func TestRangesWithinLongTransactions(t *testing.T) {
 	g := rand.New(rand.NewPCG(46, 0))
-	f, _ := deferringFixture(t, roster.Version6)
+	f, _ := deferringFixture(t, 6)
 	f.limits.segmentKeys = 8
 	var live []string
 	key := func() string { return fmt.Sprintf("k%03d", g.IntN(300)) }
@@ -332,7 +331,7 @@ func shownResults(resp proto.Message) (results []string) {
 
 // A purge reads only the remembered replies that concern it, or that are new since the last one.
 func TestPurgeReadsFewReplies(t *testing.T) {
-	f, cost := deferringFixture(t, roster.Version6)
+	f, cost := deferringFixture(t, 6)
 	f.putMany(200, "k%03d", []byte("secret"), 0)
 	put := func(i int) *Result {
 		return f.applyTimed(parse(t, fmt.Sprintf(`put { key: "k%03d" prev_kv: true } msg_id: "%d" request_hash: "h"`, i, i), &command.Command{}))
@@ -384,7 +383,7 @@ func TestRunsOfBackups(t *testing.T) {
 
 // A transaction may use the room that its large delete frees, and no more.
 func TestQuotaCountsLargeDelete(t *testing.T) {
-	f, _ := deferringFixture(t, roster.Version6)
+	f, _ := deferringFixture(t, 6)
 	f.setUp(`1 x quota_set { prefix: "k" max_bytes: 1000 }`)
 	f.putMany(100, "k%04d", []byte("value"), 0)
 	for _, size := range []int{499, 498} {
@@ -401,7 +400,7 @@ func TestQuotaCountsLargeDelete(t *testing.T) {
 // Each pass over a cold range reads its values from the disk.
 func TestDeleteWithinByteLimitScansOnce(t *testing.T) {
 	const keys = 1000
-	f, cost := deferringFixture(t, roster.Version6)
+	f, cost := deferringFixture(t, 6)
 	f.limits.large.keyBytes = keys * api.MaxKeyBytes
 	f.putMany(keys, "k%04d", nil, 0)
 	cost.keys = 0

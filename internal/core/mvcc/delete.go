@@ -3,10 +3,10 @@ package mvcc
 import (
 	"bytes"
 
+	"github.com/kvorum/kvorum/internal/core/capability"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/feature"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/pending"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/stored"
-	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
@@ -45,7 +45,7 @@ func (b *batch) deleteIfExists(r *kvpb.DeleteRangeRequest, resp *kvpb.DeleteRang
 // on the exact count.
 func (b *batch) deleteKeys(r *kvpb.DeleteRangeRequest, resp *kvpb.DeleteRangeResponse) error {
 	limit := &b.m.limits
-	mayDefer := b.roster.GetVersion() >= roster.Version6 && !b.rewrites
+	mayDefer := capability.LargeDeletes.In(b.roster) && !b.rewrites
 	// room is how many more keys the command may delete at once. It can be negative.
 	room := limit.deleteKeys - len(b.Changes)
 	if mayDefer {
@@ -123,7 +123,7 @@ func (b *batch) deleteOne(r *kvpb.DeleteRangeRequest, resp *kvpb.DeleteRangeResp
 	// Below cluster version 6, a delete is refused only when the command has exactly as many changes as the limit. Puts can take
 	// the command past that number, and then the limit has no effect. This quirk stays, because old log entries must give the
 	// same result as before.
-	if len(b.Changes) == b.m.limits.deleteKeys && b.roster.GetVersion() < roster.Version6 {
+	if len(b.Changes) == b.m.limits.deleteKeys && !capability.LargeDeletes.In(b.roster) {
 		return errTooManyKeys(b.m.limits.deleteKeys)
 	}
 	if r.PrevKv {

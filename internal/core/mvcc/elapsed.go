@@ -1,9 +1,9 @@
 package mvcc
 
 import (
+	"github.com/kvorum/kvorum/internal/core/capability"
 	"github.com/kvorum/kvorum/internal/core/command"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/stored"
-	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
@@ -18,7 +18,7 @@ func checkTick(t *command.Tick) *api.Error {
 // tick applies a command.Tick: it records the elapsed time and lease renewals, and evicts old message ids. It returns the same
 // response as an expiry that had no effect.
 func tick(b *batch, t *command.Tick) (*kvpb.LeaseRevokeResponse, error) {
-	if err := roster.Require(b.roster, roster.Version5, "a tick"); err != nil {
+	if err := capability.ElapsedTime.Require(b.roster, "a tick"); err != nil {
 		return nil, err
 	}
 	m := b.m

@@ -31,9 +31,9 @@ func TestLongWriteIsRepeatedAcrossAnUpgrade(t *testing.T) {
 		`put {key: "k" value: %q}`, `put {key: "k" value: %q} if_revision: 0 note: "n"`, `bucket_write {key: "/a/k" value: %q}`,
 		`txn {compare {key: "k" target: CREATE} success {put {key: "k" value: %q}}}`,
 	} {
-		b, write := newBucketMachineAt(t, defaultLimits, roster.Version8), fmt.Sprintf(format, longValue)
+		b, write := newBucketMachineAt(t, defaultLimits, 8), fmt.Sprintf(format, longValue)
 		b.run(`bucket_set {name: "a"}`)
-		slow, fast := logged(t, write, "1", roster.Version8), logged(t, write, "1", roster.Version)
+		slow, fast := logged(t, write, "1", 8), logged(t, write, "1", roster.Version)
 		if bytes.Equal(slow.RequestHash, fast.RequestHash) {
 			t.Fatalf("%s has the same hash in both versions", format)
 		}
@@ -44,7 +44,7 @@ func TestLongWriteIsRepeatedAcrossAnUpgrade(t *testing.T) {
 			t.Errorf("%s is answered with %.300v, and first was with %v", format, fmt.Sprint(res), first)
 		}
 		b.apply(logged(t, write, "2", roster.Version))
-		if res := b.apply(logged(t, write, "2", roster.Version8)).Results[0][0]; !res.Duplicate {
+		if res := b.apply(logged(t, write, "2", 8)).Results[0][0]; !res.Duplicate {
 			t.Errorf("%s from a node that lags: %.300v", format, fmt.Sprint(res))
 		}
 		for _, id := range []string{"1", "2"} {

@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	"github.com/kvorum/kvorum/internal/core/command"
-	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/shared/keyspace"
@@ -101,7 +100,7 @@ func TestFoldersAgainstModel(t *testing.T) {
 
 func TestCostOfAFolder(t *testing.T) {
 	reads := func(keys int) (counts []int) {
-		f, cost := deferringFixture(t, roster.Version6)
+		f, cost := deferringFixture(t, 6)
 		for _, folder := range []string{"/a/", "/b/", "/c/"} {
 			f.putMany(keys, folder+"%04d", []byte("value"), 0)
 		}

@@ -47,7 +47,7 @@ func TestJournal(t *testing.T) {
 		return authCommand(&kvpb.AuthChange{Change: &kvpb.AuthChange_AddRole{AddRole: &kvpb.NameOnly{Name: name}}})
 	}
 	put := &command.Command{Op: &command.Command_Put{Put: &kvpb.PutRequest{Key: []byte("/k")}}}
-	for f.Published().Roster.Version < roster.Version3 {
+	for f.Published().Roster.Version < 3 {
 		if n := f.Published().NextEntry(); n != 0 {
 			t.Fatalf("cluster version %d has a journal: next entry %d", f.Published().Roster.Version, n)
 		}

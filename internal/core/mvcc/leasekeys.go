@@ -4,9 +4,9 @@ import (
 	"bytes"
 	"fmt"
 
+	"github.com/kvorum/kvorum/internal/core/capability"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/pending"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/stored"
-	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/internal/core/store"
 	"github.com/kvorum/kvorum/libs/api"
 )
@@ -18,7 +18,7 @@ func (b *batch) checkLeaseRoom(id int64, l *stored.Lease, key []byte) error {
 	switch {
 	case l.Keys < int64(limits.leaseKeys):
 		return nil
-	case b.roster.GetVersion() < roster.Version7, l.Keys >= int64(limits.largeLeaseKeys):
+	case !capability.LargeLeases.In(b.roster), l.Keys >= int64(limits.largeLeaseKeys):
 		return api.Errorf(api.KindTooLarge, "lease %016x has %d keys already: grant another", uint64(id), l.Keys)
 	case len(key) > api.MaxLargeLeaseKeyBytes:
 		return api.Errorf(api.KindTooLarge, "lease %016x has %d keys already, and takes only keys of up to %d bytes: grant another",

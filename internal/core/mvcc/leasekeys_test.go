@@ -6,7 +6,6 @@ import (
 
 	"github.com/kvorum/kvorum/internal/core/command"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/stored"
-	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
@@ -15,7 +14,7 @@ import (
 func TestEndOfALargeLease(t *testing.T) {
 	const format = "lock%04d/0000000000000007"
 	for keys, listed := range map[int]int{40: 40, 500: 0} {
-		f, cost := deferringFixture(t, roster.Version7)
+		f, cost := deferringFixture(t, 7)
 		f.limits.leaseKeys = 10
 		f.setUp(`1 x lease_grant { id: 7 ttl_millis: 5000 }`)
 		f.putMany(keys, format, nil, 7)

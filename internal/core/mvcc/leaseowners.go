@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/core/capability"
 	"github.com/kvorum/kvorum/internal/core/command"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/stored"
-	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/internal/core/store"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -19,7 +19,7 @@ func RequireLimits(members *command.Roster, r *kvpb.AuthChangeRequest) error {
 	if !slices.ContainsFunc(r.Changes, func(c *kvpb.AuthChange) bool { return c.GetSetLimits() != nil }) {
 		return nil
 	}
-	return roster.Require(members, roster.Version6, "a limit of a user")
+	return capability.UserLimits.Require(members, "a limit of a user")
 }
 
 // leaseOwners counts the leases of each user. The counts follow from the rows of leases, and are not stored.
@@ -48,7 +48,7 @@ func (o *leaseOwners) publish() map[uint64]int64 {
 
 func (m *Machine) openOwners(view store.View) error {
 	m.owners.counts = map[uint64]int64{}
-	if m.auth.Settings.LastUser == 0 || m.roster.GetVersion() < roster.Version6 {
+	if m.auth.Settings.LastUser == 0 || !capability.UserLimits.In(m.roster) {
 		return nil
 	}
 	return stored.ScanLeases(view, 0, func(_ int64, l *stored.Lease) (bool, error) {
@@ -74,7 +74,7 @@ func IsLeaseLimit(err error) bool {
 // of leases is not rolled back, so the grant must not fail afterwards.
 func (b *batch) own(l *stored.Lease, principal string) error {
 	u := b.judge.User(principal)
-	if u == nil || b.roster.GetVersion() < roster.Version6 {
+	if u == nil || !capability.UserLimits.In(b.roster) {
 		return nil
 	}
 	if limit := u.Limits.GetLeases(); limit > 0 && b.m.owners.counts[u.Id] >= limit {

@@ -26,7 +26,7 @@ func TestLimitOfLeases(t *testing.T) {
 
 	want(api.KindUnavailable, limit("alice", 2))
 	want("", by("2", grantCommand(1))) // it has no owner
-	for r := f.Published().Roster; r.Version < roster.Version6; r = f.Published().Roster {
+	for r := f.Published().Roster; r.Version < 6; r = f.Published().Roster {
 		next, err := roster.NextVersion(r, r)
 		must(t, err)
 		want("", by("system", &command.Command{Op: &command.Command_Change{Change: next}}))

@@ -4,11 +4,11 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/kvorum/kvorum/internal/core/capability"
 	"github.com/kvorum/kvorum/internal/core/command"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/feature"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/restore"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/stored"
-	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/internal/core/store"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
@@ -130,7 +130,7 @@ func (t *loadTarget) Replay(c *command.Command, p *kvpb.BackupPage) (err error) 
 	for c != nil && err == nil {
 		err = t.nextEntry(func(b *batch) error {
 			defer func(loading *command.Roster) { b.roster = loading }(b.roster)
-			b.roster = &command.Roster{Version: roster.Version3}
+			b.roster = &command.Roster{Version: uint32(capability.Retention)}
 			b.meta.Time = max(b.meta.Time, p.Entry.TimeNanos) // TimedSince stays unset: the restored cluster has no history before its start
 			b.RevMeta, b.replaying = stored.RevisionMeta{Time: b.meta.Time}, true
 			more, err := t.m.features.appliers[featureOf(c)].Replay(c, p)

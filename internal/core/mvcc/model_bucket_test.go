@@ -14,7 +14,6 @@ import (
 	"github.com/kvorum/kvorum/internal/core/capability"
 	"github.com/kvorum/kvorum/internal/core/command"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retained"
-	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/shared/keyspace"
@@ -124,7 +123,7 @@ func (t *modelTxn) setBucket(r *kvpb.BucketSetRequest) (proto.Message, *api.Erro
 		return nil, &api.Error{Kind: api.KindUnavailable}
 	case !r.Update && !proto.Equal(s, b.bucket.Settings):
 		return nil, &api.Error{Kind: api.KindBucketExists}
-	case t.m.roster.Version < roster.Version5 && s.TtlMillis != b.bucket.Settings.TtlMillis && len(t.now.keys([]byte(name.prefix), []byte("/"+r.Name+"0"))) > 0:
+	case t.m.roster.Version < 5 && s.TtlMillis != b.bucket.Settings.TtlMillis && len(t.now.keys([]byte(name.prefix), []byte("/"+r.Name+"0"))) > 0:
 		return nil, &api.Error{Kind: api.KindBadRequest}
 	default:
 		next.Id, next.CreatedNanos = b.bucket.Id, b.bucket.CreatedNanos

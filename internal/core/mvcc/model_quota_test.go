@@ -11,7 +11,6 @@ import (
 	"github.com/kvorum/kvorum/internal/core/command"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/conflict"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/query"
-	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
@@ -127,7 +126,7 @@ func (t *modelTxn) putsOnlyLocks(prefix string) (only bool) {
 		}
 		only = true
 	}
-	return only && t.m.roster.Version >= roster.Version7
+	return only && t.m.roster.Version >= 7
 }
 
 func (t *modelTxn) admit() *api.Error {

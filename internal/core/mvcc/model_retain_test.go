@@ -9,7 +9,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retained"
-	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/shared/keyspace"
@@ -147,7 +146,7 @@ func (m *model) expire(r *modelRule, key string, from int, earlierMarkers bool) 
 func (m *model) setRule(name ruleName, p retained.Policy) *modelRule {
 	r := m.rules[name]
 	if r == nil {
-		r = &modelRule{since: m.revision(), version3: m.roster.GetVersion() < roster.Version4, lists: map[string]modelList{}}
+		r = &modelRule{since: m.revision(), version3: m.roster.GetVersion() < 4, lists: map[string]modelList{}}
 		for key, all := range m.history {
 			if n := len(all); strings.HasPrefix(key, name.prefix) {
 				if m.current()[key] != nil {

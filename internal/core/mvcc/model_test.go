@@ -87,7 +87,7 @@ func (m *model) clone() *model {
 
 // tick follows the time of an entry, before each of its commands and after the last.
 func (m *model) tick(time int64) {
-	if m.roster.Version >= roster.Version3 {
+	if m.roster.Version >= 3 {
 		m.now = max(m.now, time)
 		m.since = cmp.Or(m.since, m.now)
 	}
@@ -137,7 +137,7 @@ func (m *model) applyStep(c *command.Command, ts store.TS, step *modelStep) Resu
 			m.states, m.events = append(m.states, t.now), append(m.events, t.events)
 			t.record()
 			m.elapsedAt[m.revision()] = m.elapsed
-			if m.roster.Version < roster.Version7 {
+			if m.roster.Version < 7 {
 				m.untallied = m.revision()
 			}
 		}
@@ -280,7 +280,7 @@ func (t *modelTxn) put(r *kvpb.PutRequest) (*kvpb.PutResponse, *api.Error) {
 			return nil, &api.Error{Kind: api.KindLeaseNotFound}
 		}
 		limit := t.m.leaseKeys
-		if t.m.roster.Version >= roster.Version7 {
+		if t.m.roster.Version >= 7 {
 			limit = modelLargeLeaseKeys
 		}
 		if len(t.now.attached(kv.Lease)) == limit {

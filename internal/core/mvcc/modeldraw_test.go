@@ -38,16 +38,16 @@ var commandKinds = map[protoreflect.Name]commandKind{
 	"expire":        {6, 0, plain("expire")},
 	"change":        {1, 0, (*generator).change},
 	"auth":          {4, roster.VersionAuth, (*generator).auth},
-	"retain":        {5, roster.Version4, (*generator).retain},
-	"purge":         {2, roster.Version4, func(g *generator) *command.Command { return purgeCommand(g.bounds(70)) }},
-	"sweep":         {3, roster.Version4, func(*generator) *command.Command { return restore.Sweep() }},
-	"tick":          {6, roster.Version5, (*generator).tick},
-	"bucket_write":  {70, roster.Version4, (*generator).bucketWrite},
-	"bucket_set":    {8, roster.Version4, (*generator).bucketSet},
-	"bucket_purge":  {3, roster.Version4, (*generator).bucketPurge},
-	"bucket_delete": {1, roster.Version4, (*generator).bucketDelete},
-	"quota_set":     {8, roster.Version6, (*generator).quotaSet},
-	"quota_step":    {3, roster.Version6, func(*generator) *command.Command { return quotaStep() }},
+	"retain":        {5, 4, (*generator).retain},
+	"purge":         {2, 4, func(g *generator) *command.Command { return purgeCommand(g.bounds(70)) }},
+	"sweep":         {3, 4, func(*generator) *command.Command { return restore.Sweep() }},
+	"tick":          {6, 5, (*generator).tick},
+	"bucket_write":  {70, 4, (*generator).bucketWrite},
+	"bucket_set":    {8, 4, (*generator).bucketSet},
+	"bucket_purge":  {3, 4, (*generator).bucketPurge},
+	"bucket_delete": {1, 4, (*generator).bucketDelete},
+	"quota_set":     {8, 6, (*generator).quotaSet},
+	"quota_step":    {3, 6, func(*generator) *command.Command { return quotaStep() }},
 }
 
 func commandOp() protoreflect.OneofDescriptor {
@@ -136,7 +136,7 @@ func (g *generator) anyCommand() *command.Command {
 // sent gives a command a sender, and perhaps a note and a message id.
 func (g *generator) sent(c *command.Command, principal string) *command.Command {
 	c = &command.Command{Op: c.Op, IfRevision: c.IfRevision}
-	if g.model.roster.Version >= roster.Version3 && g.chance(20) {
+	if g.model.roster.Version >= 3 && g.chance(20) {
 		c.Note = oneOf(g, "a", "ü\n", strings.Repeat("n", api.MaxNoteBytes))
 	}
 	id := ""
@@ -227,7 +227,7 @@ func (g *generator) bucketSet() *command.Command {
 		History: oneOf[int64](g, 1, 2, 5, 9), TtlMillis: g.someMillis(), AllowTtl: g.chance(80),
 		ExpiryMarkerMillis: g.someMillis(), MarkerMillis: g.someMillis(), MaxValueBytes: oneOf[int64](g, 0, 0, 0, 15),
 	}}
-	if g.model.roster.Version >= roster.Version6 && g.chance(30) {
+	if g.model.roster.Version >= 6 && g.chance(30) {
 		r.Settings.MaxBytes = g.someMaxBytes()
 	}
 	b := g.model.rules[bucketRule(r.Name)]
@@ -275,7 +275,7 @@ func (g *generator) bucketDelete() *command.Command {
 
 // withVersion8 is chance, for what needs that cluster version.
 func (g *generator) withVersion8(percent int) bool {
-	return g.model.roster.Version >= roster.Version8 && g.chance(percent)
+	return g.model.roster.Version >= 8 && g.chance(percent)
 }
 
 func sortedRules(m *model) []ruleName {

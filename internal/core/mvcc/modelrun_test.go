@@ -17,7 +17,6 @@ import (
 	"github.com/kvorum/kvorum/internal/core/capability"
 	"github.com/kvorum/kvorum/internal/core/command"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retained"
-	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/internal/core/store"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/tests/testseed"
@@ -306,7 +305,7 @@ func (r *modelRun) unpredictable(c *command.Command) bool {
 		return slices.ContainsFunc(auth.OfCommand(c), r.model.awaitsDeletion)
 	}
 	rule := p.rules.Find(bucketRule(set.GetName()).prefix, true)
-	if b := r.model.bucket(set.GetName()); b != nil && r.model.roster.Version >= roster.Version5 {
+	if b := r.model.bucket(set.GetName()); b != nil && r.model.roster.Version >= 5 {
 		return set.Settings.TtlMillis != b.bucket.Settings.TtlMillis && len(r.model.current().keys(bucket.Range(set.Name))) > 0
 	}
 	return rule != nil && rule.Adopting() && set.Settings.TtlMillis != rule.MaxAgeMillis

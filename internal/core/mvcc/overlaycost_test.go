@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"github.com/kvorum/kvorum/internal/core/command"
-	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/internal/core/store"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
@@ -72,7 +71,7 @@ func TestWorkOfRangesInAnEntry(t *testing.T) {
 	} {
 		var work []int
 		for _, n = range []int{64, 512} {
-			f, cost := deferringFixture(t, roster.Version6)
+			f, cost := deferringFixture(t, 6)
 			f.limits.segmentKeys = 4
 			f.putMany(20, "a%04d", nil, 0)
 			f.putMany(n, "k%04d", nil, 0)
@@ -88,7 +87,7 @@ func TestWorkOfRangesInAnEntry(t *testing.T) {
 // Ranges at all revisions of an entry, between deletes that overlap and commands that fail, match a map.
 func TestRangesAtRevisionsOfTheirEntry(t *testing.T) {
 	g := rand.New(rand.NewPCG(46, 1))
-	f, _ := deferringFixture(t, roster.Version6)
+	f, _ := deferringFixture(t, 6)
 	f.limits.segmentKeys = 8
 	key := func() string { return fmt.Sprintf("k%03d", g.IntN(200)) }
 	var live []string

@@ -8,7 +8,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kvorum/kvorum/internal/core/command"
-	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
@@ -67,7 +66,7 @@ func TestQuotaRefusals(t *testing.T) {
 	}
 	f.script(`quota_set {prefix: "a" max_keys: 1} => too_large`, `quota_set {prefix: "0/" max_keys: 2}`, `bucket_set {name: "c" settings {max_bytes: 9}}`)
 
-	old := &retentionFixture{&fixture{Machine: newBucketMachineAt(t, defaultLimits, roster.Version5).m, t: t, node: f.node}, 2e18}
+	old := &retentionFixture{&fixture{Machine: newBucketMachineAt(t, defaultLimits, 5).m, t: t, node: f.node}, 2e18}
 	old.script(`quota_set {prefix: "a" max_keys: 1} => unavailable`, `bucket_set {name: "b" settings {max_bytes: 9}} => unavailable`)
 }
 
@@ -119,7 +118,7 @@ func TestOlderReleasesRefuseQuotasInBackups(t *testing.T) {
 		page, err := gatherBackup(&kvpb.BackupRequest{Entry: 1}, func(bool) *Published { return f.Published() }, 1000)
 		c := &command.Command{}
 		must(t, err)
-		if proto.Unmarshal(page.Entry.Command, c) != nil || commandKinds[typeOf(c)].version < roster.Version6 {
+		if proto.Unmarshal(page.Entry.Command, c) != nil || commandKinds[typeOf(c)].version < 6 {
 			t.Errorf("the journal has %v", c)
 		}
 	}

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/kvorum/kvorum/internal/core/command"
-	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
@@ -91,7 +90,7 @@ func (g *generator) roster() *command.Roster {
 	return g.model.roster
 }
 
-func (g *generator) version7() bool { return g.roster().GetVersion() >= roster.Version7 }
+func (g *generator) version7() bool { return g.roster().GetVersion() >= 7 }
 
 func (g *generator) rev() int64 { return max(1, g.revision+2-int64(g.ExpFloat64()*5)) }
 

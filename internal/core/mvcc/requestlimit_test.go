@@ -18,7 +18,7 @@ func TestRequestLimitFollowsClusterVersion(t *testing.T) {
 			t.Errorf("%d bytes in version %d: %v", size, f.Published().Roster.GetVersion(), err)
 		}
 	}
-	for r := f.Published().Roster; r.GetVersion() < roster.Version5; r = f.Published().Roster {
+	for r := f.Published().Roster; r.GetVersion() < 5; r = f.Published().Roster {
 		expect(api.MaxRequestBytes+1, false)
 		raise, err := roster.NextVersion(r, r)
 		if err != nil {

@@ -9,7 +9,6 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
@@ -117,7 +116,7 @@ func TestRestoreEqualsOriginal(t *testing.T) {
 // The first step of a purge removes entries beyond the live keys that it visits, and the others
 // find nothing. Cluster version 3 records too small a range for it.
 func TestRestoreKeepsPurge(t *testing.T) {
-	for _, version := range []uint32{roster.Version3, roster.Version4} {
+	for _, version := range []uint32{3, 4} {
 		b := newBucketMachineAt(t, smallSteps(), version)
 		b.must(bucketCommand(t, `bucket_set {name: "a" settings {history: 5}}`))
 		base := b.backup()

@@ -11,7 +11,6 @@ import (
 
 	"github.com/kvorum/kvorum/internal/core/command"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retained"
-	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/internal/core/store"
 )
 
@@ -85,7 +84,7 @@ func (it rowsIterator) Err() error {
 
 // rowsFixture has a bucket with the prefix /b/.
 func rowsFixture(t *testing.T) (*fixture, *rowsState) {
-	f, _ := deferringFixture(t, roster.Version6)
+	f, _ := deferringFixture(t, 6)
 	f.setUp(`1 x bucket_set { name: "b" settings { history: 3 } }`)
 	s := &rowsState{State: f.node.State()}
 	f.st = s

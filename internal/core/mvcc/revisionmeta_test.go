@@ -9,7 +9,6 @@ import (
 
 	"github.com/kvorum/kvorum/internal/core/command"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/stored"
-	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
@@ -39,7 +38,7 @@ func TestAuthorsAndRefusedNotes(t *testing.T) {
 		}
 	}
 	refused("too early", api.KindUnavailable)
-	for r := f.Published().Roster; r.Version < roster.Version3; r = f.Published().Roster {
+	for r := f.Published().Roster; r.Version < 3; r = f.Published().Roster {
 		f.at(1, by("1", &command.Command{Op: &command.Command_Change{Change: &command.Change{
 			Change: &command.Change_Raise{Raise: &command.Raise{Version: r.Version + 1, Changes: r.Changes}},
 		}}}))
@@ -66,7 +65,7 @@ func TestAuthorsAndRefusedNotes(t *testing.T) {
 func TestRepeatedTxnKeepsItsMetadata(t *testing.T) {
 	f := newFixture(t)
 	f.at(1, foundCommand)
-	for version := uint32(2); version <= roster.Version3; version++ {
+	for version := uint32(2); version <= 3; version++ {
 		raise := &command.Raise{Version: version, Changes: f.Published().Roster.Changes}
 		f.at(1, &command.Command{Op: &command.Command_Change{Change: &command.Change{Change: &command.Change_Raise{Raise: raise}}}})
 	}

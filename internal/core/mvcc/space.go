@@ -1,10 +1,10 @@
 package mvcc
 
 import (
+	"github.com/kvorum/kvorum/internal/core/capability"
 	"github.com/kvorum/kvorum/internal/core/command"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/query"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retained"
-	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
@@ -80,7 +80,7 @@ func (p *Published) Fits(c *command.Command, cost Cost, s Space) bool {
 	// In cluster version 3, a delete cannot postpone the copying of retained values. Free space is measured only at intervals, so
 	// there must be room for the copies of several log entries.
 	const entries = 8
-	if s.Low && p.Roster.GetVersion() < roster.Version4 && s.CopyBytes < entries*int64(p.m.limits.retention.CopyBytes) {
+	if s.Low && !capability.BoundedSweeps.In(p.Roster) && s.CopyBytes < entries*int64(p.m.limits.retention.CopyBytes) {
 		return cost.CopyBytes == 0
 	}
 	return true
@@ -119,7 +119,7 @@ func (p *Published) NextSweep(now int64, s Space) (*command.Command, error) {
 	due := p.rules.Due(max(now, p.Time), s.Low && s.CopyBytes <= 0)
 	var err error
 	switch limits := p.m.limits.retention; {
-	case p.Roster.GetVersion() >= roster.Version4:
+	case capability.BoundedSweeps.In(p.Roster):
 		sweep.LowSpace = (s.Low || s.Busy) && p.rules.Len() > 0
 		if sweep.LowSpace {
 			sweep.CopyBytes = max(s.CopyBytes, 0)
@@ -141,7 +141,7 @@ func (p *Published) NextSweep(now int64, s Space) (*command.Command, error) {
 // AlarmSweep returns a Sweep command that stops later commands from copying values into retention rules. It returns nil if there
 // is enough space for those copies, or if an earlier sweep has already stopped the copying.
 func (p *Published) AlarmSweep(s Space) *command.Command {
-	if (!s.Low && !s.Busy) || p.rules.Len() == 0 || p.rules.Low() || p.Roster.GetVersion() < roster.Version4 {
+	if (!s.Low && !s.Busy) || p.rules.Len() == 0 || p.rules.Low() || !capability.BoundedSweeps.In(p.Roster) {
 		return nil
 	}
 	return &command.Command{Op: &command.Command_Sweep{Sweep: &command.Sweep{LowSpace: true}}}

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/kvorum/kvorum/internal/core/command"
-	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/internal/core/store"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -104,7 +103,7 @@ func (m spaceMachine) wantRetained(key string) {
 
 // Without room, nothing copies values. They stay readable, and are copied when there is room.
 func TestCopiesWaitForSpace(t *testing.T) {
-	m := newSpaceMachine(t, roster.Version4)
+	m := newSpaceMachine(t, 4)
 	m.settle(noRoomToCopy)
 	m.compactAndRestart()
 	for i := range 10 {
@@ -134,7 +133,7 @@ func TestCopiesWaitForSpace(t *testing.T) {
 
 // While copies wait, sweeps still trim and remove versions, and end the hold after a purge.
 func TestSweepsFreeSpaceWhileCopiesWait(t *testing.T) {
-	m := newSpaceMachine(t, roster.Version4)
+	m := newSpaceMachine(t, 4)
 	m.must(spaceRule("/c/", 5))
 	for i := range 60 {
 		m.must(putCommand(fmt.Sprint("/a/z", i%20), nil))
@@ -164,7 +163,7 @@ func TestSweepsFreeSpaceWhileCopiesWait(t *testing.T) {
 
 // In cluster version 3, sweeps are those that older programs know, and wait if they would copy.
 func TestSweepsOfVersion3WaitForSpace(t *testing.T) {
-	m := newSpaceMachine(t, roster.Version3)
+	m := newSpaceMachine(t, 3)
 	m.must(spaceDelete("/a/", "/a0"))
 	m.settle(noRoomToCopy)
 	m.want("without room", 2, true)
@@ -228,7 +227,7 @@ func TestFits(t *testing.T) {
 		return &command.Command{Op: &command.Command_Txn{Txn: &kvpb.TxnRequest{Failure: []*kvpb.RequestOp{inner}}}}
 	}
 	machines := map[uint32]spaceMachine{}
-	for _, version := range []uint32{roster.Version3, roster.Version4} {
+	for _, version := range []uint32{3, 4} {
 		m := newSpaceMachine(t, version)
 		for i, key := range []string{"/a/leased", "leased"} {
 			m.must(&command.Command{Op: &command.Command_LeaseGrant{LeaseGrant: &kvpb.LeaseGrantRequest{Id: int64(i + 1), TtlMillis: 60_000}}})
@@ -277,7 +276,7 @@ func TestFits(t *testing.T) {
 		"a new user":                {changeUser(&kvpb.AuthChange{Change: &kvpb.AuthChange_AddUser{AddUser: &kvpb.Login{}}}), true, true, false},
 		"the deletion of a user":    {changeUser(&kvpb.AuthChange{Change: &kvpb.AuthChange_DeleteUser{DeleteUser: &kvpb.NameOnly{}}}), true, true, true},
 	} {
-		v3, v4 := machines[roster.Version3].m.Published(), machines[roster.Version4].m.Published()
+		v3, v4 := machines[3].m.Published(), machines[4].m.Published()
 		got := [...]bool{fits(t, v3, c.command, noRoomToCopy), fits(t, v4, c.command, noRoomToCopy), fits(t, v4, c.command, exhaustedSpace), fits(t, v3, c.command, Space{})}
 		if want := [...]bool{c.low3, c.low, c.exhausted, true}; got != want {
 			t.Errorf("%s fits (version 3, version 4, exhausted, unlimited): %v, want %v", name, got, want)

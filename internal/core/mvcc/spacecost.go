@@ -2,13 +2,13 @@ package mvcc
 
 import (
 	"github.com/kvorum/kvorum/internal/core/bucket"
+	"github.com/kvorum/kvorum/internal/core/capability"
 	"github.com/kvorum/kvorum/internal/core/command"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/buckets"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/pending"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/query"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retained"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/stored"
-	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
@@ -60,7 +60,7 @@ type costEstimate struct {
 // ranges.
 func (p *Published) Cost(c *command.Command, scan bool) (Cost, error) {
 	k := costEstimate{p: p, scan: scan, left: p.m.limits.deleteKeys}
-	if p.Roster.GetVersion() >= roster.Version6 {
+	if capability.LargeDeletes.In(p.Roster) {
 		k.left = p.m.limits.large.keys
 	}
 	switch op := c.Op.(type) {
@@ -124,7 +124,7 @@ func (k *costEstimate) deleteRange(r *kvpb.DeleteRangeRequest) {
 		return
 	}
 	k.keys(r.Key, r.RangeEnd, plainDelete, func([]byte) int { return 1 })
-	if src := k.p.current(nil); !k.scan && k.p.Roster.GetVersion() >= roster.Version6 {
+	if src := k.p.current(nil); !k.scan && capability.LargeDeletes.In(k.p.Roster) {
 		if about, _ := src.About(r.Key, r.RangeEnd); about > k.p.m.limits.large.entryChanges {
 			large := *k // the callback moves its receiver to the heap, which other commands need not pay for
 			large.err = src.SegmentsFrom(r.Key, r.RangeEnd, large.segment)

@@ -9,7 +9,6 @@ import (
 	"github.com/kvorum/kvorum/internal/core/auth"
 	"github.com/kvorum/kvorum/internal/core/command"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/stored"
-	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
@@ -23,7 +22,7 @@ func fixtureAt(t *testing.T, version uint32) *retentionFixture {
 const putThenDelete = `txn {success {txn {success {put {key: "k" value: "transient"}}}} success {txn {success {delete_range {key: "k"}}}}}`
 
 func TestVersion7IsRefusedBefore(t *testing.T) {
-	f := fixtureAt(t, roster.Version6)
+	f := fixtureAt(t, 6)
 	f.script(putThenDelete+` => unavailable`, `txn {dry_run: true success {put {key: "k"}}} => unavailable`,
 		`put {key: "k" bucket_owned: true} => unavailable`, `txn {failure {txn {success {put {key: "k" bucket_owned: true}}}}} => unavailable`,
 		`txn {success {txn {dry_run: true}}} => bad_request`)
@@ -104,13 +103,13 @@ func TestBucketPurgesRemoveRememberedValues(t *testing.T) {
 		`bucket_purge {bucket: "b"}`:                    true,
 		`bucket_delete {bucket: "b"}`:                   true,
 	} {
-		for _, version := range []uint32{roster.Version6, roster.Version7} {
+		for _, version := range []uint32{6, 7} {
 			f := fixtureAt(t, version)
 			f.script(`bucket_set {name: "b"}`, `bucket_write {key: "/b/x/1" value: "secret"}`, `bucket_write {key: "/b/x/2" value: "other"}`)
 			f.do(read("/b/x/1"), read("/b/x/2"))
 			f.script(purge)
 			purged, other := f.do(read("/b/x/1")), f.do(read("/b/x/2"))
-			removes := version == roster.Version7
+			removes := version == 7
 			if !purged.Duplicate || !other.Duplicate || strings.Contains(fmt.Sprint(purged.Response), "secret") == removes || other.Omitted != (removes && othersToo) {
 				t.Errorf("version %d, after %s: %+v and %+v", version, purge, purged, other)
 			}
@@ -136,7 +135,7 @@ func TestLocksHaveAnAllowanceOfHistory(t *testing.T) {
 		`quota_set {prefix: "a" max_history_bytes: 1}`, `lease_grant {id: 171 ttl_millis: 5000}`, `put {key: "a1"}`, `delete_range {key: "a1"}`,
 	}
 	const lock = `put {key: "a/00000000000000ab" lease: 171}`
-	fixtureAt(t, roster.Version6).script(append(setUp, lock+` => quota_exceeded`)...)
+	fixtureAt(t, 6).script(append(setUp, lock+` => quota_exceeded`)...)
 	f := newRetentionFixture(t)
 	f.script(setUp...)
 	f.script(lock, `put {key: "a/ab" lease: 171}`, // as etcd's clients name it

@@ -3,6 +3,7 @@ package roster
 import (
 	"slices"
 
+	"github.com/kvorum/kvorum/internal/core/capability"
 	"github.com/kvorum/kvorum/internal/core/command"
 	"github.com/kvorum/kvorum/libs/api"
 )
@@ -12,7 +13,7 @@ const alarmsMax = 64
 
 // setAlarm raises or clears a manual no_space alarm. As in etcd, the id need not be a member's.
 func setAlarm(r *command.Roster, id uint64, raised bool) error {
-	if err := Require(r, Version5, "an alarm that is set by hand"); err != nil {
+	if err := capability.ManualAlarms.Require(r, "an alarm that is set by hand"); err != nil {
 		return err
 	}
 	switch i, found := slices.BinarySearch(r.Alarms, id); {

@@ -16,11 +16,11 @@ func TestAlarms(t *testing.T) {
 	off := func(id uint64) *command.Change {
 		return &command.Change{Change: &command.Change_ClearAlarm{ClearAlarm: id}}
 	}
-	r := found(roster.Version4, 1, 2, 3).GetFound()
+	r := found(4, 1, 2, 3).GetFound()
 	if _, err := roster.Change(r, on(1)); api.KindOf(err) != api.KindUnavailable {
 		t.Errorf("in version 4: %v", err)
 	}
-	r.Version = roster.Version5
+	r.Version = 5
 	if _, err := roster.Change(&command.Roster{Version: r.Version, Alarms: make([]uint64, 64)}, on(9)); api.KindOf(err) != api.KindTooLarge {
 		t.Errorf("one too many: %v", err)
 	}

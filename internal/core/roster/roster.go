@@ -16,6 +16,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/core/capability"
 	"github.com/kvorum/kvorum/internal/core/command"
 	"github.com/kvorum/kvorum/libs/api"
 )
@@ -82,7 +83,7 @@ func add(r *command.Roster, m *command.Member) error {
 	var standby *command.Member
 	others := len(r.Members)
 	for _, o := range r.Members {
-		if r.Version >= Version8 && IsStandby(r, o.Id) {
+		if capability.JoinBesideStandby.In(r) && IsStandby(r, o.Id) {
 			standby, others = o, others-1
 		}
 	}
@@ -114,7 +115,7 @@ func promote(r *command.Roster, id uint64) error {
 		return errNoMember(id)
 	case slices.Contains(r.Voters, id):
 		return api.Errorf(api.KindBadRequest, "%s is already a voter", m.Name)
-	case r.Version >= Version8 && len(r.Voters) >= VotersMax:
+	case capability.JoinBesideStandby.In(r) && len(r.Voters) >= VotersMax:
 		return api.Errorf(api.KindBadRequest, "the cluster has the maximum of %d voters: remove one first", len(r.Voters))
 	}
 	r.Voters = append(r.Voters, id)

@@ -7,55 +7,18 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/core/capability"
 	"github.com/kvorum/kvorum/internal/core/command"
 	"github.com/kvorum/kvorum/libs/api"
 )
 
-// Version2 is the cluster version that introduced the cluster's UID. A feature that
-// requires it is refused while the roster of the state has a lower version.
-const Version2 = 2
-
-// Version3 is the cluster version that introduced the time, author and note of revisions,
-// retention rules and buckets.
-const Version3 = 3
-
-// Version4 is the cluster version that corrects what some commands of version 3 do to the
-// state. Entries written below it keep their meaning.
-const Version4 = 4
-
-// Version5 is the cluster version that introduced the recorded elapsed time, with which a new leader continues the timers of
-// leases and TTLs, and requests larger than api.MaxRequestBytes.
-const Version5 = 5
-
-// Version6 is the cluster version that introduced quotas, limits of users, the minimum lifetime of message
-// ids, and deletes of large ranges.
-const Version6 = 6
-
-// Version7 is the cluster version that introduced:
-//
-//   - transactions that put and delete the same key, and dry runs
-//   - leases with more than api.MaxLeaseKeys keys
-//   - an allowance for the keys of locks above a quota's limit of history
-//   - puts that return a key to the ownership of its bucket
-//   - a separate count of the markers of expired keys, which a bucket can hide
-//   - the removal of purged values from remembered replies by the purges of buckets
-const Version7 = 7
-
-// Version8 is the cluster version from which on:
-//
-//   - commands carry command.Command.IdFloor, and the auth revision of their sender's login
-//   - all members announce their cluster on their NATS routes
-//   - a node can join while there is a standby
-const Version8 = 8
-
-// Require returns an error of kind unavailable if r has a lower version than a feature
-// needs. feature is the subject of the message, such as "a note".
-func Require(r *command.Roster, version uint32, feature string) error {
-	if r.GetVersion() >= version {
-		return nil
-	}
-	return api.Errorf(api.KindUnavailable, "%s needs cluster version %d: upgrade all nodes", feature, version)
-}
+// The cluster versions that the state machine's limits and the timers of leases compare with. New checks name a capability.
+const (
+	Version2 = uint32(capability.ClusterUID)
+	Version3 = uint32(capability.RevisionMetadata)
+	Version5 = uint32(capability.ElapsedTime)
+	Version6 = uint32(capability.LargeDeletes)
+)
 
 // uidBytes is the length of a cluster's UID before hex encoding.
 const uidBytes = 16
@@ -90,7 +53,7 @@ func raiseVersion(r *command.Roster, to *command.Raise) error {
 		return api.Errorf(api.KindUnavailable, "the members have changed since they confirmed cluster version %d", to.Version)
 	}
 	r.Version = to.Version
-	if r.Version == Version2 {
+	if r.Version == uint32(capability.ClusterUID) {
 		r.Uid = uid(r.Members)
 	}
 	return nil

@@ -30,7 +30,7 @@ func nextVersion(t *testing.T, r, ready *command.Roster) *command.Change {
 func TestRaiseKeepsMembers(t *testing.T) {
 	r := apply(t, nil, found(1, 1, 2, 3), remove(3), add(4, "n4"))
 	r = apply(t, r, nextVersion(t, r, found(2, 1, 2, 4).GetFound()))
-	if r.Version != roster.Version2 || len(r.Members) != 3 || !slices.Equal(r.Voters, []uint64{1, 2}) || !slices.Equal(r.Removed, []uint64{3}) {
+	if r.Version != 2 || len(r.Members) != 3 || !slices.Equal(r.Voters, []uint64{1, 2}) || !slices.Equal(r.Removed, []uint64{3}) {
 		t.Errorf("after the raise: %v", r)
 	}
 }

@@ -5,9 +5,9 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/core/capability"
 	"github.com/kvorum/kvorum/internal/core/command"
 	"github.com/kvorum/kvorum/internal/core/mvcc"
-	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
@@ -114,7 +114,7 @@ func (c *kvClient) txn() *kvpb.TxnRequest {
 	if leader != nil && leader.whole() {
 		members = leader.machine.Published().Roster
 	}
-	if members.GetVersion() >= roster.Version7 && c.w.chance(20) {
+	if capability.PutAndDelete.In(members) && c.w.chance(20) {
 		return c.putAndDelete()
 	}
 	for {

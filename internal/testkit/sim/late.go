@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/core/auth"
+	"github.com/kvorum/kvorum/internal/core/capability"
 	"github.com/kvorum/kvorum/internal/core/command"
 	"github.com/kvorum/kvorum/internal/core/mvcc"
 	"github.com/kvorum/kvorum/internal/core/replica"
-	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/internal/protocol/stamp"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
@@ -93,7 +93,7 @@ func (l *lateRequests) changePassword() {
 	}
 	w.after(w.between(500, 8000), l.changePassword)
 	n := w.leader()
-	if n == nil || w.roster().GetVersion() < roster.Version8 {
+	if n == nil || !capability.Stamps.In(w.roster()) {
 		return
 	}
 	login := &kvpb.Login{Name: auth.Root, PasswordHash: fmt.Appendf(nil, "$2a$10$%053d", w.id())}

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"github.com/kvorum/kvorum/internal/core/capability"
 	"github.com/kvorum/kvorum/internal/core/clustertime"
 	"github.com/kvorum/kvorum/internal/core/command"
 	"github.com/kvorum/kvorum/internal/core/mvcc"
@@ -66,7 +67,7 @@ func (j *judge) times(events []*kvpb.Event) {
 		}
 		j.time = at
 	}
-	j.timed = p.Roster.GetVersion() >= roster.Version3
+	j.timed = capability.RevisionMetadata.In(p.Roster)
 	if w.o.Upgrade != UpgradeOneClock || w.o.Nodes < 3 || w.o.Members != 0 {
 		return
 	}

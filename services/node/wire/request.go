@@ -9,6 +9,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/core/auth"
 	"github.com/kvorum/kvorum/internal/core/bucket"
+	"github.com/kvorum/kvorum/internal/core/capability"
 	"github.com/kvorum/kvorum/internal/core/command"
 	"github.com/kvorum/kvorum/internal/core/lock"
 	"github.com/kvorum/kvorum/internal/core/mvcc"
@@ -68,7 +69,7 @@ func (op *Operation) ParseWithin(m *nats.Msg, principal string, limits mvcc.Limi
 		if err := mvcc.CheckWithin(r.Command, supported); api.KindOf(err) == api.KindTooManyOps {
 			return nil, errUpgradeFirst
 		} else if err != nil {
-			return nil, roster.Require(members, roster.Version5, "a request above the default --max-request-bytes")
+			return nil, capability.LargeRequests.Require(members, "a request above the default --max-request-bytes")
 		}
 	}
 	r.limits.RequestBytes = min(limits.RequestBytes, supported.RequestBytes)

@@ -5,7 +5,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"github.com/kvorum/kvorum/internal/core/roster"
+	"github.com/kvorum/kvorum/internal/core/capability"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
@@ -20,7 +20,7 @@ func (a *Authenticator) VerifyOwnLogin(ctx context.Context, from, principal, sou
 	p := a.raft.State()
 	login := p.Judge.OwnLogin(principal, ask)
 	// Do not allow a hash from the client: it could have any bcrypt cost, and occupy the nodes at every login.
-	if login == nil || len(login.PasswordHash) > 0 || p.Roster.GetVersion() < roster.Version2 {
+	if login == nil || len(login.PasswordHash) > 0 || !capability.OwnPassword.In(p.Roster) {
 		return 0, nil
 	}
 	u := p.Judge.User(principal)

@@ -5,10 +5,10 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/core/auth"
+	"github.com/kvorum/kvorum/internal/core/capability"
 	"github.com/kvorum/kvorum/internal/core/command"
 	"github.com/kvorum/kvorum/internal/core/mvcc"
 	"github.com/kvorum/kvorum/internal/core/removals"
-	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/internal/system/background"
 	"github.com/kvorum/kvorum/libs/shared/wait"
 )
@@ -18,7 +18,7 @@ func (s *Space) finishRemovals(ctx context.Context) {
 	var schedule removals.Schedule
 	started := time.Now()
 	s.proposeSteps(ctx, "a bucket's deletion or purge", func(p *mvcc.Published) *command.Command {
-		bulk := p.Roster.GetVersion() >= roster.Version8 && !s.least().Scarce()
+		bulk := capability.BulkSteps.In(p.Roster) && !s.least().Scarce()
 		step, stalled := schedule.Next(p, time.Since(started), bulk)
 		if was := s.removalStalled.Swap(len(stalled) > 0); !was && len(stalled) > 0 {
 			s.Log.Warn("a bucket's deletion or purge has made no progress for a minute", "buckets", stalled)

@@ -12,6 +12,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/core/capability"
 	"github.com/kvorum/kvorum/internal/core/command"
 	rules "github.com/kvorum/kvorum/internal/core/joining"
 	"github.com/kvorum/kvorum/internal/core/member"
@@ -131,7 +132,7 @@ func (j *Manager) AnswerHello(m *nats.Msg) {
 // version, and serve a state that differs from the other members'.
 func (j *Manager) isOutdated(h rules.Hello) bool {
 	version := j.raft.State().Roster.GetVersion()
-	if h.Chain != nil || version < roster.Version7 || h.Version >= version {
+	if h.Chain != nil || !capability.OutdatedNodeRefusal.At(version) || h.Version >= version {
 		return false
 	}
 	if j.outdated.Swap(h.Incarnation) != h.Incarnation {

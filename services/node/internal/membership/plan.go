@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 
+	"github.com/kvorum/kvorum/internal/core/capability"
 	"github.com/kvorum/kvorum/internal/core/command"
 	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/libs/api"
@@ -41,7 +42,7 @@ func planChange(r *command.Roster, ask any) (*command.Change, uint64, error) {
 	switch ask := ask.(type) {
 	case *kvpb.MemberAddRequest:
 		change, id, err := planAdd(r, ask)
-		if change.GetAdd() != nil && r.Version < roster.Version8 {
+		if change.GetAdd() != nil && !capability.JoinBesideStandby.In(r) {
 			err = standbyInTheWay(r)
 		}
 		return change, id, err

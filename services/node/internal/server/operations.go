@@ -1,8 +1,8 @@
 package server
 
 import (
+	"github.com/kvorum/kvorum/internal/core/capability"
 	"github.com/kvorum/kvorum/internal/core/mvcc"
-	"github.com/kvorum/kvorum/internal/core/roster"
 )
 
 // handler serves a request that has passed the checks in stages.go, and answers the request now or later. It must not block.
@@ -20,8 +20,8 @@ func operations() map[string]handler {
 	keys, members := read((*mvcc.Published).Range), onLeader(changeMembers)
 	waits := onLeader(awaitLock)
 	retention := ifSupported((*mvcc.Published).RequireRetention, write)
-	bucket := ifSupported(clusterVersion(roster.Version3, "a bucket"), changeBucket)
-	aboutClients := clusterVersion(roster.Version6, "a request about clients")
+	bucket := ifSupported(clusterVersion(capability.Buckets, "a bucket"), changeBucket)
+	aboutClients := clusterVersion(capability.UserLimits, "a request about clients")
 	return map[string]handler{
 		"get": keys, "list": keys, "range": keys,
 		"put": write, "delete": write, "delete-range": write,
@@ -84,6 +84,6 @@ func ifSupported(check func(*mvcc.Published) error, next handler) handler {
 
 // clusterVersion returns a check for ifSupported that fails below the given cluster version. The error message names feature as
 // what needs that version.
-func clusterVersion(version uint32, feature string) func(*mvcc.Published) error {
-	return func(p *mvcc.Published) error { return roster.Require(p.Roster, version, feature) }
+func clusterVersion(c capability.Capability, feature string) func(*mvcc.Published) error {
+	return func(p *mvcc.Published) error { return c.Require(p.Roster, feature) }
 }

@@ -7,9 +7,9 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/kvorum/kvorum/internal/core/capability"
 	"github.com/kvorum/kvorum/internal/core/command"
 	"github.com/kvorum/kvorum/internal/core/mvcc"
-	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/internal/protocol/stamp"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/services/node/wire"
@@ -36,7 +36,7 @@ func (r *request) completeStamp(p *mvcc.Published) {
 	if r.Parsed.Principal != r.From { // the principal comes from a token, not from the connection
 		r.stamp.AuthRevision = p.Auth.Settings.Revision
 	}
-	r.stamp.logged = p.Roster.GetVersion() >= roster.Version8
+	r.stamp.logged = capability.Stamps.In(p.Roster)
 	if v := r.Msg.Header[api.HeaderRequestFloor]; len(v) > 0 && r.Parsed.MsgID != "" && r.stamp.logged {
 		r.stamp.Floor, r.stamp.ownFloor = stamp.FromClient(p.Roster.GetUid(), v[0]), true
 	}

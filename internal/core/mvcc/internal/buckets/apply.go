@@ -12,7 +12,6 @@ import (
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/quotas"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retained"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retention"
-	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/internal/core/store"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -99,7 +98,7 @@ func (a *Applier) has(c capability.Capability) bool { return c.In(a.store.Comman
 
 // Apply implements feature.Applier.
 func (a *Applier) Apply(c *command.Command) (proto.Message, error) {
-	if err := roster.Require(a.store.Command().Roster, roster.Version3, "a bucket"); err != nil {
+	if err := capability.Buckets.Require(a.store.Command().Roster, "a bucket"); err != nil {
 		return nil, err
 	}
 	switch r := c.BucketRequest().(type) {

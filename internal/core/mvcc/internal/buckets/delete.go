@@ -7,9 +7,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kvorum/kvorum/internal/core/bucket"
+	"github.com/kvorum/kvorum/internal/core/capability"
 	"github.com/kvorum/kvorum/internal/core/command"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retained"
-	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
@@ -59,7 +59,7 @@ func (a *Applier) deleteBucket(r *kvpb.BucketDeleteRequest) (*kvpb.BucketPurgeRe
 	switch {
 	case a.store.Command().Replayed && continues && in != nil:
 		return &kvpb.BucketPurgeResponse{}, a.storeDeletion(in, []byte(in.prefix))
-	case a.store.Command().Replayed || a.version() < roster.Version4:
+	case a.store.Command().Replayed || !capability.BucketSweeps.At(a.version()):
 		return a.deleteBucketFrom(in, r.From, r, false) // in this older form of deletion, the bucket accepts writes until the last step
 	case continues && !in.deleting(): // the deletion has finished; any bucket with this name is a new one
 		return &kvpb.BucketPurgeResponse{Revision: a.store.Command().Revision}, nil

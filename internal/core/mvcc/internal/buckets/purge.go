@@ -6,9 +6,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kvorum/kvorum/internal/core/bucket"
+	"github.com/kvorum/kvorum/internal/core/capability"
 	"github.com/kvorum/kvorum/internal/core/command"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retained"
-	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
@@ -67,7 +67,7 @@ func (a *Applier) purgeBucket(r *kvpb.BucketPurgeRequest) (*kvpb.BucketPurgeResp
 	}
 	// From cluster version 4 on, even a step that found nothing is journaled, because a restored state may still have versions
 	// that a sweep had already removed in this cluster.
-	old := a.version() < roster.Version4
+	old := !capability.FullJournal.At(a.version())
 	resp.Revision = a.store.Command().CurrentRevision()
 	if resp.Purged > 0 || !old {
 		done := proto.CloneOf(r)
@@ -130,7 +130,7 @@ func (a *Applier) deleteOwned(rule *retained.Rule, from, end []byte, drop retain
 		switch {
 		case err != nil || (drop.Before > 0 && rec.Mod >= drop.Before):
 			return true, err
-		case !rec.Owned || (rec.Create <= rule.Since.Revision && a.version() < roster.Version4):
+		case !rec.Owned || (rec.Create <= rule.Since.Revision && !capability.BucketSweeps.At(a.version())):
 			resp.Adopted++
 			return true, nil
 		}
@@ -169,7 +169,7 @@ func purgeRange(r *kvpb.BucketPurgeRequest) (filter bucket.Filter, from, end []b
 // StepWeight returns how much a key counts toward the limit of a step of a bucket's purge or deletion. Long keys count as
 // several, which keeps the step within mvcc.DeleteAllowanceBytes.
 func StepWeight(r *command.Roster, key []byte) int {
-	if r.GetVersion() < roster.Version4 {
+	if !capability.BucketSweeps.In(r) {
 		return 1
 	}
 	return 1 + len(key)/128

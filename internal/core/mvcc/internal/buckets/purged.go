@@ -6,9 +6,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kvorum/kvorum/internal/core/bucket"
+	"github.com/kvorum/kvorum/internal/core/capability"
 	"github.com/kvorum/kvorum/internal/core/command"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/feature"
-	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/shared/keyspace"
 )
@@ -16,7 +16,7 @@ import (
 // purgedBy returns the keys that a successful command has purged, so that their values are also removed from the replies that the
 // state remembers for retries. It returns false if the command is not a purge, and always before cluster version 7.
 func purgedBy(c *command.Command, resp proto.Message, members *command.Roster) (feature.Purged, bool) {
-	if members.GetVersion() < roster.Version7 {
+	if !capability.PurgedReplies.In(members) {
 		return feature.Purged{}, false
 	}
 	step, _ := resp.(*kvpb.BucketPurgeResponse)

@@ -5,7 +5,7 @@ import (
 	"cmp"
 
 	"github.com/kvorum/kvorum/internal/core/bucket"
-	"github.com/kvorum/kvorum/internal/core/roster"
+	"github.com/kvorum/kvorum/internal/core/capability"
 	"github.com/kvorum/kvorum/libs/api"
 )
 
@@ -27,7 +27,7 @@ func (a *Applier) changeTTL(in *stored, millis int64) error {
 	if millis == old {
 		return nil
 	}
-	if !replayed && a.version() < roster.Version5 {
+	if !replayed && !capability.BucketTTLChanges.At(a.version()) {
 		rule, err := in.rule(a.rules.Rules())
 		if err == nil && (rule.Keys > 0 || rule.Adopting()) {
 			return api.Errorf(api.KindBadRequest, "the time to live of the bucket %q cannot change while it has keys", in.Name)

@@ -1,9 +1,9 @@
 package dedup
 
 import (
+	"github.com/kvorum/kvorum/internal/core/capability"
 	"github.com/kvorum/kvorum/internal/core/command"
 	"github.com/kvorum/kvorum/internal/core/mutant"
-	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/libs/api"
 )
 
@@ -69,7 +69,7 @@ func (w Extent) Covers(floor uint64) bool {
 // retainsIDs reports whether, at this cluster version, the window grows instead of evicting an old id for each new one. Only Tick
 // commands then evict ids.
 func (l *Limits) retainsIDs(r *command.Roster) bool {
-	return l.Growth > 1 && r.GetVersion() >= roster.Version6
+	return l.Growth > 1 && capability.IDLifetime.In(r)
 }
 
 // idsMax returns the most ids that the window can have at any cluster version.

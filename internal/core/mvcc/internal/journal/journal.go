@@ -17,11 +17,11 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/core/capability"
 	"github.com/kvorum/kvorum/internal/core/command"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/feature"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retained"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/row"
-	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/internal/core/store"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
@@ -52,7 +52,7 @@ func Last(view store.View) (uint64, error) {
 
 // Next returns the number of the entry that follows last, or 0 if the cluster version has no journal.
 func Next(r *command.Roster, last uint64) uint64 {
-	if r.GetVersion() < roster.Version3 {
+	if !capability.Journal.In(r) {
 		return 0
 	}
 	return last + 1
@@ -91,18 +91,18 @@ func (w *Writer) Record(o Outcome) (err error) {
 	}
 	c := w.Store.Command() // c.Revision now includes the committed command's revision
 	version, madeRevision := c.Roster.GetVersion(), c.Changes > 0
-	if version < roster.Version4 {
+	if !capability.FullJournal.At(version) {
 		o.Marking, o.Lease = retained.Marking{}, 0
 	}
-	needed := o.Auth != nil || o.Replay != nil || o.Lease != 0 || (o.Swept && version >= roster.Version4) || (madeRevision && o.Marking != retained.Marking{})
-	if !needed || version < roster.Version3 {
+	needed := o.Auth != nil || o.Replay != nil || o.Lease != 0 || (o.Swept && capability.FullJournal.At(version)) || (madeRevision && o.Marking != retained.Marking{})
+	if !needed || !capability.Journal.At(version) {
 		return nil
 	}
 	w.Last++
 	e := &kvpb.JournalEntry{
 		Number: w.Last, Revision: c.Revision, MadeRevision: madeRevision, TimeNanos: c.Time, Swept: o.Swept,
 		MarkerTtlMillis: o.Marking.TTLMillis, NoMarkers: o.Marking.NoMarker,
-		SweepContinues: version >= roster.Version4 && (o.Swept || o.Replay != nil) && w.Store.SweepDue(),
+		SweepContinues: capability.FullJournal.At(version) && (o.Swept || o.Replay != nil) && w.Store.SweepDue(),
 	}
 	if o.Lease != 0 {
 		e.Lease = &kvpb.BackupLease{Id: o.Lease, TtlMillis: o.LeaseMillis}
@@ -112,7 +112,7 @@ func (w *Writer) Record(o Outcome) (err error) {
 			return err
 		}
 	}
-	if err := w.write(e, c.TS); err != nil || o.Auth == nil || version < roster.Version4 {
+	if err := w.write(e, c.TS); err != nil || o.Auth == nil || !capability.FullJournal.At(version) {
 		return err
 	}
 	return w.writeAuth(o.Auth, o.AuthRevision)

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/kvorum/kvorum/internal/core/capability"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retained"
-	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/libs/api"
 )
 
@@ -56,7 +56,7 @@ func (a *Applier) Admit() (err error) {
 // key with a slash and its lease in hex. Before cluster version 7, isLock is always false.
 func (a *Applier) isLock(key []byte, lease int64) bool {
 	slash := bytes.LastIndexByte(key, '/')
-	if lease == 0 || slash < 0 || a.store.Command().Roster.GetVersion() < roster.Version7 {
+	if lease == 0 || slash < 0 || !capability.LockAllowance.In(a.store.Command().Roster) {
 		return false
 	}
 	named, err := strconv.ParseUint(string(key[slash+1:]), 16, 64)

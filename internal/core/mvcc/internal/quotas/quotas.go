@@ -24,9 +24,9 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/kvorum/kvorum/internal/core/capability"
 	"github.com/kvorum/kvorum/internal/core/command"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/feature"
-	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
@@ -40,7 +40,7 @@ var Feature = feature.Definition{
 }
 
 // Require returns an error if the cluster version is too low for quotas.
-func Require(r *command.Roster) error { return roster.Require(r, roster.Version6, "a quota") }
+func Require(r *command.Roster) error { return capability.Quotas.Require(r, "a quota") }
 
 func check(r *kvpb.QuotaSetRequest) *api.Error {
 	switch limited := max(r.GetMaxBytes(), r.GetMaxKeys(), r.GetMaxHistoryBytes()) > 0; {

@@ -3,8 +3,8 @@ package quotas
 import (
 	"slices"
 
+	"github.com/kvorum/kvorum/internal/core/capability"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/feature"
-	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/internal/core/store"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
@@ -56,7 +56,7 @@ func (*Applier) Spilled(store.View) {}
 func (a *Applier) EndCommand(muts []store.Mutation) ([]store.Mutation, error) {
 	if len(a.all) > 0 {
 		now := a.store.Command()
-		restoring := now.Roster.GetVersion() < roster.Version6
+		restoring := !capability.Quotas.In(now.Roster)
 		for sub := range now.Changes {
 			key, before, after := a.store.Sizes(sub)
 			g := growthOf(key, before, after)

@@ -178,8 +178,8 @@ func (w *Writer) holdValue(r *Rule, at store.TS) {
 func (w *Writer) append(l *list, v *Version) {
 	r := l.rule
 	v.rule, v.number = r.id, l.next
-	v.Owned = v.Owned && w.Version7
-	v.inExpiries = v.Expired && r.Bucket && w.Version7
+	v.Owned = v.Owned && w.OwnedPuts
+	v.inExpiries = v.Expired && r.Bucket && w.OwnedPuts
 	l.next++
 	if v.valueAt == 0 && l.firstUncopied == v.number {
 		l.firstUncopied = l.next

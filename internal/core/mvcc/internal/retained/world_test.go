@@ -75,7 +75,7 @@ func (s *world) command(fn func(w *Writer)) {
 		s.index++
 		s.next = 0
 		s.w = NewWriter(s.view, s.rules, s, s.limits, func(byte, []byte, ...int64) {})
-		s.w.ExpireEarlierMarkers, s.w.Version7 = true, true
+		s.w.ExpireEarlierMarkers, s.w.OwnedPuts = true, true
 		s.w.Account = func(_ []byte, bytes int64) { s.accounted += bytes }
 	}
 	s.ts = store.At(s.index, s.next)

@@ -40,9 +40,9 @@ type Writer struct {
 	// ExpireEarlierMarkers says that a delete marker's own time to live takes effect as soon as the marker becomes the oldest
 	// version of its key. In cluster version 3, the time to live takes effect only when the key's versions are next trimmed.
 	ExpireEarlierMarkers bool
-	// Version7 says that new rows record Version.Owned, and that new markers of expired keys are counted in
+	// OwnedPuts says that new rows record Version.Owned, and that new markers of expired keys are counted in
 	// Counts.Expiries.
-	Version7 bool
+	OwnedPuts bool
 	// Account, if it is not nil, is called with the bytes of each row that is added, and with the negated bytes of
 	// each row that is removed.
 	Account func(key []byte, bytes int64)

@@ -3,9 +3,9 @@ package retention
 import (
 	"encoding/binary"
 
+	"github.com/kvorum/kvorum/internal/core/capability"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/feature"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retained"
-	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/internal/core/store"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -61,10 +61,10 @@ func (a *Applier) Writer() *retained.Writer {
 	}
 	c := a.store.Command()
 	a.writer.Begin(c.TS, c.Time)
-	a.writer.ExpireEarlierMarkers = c.Replayed || c.Roster.GetVersion() != roster.Version3
+	a.writer.ExpireEarlierMarkers = c.Replayed || c.Roster.GetVersion() != uint32(capability.Retention)
 	// During a restore, the roster does not have the real cluster version yet. The restored cluster will have the newest version.
-	restoring := c.Replayed || c.Roster.GetVersion() < roster.Version3
-	a.writer.Version7 = restoring || c.Roster.GetVersion() >= roster.Version7
+	restoring := c.Replayed || !capability.Retention.In(c.Roster)
+	a.writer.OwnedPuts = restoring || capability.OwnedPuts.In(c.Roster)
 	return a.writer
 }
 

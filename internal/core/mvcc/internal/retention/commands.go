@@ -3,9 +3,9 @@ package retention
 import (
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/core/capability"
 	"github.com/kvorum/kvorum/internal/core/command"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retained"
-	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
@@ -22,7 +22,7 @@ func (a *Applier) Apply(c *command.Command) (proto.Message, error) {
 	case *command.Command_Purge:
 		return a.purge(op.Purge)
 	}
-	low := c.GetSweep().GetLowSpace() && now.Roster.GetVersion() >= roster.Version4
+	low := c.GetSweep().GetLowSpace() && capability.BoundedSweeps.In(now.Roster)
 	return &kvpb.RetentionResponse{Revision: now.Revision}, a.Writer().Sweep(low, c.GetSweep().GetCopyBytes())
 }
 
@@ -43,7 +43,7 @@ func (a *Applier) SetRule(prefix string, bucket bool, p retained.Policy) error {
 
 // Drop calls retained.Writer.Drop for the current command.
 func (a *Applier) Drop(rule *retained.Rule, key, end []byte, d retained.Drop) (dropped int64, next []byte, err error) {
-	d.WholeKeys = a.store.Command().Roster.GetVersion() >= roster.Version4 // end steps only between keys, so that the journal can record a step as a range of keys
+	d.WholeKeys = capability.BoundedSweeps.In(a.store.Command().Roster) // end steps only between keys, so that the journal can record a step as a range of keys
 	return a.Writer().Drop(rule, key, end, d)
 }
 
@@ -73,7 +73,7 @@ func (a *Applier) purge(r *kvpb.PurgeRequest) (resp *kvpb.PurgeResponse, err err
 		resp.CompactTo = now.Revision
 	}
 	resp.Purged, resp.Next, err = a.Drop(nil, r.Key, r.RangeEnd, retained.Drop{})
-	if resp.Next != nil && now.Roster.GetVersion() >= roster.Version4 {
+	if resp.Next != nil && capability.BoundedSweeps.In(now.Roster) {
 		r = &kvpb.PurgeRequest{Key: r.Key, RangeEnd: resp.Next}
 	}
 	a.store.Journal(&command.Command{Op: &command.Command_Purge{Purge: r}})

@@ -5,9 +5,9 @@ package retention
 import (
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/core/capability"
 	"github.com/kvorum/kvorum/internal/core/command"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/feature"
-	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
@@ -39,7 +39,7 @@ func owns(c *command.Command) bool {
 func replayable(c *command.Command) bool { return c.GetRetain() != nil || c.GetPurge() != nil }
 
 // Require returns an error if the cluster version is too low for retention rules.
-func Require(r *command.Roster) error { return roster.Require(r, roster.Version3, "retention") }
+func Require(r *command.Roster) error { return capability.Retention.Require(r, "retention") }
 
 func check(c *command.Command) *api.Error {
 	switch op := c.Op.(type) {

@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kvorum/kvorum/internal/core/auth"
+	"github.com/kvorum/kvorum/internal/core/capability"
 	"github.com/kvorum/kvorum/internal/core/command"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/feature"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/journal"
@@ -102,7 +103,7 @@ func (s *Source) open(q *BackupQuery, revision int64) (state *Snapshot, last uin
 	last, err = journal.Last(state.View)
 	q.head = &kvpb.BackupPage{
 		Revision: state.Revision, ClusterId: s.Cluster, ClusterUid: s.Roster.GetUid(), Term: state.Term,
-		NextEntry: journal.Next(state.Roster, last), LeasesJournaled: state.Roster.GetVersion() >= roster.Version4,
+		NextEntry: journal.Next(state.Roster, last), LeasesJournaled: capability.FullJournal.In(state.Roster),
 	}
 	return state, last, err
 }
