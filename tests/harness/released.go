@@ -13,19 +13,19 @@ import (
 
 // The commits whose data and programs every later version works with.
 const (
-	firstRelease  = "df563af"
-	secondRelease = "2669586"
-	thirdRelease  = "152edad"
-	fourthRelease = "fcea0fb"
-	fifthRelease  = "340123f8"
-	sixthRelease  = "bf592eb8"
-	// seventhRelease is the oldest one whose servers can run beside today's.
+	firstRelease   = "df563af"
+	secondRelease  = "2669586"
+	thirdRelease   = "152edad"
+	fourthRelease  = "fcea0fb"
+	fifthRelease   = "340123f8"
+	sixthRelease   = "bf592eb8"
 	seventhRelease = "1d4e7cf6"
-	// previousRelease has today's cluster version and data format.
-	previousRelease = "18b9e8cb"
+	eighthRelease  = "18b9e8cb"
+	// previousRelease is 0.9.0, the only one whose servers can run beside today's.
+	previousRelease = "4c8c1b0e"
 )
 
-var releases = []string{firstRelease, secondRelease, thirdRelease, fourthRelease, fifthRelease, sixthRelease, seventhRelease, previousRelease}
+var releases = []string{firstRelease, secondRelease, thirdRelease, fourthRelease, fifthRelease, sixthRelease, seventhRelease, eighthRelease, previousRelease}
 
 // EachRelease runs a subtest with the programs of each release. With KVORUM_TEST_RELEASES=first-and-last,
 // as in CI, it leaves out those in between.
@@ -41,7 +41,7 @@ func EachRelease(t *testing.T, test func(t *testing.T, programs string)) {
 
 // EachRollingRelease runs a subtest with the programs of each release whose servers can run beside today's.
 func EachRollingRelease(t *testing.T, test func(t *testing.T, programs string)) {
-	for _, commit := range []string{seventhRelease, previousRelease} {
+	for _, commit := range []string{previousRelease} {
 		t.Run(commit, func(t *testing.T) { test(t, release(t, commit)) })
 	}
 }
@@ -77,7 +77,7 @@ func SixthRelease(t testing.TB) string { return release(t, sixthRelease) }
 // SeventhRelease is Released for the oldest release from which a rolling upgrade can start.
 func SeventhRelease(t testing.TB) string { return release(t, seventhRelease) }
 
-// PreviousRelease is Released for the newest release. A cluster can roll back to it at any time.
+// PreviousRelease is Released for the newest release. A cluster can roll back to it until its version rises.
 func PreviousRelease(t testing.TB) string { return release(t, previousRelease) }
 
 func release(t testing.TB, commit string) string {
