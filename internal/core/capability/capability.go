@@ -84,6 +84,17 @@ const (
 	OwnTTL Capability = 9
 	// FastHashes hashes long requests and values with xxHash instead of SHA-256.
 	FastHashes Capability = 9
+
+	// LockKinds refuses a contender for a lock while its name is used as a semaphore, and the other way round.
+	LockKinds Capability = 10
+	// ShortLeaseIDs counts a key as a contender for a lock also if its lease id has no leading zeros, as etcd's clients write it.
+	ShortLeaseIDs Capability = 10
+	// Additions allows puts that add to a number.
+	Additions Capability = 10
+	// OwnTTLInPuts allows a put to state the key's own time to live in a bucket, including that the key never expires.
+	OwnTTLInPuts Capability = 10
+	// AnonymousRepeats recognises a repeated write after the last user was deleted.
+	AnonymousRepeats Capability = 10
 )
 
 // In reports whether a cluster has the capability.

@@ -22,7 +22,7 @@ import (
 )
 
 // Version is the newest cluster version that this program knows.
-const Version = 9
+const Version = 10
 
 // VersionAuth is the cluster version that introduced users and roles.
 const VersionAuth = 1
