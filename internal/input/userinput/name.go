@@ -53,19 +53,30 @@ var operation = regexp.MustCompile(`^(kvwatch|kv\.(get|put|delete|list))\.`)
 // SelectionWarning is like KeyWarning, for a key or prefix that selects keys. It also warns of the wildcards of shells and NATS,
 // which have no special meaning in a key.
 func SelectionWarning(key string) string {
+	meant, wildcard := BeforeWildcard(key)
+	switch {
+	case wildcard == "":
+		return KeyWarning(key)
+	case !strings.HasPrefix(key, meant):
+		return fmt.Sprintf("%q looks like a NATS subject, but is used as a key: the prefix %q selects the keys below that subject", key, meant)
+	}
+	return fmt.Sprintf("%s is not a wildcard in %q: the prefix %q selects all keys that begin with it", wildcard, key, meant)
+}
+
+// BeforeWildcard returns the first wildcard of a shell or of NATS in key, or "" if there is none, and the prefix that selects
+// what the wildcard was meant to.
+func BeforeWildcard(key string) (prefix, wildcard string) {
 	if i := strings.IndexAny(key, "*>"); i > 0 && key[i-1] == '.' {
 		// Replace the wildcard with "%", the subject token for an empty key segment, so that the decoded key ends with a slash.
 		if meant := keyOfSubject(key[:i] + "%"); meant != "" {
-			return fmt.Sprintf("%q looks like a NATS subject, but is used as a key: the prefix %q selects the keys below that subject", key, meant)
+			return meant, key[i : i+1]
 		}
 	}
-	before, _, found := strings.Cut(key, "*")
-	wildcard := "*"
-	if !found && (key == ">" || strings.HasSuffix(key, "/>")) {
-		before, wildcard, found = strings.TrimSuffix(key, ">"), ">", true
+	if before, _, found := strings.Cut(key, "*"); found {
+		return before, "*"
 	}
-	if found {
-		return fmt.Sprintf("%s is not a wildcard in %q: the prefix %q selects all keys that begin with it", wildcard, key, before)
+	if key == ">" || strings.HasSuffix(key, "/>") {
+		return strings.TrimSuffix(key, ">"), ">"
 	}
-	return KeyWarning(key)
+	return key, ""
 }

@@ -1,0 +1,29 @@
+package prefixrule
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/kvorum/kvorum/internal/testkit/must"
+)
+
+func TestAcceptsNamesThatEndWithASeparator(t *testing.T) {
+	for _, prefix := range []string{"/app/", "app/", "/tmp-", "job_", "orders.", "user:", "/a//"} {
+		if err := Check(prefix); err != nil {
+			t.Errorf("%q: %v", prefix, err)
+		}
+	}
+}
+
+func TestRefusesAndSuggests(t *testing.T) {
+	for prefix, want := range map[string]string{
+		"": "", "/": "", "//": "", "/-": "", ".": "", "/*": "", "*": "", ">": "", " ": "",
+		"/app": "/app/", "/app/ ": "/app/", "/shop/*": "/shop/", "/shop*": "/shop/", "/shop/*/cart/": "/shop/", "/shop/>": "/shop/", "shop.>": "/shop/",
+	} {
+		t.Run(prefix, func(t *testing.T) {
+			var refusal *Error
+			must.Equal(t, errors.As(Check(prefix), &refusal), true)
+			must.Equal(t, refusal.Suggestion, want)
+		})
+	}
+}
