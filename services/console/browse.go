@@ -3,7 +3,6 @@ package console
 import (
 	"cmp"
 	"context"
-	"errors"
 	"strings"
 	"sync"
 
@@ -33,7 +32,6 @@ type listing struct {
 	Next       string // where the next page begins, "" on the last one
 	Revision   int64
 	Unmeasured string // why the sizes of some folders are missing
-	Flat       bool   // the node cannot list folders, so the keys in folders are listed as entries too
 }
 
 // list reads a page of a listing. Only the values that fit into the first reply get a preview.
@@ -45,10 +43,6 @@ func list(ctx context.Context, c *client.Client, prefix, from string) (*listing,
 	}
 	span, opts := client.Interval(at, end), []client.ReadOption{client.Limit(entriesMax), client.Folders()}
 	page, err := c.Range(ctx, span, opts...)
-	if errors.Is(err, client.ErrBadRequest) { // a node of an older release
-		l.Flat, opts = true, []client.ReadOption{client.Limit(entriesMax)}
-		page, err = c.Range(ctx, span, opts...)
-	}
 	if err != nil {
 		return nil, err
 	}

@@ -10,13 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/nats-io/nats.go"
-	"google.golang.org/protobuf/proto"
-
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/api"
-	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/client"
 )
 
 // TestList compares the pages of random trees with what a person would count.
@@ -72,28 +67,6 @@ func TestList(t *testing.T) {
 		if want := counted(keys, prefix); !slices.Equal(got, want) {
 			t.Fatalf("%q:\n%s\nwant\n%s", prefix, strings.Join(got, "\n"), strings.Join(want, "\n"))
 		}
-	}
-}
-
-// Nodes before 0.8.0 refuse a range with folders.
-func TestListAtAnOlderNode(t *testing.T) {
-	s := start(t)
-	s.put("/db/a/b", "v")
-	nc := s.client.Conn()
-	must.Get(nc.Subscribe("old.kv.>", func(m *nats.Msg) {
-		var r kvpb.RangeRequest
-		if m.Subject == "old."+api.SubjectRange && proto.Unmarshal(m.Data, &r) == nil && r.Folders {
-			e := api.Errorf(api.KindBadRequest, "the body has fields that this version of RangeRequest does not know")
-			_ = m.RespondMsg(&nats.Msg{Header: nats.Header(e.Header()), Data: e.Body()})
-			return
-		}
-		_ = nc.PublishMsg(&nats.Msg{Subject: strings.TrimPrefix(m.Subject, "old."), Reply: m.Reply, Header: m.Header, Data: m.Data})
-	}))
-	old := client.New(nc, client.SubjectPrefix("old"))
-	defer old.Close()
-	l := must.Get(list(t.Context(), old, "/db/", ""))
-	if !l.Flat || l.Count != 1 || len(l.Entries) != 1 || l.Entries[0].Name != "a/b" || l.Entries[0].Folder {
-		t.Errorf("%+v", l)
 	}
 }
 

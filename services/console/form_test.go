@@ -184,7 +184,7 @@ func TestRestrictedUser(t *testing.T) {
 	}))
 	b := s.loggedIn("alice", "wonder")
 	for target, parts := range map[string][]string{
-		"/live": {">/db/a<", ">/one<"}, "/locks": {">/db/lock<", ">mine<"}, "/keys?contains=NEED&values=on": {"2 matches"},
+		"/live": {">/db/a<", ">/one<"}, "/locks": {">/db/lock<", ">mine<"}, "/keys?text=NEED&values=on": {"2 matches"},
 		"/live?prefix=%2Fs": {"No recent changes"}, "/users": {">alice<"}, "/roles": {"read the prefix /db/"}, "/buckets": {"no buckets that you may"},
 	} {
 		page := b.open(http.StatusOK, target)

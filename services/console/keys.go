@@ -61,8 +61,7 @@ type keysView struct {
 func keysPage(v *visit) error {
 	prefix, from := v.query("prefix"), v.query("from")
 	view := keysView{listing: &listing{Prefix: prefix}, Crumbs: crumbs(prefix), Paged: from != "", Values: v.query("values") != ""}
-	// Earlier releases called the field "contains", which shadows the form's DOM method of that name.
-	view.Contains = cmp.Or(v.query("text"), v.query("contains"))
+	view.Contains = v.query("text")
 	if display.IsText([]byte(prefix)) {
 		view.Typed = prefix
 	}

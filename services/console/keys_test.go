@@ -35,7 +35,7 @@ func TestListsHideValues(t *testing.T) {
 	s.contend("/sessions", "hunter2")
 	b := s.browser()
 	listed := regexp.MustCompile(`<span class="listed">hunter2</span>`)
-	for _, list := range []string{"/keys?prefix=/passwords/", "/keys?contains=db&values=on", "/live", "/locks"} {
+	for _, list := range []string{"/keys?prefix=/passwords/", "/keys?text=db&values=on", "/live", "/locks"} {
 		for cookie, hides := range map[string]bool{"": false, cookieHidesValues + "=1": true} {
 			b.cookie = cookie
 			page := b.open(http.StatusOK, list)
