@@ -3,6 +3,7 @@ package console
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"log/slog"
 	"net"
 	"strings"
@@ -12,6 +13,9 @@ import (
 	"github.com/kvorum/kvorum/internal/certs"
 	"github.com/kvorum/kvorum/internal/svc"
 	"github.com/kvorum/kvorum/internal/svc/hubflags"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/services/console/internal/page"
 )
 
 // Config says how a console runs.
@@ -115,4 +119,22 @@ func (c *Config) restricted() bool { return c.local() || c.clientCertAuth }
 // loopback reports whether a host is this machine, regardless of DNS.
 func loopback(host string) bool {
 	return host == "localhost" || net.ParseIP(host).IsLoopback()
+}
+
+// connect opens a connection, without a login unless options have one.
+func (c *Config) connect(ctx context.Context, login ...nats.Option) (*client.Client, error) {
+	opts := append([]nats.Option{nats.Name("kvorum-console " + api.SelfFailover)}, login...)
+	if s := c.NATSCerts; s != nil {
+		opts = append(opts, nats.Secure(s.ClientConfig()), nats.ClientTLSConfig(nil, s.Roots))
+	} else if c.Nodes != nil {
+		opts = append(opts, nats.ClientTLSConfig(nil, c.Nodes))
+	}
+	cl, err := client.Connect(ctx, c.NATS, append(c.Hub.Client(), client.Timeout(page.Timeout), client.NATS(opts...))...)
+	switch {
+	case len(login) == 0 && errors.Is(err, client.ErrLoginFailed):
+		return nil, client.ErrUnauthenticated // the console's certificate is not a login
+	case err == nil && c.NATSCerts != nil:
+		go c.NATSCerts.WatchClient(cl.Conn())
+	}
+	return cl, err
 }

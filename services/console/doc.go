@@ -5,12 +5,10 @@
 // nothing that other clients cannot. While authentication is enabled, every visitor logs in, and each session has its own
 // connection to the cluster, with only its user's permissions.
 //
-// Pages are rendered on the server from the templates in assets, within pageTimeout. Only an undo may take longer (undo.go). The
-// console's JavaScript refreshes parts of a page by fetching the same page again, and stores the viewer's choice to hide values.
-// Everything else works without JavaScript.
-//
-// A page changes a key only on the condition that the key is still as the visitor has seen it (edit.go, delete.go, history.go).
-// Every other action is a form (form.go), and every list that links to forms is a table (table.go).
+// This package wires the pages together, and has the login and the overview. The other pages are in internal/keys and
+// internal/manage, and what they share is in internal/page. Pages are rendered on the server. The console's JavaScript refreshes
+// parts of a page by fetching the same page again, and stores the viewer's choice to hide values. Everything else works without
+// JavaScript.
 //
 // Keys and values are untrusted bytes. They reach a page only through html/template, and bytes that are not text are shown as
 // escape sequences (internal/display). Keys are passed in the query of a URL, which can encode any byte. A form passes the key

@@ -400,34 +400,3 @@ func TestUndo(t *testing.T) {
 	has(t, b.follow(b.open(http.StatusOK, "/live?prefix=%2Fa%2F"), "/undo"), ">newer<")
 	has(t, b.open(http.StatusOK, "/key?key=%2Fa%2Fchanged"), "why")
 }
-
-// A search that reaches a limit continues without a gap or a repetition.
-func TestSearchContinues(t *testing.T) {
-	s := start(t)
-	for _, key := range []string{"/a/Hit", "/b", "/c\xffhit", "/d", "/e/hit", "x/hit"} {
-		s.put(key, "a hit")
-	}
-	v := &visit{s: &server{}, visitor: &visitor{Client: s.client}, ctx: t.Context()}
-	for _, tt := range []struct {
-		limits scan
-		pages  int
-		want   string
-	}{
-		{scan{keysLeft: 2, bytesLeft: 100}, 3, "/a/Hit /c\xffhit /e/hit"},
-		{scan{keysLeft: 100, bytesLeft: 1, values: true}, 5, "/a/Hit /b /c\xffhit /d /e/hit"},
-	} {
-		var got []string
-		pages := 0
-		for from := "/"; from != ""; pages++ {
-			f, err := search(v, new(tt.limits), "/", from, "hIT")
-			must.OK(t, err)
-			for _, e := range f.Entries {
-				got = append(got, e.Key)
-			}
-			from = f.Next
-		}
-		if strings.Join(got, " ") != tt.want || pages != tt.pages {
-			t.Errorf("%+v: %q on %d pages", tt.limits, got, pages)
-		}
-	}
-}

@@ -108,7 +108,7 @@ func TestUsers(t *testing.T) {
 func (s *stack) enableUsers() {
 	s.t.Helper()
 	for _, web := range s.consoles { // a connection that is refused from now on fails at the end of the timeout
-		web.pageTimeout = pageTimeout
+		web.site.Timeout = pageTimeout
 	}
 	// The reply can be lost with the anonymous connection. This client can reconnect and ask again.
 	root := connect.Client(s.t, s.cfg.NATS, client.NATS(nats.UserInfo("root", "root")), client.Timeout(patience))

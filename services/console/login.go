@@ -7,24 +7,23 @@ import (
 	"regexp"
 
 	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/services/console/internal/page"
 )
-
-const cookieName = "kvorum-console"
 
 func (s *server) loginForm(w http.ResponseWriter, r *http.Request) {
 	s.showLogin(w, r, http.StatusOK, "")
 }
 
 func (s *server) showLogin(w http.ResponseWriter, r *http.Request, status int, trouble string) {
-	v := &visit{s: s, w: w, r: r}
-	v.show(status, "login", "Log in", struct{ Next, User, Trouble string }{nextOf(r), r.PostFormValue("user"), trouble})
+	v := &page.Visit{Site: s.site, W: w, R: r}
+	v.Show(status, "login", "Log in", struct{ Next, User, Trouble string }{nextOf(r), r.PostFormValue("user"), trouble})
 }
 
 func (s *server) login(w http.ResponseWriter, r *http.Request) {
-	ctx, cancel := context.WithTimeout(r.Context(), pageTimeout)
+	ctx, cancel := context.WithTimeout(r.Context(), page.Timeout)
 	defer cancel()
 	r.Body = http.MaxBytesReader(w, r.Body, 64<<10)
-	key, err := s.visitors.login(ctx, r.PostFormValue("user"), r.PostFormValue("password"))
+	err := s.visitors.Login(ctx, w, r, r.PostFormValue("user"), r.PostFormValue("password"))
 	switch {
 	case errors.Is(err, client.ErrLoginFailed), errors.Is(err, client.ErrUnauthenticated):
 		s.showLogin(w, r, http.StatusForbidden, "Invalid user name or password.")
@@ -35,22 +34,13 @@ func (s *server) login(w http.ResponseWriter, r *http.Request) {
 	case err != nil:
 		s.showLogin(w, r, http.StatusServiceUnavailable, "The login could not be verified: "+err.Error())
 	default:
-		http.SetCookie(w, s.cookie(r, key, 0))
 		http.Redirect(w, r, nextOf(r), http.StatusSeeOther)
 	}
 }
 
 func (s *server) logout(w http.ResponseWriter, r *http.Request) {
-	s.endSession(r)
-	http.SetCookie(w, s.cookie(r, "", -1))
+	s.visitors.Logout(w, r)
 	http.Redirect(w, r, "/login", http.StatusSeeOther)
-}
-
-func (s *server) cookie(r *http.Request, value string, maxAge int) *http.Cookie {
-	return &http.Cookie{
-		Name: cookieName, Value: value, Path: "/", MaxAge: maxAge,
-		HttpOnly: true, SameSite: http.SameSiteStrictMode, Secure: r.TLS != nil,
-	}
 }
 
 // ownPage matches the paths of the console's pages, with any query. It admits no other path, because http.Redirect and browsers
@@ -64,11 +54,4 @@ func nextOf(r *http.Request) string {
 		return "/"
 	}
 	return next
-}
-
-// endSession ends the session that the request's cookie names, if there is one.
-func (s *server) endSession(r *http.Request) {
-	if cookie, err := r.Cookie(cookieName); err == nil {
-		s.visitors.sessions.end(cookie.Value)
-	}
 }

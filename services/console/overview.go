@@ -8,6 +8,8 @@ import (
 
 	"github.com/kvorum/kvorum/internal/admin/diagnosis"
 	"github.com/kvorum/kvorum/services/console/internal/display"
+	"github.com/kvorum/kvorum/services/console/internal/health"
+	"github.com/kvorum/kvorum/services/console/internal/page"
 )
 
 // overview is the start page, which shows the cluster's health.
@@ -16,42 +18,42 @@ type overview struct {
 	Note          string
 	Findings      []diagnosis.Finding
 	Exposures     []diagnosis.Exposure
-	Members       []memberView
-	Fanouts       []fanout
+	Members       []health.Member
+	Fanouts       []health.Fanout
 	Examined      bool // Fanouts is known
 	Revision      int64
 	Curves        []curve
-	Trouble       *pageError // why the status is unavailable
+	Trouble       *page.Error // why the status is unavailable
 }
 
-func overviewPage(v *visit) error {
-	samples, err := v.sampler.all(v.ctx)
+func (s *server) overviewPage(v *page.Visit) error {
+	samples, err := v.Sampler.All(v.Ctx)
 	if err != nil {
 		return err
 	}
 	now := samples[len(samples)-1]
-	o := overview{Members: now.Members, Revision: now.Revision, Curves: curves(samples), Exposures: diagnosis.Exposures(now.statuses)}
+	o := overview{Members: now.Members, Revision: now.Revision, Curves: curves(samples), Exposures: diagnosis.Exposures(now.Statuses)}
 	if now.Err != nil {
-		if gone(now.Err) {
+		if page.NeedsLogin(now.Err) {
 			return now.Err
 		}
-		o.Mood, o.Verdict, o.Trouble = "bad", "No member is reachable.", troubleOf(now.Err)
-		return v.ok("overview", "Overview", o)
+		o.Mood, o.Verdict, o.Trouble = "bad", "No member is reachable.", page.ErrorOf(now.Err)
+		return v.OK("overview", "Overview", o)
 	}
-	verdict, ok := v.sampler.judge(v.ctx, now.statuses, v.s.cfg.NATSCerts)
+	verdict, ok := v.Sampler.Judge(v.Ctx, now.Statuses, s.cfg.NATSCerts)
 	o.Verdict, o.Findings = verdict.Headline(), verdict.Findings
-	o.Fanouts, o.Examined = v.sampler.lastFanouts(), ok
+	o.Fanouts, o.Examined = v.Sampler.LastFanouts(), ok
 	switch {
 	case !ok:
 		o.Verdict, o.Findings = "Checking the cluster…", nil
 	case verdict.Level == diagnosis.Healthy:
-		o.Mood, o.Note = "good", strings.TrimSpace(tolerance(max(diagnosis.SpareVoters(now.statuses), 0))+" "+verdict.Note)
+		o.Mood, o.Note = "good", strings.TrimSpace(tolerance(max(diagnosis.SpareVoters(now.Statuses), 0))+" "+verdict.Note)
 	case verdict.Level < diagnosis.Unavailable:
 		o.Mood = "warn"
 	default:
 		o.Mood = "bad"
 	}
-	return v.ok("overview", "Overview", o)
+	return v.OK("overview", "Overview", o)
 }
 
 // curve is a graph of a number over time.
@@ -66,24 +68,24 @@ const (
 )
 
 // curves draws the graphs from the differences between consecutive samples.
-func curves(samples []sample) []curve {
+func curves(samples []health.Sample) []curve {
 	var reads, writes, times []float64
 	for i := 1; i < len(samples); i++ {
-		var d requestTotals
-		for node, now := range samples[i].served {
-			before, known := samples[i-1].served[node]
-			if !known || now.reads < before.reads || now.tries < before.tries { // the node was down, or has restarted
+		var d health.RequestTotals
+		for node, now := range samples[i].Served {
+			before, known := samples[i-1].Served[node]
+			if !known || now.Reads < before.Reads || now.Tries < before.Tries { // the node was down, or has restarted
 				continue
 			}
-			d.reads += now.reads - before.reads
-			d.writes += now.writes - before.writes
-			d.tries += now.tries - before.tries
-			d.tryTimes += now.tryTimes - before.tryTimes
+			d.Reads += now.Reads - before.Reads
+			d.Writes += now.Writes - before.Writes
+			d.Tries += now.Tries - before.Tries
+			d.TryTimes += now.TryTimes - before.TryTimes
 		}
 		seconds := samples[i].At.Sub(samples[i-1].At).Seconds()
-		reads = append(reads, float64(d.reads)/seconds)
-		writes = append(writes, float64(d.writes)/seconds)
-		times = append(times, float64(d.tryTimes)/float64(max(d.tries, 1)))
+		reads = append(reads, float64(d.Reads)/seconds)
+		writes = append(writes, float64(d.Writes)/seconds)
+		times = append(times, float64(d.TryTimes)/float64(max(d.Tries, 1)))
 	}
 	rate := func(f float64) string {
 		if f > 0 && f < 9.95 {
@@ -124,7 +126,7 @@ func draw(name string, values []float64, text func(float64) string) curve {
 	if most > 0 {
 		c.Most = text(most)
 	}
-	step := float64(curveWidth) / (samplesMax - 2)
+	step := float64(curveWidth) / (health.SamplesMax - 2)
 	left := curveWidth - step*float64(len(values)-1)
 	var points strings.Builder
 	for i, f := range values {
@@ -137,4 +139,15 @@ func draw(name string, values []float64, text func(float64) string) curve {
 	c.Line = strings.TrimSpace(points.String())
 	c.Area = fmt.Sprintf("%.1f,%d %s %d,%d", left, curveHeight, c.Line, curveWidth, curveHeight)
 	return c
+}
+
+// tolerance says how many failures a healthy cluster survives.
+func tolerance(spare int) string {
+	switch spare {
+	case 0:
+		return "The cluster cannot tolerate a failure."
+	case 1:
+		return "The cluster tolerates one failure."
+	}
+	return fmt.Sprintf("The cluster tolerates %d failures.", spare)
 }

@@ -12,7 +12,11 @@ import (
 	"github.com/kvorum/kvorum/internal/svc"
 	"github.com/kvorum/kvorum/internal/system/tlslog"
 	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/services/console/internal/page"
 )
+
+// stopTimeout bounds the wait for requests in progress at shutdown.
+const stopTimeout = 2 * time.Second
 
 // Run serves until ctx ends. An error means that it could not start, or that the listener
 // failed.
@@ -31,7 +35,7 @@ func Run(ctx context.Context, cfg Config) error {
 	if err != nil {
 		return errors.Join(err, l.Close())
 	}
-	defer s.visitors.close()
+	defer s.visitors.Close()
 	web := &http.Server{
 		Handler: s.handler(), TLSConfig: cfg.TLS,
 		ReadHeaderTimeout: 10 * time.Second, ReadTimeout: 2 * time.Minute, WriteTimeout: 2 * time.Minute, IdleTimeout: 2 * time.Minute,
@@ -45,7 +49,7 @@ func Run(ctx context.Context, cfg Config) error {
 	// Connect and start sampling the cluster's status at once, so that the first page has data. That is skipped with TLS: a
 	// cluster with TLS usually requires a login, and would log the attempt as an authentication error.
 	if cfg.NATSCerts == nil && cfg.Nodes == nil {
-		go func() { _, _ = s.visitors.anyone(ctx) }() // visitors see the error
+		go func() { _, _ = s.visitors.Anyone(ctx) }() // visitors see the error
 	}
 	go svc.TellReady(ctx, func(context.Context) error { return nil }) // ready as soon as it listens
 	ended := make(chan error, 1)
@@ -72,7 +76,7 @@ func (c *Config) checkUsers(ctx context.Context) error {
 	if c.TLS == nil {
 		c.Logger.Warn("passwords are sent unencrypted: set --cert-file and --key-file, unless the console is behind a TLS proxy")
 	}
-	ctx, cancel := context.WithTimeout(ctx, pageTimeout)
+	ctx, cancel := context.WithTimeout(ctx, page.Timeout)
 	defer cancel()
 	cl, err := c.connect(ctx)
 	if errors.Is(err, client.ErrUnauthenticated) {

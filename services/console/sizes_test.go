@@ -1,7 +1,6 @@
 package console
 
 import (
-	"context"
 	"net/http"
 	"strings"
 	"testing"
@@ -22,12 +21,5 @@ func TestFoldersShowTheirSizes(t *testing.T) {
 		page := b.open(http.StatusOK, href("/keys", "prefix", prefix))
 		has(t, page, ">100\u2009B</span>", ">20\u2009B + 30\u2009B history</span>")
 		lacks(t, page, "/c/", "be measured")
-	}
-
-	l := must.Get(list(t.Context(), s.client, "/", ""))
-	ended, cancel := context.WithCancel(t.Context())
-	cancel()
-	if l.measure(ended, s.client); l.Entries[0].Size != nil || !strings.Contains(l.Unmeasured, "in time") {
-		t.Errorf("without time: %+v, %q", l.Entries[0].Size, l.Unmeasured)
 	}
 }

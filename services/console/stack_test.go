@@ -63,9 +63,9 @@ func (s *stack) browser() *browser {
 	s.t.Helper()
 	web, err := newServer(s.cfg)
 	must.OK(s.t, err)
-	web.pageTimeout = patience // some pages handle megabytes, also on a slow machine
+	web.site.Timeout = patience // some pages handle megabytes, also on a slow machine
 	s.consoles = append(s.consoles, web)
-	s.t.Cleanup(web.visitors.close)
+	s.t.Cleanup(web.visitors.Close)
 	return &browser{t: s.t, handler: web.handler(), header: http.Header{"Sec-Fetch-Site": {"same-origin"}}}
 }
 

@@ -1,0 +1,88 @@
+package keys
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"net/url"
+	"strconv"
+	"strings"
+
+	"github.com/kvorum/kvorum/internal/input/moment"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/services/console/internal/display"
+)
+
+// take bases the edit on a version of the key: it copies that version's mod revision, lease and time to live.
+func (e *edit) take(kv client.KeyValue) {
+	e.Revision, e.Lease, e.TTL = kv.ModRevision, kv.Lease, ""
+	if kv.TTL != 0 {
+		e.TTL = kv.TTL.String()
+	}
+}
+
+func (e *edit) setValue(value []byte) {
+	e.Value, e.Hex, e.CRLF = value, !display.IsText(value), strings.Contains(string(value), "\r\n")
+	e.Field = string(value)
+	if e.Hex {
+		e.Field = hexField(value)
+	}
+	e.JSON = display.Show(e.Key, value).Form == display.FormJSON
+}
+
+func hexField(value []byte) string {
+	var b strings.Builder
+	for i := 0; i < len(value); i += 16 {
+		fmt.Fprintf(&b, "% x\n", value[i:min(i+16, len(value))])
+	}
+	return b.String()
+}
+
+// read fills the edit from a submitted form. It returns a message if the input is invalid, and otherwise "".
+func (e *edit) read(form url.Values) (wrong string) {
+	var err error
+	e.Name = form.Get("name")
+	if e.Key == "" {
+		e.Key = e.Prefix + e.Name
+	}
+	e.Field, e.Hex, e.CRLF, e.TTL = strings.ReplaceAll(form.Get("value"), "\r\n", "\n"), form.Has("hex"), form.Has("crlf"), strings.TrimSpace(form.Get("ttl"))
+	e.Reviewed, e.ID, e.Note = form.Get("reviewed"), form.Get("id"), form.Get("note")
+	if e.Revision, err = strconv.ParseInt(form.Get("revision"), 10, 64); err != nil {
+		return "The form is missing the key's revision: reload the page."
+	}
+	lease, err := strconv.ParseUint("0"+form.Get("lease"), 16, 64)
+	e.Lease = int64(lease)
+	if err != nil {
+		return "The form is missing the key's lease: reload the page."
+	}
+	if e.Key == "" {
+		return "The key needs a name."
+	}
+	if err := api.CheckNote(e.Note); err != nil {
+		return fmt.Sprintf("Invalid note: %v.", err)
+	}
+	if e.TTL != "" {
+		if _, err := moment.ParseDuration(e.TTL); err != nil {
+			return fmt.Sprintf("Invalid time to live %q: use a duration such as 90s, 10m or 1h30m.", e.TTL)
+		}
+	}
+	switch {
+	case e.Hex:
+		if e.Value, err = hex.DecodeString(strings.Join(strings.Fields(e.Field), "")); err != nil {
+			return fmt.Sprintf("Invalid hex value: %v.", err)
+		}
+	case e.CRLF:
+		e.Value = []byte(strings.ReplaceAll(e.Field, "\n", "\r\n"))
+	default:
+		e.Value = []byte(e.Field)
+	}
+	e.JSON = !e.Hex && display.Show(e.Key, e.Value).Form == display.FormJSON
+	return ""
+}
+
+// sum returns a hash of everything that saving would write, and of the revision on which it is based.
+func (e *edit) sum() string {
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q %d %x %s %q", e.Key, e.Revision, e.Lease, e.TTL, e.Value))
+	return hex.EncodeToString(sum[:16])
+}

@@ -1,0 +1,160 @@
+package manage
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/libs/shared/keyspace"
+	"github.com/kvorum/kvorum/libs/shared/slots"
+	"github.com/kvorum/kvorum/services/console/internal/display"
+	"github.com/kvorum/kvorum/services/console/internal/page"
+)
+
+// lockView is a lock or an election. Both are a queue of keys below a name, and each key is named after the lease to which it is
+// attached. The key that was created first is the holder. A semaphore has as many holders as its limit.
+type lockView struct {
+	Name  string
+	Queue []contender
+	More  bool
+}
+
+type contender struct {
+	client.KeyValue
+	Lasting client.Lease
+	Shown   display.Preview
+	Holds   bool
+}
+
+type locksView struct {
+	Locks     []lockView
+	MoreLocks bool
+	May       *page.Rights
+	Leases    []client.Lease
+	More      bool // there are more leases than were read
+	// Limited says that the user may not list leases, so Leases has only the leases of the keys that the user may read.
+	Limited bool
+	Prefix  string // if set, only the keys with this prefix are scanned
+	Scanned int64  // the number of keys scanned, if the scan is incomplete
+}
+
+func LocksPage(v *page.Visit) error {
+	r, err := v.Rights()
+	if err != nil {
+		return err
+	}
+	view := locksView{May: r}
+	if ranges, limited := r.Below(v.Query("prefix")); limited || v.Query("prefix") != "" {
+		view.Limited, view.Prefix = limited, v.Query("prefix")
+		err = view.scanLeases(v, ranges)
+	} else {
+		err = view.listLeases(v)
+	}
+	if err != nil {
+		return err
+	}
+	leases, names := map[int64]client.Lease{}, map[string]bool{}
+	for _, l := range view.Leases {
+		leases[l.ID] = l
+		for _, key := range l.Keys {
+			if name, ok := contended(key, l.ID); ok {
+				names[name] = true
+			}
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(names)) {
+		view.Locks = append(view.Locks, lockView{Name: name})
+	}
+	view.Locks, view.MoreLocks = view.Locks[:min(len(view.Locks), locksMax)], len(view.Locks) > locksMax
+	if err := page.Each(len(view.Locks), func(i int) error { return page.UnlessDenied(view.Locks[i].read(v.Ctx, v.Client, leases)) }); err != nil {
+		return err
+	}
+	view.Locks = slices.DeleteFunc(view.Locks, func(l lockView) bool { return len(l.Queue) == 0 }) // released meanwhile
+	return v.OK("locks", "Locks and leases", view)
+}
+
+func (view *locksView) listLeases(v *page.Visit) (err error) {
+	var ids []int64
+	for id, err := range v.Leases(v.Ctx) {
+		if err != nil {
+			return err
+		}
+		view.More = len(ids) == leasesMax
+		if view.More {
+			break
+		}
+		ids = append(ids, id)
+	}
+	view.Leases, err = infoOf(v.Ctx, v.Client, ids, true)
+	return err
+}
+
+// scanLeases finds leases by scanning keys. Each lease lists only the keys that the user may read.
+func (view *locksView) scanLeases(v *page.Visit, ranges []keyspace.Range) error {
+	keys, s := map[int64][]string{}, page.NewScan(false)
+	err := s.Run(v, ranges, "", func(kv *kvpb.KeyValue) bool {
+		id := kv.GetLease()
+		view.More = id != 0 && keys[id] == nil && len(keys) == leasesMax
+		if id != 0 && !view.More {
+			keys[id] = append(keys[id], string(kv.GetKey()))
+		}
+		return !view.More
+	})
+	if err != nil {
+		return err
+	}
+	if s.Next != "" {
+		view.Scanned = s.Keys
+	}
+	view.Leases, err = infoOf(v.Ctx, v.Client, slices.Sorted(maps.Keys(keys)), false)
+	for i, l := range view.Leases {
+		view.Leases[i].Keys = keys[l.ID]
+	}
+	return err
+}
+
+// parentOf returns a key without its last segment. For a lock's key, that is the name of the lock.
+func parentOf(key string) string { return key[:max(strings.LastIndexByte(key, '/'), 0)] }
+
+// contended returns the name of the lock for which a key contends. ok is true if the key's last segment is its lease id in hex,
+// with leading zeros or, as etcd's clients write it, without them.
+func contended(key string, lease int64) (name string, ok bool) {
+	name = parentOf(key)
+	if name == "" || lease == 0 {
+		return "", false
+	}
+	id := key[len(name)+1:]
+	return name, id == display.LeaseName(lease) || id == fmt.Sprintf("%x", uint64(lease))
+}
+
+// read finds the holder of the name and its waiters.
+func (l *lockView) read(ctx context.Context, c *client.Client, leases map[int64]client.Lease) error {
+	reply, err := c.Range(ctx, client.Prefix(l.Name+"/"), client.Limit(page.EntriesMax), client.SortBy(kvpb.RangeRequest_CREATE, kvpb.RangeRequest_ASCEND))
+	if err != nil {
+		return err
+	}
+	l.More = reply.More
+	for _, kv := range reply.KVs {
+		if name, ok := contended(kv.Key, kv.Lease); ok && name == l.Name {
+			l.Queue = append(l.Queue, contender{kv, leases[kv.Lease], display.PreviewOf(kv.Value), len(l.Queue) < slots.Limit(name, kv.Value)})
+		}
+	}
+	return nil
+}
+
+// infoOf asks for all leases at the same time, and leaves out those that have ended.
+func infoOf(ctx context.Context, c *client.Client, ids []int64, keys bool) ([]client.Lease, error) {
+	leases := make([]client.Lease, len(ids))
+	err := page.Each(len(ids), func(i int) (err error) {
+		if leases[i], err = c.LeaseInfo(ctx, ids[i], keys); errors.Is(err, client.ErrLeaseNotFound) {
+			err = nil
+		}
+		return err
+	})
+	return slices.DeleteFunc(leases, func(l client.Lease) bool { return l.ID == 0 }), err
+}

@@ -1,0 +1,117 @@
+package manage
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+
+	"github.com/kvorum/kvorum/internal/input/userinput"
+	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/services/console/internal/display"
+	"github.com/kvorum/kvorum/services/console/internal/page"
+)
+
+func RetentionTable(v *page.Visit, r *page.Rights) (*page.Table, error) {
+	rules, err := v.RetentionRules(v.Ctx)
+	t := &page.Table{
+		Title: "Retention rules", Text: "A rule keeps earlier versions of keys beyond compaction.", Empty: "There are no retention rules.",
+		Columns: []page.Column{{Name: "Prefix"}, {Name: "Versions", Class: "num"}, {Name: "For", Class: "num"}, {Name: "Retained", Class: "num"}, {Name: "Size", Class: "num"}, {Name: "Source"}},
+	}
+	if r.Root {
+		t.Actions = []page.Action{{Name: "New rule", Href: "/set-rule"}}
+	}
+	for _, rule := range rules {
+		row := page.Row{Link: page.Href("/keys", "prefix", rule.Prefix), Cells: []page.Cell{
+			{rule.Prefix}, {display.Count(rule.Versions)}, {page.DurationField(rule.For)}, {display.Count(rule.Retained)}, {display.Size(rule.RetainedBytes)}, {"rule"},
+		}}
+		if rule.Bucket {
+			row.Cells[5] = page.Cell{"bucket"}
+		} else if r.Root {
+			row.Actions = []page.Action{
+				{Name: "Edit", Href: page.Href("/set-rule", "prefix", rule.Prefix)},
+				{Name: "Purge", Href: page.Href("/purge", "prefix", rule.Prefix), Danger: true}, {Name: "Remove", Href: page.Href("/remove-rule", "prefix", rule.Prefix), Danger: true},
+			}
+		}
+		t.Rows = append(t.Rows, row)
+	}
+	return t, err
+}
+
+// loadRule reads and shows the rule of the form's prefix; it is zero if there is none.
+func loadRule(v *page.Visit, f *page.FormView) (client.RetentionRule, error) {
+	rules, err := v.RetentionRules(v.Ctx)
+	for _, r := range rules {
+		if r.Prefix == f.Get("prefix") && !r.Bucket {
+			f.Figure("Current rule", display.Many(r.Versions, "version", "versions")+", for "+cmp.Or(page.DurationField(r.For), "unlimited time"))
+			f.Figure("Retained", display.Many(r.Retained, "version", "versions")+", "+display.Size(r.RetainedBytes))
+			return r, nil
+		}
+	}
+	return client.RetentionRule{}, err
+}
+
+var SetRuleForm = page.Form{
+	Title: "Retention rule", Text: "Lowering a rule removes the versions that no other rule keeps.", Button: "Save rule", Back: "/retention", About: "prefix",
+	Fields: []page.Field{
+		{Name: "prefix", Label: "Prefix", Hint: "Matched byte by byte, such as /app/.", Warning: userinput.SelectionWarning},
+		{Name: "versions", Label: "Versions", Hint: "Per key, including the current one and deletes."},
+		{Name: "for", Label: "For at most", Hint: "After a version was replaced, such as 12h or 30d. Empty means no limit."},
+	},
+	Load: func(v *page.Visit, f *page.FormView) error {
+		old, err := loadRule(v, f)
+		if err != nil {
+			return err
+		}
+		f.Initial("versions", page.NumberField(old.Versions))
+		f.Initial("for", page.DurationField(old.For))
+		versions, age := f.Number("versions"), f.Duration("for")
+		f.Confirm(func() error { return v.Retain(v.Ctx, f.Get("prefix"), versions, age) }, old.Revision, old.Versions, old.For)
+		return nil
+	},
+}
+
+var RemoveRuleForm = page.Form{
+	Title: "Remove this rule?", Text: "The versions that only this rule keeps are removed for good.", Button: "Remove rule", Danger: true, Back: "/retention", About: "prefix",
+	Load: func(v *page.Visit, f *page.FormView) error {
+		old, err := loadRule(v, f)
+		if err != nil || old.Versions == 0 {
+			return cmp.Or(err, page.NotFound("This prefix has no rule."))
+		}
+		f.Confirm(func() error { return v.RemoveRetention(v.Ctx, old.Prefix) }, old.Revision, old.Versions, old.For)
+		return nil
+	},
+}
+
+var PurgeForm = page.Form{
+	Title: "Purge retained versions?", Text: "They are removed for good, whichever rule keeps them. Current values and the rules stay.",
+	Button: "Purge versions", Danger: true, Back: "/retention", About: "prefix",
+	Load: func(v *page.Visit, f *page.FormView) error {
+		keys := client.Prefix(v.Query("prefix"))
+		if key := v.Query("key"); key != "" {
+			keys, f.Subject, f.Back = client.Key(key), key, page.Href("/history", "key", key)
+		} else if f.Subject == "" {
+			return page.BadRequest("The URL is missing a key or prefix.")
+		} else if _, err := loadRule(v, f); err != nil {
+			return err
+		}
+		last, err := v.Versions(v.Ctx, keys, client.VersionsQuery{Limit: 1, KeysOnly: true})
+		if err != nil || len(last.Events) == 0 {
+			return cmp.Or(err, page.NotFound("No versions are stored."))
+		}
+		f.Figure("Last change", "revision "+display.Count(last.Events[0].Position.Revision))
+		f.Confirm(func() error {
+			r, err := v.Purge(v.Ctx, keys)
+			if errors.Is(err, client.ErrPermissionDenied) {
+				return err
+			} else if err != nil {
+				return &page.Error{Status: page.ErrorOf(err).Status, Title: "The purge did not finish", Text: "Some versions may be gone. Repeat it.", Cause: err.Error(), Lasts: true}
+			}
+			f.Done = "Purged " + display.Many(r.Purged, "version", "versions") + "."
+			if r.CompactTo != 0 {
+				f.Done += fmt.Sprintf(" Earlier values stay readable until the history is compacted. To do that now, for all keys, run: kvorum compact %d", r.CompactTo)
+			}
+			return nil
+		}, last.Events[0].Position)
+		return nil
+	},
+}

@@ -1,0 +1,120 @@
+package page
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+	"time"
+	_ "time/tzdata" // the browser names its zone, and a container may have no zone files
+
+	"github.com/kvorum/kvorum/internal/input/moment"
+	"github.com/kvorum/kvorum/internal/input/userinput"
+)
+
+// ZoneField is a hidden field that the page's JavaScript fills with the browser's time zone, such as Europe/Berlin. Without
+// JavaScript, pages show and parse times in UTC.
+var ZoneField = Field{Name: "zone", Type: FieldHidden}
+
+// parsed parses a field. An empty field is 0. An invalid field sets f.invalid, which keeps the action from being applied.
+func parsed[T ~int64](f *FormView, name string, parse func(string) (T, error)) T {
+	text := strings.TrimSpace(f.Get(name))
+	if text == "" {
+		return 0
+	}
+	n, err := parse(text)
+	if err != nil && f.invalid == nil {
+		f.invalid = BadRequest(err.Error() + ".")
+	}
+	return n
+}
+
+func (f *FormView) Number(name string) int64 { return parsed(f, name, userinput.ParseCount) }
+
+func (f *FormView) Duration(name string) time.Duration {
+	return parsed(f, name, func(text string) (time.Duration, error) {
+		d, err := moment.ParseDuration(text)
+		if d%time.Millisecond != 0 {
+			return 0, fmt.Errorf("%q is not a whole number of milliseconds", text)
+		}
+		return d, err
+	})
+}
+
+func (f *FormView) Size(name string) int64 {
+	return parsed(f, name, func(text string) (int64, error) {
+		n, err := userinput.ParseSize(text)
+		if ambiguous, ok := errors.AsType[*userinput.AmbiguousError](err); ok {
+			n, err = ambiguous.Bytes, nil
+			f.Warn(fmt.Sprintf("%q is read as %s: for decimals, use a point", text, strings.Replace(text, ",", "", 1)))
+		}
+		if n > math.MaxInt64 {
+			return 0, fmt.Errorf("%q is too large", text)
+		}
+		return int64(n), err
+	})
+}
+
+// Moment parses a revision, or a time in the browser's zone.
+func (f *FormView) Moment(text string, now time.Time) (moment.Moment, error) {
+	if revision, err := userinput.ParseCount(strings.ReplaceAll(text, "\u2009", "")); err == nil { // pages separate thousands with thin spaces
+		text = strconv.FormatInt(revision, 10)
+	}
+	zone, err := time.LoadLocation(f.Get(ZoneField.Name))
+	if err != nil {
+		zone = time.UTC
+		f.Notes = append(f.Notes, "The console does not know your browser's time zone, so a time without an offset is in UTC.")
+	}
+	m, err := moment.Parse(text, now.In(zone))
+	if err != nil {
+		return m, BadRequest(err.Error() + ".")
+	}
+	return m, nil
+}
+
+// Warn adds a warning of package userinput, if there is one.
+func (f *FormView) Warn(warning string) {
+	if warning != "" {
+		f.Warnings = append(f.Warnings, warning+".")
+	}
+}
+
+// checkFields collects the warnings about what was typed.
+func (f *FormView) checkFields() {
+	for _, x := range f.Fields {
+		if x.Warning != nil {
+			f.Warn(x.Warning(f.Get(x.Name)))
+		}
+	}
+}
+
+// Warned returns a hash of the warnings about the visitor's input. A form that shows the warnings submits this hash, which
+// confirms that the visitor has seen them.
+func (f *FormView) Warned() string { return fingerprint(f.Warnings) }
+
+// NumberField, DurationField and SizeField are the exact inverses of number, duration and size.
+func NumberField(n int64) string {
+	if n == 0 {
+		return ""
+	}
+	return strconv.FormatInt(n, 10)
+}
+
+func DurationField(d time.Duration) string {
+	if d == 0 {
+		return ""
+	}
+	return moment.FormatDuration(d)
+}
+
+func SizeField(n int64) string {
+	unit := ""
+	for _, next := range []string{"KiB", "MiB", "GiB", "TiB"} {
+		if n == 0 || n%1024 != 0 {
+			break
+		}
+		n, unit = n/1024, next
+	}
+	return NumberField(n) + unit
+}

@@ -1,0 +1,39 @@
+package page
+
+import (
+	"context"
+	"net/http"
+	"time"
+
+	"github.com/kvorum/kvorum/services/console/internal/session"
+)
+
+// Visit is one request of a visitor.
+type Visit struct {
+	*session.Visitor
+	Site *Site
+	W    http.ResponseWriter
+	R    *http.Request
+	Ctx  context.Context // ends with Timeout
+
+	keep func(*Visit, *Error) bool
+	form *FormView // once a form has read the request
+}
+
+// Query returns a parameter of the URL's query. Unlike a form field, it can hold any bytes.
+func (v *Visit) Query(name string) string { return v.R.URL.Query().Get(name) }
+
+// Prolonged returns a copy of the visit's context that lasts for actionTimeout instead of Timeout. Each single request to the
+// cluster is still bounded by Timeout. The context still ends when the browser disconnects.
+func (v *Visit) Prolonged() (context.Context, context.CancelFunc) {
+	// This fails only for a writer without deadlines.
+	_ = http.NewResponseController(v.W).SetWriteDeadline(time.Now().Add(actionTimeout + Timeout))
+	ctx, cancel := context.WithCancel(context.WithoutCancel(v.Ctx))
+	timer := time.AfterFunc(actionTimeout, cancel) // a timer, because a deadline would replace the timeout of each request
+	unlink := context.AfterFunc(v.R.Context(), cancel)
+	return ctx, func() {
+		timer.Stop()
+		unlink()
+		cancel()
+	}
+}

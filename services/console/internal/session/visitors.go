@@ -1,0 +1,119 @@
+package session
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"sync"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/kvorum/kvorum/internal/svc/hubflags"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/services/console/internal/health"
+)
+
+// Visitor holds a connection to the cluster. Each logged-in user's session has its own. While the cluster has no authentication,
+// all anonymous browsers share one.
+type Visitor struct {
+	*client.Client
+	UserName string // "" for the anonymous visitor
+	Sampler  *health.Sampler
+}
+
+func newVisitor(c *client.Client, user string) *Visitor {
+	return &Visitor{Client: c, UserName: user, Sampler: health.NewSampler(c)}
+}
+
+func (v *Visitor) leave() {
+	v.Sampler.Stop()
+	v.Close()
+}
+
+// Visitors holds the connections of all visitors.
+type Visitors struct {
+	// Connect opens a connection to the cluster, without a login unless the options have one.
+	Connect func(context.Context, ...nats.Option) (*client.Client, error)
+	// Anonymous admits visitors without a login while the cluster has no authentication.
+	Anonymous bool
+	// Hub says whether Connect leads to a NATS hub, and with which credentials.
+	Hub hubflags.Options
+
+	sessions sessions[*Visitor]
+
+	mu       sync.Mutex
+	everyone *Visitor // the anonymous visitor; nil until a request comes without a session
+}
+
+// Anyone returns the anonymous visitor, or ErrUnauthenticated if a login is required.
+func (vs *Visitors) Anyone(ctx context.Context) (*Visitor, error) {
+	if !vs.Anonymous {
+		return nil, client.ErrUnauthenticated
+	}
+	vs.mu.Lock()
+	defer vs.mu.Unlock()
+	if vs.everyone == nil {
+		c, err := vs.Connect(ctx)
+		if err != nil {
+			return nil, err
+		}
+		vs.everyone = newVisitor(c, "")
+	}
+	return vs.everyone, nil
+}
+
+// Refused records that authentication was enabled, so later visitors must log in.
+func (vs *Visitors) Refused(v *Visitor) {
+	vs.mu.Lock()
+	defer vs.mu.Unlock()
+	if vs.everyone == v {
+		vs.everyone = nil
+		v.leave()
+	}
+}
+
+// begin begins a session of a user and returns its key.
+func (vs *Visitors) begin(ctx context.Context, user, password string) (string, error) {
+	if vs.Hub.Creds != "" { // the NATS hub would accept the console's own credentials, and ignore the password
+		return "", api.Errorf(api.KindAuthNotEnabled, "the console has its own credentials")
+	}
+	if user == "" || password == "" { // a hub would log an empty user in as its no_auth_user
+		return "", client.ErrLoginFailed
+	}
+	c, err := vs.Connect(ctx, nats.UserInfo(user, password))
+	if err != nil {
+		return "", err
+	}
+	status, err := c.AuthStatus(ctx)
+	switch checked := c.Conn().AuthRequired(); {
+	case err != nil:
+	case checked && vs.Hub.OnHub(): // the hub has checked the login against its own users
+	case !status.GetEnabled(): // nodes accept any login while authentication is disabled
+		err = api.Errorf(api.KindAuthNotEnabled, "authentication is disabled")
+	case !checked:
+		err = errors.New("the console's NATS server does not require a login, so it may accept any password: connect the console to the nodes")
+	}
+	if err != nil {
+		c.Close()
+		return "", err
+	}
+	v := newVisitor(c, cmp.Or(status.GetUser(), user))
+	key, ok := vs.sessions.begin(v)
+	if !ok {
+		v.leave()
+		return "", errors.New("too many sessions: try again later")
+	}
+	return key, nil
+}
+
+// Close ends all sessions and closes all connections.
+func (vs *Visitors) Close() {
+	vs.sessions.endAll()
+	vs.mu.Lock()
+	defer vs.mu.Unlock()
+	if vs.everyone != nil {
+		vs.everyone.leave()
+		vs.everyone = nil
+	}
+}
