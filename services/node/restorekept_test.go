@@ -29,7 +29,11 @@ leases 1: 5000 ms
 users root [root] hash, alice [reader]`,
 	} {
 		dir := t.TempDir()
-		if _, err := restorationOf(t, "testdata/backup-1", "--name=a", "--data-dir="+dir, "--bump-revision=0", "--until="+until).Run(t.Context()); err != nil {
+		flags := []string{"testdata/backup-1", "--name=a", "--data-dir=" + dir, "--bump-revision=0"}
+		if until != "" {
+			flags = append(flags, "--until="+until)
+		}
+		if _, err := restorationOf(t, flags...).Run(t.Context()); err != nil {
 			t.Errorf("until %q: %v", until, err)
 			continue
 		}

@@ -125,5 +125,6 @@ func TestStandbyIsRefused(t *testing.T) {
 	refuses(joiner, "reserved for a voter")
 	founder.Kill()
 	refuses(founder, "the initial members vote")
-	refuses(founder, "one of the cluster's initial members", "--peers=", "--join", c.URLs[1])
+	founder.Without("--peers")
+	refuses(founder, "one of the cluster's initial members", "--join", c.URLs[1])
 }

@@ -129,6 +129,13 @@ func (p *Process) Args() []string { return slices.Clone(p.child.Args) }
 // With adds flags to the command line of the next start; the last of several counts.
 func (p *Process) With(flags ...string) { p.child.Args = append(p.Args(), flags...) }
 
+// Without removes a flag and its separate value from the command line of the next start.
+func (p *Process) Without(flag string) {
+	for i := slices.Index(p.child.Args, flag); i >= 0; i = slices.Index(p.child.Args, flag) {
+		p.child.Args = slices.Delete(p.Args(), i, i+2)
+	}
+}
+
 // Restart kills the process and starts it with more flags.
 func (p *Process) Restart(flags ...string) {
 	p.t.Helper()
@@ -202,5 +209,9 @@ func (p *Process) LoseDisk() {
 func (p *Process) Restore(args ...string) {
 	p.t.Helper()
 	Wipe(p)
-	Run(p.t, "kvorum-node", append([]string{"restore", "--name", p.Name, "--data-dir", p.Flag("--data-dir"), "--peers", p.Flag("--peers")}, args...)...)
+	restore := []string{"restore", "--name", p.Name, "--data-dir", p.Flag("--data-dir")}
+	if peers := p.Flag("--peers"); peers != "" {
+		restore = append(restore, "--peers", peers)
+	}
+	Run(p.t, "kvorum-node", append(restore, args...)...)
 }

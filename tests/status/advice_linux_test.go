@@ -57,7 +57,8 @@ func TestAdviceForAGatewayWithALogin(t *testing.T) {
 		return string(must.Get(harness.Command(t, "kvorum", "status", via(c), "--user=root:root").CombinedOutput()))
 	}
 
-	gateway.Restart("--listen", "0.0.0.0:"+port, "--secret-file=", "--nats", strings.Replace(c.URLs[0], "//", "//app:app@", 1))
+	gateway.Without("--secret-file")
+	gateway.Restart("--listen", "0.0.0.0:"+port, "--nats", strings.Replace(c.URLs[0], "//", "//app:app@", 1))
 	warning := regexp.MustCompile(`permissions of the gateway's own login at\n  node-1: gateway \S+:` + port + `\n.*--secret-file`)
 	c.Until("the warning", func(context.Context) bool { return warning.MatchString(status()) })
 

@@ -106,7 +106,8 @@ func TestUnequalRules(t *testing.T) {
 	await(t, "Warning: --nats-kv-domain differs on ", flags...)
 
 	// No comparison is needed to notice that a node has lost the setting.
-	joiner.Restart("--nats-kv-domain=kvorum", "--crl-file=", "--may-differ=crl-file")
+	joiner.Without("--crl-file")
+	joiner.Restart("--nats-kv-domain=kvorum", "--may-differ=crl-file")
 	await(t, "Warning: the revocation list is no longer set on "+joiner.Name+`\.\n`, flags...)
 	must.OK(t, os.Remove(saved))
 	await(t, healthy, flags...)

@@ -19,9 +19,13 @@ import (
 	"github.com/kvorum/kvorum/internal/input/userinput"
 )
 
-// Parse is fs.Parse with Normalize applied to every value.
+// Parse is fs.Parse with Normalize applied to every value. It refuses a flag in place of a value. It also refuses an empty value,
+// unless the flag's help gives that a meaning after the word "empty:".
 func Parse(fs *pflag.FlagSet, args []string) error {
 	return fs.ParseAll(args, func(f *pflag.Flag, value string) error {
+		if err := checkGiven(fs, args, f, value); err != nil {
+			return err
+		}
 		value, err := Normalize(f, value)
 		if err != nil {
 			return fmt.Errorf("invalid argument for --%s: %w", f.Name, err)

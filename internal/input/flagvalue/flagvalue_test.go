@@ -83,3 +83,39 @@ func FuzzNormalizeIsIdempotent(f *testing.F) {
 		})
 	})
 }
+
+func TestMissingValues(t *testing.T) {
+	for _, c := range []struct {
+		args []string
+		err  string
+	}{
+		{[]string{"--name", ""}, "--name is empty"},
+		{[]string{"--name="}, "--name is empty"},
+		{[]string{"--name=a", "--name="}, "--name is empty"},
+		{[]string{"--routes", ""}, "--routes is empty"},
+		{[]string{"-o", ""}, "--output is empty"},
+		{[]string{"--name", "--dry-run"}, "write --name=--dry-run"},
+		{[]string{"--name", "--config=secret"}, "before --config:"},
+		{[]string{"--name", "-o", "json"}, "before -o:"},
+		{[]string{"--name", "--help"}, "before --help:"},
+		{[]string{"--name", "--", "a"}, "before --:"},
+		{[]string{"--note", "--dry-run"}, "before --dry-run:"},
+		{[]string{"--check", ""}, "--check is empty"},
+		{[]string{"--check="}, ""},
+		{[]string{"--note", "", "--note="}, ""},
+		{[]string{"--name=--dry-run", "--note=--"}, ""},
+		{[]string{"--name", "-", "--note", "--- draft ---", "--limit", "-1"}, ""},
+		{[]string{"--dry-run", "", "--", "--name", ""}, ""},
+	} {
+		fs := flags()
+		fs.Bool("dry-run", false, "")
+		fs.StringP("output", "o", "", "")
+		fs.StringSlice("routes", nil, "")
+		fs.String("note", "", "a text; empty: none")
+		fs.String("check", "", "")
+		AllowJoinedEmpty(fs, "check")
+		if err := Parse(fs, c.args); (err == nil) != (c.err == "") || err != nil && !strings.Contains(err.Error(), c.err) {
+			t.Errorf("%q: %v; want %q", c.args, err, c.err)
+		}
+	}
+}

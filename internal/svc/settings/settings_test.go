@@ -54,7 +54,6 @@ func TestOrder(t *testing.T) {
 		{" env\n", "", "env", "env"},
 		{"\n", "", "file", "file:1, file:2"},
 		{"env,env", "--name args --routes args:1 --routes args:2", "args", "args:1,args:2"},
-		{"", "--config=", "standard", "standard:1"},
 	} {
 		t.Setenv("KVORUM_TEST_NAME", c.env)
 		t.Setenv("KVORUM_TEST_ROUTES", c.env)

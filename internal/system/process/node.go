@@ -17,13 +17,13 @@ func (n Node) Identity(founders []Node) []string {
 	for _, f := range founders {
 		peers = append(peers, f.Name+"="+f.PeerListen)
 	}
-	return []string{"--name", n.Name, "--peers", strings.Join(peers, ","), "--data-dir", n.DataDir}
+	return slices.Concat([]string{"--name", n.Name}, optional("--peers", strings.Join(peers, ",")), []string{"--data-dir", n.DataDir})
 }
 
 // Args returns the flags of a node. The nodes that bootstrap the cluster (founders) go in --peers, and the other members in
 // --routes.
 func (n Node) Args(founders, members []Node) []string {
-	return slices.Concat(n.Identity(founders), n.listeners(), []string{"--routes", routes(members, n.Name), "--secret-file", n.SecretFile})
+	return slices.Concat(n.Identity(founders), n.listeners(), optional("--routes", routes(members, n.Name)), []string{"--secret-file", n.SecretFile})
 }
 
 // JoinArgs returns the flags of a node that joins the cluster at the given client URLs.
@@ -48,4 +48,12 @@ func routes(members []Node, except string) string {
 		}
 	}
 	return strings.Join(addresses, ",")
+}
+
+// optional returns a flag with its value, or nothing if the value is empty.
+func optional(flag, value string) []string {
+	if value == "" {
+		return nil
+	}
+	return []string{flag, value}
 }

@@ -82,14 +82,10 @@ func testCommandLine(t *testing.T, store *harness.Cluster, hub *hubtest.Hub) {
 			[]string{"--context", "hub", "--subject-prefix", "eu"}},
 		"context from a variable": {[]string{contexts, "KVORUM_CLI_CONTEXT=hub", "KVORUM_CLI_SUBJECT_PREFIX=eu"}, nil},
 		"flags before context":    {[]string{otherAccount}, []string{"--context", "hub", "--creds", creds, "--subject-prefix", "eu"}},
-		"flags before variables": {[]string{contexts, "KVORUM_CLI_CONTEXT=hub", "KVORUM_CLI_SUBJECT_PREFIX=eu", "KVORUM_CLI_SECRET_FILE=" + secret},
-			[]string{"--server", store.URLs[0], "--subject-prefix", ""}},
+		"flags before variables": {[]string{contexts, "KVORUM_CLI_CONTEXT=hub", "KVORUM_CLI_SECRET_FILE=" + secret},
+			[]string{"--server", store.URLs[0]}},
 	} {
-		want := "hello"
-		if name == "flags before variables" {
-			want = "kvorum: warning: --subject-prefix is empty, and overrides $KVORUM_CLI_SUBJECT_PREFIX\n" + want
-		}
-		if out, err := run(t, c.env, "kvorum", append(c.flags, "get", "/greeting")...); err != nil || out != want {
+		if out, err := run(t, c.env, "kvorum", append(c.flags, "get", "/greeting")...); err != nil || out != "hello" {
 			t.Errorf("%s: %q, %v", name, out, err)
 		}
 	}

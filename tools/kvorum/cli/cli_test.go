@@ -59,7 +59,7 @@ func TestUsage(t *testing.T) {
 		"get --timeout 0s /a":             {2, "", "want more than 0"},
 		"del --prefix --if-revision 1 /a": {2, "", "cannot be used with --prefix"},
 		"get /a --at 10m":                 {2, "", "neither a revision nor a time"},
-		"get /a --at=":                    {2, "", "neither a revision nor a time"},
+		"get /a --at=":                    {2, "", "--at is empty"},
 		"list --at 3 --serializable":      {2, "", "--at cannot be used with"},
 		"revert /a --to 0":                {2, "", "at least 1"},
 		"log --patch -o table":            {2, "", "cannot be printed as a table"},

@@ -103,7 +103,6 @@ func dispatch(ctx context.Context, s *command.Session, args []string) error {
 	if err := flagvalue.Parse(root, args); err != nil {
 		return command.ParseError("", root, err)
 	}
-	warnOfSlips(s, &command.Command{}, root, cmdline.Split(root, args[:len(args)-root.NArg()]))
 	args = root.Args()
 	switch {
 	case *version:
@@ -134,7 +133,6 @@ func runCommand(ctx context.Context, s *command.Session, root *pflag.FlagSet, c 
 		s.DetectTerminals()
 	}
 	if c.Local {
-		warnOfSlips(s, c, c.Flags, cmdline.Split(c.Flags, args))
 		return c.Run(ctx, s, args)
 	}
 	fs := s.GlobalFlags("kvorum " + c.Name)
@@ -162,7 +160,7 @@ func runCommand(ctx context.Context, s *command.Session, root *pflag.FlagSet, c 
 	if s.Timeout <= 0 {
 		return command.Usagef("--timeout %s: want more than 0", s.Timeout)
 	}
-	warnOfSlips(s, c, fs, line)
+	warnOfSlips(s, c, line)
 	s.Transfers = slices.Contains(command.TransferCommands, c.Name)
 	err := command.ExplainInterruption(ctx, c.Run(ctx, s, fs.Args()))
 	if c.ReadsAll {

@@ -24,27 +24,20 @@ func programIndex(c *command.Command, line cmdline.Line) int {
 	return at
 }
 
-// checkSeparator refuses a command line without "--" on which kvorum would parse flags that are meant for the COMMAND that it
-// runs. It skips kvorum register, which itself refuses any COMMAND without "--", because such a word could also be part of an
-// unquoted VALUE.
+// checkSeparator refuses a command line whose "--" is not between kvorum's arguments and the COMMAND that it runs. Without flags
+// after the COMMAND, the "--" may be left out.
 func checkSeparator(c *command.Command, line cmdline.Line) error {
-	at := programIndex(c, line)
-	if at < 0 || c.Name == "register" || line.FlagAfter(at) == "" {
-		return nil
-	}
-	return command.Usagef("%s follows the command %s: put kvorum's flags first, and -- before the command: usage: kvorum %s [flags] %s",
-		line.FlagAfter(at), shell.Join(line.Args[at]), c.Name, c.Args)
-}
-
-// separatorWarning describes a "--" that is not between kvorum's arguments and the COMMAND, or returns "".
-func separatorWarning(c *command.Command, line cmdline.Line) string {
+	usage := "usage: kvorum " + c.Name + " [flags] " + c.Args
 	switch at := programIndex(c, line); {
-	case line.Dash < 0 || c.ProgramAt == 0:
-	case line.Dash < min(c.ProgramAt, len(line.Args)) && !strings.HasPrefix(line.Args[line.Dash], "-"):
-		name := strings.TrimSuffix(strings.Fields(c.Args)[line.Dash], "...")
-		return name + " is missing before --: using " + shell.Join(line.Args[line.Dash])
-	case at >= 0 && line.Dash > at && c.Name != "register": // register reports this as an error
-		return "the command " + shell.Join(line.Args[at]) + " does not get its --: put another one before the command"
+	case line.Dash >= 0 && line.Dash < min(c.ProgramAt, len(line.Args)) && !strings.HasPrefix(line.Args[line.Dash], "-") && !line.Has("list"):
+		return command.Usagef("%s is missing before --: %s", strings.TrimSuffix(strings.Fields(c.Args)[line.Dash], "..."), usage)
+	case at < 0 || c.Name == "register": // register refuses any COMMAND without "--", which could be part of an unquoted VALUE
+		return nil
+	case line.FlagAfter(at) != "":
+		return command.Usagef("%s follows the command %s: put kvorum's flags first, and -- before the command: %s",
+			line.FlagAfter(at), shell.Join(line.Args[at]), usage)
+	case line.Dash > at:
+		return command.Usagef("the command %s would not get its --: put another -- before the command: %s", shell.Join(line.Args[at]), usage)
 	}
-	return ""
+	return nil
 }

@@ -1,11 +1,8 @@
 package cli
 
 import (
-	"os"
 	"slices"
 	"strings"
-
-	"github.com/spf13/pflag"
 
 	"github.com/kvorum/kvorum/tools/kvorum/internal/cmdline"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
@@ -32,15 +29,10 @@ var emptyArguments = []struct {
 	{"role revoke", 1, "to", "KEY is empty, so the range begins with the first key"},
 }
 
-// warnOfSlips prints warnings for a command line that empty shell variables may have changed by accident. It only warns, because
-// refusing the line would break scripts that earlier releases have accepted.
-func warnOfSlips(s *command.Session, c *command.Command, fs *pflag.FlagSet, line cmdline.Line) {
+// warnOfSlips prints warnings for the arguments in emptyArguments.
+func warnOfSlips(s *command.Session, c *command.Command, line cmdline.Line) {
 	if supervisor.Marked() { // the parent process has already printed the warnings
 		return
-	}
-	warnings := []string{separatorWarning(c, line)}
-	for _, f := range line.Flags {
-		warnings = append(warnings, flagWarning(c, fs, f))
 	}
 	name, args := c.Name, line.Args
 	if len(c.Verbs) > 0 && len(args) > 0 {
@@ -48,34 +40,7 @@ func warnOfSlips(s *command.Session, c *command.Command, fs *pflag.FlagSet, line
 	}
 	for _, e := range emptyArguments {
 		if slices.Contains(strings.Split(e.commands, ","), name) && e.index < len(args) && args[e.index] == "" && (e.with == "" || line.Has(e.with)) {
-			warnings = append(warnings, e.warning)
+			s.Logf("warning: %s", e.warning)
 		}
 	}
-	for _, warning := range warnings {
-		if warning != "" {
-			s.Logf("warning: %s", warning)
-		}
-	}
-}
-
-// flagWarning returns f.Warning, except where a command has its own meaning or message for an empty value.
-func flagWarning(c *command.Command, fs *pflag.FlagSet, f cmdline.Flag) string {
-	if f.Known == nil || !f.HasValue || f.Value != "" {
-		return f.Warning(fs)
-	}
-	switch name := f.Known.Name; {
-	case c.Name == "role" && name == "to":
-		return "--to is empty, so the range has no end"
-	case name == "server":
-		return "--server is empty, which selects 127.0.0.1:4222 whatever $" + command.ServerVariable + " says"
-	case slices.Contains([]string{"password-file", "inbox-prefix", "subject-prefix", "context"}, name) && os.Getenv(command.VariableOf(name)) != "":
-		return "--" + name + " is empty, and overrides $" + command.VariableOf(name)
-	case c.Name == "sync" && (name == "check" || name == "reload") && !f.Separate: // the systemd unit passes empty values on purpose
-		return ""
-	case name == "note" || name == "link-account": // an empty value means none
-		return ""
-	case slices.Contains([]string{"at", "author", "since", "for", "to", "confd", "template", "encrypt-to", "recipients-file", "data-dir", "client-host"}, name): // the command refuses an empty value
-		return ""
-	}
-	return f.Warning(fs)
 }

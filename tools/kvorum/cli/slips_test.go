@@ -35,16 +35,14 @@ func TestCommandsKeepTheirArguments(t *testing.T) {
 		"lock /l --ttl 1m -- echo shop --timeout 5m --": {0, "shop --timeout 5m --\n", ""},
 		"lock --ttl 1m /l --wait 1m echo a -5 -":        {0, "a -5 -\n", ""},
 		"exec --restart /a/ /a --wait 1m -- echo -o x":  {0, "-o x\n", ""},
-		"lock --ttl 1m /l echo a -- -o":                 {0, "a -o\n", "warning: the command echo does not get its --"},
-		"lock --ttl 1m -- env echo a":                   {0, "a\n", "warning: NAME is missing before --: using env"},
-		"register /k -- env echo a":                     {0, "a\n", "warning: VALUE is missing before --: using env"},
-		"put /k v --note --prev":                        {0, "", "warning: --note takes --prev as its value"},
+		"lock --ttl 1m /l echo a -- -o":                 {2, "", "the command echo would not get its --"},
+		"lock --ttl 1m -- env echo a":                   {2, "", "NAME is missing before --"},
+		"register /k -- env echo a":                     {2, "", "VALUE is missing before --"},
+		"put /k v --note --prev":                        {2, "", "--note has no value before --prev"},
+		"lock --list -- /l":                             {3, "", ""},
 	} {
 		code, stdout, stderr := run(t, "", append([]string{"--server", c.URL()}, strings.Fields(line)...)...)
-		if want.stdout == "" && code == 0 {
-			stdout = "" // a revision
-		}
-		if code != want.code || stdout != want.stdout || !strings.Contains(stderr, want.stderr) || strings.Count(stderr, "warning") != strings.Count(want.stderr, "warning") {
+		if code != want.code || stdout != want.stdout || !strings.Contains(stderr, want.stderr) || strings.Contains(stderr, "warning") {
 			t.Errorf("kvorum %s: exit code %d\nstdout %q\nstderr %q", line, code, stdout, stderr)
 		}
 	}
@@ -140,7 +138,7 @@ func TestEmptyVariablesAreNotSilent(t *testing.T) {
 			if i := slices.Index(args, "--"); i >= 0 {
 				at = i
 			}
-			if flag != "--note" && flag != "--link-account" { // empty means none
+			if flag != "--note" && flag != "--link-account" && (flag != "--to" || args[0] != "role") { // empty means none
 				check(slices.Insert(slices.Clone(args), at, flag, ""))
 			}
 		}

@@ -108,8 +108,6 @@ func parse(args []string, stdout io.Writer) (options, error) {
 		return o, fmt.Errorf("--console-port %d is not a valid port", o.consolePort)
 	case len(o.identities) > 0 && o.restore == "":
 		return o, errors.New("--identity requires --restore")
-	case o.dataDir == "":
-		return o, errors.New("--data-dir is empty")
 	}
 	_, err := svc.NewLogger(io.Discard, o.logLevel)
 	return o, err

@@ -23,9 +23,6 @@ func FuzzSplit(f *testing.F) {
 		fs.Bool("on", false, "")
 		words := strings.Split(line, " ")
 		got := Split(fs, words)
-		for _, flag := range got.Flags {
-			flag.Warning(fs)
-		}
 		if fs.Parse(words) == nil && !combined.MatchString(line) && (!slices.Equal(got.Args, fs.Args()) || got.Dash != fs.ArgsLenAtDash()) {
 			t.Errorf("%q: %+v, but pflag has %q with the dash at %d", line, got, fs.Args(), fs.ArgsLenAtDash())
 		}

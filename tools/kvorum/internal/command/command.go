@@ -80,8 +80,6 @@ type Command struct {
 	Local               bool // takes no global flags
 	Signals             bool // handles signals itself; otherwise the first signal cancels the context
 	ReadsAll            bool // reads all keys unless its arguments select some
-	Lenient             bool // a flag that belongs to another verb causes only a warning, because an earlier release accepted it
-	LenientDefaults     bool // like Lenient, but only if the flag is given its default value
 	Verbs               []Verb
 	Run                 RunFunc
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/kvorum/kvorum/internal/input/flagvalue"
 	"github.com/kvorum/kvorum/internal/svc/spelling"
 )
 
@@ -112,10 +113,7 @@ func NumbersLast(fs *pflag.FlagSet, args []string) []string {
 
 // TakesNext reports whether the flag arg takes the next word as its value.
 func TakesNext(fs *pflag.FlagSet, arg string) bool {
-	f := fs.Lookup(strings.TrimPrefix(arg, "--"))
-	if len(arg) == 2 {
-		f = fs.ShorthandLookup(arg[1:])
-	}
+	f := flagvalue.Lookup(fs, arg)
 	return f != nil && f.NoOptDefVal == ""
 }
 

@@ -55,36 +55,24 @@ func WithVerbs(c *Command, more string, list ...Verb) *Command {
 		if least, most := v.arity(); len(args) < least || len(args) > most {
 			return Usagef("%s after %s: usage: kvorum %s", Given(len(args)), v.Name, strings.TrimSpace(c.Name+" "+v.Name+" "+v.Args))
 		}
-		for _, flag := range v.foreignFlags(c.Flags, list) {
-			if f := c.Flags.Lookup(flag); !c.Lenient && (!c.LenientDefaults || f.Value.String() != f.DefValue) {
-				return Usagef("--%s does not apply to %s: see kvorum %s --help", flag, v.Name, c.Name)
+		for _, other := range list {
+			foreign := slices.DeleteFunc(strings.Fields(other.Flags), func(name string) bool { return slices.Contains(strings.Fields(v.Flags), name) })
+			if err := RefuseFlags(c.Flags, v.Name, foreign...); err != nil {
+				return err
 			}
-			WarnIgnored(s, c.Flags, v.Name, flag)
 		}
 		return v.Run(ctx, s, args)
 	}
 	return c
 }
 
-// WarnIgnored prints a warning for each of the named flags that was given. use describes the form of the command in which they
+// RefuseFlags returns a usage error if one of the named flags was given. use describes the form of the command in which they
 // have no effect.
-func WarnIgnored(s *Session, fs *pflag.FlagSet, use string, flags ...string) {
+func RefuseFlags(fs *pflag.FlagSet, use string, flags ...string) error {
 	for _, name := range flags {
 		if fs.Changed(name) {
-			s.Logf("--%s does not apply to %s, and is ignored", name, use)
+			return Usagef("--%s does not apply to %s: leave the flag out", name, use)
 		}
 	}
-}
-
-// foreignFlags returns the flags that were given, and belong only to other verbs.
-func (v Verb) foreignFlags(fs *pflag.FlagSet, all []Verb) (foreign []string) {
-	own := strings.Fields(v.Flags)
-	for _, other := range all {
-		for _, name := range strings.Fields(other.Flags) {
-			if fs.Changed(name) && !slices.Contains(own, name) && !slices.Contains(foreign, name) {
-				foreign = append(foreign, name)
-			}
-		}
-	}
-	return foreign
+	return nil
 }

@@ -49,7 +49,11 @@ func (d Drill) Run(ctx context.Context) (err error) {
 		return err
 	}
 	defer lock.Close()
-	args := []string{"restore", "--dry-run", "--name=verify", "--peers=", "--data-dir=" + dir, "--until=" + d.Until}
+	// --peers overrides that of a node whose settings are in the environment. Nothing listens on its address.
+	args := []string{"restore", "--dry-run", "--name=verify", "--peers=verify=127.0.0.1:7000", "--data-dir=" + dir}
+	if d.Until != "" {
+		args = append(args, "--until="+d.Until)
+	}
 	for _, file := range d.Identities {
 		args = append(args, "--identity="+file)
 	}

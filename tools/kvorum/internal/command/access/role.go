@@ -17,7 +17,7 @@ import (
 func RoleCommand() *command.Command {
 	fs := command.FlagSet()
 	prefix := fs.Bool("prefix", false, "grant, revoke: all keys that begin with KEY; \"\" means all keys")
-	to := fs.String("to", "", "grant, revoke: the range from KEY up to, but excluding, this `key`; \"\" means no end")
+	to := fs.String("to", "", "grant, revoke: the range from KEY up to, but excluding, this `key`; empty: no end")
 	span := func(key string) (client.Span, error) {
 		switch {
 		case *prefix && fs.Changed("to"):
@@ -32,7 +32,7 @@ func RoleCommand() *command.Command {
 	change := func(ctx context.Context, s *command.Session, c *client.AuthChange) error {
 		return authChange(func([]string) *client.AuthChange { return c })(ctx, s, nil)
 	}
-	return command.WithVerbs(&command.Command{Name: "role", Summary: "manage roles and permissions (RBAC)", Args: "[ARGUMENT...]", Flags: fs, Lenient: true,
+	return command.WithVerbs(&command.Command{Name: "role", Summary: "manage roles and permissions (RBAC)", Args: "[ARGUMENT...]", Flags: fs,
 		Example: "kvorum role add db\n" +
 			"kvorum role grant db readwrite /db/ --prefix\n" +
 			"kvorum user grant alice db"},

@@ -33,7 +33,7 @@ func UserCommand() *command.Command {
 	flags.StringVar(&how.file, "new-password-file", "", "add, passwd: read the password from `file` instead of prompting")
 	flags.StringSliceVar(&how.nkeys, "nkey", nil, "add, passwd: public `key` to authenticate with, from kvorum user key; repeatable")
 	flags.BoolVar(&how.none, "no-password", false, "add, passwd: set no password, for programs with an nkey or a certificate")
-	return command.WithVerbs(&command.Command{Name: "user", Summary: "manage users", Args: "[ARGUMENT...]", Flags: flags, Lenient: true,
+	return command.WithVerbs(&command.Command{Name: "user", Summary: "manage users", Args: "[ARGUMENT...]", Flags: flags,
 		Example: "kvorum user add alice\n" +
 			"kvorum user grant alice db"},
 		"A user authenticates with a password, an nkey, or a certificate whose common name is the user's name. passwd\n"+

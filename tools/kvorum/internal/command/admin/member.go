@@ -27,7 +27,7 @@ func MemberCommand() *command.Command {
 			return printMembers(s, resp, err)
 		})
 	}
-	return command.WithVerbs(&command.Command{Name: "member", Args: "[NAME]", Summary: "manage cluster membership", Flags: fs, LenientDefaults: true,
+	return command.WithVerbs(&command.Command{Name: "member", Args: "[NAME]", Summary: "manage cluster membership", Flags: fs,
 		Example: "kvorum member list\n" +
 			"kvorum member remove node-3"},
 		"\nTo add a node, start it with --join. A member that has not started yet has no name: use the number that list\n"+

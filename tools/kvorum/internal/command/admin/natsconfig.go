@@ -18,7 +18,7 @@ func NATSConfigCommand() *command.Command {
 	fs := pflag.NewFlagSet("nats-config", pflag.ContinueOnError)
 	fs.SortFlags = false
 	fs.StringSliceVar(&c.Accounts, "account", nil, "`accounts` of the hub that import the store, under --subject-prefix if that is given")
-	fs.StringVar(&c.LinkAccount, "link-account", "KVORUM", "the hub's `account` for the link; each store needs its own. Empty if the hub has no accounts")
+	fs.StringVar(&c.LinkAccount, "link-account", "KVORUM", "the hub's `account` for the link; each store needs its own. Empty: the hub has no accounts")
 	fs.StringVar(&c.LinkKey, "link-account-key", "", "for a hub in operator mode: the public `key` of that account")
 	fs.StringVar(&c.Domain, "nats-kv-domain", "", "those accounts also import the NATS KeyValue API, under this JetStream `domain` of the nodes")
 	fs.BoolVar(&c.KeepJetStream, "keep-jetstream", false, "leave JetStream on in those accounts and the link's; its clients can then write keys and forge events")

@@ -14,7 +14,7 @@ func ImportCommand() *command.Command {
 	l.flags(fs)
 	var b bucketImport
 	bucketFlags := b.flags(fs)
-	c := command.WithVerbs(&command.Command{Name: "import", Summary: "convert etcd data to a backup, or copy JetStream buckets", Flags: fs, LenientDefaults: true,
+	c := command.WithVerbs(&command.Command{Name: "import", Summary: "convert etcd data to a backup, or copy JetStream buckets", Flags: fs,
 		Example: "kvorum import etcd snapshot.db etcd.backup\nkvorum import nats-kv nats://10.0.0.9:4222 --source-creds app.creds"},
 		"\nFILE has all keys, their revisions and versions, leases, users and roles. Restore it with `kvorum-node restore`.\n"+
 			"SOURCE is one of:\n"+
@@ -28,7 +28,9 @@ func ImportCommand() *command.Command {
 			if strings.Contains(args[0], "://") {
 				return importLive(ctx, s, l, args[0], args[1])
 			}
-			command.WarnIgnored(s, fs, "a snapshot file", "until-idle", "cacert", "cert", "key")
+			if err := command.RefuseFlags(fs, "a snapshot file", "until-idle", "cacert", "cert", "key"); err != nil {
+				return err
+			}
 			return importFile(ctx, s, args[0], args[1])
 		}},
 		command.Verb{Name: "nats-kv", Args: "URL [BUCKET]", Flags: bucketFlags, Summary: "copy a JetStream bucket, or all, into the running cluster", Run: func(ctx context.Context, s *command.Session, args []string) error {

@@ -24,7 +24,7 @@ func SnapshotCommand() *command.Command {
 	recipientFiles := fs.StringArray("recipients-file", nil, "save: encrypt to the public keys in `FILE`, one on each line; repeatable")
 	identities := identityFlag(fs)
 	until := fs.String("until", "", "verify: restore an earlier `MOMENT`: a revision, or a time such as "+moment.Forms)
-	return command.WithVerbs(&command.Command{Flags: fs, Lenient: true, Name: "snapshot", Summary: "save, list or verify a backup",
+	return command.WithVerbs(&command.Command{Flags: fs, Name: "snapshot", Summary: "save, list or verify a backup",
 		Example: "kvorum snapshot save monday.backup\n" +
 			"kvorum snapshot status monday.backup\n" +
 			"kvorum snapshot save --follow s3://backups/kvorum --recipients-file backup.pub\n" +

@@ -35,8 +35,6 @@ func LogCommand() *command.Command {
 			switch {
 			case *limit < 0:
 				return command.Usagef("--limit %d: want 0 or more", *limit)
-			case fs.Changed("author") && *author == "":
-				return command.Usagef("--author is empty")
 			case *patch && s.Output == "table":
 				return command.Usagef("--patch cannot be printed as a table")
 			}

@@ -30,7 +30,9 @@ func ElectCommand() *command.Command {
 			case len(args) == 2:
 				return lead(s, ctx, args[0], []byte(args[1]), *ttl)
 			}
-			command.WarnIgnored(s, fs, "elect without VALUE", "ttl")
+			if err := command.RefuseFlags(fs, "elect without VALUE", "ttl"); err != nil {
+				return err
+			}
 			if *follow {
 				return observe(s, ctx, args[0])
 			}

@@ -20,7 +20,7 @@ func LeaseCommand() *command.Command {
 	fs := command.FlagSet()
 	id := fs.String("id", "", "grant: use this `ID`, 16 hex digits, instead of a generated one")
 	keys := fs.Bool("keys", false, "info: also print the attached keys")
-	return command.WithVerbs(&command.Command{Name: "lease", Args: "[ARGUMENT...]", Summary: "manage leases", Flags: fs, Lenient: true, Example: "kvorum lease grant 30s"}, "",
+	return command.WithVerbs(&command.Command{Name: "lease", Args: "[ARGUMENT...]", Summary: "manage leases", Flags: fs, Example: "kvorum lease grant 30s"}, "",
 		command.Verb{Name: "grant", Args: "TTL", Flags: "id", Summary: "create a lease that expires TTL, such as 5s, after its last renewal, and print its ID",
 			Run: func(ctx context.Context, s *command.Session, args []string) error {
 				return grantLease(ctx, s, args[0], *id)

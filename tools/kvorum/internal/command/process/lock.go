@@ -58,7 +58,9 @@ func LockCommand() *command.Command {
 			case *list && len(args) > 1:
 				return command.Usagef("--list takes the name of a lock and no command")
 			case *list:
-				command.WarnIgnored(s, fs, "--list", "ttl", "wait", "no-wait", "limit")
+				if err := command.RefuseFlags(fs, "--list", "ttl", "wait", "no-wait", "limit"); err != nil {
+					return err
+				}
 				ctx, stop := command.Interruptible(ctx)
 				defer stop()
 				s.DetectTerminals()

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/kvorum/kvorum/internal/input/flagvalue"
 	"github.com/kvorum/kvorum/internal/input/textfile"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
@@ -37,6 +38,7 @@ func SyncCommand() *command.Command {
 	fs.BoolVar(&o.once, "once", false, "update the files once and exit")
 	fs.StringVar(&o.check, "check", "", "shell `COMMAND` that must accept the new files, which are in $KVORUM_DIR, before they are installed")
 	fs.StringVar(&o.reload, "reload", "", "shell `COMMAND` to run after files have changed")
+	flagvalue.AllowJoinedEmpty(fs, "check", "reload") // for kvorum-sync@.service
 	fs.DurationVar(&o.hookTimeout, "hook-timeout", time.Minute, "timeout of each check and reload")
 	fs.StringVar(&o.debounce, "debounce", "", "`MIN:MAX`: update when no key has changed for MIN, but at most MAX after a change")
 	fs.StringVar(&o.mode, "mode", "", "octal `MODE` of the files; by default that of the replaced file, or 0644 less the umask")
