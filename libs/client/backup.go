@@ -33,7 +33,7 @@ func (c *Client) Backup(ctx context.Context, ask *kvpb.BackupRequest, take func(
 }
 
 // BackupSaved reports that a backup was saved just now, for the nodes' metric
-// kvorum_backup_last_success_timestamp_seconds. Older nodes refuse it as a bad request.
+// kvorum_backup_last_success_timestamp_seconds.
 func (c *Client) BackupSaved(ctx context.Context) error {
 	_, _, err := c.Ask(ctx, api.SubjectBackup, &kvpb.BackupRequest{Saved: true})
 	return err

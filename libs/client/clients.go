@@ -21,7 +21,7 @@ func SetLimits(user string, l *Limits) *AuthChange {
 func (c *Client) Clients(ctx context.Context, req *kvpb.ClientsRequest) (*kvpb.ClientsResponse, error) {
 	var resp kvpb.ClientsResponse
 	if err := c.Call(ctx, api.SubjectClients, req, &resp); err != nil {
-		return nil, c.orTooOld(ctx, err, "a request about clients")
+		return nil, err
 	}
 	return &resp, nil
 }
@@ -29,6 +29,5 @@ func (c *Client) Clients(ctx context.Context, req *kvpb.ClientsRequest) (*kvpb.C
 // Disconnect closes the connection with an id from Clients; the error is ErrNotFound if there is
 // none. Most programs reconnect at once. It needs the role root.
 func (c *Client) Disconnect(ctx context.Context, id string) error {
-	err := c.Call(ctx, api.SubjectDisconnect, &kvpb.DisconnectRequest{Id: id}, new(kvpb.DisconnectResponse))
-	return c.orTooOld(ctx, err, "a request about clients")
+	return c.Call(ctx, api.SubjectDisconnect, &kvpb.DisconnectRequest{Id: id}, new(kvpb.DisconnectResponse))
 }

@@ -107,7 +107,6 @@ type SyncResult struct {
 	Last      api.Position // of the span's last event, or a later bound
 	Published api.Position // events are published through here
 	Compacted int64
-	Epoch     api.Epoch
 	// ClusterUID is the store that the positions belong to; empty where the fan-out does not tell it.
 	ClusterUID string
 }
@@ -124,8 +123,6 @@ func (c *Client) Sync(ctx context.Context, s Span) (*SyncResult, error) {
 	}
 	return &SyncResult{
 		Last: position.From(resp.GetLast()), Published: position.From(resp.GetPublished()),
-		Compacted: resp.GetCompacted(), Epoch: epochOf(resp.GetEpoch()), ClusterUID: pinOf(ctx).known(),
+		Compacted: resp.GetCompacted(), ClusterUID: pinOf(ctx).known(),
 	}, nil
 }
-
-func epochOf(e *kvpb.Epoch) api.Epoch { return api.Epoch{Term: e.GetTerm(), N: e.GetN()} }

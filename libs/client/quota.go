@@ -52,7 +52,7 @@ func (c *Client) SetQuota(ctx context.Context, prefix string, limit QuotaAmounts
 	var resp kvpb.QuotaResponse
 	req := &kvpb.QuotaSetRequest{Prefix: []byte(prefix), MaxBytes: limit.Bytes, MaxKeys: limit.Keys, MaxHistoryBytes: limit.HistoryBytes}
 	if err := c.Call(ctx, api.SubjectQuotaSet, req, &resp); err != nil {
-		return Quota{}, c.orTooOld(ctx, err, "a quota")
+		return Quota{}, err
 	}
 	if len(resp.Quotas) == 0 { // the stored reply to a retried write may lack the results
 		return Quota{Prefix: prefix, Limit: limit, Counting: true}, nil
@@ -62,15 +62,14 @@ func (c *Client) SetQuota(ctx context.Context, prefix string, limit QuotaAmounts
 
 // RemoveQuota removes the quota of a prefix. The error is ErrNotFound if there is none. It needs the role root.
 func (c *Client) RemoveQuota(ctx context.Context, prefix string) error {
-	err := c.Call(ctx, api.SubjectQuotaSet, &kvpb.QuotaSetRequest{Prefix: []byte(prefix), Remove: true}, new(kvpb.QuotaResponse))
-	return c.orTooOld(ctx, err, "a quota")
+	return c.Call(ctx, api.SubjectQuotaSet, &kvpb.QuotaSetRequest{Prefix: []byte(prefix), Remove: true}, new(kvpb.QuotaResponse))
 }
 
 // Quotas lists, by prefix, the quotas under which the user may read or write a key.
 func (c *Client) Quotas(ctx context.Context) ([]Quota, error) {
 	var resp kvpb.QuotaResponse
 	if err := c.Call(ctx, api.SubjectQuotaList, &kvpb.QuotaListRequest{}, &resp); err != nil {
-		return nil, c.orTooOld(ctx, err, "a quota")
+		return nil, err
 	}
 	quotas := make([]Quota, len(resp.Quotas))
 	for i, q := range resp.Quotas {

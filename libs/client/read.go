@@ -41,7 +41,7 @@ func CountOnly() ReadOption { return func(r *kvpb.RangeRequest) { r.CountOnly = 
 
 // Folders makes Range and List read one level of a Prefix. All keys with a further slash after the
 // prefix appear as one entry for their folder, such as /db/, and are neither read nor counted.
-// SortBy, CountOnly, transactions, ListAt and nodes before 0.8.0 refuse it with ErrBadRequest.
+// SortBy, CountOnly, transactions and ListAt refuse it with ErrBadRequest.
 func Folders() ReadOption { return func(r *kvpb.RangeRequest) { r.Folders = true } }
 
 // SortBy orders the answer of Range by something else than ascending keys. List

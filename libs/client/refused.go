@@ -58,7 +58,7 @@ func (t *topic) refusedProgress(p watchstate.Progress) func(*watchstate.State) {
 	if t.refusedPolls%refusedPollEvery == 0 {
 		return (*watchstate.State).Interrupted
 	}
-	return func(s *watchstate.State) { s.Tail(watchstate.Tail{Epoch: p.Epoch, Through: p.Through}) }
+	return func(s *watchstate.State) { s.Tail(watchstate.Tail{Through: p.Through}) }
 }
 
 // hears is called when t's subscription receives an event, and makes t's watches stop polling. After a reconnect, a subscription

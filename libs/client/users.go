@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"github.com/kvorum/kvorum/libs/api"
@@ -98,9 +97,6 @@ func DisableUsers() *AuthChange {
 func (c *Client) ChangeUsers(ctx context.Context, changes ...*AuthChange) (*kvpb.AuthChangeResponse, error) {
 	var resp kvpb.AuthChangeResponse
 	if err := c.Call(ctx, api.SubjectAuthChange, &kvpb.AuthChangeRequest{Changes: changes}, &resp); err != nil {
-		if slices.ContainsFunc(changes, func(change *AuthChange) bool { return change.GetSetLimits() != nil }) {
-			err = c.orTooOld(ctx, err, "a limit of a user")
-		}
 		return nil, err
 	}
 	return &resp, nil

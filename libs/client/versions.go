@@ -138,21 +138,16 @@ func (c *Client) ListAt(ctx context.Context, s Span, at Moment, opts ...ReadOpti
 	}
 }
 
-// rangeAt reads one page for ListAt. It uses a kv.range request where that suffices, because older nodes answer kv.range too.
+// rangeAt reads one page for ListAt. It uses a kv.range request where that suffices.
 func (c *Client) rangeAt(ctx context.Context, req *kvpb.RangeAtRequest) (*kvpb.RangeAtResponse, error) {
-	var compacted error
 	if req.TimeNanos == 0 {
 		var page kvpb.RangeResponse
 		err := c.page(ctx, api.SubjectRange, &kvpb.RangeRequest{Key: req.Key, RangeEnd: req.RangeEnd, Revision: req.Revision, Limit: req.Limit, KeysOnly: req.KeysOnly}, &page)
 		if !errors.Is(err, ErrCompacted) {
 			return &kvpb.RangeAtResponse{AtRevision: cmp.Or(req.Revision, page.Revision), Kvs: page.Kvs, More: page.More}, err
 		}
-		compacted = err
 	}
 	var page kvpb.RangeAtResponse
 	err := c.page(ctx, api.SubjectRangeAt, req, &page)
-	if compacted != nil && api.KindOf(err) == api.KindUnknownOperation {
-		err = compacted
-	}
 	return &page, err
 }

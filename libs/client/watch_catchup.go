@@ -157,16 +157,12 @@ func (u *catchUp) syncs() bool {
 	return time.Now().After(u.noSyncUntil)
 }
 
-// synced records the outcome of a kv.sync request, and reports whether to test if kv.history works instead. kv.sync can fail for
-// two reasons other than an outage. Older watch fan-outs refuse it. A NATS server on the way may also deny its subject, which
-// looks like an outage, except that kv.history is still answered.
+// synced records the outcome of a kv.sync request, and reports whether to test if kv.history works instead. A NATS server on the way
+// may deny the subject of kv.sync, which looks like an outage, except that kv.history is still answered.
 func (u *catchUp) synced(err error) (suspect bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	switch kind := api.KindOf(err); kind {
-	case api.KindBadRequest, api.KindUnknownOperation:
-		u.noSyncUntil = time.Now().Add(syncRetry)
-	case api.KindTimeout, api.KindUnavailable:
+	if kind := api.KindOf(err); kind == api.KindTimeout || kind == api.KindUnavailable {
 		if u.syncFailures > 0 && u.historyWorks {
 			u.strikes++
 			if !u.syncWorked || u.strikes >= syncStrikes {
@@ -232,7 +228,7 @@ func (u *catchUp) history(q *catchUpQuery) error {
 	if api.KindOf(err) == api.KindCompacted {
 		u.passCompaction(ctx, q)
 	}
-	q.finish(uid, &watchstate.Answer{Events: page.Events, Through: position.From(page.Through), More: page.More, Epoch: epochOf(page.Epoch)}, err)
+	q.finish(uid, &watchstate.Answer{Events: page.Events, Through: position.From(page.Through), More: page.More}, err)
 	return err
 }
 

@@ -100,8 +100,7 @@ func (f *confirmer) bySync(list []*quietRange) (n int, err error) {
 }
 
 // byHistory checks the first ranges of the list for missed events, with one kv.history request each, and returns their number. It
-// is the fallback for bySync: older watch fan-outs do not support kv.sync with ranges, and a NATS server on the way may deny that
-// subject.
+// is the fallback for bySync: a NATS server on the way may deny the subject of kv.sync.
 func (f *confirmer) byHistory(list []*quietRange) (n int, err error) {
 	n = min(len(list), fallbackRanges)
 	for _, r := range list[:n] {

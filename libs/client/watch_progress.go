@@ -52,7 +52,7 @@ func (l *listener) receiveProgress(m *nats.Msg) {
 		last = watchstate.Progress{}
 	}
 	l.last, l.lastUID = p, uid
-	follows := err == nil && p.Epoch == last.Epoch && p.Sequence == last.Sequence+1
+	follows := err == nil && p.Sequence == last.Sequence+1
 	progress := func(s *watchstate.State) {
 		s.Skipped(last)
 		s.Progress(p)

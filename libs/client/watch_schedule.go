@@ -12,7 +12,7 @@ import (
 
 const (
 	// herdSpread is the time over which clients spread their requests when all of them need to catch up at once, for example when
-	// the watch fan-out begins a new epoch. It prevents a thundering herd.
+	// their node begins a new stream of events. It prevents a thundering herd.
 	herdSpread = 200 * time.Millisecond
 	// Before a watch requests missed events again, it waits retry.FirstPause after an answer that did not advance its position,
 	// and failedPause after a failure. The pause doubles up to longestPause, or up to longestOverloadedPause while the watch

@@ -16,7 +16,7 @@ import (
 // A NATS server on the way may let kv.history pass and not kv.sync.
 func TestWatchesCatchUpWithoutSync(t *testing.T) {
 	t.Parallel()
-	f := &fan{b: newBus(t), epoch: api.Epoch{Term: 3, N: 1}, revision: 1, limit: 3}
+	f := &fan{b: newBus(t), revision: 1, limit: 3}
 	var inFlight, most atomic.Int64
 	if _, err := f.b.nc.Subscribe(api.SubjectHistory, func(m *nats.Msg) {
 		most.Store(max(most.Load(), inFlight.Add(1)))
@@ -37,8 +37,9 @@ func TestWatchesCatchUpWithoutSync(t *testing.T) {
 		watches[i], err = c.Watch(t.Context(), client.Key(keys[i]), client.From(2))
 		must.OK(t, err)
 	}
+	f.progress()
 	f.commit(true, keys...)
-	f.set(func() { f.epoch.N++ })
+	f.set(func() { f.sequence++ })
 	f.progress()
 	for i, w := range watches {
 		expect(t, w, "2 "+keys[i])

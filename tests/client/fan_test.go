@@ -17,7 +17,6 @@ type fan struct {
 	b *bus
 
 	mu        sync.Mutex
-	epoch     api.Epoch
 	sequence  int
 	events    []*kvpb.Event
 	revision  int64
@@ -39,7 +38,7 @@ func newFan(t *testing.T) *fan {
 }
 
 func newFanWithoutNode(t *testing.T) *fan {
-	f := &fan{b: newBus(t), epoch: api.Epoch{Term: 3, N: 1}, revision: 1, limit: 3}
+	f := &fan{b: newBus(t), revision: 1, limit: 3}
 	f.b.serve("kv.sync", func(int, *nats.Msg) *nats.Msg { return fails(api.KindBadRequest) })
 	f.b.serve("kv.history", func(_ int, m *nats.Msg) *nats.Msg { return f.history(reads(t, m, &kvpb.HistoryRequest{})) })
 	return f
@@ -82,7 +81,7 @@ func (f *fan) publish(i int) {
 	e := f.events[i]
 	tokens, full := subject.Event(e.GetKv().GetKey())
 	h := headers(api.HeaderEvent, api.EventPut, api.HeaderRevision, e.GetKv().GetModRevision(), api.HeaderSub, e.GetSub(),
-		api.HeaderCreateRevision, e.GetKv().GetCreateRevision(), api.HeaderVersion, 1, api.HeaderEpoch, f.epoch, api.HeaderSince, f.since(i, full))
+		api.HeaderCreateRevision, e.GetKv().GetCreateRevision(), api.HeaderVersion, 1, api.HeaderSince, f.since(i, full))
 	if e.GetType() == kvpb.Event_DELETE {
 		h.Set(api.HeaderEvent, api.EventDelete)
 		h.Set(api.HeaderExpired, "true")
@@ -130,14 +129,14 @@ func (f *fan) since(i int, full bool) string {
 func (f *fan) tail(subj string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.send(subj, headers(api.HeaderEpoch, f.epoch, api.HeaderThrough, f.through()), nil)
+	f.send(subj, headers(api.HeaderThrough, f.through()), nil)
 }
 
 func (f *fan) progress() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.sequence++
-	f.send(api.SubjectProgress, headers(api.HeaderEpoch, f.epoch, api.HeaderThrough, f.through(), api.HeaderSequence, f.sequence), nil)
+	f.send(api.SubjectProgress, headers(api.HeaderThrough, f.through(), api.HeaderSequence, f.sequence), nil)
 }
 
 func (f *fan) set(change func()) {
@@ -167,7 +166,7 @@ func (f *fan) history(req *kvpb.HistoryRequest) *nats.Msg {
 	}
 	since := api.Position{Revision: req.GetSince().GetRevision(), Sub: req.GetSince().GetSub()}
 	through := f.through()
-	resp := &kvpb.HistoryResponse{Compacted: f.compacted, Epoch: &kvpb.Epoch{Term: f.epoch.Term, N: f.epoch.N}}
+	resp := &kvpb.HistoryResponse{Compacted: f.compacted}
 	if req.GetSince() != nil {
 		if since.Revision+1 < f.compacted {
 			return failsWith(&api.Error{Kind: api.KindCompacted, Message: "gone", Compacted: f.compacted})

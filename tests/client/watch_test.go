@@ -117,10 +117,6 @@ func TestWatchLosses(t *testing.T) {
 	f.commit(true, "/db/lost")
 	f.b.cut(c)
 	expect(t, w, "6 /db/lost")
-	f.commit(true, "/db/lost")
-	f.set(func() { f.epoch.N++ })
-	f.commit(false, "/elsewhere", "/db/next")
-	expect(t, w, "7 /db/lost", "8 /db/next")
 }
 
 // TestWatchSurvivesTheFanOut: while nothing answers, the watch waits.
@@ -132,7 +128,7 @@ func TestWatchSurvivesTheFanOut(t *testing.T) {
 	f.commit(true, "/lost")
 	f.tail("kvtail.under")
 	f.commit(true, "/lost")
-	f.set(func() { f.refuse = nil; f.epoch.Term++ })
+	f.set(func() { f.refuse = nil })
 	f.progress()
 	expect(t, w, "2 /lost", "3 /lost")
 }

@@ -12,7 +12,7 @@ var All = []Bug{
 	SkipCompactedDeletes, ExpireAnyGeneration, FenceIgnored, HotKeepsDeleted, LeaseClockRuns, LeaseClockLeaps,
 	RenewExpiring, ExpiryForgotten, RenewWithoutQuorum, RenewWithoutLook, RenewalNotRecorded, LockForAll,
 	ProgressAhead, PlusLeftOut, TakeoverForgets, WindowOverflow, BoundForgotten, TailsLeftOut,
-	OldEpoch, Duplicates, FullForgets, InterruptionIgnored, AnchorForgotten,
+	Duplicates, FullForgets, InterruptionIgnored, AnchorForgotten,
 	FutureForgotten, HalfRevision, ProgressTrusted, CatchUpCutShort, BackfillSkipped, ListedIgnored,
 	ForeignRouteKept, BatchGapAccepted, StreamRepeats, BatchReversed, OmittedUnchecked, RestoreIgnored,
 	RemovalUnguarded, FirstRemovalOnly,

@@ -128,8 +128,6 @@ const (
 	BackfillSkipped Bug = "backfill-skipped"
 	// ListedIgnored: a watch takes kv.sync for complete although it lists its range.
 	ListedIgnored Bug = "listed-ignored"
-	// OldEpoch: a watch listens to a publisher that was replaced.
-	OldEpoch Bug = "old-epoch"
 	// Duplicates: a watch delivers again what it has delivered.
 	Duplicates Bug = "duplicates"
 	// FullForgets: a watch whose reader is slow forgets what it had to let go.

@@ -169,7 +169,7 @@ func (c *watcher) take(batch []fanout.Message) {
 					c.state.Interrupted()
 				}
 				c.heard++
-				if p.Epoch != c.last.Epoch || p.Sequence != c.last.Sequence+1 || !c.state.Steady() || c.w.chance(50) {
+				if p.Sequence != c.last.Sequence+1 || !c.state.Steady() || c.w.chance(50) {
 					c.state.Skipped(c.last)
 					c.state.Progress(p)
 				}
@@ -300,8 +300,7 @@ func (c *watcher) ask(q watchstate.Question, deadline int64) {
 		default:
 			over = true
 			c.answered(q, &watchstate.Answer{Events: a.GetEvents(), More: a.GetMore(),
-				Through: position.From(a.GetThrough()),
-				Epoch:   api.Epoch{Term: a.GetEpoch().GetTerm(), N: a.GetEpoch().GetN()}}, err)
+				Through: position.From(a.GetThrough())}, err)
 		}
 	}
 	r := &kvpb.HistoryRequest{Key: c.record.Key, RangeEnd: c.record.End}

@@ -7,10 +7,6 @@ import (
 
 // Answer takes the answer to q.
 func (s *State) Answer(q Question, a Answer) {
-	if a.Epoch.Compare(s.epoch) > 0 {
-		s.enter(a.Epoch)
-		q.interruptions, q.counting = s.interruptions, false
-	}
 	if mistaken("future-forgotten") && s.have.After(a.Through) {
 		s.have = a.Through
 	}
@@ -34,9 +30,9 @@ func (s *State) Answer(q Question, a Answer) {
 	if !a.More && a.Through == s.have {
 		s.complete()
 	}
-	// Later than the question: an interruption, or another publisher. Then the
+	// Later than the question: an interruption. Then the
 	// answer is true but tells nothing of what was published since.
-	current := q.interruptions == s.interruptions && a.Epoch == s.epoch
+	current := q.interruptions == s.interruptions
 	if a.More || !current {
 		s.helped(s.have.After(before))
 		return

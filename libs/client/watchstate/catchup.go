@@ -18,7 +18,6 @@ func Split(ranges []*kvpb.SyncRange, reply *kvpb.SyncResponse) []*Answer {
 		byKey[key] = append(byKey[key], e)
 	}
 	published := position.From(reply.GetPublished())
-	epoch := api.Epoch{Term: reply.GetEpoch().GetTerm(), N: reply.GetEpoch().GetN()}
 	answers := make([]*Answer, len(ranges))
 	for i, r := range ranges {
 		since := position.From(r.GetSince())
@@ -28,7 +27,7 @@ func Split(ranges []*kvpb.SyncRange, reply *kvpb.SyncResponse) []*Answer {
 		if since.Revision > published.Revision && insideRevision(since) {
 			continue // only the store knows whether that revision exists
 		}
-		a := &Answer{Through: published, Epoch: epoch}
+		a := &Answer{Through: published}
 		if since.After(published) {
 			a.Through = since
 		}
@@ -68,7 +67,7 @@ func (s *State) Skipped(last Progress) {
 	if last.Through.After(s.published) {
 		s.published = last.Through
 	}
-	if s.counting && last.Epoch == s.epoch {
+	if s.counting {
 		s.sequence = max(s.sequence, last.Sequence)
 	}
 }

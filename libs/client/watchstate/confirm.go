@@ -3,7 +3,7 @@ package watchstate
 import "github.com/kvorum/kvorum/libs/api"
 
 // Confirmation is the watch fan-out's statement of whether the watched range has changed after Since and up to Through. It is a
-// fact about the store's history, so it stays valid when the fan-out begins a new epoch (see api.Epoch).
+// fact about the store's history, so it stays valid after an interruption.
 type Confirmation struct {
 	Since, Through api.Position
 	// Changed means that the range may have an event between the two positions. Otherwise it has none.

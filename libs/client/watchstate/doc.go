@@ -15,17 +15,15 @@
 //   - A revision is delivered whole, when nothing more of it follows.
 //   - A tail is the last position of the scope. If it is after the watch's
 //     position, something was lost: ask.
-//   - Progress messages are numbered. On a missing number, a new epoch, a lost
+//   - Progress messages are numbered. On a missing number, a lost
 //     connection or dropped messages: ask.
 //   - Progress does not move the position, because it also arrives while the
 //     subscriptions of the scope are not in effect. A quiet watch advances by
 //     confirmations: replies that say whether its range has changed. If it
 //     has: ask.
 //   - Many watches can ask with one kv.sync: Split gives each its answer.
-//   - Messages with an epoch lower than the highest one seen are ignored.
-//   - An answer to a question that was asked before an interruption, or an
-//     answer with a lower epoch, says nothing about what was published since:
-//     ask again.
+//   - An answer to a question that was asked before an interruption says
+//     nothing about what was published since: ask again.
 //
 // # What it guarantees
 //

@@ -8,7 +8,6 @@ import (
 // Live is an event as it was published, with what its Kv-Since says of the
 // watched scope.
 type Live struct {
-	Epoch api.Epoch
 	Event *kvpb.Event // its position is (Kv.ModRevision, Sub)
 	// Since is the position of the scope's previous event, or a later one.
 	Since api.Position
@@ -18,14 +17,12 @@ type Live struct {
 
 // Tail says that the scope's last event is at Through, or earlier.
 type Tail struct {
-	Epoch   api.Epoch
 	Through api.Position
 }
 
 // Progress says that everything up to Through was published before it.
 type Progress struct {
-	Epoch    api.Epoch
-	Sequence uint64 // consecutive within an epoch
+	Sequence uint64 // consecutive within a stream
 	Through  api.Position
 }
 
@@ -52,8 +49,6 @@ type Answer struct {
 	Through api.Position
 	// More tells that the answer is a page, which may end inside a revision.
 	More bool
-	// Epoch under which it was given.
-	Epoch api.Epoch
 }
 
 // Revision is all that one revision changed in the watched range.

@@ -9,9 +9,6 @@ import (
 // Live takes an event from the bus. One that follows without a gap is delivered
 // even while history is asked for another reason: it needs no answer.
 func (s *State) Live(l Live) {
-	if !s.sees(l.Epoch) {
-		return
-	}
 	p := position.Of(l.Event)
 	switch {
 	case s.begun && !p.After(s.have) && !mistaken("duplicates"):
@@ -34,7 +31,7 @@ func (s *State) Live(l Live) {
 
 // Tail takes a tail of the scope.
 func (s *State) Tail(t Tail) {
-	if s.sees(t.Epoch) && s.begun && t.Through.After(s.have) {
+	if s.begun && t.Through.After(s.have) {
 		s.missing(t.Through)
 	}
 }
@@ -43,9 +40,6 @@ func (s *State) Tail(t Tail) {
 func (s *State) Progress(p Progress) {
 	if p.Through.After(s.published) {
 		s.published = p.Through
-	}
-	if !s.sees(p.Epoch) {
-		return
 	}
 	switch {
 	case !s.counting:
@@ -71,21 +65,6 @@ func (s *State) Progress(p Progress) {
 	case mistaken("progress-trusted") && p.Through.After(s.have):
 		s.have = p.Through
 	}
-}
-
-// sees tells whether a message of epoch e counts, and joins again on a new one.
-func (s *State) sees(e api.Epoch) bool {
-	c := e.Compare(s.epoch)
-	if c > 0 {
-		s.enter(e)
-	}
-	return c >= 0 || mistaken("old-epoch")
-}
-
-func (s *State) enter(e api.Epoch) {
-	s.epoch = e
-	s.joinAgain()
-	s.letGo()
 }
 
 // missing notes that the scope may have events up to p that are not at hand.

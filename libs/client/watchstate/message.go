@@ -15,7 +15,7 @@ import (
 // depth given. The event keeps body.
 func ParseLive(subj string, header map[string][]string, body []byte, depth int) (Live, error) {
 	h := fields{header: header}
-	l := Live{Epoch: h.epoch(), Event: &kvpb.Event{Sub: h.number(api.HeaderSub)}}
+	l := Live{Event: &kvpb.Event{Sub: h.number(api.HeaderSub)}}
 	kv := &kvpb.KeyValue{Key: h.key(subj), ModRevision: h.number(api.HeaderRevision)}
 	l.Event.Kv = kv
 	var err error
@@ -42,14 +42,14 @@ func ParseLive(subj string, header map[string][]string, body []byte, depth int) 
 // ParseTail reads a tail message.
 func ParseTail(header map[string][]string) (Tail, error) {
 	h := fields{header: header}
-	t := Tail{Epoch: h.epoch(), Through: h.through()}
+	t := Tail{Through: h.through()}
 	return t, h.err
 }
 
 // ParseProgress reads a progress message.
 func ParseProgress(header map[string][]string) (Progress, error) {
 	h := fields{header: header}
-	p := Progress{Epoch: h.epoch(), Sequence: uint64(h.number(api.HeaderSequence)), Through: h.through()}
+	p := Progress{Sequence: uint64(h.number(api.HeaderSequence)), Through: h.through()}
 	return p, h.err
 }
 
@@ -102,14 +102,6 @@ func (h *fields) ttl() int64 {
 		h.fail(api.HeaderTTL, v)
 	}
 	return d.Milliseconds()
-}
-
-func (h *fields) epoch() api.Epoch {
-	e, err := api.ParseEpoch(h.get(api.HeaderEpoch))
-	if err != nil {
-		h.fail(api.HeaderEpoch, h.get(api.HeaderEpoch))
-	}
-	return e
 }
 
 func (h *fields) through() api.Position {

@@ -36,8 +36,8 @@ func TestParseLive(t *testing.T) {
 			kv.GetCreateRevision() != 4 || kv.GetVersion() != 3 || kv.GetLease() != 0xf7f3a || l.Event.GetSub() != 1 {
 			t.Errorf("depth %d: %v %v", depth, l.Event, err)
 		}
-		if l.Since != want.since || l.More != want.more || l.Epoch != (api.Epoch{Term: 7, N: 2}) {
-			t.Errorf("depth %d: since %v more %v epoch %v", depth, l.Since, l.More, l.Epoch)
+		if l.Since != want.since || l.More != want.more {
+			t.Errorf("depth %d: since %v more %v", depth, l.Since, l.More)
 		}
 	}
 }
@@ -53,7 +53,7 @@ func TestParseLiveDelete(t *testing.T) {
 func TestParseLiveRefuses(t *testing.T) {
 	for _, bad := range []string{
 		"Kv-Event=move", "Kv-Event=", "Kv-Revision=-1", "Kv-Revision=x", "Kv-Sub=", "Kv-Lease=zz",
-		"Kv-Epoch=7", "Kv-Since=", "Kv-Since=12.0 11.x 4.0", "Kv-Since=12.0", "Kv-Version=", "Kv-Key=%zz",
+		"Kv-Since=", "Kv-Since=12.0 11.x 4.0", "Kv-Since=12.0", "Kv-Version=", "Kv-Key=%zz",
 	} {
 		h := header(append(append([]string{}, putFields...), bad)...)
 		if l, err := watchstate.ParseLive("kvwatch.db.primary", h, nil, 1); err == nil {
@@ -67,10 +67,10 @@ func TestParseLiveRefuses(t *testing.T) {
 
 func TestParseTailAndProgress(t *testing.T) {
 	h := header("Kv-Epoch=7.2", "Kv-Through=12.1", "Kv-Sequence=9")
-	if got, err := watchstate.ParseTail(h); err != nil || got != (watchstate.Tail{Epoch: api.Epoch{Term: 7, N: 2}, Through: at(12, 1)}) {
+	if got, err := watchstate.ParseTail(h); err != nil || got != (watchstate.Tail{Through: at(12, 1)}) {
 		t.Errorf("%v %v", got, err)
 	}
-	if got, err := watchstate.ParseProgress(h); err != nil || got != (watchstate.Progress{Epoch: api.Epoch{Term: 7, N: 2}, Sequence: 9, Through: at(12, 1)}) {
+	if got, err := watchstate.ParseProgress(h); err != nil || got != (watchstate.Progress{Sequence: 9, Through: at(12, 1)}) {
 		t.Errorf("%v %v", got, err)
 	}
 	if got, err := watchstate.ParseProgress(header("Kv-Epoch=7.2", "Kv-Through=12.1")); err == nil {

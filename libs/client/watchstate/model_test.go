@@ -19,7 +19,6 @@ type model struct {
 	events    []*kvpb.Event
 	published int // events[:published] have been published
 	compacted int64
-	epoch     api.Epoch
 	sequence  uint64
 	loss      float64
 	outage    int                     // messages still to be lost
@@ -83,7 +82,7 @@ func (m *model) publish() {
 // live is events[i] as published. Sometimes Since is a later bound.
 func (m *model) live(i int) watchstate.Live {
 	e := m.events[i]
-	l := watchstate.Live{Epoch: m.epoch, Event: e}
+	l := watchstate.Live{Event: e}
 	for j := i - 1; j >= 0; j-- {
 		if inScope(m.events[j]) {
 			l.Since = posOf(m.events[j])
@@ -101,7 +100,7 @@ func (m *model) live(i int) watchstate.Live {
 
 // tail is the last position of the scope that was published.
 func (m *model) tail() watchstate.Tail {
-	t := watchstate.Tail{Epoch: m.epoch}
+	var t watchstate.Tail
 	for _, e := range m.events[:m.published] {
 		if inScope(e) {
 			t.Through = posOf(e)
@@ -112,7 +111,7 @@ func (m *model) tail() watchstate.Tail {
 
 func (m *model) progress() {
 	m.sequence++
-	p := watchstate.Progress{Epoch: m.epoch, Sequence: m.sequence, Through: m.publishedThrough()}
+	p := watchstate.Progress{Sequence: m.sequence, Through: m.publishedThrough()}
 	if m.outage > 0 && !m.cut {
 		m.outage = 0
 		return
@@ -143,27 +142,18 @@ func (m *model) send(deliver func()) {
 	}
 }
 
-// takeover makes another replica publish, from an earlier position on.
-func (m *model) takeover() {
-	old := m.epoch
-	m.epoch.N++
-	m.sequence = 0
-	back := m.rng.IntN(6)
-	m.published = max(0, m.published-back)
-	if m.published < len(m.events) && inScope(m.events[m.published]) && m.rng.IntN(2) == 0 {
-		// The old holder's last words arrive late.
-		l := m.live(m.published)
-		l.Epoch = old
-		m.send(func() { m.state.Live(l) })
-	}
+// reconnect moves the watch to another node, which may be behind and numbers its progress messages differently.
+func (m *model) reconnect() {
+	m.sequence = uint64(m.rng.IntN(100))
+	m.published = max(0, m.published-m.rng.IntN(6))
+	m.state.Interrupted()
 }
 
 // ask answers a question from the published history, in random pages, later.
 func (m *model) ask(q watchstate.Question) {
-	a := watchstate.Answer{Epoch: m.epoch}
+	var a watchstate.Answer
 	known := m.published
-	if m.rng.IntN(15) == 0 && m.epoch.N > 1 {
-		a.Epoch.N-- // another replica answers, which may be behind
+	if m.rng.IntN(15) == 0 { // another fan-out answers, which may be behind
 		known = max(0, known-m.rng.IntN(5))
 	}
 	// No revision is cut at the end of what is known.
@@ -231,7 +221,7 @@ func (m *model) step() {
 	case n < 70:
 		m.progress()
 	case n < 73:
-		m.takeover()
+		m.reconnect()
 	case n < 74:
 		m.state.Interrupted()
 	case n < 78:
@@ -338,7 +328,7 @@ func show(list []watchstate.Revision) string {
 }
 
 func newModel(seed uint64, limits watchstate.Limits) *model {
-	m := &model{rng: rand.New(rand.NewPCG(seed, 1)), epoch: api.Epoch{Term: 1, N: 1}}
+	m := &model{rng: rand.New(rand.NewPCG(seed, 1))}
 	for range m.rng.IntN(5) {
 		m.commit()
 	}

@@ -3,7 +3,6 @@
 package watchstate_test
 
 import (
-	"strings"
 	"testing"
 
 	"github.com/kvorum/kvorum/libs/client/watchstate"
@@ -33,10 +32,6 @@ func TestMutants(t *testing.T) {
 		if seen := claimsTooMuch(100); seen != (planted != "") {
 			t.Errorf("with %q planted, a position passes an event: %t", planted, seen)
 		}
-	}
-	watchstate.Plant("old-epoch")
-	if got := newScript(t, "joined", nil).do("event 11.0 since=7.0 epoch=1.1"); !strings.Contains(got, "delivers 11") {
-		t.Errorf("old-epoch is not seen: %s", got)
 	}
 }
 

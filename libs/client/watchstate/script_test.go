@@ -33,7 +33,7 @@ import (
 //	answer [REV.SUB]... through=REV.SUB [more]
 //	compacted REVISION
 //
-// The key is /a, and messages are of epoch 1.2 unless they have epoch=TERM.N.
+// The key is /a.
 func TestRules(t *testing.T) {
 	datadriven.RunTest(t, "testdata/rules", func(t *testing.T, d *datadriven.TestData) string {
 		s := newScript(t, d.Cmd, d.CmdArgs)
@@ -82,7 +82,7 @@ func newScript(t *testing.T, cmd string, args []datadriven.CmdArg) *script {
 func (s *script) do(line string) string {
 	words := strings.Fields(line)
 	var positions []string
-	named := map[string]string{"since": "0.0", "through": "0.0", "epoch": "1.2", "key": "/a"}
+	named := map[string]string{"since": "0.0", "through": "0.0", "key": "/a"}
 	for _, w := range words[1:] {
 		if name, value, ok := strings.Cut(w, "="); ok {
 			named[name] = value
@@ -91,8 +91,6 @@ func (s *script) do(line string) string {
 		}
 	}
 	more := slices.Contains(words, "more")
-	epoch, err := api.ParseEpoch(named["epoch"])
-	must.OK(s.t, err)
 	through := position(s.t, named["through"])
 	var events []*kvpb.Event
 	if words[0] == "event" || words[0] == "answer" {
@@ -104,11 +102,11 @@ func (s *script) do(line string) string {
 	read := !s.slow
 	switch words[0] {
 	case "event":
-		s.state.Live(watchstate.Live{Epoch: epoch, Event: events[0], Since: position(s.t, named["since"]), More: more})
+		s.state.Live(watchstate.Live{Event: events[0], Since: position(s.t, named["since"]), More: more})
 	case "tail":
-		s.state.Tail(watchstate.Tail{Epoch: epoch, Through: position(s.t, positions[0])})
+		s.state.Tail(watchstate.Tail{Through: position(s.t, positions[0])})
 	case "progress":
-		s.state.Progress(watchstate.Progress{Epoch: epoch, Sequence: uint64(number(s.t, positions[0])), Through: through})
+		s.state.Progress(watchstate.Progress{Sequence: uint64(number(s.t, positions[0])), Through: through})
 	case "unchanged", "changed":
 		s.state.Confirm(watchstate.Confirmation{Since: position(s.t, named["since"]), Through: through, Changed: words[0] == "changed"})
 	case "interrupted":
@@ -117,7 +115,7 @@ func (s *script) do(line string) string {
 		q := s.question()
 		s.asked = &q
 	case "answer":
-		s.state.Answer(s.question(), watchstate.Answer{Epoch: epoch, Events: events, Through: through, More: more})
+		s.state.Answer(s.question(), watchstate.Answer{Events: events, Through: through, More: more})
 		s.asked = nil
 	case "compacted":
 		var e *api.Error

@@ -35,7 +35,6 @@ type Config struct {
 // State is one watch. It is not safe for concurrent use.
 type State struct {
 	config Config
-	epoch  api.Epoch // the highest seen
 
 	// begun is false until a watch from now on knows where it begins.
 	begun bool

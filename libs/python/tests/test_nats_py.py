@@ -1,34 +1,15 @@
 """What the package needs of nats-py beyond its documented API."""
 
 import asyncio
-import base64
 import os
 import socket
-from concurrent.futures import ThreadPoolExecutor
-from pathlib import Path
 
-import nkeys
 import pytest
-from conftest import NONCE, PATIENCE, accept
+from conftest import PATIENCE, accept
 
-import kvorum
 from kvorum import _connection
 
 pytestmark = pytest.mark.usefixtures("patient_link")
-
-SEED = nkeys.encode_seed(bytes(32), nkeys.PREFIX_BYTE_USER)
-
-
-def test_signatures_are_in_url_safe_base64(tmp_path: Path) -> None:
-    signature = nkeys.from_seed(bytearray(SEED)).sign(NONCE)
-    assert base64.b64encode(signature) != base64.urlsafe_b64encode(signature)
-    (tmp_path / "seed").write_bytes(SEED)
-    with socket.create_server(("127.0.0.1", 0)) as listener, ThreadPoolExecutor() as pool:
-        accepted = pool.submit(accept, listener)
-        kvorum.connect(f"127.0.0.1:{listener.getsockname()[1]}", timeout=PATIENCE, nkey_file=tmp_path / "seed").close()
-        connection, login = accepted.result()
-        connection.close()
-    assert login["sig"] == base64.urlsafe_b64encode(signature).decode().rstrip("=")
 
 
 def test_a_hung_connection_leaves_no_socket_or_task() -> None:

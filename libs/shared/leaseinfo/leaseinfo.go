@@ -16,7 +16,6 @@ type Call func(*kvpb.LeaseInfoRequest, *kvpb.LeaseInfoResponse) error
 // Read returns a lease. If keys is set, the result includes the keys that the lease had at the revision of the response. Read
 // fails with too_large if those keys need several pages and have more than maxBytes in total.
 func Read(call Call, id int64, keys bool, maxBytes int) (*kvpb.LeaseInfoResponse, error) {
-	// The first request is one that nodes of all releases understand.
 	resp := &kvpb.LeaseInfoResponse{}
 	unpaged := call(&kvpb.LeaseInfoRequest{Id: id, Keys: keys}, resp)
 	if !keys || api.KindOf(unpaged) != api.KindTooLarge {
@@ -24,10 +23,7 @@ func Read(call Call, id int64, keys bool, maxBytes int) (*kvpb.LeaseInfoResponse
 	}
 	for attempt := 1; ; attempt++ {
 		resp, err := readPages(call, id, maxBytes)
-		switch kind := api.KindOf(err); {
-		case kind == api.KindBadRequest: // the leader's release does not support pages
-			return nil, unpaged
-		case kind != api.KindCompacted || attempt == attemptsMax:
+		if api.KindOf(err) != api.KindCompacted || attempt == attemptsMax {
 			return resp, err
 		}
 	}

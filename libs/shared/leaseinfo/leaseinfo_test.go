@@ -44,7 +44,6 @@ func TestRead(t *testing.T) {
 		"after a compaction":  {[]api.Kind{api.KindCompacted}, 3, "[a b c] at 4"},
 		"endless compactions": {[]api.Kind{api.KindCompacted, api.KindCompacted, api.KindCompacted}, 3, "compacted"},
 		"the lease ends":      {[]api.Kind{api.KindLeaseNotFound}, 3, "lease_not_found"},
-		"an older leader":     {[]api.Kind{api.KindBadRequest}, 3, "too_large"},
 		"too many bytes":      {nil, 2, "too_large"},
 	} {
 		resp, err := Read(threePages(t, c.failures...), 7, true, c.maxBytes)

@@ -1,6 +1,6 @@
 // The arguments of connect, and their validation.
 
-import { type ConnectionOptions, type NKeyAuth, credsAuthenticator, nkeyAuthenticator } from "@nats-io/nats-core";
+import { type ConnectionOptions, credsAuthenticator, nkeyAuthenticator } from "@nats-io/nats-core";
 import { type Data, milliseconds, only, valueBytes } from "./encoding.js";
 import { KvorumError } from "./errors.js";
 
@@ -124,12 +124,7 @@ function keyLogin(bytes: Uint8Array, withJwt: boolean): ConnectionOptions {
   } catch {
     refuse(withJwt ? "creds is not the content of a NATS credentials file" : "nkey is not the seed of an nkey");
   }
-  return { authenticator: (nonce) => withUrlSafeSignature(authenticator(nonce) as NKeyAuth) };
-}
-
-/** nats.js writes the signature of an nkey in standard base64, which nodes before 0.5.0 refuse. */
-function withUrlSafeSignature(proof: NKeyAuth): NKeyAuth {
-  return { ...proof, sig: proof.sig.replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "") };
+  return { authenticator };
 }
 
 /** No error may quote the address, which can contain a password. */

@@ -46,7 +46,7 @@ export class Cursor {
   async readPage(): Promise<WireEntry[]> {
     const { span, options } = this;
     const keys = this.#after === undefined || this.#after < span.key ? span.message() : keysAfter(span.key, this.#after);
-    const folders = options.folders ? true : undefined; // Older nodes refuse the field, even if it is false.
+    const folders = options.folders ? true : undefined;
     const body = { ...keys, revision: this.revision, limit: this.#left, keys_only: options.keysOnly, folders };
     const reply = await this.session.requestPage("kv.range", body, { signal: options.signal, elastic: options.elastic });
     if (!this.pin.matches(reply)) throw new KvorumError("compacted", "the store was restored or set up anew while the keys were read");

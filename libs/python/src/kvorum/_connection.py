@@ -8,7 +8,6 @@ passes the socket through that.
 import asyncio
 import contextlib
 import contextvars
-import re
 import socket
 import sys
 from collections import deque
@@ -77,22 +76,11 @@ class _Socket(socket.socket):
         return count
 
 
-class _Client(Nats):
-    def _connect_command(self, *arguments: Any, **options: Any) -> bytes:
-        """nats-py writes the signature of an nkey in standard base64, which nodes before 0.5.0 refuse.
-
-        This is the only private member in use. If nats-py stops calling it, only those logins are affected.
-        """
-        alphabet = bytes.maketrans(b"+/", b"-_")
-        command = super()._connect_command(*arguments, **options)
-        return re.sub(rb'"sig": ?"[^"]*"', lambda field: field[0].translate(alphabet, b"="), command)
-
-
 class Connection:
     """It must be closed, even if opening it has failed."""
 
     def __init__(self, address: Address) -> None:
-        self.nats = _Client()
+        self.nats = Nats()
         self.socket = _Socket(address)
         self.transport: asyncio.Transport | None = None
         self.inbox = ""

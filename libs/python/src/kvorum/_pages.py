@@ -48,7 +48,7 @@ class Cursor:
 
     async def read_page(self, session: Session, elastic: bool = False) -> list[Json]:
         keys = self._span.message() if self._after is None else _keys_after(self._span.key, self._after)
-        if self._folders:  # Older nodes refuse the field, even if it is false.
+        if self._folders:
             keys["folders"] = True
         limit = self._limit and self._limit - self._count
         reply = await session.request_page(
