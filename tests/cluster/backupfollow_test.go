@@ -92,9 +92,8 @@ func TestFollowRefusesAnotherCluster(t *testing.T) {
 	}
 }
 
-// A backup that a release began has no UID. Its contents identify the cluster, and the
-// release can read it until the upgrade. Then it continues with a new base, which the release refuses.
-func TestFollowContinuesBackupOfRelease(t *testing.T) {
+// A backup that 0.2.0 began has no UID. It is not continued, but restored.
+func TestFollowedBackupOfRelease(t *testing.T) {
 	t.Parallel()
 	released := harness.SecondRelease(t)
 	c := harness.StartFrom(t, released, harness.Options{Nodes: 1, OwnUsers: true})
@@ -103,40 +102,15 @@ func TestFollowContinuesBackupOfRelease(t *testing.T) {
 	backedUp(c, dir, putAll(ctx, t, cl, 2, "released"))
 	old.interrupt(t)
 
-	other := harness.Start(t, harness.Options{Nodes: 1, OwnUsers: true})
-	putAll(ctx, t, other.Client(), 20, "staging")
-	startBackup(ctx, t, harness.Bin(), dir, other.URLs[0]).fails(t, "differs at revision")
-
-	running := startBackup(ctx, t, harness.Bin(), dir, c.URLs[0])
-	backedUp(c, dir, putAll(ctx, t, cl, 3, "before the upgrade"))
-	command(t, released, c.URLs[0], "snapshot", "status", dir)
-	restartFrom(t, c.Nodes[0], harness.Bin())
-	uid := clusterUID(c, cl)
-	var all []backup.Summary
-	c.Until("a base with a journal", func(context.Context) bool {
-		all = backedUp(c, dir, putAll(ctx, t, cl, 1, "upgraded"))
-		return all[len(all)-1].NextEntry != 0
-	})
-	running.interrupt(t)
-	if len(all) != 2 || all[0].ClusterUID != uid || all[0].LastRevision != all[1].Revision {
-		t.Errorf("the backup is %+v, want two bases of %s without a gap", all, uid)
-	}
-	if out, err := exec.Command(filepath.Join(released, "kvorum"), "snapshot", "status", dir).CombinedOutput(); err == nil || !strings.Contains(string(out), "newer version") {
-		t.Errorf("the release reads a backup of which it would drop parts: %v\n%s", err, out)
-	}
-
 	node := c.Nodes[0]
+	restartFrom(t, node, harness.Bin())
+	startBackup(ctx, t, harness.Bin(), dir, c.URLs[0]).fails(t, "use a new directory")
+
 	node.Restore(dir)
 	node.Start()
-	if clusterUID(c, cl) == uid {
-		t.Error("the restored cluster has the UID of the original")
-	}
-	for key, want := range map[string]string{"/0": "upgraded", "/2": "before the upgrade"} {
-		if kv, err := cl.Get(ctx, key); err != nil || string(kv.Value) != want {
-			t.Errorf("%s is %q, %v; want %q", key, kv.Value, err, want)
-		} else if want != "upgraded" && !kv.Time.IsZero() {
-			t.Errorf("%s is from before the upgrade, and has the time %v", key, kv.Time)
-		}
+	clusterUID(c, cl)
+	if kv, err := cl.Get(ctx, "/1"); err != nil || string(kv.Value) != "released" || !kv.Time.IsZero() {
+		t.Errorf("the restored key is %+v, %v", kv, err)
 	}
 }
 

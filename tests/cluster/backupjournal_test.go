@@ -110,9 +110,8 @@ func TestFollowRecordsJournal(t *testing.T) {
 	}
 }
 
-// The third release's journal has no leases and no batches. Its backup is resumed, and gets a new
-// base after the upgrade. Both parts can be restored.
-func TestFollowContinuesJournalOfRelease(t *testing.T) {
+// The third release's journal has no leases and no batches. Its backup is not continued, but restored.
+func TestFollowedJournalOfRelease(t *testing.T) {
 	t.Parallel()
 	released := harness.ThirdRelease(t)
 	c := harness.StartFrom(t, released, harness.Options{Nodes: 1, OwnUsers: true})
@@ -129,28 +128,11 @@ func TestFollowContinuesJournalOfRelease(t *testing.T) {
 	backedUp(c, dir, 1)
 	backedUp(c, dir, work("released"))
 	old.interrupt(t)
-	running := startBackup(ctx, t, harness.Bin(), dir, c.URLs[0])
-	resumed := work("resumed")
-	backedUp(c, dir, resumed)
-	command(t, released, c.URLs[0], "snapshot", "status", dir)
 	before := storeContents(ctx, t, cl)
 
 	restartFrom(t, node, harness.Bin())
-	c.Until("a base whose journal has leases", func(context.Context) bool {
-		return len(backedUp(c, dir, putAll(ctx, t, cl, 1, "upgraded"))) > 1
-	})
-	all := backedUp(c, dir, work("upgraded"))
-	running.interrupt(t)
-	if len(all) != 2 || all[0].LastRevision != all[1].Revision {
-		t.Errorf("the backup is %+v, want two bases without a gap", all)
-	}
-	command(t, released, c.URLs[0], "snapshot", "status", dir)
-	after := storeContents(ctx, t, cl)
-
-	if got := restoreAlone(ctx, t, node, cl, dir); !proto.Equal(got, after) {
-		t.Errorf("restored %v, want %v", got, after)
-	}
-	got := restoreAlone(ctx, t, node, cl, dir, "--until", fmt.Sprint(resumed))
+	startBackup(ctx, t, harness.Bin(), dir, c.URLs[0]).fails(t, "use a new directory")
+	got := restoreAlone(ctx, t, node, cl, dir)
 	got.Leases, got.Subs = nil, nil
 	if !proto.Equal(got, before) { // the release does not tell when leases end
 		t.Errorf("restored %v, want %v", got, before)

@@ -7,7 +7,6 @@ import (
 	"io"
 	"io/fs"
 	"strings"
-	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
@@ -29,7 +28,7 @@ func (s *Store) open(ctx context.Context, name string) (*download, error) {
 	if err != nil {
 		return nil, s.openFailed(ctx, name, err)
 	}
-	return &download{ctx: ctx, store: s, name: name, etag: object.ETag, modified: object.LastModified, body: object.Body}, nil
+	return &download{ctx: ctx, store: s, name: name, etag: object.ETag, body: object.Body}, nil
 }
 
 // openFailed classifies an error of Open: the object is missing, the object cannot be read, or the whole store has failed.
@@ -52,14 +51,13 @@ func (s *Store) openFailed(ctx context.Context, name string, err error) error {
 }
 
 type download struct {
-	ctx      context.Context
-	store    *Store
-	name     string
-	etag     *string
-	modified *time.Time
-	body     io.ReadCloser
-	offset   int64
-	broken   bool // body has failed
+	ctx    context.Context
+	store  *Store
+	name   string
+	etag   *string
+	body   io.ReadCloser
+	offset int64
+	broken bool // body has failed
 }
 
 func (d *download) Read(p []byte) (n int, err error) {

@@ -8,10 +8,8 @@ import (
 	"io"
 	"io/fs"
 	"log/slog"
-	"maps"
 	"math/rand/v2"
 	"net/http"
-	"net/http/httptest"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -154,38 +152,10 @@ func TestDownloadResumes(t *testing.T) {
 	}
 }
 
-func TestLockOfRelease040(t *testing.T) {
-	server, s, ctx := s3test.Use(t), open(), t.Context()
-	write := func(renewals, ttlMillis int) {
-		text := fmt.Sprintf(`{"owner":"old","renewals":%d,"ttl_millis":%d}`, renewals, ttlMillis)
-		must.OK(t, server.Backend.Put(s.prefix+lockName, []byte(text)))
-	}
-	// The holder renews the lock right after the second writer has first read it.
-	write(1, 30_000)
-	server.Inject(s3test.When(once(func(*http.Request) bool { return true }), func(w http.ResponseWriter, r *http.Request, next http.Handler) {
-		next.ServeHTTP(w, r)
-		write(2, 30_000)
-	}))
-	if _, err := s.Lock(ctx); !errors.Is(err, objstore.ErrLocked) {
-		t.Fatalf("while the holder runs: %v", err)
-	}
-	write(3, 30_000)
-	server.Inject(func(w http.ResponseWriter, r *http.Request, next http.Handler) {
-		response := httptest.NewRecorder()
-		next.ServeHTTP(response, r)
-		maps.Copy(w.Header(), response.Header())
-		w.Header().Set("Last-Modified", time.Now().Add(-2*lockStaleAfter).UTC().Format(http.TimeFormat))
-		w.WriteHeader(response.Code)
-		w.Write(response.Body.Bytes())
-	})
-	if must.Get(s.readLease(ctx)) != nil {
-		t.Error("an old lock is waited for")
-	}
-	server.Inject(nil)
-	write(4, 30)
-	if _, err := s.Lock(ctx); err != nil || must.Get(s.readLease(ctx)) != nil {
-		t.Errorf("an expired lock is not removed: %v", err)
-	}
+func TestListingSkipsAnOldLockObject(t *testing.T) {
+	server, s := s3test.Use(t), open()
+	must.OK(t, server.Backend.Put(s.prefix+lockName, []byte("{}")))
+	must.Equal(t, len(must.Get(s.List(t.Context()))), 0)
 }
 
 func TestInvalidLocations(t *testing.T) {

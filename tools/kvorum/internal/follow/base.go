@@ -37,18 +37,9 @@ var ErrInterrupted = errors.New("interrupted: nothing was saved")
 // the background.
 var errBaseDue = errors.New("a new base is due")
 
-// wantsBase reports whether an up-to-date backup, whose last page is last, should begin a new chain with a new base (full
-// backup). That is the case when BaseEvery says so. It is also the case after an upgrade of the cluster has added the journal, or
-// leases in the journal, because a chain can record only those parts of the journal that its base did.
-func (r *recorder) wantsBase(last *kvpb.BackupPage) bool {
-	if r.upload != nil {
-		return false
-	}
-	scheduled := r.BaseEvery > 0 && r.dest.BaseDue(r.BaseEvery) && !time.Now().Before(r.baseAfter)
-	lacksJournal := !hasJournal(last) && r.eventsTimed
-	lacksLeases := r.leasesJournaledAt != 0 && last.Revision > r.leasesJournaledAt
-	// BaseDue(0) says that there is a revision after the last base.
-	return scheduled || ((lacksJournal || lacksLeases) && r.dest.BaseDue(0))
+// wantsBase reports whether BaseEvery asks for a new base (full backup).
+func (r *recorder) wantsBase() bool {
+	return r.upload == nil && r.BaseEvery > 0 && r.dest.BaseDue(r.BaseEvery) && !time.Now().Before(r.baseAfter)
 }
 
 // writeBase begins a new chain with a base (full backup). Where possible, the base is as of the backup's last revision, so that
@@ -62,7 +53,7 @@ func (r *recorder) writeBase(ctx context.Context) error {
 		at = r.dest.Last()
 	}
 	optional := at != nil && !r.dest.NeedsBase()
-	if dest, ok := r.dest.(inSegments); ok && optional && hasJournal(at) {
+	if dest, ok := r.dest.(inSegments); ok && optional {
 		return r.startUpload(ctx, dest.Writer)
 	}
 	base := Base{Revision: at.GetRevision(), Progress: r.progress}
@@ -75,7 +66,7 @@ func (r *recorder) writeBase(ctx context.Context) error {
 		return r.dated(ctx, draft, at), err
 	}
 	base.Check = func(written *backup.Summary) error {
-		if err := r.checkUID(written.ClusterUID); err != nil || !optional || !hasJournal(at) {
+		if err := r.checkUID(written.ClusterUID); err != nil || !optional {
 			return err
 		}
 		// The old chain gets the journal entries that the base includes, so that every time can be restored.
@@ -138,7 +129,7 @@ func (r *recorder) dated(ctx context.Context, draft Draft, at *kvpb.BackupPage) 
 	return &datedDraft{Draft: draft, timeOf: func(first []byte) (*kvpb.BackupPage, error) {
 		timestamp := &kvpb.BackupPage{TimeMillis: at.TimeMillis}
 		var base backup.Summary
-		if err := base.AddEncoded(first); err != nil || !hasJournal(at) || base.NextEntry <= at.NextEntry {
+		if err := base.AddEncoded(first); err != nil || base.NextEntry <= at.NextEntry {
 			return timestamp, err
 		}
 		answer, err := r.askAnyCluster(ctx, &kvpb.BackupRequest{Entry: base.NextEntry - 1})

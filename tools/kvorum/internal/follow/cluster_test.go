@@ -36,17 +36,16 @@ type fakeCluster struct {
 	nextEntry uint64 // 0 for a cluster without a journal
 	events    []*kvpb.Event
 	entries   []*kvpb.JournalEntry
-	leases    map[int64][]*kvpb.BackupLease // by revision
 	compacted int64
 	// withheld is the number of the newest events that the feed does not deliver yet.
 	withheld int
-	// noBatches refuses requests for several entries, and noQuorum all linearizable reads.
-	noBatches, noQuorum bool
-	reports             int
-	bases               []int64             // the revisions of the bases that were saved
-	beforeBase          func()              // is called with mu locked
-	baseTime            time.Duration       // how long a base takes
-	polledAt            map[int64]time.Time // by the revision after which events were asked for
+	// noQuorum refuses all linearizable reads.
+	noQuorum   bool
+	reports    int
+	bases      []int64             // the revisions of the bases that were saved
+	beforeBase func()              // is called with mu locked
+	baseTime   time.Duration       // how long a base takes
+	polledAt   map[int64]time.Time // by the revision after which events were asked for
 }
 
 // withCluster runs a test with virtual time.
@@ -68,9 +67,7 @@ func (c *fakeCluster) put(puts int, lease int64) {
 	c.revision++
 	for i := range puts {
 		kv := &kvpb.KeyValue{Key: fmt.Append(nil, "key", i), CreateRevision: c.revision, ModRevision: c.revision, Version: 1, Lease: lease}
-		if c.nextEntry != 0 {
-			kv.TimeNanos = time.Now().UnixNano()
-		}
+		kv.TimeNanos = time.Now().UnixNano()
 		c.events = append(c.events, &kvpb.Event{Type: kvpb.Event_PUT, Kv: kv, Sub: int64(i), Last: i == puts-1})
 	}
 }
@@ -92,12 +89,9 @@ func (c *fakeCluster) answer(ask *kvpb.BackupRequest) (*kvpb.BackupPage, error) 
 	switch {
 	case c.noQuorum:
 		return nil, api.Errorf(api.KindNoLeader, "no leader")
-	case ask.Batch && c.noBatches:
-		return nil, api.Errorf(api.KindBadRequest, "unknown field")
 	case ask.Revision != 0:
 		p.Revision = ask.Revision
 	}
-	p.Leases = c.leases[p.Revision]
 	for _, e := range c.entries {
 		if ask.Batch && e.Number >= ask.Entry {
 			p.Entries = append(p.Entries, e)
@@ -122,12 +116,7 @@ func (c *fakeCluster) Call(_ context.Context, _ string, _, resp proto.Message) e
 	if err != nil {
 		return err
 	}
-	switch resp := resp.(type) {
-	case *kvpb.BackupPage:
-		proto.Merge(resp, p)
-	case *kvpb.RangeResponse:
-		resp.Revision = p.Revision
-	}
+	proto.Merge(resp, p)
 	return nil
 }
 

@@ -12,10 +12,8 @@
 //   - An event is a put or a delete. The feed delivers events in order. One revision can have many,
 //     and a page always has all of them or none.
 //   - The journal is the cluster's numbered list of the changes that events do not show, such as
-//     those of users, leases and buckets. Clusters have one from version 3 on, and it has leases from
-//     version 4 on. In a page, a NextEntry of 0 means that the chain records no journal.
-//   - The metadata is the state besides the keys: members, leases, users and roles. The backup
-//     copies from it whatever the journal does not have.
+//     those of users, leases and buckets.
+//   - The metadata is the list of members, which neither events nor the journal show.
 //
 // # How it runs
 //

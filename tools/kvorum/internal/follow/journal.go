@@ -2,11 +2,9 @@ package follow
 
 import (
 	"context"
-	"errors"
 
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/client"
 )
 
 // pendingEntries has the entries of the cluster's journal that the backup lacks. The journal lists the changes that events do not
@@ -19,12 +17,7 @@ type pendingEntries struct {
 	end uint64
 	// fetched has consecutive entries. Invariant: the first one is number dest.Last().NextEntry.
 	fetched []*kvpb.JournalEntry
-	// oneByOne is set after a node of an older release has refused to send entries in batches.
-	oneByOne bool
 }
-
-// hasJournal reports whether the backup's chain that ends with the page last records the cluster's journal.
-func hasJournal(last *kvpb.BackupPage) bool { return last.GetNextEntry() != 0 }
 
 // learnEnd raises end to the NextEntry of a reply. It never lowers end, because the reply may come from a node that lags.
 func (j *pendingEntries) learnEnd(nextEntry uint64) { j.end = max(j.end, nextEntry) }
@@ -49,22 +42,14 @@ func needsOwnPage(e *kvpb.JournalEntry) bool { return len(e.Command) > 0 || e.Sw
 // fetchEntries fetches the next journal entries if the backup lacks some, and no fetched entries are waiting to be written.
 func (r *recorder) fetchEntries(ctx context.Context) error {
 	j, last := &r.journal, r.dest.Last()
-	if len(j.fetched) > 0 || !hasJournal(last) || last.NextEntry >= j.end {
+	if len(j.fetched) > 0 || last.NextEntry >= j.end {
 		return nil
 	}
-	answer, err := r.ask(ctx, &kvpb.BackupRequest{Entry: last.NextEntry, Batch: !j.oneByOne})
-	if errors.Is(err, client.ErrBadRequest) && !j.oneByOne {
-		j.oneByOne = true
-		return r.fetchEntries(ctx)
-	}
+	answer, err := r.ask(ctx, &kvpb.BackupRequest{Entry: last.NextEntry, Batch: true})
 	if err != nil {
 		return err
 	}
 	entries := answer.Entries
-	if answer.Entry != nil { // for a single entry, the reply has the users and roles in a separate field
-		answer.Entry.Auth = answer.Auth
-		entries = append(entries, answer.Entry)
-	}
 	if len(entries) == 0 || entries[0].Number != last.NextEntry || entries[0].Revision < last.Revision {
 		return api.Errorf(api.KindInternal, "entry %d of the cluster's journal does not follow revision %d of the backup: use a new directory", last.NextEntry, last.Revision)
 	}
@@ -80,7 +65,7 @@ func addEntries(p *kvpb.BackupPage, entries []*kvpb.JournalEntry) {
 			e.Auth = nil // the backup format stores users and roles in the page, not in the entry
 		} else {
 			p.Entries = append(p.Entries, e)
-			if e.Lease.GetTtlMillis() != 0 { // older programs ignore Entries, and find the grant here
+			if e.Lease.GetTtlMillis() != 0 { // the format also lists a grant in Leases
 				p.Leases = append(p.Leases, e.Lease)
 			}
 		}

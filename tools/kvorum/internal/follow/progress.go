@@ -35,9 +35,7 @@ var errStalled = errors.New("stalled")
 type confirmation struct {
 	at        time.Time // when the read began; zero for no confirmation
 	revision  int64
-	nextEntry uint64 // the end of the journal; 0 if the chain records none
-	// leasesJournaled says that the cluster's journal has leases.
-	leasesJournaled bool
+	nextEntry uint64 // the end of the journal
 }
 
 // reachedBy reports whether a backup that ends with a page has everything that was confirmed.
@@ -64,11 +62,11 @@ func (r *recorder) confirmInterval() time.Duration {
 
 // confirm reads the cluster's position linearizably at each interval, and sends the result to the channel, until ctx ends. It
 // ignores failed reads: without these results an idle backup makes no progress, and that stall is reported.
-func confirm(ctx context.Context, c Cluster, journal bool, every time.Duration, to chan<- confirmation) {
+func confirm(ctx context.Context, c Cluster, every time.Duration, to chan<- confirmation) {
 	ticker := time.NewTicker(every)
 	defer ticker.Stop()
 	for {
-		now, err := readPosition(ctx, c, journal)
+		now, err := readPosition(ctx, c)
 		if err == nil {
 			select {
 			case to <- now:
@@ -83,17 +81,12 @@ func confirm(ctx context.Context, c Cluster, journal bool, every time.Duration, 
 	}
 }
 
-// readPosition reads the cluster's revision linearizably, and the end of its journal if it has one.
-func readPosition(ctx context.Context, c Cluster, journal bool) (confirmation, error) {
+// readPosition reads the cluster's revision and the end of its journal linearizably.
+func readPosition(ctx context.Context, c Cluster) (confirmation, error) {
 	asked := time.Now()
-	if journal {
-		var page kvpb.BackupPage
-		err := c.Call(ctx, api.SubjectBackup, &kvpb.BackupRequest{Entry: pastLastEntry}, &page)
-		return confirmation{revision: page.Revision, nextEntry: page.NextEntry, at: asked, leasesJournaled: page.LeasesJournaled}, err
-	}
-	var resp kvpb.RangeResponse
-	err := c.Call(ctx, api.SubjectRange, &kvpb.RangeRequest{Key: []byte{0}, CountOnly: true}, &resp)
-	return confirmation{revision: resp.Revision, at: asked}, err
+	var page kvpb.BackupPage
+	err := c.Call(ctx, api.SubjectBackup, &kvpb.BackupRequest{Entry: pastLastEntry}, &page)
+	return confirmation{revision: page.Revision, nextEntry: page.NextEntry, at: asked}, err
 }
 
 // partialProgress counts a part of a long write as progress, unless an attempt has failed since the backup was last up to date.
@@ -135,8 +128,8 @@ func (r *recorder) baseOverdue() bool {
 	return r.BaseEvery > 0 && r.dest.BaseDue(r.BaseEvery+baseLateMax)
 }
 
-// ReportSaved updates the cluster's metric of the last backup. A failure does not affect the backup and is ignored: nodes of
-// earlier releases refuse the report, and the alert on that metric shows a missing report.
+// ReportSaved updates the cluster's metric of the last backup. A failure does not affect the backup and is ignored: the
+// alert on that metric shows a missing report.
 func ReportSaved(ctx context.Context, c Cluster) {
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()

@@ -3,7 +3,6 @@ package follow
 import (
 	"cmp"
 	"context"
-	"slices"
 	"time"
 
 	"github.com/kvorum/kvorum/internal/feed"
@@ -21,8 +20,6 @@ const (
 	// packFrom is the index of an event within its revision from which deletes are packed several to an event: see package
 	// deleterun.
 	packFrom = 10_000
-	// packVersion is the first cluster version whose releases all read packed deletes.
-	packVersion = 6
 )
 
 // record appends the cluster's changes to the backup, which must have a base. It never returns nil:
@@ -54,7 +51,7 @@ func (r *recorder) record(ctx context.Context) error {
 		})
 	}()
 	confirmations := make(chan confirmation)
-	go confirm(ctx, r.cluster, hasJournal(last), r.confirmInterval(), confirmations)
+	go confirm(ctx, r.cluster, r.confirmInterval(), confirmations)
 
 	ticker := time.NewTicker(writeEvery)
 	defer ticker.Stop()
@@ -94,16 +91,8 @@ func (r *recorder) receive(ctx context.Context, p *kvpb.FeedResponse) error {
 	if len(p.Events) > 0 {
 		r.partialProgress() // one revision can take many pages
 	}
-	large := func(e *kvpb.Event) bool { return e.Sub >= packFrom }
-	if !r.packDeletes && slices.ContainsFunc(p.Events, large) {
-		status := new(kvpb.StatusResponse)
-		if err := r.cluster.Call(ctx, api.SubjectStatus, &kvpb.StatusRequest{}, status); err != nil {
-			return err
-		}
-		r.packDeletes = status.ClusterVersion >= packVersion
-	}
 	for _, e := range p.Events {
-		r.pending.add(e, r.packDeletes && large(e))
+		r.pending.add(e, e.Sub >= packFrom)
 	}
 
 	authChanged := p.AuthRevision != r.authRevision
@@ -114,9 +103,6 @@ func (r *recorder) receive(ctx context.Context, p *kvpb.FeedResponse) error {
 		return err
 	}
 	r.authRevision = p.AuthRevision
-	if authChanged && !hasJournal(r.dest.Last()) {
-		return r.writeMetadata(ctx)
-	}
 	return nil
 }
 
@@ -142,11 +128,6 @@ func (r *recorder) tick(ctx context.Context) error {
 	r.unreached, r.failure = confirmation{}, nil
 	r.progress()
 	r.releaseBaseHistory()
-	if last.LeasesJournaled {
-		r.leasesJournaledAt = 0
-	} else if reached.leasesJournaled && r.leasesJournaledAt == 0 {
-		r.leasesJournaledAt = reached.revision
-	}
 	// Write a page that only advances the backup's time. A restore to a time needs to know that nothing else happened until then.
 	if reached.at.UnixMilli() >= last.TimeMillis+markEvery.Milliseconds() {
 		mark := r.nextPage()
@@ -160,7 +141,7 @@ func (r *recorder) tick(ctx context.Context) error {
 		r.reportIfSaved(ctx)
 	}
 	switch {
-	case r.wantsBase(last):
+	case r.wantsBase():
 		return errBaseDue
 	case time.Since(r.metadataAt) > metadataEvery:
 		return r.writeMetadata(ctx)

@@ -40,7 +40,7 @@ type recorder struct {
 	log    *slog.Logger
 	health *health
 
-	// uid is the cluster's UID, which every reply must have. It is empty below cluster version 2.
+	// uid is the cluster's UID, which every reply must have.
 	uid string
 	// identifiedAt is the cluster's revision at the start of the current attempt. If this attempt writes a base (full backup) as
 	// of the newest revision, that revision is at least identifiedAt.
@@ -59,27 +59,16 @@ type recorder struct {
 	release func()
 	// needs says which history the nodes must keep. It is shared with the goroutine of holdWhileBlocked.
 	needs atomic.Pointer[need]
-	// eventsTimed says that the last written event has a timestamp. Timestamps were added in the same cluster version as the
-	// journal, so the cluster then has a journal.
-	eventsTimed bool
-	// leasesJournaledAt is a revision at which the cluster's journal recorded leases, although the backup's current chain does
-	// not record them in its journal entries. It is 0 if the chain does, or if no such revision is known.
-	leasesJournaledAt int64
 
 	// pending has the events, and journal the journal entries, that have arrived and are not written yet.
 	pending pendingEvents
 	journal pendingEntries
-	// packDeletes is set once the cluster is known to have packVersion.
-	packDeletes bool
 	// heardAt, term and authRevision are the arrival time, the Raft term and the revision of the
 	// users and roles of the feed's last page.
 	heardAt      time.Time
 	term         uint64
 	authRevision uint64
 
-	// leaseTTLs maps lease ids to their time to live in milliseconds, or to ttlUnknown. It has the leases that were written to
-	// the backup by or after the last call of writeMetadata. No value is 0.
-	leaseTTLs map[int64]int64
 	// metadataAt is when the metadata was last written.
 	metadataAt time.Time
 

@@ -43,8 +43,6 @@ func Run(ctx context.Context, c Cluster, path string, o Options, stderr io.Write
 		return 0, err
 	}
 	defer stopServing()
-	// Opening may wait for the lease of a crashed writer of this backup. That wait is bounded, but may be longer than the stall
-	// timeout.
 	dest, err := openDestination(ctx, path, o, log, progress)
 	if err != nil && errors.Is(context.Cause(ctx), errStalled) {
 		return 0, fmt.Errorf("%s could not be opened within %v (--stall-timeout)", path, o.StallTimeout)
@@ -82,11 +80,11 @@ func (r *recorder) keepTrying(ctx context.Context) (revision int64, err error) {
 		case errors.Is(context.Cause(ctx), errStalled):
 			return 0, fmt.Errorf("the backup in %s has made no progress for %v (--stall-timeout) and has everything up to revision %d: %w",
 				r.path, r.StallTimeout, r.dest.Saved().GetRevision(), r.stallCause())
-		case errors.Is(err, errNewUID), errors.Is(err, feed.ErrReplaced):
+		case errors.Is(err, feed.ErrReplaced):
 			// The next attempt finds out whether this is still the same cluster.
-		case r.dest.Last() == nil && (err != errNoUID || ctx.Err() != nil):
-			// A backup that has no base yet fails at once, because its settings are probably wrong. The exception is errNoUID,
-			// after which it waits for a new cluster to get its UID.
+		case r.dest.Last() == nil && (err != errOldVersion || ctx.Err() != nil):
+			// A backup that has no base yet fails at once, because its settings are probably wrong. The exception is errOldVersion,
+			// after which it waits for the cluster version to rise.
 			return 0, err
 		case errors.Is(err, errBaseDue):
 			r.baseDue = true

@@ -1,7 +1,6 @@
 package follow
 
 import (
-	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -19,36 +18,29 @@ func expectError(t *testing.T, err error, text string) {
 
 // This is the example in the comment of writePending.
 func TestEntriesStandBetweenTheirRevisions(t *testing.T) {
-	for _, noBatches := range []bool{false, true} {
-		t.Run(fmt.Sprint("no batches: ", noBatches), func(t *testing.T) {
-			withCluster(t, func(t *testing.T, c *fakeCluster) {
-				c.start(Options{})
-				c.change(func() {
-					c.put(1, 0)
-					c.log(&kvpb.JournalEntry{Lease: &kvpb.BackupLease{Id: 1, TtlMillis: 1000}})
-					c.put(1, 0)
-					c.log(&kvpb.JournalEntry{Lease: &kvpb.BackupLease{Id: 2, TtlMillis: 1000}})
-					c.put(1, 0)
-					c.log(&kvpb.JournalEntry{Command: []byte("between two revisions")})
-					c.put(1, 0)
-					c.put(1, 0)
-					c.log(&kvpb.JournalEntry{Lease: &kvpb.BackupLease{Id: 1}})
-					c.put(1, 0)
-					c.log(&kvpb.JournalEntry{Lease: &kvpb.BackupLease{Id: 2}})
-					c.withheld, c.noBatches = 1, noBatches
-				})
-				want := []string{"7.0 8.0 #3 #4 L1 L2", "9.0 #5", "10.0 11.0 #6"}
-				if noBatches { // only entries of one answer share a page
-					want = []string{"7.0 #3 L1", "8.0 #4 L2", "9.0 #5", "10.0 11.0 #6"}
-				}
-				pass(writeEvery)
-				c.expectPages(want...)
-				c.change(func() { c.withheld = 0 })
-				pass(writeEvery)
-				c.expectPages(append(want, "12.0 #7")...)
-			})
+	withCluster(t, func(t *testing.T, c *fakeCluster) {
+		c.start(Options{})
+		c.change(func() {
+			c.put(1, 0)
+			c.log(&kvpb.JournalEntry{Lease: &kvpb.BackupLease{Id: 1, TtlMillis: 1000}})
+			c.put(1, 0)
+			c.log(&kvpb.JournalEntry{Lease: &kvpb.BackupLease{Id: 2, TtlMillis: 1000}})
+			c.put(1, 0)
+			c.log(&kvpb.JournalEntry{Command: []byte("between two revisions")})
+			c.put(1, 0)
+			c.put(1, 0)
+			c.log(&kvpb.JournalEntry{Lease: &kvpb.BackupLease{Id: 1}})
+			c.put(1, 0)
+			c.log(&kvpb.JournalEntry{Lease: &kvpb.BackupLease{Id: 2}})
+			c.withheld = 1
 		})
-	}
+		want := []string{"7.0 8.0 #3 #4 L1 L2", "9.0 #5", "10.0 11.0 #6"}
+		pass(writeEvery)
+		c.expectPages(want...)
+		c.change(func() { c.withheld = 0 })
+		pass(writeEvery)
+		c.expectPages(append(want, "12.0 #7")...)
+	})
 }
 
 func TestStoppedBackupHasWholeRevisionsAndResumes(t *testing.T) {
@@ -93,35 +85,15 @@ func TestAnswerOfAnotherClusterIsRefused(t *testing.T) {
 	expectError(t, must.Err(r.ask(t.Context(), &kvpb.BackupRequest{WithoutKeys: true})), "belongs to another cluster")
 }
 
-func TestLeasesAreFetchedWithoutAJournal(t *testing.T) {
+func TestBackupWaitsForTheClusterVersion(t *testing.T) {
 	withCluster(t, func(t *testing.T, c *fakeCluster) {
 		c.nextEntry = 0
 		c.start(Options{})
-		c.change(func() {
-			c.put(1, 1)
-			c.put(1, 2)
-			c.put(1, 0)
-			// Each lease exists only at the revision that names it.
-			c.leases = map[int64][]*kvpb.BackupLease{7: {{Id: 1, TtlMillis: 1000}}, 8: {{Id: 2, TtlMillis: 1000}}}
-		})
+		pass(confirmEvery)
+		c.expectBases()
+		c.change(func() { c.nextEntry = 1 })
 		pass(writeEvery)
-		c.expectPages("7.0 8.0 9.0 L2 L1")
-	})
-}
-
-func TestUpgradedClusterGetsAChainWithItsJournal(t *testing.T) {
-	withCluster(t, func(t *testing.T, c *fakeCluster) {
-		c.nextEntry = 0
-		c.start(Options{})
-		c.change(func() {
-			c.nextEntry = 1
-			c.put(1, 0)
-		})
-		pass(2 * confirmEvery)
-		c.change(func() { c.log(&kvpb.JournalEntry{Swept: true}) })
-		pass(writeEvery)
-		c.expectBases(6, 7)
-		c.expectPages("#1")
+		c.expectBases(6)
 	})
 }
 

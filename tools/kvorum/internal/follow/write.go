@@ -61,16 +61,10 @@ func (r *recorder) writePending(ctx context.Context) (err error) {
 func (r *recorder) appendChanges(ctx context.Context, eventCount int, entries []*kvpb.JournalEntry) error {
 	p := r.nextPage()
 	p.Events = r.pending.events[:eventCount]
-	if !p.LeasesJournaled { // older cluster versions have no journal, or one without leases
-		if err := r.addLeasesOfEvents(ctx, p); err != nil {
-			return err
-		}
-	}
 	if eventCount > 0 {
 		newest := p.Events[eventCount-1].Kv
 		p.Revision = newest.ModRevision
 		advanceTime(p, newest.TimeNanos)
-		r.eventsTimed = newest.TimeNanos != 0
 	}
 	addEntries(p, entries)
 	r.journal.fetched = r.journal.fetched[len(entries):]
@@ -85,15 +79,10 @@ func (r *recorder) appendChanges(ctx context.Context, eventCount int, entries []
 // nextPage returns a page without changes that ends where the backup ends now.
 func (r *recorder) nextPage() *kvpb.BackupPage {
 	last := r.dest.Last()
-	p := &kvpb.BackupPage{
+	return &kvpb.BackupPage{
 		Revision: last.Revision, TimeMillis: last.TimeMillis, ClusterId: last.ClusterId, ClusterUid: r.uid, Term: r.term,
 		NextEntry: last.NextEntry, LeasesJournaled: last.LeasesJournaled,
 	}
-	// A cluster whose version has no journal does not timestamp its changes, so use their arrival time.
-	if !hasJournal(p) {
-		p.TimeMillis = max(p.TimeMillis, r.heardAt.UnixMilli())
-	}
-	return p
 }
 
 // advanceTime raises the timestamp of a page to the time of a change in it, but not beyond this machine's current time. New bases
