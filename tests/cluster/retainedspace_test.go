@@ -8,7 +8,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -181,32 +180,6 @@ func TestDeleteRetainedBelowTheQuota(t *testing.T) {
 	if bytes := c.Status(f.ctx, f.cl, 0).GetStateBytes(); bytes == 0 || bytes > 56_000_000 {
 		t.Errorf("the state has %d bytes", bytes)
 	}
-}
-
-// Until all nodes are upgraded, copies cannot be postponed: so deletes that need them are refused.
-func TestDeleteRetainedWithoutSpaceDuringUpgrade(t *testing.T) {
-	c := harness.StartFrom(t, harness.ThirdRelease(t), harness.Options{NodeFlags: []string{"--quota-bytes", "20000000"}})
-	f := newRetainedFill(t, c)
-	c.AwaitVersion(len(c.Nodes), 3)
-	c.Nodes[2].Terminate()
-	harness.RestartFrom(harness.Bin(), c.Nodes[:2]...)
-	var refusal error
-	c.Until("a delete to be refused", func(ctx context.Context) bool {
-		_, _ = f.fill()
-		_, refusal = f.cl.Delete(ctx, "/app/absent")
-		return api.KindOf(refusal) == api.KindNoSpace
-	})
-	f.follow(refusal, "retain PREFIX --remove")
-	f.deleteBucket()
-	must.OK(t, must.Err(f.cl.DeleteRange(f.ctx, client.Prefix("/app/"))))
-	if version := c.Status(f.ctx, f.cl, 0).GetClusterVersion(); version != 3 {
-		t.Errorf("the cluster has version %d", version)
-	}
-	c.Nodes[2].From(harness.Bin()) // a defragmentation fails if a member is down
-	c.Nodes[2].Start()
-	c.AwaitVersion(len(c.Nodes), uint64(roster.Version))
-	f.follow(refusal, "defrag --compact")
-	f.wantRoom()
 }
 
 // The third release filled its disk with such copies, and stopped again at every start.

@@ -24,16 +24,7 @@ func saveBackupOf(t *testing.T, c *harness.Cluster) string {
 // A restored copy has the secret, the token and the names of its origin, and some of its addresses in its settings.
 func TestTwinClusters(t *testing.T) {
 	t.Parallel()
-	for name, programs := range map[string]func(testing.TB) string{"this release": func(testing.TB) string { return harness.Bin() }, "0.6.0": harness.SixthRelease} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			testTwinClusters(t, programs(t))
-		})
-	}
-}
-
-func testTwinClusters(t *testing.T, programs string) {
-	c := harness.StartFrom(t, programs, harness.Options{OwnUsers: true})
+	c := harness.Start(t, harness.Options{OwnUsers: true})
 	origin, ports := c.Client(), harness.FreePorts(t, 6)
 	c.Until("node-1 to lead", func(ctx context.Context) bool { return origin.MoveLeader(ctx, "node-1") == nil })
 	peers := "node-1=" + ports[0] + ",node-2=" + ports[3] + ",node-3=" + c.Nodes[2].Flag("--peer-listen")
@@ -57,15 +48,11 @@ func testTwinClusters(t *testing.T, programs string) {
 			t.Errorf("%s in the other cluster: %v", key, err)
 		}
 	}
-	reporting := []*client.Client{twin}
-	if programs == harness.Bin() {
-		reporting = append(reporting, origin)
-	}
-	for _, cl := range reporting {
+	for _, cl := range []*client.Client{twin, origin} {
 		c.Until("the status to report the contact", func(ctx context.Context) bool {
 			all, err := cl.StatusAll(ctx)
 			return err == nil && slices.ContainsFunc(diagnosis.Judge(diagnosis.Observe(ctx, cl, all)).Findings, func(f diagnosis.Finding) bool {
-				return strings.Contains(f.Summary, "another cluster is in contact") || (programs != harness.Bin() && strings.Contains(f.Summary, "too old"))
+				return strings.Contains(f.Summary, "another cluster is in contact")
 			})
 		})
 	}

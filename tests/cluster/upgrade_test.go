@@ -18,14 +18,11 @@ import (
 	"github.com/kvorum/kvorum/tests/testseed"
 )
 
-// A cluster of 0.7.0 or later is updated node by node, in any order, while it is written to and watched. One node goes
+// A cluster of the previous release is updated node by node, in any order, while it is written to and watched. One node goes
 // back once. Programs of both versions work with every mixture.
 func TestUpdatedNodeByNode(t *testing.T) {
 	t.Parallel()
-	harness.EachRollingRelease(t, testUpdatedNodeByNode)
-}
-
-func testUpdatedNodeByNode(t *testing.T, released string) {
+	released := harness.PreviousRelease(t)
 	testUpdate(t, released, func(c *harness.Cluster, cl *client.Client, l *load) (untimed int64) {
 		order := testseed.New(t).Perm(len(c.Nodes))
 		for _, step := range []struct {
@@ -34,7 +31,7 @@ func testUpdatedNodeByNode(t *testing.T, released string) {
 		}{{order[0], harness.Bin()}, {order[0], released}, {order[0], harness.Bin()}, {order[1], harness.Bin()}, {order[2], harness.Bin()}} {
 			restartFrom(t, c.Nodes[step.node], step.programs)
 			c.AwaitStatus("the node to answer reads", cl, step.node, (*kvpb.StatusResponse).GetReady)
-			checkCommands(t, c, l, released)
+			checkCommands(t, c, l, released, harness.Bin())
 		}
 		return 0
 	})
@@ -58,18 +55,18 @@ func TestUpdatedAfterAFullStop(t *testing.T) {
 			}
 			c.Nodes[2].Start()
 			c.AwaitStatus("the node to answer reads", cl, 2, (*kvpb.StatusResponse).GetReady)
-			checkCommands(t, c, l, released)
+			checkCommands(t, c, l, harness.Bin())
 			return untimed
 		})
 	})
 }
 
-// checkCommands writes and reads at each node, with the command lines of both versions.
-func checkCommands(t *testing.T, c *harness.Cluster, l *load, released string) {
+// checkCommands writes and reads at each node, with the command lines of several versions.
+func checkCommands(t *testing.T, c *harness.Cluster, l *load, versions ...string) {
 	l.await(c, 200)
 	l.slow.Store(true)
 	for _, url := range c.URLs {
-		for _, programs := range []string{released, harness.Bin()} {
+		for _, programs := range versions {
 			command(t, programs, url, "put", "/kept/written", url+programs)
 			if got := command(t, programs, url, "get", "/kept/written"); got != url+programs+"\n" {
 				t.Errorf("%s at %s reads %q after its own put", programs, url, got)
@@ -92,7 +89,6 @@ func testUpdate(t *testing.T, released string, updateNodes func(*harness.Cluster
 	l := startLoad(t, c, 8)
 	l.await(c, 200)
 
-	format := dataFormat(c.Nodes[0])
 	untimed := updateNodes(c, cl, l)
 	for _, p := range append(c.Fanouts, c.Gateways...) {
 		restartFrom(t, p, harness.Bin())
@@ -112,9 +108,7 @@ func testUpdate(t *testing.T, released string, updateNodes func(*harness.Cluster
 	checkWatched(t, ctx, cl, all.snapshot(), first.Revision)
 	checkTimesBegan(t, ctx, c, cl, untimed)
 	c.AwaitVersion(len(c.Nodes), roster.Version)
-	if !harness.IsPrevious(released) || dataFormat(c.Nodes[0]) != format {
-		refuses(t, c, released)
-	}
+	refuses(t, c, released)
 	sameDigests(t, c)
 }
 

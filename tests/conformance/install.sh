@@ -10,13 +10,13 @@ dir=$(cd "$1" && pwd)
 cd "$(dirname "$0")/../../libs"
 exec 3>&1 >&2
 
-# The packages of the releases since 0.5.0 run with today's dependencies.
+# The packages of the previous release run with today's dependencies.
 rm -rf "$dir/released"
-for release in 340123f8 bf592eb8 1d4e7cf6 18b9e8cb; do
-	git cat-file -e "$release^{commit}" || continue
+release=4c8c1b0e
+if git cat-file -e "$release^{commit}"; then
 	mkdir -p "$dir/released/$release"
 	git archive $release python typescript | tar -x -C "$dir/released/$release"
-done
+fi
 [ ! -d "$dir/released" ] || echo "export KVORUM_TEST_RELEASED_PACKAGES='$dir/released'" >&3
 
 pip="$dir/python/bin/python -m pip --quiet --disable-pip-version-check"

@@ -49,7 +49,7 @@ var demands = []demand{
 	{"pipelined puts at a paused node", true, pipelinedPuts},
 }
 
-// Whatever etcd or release 0.3.0 serves, this release serves too.
+// Whatever etcd or the previous release serves, this release serves too.
 func TestDemandingClients(t *testing.T) {
 	kvorum := func(t *testing.T, programs string) target {
 		c := harness.StartFrom(t, programs, harness.Options{Nodes: 1, Gateways: 1, OwnUsers: true})
@@ -60,14 +60,14 @@ func TestDemandingClients(t *testing.T) {
 		if !d.native && d.run(t, singleEtcd(t)) == nil {
 			return true
 		}
-		return d.run(t, kvorum(t, harness.ThirdRelease(t))) == nil
+		return d.run(t, kvorum(t, harness.PreviousRelease(t))) == nil
 	}
 	to := kvorum(t, harness.Bin())
 	for _, d := range demands {
 		t.Run(d.name, func(t *testing.T) {
 			err := d.run(t, to)
 			if err != nil && !servedByReference(t, d) {
-				t.Skipf("this machine is too slow for etcd and 0.3.0 too: %v", err)
+				t.Skipf("this machine is too slow for etcd and the previous release too: %v", err)
 			}
 			must.OK(t, err)
 		})

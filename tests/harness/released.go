@@ -11,7 +11,7 @@ import (
 	"github.com/kvorum/kvorum/internal/testkit/must"
 )
 
-// The commits whose data and programs every later version works with.
+// The commits whose data every later version opens.
 const (
 	firstRelease   = "df563af"
 	secondRelease  = "2669586"
@@ -39,47 +39,22 @@ func EachRelease(t *testing.T, test func(t *testing.T, programs string)) {
 	}
 }
 
-// EachRollingRelease runs a subtest with the programs of each release whose servers can run beside today's.
-func EachRollingRelease(t *testing.T, test func(t *testing.T, programs string)) {
-	for _, commit := range []string{previousRelease} {
-		t.Run(commit, func(t *testing.T) { test(t, release(t, commit)) })
-	}
-}
-
-// Released is a folder with the programs of the first release, built from the
-// repository's history once and kept in the user's cache directory. Where the history is not
-// there, as in a shallow clone, the test is skipped.
-func Released(t testing.TB) string { return release(t, firstRelease) }
-
-// SecondRelease is Released for the first release that has backups.
+// SecondRelease returns the programs of the first release that has backups.
 func SecondRelease(t testing.TB) string { return release(t, secondRelease) }
 
-// ThirdRelease is Released for the first release that has buckets and retention rules.
+// ThirdRelease returns the programs of the first release that has buckets and retention rules.
 func ThirdRelease(t testing.TB) string { return release(t, thirdRelease) }
-
-// FourthRelease is Released for the first release that has quotas.
-func FourthRelease(t testing.TB) string { return release(t, fourthRelease) }
 
 // IsRelease reports whether programs are those of the nth release, counted from 1, without building that one.
 func IsRelease(programs string, n int) bool {
 	return filepath.Base(programs) == "released-"+releases[n-1]
 }
 
-// IsPrevious reports whether programs are those of PreviousRelease.
-func IsPrevious(programs string) bool { return IsRelease(programs, len(releases)) }
-
-// FifthRelease is Released for the first release that has cluster version 7.
-func FifthRelease(t testing.TB) string { return release(t, fifthRelease) }
-
-// SixthRelease is Released for the first release that has standbys and workload tokens.
-func SixthRelease(t testing.TB) string { return release(t, sixthRelease) }
-
-// SeventhRelease is Released for the oldest release from which a rolling upgrade can start.
-func SeventhRelease(t testing.TB) string { return release(t, seventhRelease) }
-
-// PreviousRelease is Released for the newest release. A cluster can roll back to it until its version rises.
+// PreviousRelease returns the programs of the newest release. A cluster can roll back to it until its version rises.
 func PreviousRelease(t testing.TB) string { return release(t, previousRelease) }
 
+// release returns a folder with the programs of a commit, built once and kept in the user's cache directory. Without the
+// history, as in a shallow clone, the test is skipped.
 func release(t testing.TB, commit string) string {
 	t.Helper()
 	defer setUp(t)()

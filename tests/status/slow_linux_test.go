@@ -28,7 +28,7 @@ func TestReleaseCheck(t *testing.T) {
 	if !*slow {
 		return
 	}
-	for name, test := range map[string]func(*testing.T){"disk": slowDisk, "link": slowLink, "backup": stoppedBackup, "older nodes": olderNodes} {
+	for name, test := range map[string]func(*testing.T){"disk": slowDisk, "link": slowLink, "backup": stoppedBackup} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			test(t)
@@ -105,17 +105,4 @@ func stoppedBackup(t *testing.T) {
 	await(t, `Warning: the continuous backup has read no changes for `, via(c))
 	harness.Run(t, "kvorum", via(c), "snapshot", "save", dir+".backup")
 	await(t, healthy, via(c))
-}
-
-func olderNodes(t *testing.T) {
-	harness.EachRelease(t, func(t *testing.T, programs string) {
-		c := harness.StartFrom(t, programs, harness.Options{Nodes: 1, Fanouts: 1})
-		await(t, healthy, via(c))
-		c.Fanouts[0].Kill()
-		level := "Warning"
-		if harness.IsRelease(programs, 6) || harness.IsRelease(programs, 7) || harness.IsPrevious(programs) { // its nodes report that they have had a fan-out
-			level = "Degraded"
-		}
-		await(t, level+`: no fan-out is connected`, via(c))
-	})
 }

@@ -32,25 +32,21 @@ const (
 var signals = []syscall.Signal{syscall.SIGTERM, syscall.SIGKILL}
 
 // A node that is stopped or killed under load keeps its whole history, through a rolling upgrade and a rollback.
-func TestRollingUnderLoad(t *testing.T) { harness.EachRollingRelease(t, testRollingUnderLoad) }
-
-func testRollingUnderLoad(t *testing.T, released string) {
+func TestRollingUnderLoad(t *testing.T) {
+	released := harness.PreviousRelease(t)
 	for _, signal := range signals {
 		t.Run(signal.String(), func(t *testing.T) {
 			l := &load{t: t, c: harness.StartFrom(t, released, harness.Options{})}
-			l.restart(signal, harness.Bin(), 0)
-			l.restart(signal, released, 0)
-			l.check(0)
+			for _, programs := range []string{harness.Bin(), released} { // the third node keeps the cluster version low
+				l.restart(signal, programs, 0)
+				l.restart(signal, programs, 1)
+			}
+			l.check(0, 1)
 			for node := range l.c.Nodes {
 				l.restart(signal, harness.Bin(), node)
 			}
+			l.c.AwaitVersion(len(l.c.Nodes), roster.Version)
 			l.check(0, 1, 2)
-			if harness.IsPrevious(released) { // it has the same cluster version, so the whole cluster can go back
-				for node := range l.c.Nodes {
-					l.restart(signal, released, node)
-				}
-				l.check(0, 1, 2)
-			}
 		})
 	}
 }

@@ -9,13 +9,11 @@ import (
 	"testing"
 
 	"github.com/kvorum/kvorum/internal/admin/diagnosis"
-	"github.com/kvorum/kvorum/internal/testkit/must"
-	"github.com/kvorum/kvorum/internal/testkit/waittest"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/tests/harness"
 )
 
-const advice = "rolling upgrades start from 0.7.0"
+const advice = "rolling upgrades start from 0.9.0"
 
 // awaitAdvice waits until the status, asked at a node, says what to do.
 func awaitAdvice(c *harness.Cluster, node int) {
@@ -36,44 +34,21 @@ func awaitAdvice(c *harness.Cluster, node int) {
 
 // A rolling upgrade that skips a release stops at its first node. The cluster keeps serving, and the node can go back.
 func TestSkippedReleaseIsRefused(t *testing.T) {
-	harness.EachRelease(t, func(t *testing.T, released string) {
-		if harness.IsRelease(released, 7) || harness.IsPrevious(released) {
-			released = harness.SixthRelease(t) // the newest that is refused
-		}
-		c := harness.StartFrom(t, released, harness.Options{})
-		if harness.IsRelease(released, 3) { // below its own version, it splits change records differently
-			c.AwaitVersion(len(c.Nodes), 3)
-		}
-		l, node := &load{t: t, c: c}, c.Nodes[0]
-		l.burst(syscall.SIGKILL, 0)
-		node.From(harness.Bin())
-		node.Start()
-		node.AwaitLog("stop all nodes and upgrade them together")
-		c.AwaitPut("a write to the others", c.ClientOf(1), "/meanwhile", nil)
-		awaitAdvice(c, 0)
-		awaitAdvice(c, 1)
-		if exec.Command(filepath.Join(harness.Bin(), "kvorum"), "status", "--check", "--node", node.Name, "--server", c.URLs[0]).Run() == nil {
-			t.Error("the check of the upgraded node succeeds")
-		}
-		harness.RestartFrom(released, node)
-		l.check(0)
-	})
-}
-
-// The events of such a fan-out would not reach the subscribers.
-func TestOldFanOutIsRefused(t *testing.T) {
-	c := harness.Start(t, harness.Options{Nodes: 1, Fanouts: 1})
-	harness.RestartFrom(harness.SixthRelease(t), c.Fanouts[0])
-	c.Nodes[0].AwaitLog("if it is a fan-out, upgrade it")
+	released := harness.ThirdRelease(t)
+	c := harness.StartFrom(t, released, harness.Options{})
+	c.AwaitVersion(len(c.Nodes), 3) // below its own version, it splits change records differently
+	l, node := &load{t: t, c: c}, c.Nodes[0]
+	l.burst(syscall.SIGKILL, 0)
+	node.From(harness.Bin())
+	node.Start()
+	node.AwaitLog("stop all nodes and upgrade them together")
+	c.AwaitPut("a write to the others", c.ClientOf(1), "/meanwhile", nil)
 	awaitAdvice(c, 0)
-
-	cl := c.Client()
-	sub := must.Get(cl.Conn().SubscribeSync("kvwatch.a"))
-	c.AwaitPut("a write", cl, "/a", []byte("waited"))
-	harness.RestartFrom(harness.Bin(), c.Fanouts[0])
-	if m := must.Get(sub.NextMsgWithContext(waittest.Context(t))); string(m.Data) != "waited" {
-		t.Errorf("the subscriber got %q", m.Data)
+	if exec.Command(filepath.Join(harness.Bin(), "kvorum"), "status", "--check", "--node", node.Name, "--server", c.URLs[0]).Run() == nil {
+		t.Error("the check of the upgraded node succeeds")
 	}
+	harness.RestartFrom(released, node)
+	l.check(0)
 }
 
 // upgradeMajority upgrades two nodes of three after a full stop. The third stays down, which keeps the cluster version low.

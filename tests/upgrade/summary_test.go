@@ -14,10 +14,9 @@ import (
 	"github.com/kvorum/kvorum/tests/harness"
 )
 
-// Table summaries have no data format of their own, so each release must read and verify tables with them.
-func TestRollbackWithSummaries(t *testing.T) { harness.EachRelease(t, testRollbackWithSummaries) }
-
-func testRollbackWithSummaries(t *testing.T, released string) {
+// Table summaries have no data format of their own, so the previous release must read and verify tables with them.
+func TestRollbackWithSummaries(t *testing.T) {
+	released := harness.PreviousRelease(t)
 	const keys = 200
 	key := func(i int) string { return fmt.Sprintf("/large/%03d", i) }
 	value := func(i int) []byte { return bytes.Repeat([]byte(key(i)), 2000) }
@@ -37,11 +36,8 @@ func testRollbackWithSummaries(t *testing.T, released string) {
 		t.Fatalf("none of %d tables has a summary: %v", len(tables), err)
 	}
 
-	scrubs := released != harness.Released(t)
 	node.From(released)
-	if scrubs {
-		node.With("--scrub-interval", "1s")
-	}
+	node.With("--scrub-interval", "1s")
 	node.Start()
 	cl = c.ClientOf(0)
 	l.revision(cl, 0)
@@ -50,9 +46,7 @@ func testRollbackWithSummaries(t *testing.T, released string) {
 			t.Fatalf("%s has another value: %v", key(i), err)
 		}
 	}
-	if scrubs {
-		node.AwaitLog("the scrub is done")
-	}
+	node.AwaitLog("the scrub is done")
 	if strings.Contains(node.Log(), "rebuilding") {
 		t.Error("the node was rebuilt")
 	}

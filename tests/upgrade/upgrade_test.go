@@ -1,5 +1,5 @@
-// Package upgrade tests that what was written for a release keeps
-// working. It builds each release's programs from the repository's
+// Package upgrade tests that what was written for the previous release keeps
+// working, and that the data of every release opens. It builds the releases' programs from the repository's
 // history, and runs them and their requests against today's cluster. They must
 // get the same answers as from their own cluster.
 package upgrade
@@ -36,9 +36,8 @@ func single(t *testing.T, programs string) *harness.Cluster {
 // Each command line prints the same, and ends with the same code, whichever of
 // the two versions the command line and the cluster are of. What goes to stderr is
 // for people and may become better.
-func TestCommands(t *testing.T) { harness.EachRelease(t, testCommands) }
-
-func testCommands(t *testing.T, released string) {
+func TestCommands(t *testing.T) {
+	released := harness.PreviousRelease(t)
 	run := func(programs, cluster string) (printed []string) {
 		c := single(t, cluster)
 		for _, line := range lines(t, "commands") {
@@ -73,9 +72,8 @@ func testCommands(t *testing.T, released string) {
 }
 
 // Each message gets the same answer, headers and body.
-func TestRequests(t *testing.T) { harness.EachRelease(t, testRequests) }
-
-func testRequests(t *testing.T, released string) {
+func TestRequests(t *testing.T) {
+	released := harness.PreviousRelease(t)
 	run := func(programs string) (answers []string) {
 		c := single(t, programs)
 		cl := c.Client()
@@ -140,10 +138,9 @@ func render(m *nats.Msg) string {
 	return out.String()
 }
 
-// Every flag of a release is still there.
-func TestFlags(t *testing.T) { harness.EachRelease(t, testFlags) }
-
-func testFlags(t *testing.T, released string) {
+// Every flag of the previous release is still there.
+func TestFlags(t *testing.T) {
+	released := harness.PreviousRelease(t)
 	flag := regexp.MustCompile(`(?m)^ +(?:-\w, )?(--[a-z-]+)`)
 	help := func(programs string, args []string) []string {
 		out, _ := exec.Command(filepath.Join(programs, args[0]), append(args[1:], "--help")...).CombinedOutput()

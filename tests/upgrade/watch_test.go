@@ -15,9 +15,8 @@ import (
 )
 
 // Watches get what was written while no fan-out ran, whichever side is of a release.
-func TestWatches(t *testing.T) { harness.EachRelease(t, testWatches) }
-
-func testWatches(t *testing.T, released string) {
+func TestWatches(t *testing.T) {
+	released := harness.PreviousRelease(t)
 	ctx := waittest.Context(t)
 	unseen := func(t *testing.T, c *harness.Cluster, keys ...string) {
 		t.Helper()

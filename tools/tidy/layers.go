@@ -48,7 +48,7 @@ var libraryImports = map[string][]string{
 	"internal/backups":     {"internal/core", "internal/input", "internal/protocol", "internal/system"},
 	"internal/feed":        {"libs/client", "internal/protocol"},
 	"internal/svc":         {"libs/client", "internal/certs", "internal/input", "internal/system"},
-	"internal/admin":       {"libs/client", "internal/protocol", "internal/svc"},
+	"internal/admin":       {"libs/client", "internal/input", "internal/protocol", "internal/svc"},
 }
 
 func layerOf(p string) (found layer) {

@@ -75,10 +75,10 @@ func deliveryAtNodes(e *Evidence) (found []Finding) {
 // withoutFanout returns the level of the finding that no fan-out is connected. It is Healthy if only other APIs seem to be in
 // use.
 func (e *Evidence) withoutFanout() Level {
-	var older, watchers, otherAPIs bool
+	var unknown, watchers, otherAPIs bool
 	for _, st := range e.answering() {
 		d := st.GetDiagnostics()
-		older, watchers = older || d == nil, watchers || d.GetNativeWatchers() || d.GetDelivery().GetSubscribers()
+		unknown, watchers = unknown || d == nil, watchers || d.GetNativeWatchers() || d.GetDelivery().GetSubscribers()
 		otherAPIs = otherAPIs || d.GetOtherApis() || len(st.GetEtcdUrls()) > 0 ||
 			slices.ContainsFunc(st.GetOpenListeners(), func(l string) bool { return strings.HasPrefix(l, "gateway ") })
 	}
@@ -88,7 +88,7 @@ func (e *Evidence) withoutFanout() Level {
 		return Degraded
 	case otherAPIs:
 		return Healthy
-	case older: // a node of an earlier release does not report the gateways that are connected to it
+	case unknown: // a node that sent no diagnostics may have gateways
 		return Warning
 	}
 	return Degraded

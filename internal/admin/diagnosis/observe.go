@@ -18,8 +18,6 @@ const (
 	// Each probe may take patienceTimeouts election timeouts, plus four round trips to the NATS server. That is longer than an
 	// election takes, and longer than a node needs for its own connection attempts.
 	patienceTimeouts = 4
-	// rangeAtVersion is a cluster version from which all nodes answer kv.range-at.
-	rangeAtVersion = 6
 	// probeKey is the key that the probes read. It is never written, and need not exist.
 	probeKey = "kvorum-status"
 )
@@ -56,7 +54,7 @@ func Observe(ctx context.Context, c *client.Client, all []client.NodeStatus) *Ev
 	for i, n := range all {
 		// Also ask a member that did not answer the first time, if its peers reach it: it may only have been busy.
 		if name := n.Member.GetName(); n.Err == nil || len(e.reachedBy(name)) > 0 {
-			start(func(ctx context.Context) { statuses[i] = diagnose(ctx, c, name, n.Err != nil) })
+			start(func(ctx context.Context) { statuses[i] = diagnose(ctx, c, name) })
 		}
 	}
 	probes.Wait()
@@ -80,33 +78,22 @@ func timeRoundTrip(ctx context.Context, c *client.Client, limit time.Duration) (
 	return time.Since(began), err
 }
 
-// diagnose returns a node's status with diagnostics, or nil. Nodes of earlier releases refuse the request for diagnostics. In
-// that case, diagnose asks for the plain status if missing is set, which means that the caller has no status of the node yet.
-func diagnose(ctx context.Context, c *client.Client, node string, missing bool) *kvpb.StatusResponse {
+// diagnose returns a node's status with diagnostics, or nil.
+func diagnose(ctx context.Context, c *client.Client, node string) *kvpb.StatusResponse {
 	if api.CheckNodeName(node) != nil {
 		return nil
 	}
 	st := new(kvpb.StatusResponse)
-	err := c.Call(ctx, api.SubjectStatus+"."+node, &kvpb.StatusRequest{Diagnostics: true}, st)
-	if missing && api.KindOf(err) == api.KindBadRequest {
-		st, err = c.StatusOf(ctx, node)
-	}
-	if err != nil {
+	if c.Call(ctx, api.SubjectStatus+"."+node, &kvpb.StatusRequest{Diagnostics: true}, st) != nil {
 		return nil
 	}
 	return st
 }
 
-// read makes a linearizable read that works without permissions, using kv.range-at without keys. On nodes of earlier releases it
-// counts probeKey instead. A denied permission counts as success, because a node denies a read only after it has confirmed the
-// read with a quorum.
+// read makes a linearizable read that works without permissions, using kv.range-at without keys. A denied permission counts
+// as success, because a node denies a read only after it has confirmed the read with a quorum.
 func read(ctx context.Context, c *client.Client, ready *kvpb.StatusResponse) error {
-	var err error
-	if ready.GetClusterVersion() >= rangeAtVersion {
-		err = c.Call(ctx, api.SubjectRangeAt, &kvpb.RangeAtRequest{Revision: max(ready.GetRevision(), 1)}, new(kvpb.RangeAtResponse))
-	} else {
-		err = c.Call(ctx, api.SubjectRange, &kvpb.RangeRequest{Key: []byte(probeKey), CountOnly: true}, new(kvpb.RangeResponse))
-	}
+	err := c.Call(ctx, api.SubjectRangeAt, &kvpb.RangeAtRequest{Revision: max(ready.GetRevision(), 1)}, new(kvpb.RangeAtResponse))
 	if kind := api.KindOf(err); kind == api.KindCompacted || kind == api.KindPermissionDenied {
 		return nil
 	}

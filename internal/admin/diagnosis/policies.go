@@ -11,13 +11,7 @@ import (
 func (e *Evidence) policies() (all []*kvpb.Policy) {
 	seen := map[string]bool{}
 	for _, st := range e.answering() {
-		reported := st.GetDiagnostics().GetPolicies()
-		if len(reported) == 0 && st.GetReady() { // earlier releases report only the digest of their token issuers
-			p := &kvpb.Policy{Kind: policy.Node, Name: st.GetNode(), Standby: IsStandby(st)}
-			policy.Set(p, policy.IssuersFile, st.GetIssuersDigest())
-			all = append(all, p)
-		}
-		for _, p := range reported {
+		for _, p := range st.GetDiagnostics().GetPolicies() {
 			if label := policy.Label(p); !seen[label] {
 				seen[label], all = true, append(all, p)
 			}

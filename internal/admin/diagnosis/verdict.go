@@ -1,7 +1,7 @@
 // Package diagnosis judges a cluster, for kvorum status and the console.
 //
 // Observe gathers the evidence, and never writes. Judge turns it into a Verdict without I/O. A finding
-// names a cause only if the evidence shows it. Older nodes report no diagnostics, so they yield fewer findings.
+// names a cause only if the evidence shows it.
 //
 // To add a finding, write a function from the Evidence to findings, and list it in checks.
 package diagnosis

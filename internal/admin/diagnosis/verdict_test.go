@@ -47,18 +47,18 @@ func TestHeadlines(t *testing.T) {
 		change func(cluster)
 		want   string
 	}{
-		"healthy":       {func(cluster) {}, healthy},
-		"older nodes":   {func(x cluster) { x.a.Diagnostics, x.b.Diagnostics, x.c.Diagnostics = nil, nil, nil }, healthy},
-		"another index": {func(x cluster) { x.b.Digest, x.b.AppliedIndex = "y", 1 }, healthy},
-		"diverged":      {func(x cluster) { x.b.Digest = "y" }, "Diverged: a and b have different data at the same log index."},
-		"two faults":    {func(x cluster) { x.b.Ready = false; x.lose(2) }, "Degraded: c does not answer; b is not ready."},
-		"no quorum":     {func(x cluster) { x.a.Ready = false; x.lose(1); x.lose(2) }, "Unavailable: no member is ready, and 1 of 3 answered."},
-		"failed read":   {func(x cluster) { x.Read, x.Events.Err = client.ErrTimeout, client.ErrTimeout }, "Unavailable: a linearizable read fails."},
-		"damaged":       {func(x cluster) { x.b.Ready, x.b.State = false, api.StateDamaged }, "Degraded: b is damaged."},
-		"no space":      {func(x cluster) { x.b.Alarms = []string{"no_space"} }, "Degraded: b reports no_space."},
-		"raised alarm":  {func(x cluster) { x.b.RaisedAlarms = []uint64{1} }, "Degraded: the alarm no_space was raised by hand."},
-		"apply lag":     {func(x cluster) { x.b.CommitIndex = 10_001 }, "Degraded: b is 10001 log entries behind."},
-		"broken link":   {func(x cluster) { x.a.Members = []*kvpb.Member{{Name: "c", Trouble: "refused"}} }, "Degraded: a cannot reach c."},
+		"healthy":        {func(cluster) {}, healthy},
+		"no diagnostics": {func(x cluster) { x.a.Diagnostics, x.b.Diagnostics, x.c.Diagnostics = nil, nil, nil }, healthy},
+		"another index":  {func(x cluster) { x.b.Digest, x.b.AppliedIndex = "y", 1 }, healthy},
+		"diverged":       {func(x cluster) { x.b.Digest = "y" }, "Diverged: a and b have different data at the same log index."},
+		"two faults":     {func(x cluster) { x.b.Ready = false; x.lose(2) }, "Degraded: c does not answer; b is not ready."},
+		"no quorum":      {func(x cluster) { x.a.Ready = false; x.lose(1); x.lose(2) }, "Unavailable: no member is ready, and 1 of 3 answered."},
+		"failed read":    {func(x cluster) { x.Read, x.Events.Err = client.ErrTimeout, client.ErrTimeout }, "Unavailable: a linearizable read fails."},
+		"damaged":        {func(x cluster) { x.b.Ready, x.b.State = false, api.StateDamaged }, "Degraded: b is damaged."},
+		"no space":       {func(x cluster) { x.b.Alarms = []string{"no_space"} }, "Degraded: b reports no_space."},
+		"raised alarm":   {func(x cluster) { x.b.RaisedAlarms = []uint64{1} }, "Degraded: the alarm no_space was raised by hand."},
+		"apply lag":      {func(x cluster) { x.b.CommitIndex = 10_001 }, "Degraded: b is 10001 log entries behind."},
+		"broken link":    {func(x cluster) { x.a.Members = []*kvpb.Member{{Name: "c", Trouble: "refused"}} }, "Degraded: a cannot reach c."},
 		"clocks": {func(x cluster) { x.a.Members = []*kvpb.Member{{Name: "c", Trouble: "ahead", Reachable: true}} },
 			"Warning: the clock of c differs from that of a."},
 
@@ -99,9 +99,6 @@ func TestHeadlines(t *testing.T) {
 		"late events": {func(x cluster) { x.b.Diagnostics.Delivery = &kvpb.Delivery{Fanout: "w", DelayMillis: 9000} },
 			"Degraded: the subscribers of b have waited 9s for events."},
 		"late fan-out": {func(x cluster) { x.Events.Lag = 10_001 }, "Degraded: the fan-out is 10001 revisions behind."},
-
-		"same issuers":  {func(x cluster) { x.a.IssuersDigest, x.b.IssuersDigest, x.c.IssuersDigest = "1", "1", "1" }, healthy},
-		"other issuers": {func(x cluster) { x.a.IssuersDigest, x.b.IssuersDigest = "1", "1" }, "Warning: the issuers of tokens differ on c."},
 
 		"first expiry": {func(x cluster) {
 			ca := &kvpb.CertificateExpiry{TimeMillis: 72 * hour, Ca: true}

@@ -17,8 +17,8 @@ const schedulerConfig = `{"apiVersion": "kubescheduler.config.k8s.io/v1", "kind"
 func testPlacement(t *testing.T, c *cluster) {
 	c.start(t, "kube-scheduler", "--secure-port=0", "--config="+write(t, fmt.Sprintf(schedulerConfig, c.kubeconfig(t, "default"))))
 	for name, test := range map[string]func(*shell, *kubelet){
-		"Drain": testDrain, "DrainAfterUpgrade": testDrainAfterUpgrade, "DrainWithoutHelm": testDrainWithoutHelm,
-		"FewMachines": testFewMachines, "UpgradeOnFewMachines": testUpgradeOnFewMachines,
+		"Drain": testDrain, "DrainWithoutHelm": testDrainWithoutHelm,
+		"FewMachines": testFewMachines,
 	} {
 		t.Run(name, func(t *testing.T) {
 			namespace := strings.ToLower(name)
@@ -60,18 +60,6 @@ func testDrain(sh *shell, k *kubelet) {
 	w.check()
 }
 
-// Separate nodes of chart 0.5.0 stay separate.
-func testDrainAfterUpgrade(sh *shell, k *kubelet) {
-	sh.addMachines("c")
-	sh.run(checkOut(fifthRelease) + "helm install kvorum release/deploy/kubernetes/chart" + onlyNodes + rollout)
-	sh.run(helmUpgrade + rollout)
-	k.awaitVoters(k.connect(), 3)
-	sh.drain("a")
-	sh.run("kubectl delete node a\nkubectl delete pod --field-selector spec.nodeName=")
-	sh.awaitUnschedulable()
-	sh.expectMachines("b", "c")
-}
-
 // The plain manifests know nothing about the machines.
 func testDrainWithoutHelm(sh *shell, k *kubelet) {
 	sh.addMachines("c")
@@ -88,23 +76,8 @@ func testDrainWithoutHelm(sh *shell, k *kubelet) {
 func testFewMachines(sh *shell, _ *kubelet) {
 	sh.warns(install, "nodes may share a machine")
 	sh.run(rollout)
-}
-
-// The nodes of chart 0.5.0 share machines. Its administrator has access only to the namespace.
-func testUpgradeOnFewMachines(sh *shell, k *kubelet) {
-	const tenant = " --kube-as-user=tenant"
-	sh.run(checkOut(fifthRelease) + `kubectl create rolebinding tenant --clusterrole=cluster-admin --user=tenant
-		helm install kvorum release/deploy/kubernetes/chart` + onlyNodes + tenant + rollout)
-	sh.fails("kubectl get nodes --as=tenant", "forbidden")
-	sh.warns(helmUpgrade+tenant, "nodes may share a machine")
-	sh.run(rollout)
-	k.awaitVoters(k.connect(), 3)
-	sh.run(helmUpgrade + tenant + " --set nodes=0\n" + crash + "--all")
-	sh.warns(helmUpgrade+tenant+" --set nodes=3", "nodes may share a machine")
-	sh.run(rollout)
-	sh.run("kubectl delete statefulset/kvorum --cascade=orphan") // as for larger volumes
-	sh.warns(helmUpgrade+tenant, "nodes may share a machine")
-	sh.warns("helm install other deploy/kubernetes/chart --dry-run=server"+tenant, "has not counted the machines")
+	sh.run("kubectl create rolebinding tenant --clusterrole=cluster-admin --user=tenant") // it has access only to the namespace
+	sh.warns("helm install other deploy/kubernetes/chart --dry-run=server --kube-as-user=tenant", "has not counted the machines")
 }
 
 // addMachines creates Node objects.

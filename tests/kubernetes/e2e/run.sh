@@ -14,7 +14,7 @@ for program in kube-apiserver kube-controller-manager kube-scheduler kubectl hel
 done
 
 # The node of lastRelease in upgrade_test.go. The test itself has no network to download modules.
-release=18b9e8cb
+release=4c8c1b0e
 if [ ! -x "$repository/bin/releases/$release/kvorum-node" ]; then
 	source=$(mktemp -d)
 	trap 'rm -rf "$source"' EXIT

@@ -6,8 +6,8 @@ import (
 )
 
 const (
-	// The commits of the releases with chart 0.1.0, 0.5.0 and 0.8.0. run.sh builds the node of the last one.
-	firstChart, fifthRelease, lastRelease = "2669586", "340123f8", "18b9e8cb"
+	// lastRelease is the commit of 0.9.0. run.sh builds its node.
+	lastRelease = "4c8c1b0e"
 
 	replicas = "kubectl get statefulset/kvorum -o jsonpath={.spec.replicas}"
 )
@@ -17,13 +17,10 @@ func checkOut(release string) string {
 	return `mkdir release && git -C "$REPOSITORY" archive ` + release + " deploy | tar -x -C release\n"
 }
 
-func upgradeFrom(release string) func(*testing.T, *cluster) {
-	return func(t *testing.T, c *cluster) { testUpgrade(t, c, release) }
-}
-
-// An earlier chart with the last release's nodes gets this chart and then these programs, while clients write.
-func testUpgrade(t *testing.T, c *cluster, release string) {
-	sh, k := c.shell(t, "upgrade-"+release), startKubelet(t, c, "upgrade-"+release)
+// The last release gets this chart and then these programs, while clients write.
+func testUpgrade(t *testing.T, c *cluster) {
+	const release = lastRelease
+	sh, k := c.shell(t, "upgrade"), startKubelet(t, c, "upgrade")
 	sh.run(checkOut(release))
 	k.locked(func() { k.images["kvorum:"+release] = filepath.Join(c.bin, "releases", lastRelease) })
 
@@ -44,8 +41,8 @@ func testUpgrade(t *testing.T, c *cluster, release string) {
 // Helm upgrades a release that kubectl has scaled.
 func testKubectlScale(t *testing.T, c *cluster) {
 	sh := c.shell(t, "server-side")
-	sh.run(checkOut(firstChart) + "helm install kvorum release/deploy/kubernetes/chart" + onlyNodes + "\nkubectl scale statefulset/kvorum --replicas=4")
-	sh.run(helmUpgrade + " --set nodes=4") // the earlier chart does not record its count
+	sh.run(checkOut(lastRelease) + "helm install kvorum release/deploy/kubernetes/chart" + onlyNodes)
+	sh.run(helmUpgrade + " --set nodes=4")
 	sh.run("kubectl scale statefulset/kvorum --replicas=5\n" + helmUpgrade + " --set image=kvorum:2")
 	sh.expect(replicas, "5")
 	sh.fails(helmUpgrade+" --set nodes=7", "conflict")
@@ -54,7 +51,7 @@ func testKubectlScale(t *testing.T, c *cluster) {
 	sh.fails(helmUpgrade+" --set restore.file=monday.backup,backup.claim=backups", "for helm template only")
 
 	sh = c.shell(t, "client-side") // as Helm 3 does it
-	sh.run(checkOut(firstChart) + "helm install kvorum release/deploy/kubernetes/chart --server-side=false" + onlyNodes + "\n" + helmUpgrade)
+	sh.run(checkOut(lastRelease) + "helm install kvorum release/deploy/kubernetes/chart --server-side=false" + onlyNodes + "\n" + helmUpgrade)
 	sh.run("kubectl scale statefulset/kvorum --replicas=5\n" + helmUpgrade + " --set image=kvorum:2")
 	sh.expect(replicas, "3")
 }
@@ -62,7 +59,7 @@ func testKubectlScale(t *testing.T, c *cluster) {
 // The plain manifests replace those of the release, and are admitted without a warning.
 func testManifests(t *testing.T, c *cluster) {
 	sh := c.shell(t, "manifests")
-	sh.run(checkOut(firstChart) + `kubectl apply -f release/deploy/kubernetes/kvorum.yaml
+	sh.run(checkOut(lastRelease) + `kubectl apply -f release/deploy/kubernetes/kvorum.yaml
 		kubectl apply --warnings-as-errors -f deploy/kubernetes/kvorum.yaml -f deploy/kubernetes/restore.yaml`)
 
 	// Every kind of object of the last release can be updated.
