@@ -18,10 +18,6 @@ const (
 // HeaderOmitted is "true" on the reply to a write that took effect, but whose results exceed the size limit of the reply.
 const HeaderOmitted = "Kv-Omitted"
 
-// HeaderIgnored is set on the reply to a request that had JetStream headers, such as Nats-TTL. Each of its values names a header
-// that had no effect, and says what to use instead.
-const HeaderIgnored = "Kv-Ignored"
-
 const (
 	// MinReplyBytes is the lower bound of HeaderReplyMaxBytes. A smaller value in that header is raised to MinReplyBytes.
 	MinReplyBytes = 4096

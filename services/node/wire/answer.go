@@ -110,9 +110,6 @@ func (r *Request) write(resp proto.Message, revision int64) (a Answer, err error
 		a.Body, err = kvjson.Marshal(resp)
 	}
 	a.Response = resp
-	if err == nil && r.ignored != nil {
-		a.Header[api.HeaderIgnored] = r.ignored
-	}
 	return a, err
 }
 

@@ -26,8 +26,8 @@ func (h headers) get(name string) (value string, present bool) {
 	return "", false
 }
 
-// parseHeaders returns the relevant headers of a request. It refuses any Kv- header that is not in known, so that no option is
-// silently ignored.
+// parseHeaders returns the relevant headers of a request. It refuses any Kv- header that is not in known, and JetStream's
+// options, so that no option is silently ignored.
 func parseHeaders(h nats.Header, known ...string) (headers, error) {
 	if len(h) == 0 {
 		return nil, nil
@@ -37,8 +37,7 @@ func parseHeaders(h nats.Header, known ...string) (headers, error) {
 		canonical := textproto.CanonicalMIMEHeaderKey(name)
 		ours := strings.HasPrefix(canonical, "Kv-")
 		if instead := jetStreamHeaders[canonical]; instead != "" {
-			out = append(out, header{api.HeaderIgnored, name + ": " + instead})
-			continue
+			return nil, api.Errorf(api.KindBadRequest, "JetStream's header %s is not supported: %s", name, instead)
 		}
 		if (!ours && canonical != api.HeaderMsgID && canonical != api.HeaderContentType) || canonical == api.HeaderToken {
 			continue // a header of other software, such as tracing, or a gateway's token
@@ -69,30 +68,18 @@ func errHeader(name string, known []string) error {
 // txnFields names the field of a transaction that replaces each header of a put.
 var txnFields = map[string]string{api.HeaderIfRevision: `"if"`, api.HeaderTTL: `"ttl" in each put`, api.HeaderLease: `"lease" in each put`}
 
-// jetStreamHeaders lists the JetStream headers that change what a write does, each with advice on what to use instead. Earlier
-// releases have served requests with these headers, so such a request is not refused. Its reply reports the headers as ignored.
+// jetStreamHeaders lists the JetStream headers that change what a write does, each with advice on what to use instead.
 var jetStreamHeaders = map[string]string{
 	"Nats-Expected-Last-Subject-Sequence":         "use " + api.HeaderIfRevision,
 	"Nats-Expected-Last-Subject-Sequence-Subject": "compare the other key in " + api.SubjectTxn,
 	"Nats-Expected-Last-Sequence":                 "use " + api.HeaderIfRevision + ", which compares the key's revision",
 	"Nats-Expected-Last-Msg-Id":                   "use " + api.HeaderIfRevision,
-	"Nats-Expected-Stream":                        "the subject alone names the key",
+	"Nats-Expected-Stream":                        "remove it, since the subject alone names the key",
 	"Nats-Ttl":                                    "use " + api.HeaderTTL,
 	"Nats-Rollup":                                 "use " + api.SubjectRetentionPurge,
 	"Nats-Incr":                                   "get the key, and put the sum with " + api.HeaderIfRevision,
 	"Nats-Batch-Id":                               "use " + api.SubjectTxn,
-	"Nats-Schedule":                               "writes cannot be scheduled",
-}
-
-// ignored returns the values of the reply's api.HeaderIgnored.
-func (h headers) ignored() (all []string) {
-	for _, x := range h {
-		if x.name == api.HeaderIgnored {
-			all = append(all, x.value)
-		}
-	}
-	slices.Sort(all)
-	return slices.CompactFunc(all, strings.EqualFold)
+	"Nats-Schedule":                               "send the write when it is due",
 }
 
 // flag parses a header whose value must be true or false. It returns false if the header is absent.

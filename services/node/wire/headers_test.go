@@ -1,16 +1,13 @@
 package wire
 
 import (
-	"slices"
 	"strings"
 	"testing"
 
 	"github.com/nats-io/nats.go"
 
-	"github.com/kvorum/kvorum/internal/core/mvcc"
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/api"
-	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
 func TestTTLHeader(t *testing.T) {
@@ -28,23 +25,20 @@ func TestTTLHeader(t *testing.T) {
 	}
 }
 
-func TestReplyNamesIgnoredHeadersOfJetStream(t *testing.T) {
-	for _, c := range []struct {
-		header nats.Header
-		want   []string
-	}{
-		{nats.Header{"traceparent": {"x"}, api.HeaderMsgID: {"1"}}, nil},
-		{nats.Header{"Nats-TTL": {"5s"}, "Nats-Expected-Last-Subject-Sequence": {"0"}}, []string{"Nats-Expected-Last-Subject-Sequence: use Kv-If-Revision", "Nats-TTL: use Kv-Ttl"}},
+func TestHeadersOfJetStreamAreRefused(t *testing.T) {
+	for _, c := range []struct{ subject, header, advice string }{
+		{api.SubjectPut + "claim", "Nats-Expected-Last-Subject-Sequence", api.HeaderIfRevision},
+		{api.SubjectPut + "claim", "Nats-TTL", api.HeaderTTL},
+		{api.SubjectPut + "claim", "nats-ttl", api.HeaderTTL},
+		{api.SubjectDelete + "claim", "Nats-Expected-Last-Subject-Sequence", api.HeaderIfRevision},
+		{api.SubjectTxn, "Nats-Rollup", api.SubjectRetentionPurge},
 	} {
-		m := &nats.Msg{Subject: api.SubjectPut + "claim", Header: c.header}
-		r := must.Get(Find(m.Subject).Parse(m, ""))
-		if r.Command.IfRevision != nil || r.Command.GetPut().TtlMillis != 0 {
-			t.Errorf("%v: the command is %v", c.header, r.Command)
-		}
-		if got := must.Get(r.Result(mvcc.Result{Response: &kvpb.PutResponse{}})).Header[api.HeaderIgnored]; !slices.Equal(got, c.want) {
-			t.Errorf("%v: the reply names %q, want %q", c.header, got, c.want)
+		_, err := parse(c.subject, nats.Header{c.header: {"1"}}, nil)
+		if api.KindOf(err) != api.KindBadRequest || !strings.Contains(err.Error(), c.advice) {
+			t.Errorf("%s on %s: %v, want advice to use %s", c.header, c.subject, err, c.advice)
 		}
 	}
+	must.Get(parse(api.SubjectPut+"claim", nats.Header{"traceparent": {"x"}, api.HeaderMsgID: {"1"}}, nil))
 }
 
 func TestTransactionNamesItsFieldForAHeaderOfAPut(t *testing.T) {

@@ -45,7 +45,6 @@ type Request struct {
 	MinRevision  int64
 
 	form       form
-	ignored    []string // see api.HeaderIgnored
 	limits     mvcc.Limits
 	members    *command.Roster
 	replyLimit int // see LimitReply; 0 for the limit of the bus
@@ -99,7 +98,6 @@ func (op *Operation) parse(m *nats.Msg, principal string, limits mvcc.Limits, me
 	if err != nil {
 		return nil, err
 	}
-	r.ignored = h.ignored()
 	return r, nil
 }
 
