@@ -164,7 +164,7 @@ func (b *batch) command(c *command.Command, res *Result) error {
 	var hash uint64
 	if c.MsgId != "" {
 		hash = b.ids.Hash(c.MsgId)
-		if old, found, err := b.ids.Recall(b.Src.View, hash, c, len(b.auth.Users) > 0); err != nil {
+		if old, found, err := b.ids.Recall(b.Src.View, hash, c, dedup.MatchesAnonymous(b.auth, b.roster)); err != nil {
 			return err
 		} else if found {
 			if *res = Result(old); !old.Duplicate {

@@ -17,7 +17,7 @@ func (b *batch) executeUnlessDuplicate(c *command.Command, res *Result) error {
 		return b.execute(c, res)
 	}
 	name := &command.Command{MsgId: id, Principal: c.Principal}
-	revision, err := b.ids.WrittenAfter(b.Src.View, name, b.meta.Time-window, len(b.auth.Users) > 0)
+	revision, err := b.ids.WrittenAfter(b.Src.View, name, b.meta.Time-window, dedup.MatchesAnonymous(b.auth, b.roster))
 	switch {
 	case err != nil:
 		return err

@@ -58,7 +58,7 @@ func (m *Machine) Recall(c *command.Command) (Result, bool, error) {
 		return Result{}, false, err
 	}
 	defer view.Close()
-	old, found, err := m.dedup.Recall(view, m.dedup.Hash(c.MsgId), c, len(m.auth.Users) > 0)
+	old, found, err := m.dedup.Recall(view, m.dedup.Hash(c.MsgId), c, dedup.MatchesAnonymous(m.auth, m.roster))
 	res := Result(old)
 	if found && !res.Duplicate {
 		res.fail(res.Err, m.meta.Revision)

@@ -6,6 +6,7 @@ import (
 	"hash/maphash"
 
 	"github.com/kvorum/kvorum/internal/core/auth"
+	"github.com/kvorum/kvorum/internal/core/capability"
 	"github.com/kvorum/kvorum/internal/core/command"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/pending"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/stored"
@@ -62,11 +63,16 @@ func (d *Window) at(number uint64) *dedupEntry { return &d.ring[number%uint64(le
 // Hash returns the hash by which a message id is found. It differs between processes.
 func (d *Window) Hash(msgID string) uint64 { return maphash.String(d.seed, msgID) }
 
-// fromSame reports whether a command can be a retry of an earlier command, judging by their principals, now and before. Normally
-// the two principals must be equal. But if any users exist, authentication may have been enabled or disabled between the
-// attempts, so the anonymous principal matches any other.
-func fromSame(before, now string, users bool) bool {
-	return before == now || (users && (before == auth.Anonymous || now == auth.Anonymous))
+// MatchesAnonymous reports whether the anonymous principal matches any other when a message id is looked up. That is needed
+// because authentication may be enabled or disabled between two attempts of a write. Below capability.AnonymousRepeats, it holds
+// only while users exist.
+func MatchesAnonymous(users *auth.State, r *command.Roster) bool {
+	return len(users.Users) > 0 || capability.AnonymousRepeats.In(r)
+}
+
+// fromSame reports whether a command can be a retry of an earlier command, judging by their principals, now and before.
+func fromSame(before, now string, matchAnonymous bool) bool {
+	return before == now || (matchAnonymous && (before == auth.Anonymous || now == auth.Anonymous))
 }
 
 // Open reads the remembered message ids from a view of the state. m is the meta record of that state.
@@ -174,8 +180,8 @@ func (d *Writer) evict() {
 
 // Recall returns the remembered reply to a command's message id, if there is one. If the id was used for a different request, the
 // reply is an error.
-func (d *Window) Recall(view store.View, hash uint64, c *command.Command, users bool) (res Reply, found bool, err error) {
-	s, found, err := d.find(view, hash, c, users)
+func (d *Window) Recall(view store.View, hash uint64, c *command.Command, matchAnonymous bool) (res Reply, found bool, err error) {
+	s, found, err := d.find(view, hash, c, matchAnonymous)
 	if !found {
 		return Reply{}, false, err
 	}
@@ -188,7 +194,7 @@ func (d *Window) Recall(view store.View, hash uint64, c *command.Command, users 
 }
 
 // find reads the slot with the remembered reply to a command's message id, if that id is still remembered.
-func (d *Window) find(view store.View, hash uint64, c *command.Command, users bool) (s slot, found bool, err error) {
+func (d *Window) find(view store.View, hash uint64, c *command.Command, matchAnonymous bool) (s slot, found bool, err error) {
 	if len(d.ring) == 0 {
 		return slot{}, false, nil
 	}
@@ -196,7 +202,7 @@ func (d *Window) find(view store.View, hash uint64, c *command.Command, users bo
 		if d.at(next-1).hash != hash {
 			continue
 		}
-		if s, err = d.slot(view, next-1); err != nil || (s.msgID == c.MsgId && fromSame(s.principal, c.Principal, users)) {
+		if s, err = d.slot(view, next-1); err != nil || (s.msgID == c.MsgId && fromSame(s.principal, c.Principal, matchAnonymous)) {
 			return s, err == nil, err
 		}
 	}

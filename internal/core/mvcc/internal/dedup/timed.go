@@ -17,8 +17,8 @@ const timedBytes = 1 + 8
 
 // WrittenAfter returns the revision of the last write with the same message id and principal as the command name, if that write
 // happened after the given time. Otherwise it returns 0.
-func (d *Window) WrittenAfter(view store.View, name *command.Command, time int64, users bool) (revision int64, err error) {
-	s, found, err := d.find(view, d.Hash(name.MsgId), name, users)
+func (d *Window) WrittenAfter(view store.View, name *command.Command, time int64, matchAnonymous bool) (revision int64, err error) {
+	s, found, err := d.find(view, d.Hash(name.MsgId), name, matchAnonymous)
 	if !found || len(s.hash) != timedBytes || int64(binary.BigEndian.Uint64(s.hash[1:])) <= time {
 		return 0, err
 	}
