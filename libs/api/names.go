@@ -90,6 +90,8 @@ const (
 const (
 	HeaderIfRevision  = "Kv-If-Revision"
 	HeaderPrev        = "Kv-Prev"
+	HeaderAdd         = "Kv-Add"
+	HeaderBound       = "Kv-Bound"
 	HeaderAtRevision  = "Kv-Revision"
 	HeaderConsistency = "Kv-Consistency"
 	HeaderMinRevision = "Kv-Min-Revision"

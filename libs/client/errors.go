@@ -11,7 +11,7 @@ import (
 var (
 	// ErrNotFound: Get's key does not exist.
 	ErrNotFound error = &api.Error{Kind: api.KindNotFound}
-	// ErrCompareFailed: IfRevision did not hold; ModRevision is the key's.
+	// ErrCompareFailed: IfRevision did not hold, or an addition would cross its bound; ModRevision is the key's.
 	ErrCompareFailed error = &api.Error{Kind: api.KindCompareFailed}
 	// ErrCompacted: what was asked for is compacted; Compacted is the oldest
 	// revision that can still be read.

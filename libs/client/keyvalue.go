@@ -29,6 +29,7 @@ type KeyValue struct {
 	BucketOwned bool
 	// NeverExpires says that the key was put through a KeyValue bucket with "Nats-TTL: never", so it stays whatever
 	// time to live the bucket gets. Only ListAt reports it, and not for the versions before the compacted revision.
+	// The option NeverExpires sets it.
 	NeverExpires bool
 
 	// Folder says that Key is the name of a folder, and that the other fields are empty: see Folders.

@@ -21,6 +21,10 @@ func Put(key string, value []byte, opts ...WriteOption) Op {
 
 func putOp(key string, value []byte, o writeOptions) Op {
 	req := &kvpb.PutRequest{Key: []byte(key), Value: value, Lease: o.lease, PrevKv: o.prev, TtlMillis: o.ttl.Milliseconds(), BucketOwned: o.bucketOwned, IgnoreLease: o.keepLease}
+	req.Add, req.Bound = o.add, o.bound
+	if o.neverExpires {
+		req.OwnTtlMillis = -1
+	}
 	err := o.checkInTxn(Key(key))
 	if err == nil {
 		err = checkMillis("WithTTL", o.ttl)

@@ -15,6 +15,7 @@ const longestConflictPause = 100 * time.Millisecond
 // Update replaces the value of a key by the result of fn atomically, and returns the new value.
 // fn gets the current value, and whether the key exists. It is called again whenever another client
 // writes the key meanwhile, for as long as ctx lives. An error of fn ends Update without a write.
+// For a counter, use Add, which needs one request however many clients write the key.
 //
 // The write takes effect at most once. After ErrTimeout its outcome is unknown, so calling Update
 // again may apply fn twice.
@@ -24,8 +25,8 @@ const longestConflictPause = 100 * time.Millisecond
 func (c *Client) Update(ctx context.Context, key string, fn func(value []byte, exists bool) ([]byte, error), opts ...WriteOption) ([]byte, error) {
 	o := writeOptionsOf(opts)
 	switch {
-	case o.ifRevision != nil || o.msgID != "" || o.prev:
-		return nil, api.Errorf(api.KindBadRequest, "Update does not take IfRevision, MsgID or WithPrev")
+	case o.ifRevision != nil || o.msgID != "" || o.prev || o.bound != nil:
+		return nil, api.Errorf(api.KindBadRequest, "Update does not take IfRevision, MsgID, WithPrev or WithBound")
 	case o.keepLease && (o.lease != 0 || o.ttl != 0):
 		return nil, api.Errorf(api.KindBadRequest, "KeepLease cannot be used with WithLease or WithTTL")
 	}

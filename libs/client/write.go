@@ -17,13 +17,15 @@ import (
 type WriteOption func(*writeOptions)
 
 type writeOptions struct {
-	prev        bool
-	ifRevision  *int64
-	lease       int64
-	ttl         time.Duration
-	msgID       string
-	bucketOwned bool
-	keepLease   bool
+	prev         bool
+	ifRevision   *int64
+	lease        int64
+	ttl          time.Duration
+	msgID        string
+	bucketOwned  bool
+	keepLease    bool
+	neverExpires bool
+	add, bound   *int64
 }
 
 // WithPrev asks for the state before.
@@ -50,6 +52,10 @@ func KeepLease() WriteOption { return func(o *writeOptions) { o.keepLease = true
 // that it is deleted with the bucket. It needs cluster version 7.
 func WithBucketOwned() WriteOption { return func(o *writeOptions) { o.bucketOwned = true } }
 
+// NeverExpires gives a put key the setting "Nats-TTL: never" of the KeyValue API, so that it stays whatever time to live its
+// bucket gets. Not together with WithLease, WithTTL or KeepLease. It needs cluster version 10.
+func NeverExpires() WriteOption { return func(o *writeOptions) { o.neverExpires = true } }
+
 // MsgID is the id under which the write takes effect once, instead of one that
 // the client makes: a program that kept it can repeat the write after a restart.
 // The same id with another request is ErrBadRequest. In a transaction use
@@ -71,6 +77,8 @@ type PutResult struct {
 	KV KeyValue
 	// Prev is the state before, if WithPrev asked for it and the key existed.
 	Prev *KeyValue
+	// Sum is the key's value after the operation Add.
+	Sum int64
 	// Omitted: the put took effect under an earlier attempt whose result was
 	// not kept, or its result was too large to send, so that Prev is not known.
 	Omitted bool
@@ -78,7 +86,11 @@ type PutResult struct {
 
 // Put writes a key.
 func (c *Client) Put(ctx context.Context, key string, value []byte, opts ...WriteOption) (*PutResult, error) {
-	o, s := writeOptionsOf(opts), Key(key)
+	return c.put(ctx, key, value, writeOptionsOf(opts))
+}
+
+func (c *Client) put(ctx context.Context, key string, value []byte, o writeOptions) (*PutResult, error) {
+	s := Key(key)
 	if err := s.check(); err != nil {
 		return nil, err
 	}
@@ -86,7 +98,7 @@ func (c *Client) Put(ctx context.Context, key string, value []byte, opts ...Writ
 		return nil, err
 	}
 	tokens, err := subject.Encode(s.key)
-	if err != nil || o.prev || o.keepLease || o.bucketOwned {
+	if err != nil || o.prev || o.keepLease || o.bucketOwned || o.neverExpires {
 		return c.putByTxn(ctx, key, value, o)
 	}
 	msg, err := c.do(ctx, transport.Request{Subject: api.SubjectPut + tokens, Header: o.header(), Body: value, Write: true}, true)
@@ -94,7 +106,8 @@ func (c *Client) Put(ctx context.Context, key string, value []byte, opts ...Writ
 		return nil, err
 	}
 	r := reply{header: msg.Header}
-	res := &PutResult{Revision: r.number(api.HeaderRevision), KV: r.keyValue(key, nil)}
+	res := &PutResult{Revision: r.number(api.HeaderRevision), KV: r.keyValue(key, nil), Sum: sumOf(msg.Data)}
+	res.Omitted = msg.Header.Get(api.HeaderOmitted) == "true"
 	return res, r.err
 }
 
@@ -156,6 +169,12 @@ func (o writeOptions) header() nats.Header {
 	if o.ttl != 0 {
 		h.Set(api.HeaderTTL, o.ttl.String())
 	}
+	if o.add != nil {
+		h[api.HeaderAdd] = decimal(*o.add)
+	}
+	if o.bound != nil {
+		h[api.HeaderBound] = decimal(*o.bound)
+	}
 	if o.msgID != "" {
 		h.Set(api.HeaderMsgID, o.msgID)
 	}
@@ -171,7 +190,9 @@ func checkMillis(what string, d time.Duration) error {
 }
 
 func putResultOf(r *kvpb.PutResponse) *PutResult {
-	return &PutResult{Revision: r.GetRevision(), KV: keyValueOf(r.GetKv()), Prev: optional(r.GetPrevKv())}
+	res := &PutResult{Revision: r.GetRevision(), KV: keyValueOf(r.GetKv()), Prev: optional(r.GetPrevKv())}
+	res.Sum, res.KV.Value = sumOf(res.KV.Value), nil
+	return res
 }
 
 func deleteResultOf(r *kvpb.DeleteRangeResponse) *DeleteResult {

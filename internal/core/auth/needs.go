@@ -49,7 +49,7 @@ func OfCommand(c *command.Command) []Need {
 }
 
 // Needs returns the permissions for everything that a request may touch, in any state: both branches of a transaction, the keys
-// that it compares, previous values that it returns, and the keys of leases.
+// that it compares, previous values and sums that it returns, and the keys of leases.
 //
 // A user who may write a key may also learn whether the key exists, and its revisions. But a conditional write, for which the
 // argument conditional is set, needs read permission too. A request that concerns no keys needs only a login. A batch also needs
@@ -135,7 +135,7 @@ func ofPut(all []Need, put *kvpb.PutRequest, conditional bool) []Need {
 	if put.Lease != 0 {
 		all = append(all, Need{Lease: put.Lease, Write: true})
 	}
-	return written(all, put.Key, nil, put.PrevKv || conditional)
+	return written(all, put.Key, nil, put.PrevKv || put.Add != nil || conditional)
 }
 
 // written appends the Need to write a range. If withPrevious is set, the request reveals the range's previous state, so it needs

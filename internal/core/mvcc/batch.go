@@ -1,14 +1,12 @@
 package mvcc
 
 import (
-	"cmp"
 	"errors"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kvorum/kvorum/internal/core/auth"
-	"github.com/kvorum/kvorum/internal/core/bucket"
 	"github.com/kvorum/kvorum/internal/core/capability"
 	"github.com/kvorum/kvorum/internal/core/command"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/conflict"
@@ -157,7 +155,7 @@ func (b *batch) command(c *command.Command, res *Result) error {
 		res.fail(ErrNoNotesYet, b.meta.Revision)
 		return nil
 	}
-	if e, unsupported := errors.AsType[*api.Error](cmp.Or(RequireVersion7(b.roster, c), bucket.Supported(b.roster, c))); unsupported {
+	if e, unsupported := errors.AsType[*api.Error](Supported(b.roster, c)); unsupported {
 		res.fail(e, b.meta.Revision)
 		return nil
 	}

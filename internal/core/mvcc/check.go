@@ -1,10 +1,12 @@
 package mvcc
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 
 	"github.com/kvorum/kvorum/internal/core/auth"
+	"github.com/kvorum/kvorum/internal/core/bucket"
 	"github.com/kvorum/kvorum/internal/core/command"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/conflict"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/feature"
@@ -145,6 +147,9 @@ func checkPut(r *kvpb.PutRequest, size *int) *api.Error {
 	if err := checkKeys(r.GetKey(), nil, size); err != nil {
 		return err
 	}
+	if err := cmp.Or(checkAddition(r, size), checkOwnTTL(r)); err != nil {
+		return err
+	}
 	if r.IgnoreValue && len(r.Value) > 0 {
 		return api.Errorf(api.KindBadRequest, "value and ignore_value are mutually exclusive")
 	}
@@ -160,6 +165,19 @@ func checkPut(r *kvpb.PutRequest, size *int) *api.Error {
 		return api.Errorf(api.KindBadRequest, "a time to live and a lease are mutually exclusive: the lease has its own")
 	}
 	return checkTTL(r.TtlMillis, api.MinTTLMillis)
+}
+
+// checkOwnTTL accepts the combinations of own_ttl and a time to live that a write to a bucket can store.
+func checkOwnTTL(r *kvpb.PutRequest) *api.Error {
+	switch own := r.OwnTtlMillis; {
+	case own == 0:
+	case r.IgnoreLease || r.Lease != 0:
+		return api.Errorf(api.KindBadRequest, "own_ttl cannot be combined with a lease or ignore_lease")
+	case own == bucket.NoExpiry && r.TtlMillis == 0:
+	case r.TtlMillis <= 0 || own < r.TtlMillis || own > api.MaxLeaseMillis:
+		return api.Errorf(api.KindBadRequest, "own_ttl must be -1 ms without a time to live, or from the put's time to live to %d ms", int64(api.MaxLeaseMillis))
+	}
+	return nil
 }
 
 func checkTTL(millis, least int64) *api.Error {

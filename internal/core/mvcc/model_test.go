@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"maps"
+	"math/big"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -272,8 +273,18 @@ func (t *modelTxn) put(r *kvpb.PutRequest) (*kvpb.PutResponse, *api.Error) {
 	} else if r.IgnoreValue || r.IgnoreLease {
 		return nil, &api.Error{Kind: api.KindNotFound}
 	}
-	if r.IgnoreLease {
-		kv.Lease, kv.TtlMillis = old.Lease, old.TtlMillis
+	kv.OwnTtlMillis = r.OwnTtlMillis
+	if r.IgnoreLease || r.Add != nil && r.Lease|r.TtlMillis|r.OwnTtlMillis == 0 {
+		kv.Lease, kv.TtlMillis = old.GetLease(), old.GetTtlMillis()
+		if t.m.roster.Version >= 10 {
+			kv.OwnTtlMillis = old.GetOwnTtlMillis()
+		}
+	}
+	if r.Add != nil {
+		var err *api.Error
+		if kv.Value, err = modelSum(r, old); err != nil {
+			return nil, err
+		}
 	}
 	if kv.Lease != 0 && kv.Lease != old.GetLease() {
 		if _, found := t.m.leases[kv.Lease]; !found {
@@ -293,13 +304,34 @@ func (t *modelTxn) put(r *kvpb.PutRequest) (*kvpb.PutResponse, *api.Error) {
 	t.now[string(r.Key)] = kv
 	t.events = append(t.events, &kvpb.Event{Kv: kv, PrevKv: old, Sub: int64(len(t.events))})
 	after := proto.Clone(kv).(*kvpb.KeyValue)
-	after.Value, after.BucketOwned = nil, false
+	after.BucketOwned, after.OwnTtlMillis = false, 0
+	if r.Add == nil {
+		after.Value = nil
+	}
 	t.revMeta.Show(kv)
 	resp := &kvpb.PutResponse{Revision: rev, Kv: after}
 	if r.PrevKv {
 		resp.PrevKv = old
 	}
 	return resp, nil
+}
+
+// modelSum is the value after an addition to a key, which is nil if it does not exist.
+func modelSum(r *kvpb.PutRequest, old *kvpb.KeyValue) ([]byte, *api.Error) {
+	sum := new(big.Int)
+	if old != nil {
+		if _, ok := sum.SetString(string(old.Value), 10); !ok || !sum.IsInt64() {
+			return nil, &api.Error{Kind: api.KindBadRequest}
+		}
+	}
+	amount := big.NewInt(*r.Add)
+	if !sum.Add(sum, amount).IsInt64() {
+		return nil, &api.Error{Kind: api.KindBadRequest}
+	}
+	if r.Bound != nil && sum.Cmp(big.NewInt(*r.Bound))*amount.Sign() > 0 {
+		return nil, &api.Error{Kind: api.KindCompareFailed, ModRevision: old.GetModRevision()}
+	}
+	return []byte(sum.String()), nil
 }
 
 func (s state) keys(key, end []byte) []string {

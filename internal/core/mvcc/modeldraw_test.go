@@ -120,7 +120,7 @@ func (g *generator) anyCommand() *command.Command {
 		}
 		g.chooseKeys()
 		c := kind.draw(g)
-		if put := c.GetPut(); put != nil && !put.IgnoreValue {
+		if put := c.GetPut(); put != nil && !put.IgnoreValue && put.Add == nil {
 			put.Value = g.someValue()
 		}
 		principal := auth.System

@@ -1,6 +1,9 @@
 package mvcc
 
 import (
+	"cmp"
+
+	"github.com/kvorum/kvorum/internal/core/capability"
 	"github.com/kvorum/kvorum/internal/core/mutant"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/feature"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/pending"
@@ -31,7 +34,8 @@ type ownership struct {
 
 // putOwned puts a key, if its mod revision is as wanted.
 func (b *batch) putOwned(r *kvpb.PutRequest, ifRevision *int64, o ownership) (*kvpb.PutResponse, error) {
-	prev, exists, err := b.Src.HeadOr(r.Key, r.PrevKv || r.IgnoreValue)
+	keepsOwnTTL := keepsExpiry(r) && capability.OwnTTLInPuts.In(b.roster) // Head may leave OwnTTL out
+	prev, exists, err := b.Src.HeadOr(r.Key, r.PrevKv || r.IgnoreValue || r.Add != nil || keepsOwnTTL)
 	if err != nil {
 		return nil, err
 	}
@@ -56,13 +60,21 @@ func (b *batch) putOwned(r *kvpb.PutRequest, ifRevision *int64, o ownership) (*k
 	if !exists {
 		rec.Create, adds = rec.Mod, 1
 	}
-	if r.IgnoreLease {
+	if keepsExpiry(r) {
 		rec.Lease, rec.TTL = prev.Lease, prev.TTL
 	}
-	if r.IgnoreValue {
-		if rec.Value, err = b.Src.Value(r.Key, &prev); err != nil {
-			return nil, err
-		}
+	if keepsOwnTTL {
+		o.ttlMillis = prev.OwnTTL
+	}
+	var sum []byte
+	if r.Add != nil {
+		sum, err = sumOf(r, &prev, exists)
+		rec.Value = sum
+	} else if r.IgnoreValue {
+		rec.Value, err = b.Src.Value(r.Key, &prev)
+	}
+	if err != nil {
+		return nil, err
 	}
 	rec.Size = uint32(len(rec.Value))
 	rec.HeadSum = rec.Size > stored.RecordHeadBytes && rec.Chunks() == 0 && b.roster.GetVersion() >= roster.Version6
@@ -85,11 +97,16 @@ func (b *batch) putOwned(r *kvpb.PutRequest, ifRevision *int64, o ownership) (*k
 	if r.BucketOwned {
 		o.owned = b.m.features.claims(r.Key)
 	}
-	v.Rec.RevMeta, v.Rec.OwnTTL, v.Rec.Owned = b.RevMeta, o.ttlMillis, prev.Owned || (o.owned && !exists)
+	v.Rec.RevMeta, v.Rec.OwnTTL, v.Rec.Owned = b.RevMeta, cmp.Or(r.OwnTtlMillis, o.ttlMillis), prev.Owned || (o.owned && !exists)
 	b.Write(v, prev.Chunks())
 	resp.Revision, resp.Kv = b.CurrentRevision(), &one.kv
-	rec.Show(&one.kv, r.Key, nil) // without the metadata and the owner, which remembered results would have to keep
+	rec.Show(&one.kv, r.Key, sum) // without the metadata and the owner, which remembered results would have to keep
 	return resp, nil
+}
+
+// keepsExpiry reports whether a put leaves its key with the lease or time to live that it has.
+func keepsExpiry(r *kvpb.PutRequest) bool {
+	return r.IgnoreLease || (r.Add != nil && r.Lease == 0 && r.TtlMillis == 0 && r.OwnTtlMillis == 0)
 }
 
 func errCompareFailed(key []byte, is, want int64) *api.Error {

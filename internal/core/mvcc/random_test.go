@@ -1,7 +1,9 @@
 package mvcc
 
 import (
+	"cmp"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
 
@@ -76,7 +78,7 @@ func (g *generator) command() *command.Command {
 			c.Principal = []string{"", "alice"}[g.IntN(2)]
 			c.RequestHash = []byte{byte(g.IntN(2))}
 		}
-		if Check(c) == nil && RequireVersion7(g.roster(), c) == nil {
+		if Check(c) == nil && Supported(g.roster(), c) == nil {
 			return c
 		}
 	}
@@ -108,7 +110,24 @@ func (g *generator) put() *kvpb.PutRequest {
 			r.TtlMillis = int64(100 + g.IntN(9))
 		}
 	}
+	if g.roster().GetVersion() >= 10 {
+		g.addVersion10(r)
+	}
 	return r
+}
+
+// addVersion10 may give a put its own time to live, and may make it an addition.
+func (g *generator) addVersion10(r *kvpb.PutRequest) {
+	if !r.IgnoreLease && r.Lease == 0 && g.chance(15) {
+		r.OwnTtlMillis = cmp.Or(r.TtlMillis*oneOf[int64](g, 1, 30), -1)
+	}
+	if g.chance(30) {
+		r.Value, r.IgnoreValue, r.PrevKv = nil, false, false
+		r.Add = new(oneOf[int64](g, 1, 1, -1, -1, 0, 5, math.MaxInt64, math.MinInt64))
+		if g.chance(40) {
+			r.Bound = new(g.Int64N(7) - 3)
+		}
+	}
 }
 
 // expire is the expiry of something, most often of what is there.
@@ -171,7 +190,7 @@ func (g *generator) rewrites() (ops []*kvpb.RequestOp) {
 	var last *kvpb.PutRequest
 	for range 1 + g.IntN(3) {
 		last = g.put()
-		if !last.IgnoreValue {
+		if !last.IgnoreValue && last.Add == nil {
 			last.Value = g.someValue()
 		}
 		nested(&kvpb.RequestOp{Request: &kvpb.RequestOp_Put{Put: last}})

@@ -49,7 +49,7 @@ func (s Space) exhausted() bool { return s.Low && s.SpareBytes <= 0 }
 func (p *Published) AddsData(c *command.Command) bool {
 	switch op := c.GetOp().(type) {
 	case *command.Command_Put:
-		return string(op.Put.GetKey()) != api.CompactionKey || len(op.Put.Value) > 0
+		return string(op.Put.GetKey()) != api.CompactionKey || len(op.Put.Value) > 0 || op.Put.Add != nil
 	case *command.Command_LeaseGrant, *command.Command_Tick:
 		return true
 	case *command.Command_BucketSet:

@@ -4,7 +4,6 @@ import (
 	"github.com/kvorum/kvorum/internal/core/capability"
 	"github.com/kvorum/kvorum/internal/core/command"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/conflict"
-	"github.com/kvorum/kvorum/internal/core/mvcc/internal/query"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
@@ -17,7 +16,7 @@ func RequireVersion7(members *command.Roster, c *command.Command) error {
 	}
 	txn := c.GetTxn()
 	switch {
-	case c.GetPut().GetBucketOwned(), query.AnyOp(txn, func(op *kvpb.RequestOp) bool { return op.GetPut().GetBucketOwned() }):
+	case anyPut(c, (*kvpb.PutRequest).GetBucketOwned):
 		return capability.OwnedPuts.Require(members, "a put with bucket_owned")
 	case txn.GetDryRun():
 		return capability.DryRuns.Require(members, "a dry run")

@@ -75,7 +75,7 @@ func differs(request, got, want proto.Message, mayLackResults bool) error {
 		}
 	case *kvpb.PutResponse:
 		if g, ok := got.(*kvpb.PutResponse); ok {
-			return putDiffers(g, w)
+			return putDiffers(request, g, w)
 		}
 	case *kvpb.DeleteRangeResponse:
 		if g, ok := got.(*kvpb.DeleteRangeResponse); ok {
@@ -124,11 +124,15 @@ func pageDiffers(q *kvpb.RangeRequest, got, want *kvpb.RangeResponse) error {
 	return nil
 }
 
-func putDiffers(got, want *kvpb.PutResponse) error {
+func putDiffers(request proto.Message, got, want *kvpb.PutResponse) error {
 	if !sameKV(got.PrevKv, want.PrevKv) {
 		return fmt.Errorf("prev_kv is %s, want %s", showKV(got.PrevKv), showKV(want.PrevKv))
 	}
-	if kv := withoutValue(want.Kv); got.Kv != nil && !sameKV(got.Kv, kv) {
+	kv, hasSum := want.Kv, adds(request)
+	if !hasSum {
+		kv = withoutValue(kv)
+	}
+	if (got.Kv != nil || hasSum) && !sameKV(got.Kv, kv) {
 		return fmt.Errorf("kv is %s, want %s", showKV(got.Kv), showKV(kv))
 	}
 	return nil
@@ -172,7 +176,7 @@ func resultDiffers(op *kvpb.RequestOp, got, want *kvpb.ResponseOp) error {
 		}
 	case *kvpb.ResponseOp_Put:
 		if g := got.GetPut(); g != nil {
-			return putDiffers(g, w.Put)
+			return putDiffers(op.GetPut(), g, w.Put)
 		}
 	case *kvpb.ResponseOp_DeleteRange:
 		if g := got.GetDeleteRange(); g != nil {

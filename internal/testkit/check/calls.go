@@ -43,7 +43,7 @@ func (h *History) calls() (answered, unknown []*call, refused []*Op, err error) 
 				answered = append(answered, &call{Op: op, from: min(op.Call, asked[op.MsgID]), until: op.Return})
 			}
 			final := finals[op.MsgID]
-			if op.MsgID != "" && fromState(op.Err) && (final == nil || op.Call < final.Call) {
+			if op.MsgID != "" && (fromState(op.Err) || op.additionRefused()) && (final == nil || op.Call < final.Call) {
 				finals[op.MsgID] = op
 			}
 			continue
@@ -94,13 +94,13 @@ func (h *History) asked() map[string]int64 {
 }
 
 // comparedAt is the revision at which the store found that Kv-If-Revision did
-// not hold, or that a write wants to keep something of a key that does not exist;
-// 0 where that is not what happened.
+// not hold, that a write wants to keep something of a key that does not exist,
+// or that an addition is impossible; 0 where that is not what happened.
 func (op *Op) comparedAt() int64 {
 	e := (*api.Error)(nil)
 	switch {
 	case !errors.As(op.Err, &e):
-	case op.IfRevision != nil && e.Kind == api.KindCompareFailed, writes(op.Request) && e.Kind == api.KindNotFound:
+	case op.IfRevision != nil && e.Kind == api.KindCompareFailed, writes(op.Request) && e.Kind == api.KindNotFound, op.additionRefused():
 		return e.Revision
 	}
 	return 0

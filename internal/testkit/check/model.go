@@ -125,8 +125,14 @@ func (r *run) put(q *kvpb.PutRequest) (*kvpb.PutResponse, error) {
 	if q.IgnoreValue {
 		kv.Value = old.Value
 	}
-	if q.IgnoreLease {
-		kv.Lease, kv.TtlMillis = old.Lease, old.TtlMillis
+	if q.IgnoreLease || q.Add != nil && q.Lease == 0 && q.TtlMillis == 0 {
+		kv.Lease, kv.TtlMillis = old.GetLease(), old.GetTtlMillis()
+	}
+	if q.Add != nil {
+		var err error
+		if kv.Value, err = sum(q, old); err != nil {
+			return nil, err
+		}
 	}
 	r.set(q.Key, kv, &kvpb.Event{Kv: kv})
 	resp := &kvpb.PutResponse{Revision: rev, Kv: kv}

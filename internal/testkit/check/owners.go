@@ -128,6 +128,12 @@ func (o *owners) compared(c *call) error {
 		return nil
 	}
 	is := o.get(string(c.key()), c.revision).GetModRevision()
+	if c.additionRefused() && (c.IfRevision == nil || is == *c.IfRevision) {
+		if _, _, err := o.do(c.Op, c.revision); api.KindOf(err) != e.Kind {
+			return fmt.Errorf("revision %d gives the addition no reason for this refusal: %s", c.revision, c.Op)
+		}
+		return nil
+	}
 	if is == *c.IfRevision || is != e.ModRevision {
 		return fmt.Errorf("the key's mod revision was %d at revision %d, refused as %d: %s", is, c.revision, e.ModRevision, c.Op)
 	}
@@ -199,7 +205,7 @@ func (o *owners) candidates(unknown []*call) *matching {
 func (m *matching) marks(request proto.Message) (marked []string, loose bool) {
 	switch q := request.(type) {
 	case *kvpb.PutRequest:
-		if q.IgnoreValue {
+		if q.IgnoreValue || q.Add != nil {
 			return nil, true
 		}
 		return []string{mark(q.Key, q.Value)}, false

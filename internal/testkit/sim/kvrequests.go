@@ -14,6 +14,8 @@ import (
 // request draws what a client asks next.
 func (c *kvClient) request() proto.Message {
 	switch n := c.w.rng.IntN(100); {
+	case n < 7 && capability.Additions.In(c.members()):
+		return c.addition()
 	case n < 25:
 		return c.put()
 	case n < 32:
@@ -72,6 +74,30 @@ func (c *kvClient) put() *kvpb.PutRequest {
 	return q
 }
 
+// addition changes one of two counters, which often reach their bounds. Rarely, its key has a value that is no number.
+func (c *kvClient) addition() *kvpb.PutRequest {
+	amount := c.w.rng.Int64N(7) - 3
+	q := &kvpb.PutRequest{Key: fmt.Appendf(nil, kvDir+"count/%d", c.w.rng.IntN(2)), Add: &amount}
+	if c.w.chance(60) {
+		q.Bound = new(amount)
+	}
+	switch c.w.rng.IntN(20) {
+	case 0:
+		q.Key = c.key()
+	case 1:
+		q.TtlMillis = c.w.between(100, 2000) / ms
+	}
+	return q
+}
+
+// members returns the leader's roster, or nil without a leader.
+func (c *kvClient) members() *command.Roster {
+	if leader := c.w.leader(); leader != nil && leader.whole() {
+		return leader.machine.Published().Roster
+	}
+	return nil
+}
+
 func (c *kvClient) deletion() *kvpb.DeleteRangeRequest {
 	q := &kvpb.DeleteRangeRequest{Key: c.key(), PrevKv: c.w.chance(50)}
 	if c.w.chance(20) {
@@ -109,11 +135,7 @@ func opRange(q *kvpb.RangeRequest) *kvpb.RequestOp {
 
 // txn reads, writes and deletes several keys at once.
 func (c *kvClient) txn() *kvpb.TxnRequest {
-	var members *command.Roster
-	leader := c.w.leader()
-	if leader != nil && leader.whole() {
-		members = leader.machine.Published().Roster
-	}
+	members := c.members()
 	if capability.PutAndDelete.In(members) && c.w.chance(20) {
 		return c.putAndDelete()
 	}
@@ -159,6 +181,8 @@ func (c *kvClient) anyTxn(depth int) *kvpb.TxnRequest {
 
 func (c *kvClient) operation(depth int) *kvpb.RequestOp {
 	switch n := c.w.rng.IntN(10); {
+	case n < 1 && capability.Additions.In(c.members()):
+		return opPut(c.addition())
 	case n < 5:
 		return opPut(c.put())
 	case n < 6:

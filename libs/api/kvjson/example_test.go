@@ -18,6 +18,6 @@ func Example() {
 	fmt.Println(string(body))
 	// Output:
 	// /leader server-3 1015610 <nil>
-	// bad_request: $.then[0].put.kex: unknown field: the fields are key, value, lease, ttl, prev, ignore_value, ignore_lease, bucket_owned
+	// bad_request: $.then[0].put.kex: unknown field: the fields are key, value, lease, ttl, prev, ignore_value, ignore_lease, bucket_owned, own_ttl, add, bound
 	// {"revision":"12","deleted":"1"}
 }

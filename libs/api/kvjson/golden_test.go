@@ -53,6 +53,7 @@ var golden = []struct {
 	{"put binary", &kvpb.PutRequest{Key: []byte("\xfe"), Value: []byte("\xff\xfe")}, `{"key_base64":"/g==","value_base64":"//4="}`},
 	{"put empty", &kvpb.PutRequest{Key: []byte("/k")}, `{"key":"/k","value":""}`},
 	{"put with a time to live", &kvpb.PutRequest{Key: []byte("/beat"), TtlMillis: 1500}, `{"key":"/beat","value":"","ttl":"1.5s"}`},
+	{"addition", &kvpb.PutRequest{Key: []byte("/k"), Add: new(int64(-1)), Bound: new(int64)}, `{"key":"/k","add":"-1","bound":"0"}`},
 	{"put ignoring", &kvpb.PutRequest{Key: []byte("/k"), IgnoreValue: true, IgnoreLease: true}, `{"key":"/k","ignore_value":true,"ignore_lease":true}`},
 	{"delete", &kvpb.DeleteRangeRequest{Key: []byte("/db/"), RangeEnd: []byte("/db0"), PrevKv: true}, `{"key":"/db/","range_end":"/db0","prev":true}`},
 	{"txn empty", &kvpb.TxnRequest{}, `{}`},

@@ -35,13 +35,16 @@ func (f fields) key(m proto.Message) bool {
 		f.bool("more", &m.More, filled)
 	case *kvpb.PutRequest:
 		f.bytes("key", &m.Key, always)
-		f.bytes("value", &m.Value, !m.IgnoreValue)
+		f.bytes("value", &m.Value, !m.IgnoreValue && m.Add == nil)
 		f.leaseID("lease", &m.Lease, filled)
 		f.millis("ttl", &m.TtlMillis, filled)
 		f.bool("prev", &m.PrevKv, filled)
 		f.bool("ignore_value", &m.IgnoreValue, filled)
 		f.bool("ignore_lease", &m.IgnoreLease, filled)
 		f.bool("bucket_owned", &m.BucketOwned, filled)
+		f.millis("own_ttl", &m.OwnTtlMillis, filled)
+		value(f, "add", &m.Add, filled, readOptional, writeOptional)
+		value(f, "bound", &m.Bound, filled, readOptional, writeOptional)
 	case *kvpb.PutResponse:
 		f.revision(&m.Revision)
 		message(f, "kv", &m.Kv)

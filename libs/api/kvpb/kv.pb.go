@@ -880,13 +880,22 @@ type PutRequest struct {
 	Lease       int64                  `protobuf:"varint,3,opt,name=lease,proto3" json:"lease,omitempty"`
 	PrevKv      bool                   `protobuf:"varint,4,opt,name=prev_kv,json=prevKv,proto3" json:"prev_kv,omitempty"`
 	IgnoreValue bool                   `protobuf:"varint,5,opt,name=ignore_value,json=ignoreValue,proto3" json:"ignore_value,omitempty"` // keep the value, which must not be given; the key must exist
-	IgnoreLease bool                   `protobuf:"varint,6,opt,name=ignore_lease,json=ignoreLease,proto3" json:"ignore_lease,omitempty"` // keep the lease, which must not be given; the key must exist
+	IgnoreLease bool                   `protobuf:"varint,6,opt,name=ignore_lease,json=ignoreLease,proto3" json:"ignore_lease,omitempty"` // keep the lease or time to live, which must not be given; the key must exist
 	// The key's own time to live: it is deleted this long after its last put.
 	// Not together with a lease. 0: none.
 	TtlMillis int64 `protobuf:"varint,7,opt,name=ttl_millis,json=ttlMillis,proto3" json:"ttl_millis,omitempty"`
 	// From cluster version 7 on: if the put creates the key, and the key is in a bucket, it belongs
 	// to that bucket as if it had been created through it. See KeyValue.bucket_owned.
-	BucketOwned   bool `protobuf:"varint,8,opt,name=bucket_owned,json=bucketOwned,proto3" json:"bucket_owned,omitempty"`
+	BucketOwned bool `protobuf:"varint,8,opt,name=bucket_owned,json=bucketOwned,proto3" json:"bucket_owned,omitempty"`
+	// From cluster version 10 on: sets KeyValue.own_ttl_millis. Either -1, without a lease or
+	// ttl_millis, or at least ttl_millis, which must then be given.
+	OwnTtlMillis int64 `protobuf:"varint,9,opt,name=own_ttl_millis,json=ownTtlMillis,proto3" json:"own_ttl_millis,omitempty"`
+	// From cluster version 10 on: adds this amount to the key's value, a decimal integer. A missing
+	// key counts as 0. The key keeps its lease or time to live, unless the request has one.
+	// Not with value, ignore_value or prev_kv.
+	Add *int64 `protobuf:"varint,10,opt,name=add,proto3,oneof" json:"add,omitempty"`
+	// With add: the lowest sum for a negative amount, and the highest for a positive one.
+	Bound         *int64 `protobuf:"varint,11,opt,name=bound,proto3,oneof" json:"bound,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -977,11 +986,32 @@ func (x *PutRequest) GetBucketOwned() bool {
 	return false
 }
 
+func (x *PutRequest) GetOwnTtlMillis() int64 {
+	if x != nil {
+		return x.OwnTtlMillis
+	}
+	return 0
+}
+
+func (x *PutRequest) GetAdd() int64 {
+	if x != nil && x.Add != nil {
+		return *x.Add
+	}
+	return 0
+}
+
+func (x *PutRequest) GetBound() int64 {
+	if x != nil && x.Bound != nil {
+		return *x.Bound
+	}
+	return 0
+}
+
 type PutResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Revision      int64                  `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
 	PrevKv        *KeyValue              `protobuf:"bytes,2,opt,name=prev_kv,json=prevKv,proto3" json:"prev_kv,omitempty"`
-	Kv            *KeyValue              `protobuf:"bytes,3,opt,name=kv,proto3" json:"kv,omitempty"` // the state after, without the value
+	Kv            *KeyValue              `protobuf:"bytes,3,opt,name=kv,proto3" json:"kv,omitempty"` // the state after; it has the value only after an addition
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4650,7 +4680,7 @@ const file_libs_api_kvpb_kv_proto_rawDesc = "" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x12%\n" +
 	"\x03kvs\x18\x02 \x03(\v2\x13.kvorum.v1.KeyValueR\x03kvs\x12\x12\n" +
 	"\x04more\x18\x03 \x01(\bR\x04more\x12\x14\n" +
-	"\x05count\x18\x04 \x01(\x03R\x05count\"\xeb\x01\n" +
+	"\x05count\x18\x04 \x01(\x03R\x05count\"\xd5\x02\n" +
 	"\n" +
 	"PutRequest\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x14\n" +
@@ -4661,7 +4691,13 @@ const file_libs_api_kvpb_kv_proto_rawDesc = "" +
 	"\fignore_lease\x18\x06 \x01(\bR\vignoreLease\x12\x1d\n" +
 	"\n" +
 	"ttl_millis\x18\a \x01(\x03R\tttlMillis\x12!\n" +
-	"\fbucket_owned\x18\b \x01(\bR\vbucketOwned\"|\n" +
+	"\fbucket_owned\x18\b \x01(\bR\vbucketOwned\x12$\n" +
+	"\x0eown_ttl_millis\x18\t \x01(\x03R\fownTtlMillis\x12\x15\n" +
+	"\x03add\x18\n" +
+	" \x01(\x03H\x00R\x03add\x88\x01\x01\x12\x19\n" +
+	"\x05bound\x18\v \x01(\x03H\x01R\x05bound\x88\x01\x01B\x06\n" +
+	"\x04_addB\b\n" +
+	"\x06_bound\"|\n" +
 	"\vPutResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x12,\n" +
 	"\aprev_kv\x18\x02 \x01(\v2\x13.kvorum.v1.KeyValueR\x06prevKv\x12#\n" +
@@ -5107,6 +5143,7 @@ func file_libs_api_kvpb_kv_proto_init() {
 	file_libs_api_kvpb_diagnostics_proto_init()
 	file_libs_api_kvpb_measurements_proto_init()
 	file_libs_api_kvpb_task_proto_init()
+	file_libs_api_kvpb_kv_proto_msgTypes[6].OneofWrappers = []any{}
 	file_libs_api_kvpb_kv_proto_msgTypes[11].OneofWrappers = []any{
 		(*RequestOp_Range)(nil),
 		(*RequestOp_Put)(nil),

@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"cmp"
 	"fmt"
 	"strconv"
 	"time"
@@ -117,7 +118,8 @@ func (r *Request) write(resp proto.Message, revision int64) (a Answer, err error
 func (r *Request) writeValue(resp proto.Message, revision int64) (Answer, error) {
 	switch resp := resp.(type) {
 	case *kvpb.PutResponse:
-		return Answer{Header: keyHeader(resp.Kv, revision), Body: resp.GetPrevKv().GetValue()}, nil
+		// The body is the previous value or the sum of an addition. No request gets both.
+		return Answer{Header: keyHeader(resp.Kv, revision), Body: cmp.Or(resp.PrevKv, resp.Kv).GetValue()}, nil
 	case *kvpb.DeleteRangeResponse:
 		a := Answer{Header: nats.Header{api.HeaderRevision: {number(revision)}, api.HeaderDeleted: {number(resp.Deleted)}}}
 		if len(resp.PrevKvs) > 0 {

@@ -66,7 +66,10 @@ func errHeader(name string, known []string) error {
 }
 
 // txnFields names the field of a transaction that replaces each header of a put.
-var txnFields = map[string]string{api.HeaderIfRevision: `"if"`, api.HeaderTTL: `"ttl" in each put`, api.HeaderLease: `"lease" in each put`}
+var txnFields = map[string]string{
+	api.HeaderIfRevision: `"if"`, api.HeaderTTL: `"ttl" in each put`, api.HeaderLease: `"lease" in each put`,
+	api.HeaderAdd: `"add" in each put`, api.HeaderBound: `"bound" in each put`,
+}
 
 // jetStreamHeaders lists the JetStream headers that change what a write does, each with advice on what to use instead.
 var jetStreamHeaders = map[string]string{
@@ -77,7 +80,7 @@ var jetStreamHeaders = map[string]string{
 	"Nats-Expected-Stream":                        "remove it, since the subject alone names the key",
 	"Nats-Ttl":                                    "use " + api.HeaderTTL,
 	"Nats-Rollup":                                 "use " + api.SubjectRetentionPurge,
-	"Nats-Incr":                                   "get the key, and put the sum with " + api.HeaderIfRevision,
+	"Nats-Incr":                                   "use " + api.HeaderAdd,
 	"Nats-Batch-Id":                               "use " + api.SubjectTxn,
 	"Nats-Schedule":                               "send the write when it is due",
 }
@@ -105,6 +108,19 @@ func (h headers) revision(name string) (rev int64, present bool, err error) {
 		return 0, false, api.Errorf(api.KindBadRequest, "%s: %q is not a revision, a whole number from 0", name, v)
 	}
 	return n, true, nil
+}
+
+// integer parses a header as a signed decimal number. It returns nil if the header is absent.
+func (h headers) integer(name string) (*int64, error) {
+	v, ok := h.get(name)
+	if !ok {
+		return nil, nil
+	}
+	n, err := strconv.ParseInt(v, 10, 64)
+	if err != nil {
+		return nil, api.Errorf(api.KindBadRequest, "%s: %q is not a decimal integer of 64 bits, such as 5 or -1", name, v)
+	}
+	return &n, nil
 }
 
 // lease parses the header with a lease id of 16 hex digits. It returns 0 if the header is absent.

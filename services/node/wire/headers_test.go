@@ -30,6 +30,7 @@ func TestHeadersOfJetStreamAreRefused(t *testing.T) {
 		{api.SubjectPut + "claim", "Nats-Expected-Last-Subject-Sequence", api.HeaderIfRevision},
 		{api.SubjectPut + "claim", "Nats-TTL", api.HeaderTTL},
 		{api.SubjectPut + "claim", "nats-ttl", api.HeaderTTL},
+		{api.SubjectPut + "count", "Nats-Incr", api.HeaderAdd},
 		{api.SubjectDelete + "claim", "Nats-Expected-Last-Subject-Sequence", api.HeaderIfRevision},
 		{api.SubjectTxn, "Nats-Rollup", api.SubjectRetentionPurge},
 	} {
@@ -42,7 +43,7 @@ func TestHeadersOfJetStreamAreRefused(t *testing.T) {
 }
 
 func TestTransactionNamesItsFieldForAHeaderOfAPut(t *testing.T) {
-	for header, want := range map[string]string{api.HeaderTTL: `"ttl"`, api.HeaderIfRevision: `"if"`, api.HeaderLease: `"lease"`} {
+	for header, want := range map[string]string{api.HeaderTTL: `"ttl"`, api.HeaderIfRevision: `"if"`, api.HeaderLease: `"lease"`, api.HeaderAdd: `"add"`} {
 		m := &nats.Msg{Subject: api.SubjectTxn, Header: nats.Header{header: {"1"}}, Data: []byte("{}")}
 		if _, err := Find(m.Subject).Parse(m, ""); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want advice to use %s", header, err, want)

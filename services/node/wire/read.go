@@ -73,7 +73,7 @@ func readGet(r *Request, m *nats.Msg) (headers, error) {
 }
 
 func readPut(r *Request, m *nats.Msg) (headers, error) {
-	key, h, err := r.readKey(m, api.HeaderIfRevision, api.HeaderPrev, api.HeaderLease, api.HeaderTTL, api.HeaderNote)
+	key, h, err := r.readKey(m, api.HeaderIfRevision, api.HeaderPrev, api.HeaderLease, api.HeaderTTL, api.HeaderAdd, api.HeaderBound, api.HeaderNote)
 	if err != nil {
 		return nil, err
 	}
@@ -83,6 +83,12 @@ func readPut(r *Request, m *nats.Msg) (headers, error) {
 		return nil, err
 	}
 	if ask.Lease, err = h.lease(); err != nil {
+		return nil, err
+	}
+	if ask.Add, err = h.integer(api.HeaderAdd); err != nil {
+		return nil, err
+	}
+	if ask.Bound, err = h.integer(api.HeaderBound); err != nil {
 		return nil, err
 	}
 	ask.TtlMillis, err = h.ttl()

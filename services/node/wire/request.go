@@ -75,7 +75,7 @@ func (op *Operation) ParseWithin(m *nats.Msg, principal string, limits mvcc.Limi
 	if r.Command.GetNote() != "" && members.GetVersion() < roster.Version3 {
 		return nil, mvcc.ErrNoNotesYet
 	}
-	if err := cmp.Or(mvcc.RequireVersion7(members, r.Command), bucket.Supported(members, r.Command)); err != nil {
+	if err := mvcc.Supported(members, r.Command); err != nil {
 		return nil, err
 	}
 	return r, nil

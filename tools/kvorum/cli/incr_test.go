@@ -29,6 +29,10 @@ func TestIncr(t *testing.T) {
 		{"9223372036854775806", "1", 0, "9223372036854775807", ""},
 		{"9223372036854775807", "1", 1, "9223372036854775807", "exceed 64 bits"},
 		{"-2", "-9223372036854775807", 1, "-2", "exceed 64 bits"},
+		{"1", "-1 --bound 0", 0, "0", ""},
+		{"0", "-1 --bound 0", 3, "0", "would cross the bound 0"},
+		{"0", "-5 --bound -5", 0, "-5", ""},
+		{"2", "--bound 2", 3, "2", "would cross the bound 2"},
 		{"1.5", "1", 1, "1.5", "not a decimal integer"},
 		{"\n", "1", 1, "\n", "not a decimal integer"},
 		{"1", "1.5", 2, "1", "want a decimal integer"},
@@ -54,28 +58,33 @@ func TestIncr(t *testing.T) {
 	}
 }
 
-// Only a write without an answer leaves the outcome open. After a read without one, nothing was added.
+func TestIncrWithAnIDAddsOnce(t *testing.T) {
+	t.Parallel()
+	cluster := kvorumtest.Start(t)
+	for _, step := range []struct{ id, sum string }{{"a", "1\n"}, {"b", "2\n"}, {"a", "1\n"}, {"c", "3\n"}} {
+		_, stdout, _ := run(t, "", "--server", cluster.URL(), "incr", "/n", "--id", step.id)
+		must.Equal(t, stdout, step.sum)
+	}
+}
+
 func TestIncrWithoutAnswer(t *testing.T) {
 	t.Parallel()
 	cluster := kvorumtest.Start(t)
-	must.Get(cluster.Client().Put(t.Context(), "n", []byte("1")))
-	for _, lost := range []string{"kv.get.", "kv.txn"} {
-		var dropped atomic.Bool
-		r := relay.StartFiltered(t, strings.TrimPrefix(cluster.NodeURL(0), "nats://"), relay.Link{}, relay.Filter{Pass: func(_ *relay.Conn, d relay.Direction, frame []byte) bool {
-			if d == relay.Up && bytes.Contains(frame, []byte("PUB "+lost)) {
-				dropped.Store(true)
-				return false
-			}
-			return true
-		}})
-		var code int
-		var stderr string
-		waittest.Until(t, "an attempt gets as far as "+lost, func() bool {
-			code, _, stderr = run(t, "", "--server", r.Address, "--timeout", "1s", "incr", "n")
-			return dropped.Load()
-		})
-		if open := strings.Contains(stderr, "may have taken effect") || strings.Contains(stderr, "unknown"); code != 1 || open != (lost == "kv.txn") {
-			t.Errorf("without an answer to %s: exit code %d, stderr %q", lost, code, stderr)
+	var dropped atomic.Bool
+	r := relay.StartFiltered(t, strings.TrimPrefix(cluster.NodeURL(0), "nats://"), relay.Link{}, relay.Filter{Pass: func(_ *relay.Conn, d relay.Direction, frame []byte) bool {
+		if d == relay.Up && bytes.Contains(frame, []byte("PUB kv.put.")) {
+			dropped.Store(true)
+			return false
 		}
+		return true
+	}})
+	var code int
+	var stderr string
+	waittest.Until(t, "an attempt gets as far as the addition", func() bool {
+		code, _, stderr = run(t, "", "--server", r.Address, "--timeout", "1s", "incr", "n")
+		return dropped.Load()
+	})
+	if code != 1 || !strings.Contains(stderr, "may have taken effect") {
+		t.Errorf("exit code %d, stderr %q", code, stderr)
 	}
 }

@@ -56,7 +56,7 @@ func InvalidKey(subject string) *Error {
 
 // unsupportedHeaders are the prefixes of headers that change the meaning of a write in JetStream. Other
 // headers are ignored, such as those that a message has kept from a get or from another stream.
-var unsupportedHeaders = []string{"Nats-Expected-", "Nats-Rollup", "Nats-Incr", "Nats-Batch-", "Nats-Schedule", "Nats-Marker-Reason"}
+var unsupportedHeaders = []string{"Nats-Expected-", "Nats-Rollup", "Nats-Batch-", "Nats-Schedule", "Nats-Marker-Reason"}
 
 func (w *Write) header(name, value string) (err error) {
 	is := func(want string) bool { return strings.EqualFold(name, want) }
@@ -92,6 +92,8 @@ func (w *Write) header(name, value string) (err error) {
 		if err = api.CheckNote(note); err == nil {
 			w.Note = api.EscapeText(note)
 		}
+	case is("Nats-Incr"), is(api.HeaderAdd), is(api.HeaderBound):
+		return BadRequest.Errorf("the header %s is not supported in a bucket: send %s to %s%s.KEY", name, api.HeaderAdd, api.SubjectPut, w.Bucket)
 	case slices.ContainsFunc(unsupportedHeaders, func(prefix string) bool { return strings.EqualFold(name[:min(len(name), len(prefix))], prefix) }):
 		return BadRequest.Unsupported("the header %s: %s", name, value)
 	}

@@ -30,6 +30,9 @@ func (s *Space) Admit(c *command.Command, entryBytes int, permitted func() bool)
 	}
 	p := s.raft.State()
 	adds := s.quota.bytes > 0 && p.AddsData(c)
+	if adds {
+		entryBytes += mvcc.SumBytes(c)
+	}
 	if adds && !s.quota.admit(entryBytes, s.store.State().Bytes) {
 		return Reservation{}, s.refusal(p, true)
 	}

@@ -33,7 +33,7 @@ import (
 // the six bytes 1 | 5 1 0 0 | 0, followed by the metadata. A repeated command gets the key and the value from its own
 // request.
 //
-// Any other response is stored in full, because it has data that the request lacks, such as a previous value.
+// Any other response is stored in full, because it has data that the request lacks, such as a previous value or a sum.
 
 // VersionBriefSlots is the first cluster version that stores remembered replies in the compact "brief" encoding described above.
 const VersionBriefSlots = 1
@@ -46,14 +46,14 @@ func briefSlots(r *command.Roster) bool { return r.GetVersion() >= VersionBriefS
 func appendBrief(b []byte, c *command.Command, msg proto.Message) (body []byte, ok bool) {
 	switch r := msg.(type) {
 	case *kvpb.PutResponse:
-		return appendPutState(b, r.Kv), r.PrevKv == nil
+		return appendPutState(b, r.Kv), onlyState(r)
 	case *kvpb.TxnResponse:
 		b = append(b, stored.Bit(r.Succeeded))
 		ops := query.Branch(c.GetTxn(), r.Succeeded)
 		var made stored.RevisionMeta // the revision's metadata, as the transaction's ranges have returned it
 		for i, one := range r.Responses {
 			put := one.GetPut()
-			if put != nil && put.PrevKv == nil {
+			if put != nil && onlyState(put) {
 				b = appendPutState(b, put.Kv)
 				continue
 			}

@@ -12,9 +12,9 @@ import (
 )
 
 // A purge promises that the purged values can no longer be read. But a remembered reply can contain values: the
-// previous value of a put or a delete, or the results of a transaction's ranges. A client could read them by
-// repeating its command. So a purge also rewrites the records with such replies. A rewritten reply keeps its outcome
-// and loses all its results, like a reply that was too large to remember.
+// previous value of a put or a delete, the sum of an addition, or the results of a transaction's ranges. A client
+// could read them by repeating its command. So a purge also rewrites the records with such replies. A rewritten
+// reply keeps its outcome and loses all its results, like a reply that was too large to remember.
 //
 // For example, the window has the ids B, C and D, and A has been evicted. The reply to each id has the previous value
 // of a key with the same name:
@@ -129,7 +129,7 @@ func anyValue(resp proto.Message, fn func(key []byte) bool) bool {
 	}
 	switch resp := resp.(type) {
 	case *kvpb.PutResponse:
-		return some(resp.GetPrevKv())
+		return some(resp.GetPrevKv(), resp.GetKv())
 	case *kvpb.DeleteRangeResponse:
 		return some(resp.GetPrevKvs()...)
 	case *kvpb.TxnResponse:

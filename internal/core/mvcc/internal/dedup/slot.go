@@ -26,7 +26,7 @@ import (
 // A record's key has the number of its first slot, and the other slots have the following numbers. The checksum covers the state
 // key and everything after itself. Integers without a size are unsigned varints. The flags are slotOmitted, slotPlain and
 // slotBrief. The body is normally the response, or the error as a kvpb.Error, in protobuf. The field size is always the length of
-// that protobuf encoding. A "plain" slot is used for a put without prev_kv, and has this body instead:
+// that protobuf encoding. A "plain" slot is used for a put that returns no value, and has this body instead:
 //
 //	create | version | lease | time to live in milliseconds | key
 //
@@ -188,6 +188,9 @@ func (s *slot) setResult(c *command.Command, res *Reply, brief bool, bytesMax in
 		s.outcome = outcome(i)
 	}
 	s.size = proto.Size(msg)
+	if s.size > bytesMax && hasSum(msg) {
+		bytesMax += api.MaxKeyBytes // a single addition keeps its sum, however long its key is
+	}
 	if s.outcome != outcomeError && s.size > bytesMax {
 		msg, s.omitted = WithoutResults(msg), true
 		s.size = proto.Size(msg)
@@ -198,12 +201,26 @@ func (s *slot) setResult(c *command.Command, res *Reply, brief bool, bytesMax in
 		}
 	}
 	var err error
-	if r, put := msg.(*kvpb.PutResponse); put && r.PrevKv == nil {
+	if r, put := msg.(*kvpb.PutResponse); put && onlyState(r) {
 		s.plain, s.body = true, appendPlain(buf, r.Kv)
 	} else {
 		s.body, err = proto.MarshalOptions{}.MarshalAppend(buf, msg)
 	}
 	return err
+}
+
+// onlyState reports whether the response to a put has no value: neither the previous one, nor the sum of an addition.
+func onlyState(r *kvpb.PutResponse) bool { return r.PrevKv == nil && len(r.Kv.GetValue()) == 0 }
+
+// hasSum reports whether a response has the sum of an addition.
+func hasSum(resp proto.Message) bool {
+	switch r := resp.(type) {
+	case *kvpb.PutResponse:
+		return len(r.GetKv().GetValue()) > 0
+	case *kvpb.TxnResponse:
+		return slices.ContainsFunc(r.GetResponses(), func(op *kvpb.ResponseOp) bool { return hasSum(op.GetPut()) || hasSum(op.GetTxn()) })
+	}
+	return false
 }
 
 func appendPlain(b []byte, kv *kvpb.KeyValue) []byte { return append(appendPutState(b, kv), kv.Key...) }
@@ -224,7 +241,7 @@ func (s *slot) putState(c *cutter) *kvpb.PutResponse {
 	return &kvpb.PutResponse{Revision: s.revision, Kv: kv}
 }
 
-// plainResult decodes the response of a slot in the "plain" encoding, which is used for a put without prev_kv.
+// plainResult decodes the response of a slot in the "plain" encoding, which is used for a put that returns no value.
 func (s *slot) plainResult() (*kvpb.PutResponse, error) {
 	c := cutter{rest: s.body}
 	r := s.putState(&c)

@@ -66,7 +66,7 @@ Prints the response as JSON. Exit code 3 if the conditions failed and the "else"
 // warnOfNoValue warns about each put without a "value" field, because it writes an empty value.
 func warnOfNoValue(s *command.Session, req *kvpb.TxnRequest) {
 	for _, op := range slices.Concat(req.GetSuccess(), req.GetFailure()) {
-		if put := op.GetPut(); put != nil && put.Value == nil && !put.GetIgnoreValue() {
+		if put := op.GetPut(); put != nil && put.Value == nil && !put.GetIgnoreValue() && put.Add == nil {
 			fmt.Fprintf(s.Err, "kvorum: the put of %s has no \"value\": it writes an empty one\n", command.KeyText(string(put.GetKey())))
 		}
 		if nested := op.GetTxn(); nested != nil {

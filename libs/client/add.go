@@ -1,0 +1,48 @@
+package client
+
+import (
+	"context"
+	"strconv"
+
+	"github.com/kvorum/kvorum/libs/api"
+)
+
+// WithBound limits the sum of an addition: it is the lowest sum for a negative amount, and the highest for a positive one. An
+// addition that would cross it fails with ErrCompareFailed, and so does its whole transaction.
+func WithBound(n int64) WriteOption { return func(o *writeOptions) { o.bound = &n } }
+
+// Add adds amount to the value of a key in one request, and returns the sum. The value is a decimal integer, and a missing key
+// counts as 0. Another value, or a sum beyond 64 bits, is ErrBadRequest. Add needs the permissions to read and write the key, and
+// cluster version 10.
+//
+// The key keeps its lease or time to live, unless WithLease or WithTTL gives it another. A time to live starts again.
+//
+// The addition takes effect at most once. After ErrTimeout its outcome is unknown: to repeat it safely, use MsgID.
+func (c *Client) Add(ctx context.Context, key string, amount int64, opts ...WriteOption) (int64, error) {
+	o := writeOptionsOf(opts)
+	o.add = &amount
+	res, err := c.put(ctx, key, nil, o)
+	if err != nil {
+		return 0, err
+	}
+	if res.Omitted {
+		return 0, api.Errorf(api.KindTimeout, "the addition to %q has taken effect, but its sum is no longer known: read the key", key)
+	}
+	return res.Sum, nil
+}
+
+// Add is Client.Add as an operation of a transaction. Its result is a Put with the Sum.
+func Add(key string, amount int64, opts ...WriteOption) Op {
+	o := writeOptionsOf(opts)
+	o.add = &amount
+	return putOp(key, nil, o)
+}
+
+// sumOf parses the value in the reply to a put. Only an addition has one, which is always a number.
+func sumOf(value []byte) int64 {
+	if len(value) == 0 {
+		return 0
+	}
+	sum, _ := strconv.ParseInt(string(value), 10, 64)
+	return sum
+}

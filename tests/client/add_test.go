@@ -1,0 +1,32 @@
+package client
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/kvorum/kvorum/internal/testkit/must"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/libs/kvorumtest"
+)
+
+func TestAdd(t *testing.T) {
+	t.Parallel()
+	ctx, c := t.Context(), kvorumtest.Start(t).Client()
+	for name, key := range map[string]string{"by subject": "/n", "by transaction": strings.Repeat("k", api.MaxKeyBytes)} {
+		must.Equal(t, must.Get(c.Add(ctx, key, 2, client.MsgID(name))), 2)
+		must.Equal(t, must.Get(c.Add(ctx, key, -2, client.WithBound(0))), 0)
+		must.Equal(t, must.Get(c.Add(ctx, key, 2, client.MsgID(name))), 2)
+		if _, err := c.Add(ctx, key, -1, client.WithBound(0)); !errors.Is(err, client.ErrCompareFailed) {
+			t.Errorf("%s, below the bound: %v", name, err)
+		}
+		if _, err := c.Put(ctx, key, []byte("5"), client.WithBound(0)); !errors.Is(err, client.ErrBadRequest) {
+			t.Errorf("%s, a put with a bound: %v", name, err)
+		}
+		must.Equal(t, string(must.Get(c.Get(ctx, key)).Value), "0")
+	}
+	res := must.Get(c.Txn().Then(client.Add("/a", -3), client.Add("/b", 3, client.WithBound(3))).Commit(ctx))
+	must.Equal(t, res.Results[0].Put.Sum, -3)
+	must.Equal(t, res.Results[1].Put.Sum, 3)
+}
