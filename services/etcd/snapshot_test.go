@@ -55,7 +55,7 @@ func TestSnapshot(t *testing.T) {
 	sent := &snapshotStream{ctx: testContext(t), to: f}
 	must.OK(t, errors.Join(s.Snapshot(&pb.SnapshotRequest{}, sent), f.Close()))
 	got := &kvpb.BackupPage{}
-	must.OK(t, etcddb.ReadReporting(file, t.TempDir(), func(p *kvpb.BackupPage) error { proto.Merge(got, p); return nil }, nil))
+	must.OK(t, etcddb.Read(file, t.TempDir(), func(p *kvpb.BackupPage) error { proto.Merge(got, p); return nil }, nil))
 	if got.Revision != 9 || len(got.Kvs) != 2 || string(got.Kvs[1].Key) != "b" || sent.left != 0 {
 		t.Errorf("revision %d, %d keys, %d bytes left", got.Revision, len(got.Kvs), sent.left)
 	}

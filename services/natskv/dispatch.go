@@ -120,7 +120,7 @@ func (s *session) receive(m *natsbus.RouteMsg, withinShare bool) {
 		s.Metrics.dropped.Inc()
 		return
 	}
-	if write && m.Reply == "" && s.refusesPlainWrite(m.Account, subject) {
+	if write && m.Reply == "" && s.Node.RefusesPlainWrite(m.Account, subject) {
 		return
 	}
 	r := &request{session: s, op: opWrite, account: m.Account, reply: m.Reply, sender: m.Sender, byDomain: byDomain}

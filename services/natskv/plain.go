@@ -98,11 +98,3 @@ func (s *service) logLosses() {
 		s.Logger.Warn("KeyValue writes without a reply subject have failed or may have, and their publishers cannot be told", "lost", lost, "unconfirmed", unconfirmed, "error", err)
 	}
 }
-
-// refusesPlainWrite reports whether a write without a reply subject must be dropped. RefusesPlainWrite is optional for a Node.
-func (s *service) refusesPlainWrite(account, subject string) bool {
-	node, ok := s.Node.(interface {
-		RefusesPlainWrite(account, subject string) bool
-	})
-	return ok && node.RefusesPlainWrite(account, subject)
-}

@@ -36,6 +36,9 @@ const (
 
 // Node is the storage node in whose process the service runs. Its methods do not block.
 type Node interface {
+	consumer.Limits
+	consumer.Lister
+
 	// Submit passes a principal's request to the node, which calls done with the reply. It returns false, and does nothing, if
 	// another node must answer the request. m.Reply identifies the sender.
 	Submit(principal string, m *nats.Msg, done func(*nats.Msg)) bool
@@ -53,6 +56,16 @@ type Node interface {
 	Term() uint64
 	// Current reports whether the node follows a leader, and keeps up with it.
 	Current() bool
+	// Lost reports whether a revision is one that the cluster skipped when it was restored.
+	Lost(revision int64) bool
+	// Purged returns the revision before which values may have been purged.
+	Purged() int64
+	// RefusesPlainWrite reports whether a write without a reply subject must be dropped.
+	RefusesPlainWrite(account, subject string) bool
+	// Stamp returns the stamp for the requests of the node's clients.
+	Stamp() stamp.Stamp
+	ClusterVersion() uint32
+	ElectionTimeout() time.Duration
 }
 
 // Config has the settings of the service.
@@ -80,10 +93,7 @@ type service struct {
 
 // Start returns when requests are served. The service runs until ctx ends; await returns when it has stopped.
 func Start(ctx context.Context, cfg Config) (await func(), err error) {
-	s := &service{Config: cfg, plain: plainWrites{failed: wait.NewSignal()}}
-	if node, ok := cfg.Node.(interface{ ElectionTimeout() time.Duration }); ok { // optional for a Node
-		s.timing = timing.Scale(node.ElectionTimeout())
-	}
+	s := &service{Config: cfg, timing: timing.Scale(cfg.Node.ElectionTimeout()), plain: plainWrites{failed: wait.NewSignal()}}
 	delegate, err := cfg.Bus.Delegate()
 	if err == nil {
 		s.store, err = backend.New(cfg.Node.Submit, cfg.Node.Term, delegate, s.timing)
@@ -94,9 +104,7 @@ func Start(ctx context.Context, cfg Config) (await func(), err error) {
 	if err != nil {
 		return nil, err
 	}
-	if node, ok := cfg.Node.(interface{ Stamp() stamp.Stamp }); ok { // optional for a Node
-		s.store.StampWith(node.Stamp)
-	}
+	s.store.StampWith(cfg.Node.Stamp)
 	s.members = members.NewSurveyor(cfg.Name, members.OverBus(delegate), s.timing.Survey())
 	first, err := s.open(ctx)
 	if err != nil {
@@ -144,7 +152,7 @@ type session struct {
 
 func (s *service) open(ctx context.Context) (*session, error) {
 	// The flow control prefix must differ from that of a real JetStream at the other end of a leaf link.
-	n := &session{service: s, window: events.New(windowBytes, s.Node.Revision, s.purged), slow: fair.NewPool(slowRequestsMax), flowPrefix: "$JS.FC._."}
+	n := &session{service: s, window: events.New(windowBytes, s.Node.Revision, s.Node.Purged), slow: fair.NewPool(slowRequestsMax), flowPrefix: "$JS.FC._."}
 	n.countings, n.ackPrefix = fair.NewSemaphore(countingsMax), jsapi.AckPrefix(s.Domain)
 	subjects := []string{apiPrefix + ">", writePrefix + ">", n.ackPrefix + jsapi.AckWildcards}
 	if s.Domain != "" {
@@ -191,45 +199,8 @@ type consumerNode struct {
 	bus *natsbus.ClientBus
 }
 
-// purged returns the revision before which values may have been purged, or 0 if the Node lacks the optional method Purged.
-func (s *service) purged() int64 {
-	if node, ok := s.Node.(interface{ Purged() int64 }); ok {
-		return node.Purged()
-	}
-	return 0
-}
-
 // has reports whether the cluster has a capability.
-func (s *service) has(c capability.Capability) bool { return s.hasVersion(uint32(c)) }
-
-// hasVersion reports whether the cluster has at least this version. ClusterVersion is optional for a Node.
-func (s *service) hasVersion(version uint32) bool {
-	node, ok := s.Node.(interface{ ClusterVersion() uint32 })
-	return ok && node.ClusterVersion() >= version
-}
-
-// Lost implements consumer.Node. It returns false if the Node lacks this optional method.
-func (n consumerNode) Lost(revision int64) bool {
-	restored, ok := n.Node.(interface{ Lost(revision int64) bool })
-	return ok && restored.Lost(revision)
-}
-
-// AdmitWatch implements consumer.Limits. It admits every watch if the Node lacks this optional method.
-func (n consumerNode) AdmitWatch(principal, connection string, end func(error)) (release func(), err error) {
-	if limits, ok := n.Node.(consumer.Limits); ok {
-		return limits.AdmitWatch(principal, connection, end)
-	}
-	return func() {}, nil
-}
-
-// ListDurable implements consumer.Lister. It does nothing if the Node lacks this optional method.
-func (n consumerNode) ListDurable(principal, name string, idle func() time.Duration, remove func()) (unlist func()) {
-	lister, ok := n.Node.(consumer.Lister)
-	if !ok {
-		return func() {}
-	}
-	return lister.ListDurable(principal, name, idle, remove)
-}
+func (s *service) has(c capability.Capability) bool { return c.At(s.Node.ClusterVersion()) }
 
 func (n consumerNode) Exceeded(account string, size int) int {
 	if _, leaf := natsbus.AccountPrincipal(account); leaf {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/feed"
 	"github.com/kvorum/kvorum/internal/natsbus"
+	"github.com/kvorum/kvorum/internal/protocol/stamp"
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/internal/testkit/must/connect"
 	"github.com/kvorum/kvorum/libs/api"
@@ -35,6 +36,16 @@ type fakeNode struct {
 	entries     []*kvpb.Event
 	feeds       chan func(*nats.Msg) // the polls that wait
 }
+
+func (*fakeNode) Lost(int64) bool                    { return false }
+func (*fakeNode) Purged() int64                      { return 0 }
+func (*fakeNode) RefusesPlainWrite(_, _ string) bool { return false }
+func (*fakeNode) Stamp() stamp.Stamp                 { return stamp.Stamp{} }
+func (*fakeNode) ClusterVersion() uint32             { return 0 }
+func (*fakeNode) ElectionTimeout() time.Duration     { return 0 }
+
+func (*fakeNode) AdmitWatch(_, _ string, _ func(error)) (func(), error)            { return func() {}, nil }
+func (*fakeNode) ListDurable(_, _ string, _ func() time.Duration, _ func()) func() { return func() {} }
 
 func (n *fakeNode) put(key string, revision int64) {
 	n.mu.Lock()

@@ -148,7 +148,7 @@ func TestEtcdctlAtNodes(t *testing.T) {
 		t.Fatalf("snapshot save: %v\n%s", err, c.Nodes[0].Log())
 	}
 	saved := &kvpb.BackupPage{}
-	must.OK(t, etcddb.ReadReporting(file, t.TempDir(), func(p *kvpb.BackupPage) error { proto.Merge(saved, p); return nil }, nil))
+	must.OK(t, etcddb.Read(file, t.TempDir(), func(p *kvpb.BackupPage) error { proto.Merge(saved, p); return nil }, nil))
 	if !slices.ContainsFunc(saved.Kvs, func(kv *kvpb.KeyValue) bool { return string(kv.Value) == "survives" }) {
 		t.Errorf("the snapshot has %v", saved.Kvs)
 	}

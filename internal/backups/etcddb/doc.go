@@ -1,6 +1,6 @@
 // Package etcddb converts etcd databases to Kvorum backups, and back.
 //
-// A database is the file that `etcdctl snapshot save` writes, or the file member/snap/db of a stopped member. ReadReporting
+// A database is the file that `etcdctl snapshot save` writes, or the file member/snap/db of a stopped member. Read
 // converts a database to the pages of a backup (see package backup). A File converts pages to a snapshot that `etcdutl snapshot
 // restore` accepts. In both directions, keys keep their revisions, versions and leases, and users keep their passwords.
 //

@@ -108,7 +108,7 @@ func write(path string, pages ...*kvpb.BackupPage) (revision int64, err error) {
 // read is a database as one page.
 func read(t *testing.T, path string) (*kvpb.BackupPage, error) {
 	all := &kvpb.BackupPage{}
-	err := ReadReporting(path, t.TempDir(), func(p *kvpb.BackupPage) error {
+	err := Read(path, t.TempDir(), func(p *kvpb.BackupPage) error {
 		proto.Merge(all, p)
 		return nil
 	}, nil)

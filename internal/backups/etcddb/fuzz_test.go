@@ -24,7 +24,7 @@ func FuzzRecord(f *testing.F) {
 		}
 		path, db := edit(t, func(tx *bbolt.Tx) error { return tx.Bucket(buckets[int(bucket)%len(buckets)]).Put(k, v) })
 		must.OK(t, db.Close())
-		err := ReadReporting(path, t.TempDir(), func(p *kvpb.BackupPage) error {
+		err := Read(path, t.TempDir(), func(p *kvpb.BackupPage) error {
 			if p.Revision < 1 {
 				t.Errorf("revision %d", p.Revision)
 			}

@@ -29,10 +29,10 @@ const (
 // many times with the same description.
 type Report func(what string, count int64, example []byte)
 
-// ReadReporting reads the database at path, and calls add with each page of a backup of its newest revision. The last page has
+// Read reads the database at path, and calls add with each page of a backup of its newest revision. The last page has
 // the count of keys. Sorting may need as much space in the directory dir as the database takes. The file may be gzipped, in which
 // case the unpacked copy needs that much space again. report may be nil.
-func ReadReporting(path, dir string, add func(*kvpb.BackupPage) error, report Report) error {
+func Read(path, dir string, add func(*kvpb.BackupPage) error, report Report) error {
 	if report == nil {
 		report = func(string, int64, []byte) {}
 	}

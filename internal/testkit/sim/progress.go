@@ -10,7 +10,7 @@ import (
 
 // progressCheck checks what a progress message promises: all events up to its position
 // were published, and so were their tails unless it skips a number. The simulated watchers
-// do not depend on that, but clients of earlier releases do.
+// do not depend on that, but the protocol promises it.
 type progressCheck struct {
 	last watchstate.Progress
 	// owed has the subjects of the tails of the events that were sent, with the position of the last one.

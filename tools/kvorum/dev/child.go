@@ -8,7 +8,6 @@ import (
 	"syscall"
 
 	"github.com/kvorum/kvorum/internal/system/process"
-	"github.com/kvorum/kvorum/tools/kvorum/internal/logrelay"
 )
 
 // child is one process of the cluster, with a log and a pid file in the data
@@ -21,7 +20,7 @@ type child struct {
 	argv    []string
 
 	process process.Process
-	log     logrelay.Relay
+	log     logRelay
 	ended   bool // owned by cluster.run
 }
 
@@ -36,7 +35,7 @@ func (c *child) start(exits chan<- *child) error {
 		return cmd.Start()
 	}
 	_ = os.Rename(p.LogFile, p.LogFile+".old") // there is none the first time
-	c.log = logrelay.Relay{Name: c.name, Path: p.LogFile}
+	c.log = logRelay{Name: c.name, Path: p.LogFile}
 	if err := p.Start(); err != nil {
 		return err
 	}

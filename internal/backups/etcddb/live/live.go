@@ -109,7 +109,7 @@ func (s *Source) Snapshot(ctx context.Context, dir string) (revision int64, err 
 	if err != nil {
 		return 0, err
 	}
-	if err := s.download(ctx, func(path string) error { return etcddb.ReadReporting(path, dir, s.addPage, s.cfg.Report) }); err != nil {
+	if err := s.download(ctx, func(path string) error { return etcddb.Read(path, dir, s.addPage, s.cfg.Report) }); err != nil {
 		return 0, err
 	}
 	return s.revision, s.preflight(ctx)

@@ -124,8 +124,7 @@ func LimitSocketBuffers(_, _ string, c syscall.RawConn) error {
 	})
 }
 
-// Subscribe subscribes to the route's subjects in an account. It is not a method, because package natsbus exports Route, so a
-// method would be public API.
+// Subscribe subscribes to the route's subjects in an account.
 func Subscribe(r *Route, account string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -201,7 +201,7 @@ func (s *Store) askStatus(ctx context.Context, node string) (*kvpb.StatusRespons
 	if _, err := s.Exchange(client.Acting(ctx, ""), subject, &kvpb.StatusRequest{}, resp); err != nil {
 		return nil, convert.Error(ctx, err)
 	}
-	s.Observe(resp.ClusterUid, resp.Revision) // nodes of earlier releases send the UID only in the status
+	s.Observe(resp.ClusterUid, resp.Revision)
 	s.raiseFor(resp.ClusterUid, &s.revision, resp.Revision)
 	s.learn(resp.ClusterId, resp.Members)
 	s.urls.Store(resp.Node, resp.EtcdUrls)

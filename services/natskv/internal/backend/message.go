@@ -73,7 +73,7 @@ func (f *forwarder) send(m *message) {
 func (m *message) encode() (err error) {
 	first := m.calls[0]
 	m.msg = &nats.Msg{Subject: first.Subject, Header: first.header(), Data: first.body}
-	if first.ordered() { // even a single write: nodes before 0.5.0 keep the order only within one operation
+	if first.ordered() {
 		batch := &kvpb.Batch{Parts: make([]*kvpb.BatchPart, len(m.calls))}
 		for i, c := range m.calls {
 			batch.Parts[i] = kvpb.NewBatchPart(c.Subject, c.header(), c.body)

@@ -2,7 +2,7 @@ package consumer
 
 import "time"
 
-// Lister is implemented by a Node that lets operators see and remove abandoned durable consumers.
+// Lister lets operators see and remove abandoned durable consumers.
 type Lister interface {
 	// ListDurable lists a consumer until unlist is called. idle returns for how long it has had no
 	// client, or 0. remove deletes it.
@@ -11,11 +11,10 @@ type Lister interface {
 
 // listIfDurable makes a durable consumer visible to operators until unlist is called.
 func (c *consumer) listIfDurable() (unlist func()) {
-	lister, ok := c.set.Node.(Lister)
-	if !ok || c.config.Durable == "" {
+	if c.config.Durable == "" {
 		return func() {}
 	}
-	return lister.ListDurable(c.principal, c.id.Bucket+"/"+c.id.Name, c.idle, func() {
+	return c.set.Node.ListDurable(c.principal, c.id.Bucket+"/"+c.id.Name, c.idle, func() {
 		c.set.mu.Lock()
 		defer c.set.mu.Unlock()
 		c.set.remove(c, errDeleted)

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/nats-io/nats.go"
 	"google.golang.org/protobuf/proto"
@@ -285,3 +286,7 @@ func describe(m natsbus.Outgoing) string {
 	revision, pending := tokens[len(tokens)-4], tokens[len(tokens)-1]
 	return strings.TrimPrefix(m.Subject, "$KV.b.") + "@" + revision + "/" + pending
 }
+
+func (*fakeNode) AdmitWatch(_, _ string, _ func(error)) (func(), error) { return func() {}, nil }
+
+func (*fakeNode) ListDurable(_, _ string, _ func() time.Duration, _ func()) func() { return func() {} }

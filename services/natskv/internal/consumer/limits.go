@@ -16,7 +16,7 @@ const (
 	overLimitMax = 64
 )
 
-// Limits is implemented by a Node that limits the watches of users.
+// Limits limits the watches of users.
 type Limits interface {
 	// AdmitWatch counts a watch toward its user's limit until release is called, or refuses it. end is called if the limit is
 	// lowered and no longer has room for the watch.
@@ -65,12 +65,7 @@ func (s *Set) countAsWatch(c *consumer) error {
 
 // takePlace asks the node for a slot in the limit of watches of the consumer's user. s.mu is locked.
 func (s *Set) takePlace(c *consumer) error {
-	limits, ok := s.Node.(Limits)
-	if !ok {
-		c.releasePlace = func() {}
-		return nil
-	}
-	release, err := limits.AdmitWatch(c.principal, fair.Inbox(c.reply), func(error) { s.losePlace(c) })
+	release, err := s.Node.AdmitWatch(c.principal, fair.Inbox(c.reply), func(error) { s.losePlace(c) })
 	if err != nil {
 		return jsapi.TooManyConsumers.Errorf("maximum consumers limit reached: %v", err)
 	}

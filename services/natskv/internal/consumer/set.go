@@ -33,6 +33,9 @@ const (
 
 // Node is the state of the node in this process. Its methods do not block.
 type Node interface {
+	Limits
+	Lister
+
 	// MayRead returns an error unless the principal may read a key or a range.
 	MayRead(principal string, key, end []byte) error
 	// BucketID returns the id of a bucket, or 0 if it does not exist, and the revision at which that is true.

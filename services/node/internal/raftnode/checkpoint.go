@@ -72,8 +72,7 @@ func (n *Node) Checkpoint(ctx context.Context, history func(mvcc.Horizon) mvcc.H
 	return nil
 }
 
-// FinalCheckpoint records a checkpoint after Run has returned, so that the next start replays no log entries. This matters for a
-// downgrade: before it replays the log, an earlier release does not remove the rows that were written after the checkpoint.
+// FinalCheckpoint records a checkpoint after Run has returned, so that the next start replays no log entries.
 func (n *Node) FinalCheckpoint() error {
 	p, log := n.State(), n.opts.Store.Log()
 	if p.Index <= log.Checkpoint() {

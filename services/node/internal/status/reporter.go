@@ -13,7 +13,6 @@ import (
 	"github.com/kvorum/kvorum/internal/protocol/timing"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/shared/wait"
-	"github.com/kvorum/kvorum/services/node/internal/addressprobe"
 	"github.com/kvorum/kvorum/services/node/internal/clients"
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
 	"github.com/kvorum/kvorum/services/node/internal/maintenance"
@@ -55,7 +54,7 @@ type Reporter struct {
 	Options
 	ctx                 context.Context
 	statuses, diagnoses *wait.Queue[question] // the waiting requests; package admission bounds their number
-	prober              addressprobe.Prober
+	prober              addressProber
 	partitioned         atomic.Bool
 	fanOutSeen          atomic.Int64 // when there last was a route to a fan-out: Unix milliseconds, or 0
 }

@@ -24,7 +24,7 @@ func importFile(ctx context.Context, s *command.Session, source, file string) er
 		return err
 	}
 	defer b.Abandon()
-	err = b.convert(etcdProgressEvery, func() error { return etcddb.ReadReporting(source, backups.ScratchDir(file), b.add, b.lost.Add) })
+	err = b.convert(etcdProgressEvery, func() error { return etcddb.Read(source, backups.ScratchDir(file), b.add, b.lost.Add) })
 	if err != nil {
 		return interrupted(ctx, fmt.Errorf("%s: %w", source, err))
 	}

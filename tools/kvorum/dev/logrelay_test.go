@@ -1,4 +1,4 @@
-package logrelay
+package dev
 
 import (
 	"log/slog"
@@ -9,12 +9,12 @@ import (
 	"github.com/kvorum/kvorum/internal/testkit/must"
 )
 
-func TestCopy(t *testing.T) {
+func TestLogRelay(t *testing.T) {
 	const (
 		info    = "time=0 level=INFO msg=\"level=ERROR\"\n" + `{"time":"0","level":"DEBUG"}` + "\n"
 		warning = "time=0 level=WARN msg=slow\n"
 	)
-	r := Relay{Name: "a", Path: filepath.Join(t.TempDir(), "log")}
+	r := logRelay{Name: "a", Path: filepath.Join(t.TempDir(), "log")}
 	for _, step := range []struct{ file, want string }{
 		{info, ""},
 		{info + warning + "pan", "a: " + warning},

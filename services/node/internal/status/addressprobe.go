@@ -1,6 +1,4 @@
-// Package addressprobe checks that the addresses which members advertise accept TCP connections. It sends nothing on those
-// connections. Results are cached, so the rate of connections is bounded however often Probe is called.
-package addressprobe
+package status
 
 import (
 	"context"
@@ -19,20 +17,21 @@ const (
 	failureKept = 2 * time.Second
 )
 
-// Prober caches the results of recent probes. The zero value is ready for use, and only one goroutine may use it.
-type Prober struct{ results map[string]*result }
+// addressProber checks that the addresses which members advertise accept TCP connections, and sends nothing on them. It caches
+// the results, which bounds the rate of connections. The zero value is ready for use, and only one goroutine may use it.
+type addressProber struct{ results map[string]*probeResult }
 
-type result struct {
+type probeResult struct {
 	failure string
 	expires time.Time
 }
 
 // Probe connects to all addresses of the reachable members at the same time.
-func (p *Prober) Probe(ctx context.Context, members []*kvpb.Member, timeout time.Duration) (all []*kvpb.AddressProbe) {
+func (p *addressProber) Probe(ctx context.Context, members []*kvpb.Member, timeout time.Duration) (all []*kvpb.AddressProbe) {
 	if p.results == nil {
-		p.results = map[string]*result{}
+		p.results = map[string]*probeResult{}
 	}
-	maps.DeleteFunc(p.results, func(_ string, r *result) bool { return time.Now().After(r.expires) })
+	maps.DeleteFunc(p.results, func(_ string, r *probeResult) bool { return time.Now().After(r.expires) })
 	var dials sync.WaitGroup
 	for _, m := range members {
 		for _, a := range [][2]string{{"peer", m.PeerAddress}, {"route", m.RouteAddress}, {"client", m.ClientAddress}} {
@@ -42,7 +41,7 @@ func (p *Prober) Probe(ctx context.Context, members []*kvpb.Member, timeout time
 			}
 			all = append(all, &kvpb.AddressProbe{Member: m.Name, Kind: kind, Address: address})
 			if p.results[address] == nil {
-				r := new(result)
+				r := new(probeResult)
 				p.results[address] = r
 				dials.Go(func() { *r = dial(ctx, address, timeout) })
 			}
@@ -55,14 +54,14 @@ func (p *Prober) Probe(ctx context.Context, members []*kvpb.Member, timeout time
 	return all
 }
 
-func dial(ctx context.Context, address string, timeout time.Duration) result {
+func dial(ctx context.Context, address string, timeout time.Duration) probeResult {
 	conn, err := (&net.Dialer{Timeout: timeout}).DialContext(ctx, "tcp", address)
 	if err == nil {
 		_ = conn.Close() // nothing was written
-		return result{expires: time.Now().Add(successKept)}
+		return probeResult{expires: time.Now().Add(successKept)}
 	}
 	if op := new(net.OpError); errors.As(err, &op) {
 		err = op.Err // the inner error does not repeat the address
 	}
-	return result{err.Error(), time.Now().Add(failureKept)}
+	return probeResult{err.Error(), time.Now().Add(failureKept)}
 }

@@ -1,4 +1,4 @@
-package addressprobe
+package status
 
 import (
 	"net"
@@ -11,7 +11,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-func TestProbe(t *testing.T) {
+func TestAddressProbe(t *testing.T) {
 	l := must.Get(net.Listen("tcp", "127.0.0.1:0"))
 	dead, reserved, err := svc.ReserveFree()
 	must.OK(t, err)
@@ -20,7 +20,7 @@ func TestProbe(t *testing.T) {
 		{Name: "a", Reachable: true, PeerAddress: l.Addr().String(), ClientAddress: dead},
 		{Name: "down", PeerAddress: dead},
 	}
-	var p Prober
+	var p addressProber
 	got := p.Probe(t.Context(), members, waittest.Timeout)
 	if len(got) != 2 || got[0].Error != "" || got[1].Kind != "client" || !strings.Contains(got[1].Error, "refused") {
 		t.Fatalf("got %v", got)

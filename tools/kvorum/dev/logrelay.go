@@ -1,8 +1,4 @@
-// Package logrelay copies the warnings and errors from a program's growing log file.
-//
-// It reads the file instead of a pipe, so that the program never waits for the reader, and can still
-// log after the reader was killed.
-package logrelay
+package dev
 
 import (
 	"bufio"
@@ -16,8 +12,9 @@ import (
 // levelField matches the beginning of a line of slog, in text or JSON.
 var levelField = regexp.MustCompile(`^(?:time=\S+ level=|\{"time":"[^"]*","level":")([A-Z]+)`)
 
-// Relay remembers how much of a log file it has read.
-type Relay struct {
+// logRelay copies the warnings and errors from a program's growing log file. It reads the file instead of a pipe, so that the
+// program never waits for the reader, and can still log after the reader was killed.
+type logRelay struct {
 	Name, Path string
 	offset     int64
 }
@@ -25,7 +22,7 @@ type Relay struct {
 // Copy writes the new, complete lines whose level is at least minimum to w, each prefixed with the relay's name. A line without a
 // level counts as an error, because it is a panic or says why the program has exited. An unreadable file is treated as having no
 // new lines.
-func (r *Relay) Copy(w io.Writer, minimum slog.Level) {
+func (r *logRelay) Copy(w io.Writer, minimum slog.Level) {
 	info, err := os.Stat(r.Path)
 	if err != nil || info.Size() == r.offset {
 		return
