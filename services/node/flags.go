@@ -81,8 +81,8 @@ func readFlags(args []string) (cfg Config, err error) {
 	fs.StringVar(&cfg.IssuersFile, "issuers-file", "", "YAML file with the Kubernetes and OIDC issuers whose tokens may log in, the same on every node; reloaded when it changes")
 	fs.Var(newTTLFlag(&cfg.TokenTTL), "auth-token-ttl", "lifetime of the authentication tokens that this node issues, as a duration or in seconds; etcd gateways count it from the last use")
 	fs.StringVar(&cfg.AuditLog, "audit-log", "", "file for the audit log of permitted and denied requests, without values; it may be rotated externally")
-	retention := fs.String("auto-compaction-retention", "1h", "history to keep: a duration, a number of revisions, or 0 for all")
-	mode := fs.String("auto-compaction-mode", "", "as in etcd: periodic, where a bare number of --auto-compaction-retention means hours, or revision; empty: inferred from the value")
+	retention := fs.String("auto-compaction-retention", "1h", "history to keep: a duration, 0 for all, or a number with --auto-compaction-mode")
+	mode := fs.String("auto-compaction-mode", "", "what a bare number of --auto-compaction-retention counts, as in etcd: periodic for hours, or revision; empty: such a number is refused")
 	fs.Uint64Var(&cfg.MinFreeBytes, "min-free-bytes", 512<<20, "free disk space below which writes that grow the store are refused")
 	fs.Uint64Var(&cfg.QuotaBytes, "quota-bytes", 0, "size of the state above which writes that grow the store are refused; 0: no quota")
 	fs.IntVar(&cfg.MaxSubscriptions, "max-subscriptions", natsbus.MaxSubscriptions, "maximum subscriptions per connection or leaf link, two for each watched key or prefix; each takes memory on all nodes")
@@ -122,9 +122,6 @@ func readFlags(args []string) (cfg Config, err error) {
 	})
 	if err != nil {
 		return cfg, err
-	}
-	if doubt := cfg.Retention.warning(*mode); doubt != "" {
-		slog.Warn(doubt)
 	}
 	if *set != "" {
 		if cfg.Set, err = statefulset.Open(*set); err != nil {

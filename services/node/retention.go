@@ -13,19 +13,15 @@ type Retention struct {
 	Revisions int64
 }
 
-// The values of --auto-compaction-mode, as in etcd. Without a mode, the form of the retention decides: a duration is periodic,
-// and a number counts revisions.
+// The values of --auto-compaction-mode, as in etcd.
 const (
 	modePeriodic = "periodic"
 	modeRevision = "revision"
 )
 
-// hoursMax is the largest bare number in --auto-compaction-retention that causes a warning. Kvorum reads the number as revisions,
-// but the user may have meant hours, as in etcd.
-const hoursMax = 1000
-
 // ParseRetention parses a duration ("1h"), a number of revisions ("10000") or "0". The mode "revision" requires a number. The
-// mode "periodic" requires a duration, and reads a bare number as hours. The empty mode accepts both forms.
+// mode "periodic" requires a duration, and reads a bare number as hours. The empty mode refuses a bare number other than 0,
+// which may mean hours, as in etcd, or revisions.
 func ParseRetention(mode, s string) (Retention, error) {
 	n, notNumber := strconv.ParseInt(s, 10, 64)
 	number := notNumber == nil && n >= 0
@@ -35,6 +31,9 @@ func ParseRetention(mode, s string) (Retention, error) {
 	case "":
 		if !number && !duration {
 			return Retention{}, fmt.Errorf("--auto-compaction-retention: %q is neither a duration of at least 1s nor a number of revisions", s)
+		}
+		if number && n > 0 {
+			return Retention{}, fmt.Errorf("--auto-compaction-retention: %d may mean hours or revisions: write %[1]dh, or add --auto-compaction-mode=%s", n, modeRevision)
 		}
 	case modePeriodic:
 		if number {
@@ -55,13 +54,4 @@ func ParseRetention(mode, s string) (Retention, error) {
 		return Retention{Revisions: n}, nil
 	}
 	return Retention{Age: d}, nil
-}
-
-// warning returns a hint if the setting is probably a mistake, or "".
-func (r Retention) warning(mode string) string {
-	if mode != "" || r.Revisions == 0 || r.Revisions > hoursMax {
-		return ""
-	}
-	return fmt.Sprintf("--auto-compaction-retention=%d counts revisions, not hours: for hours, as in etcd, use %dh or add --auto-compaction-mode=%s; for revisions, add --auto-compaction-mode=%s",
-		r.Revisions, r.Revisions, modePeriodic, modeRevision)
 }

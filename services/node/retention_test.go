@@ -12,28 +12,21 @@ func TestRetention(t *testing.T) {
 	for _, c := range []struct {
 		mode, in string
 		want     Retention
-		warns    bool
 	}{
-		{"", "0", Retention{}, false},
-		{"", "1", Retention{Revisions: 1}, true},
-		{"", "1000", Retention{Revisions: 1000}, true},
-		{"", "5000", Retention{Revisions: 5000}, false},
-		{"", "90m", Retention{Age: 90 * time.Minute}, false},
-		{modePeriodic, "0", Retention{}, false},
-		{modePeriodic, "1", Retention{Age: time.Hour}, false},
-		{modePeriodic, "72h", Retention{Age: 72 * time.Hour}, false},
-		{modeRevision, "1", Retention{Revisions: 1}, false},
+		{"", "0", Retention{}},
+		{"", "90m", Retention{Age: 90 * time.Minute}},
+		{modePeriodic, "0", Retention{}},
+		{modePeriodic, "1", Retention{Age: time.Hour}},
+		{modePeriodic, "72h", Retention{Age: 72 * time.Hour}},
+		{modeRevision, "1", Retention{Revisions: 1}},
 	} {
 		got, err := ParseRetention(c.mode, c.in)
 		if err != nil || got != c.want {
 			t.Errorf("%q %q: %v %v", c.mode, c.in, got, err)
 		}
-		if warning := got.warning(c.mode); (warning != "") != c.warns || c.warns && !strings.Contains(warning, c.in+"h") {
-			t.Errorf("%q %q: doubt %q", c.mode, c.in, warning)
-		}
 	}
 	for _, bad := range [][2]string{
-		{"", ""}, {"", "-1"}, {"", "1ms"}, {"", "soon"}, {modeRevision, "1h"}, {modePeriodic, "-1"}, {modePeriodic, "9999999999"}, {"hourly", "1"},
+		{"", ""}, {"", "1"}, {"", "5000"}, {"", "-1"}, {"", "1ms"}, {"", "soon"}, {modeRevision, "1h"}, {modePeriodic, "-1"}, {modePeriodic, "9999999999"}, {"hourly", "1"},
 	} {
 		if r, err := ParseRetention(bad[0], bad[1]); err == nil {
 			t.Errorf("%q: %v", bad, r)

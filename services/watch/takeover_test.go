@@ -21,7 +21,7 @@ import (
 )
 
 // childArgs makes this test binary run as kvorum-watch.
-const childArgs = "KVORUM_WATCH_TEST_ARGS"
+const childArgs = "KVORUM_TEST_WATCH_ARGS"
 
 func TestMain(m *testing.M) {
 	if args, ok := os.LookupEnv(childArgs); ok {

@@ -244,7 +244,7 @@ func TestFanoutTakeover(t *testing.T) {
 // A cluster that is left alone compacts its history by itself.
 func TestAutoCompaction(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, harness.Options{Fanouts: 1, NodeFlags: []string{"--auto-compaction-retention", "200"}})
+	c := harness.Start(t, harness.Options{Fanouts: 1, NodeFlags: []string{"--auto-compaction-mode", "revision", "--auto-compaction-retention", "200"}})
 	ctx := bounded(t)
 	cl := c.Client()
 	var last int64

@@ -6,8 +6,8 @@ package flagvalue
 import (
 	"errors"
 	"fmt"
-	"math"
 	"os"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -41,8 +41,8 @@ func Normalize(f *pflag.Flag, value string) (string, error) {
 		return duration(value), nil
 	case strings.HasSuffix(f.Name, "-bytes"), f.Name == "write-rate", f.Name == "bytes":
 		return size(value)
-	case f.Name == "leader-priority":
-		return decimal(value)
+	case strings.HasPrefix(strings.TrimPrefix(f.Value.Type(), "u"), "int"):
+		return decimal(value), nil
 	case strings.HasSuffix(f.Name, "-file"), strings.HasSuffix(f.Name, "-dir"), slices.Contains(otherPaths, f.Name):
 		return expandHome(value)
 	}
@@ -71,6 +71,7 @@ func duration(text string) string {
 }
 
 func size(text string) (string, error) {
+	text = decimal(text)
 	if _, err := strconv.ParseUint(text, 0, 64); err == nil {
 		return text, nil
 	}
@@ -81,15 +82,10 @@ func size(text string) (string, error) {
 	return strconv.FormatUint(n, 10), nil
 }
 
-// decimal reads 010 as ten, where pflag would read it as octal. Older integer flags keep pflag's
-// syntax, because releases have accepted it.
-func decimal(text string) (string, error) {
-	n, err := strconv.ParseUint(text, 10, 64)
-	if err != nil {
-		return "", fmt.Errorf("%q: want a decimal number from 0 to %d", text, uint64(math.MaxUint64))
-	}
-	return strconv.FormatUint(n, 10), nil
-}
+var leadingZeros = regexp.MustCompile(`^([-+]?)(?:0_?)+(\d[\d_]*)$`)
+
+// decimal removes the leading zeros of an integer, with which pflag would read it as octal.
+func decimal(text string) string { return leadingZeros.ReplaceAllString(text, "$1$2") }
 
 // expandHome replaces a leading ~ with the home directory. It leaves the path unchanged if the path exists below a directory that
 // is literally named "~": earlier releases created such a directory, and a node must find its data there.

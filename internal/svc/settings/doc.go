@@ -6,8 +6,8 @@
 // because other configuration formats would read it differently. We use no library, because the libraries for other formats bring
 // types, sections and quoting, which flags do not have.
 //
-// In the environment, --data-dir of kvorum-node is KVORUM_NODE_DATA_DIR. Variables that match no flag are ignored, even if they
-// have that prefix, because Kubernetes sets variables that begin with the names of services.
+// In the environment, --data-dir of kvorum-node is KVORUM_NODE_DATA_DIR. A variable with that prefix that matches no flag is
+// an error, unless it has the form of those that Kubernetes sets for a Service.
 //
 // Error messages never quote a line that is not a setting, because it may be part of a secret.
 package settings

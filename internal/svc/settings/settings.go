@@ -41,6 +41,9 @@ const (
 // program has the flags of the whole program. For a program without subcommands, it is the same as command. Otherwise both share
 // the file and the environment, and command takes only the settings for which it has flags.
 func Read(program, command *pflag.FlagSet) (*Settings, error) {
+	if err := checkEnvironment(program); err != nil {
+		return nil, err
+	}
 	s := &Settings{program: program, command: command, from: map[string]source{}}
 	var given []setting
 	command.Visit(func(f *pflag.Flag) { given = append(given, setting{f.Name, text(f), source{kind: commandLine}}) })

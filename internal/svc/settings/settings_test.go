@@ -37,7 +37,7 @@ func flags(program string) (*pflag.FlagSet, *values) {
 
 // read reads the settings of a program that is started so.
 func read(t *testing.T, args ...string) (*Settings, *values, error) {
-	fs, v := flags("kvorum-test")
+	fs, v := flags("kvorum-sample")
 	must.OK(t, fs.Parse(args))
 	s, err := Read(fs, fs)
 	return s, v, err
@@ -47,7 +47,7 @@ func read(t *testing.T, args ...string) (*Settings, *values, error) {
 // before the default; a list is replaced as a whole.
 func TestOrder(t *testing.T) {
 	path := must.TempFile(t, "kvorum.conf", "name = file\nroutes = file:1, file:2\n")
-	t.Setenv("KVORUM_TEST_CONFIG", path)
+	t.Setenv("KVORUM_SAMPLE_CONFIG", path)
 	for _, c := range []struct{ env, args, name, routes string }{
 		{"", "", "file", "file:1, file:2"},
 		{"env,env", "", "env,env", "env,env"},
@@ -55,8 +55,8 @@ func TestOrder(t *testing.T) {
 		{"\n", "", "file", "file:1, file:2"},
 		{"env,env", "--name args --routes args:1 --routes args:2", "args", "args:1,args:2"},
 	} {
-		t.Setenv("KVORUM_TEST_NAME", c.env)
-		t.Setenv("KVORUM_TEST_ROUTES", c.env)
+		t.Setenv("KVORUM_SAMPLE_NAME", c.env)
+		t.Setenv("KVORUM_SAMPLE_ROUTES", c.env)
 		_, v, err := read(t, strings.Fields(c.args)...)
 		if got := strings.Join(v.routes, ","); err != nil || v.name != c.name || got != c.routes {
 			t.Errorf("%q %q: %s, %s, %v; want %s, %s", c.env, c.args, v.name, got, err, c.name, c.routes)
@@ -110,8 +110,8 @@ func TestFaults(t *testing.T) {
 	if _, _, err := read(t, "--config", filepath.Join(t.TempDir(), "none")); err == nil {
 		t.Error("a file that is missing is nothing")
 	}
-	t.Setenv("KVORUM_TEST_WINDOW_BYTES", "many")
-	if _, _, err := read(t); err == nil || !strings.HasPrefix(err.Error(), "KVORUM_TEST_WINDOW_BYTES: window-bytes: ") {
+	t.Setenv("KVORUM_SAMPLE_WINDOW_BYTES", "many")
+	if _, _, err := read(t); err == nil || !strings.HasPrefix(err.Error(), "KVORUM_SAMPLE_WINDOW_BYTES: window-bytes: ") {
 		t.Errorf("the environment: %v", err)
 	}
 }
@@ -120,7 +120,7 @@ func TestFaults(t *testing.T) {
 // program does once is not for the environment.
 func TestForeignVariables(t *testing.T) {
 	for _, name := range []string{"PORT", "SERVICE_HOST", "PORT_2379_TCP", "VERSION", "PRINT_CONFIG"} {
-		t.Setenv("KVORUM_TEST_"+name, "tcp://10.0.0.1:2379")
+		t.Setenv("KVORUM_SAMPLE_"+name, "tcp://10.0.0.1:2379")
 	}
 	if s, _, err := read(t); err != nil || len(s.from) > 0 {
 		t.Errorf("%v, %v", s.from, err)
@@ -129,7 +129,7 @@ func TestForeignVariables(t *testing.T) {
 
 // What is printed can be read, and gives the same settings.
 func TestPrint(t *testing.T) {
-	t.Setenv("KVORUM_TEST_DATA_DIR", "/var/lib/kvorum@1")
+	t.Setenv("KVORUM_SAMPLE_DATA_DIR", "/var/lib/kvorum@1")
 	s, _, err := read(t, "--config", must.TempFile(t, "kvorum.conf", "window-bytes = 9\njoin = nats://root:pass@a:1,root:pass@b:2,c:3"), "--routes", "x:1", "--routes", "y:2")
 	must.OK(t, err)
 	first := printed(t, s)
@@ -142,7 +142,7 @@ func TestPrint(t *testing.T) {
 		}
 	}
 	path := must.TempFile(t, "kvorum.conf", first)
-	t.Setenv("KVORUM_TEST_DATA_DIR", "")
+	t.Setenv("KVORUM_SAMPLE_DATA_DIR", "")
 	s, v, err := read(t, "--config", path)
 	if err != nil || strings.Join(v.routes, ",") != "x:1,y:2" || v.window != 9 || v.interval != time.Hour {
 		t.Fatalf("%+v, %v", v, err)
@@ -173,12 +173,11 @@ func printed(t *testing.T, s *Settings) string {
 
 // A command shares the file of its program, also the settings that it does not have.
 func TestCommand(t *testing.T) {
-	program, _ := flags("kvorum-test")
-	command := pflag.NewFlagSet("kvorum-test restore", pflag.ContinueOnError)
+	program, _ := flags("kvorum-sample")
+	command := pflag.NewFlagSet("kvorum-sample restore", pflag.ContinueOnError)
 	command.String("config", must.TempFile(t, "kvorum.conf", "name = file\nwindow-bytes = 9\n"), "")
 	name, until := command.String("name", "", ""), command.String("until", "", "")
-	t.Setenv("KVORUM_TEST_CONFIG", command.Lookup("config").DefValue)
-	t.Setenv("KVORUM_TEST_UNTIL", "5")
+	t.Setenv("KVORUM_SAMPLE_CONFIG", command.Lookup("config").DefValue)
 	if _, err := Read(program, command); err != nil || *name != "file" || *until != "" {
 		t.Errorf("%q, %q, %v", *name, *until, err)
 	}
@@ -186,12 +185,12 @@ func TestCommand(t *testing.T) {
 
 func TestExplain(t *testing.T) {
 	path := must.TempFile(t, "kvorum.conf", "\nname = x\n")
-	t.Setenv("KVORUM_TEST_JOIN", "x")
+	t.Setenv("KVORUM_SAMPLE_JOIN", "x")
 	s, _, err := read(t, "--config", path, "--data-dir", "/x")
 	must.OK(t, err)
 	for message, want := range map[string]string{
 		"--name x: taken":            "--name x: taken; --name is in " + path + ":2",
-		"--join: no, --join --names": "--join: no, --join --names; --join is in KVORUM_TEST_JOIN",
+		"--join: no, --join --names": "--join: no, --join --names; --join is in KVORUM_SAMPLE_JOIN",
 		"--data-dir is full":         "--data-dir is full",
 	} {
 		if got := s.Explain(message); got != want {
@@ -200,5 +199,28 @@ func TestExplain(t *testing.T) {
 	}
 	if got := (*Settings)(nil).Explain("--name"); got != "--name" {
 		t.Errorf("without settings: %q", got)
+	}
+}
+
+func TestUnknownVariables(t *testing.T) {
+	for _, c := range []struct{ name, value, err string }{
+		{"KVORUM_SAMPLE_DATADIR", "a", "did you mean KVORUM_SAMPLE_DATA_DIR?"},
+		{"KVORUM_SAMPLE_name", "a", "did you mean KVORUM_SAMPLE_NAME?"},
+		{"KVORUM_SAMPLE_EXPORT", "a", "unknown variable KVORUM_SAMPLE_EXPORT: unset it"},
+		{"KVORUM_SAMPLE_DATADIR", "", ""},
+		{"KVORUM_SAMPLES", "a", ""},
+		{"KVORUM_SAMPLE_PORT", "tcp://10.0.0.1:2379", ""},
+		{"KVORUM_SAMPLE_PORT_1", "2379", ""},
+		{"KVORUM_SAMPLE_PORT_2379_TCP_ADDR", "10.0.0.1", ""},
+		{"KVORUM_SAMPLE_SERVICE_HOST", "10.0.0.1", ""},
+		{"KVORUM_SAMPLE_EU_1_ETCD_SERVICE_HOST", "10.0.0.1", ""},
+		{"KVORUM_SAMPLE_NODES_SERVICE_PORT_NATS_CLIENTS", "4222", ""},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			t.Setenv(c.name, c.value)
+			if _, _, err := read(t); (err == nil) != (c.err == "") || err != nil && !strings.Contains(err.Error(), c.err) {
+				t.Errorf("got %v, want %q", err, c.err)
+			}
+		})
 	}
 }

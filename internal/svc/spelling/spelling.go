@@ -26,6 +26,9 @@ func Nearest(name string, names []string) string {
 	return found
 }
 
+// OneEditApart reports whether two names differ by one typing mistake.
+func OneEditApart(a, b string) bool { return distance(a, b) == 1 }
+
 // distance returns the edit distance of two strings: the number of bytes to insert, delete, replace or swap with their neighbour.
 func distance(a, b string) int {
 	before, row := []int(nil), make([]int, len(b)+1)

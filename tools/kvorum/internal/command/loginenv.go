@@ -2,10 +2,14 @@ package command
 
 import (
 	"cmp"
+	"fmt"
 	"os"
 	"strings"
 
 	"github.com/spf13/pflag"
+
+	"github.com/kvorum/kvorum/internal/svc/settings"
+	"github.com/kvorum/kvorum/internal/svc/spelling"
 )
 
 // These environment variables are the defaults for the flags of the same names. The prefix is not just KVORUM_, because
@@ -37,6 +41,9 @@ func ApplyVariables(s *Session, root, fs *pflag.FlagSet) error {
 	given := func(name string) bool { return root.Changed(name) || fs.Changed(name) }
 	s.Login.serverGiven = given("server")
 	names := []string{"timeout", "password-file", "inbox-prefix", "subject-prefix"}
+	if err := s.Login.checkVariables(append(names, "context")); err != nil {
+		return Usagef("%v", err)
+	}
 	// Take the nats CLI context from the environment only if no other servers are given, so that the context's credentials are
 	// not sent to other servers.
 	if !s.Login.serverGiven && os.Getenv(ServerVariable) == "" {
@@ -52,6 +59,30 @@ func ApplyVariables(s *Session, root, fs *pflag.FlagSet) error {
 	}
 	s.timeoutGiven = given("timeout")
 	return nil
+}
+
+// checkVariables refuses misspelt variables, with which a command would reach another cluster or log in as another user. flags
+// are those with a variable, apart from the credentials. Scripts have KVORUM_* variables of their own, so such a name is refused
+// only if it resembles a variable for which the command has no other value.
+func (l *login) checkVariables(flags []string) error {
+	known := []string{
+		ServerVariable, UserVariable, caFileVariable, certFileVariable, keyFileVariable, secretFileVariable, nkeyFileVariable,
+		tokenFileVariable, tokenCommandVariable, credsVariable,
+	}
+	for _, flag := range flags {
+		known = append(known, VariableOf(flag))
+	}
+	for variable, given := range map[string]bool{ServerVariable: l.serverGiven, UserVariable: l.credentialCount() > 0} {
+		if given || l.context != "" || os.Getenv(variable) != "" {
+			continue
+		}
+		for _, entry := range os.Environ() {
+			if name, value, _ := strings.Cut(entry, "="); value != "" && spelling.OneEditApart(name, variable) {
+				return fmt.Errorf("unknown variable %s: did you mean %s? If not, unset it", name, variable)
+			}
+		}
+	}
+	return settings.CheckVariables(variablePrefix, known)
 }
 
 // applyEnvironment takes from the environment the credentials and TLS files that the command line has not set. The cluster secret
