@@ -42,7 +42,7 @@ func parse(raw []byte) (p PEM, err error) {
 	}
 	begun := bytes.Count(raw, []byte("-----BEGIN "))
 	if begun == 0 {
-		return p, errors.New("not a PEM file, which has lines like -----BEGIN CERTIFICATE-----; convert other formats with openssl x509, pkey or pkcs12")
+		return p, errors.New("not a PEM file, which has lines like -----BEGIN CERTIFICATE-----; save the file as UTF-8, or convert other formats with openssl x509, pkey or pkcs12")
 	}
 	for block, rest := pem.Decode(raw); block != nil; block, rest = pem.Decode(rest) {
 		begun--

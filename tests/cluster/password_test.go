@@ -7,7 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nkeys"
 	"golang.org/x/crypto/bcrypt"
 
@@ -100,13 +99,4 @@ func TestPasswordCharactersAndFiles(t *testing.T) {
 	encoded := strings.ReplaceAll(url.QueryEscape(password), "+", "%20")
 	logsIn("alice", strings.Replace(server, "//", "//alice:"+encoded+"@", 1))
 	logsIn("alice", strings.Replace(server, "nats://", "root:p@ss@", 1), "--user", "alice:"+password)
-
-	// Earlier releases made the byte-order mark part of the password.
-	must.OK(t, must.Err(clientAs(t, c, 0, "root").ChangeUsers(bounded(t), client.AddUser(&client.Login{Name: "bob", Password: "\ufeffwonder"}))))
-	if out := logsIn("bob", server, "--user", "bob", "--password-file", must.TempFile(t, "file", "\ufeffwonder\r\n")); !strings.Contains(out, "byte-order mark") {
-		t.Errorf("no hint: %s", out)
-	}
-	if _, err := client.Connect(bounded(t), server, client.NATS(nats.UserInfo("bob", "wonder"))); api.KindOf(err) != api.KindLoginFailed {
-		t.Errorf("another password: %v", err)
-	}
 }

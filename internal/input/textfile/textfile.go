@@ -1,17 +1,17 @@
 // Package textfile reads small text files in the encodings that editors and shells produce:
-// UTF-8 with or without a byte-order mark, and UTF-16. Passwords, secrets, keys, certificates
+// UTF-8 with or without a byte-order mark, and UTF-16 with one. Passwords, secrets, keys, certificates
 // and settings all go through it, so errors never quote the content.
 package textfile
 
 import (
 	"bytes"
-	"encoding/binary"
-	"errors"
 	"fmt"
 	"io"
 	"os"
-	"unicode/utf16"
 	"unicode/utf8"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 )
 
 // MaxBytes limits the size of a file.
@@ -50,38 +50,15 @@ func ReadRawUpTo(path string, maxBytes int64) ([]byte, error) {
 	return raw, err
 }
 
-// Decode converts UTF-16 to UTF-8 and removes the byte-order mark. UTF-16 without a mark is
-// recognised if it begins with an ASCII character. Other bytes pass unchanged, even if they are
-// not valid UTF-8. If UTF-16 is damaged, the error comes with the part that could be decoded.
+// Decode removes a byte-order mark, and converts UTF-16 that has one to UTF-8. Other bytes pass unchanged, even if they are not
+// valid UTF-8. It fails for NUL and U+FFFD, which other encodings and damaged text leave behind, but still returns the text.
 func Decode(raw []byte) ([]byte, error) {
-	switch {
-	case bytes.HasPrefix(raw, []byte{0xff, 0xfe, 0, 0}), bytes.HasPrefix(raw, []byte{0, 0, 0xfe, 0xff}):
-		return nil, errors.New("the text is in UTF-32: save it as UTF-8")
-	case bytes.HasPrefix(raw, []byte{0xff, 0xfe}):
-		return fromUTF16(raw[2:], binary.LittleEndian)
-	case bytes.HasPrefix(raw, []byte{0xfe, 0xff}):
-		return fromUTF16(raw[2:], binary.BigEndian)
-	case len(raw) > 1 && raw[0] != 0 && raw[1] == 0:
-		return fromUTF16(raw, binary.LittleEndian)
-	case len(raw) > 1 && raw[0] == 0 && raw[1] != 0:
-		return fromUTF16(raw, binary.BigEndian)
-	}
-	return bytes.TrimPrefix(raw, []byte("\ufeff")), nil
-}
-
-func fromUTF16(raw []byte, order binary.ByteOrder) ([]byte, error) {
-	text, damaged := make([]byte, 0, len(raw)/2), len(raw)%2 != 0
-	for ; len(raw) >= 2; raw = raw[2:] {
-		r := rune(order.Uint16(raw))
-		if utf16.IsSurrogate(r) && len(raw) >= 4 {
-			if pair := utf16.DecodeRune(r, rune(order.Uint16(raw[2:]))); pair != utf8.RuneError {
-				r, raw = pair, raw[2:]
-			}
+	text, _, err := transform.Bytes(unicode.BOMOverride(transform.Nop), raw)
+	for _, character := range []rune{0, utf8.RuneError} {
+		if before, _, found := bytes.Cut(text, []byte(string(character))); found {
+			return text, fmt.Errorf("line %d has the character %U, a sign of another encoding: save the file as UTF-8, without that character",
+				bytes.Count(before, []byte("\n"))+1, character)
 		}
-		text, damaged = utf8.AppendRune(text, r), damaged || utf16.IsSurrogate(r)
 	}
-	if damaged {
-		return text, errors.New("the text is truncated or invalid UTF-16: save it as UTF-8")
-	}
-	return text, nil
+	return text, err
 }

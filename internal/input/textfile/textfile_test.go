@@ -5,7 +5,6 @@ import (
 	"strings"
 	"testing"
 	"unicode/utf16"
-	"unicode/utf8"
 
 	"github.com/kvorum/kvorum/internal/testkit/must"
 )
@@ -22,24 +21,23 @@ func TestReadPassword(t *testing.T) {
 	const text = " pä$s:w🔑rd# "
 	little, big := binary.LittleEndian, binary.BigEndian
 	for name, c := range map[string]struct {
-		content string
-		want    Password
-		err     string
+		content, want, err string
 	}{
-		"no newline":         {text, Password{Text: text}, ""},
-		"CRLF":               {text + "\r\n\r\n", Password{Text: text}, ""},
-		"mark":               {"\ufeff" + text + "\r\n", Password{text, "\ufeff" + text}, ""},
-		"UTF-16LE":           {wide(little, "\ufeff"+text+"\r\n"), Password{Text: text}, ""},
-		"UTF-16BE":           {wide(big, "\ufeff"+text+"\n"), Password{Text: text}, ""},
-		"UTF-16, no mark":    {wide(little, "ab"), Password{"ab", "a\x00b\x00"}, ""},
-		"only a mark":        {"\ufeff\r\n", Password{Legacy: "\ufeff"}, "one line"},
-		"empty":              {"", Password{}, "one line"},
-		"two lines":          {"a\nb\n", Password{}, "one line"},
-		"Latin-1":            {"p\xe4ss", Password{}, "save the file as UTF-8"},
-		"UTF-32":             {"\xff\xfe\x00\x00a\x00\x00\x00", Password{}, "UTF-32"},
-		"truncated UTF-16":   {"\xff\xfea\x00b", Password{}, "UTF-16"},
-		"unpaired surrogate": {"\xff\xfe\x00\xd8a\x00", Password{}, "UTF-16"},
-		"too large":          {strings.Repeat("a", MaxBytes+1), Password{}, "is larger than"},
+		"no newline":         {text, text, ""},
+		"CRLF":               {text + "\r\n\r\n", text, ""},
+		"mark":               {"\ufeff" + text + "\r\n", text, ""},
+		"UTF-16LE":           {wide(little, "\ufeff"+text+"\r\n"), text, ""},
+		"UTF-16BE":           {wide(big, "\ufeff"+text+"\n"), text, ""},
+		"UTF-16, no mark":    {wide(little, "ab"), "", "U+0000, a sign of another encoding: save the file as UTF-8"},
+		"only a mark":        {"\ufeff\r\n", "", "one line"},
+		"empty":              {"", "", "one line"},
+		"two lines":          {"a\nb\n", "", "one line"},
+		"Latin-1":            {"p\xe4ss", "", "save the file as UTF-8"},
+		"UTF-32":             {"\xff\xfe\x00\x00a\x00\x00\x00", "", "U+0000"},
+		"truncated UTF-16":   {"\xff\xfea\x00b", "", "U+FFFD"},
+		"unpaired surrogate": {"\xff\xfe\x00\xd8a\x00", "", "U+FFFD"},
+		"converted before":   {"p\ufffdss", "", "U+FFFD"},
+		"too large":          {strings.Repeat("a", MaxBytes+1), "", "is larger than"},
 	} {
 		path := must.TempFile(t, "file", []byte(c.content))
 		got, err := ReadPassword(path)
@@ -53,10 +51,10 @@ func FuzzDecode(f *testing.F) {
 	f.Add("pä🔑\r\n")
 	f.Add("\xff\xfe\x00")
 	f.Fuzz(func(t *testing.T, text string) {
-		if p, err := parsePassword([]byte(text)); err == nil && (p.Text == "" || !utf8.ValidString(p.Text)) {
-			t.Errorf("%q is the password %q", text, p.Text)
+		if got, err := Decode([]byte(text)); err == nil && (strings.Contains(string(got), "\x00") || strings.Contains(string(got), "\ufffd")) {
+			t.Errorf("%q is accepted as %q", text, got)
 		}
-		if !utf8.ValidString(text) || strings.HasPrefix(text, "\x00") { // the latter looks like UTF-32
+		if strings.ContainsAny(text, "\x00\ufffd") { // also matches invalid UTF-8
 			return
 		}
 		marked := "\ufeff" + text

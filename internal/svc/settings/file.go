@@ -20,9 +20,6 @@ func readFile(path string) ([]setting, error) {
 	if err != nil {
 		return nil, fmt.Errorf("--config: %w", err)
 	}
-	if strings.ContainsRune(string(text), 0) {
-		return nil, fmt.Errorf("%s is not a text file: save it as UTF-8", path)
-	}
 	var all []setting
 	lines := strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(text))
 	for i, line := range strings.Split(lines, "\n") {

@@ -157,7 +157,7 @@ func (l *layout) enableUsers(ctx context.Context, stderr io.Writer) error {
 	if err != nil {
 		return err
 	}
-	_, err = c.ChangeUsers(ctx, client.AddUser(&client.Login{Name: rootUser, Password: password.Text}))
+	_, err = c.ChangeUsers(ctx, client.AddUser(&client.Login{Name: rootUser, Password: password}))
 	if errors.Is(err, client.ErrUserExists) {
 		fmt.Fprintf(stderr, "kvorum dev: the user %s exists and keeps its password, which may differ from the one in %s\n", rootUser, l.password())
 	} else if err != nil {

@@ -45,7 +45,7 @@ func loadConfig(ctx context.Context, more ...func(*config.LoadOptions) error) (a
 		config.WithCredentialsCacheOptions(func(o *aws.CredentialsCacheOptions) { o.ExpiryWindow = renewBefore }),
 	}
 	cfg, err := config.LoadDefaultConfig(ctx, append(options, more...)...)
-	if err != nil {
+	if err = cmp.Or(files.err, err); err != nil {
 		return cfg, fmt.Errorf("the AWS configuration: %w", err)
 	}
 	return cfg, nil

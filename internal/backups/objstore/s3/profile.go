@@ -63,7 +63,10 @@ func configFile() string {
 // decodedFiles lets the SDK read configuration files that have a byte order mark. By itself, the SDK would skip their first
 // section, and use another identity or endpoint. The SDK takes only paths, so the decoded text is passed through a pipe, which
 // leaves no copy of a secret on disk.
-type decodedFiles struct{ pipes []*os.File }
+type decodedFiles struct {
+	pipes []*os.File
+	err   error // of a file that is not text, in which the SDK would find no section
+}
 
 // path returns a path from which the text of a file can be read once.
 func (d *decodedFiles) path(file string) string {
@@ -72,6 +75,9 @@ func (d *decodedFiles) path(file string) string {
 		return file // the SDK decides whether an unreadable file is an error
 	}
 	text, err := textfile.Decode(raw)
+	if err != nil {
+		d.err = fmt.Errorf("%s: %w", file, err)
+	}
 	if err != nil || bytes.Equal(text, raw) {
 		return file
 	}

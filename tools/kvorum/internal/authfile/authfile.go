@@ -189,11 +189,9 @@ func password(field keyfile.Node, dir string) (text string, err error) {
 		if !filepath.IsAbs(path) {
 			path = filepath.Join(dir, path)
 		}
-		p, err := textfile.ReadPassword(path)
-		if err != nil {
+		if text, err = textfile.ReadPassword(path); err != nil {
 			return "", Errorf(field, "%s", strings.Replace(err.Error(), path, "password_file", 1))
 		}
-		text = p.Text
 	default:
 		return "", Errorf(field, "want roles, password_file: PATH, password_env: VARIABLE or no_password: true")
 	}

@@ -3,7 +3,6 @@ package command
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"os"
 	"slices"
@@ -21,13 +20,23 @@ import (
 
 // Connect connects to the cluster.
 func (s *Session) Connect(ctx context.Context, opts ...client.Option) (*client.Client, error) {
-	c, err := connectOnce(ctx, s, opts...)
-	if errors.Is(err, client.ErrLoginFailed) && s.Login.useLegacyPassword() {
-		if c, err = connectOnce(ctx, s, opts...); err == nil {
-			fmt.Fprintf(s.Err, "kvorum: this password was set with invisible bytes from %s, such as a byte-order mark: set it again with kvorum user passwd\n", s.Login.PasswordFile)
-		}
+	connection, err := s.ConnectionOptions(ctx)
+	if err != nil {
+		return nil, err
 	}
-	return c, err
+	ctx, cancel := context.WithTimeout(ctx, s.Timeout)
+	defer cancel()
+	defer s.warnIfNoResponse()()
+	if s.timeoutGiven || s.Timeout != client.DefaultTimeout {
+		connection = append(connection, client.Timeout(s.Timeout))
+	}
+	c, err := client.Connect(ctx, s.Server, slices.Concat(opts, connection)...)
+	s.Client = c
+	if err == nil {
+		s.warnIfNoLeader(c)
+		s.showProgress(c.Conn())
+	}
+	return c, explainLogin(err, s.Login.TLS.CA)
 }
 
 // Await connects, and then calls the function first. It retries both steps while the cluster is unavailable, so a command can
@@ -51,26 +60,6 @@ func (s *Session) Await(ctx context.Context, first func(*client.Client) error, o
 			s.Logf("still waiting: %s", line)
 		}
 	}
-}
-
-func connectOnce(ctx context.Context, s *Session, opts ...client.Option) (*client.Client, error) {
-	connection, err := s.ConnectionOptions(ctx)
-	if err != nil {
-		return nil, err
-	}
-	ctx, cancel := context.WithTimeout(ctx, s.Timeout)
-	defer cancel()
-	defer s.warnIfNoResponse()()
-	if s.timeoutGiven || s.Timeout != client.DefaultTimeout {
-		connection = append(connection, client.Timeout(s.Timeout))
-	}
-	c, err := client.Connect(ctx, s.Server, slices.Concat(opts, connection)...)
-	s.Client = c
-	if err == nil {
-		s.warnIfNoLeader(c)
-		s.showProgress(c.Conn())
-	}
-	return c, explainLogin(err, s.Login.TLS.CA)
 }
 
 // Call connects and sends one message.

@@ -3,7 +3,6 @@ package command
 import (
 	"os"
 	"regexp"
-	"strings"
 	"sync"
 
 	"github.com/spf13/pflag"
@@ -28,8 +27,6 @@ type login struct {
 	Hub          hubflags.Options
 	context      string // the name of a nats CLI context
 	serverGiven  bool   // --server is on the command line, and overrides the context's URLs
-	// LegacyPassword is how earlier releases read the password file: see textfile.Password.
-	LegacyPassword string
 }
 
 func (l *login) flags(fs *pflag.FlagSet) {
@@ -71,17 +68,6 @@ func (l *login) check() error {
 	return nil
 }
 
-// useLegacyPassword switches the login to the password as earlier releases read it from the password file (see
-// textfile.Password). It reports false if there is no such password, or if it has been tried already.
-func (l *login) useLegacyPassword() bool {
-	name, password, _ := strings.Cut(l.User, ":")
-	if l.LegacyPassword == "" || l.LegacyPassword == password {
-		return false
-	}
-	l.User = name + ":" + l.LegacyPassword
-	return true
-}
-
 // passwords has the passwords with which the session reconnects. When users change their own password, the server closes the
 // connection before the client knows whether the change was applied. So the client then tries the old and the new password
 // alternately.
@@ -110,8 +96,8 @@ func (p *passwords) next() string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if info, err := os.Stat(p.file); err == nil && info.Mode().IsRegular() { // a pipe cannot be read twice
-		if now, err := textfile.ReadPassword(p.file); err == nil && now.Text != p.initial {
-			return now.Text
+		if now, err := textfile.ReadPassword(p.file); err == nil && now != p.initial {
+			return now
 		}
 	}
 	p.tries++

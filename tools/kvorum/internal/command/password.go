@@ -1,7 +1,6 @@
 package command
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,12 +14,11 @@ import (
 // Password reads an existing password from the file of a flag, if there is one, or else asks for it.
 func (s *Session) Password(ctx context.Context, question, file, flag string) (string, error) {
 	if file != "" {
-		p, err := textfile.ReadPassword(file)
-		if err != nil && p.Legacy == "" {
+		password, err := textfile.ReadPassword(file)
+		if err != nil {
 			return "", fmt.Errorf("%s: %w", flag, err)
 		}
-		s.Login.LegacyPassword = p.Legacy
-		return cmp.Or(p.Text, p.Legacy), nil
+		return password, nil
 	}
 	if !s.Interactive() {
 		return "", Usagef("cannot prompt for the password without a terminal: use %s", flag)
@@ -30,16 +28,9 @@ func (s *Session) Password(ctx context.Context, question, file, flag string) (st
 
 // NewPassword is like Password, for a password that is being set. It prompts twice, to catch typing mistakes.
 func (s *Session) NewPassword(ctx context.Context, question, file, flag string) (string, error) {
-	if file != "" {
-		p, err := textfile.ReadPassword(file)
-		if err != nil {
-			return "", fmt.Errorf("%s: %w", flag, err)
-		}
-		return p.Text, nil
-	}
-	password, err := s.Password(ctx, question, "", flag)
-	if err != nil {
-		return "", err
+	password, err := s.Password(ctx, question, file, flag)
+	if err != nil || file != "" {
+		return password, err
 	}
 	again, err := readHidden(ctx, s, "Repeat the password: ")
 	if err == nil && again != password {

@@ -7,6 +7,7 @@
 package keyfile
 
 import (
+	"bytes"
 	"path/filepath"
 	"runtime/debug"
 	"slices"
@@ -140,8 +141,12 @@ func Encode(prefix string, f Format, entries []Entry, style Style) ([]byte, erro
 	if err != nil {
 		return nil, err
 	}
+	var text []byte
 	if f == JSON {
-		return encodeJSON(tree, style.Typed)
+		text, err = encodeJSON(tree, style.Typed)
+	} else {
+		text, err = encodeYAML(tree, entries, style)
 	}
-	return encodeYAML(tree, entries, style)
+	// Parse refuses U+FFFD unless it is escaped. Both encoders have put it in double quotes.
+	return bytes.ReplaceAll(text, []byte("\ufffd"), []byte(`\ufffd`)), err
 }

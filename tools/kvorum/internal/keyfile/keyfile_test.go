@@ -129,7 +129,7 @@ func roundTrip(t *testing.T, f Format, entries []Entry) {
 
 func TestRoundTrip(t *testing.T) {
 	r := rand.New(rand.NewPCG(3, 3))
-	parts := []string{"a", "b", "/", "/", "/", ".", "!", " ", "\n", "\r", "\t", "'", `"`, `\`, "#", "$", "<<", "null", "007", "1", "[1]", ": ", "$base64", "\x00", "\u2028", "\u0085", "\ufeff", "é", strings.Repeat("/d", 30), "\xff"}
+	parts := []string{"a", "b", "/", "/", "/", ".", "!", " ", "\n", "\r", "\t", "'", `"`, `\`, "#", "$", "<<", "null", "007", "1", "[1]", ": ", "$base64", "\x00", "\u2028", "\u0085", "\ufeff", "\ufffd", "é", strings.Repeat("/d", 30), "\xff"}
 	random := func(parts []string) (s string) {
 		for range r.IntN(5) {
 			s += parts[r.IntN(len(parts))]

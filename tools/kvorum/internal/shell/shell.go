@@ -9,9 +9,9 @@ import (
 	"unicode/utf8"
 )
 
-// Quote returns s in single quotes, or as $'...' if it has characters that are not printable.
+// Quote returns s in single quotes, or as $'...' if it has characters that are not printable, invalid UTF-8 or U+FFFD.
 func Quote(s string) string {
-	if utf8.ValidString(s) && !strings.ContainsFunc(s, func(r rune) bool { return r != '\n' && r != '\t' && !strconv.IsGraphic(r) }) {
+	if !strings.ContainsFunc(s, func(r rune) bool { return r == utf8.RuneError || r != '\n' && r != '\t' && !strconv.IsGraphic(r) }) {
 		return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
 	}
 	return escape(s)

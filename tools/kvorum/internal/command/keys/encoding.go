@@ -8,8 +8,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 )
 
-// utf8Text converts a text file to UTF-8, because some editors write a byte-order mark or UTF-16. The text must begin with an
-// ASCII character, as JSON does.
+// utf8Text converts a text file to UTF-8, because some editors write a byte-order mark or UTF-16.
 func utf8Text(data []byte) ([]byte, error) {
 	text, err := textfile.Decode(data)
 	if err != nil {
