@@ -1,13 +1,14 @@
 package keyfile
 
 import (
-	"encoding/base64"
+	"encoding/json"
 	"strings"
 )
 
 // consulItem is an element of "consul kv export", or of the answer of Consul's HTTP API.
 type consulItem struct {
-	Key, Value                          *string
+	Key                                 *string
+	Value                               json.RawMessage // the HTTP API writes null for an empty value
 	Flags                               *uint64
 	Namespace, Partition, Session       string
 	LockIndex, CreateIndex, ModifyIndex uint64
@@ -26,8 +27,8 @@ func (j *jsonParser) consul() error {
 		if err := j.in.Decode(&item); err != nil || item.Key == nil || item.Value == nil || item.Flags == nil {
 			return j.errorf(j.line, `want an object at the top: a list is read only as the output of consul kv export, with "key", "flags" and "value"`)
 		}
-		value, err := base64.StdEncoding.DecodeString(*item.Value)
-		if err != nil {
+		var value []byte
+		if item.Value[0] == '[' || json.Unmarshal(item.Value, &value) != nil { // json would also read a list of numbers as bytes
 			return j.errorf(j.line, "the value of %.200q is not base64, as in the output of consul kv export", *item.Key)
 		}
 		if len(value) == 0 && strings.HasSuffix(*item.Key, "/") {

@@ -15,7 +15,7 @@ import (
 //
 // The parser accepts the .env dialects of shells, Node, Python, Ruby and Compose. Syntax that only some dialects have is read as
 // those dialects read it. Such syntax is refused if a shell would run or split a command because of it, or if other dialects give
-// it another meaning. The parser adds a notice for a value that the dialects expand or unescape differently.
+// it another meaning. So is a value that some dialects expand.
 
 var (
 	envName = regexp.MustCompile(`^(export[ \t]+)?([A-Za-z_][\w./-]*)(?:[ \t]*(=)|(:)[ \t]|[ \t]*(?:[ \t]#.*)?$)`)
@@ -25,8 +25,6 @@ var (
 	exportSyntax = regexp.MustCompile("['\"`\\\\;]|[ \t]\\w+=")
 	expansion    = regexp.MustCompile(`\$[\w{($]`)
 )
-
-const envNotice = "dotenv dialects read some values differently; nothing is expanded, so check"
 
 func (p *parser) parseEnv() error {
 	rest := p.unixLines()
@@ -67,20 +65,19 @@ func (p *parser) assignment(line int, name, s string, exported bool) (rest strin
 		rest, err = v.quoted(start)
 	} else {
 		s, rest, _ = strings.Cut(s, "\n")
-		err = v.unquoted(withoutComment(s), exported)
+		err = v.unquoted(s, exported)
 	}
 	switch {
 	case err == errLongValue:
 		return "", p.valueTooLarge(line, name)
 	case err != nil:
 		return "", p.errorf(line, "%.200s: %v", name, err)
-	case v.disputed:
-		p.noteLoss(envNotice, name)
 	}
 	return rest, p.add(line, name, v.text)
 }
 
-func (v *envValue) unquoted(s string, exported bool) error {
+func (v *envValue) unquoted(line string, exported bool) error {
+	s, comment := cutComment(line)
 	switch {
 	case len(s) > api.MaxRequestBytes:
 		return errLongValue
@@ -88,16 +85,20 @@ func (v *envValue) unquoted(s string, exported bool) error {
 		return errors.New("backticks are quotes for Node and a command for a shell: use ' or \"")
 	case strings.HasPrefix(s, `$"`), shellSyntax.MatchString(s), exported && exportSyntax.MatchString(s):
 		return errors.New("a shell reads this value differently from other dotenv dialects: put all of it in quotes, one variable per line")
+	case expansion.MatchString(s):
+		return errExpansion
+	case isDoubtfulComment(comment):
+		return errDoubtfulComment(comment)
 	}
-	v.text, v.disputed = []byte(s), strings.ContainsAny(s, "#\\'\"`") || expansion.MatchString(s) || (exported && strings.ContainsAny(s, " \t~&|<>()"))
+	v.text = []byte(s)
 	return nil
 }
 
-// withoutComment trims a line, and removes a comment that follows white space.
-func withoutComment(line string) string {
-	line, _, _ = strings.Cut(line, " #")
-	line, _, _ = strings.Cut(line, "\t#")
-	return strings.Trim(line, " \t")
+// cutComment splits a line before a comment that follows white space. It trims the text before the comment.
+func cutComment(line string) (text, comment string) {
+	text, _, _ = strings.Cut(line, " #")
+	text, _, _ = strings.Cut(text, "\t#")
+	return strings.Trim(text, " \t"), strings.TrimLeft(line[len(text):], " \t")
 }
 
 // encodeEnv quotes every value, so that a shell that reads the file runs nothing.

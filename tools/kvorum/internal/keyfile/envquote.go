@@ -11,14 +11,12 @@ import (
 var (
 	errOpenQuote = errors.New("the quote is not closed")
 	errContinued = errors.New("only a shell continues a line after a backslash: join the lines")
+	errExpansion = errors.New("variables are not expanded: write out the value, or put it in single quotes to store the $")
 	errLongValue = errors.New("the value is too long")
 )
 
 // envValue is the value of a variable in a .env file.
-type envValue struct {
-	text     []byte
-	disputed bool // the .env dialects read this value differently
-}
+type envValue struct{ text []byte }
 
 func isQuoted(s string) bool {
 	return strings.HasPrefix(s, "'") || strings.HasPrefix(s, `"`) || strings.HasPrefix(s, "$'")
@@ -43,7 +41,7 @@ func (v *envValue) quoted(s string) (rest string, err error) {
 			v.text, s = append(v.text, '\''), s[2:]
 		default:
 			s, rest, _ = strings.Cut(s, "\n")
-			if withoutComment(s) != "" {
+			if text, _ := cutComment(s); text != "" {
 				return "", errors.New("text follows the closing quote")
 			}
 			return rest, nil
@@ -62,27 +60,32 @@ func (v *envValue) singleQuoted(s string) (string, error) {
 	case strings.HasSuffix(part, `\`) && rest != "" && rest[0] != '\n' && !strings.HasPrefix(rest, `\''`):
 		return "", errors.New(`\' is a quote for Python and Compose, and ends the value for a shell: use double quotes`)
 	}
-	v.text, v.disputed = append(v.text, part...), v.disputed || strings.Contains(part, `\\`)
+	v.text = append(v.text, part...)
 	return rest, nil
 }
 
 // doubleQuoted reads a part in double quotes, and returns the text after it. A backslash that begins no known escape is kept.
 func (v *envValue) doubleQuoted(s string) (string, error) {
+	control, kept := false, false // the kinds of backslashes so far; a path such as C:\temp\data has both
 	for i := 0; i < len(s); i++ {
 		c := s[i]
 		switch {
 		case len(v.text) > api.MaxRequestBytes:
 			return "", errLongValue
+		case c == '"' && control && kept:
+			return "", errors.New(`only some of the backslashes begin an escape: use single quotes, or write each backslash as \\`)
 		case c == '"':
-			v.disputed = v.disputed || expansion.MatchString(s[:i]) || strings.Contains(s[:i], "`")
 			return s[i+1:], nil
+		case c == '$' && expansion.MatchString(s[i:min(i+2, len(s))]):
+			return "", errExpansion
 		case strings.HasPrefix(s[i:], "\\\n"):
 			return "", errContinued
 		case c == '\\' && i+1 < len(s):
-			v.disputed = v.disputed || s[i+1] != 'n'
-			if k := strings.IndexByte("nrt\\$`\"", s[i+1]); k >= 0 {
+			k := strings.IndexByte("nrt\\$`\"", s[i+1])
+			if k >= 0 {
 				c, i = "\n\r\t\\$`\""[k], i+1
 			}
+			control, kept = control || c < ' ', kept || k < 0
 		}
 		v.text = append(v.text, c)
 	}

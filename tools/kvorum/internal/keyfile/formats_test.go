@@ -43,14 +43,13 @@ func TestFormats(t *testing.T) {
 			keys{"a.b": "${x} # y ", "c": "1,# 2", "longname x": `v\`, "flag": "", "e": "é😀\\ud800\t"}, ""},
 		{Properties, "a=1\na=2", keys{"a": "2"}, `the last value counts: "a"`},
 		{Properties, "a\nb\nc\nd\na\nb\nc\nd", keys{"a": "", "b": "", "c": "", "d": ""}, `the last value counts: "a", "b", "c", "d"`},
-		{Env, "A=a#\nB=b#\nC=c#\nD=d#", keys{"A": "a#", "B": "b#", "C": "c#", "D": "d#"}, `check: "A", "B", "C", "D"`},
+		{Env, "A=a#\nB=b#\nC=c#\nD=d#", keys{"A": "a#", "B": "b#", "C": "c#", "D": "d#"}, ""},
 		{Properties, `a="b"`, keys{"a": `"b"`}, `quotes are part of the value, as in Java: "a"`},
 		{Properties, "a=\xe9", keys{"a": "é"}, "ISO 8859-1"},
-		{Properties, "[db]\nhost=a", keys{"[db]": "", "host": "a"}, `--format ini reads sections: "[db]"`},
 		{YAML, "a: {b/c: 1}\nl: [{d/e: 1}]", keys{"a/b/c": "1", "l": `[{"d/e":1}]`}, `--escape-slashes keeps such names: "b/c"`},
 		{Env, "A: b c\nB='it'\\''s'\nC=\"it's\"\nD='C:\\'\nE=$'\\e\\''\nexport A\nF # c", keys{"A": "b c", "B": "it's", "C": "it's", "D": `C:\`, "E": "\x1b'"}, `no key: "F"`},
-		{Env, "export A=a b\nexport B=~/x\nC=a b\nexport D=d", keys{"A": "a b", "B": "~/x", "C": "a b", "D": "d"}, `check: "A", "B"`},
-		{Env, "A=${B}\nB='${A}'\nC=a#b\nD=\"a\\nb\"\nE={\"a\": 1}", keys{"A": "${B}", "B": "${A}", "C": "a#b", "D": "a\nb", "E": `{"a": 1}`}, `check: "A", "C", "E"`},
+		{Env, "export A=a b\nexport B=~/x\nC=a b\nexport D=d", keys{"A": "a b", "B": "~/x", "C": "a b", "D": "d"}, ""},
+		{Env, "A='a\\\\b'\nB='${A}'\nC=a#b\nD=\"a\\nb\"\nE={\"a\": 1}", keys{"A": `a\\b`, "B": "${A}", "C": "a#b", "D": "a\nb", "E": `{"a": 1}`}, ""},
 	} {
 		entries, notices, err := Parse(File{Name: "f", Format: c.format, Data: []byte(c.text)})
 		if got := valuesOf(entries); err != nil || !maps.Equal(got, c.want) || len(notices) != min(len(c.notice), 1) || !strings.HasSuffix(strings.Join(notices, ""), c.notice) {

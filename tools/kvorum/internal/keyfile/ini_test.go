@@ -11,71 +11,76 @@ import (
 	"github.com/kvorum/kvorum/tests/testseed"
 )
 
-func readINI(t *testing.T, text string) (values map[string]string, notices []string) {
+func readINI(t *testing.T, text string) map[string]string {
 	t.Helper()
 	entries, notices, err := parse(File{Name: "f", Format: INI, Data: []byte(text)})
 	must.OK(t, err)
-	return valuesOf(entries), notices
+	must.Equal(t, strings.Join(notices, "\n"), "")
+	return valuesOf(entries)
 }
 
 func TestINI(t *testing.T) {
 	type table = map[string]string
-	const a1 = `"a" on line 1`
-	for _, c := range []struct {
-		text    string
-		want    table
-		notices table // the lines that each notice names
-	}{
-		{"; c\r\ntop=1\r\n[DEFAULT]\r\ntop = a#b;c\r\n[a.b] ; see [c]\r\n\tvalid users = x\r\n\t\tidmap * : backend = tdb\r\nurl: http://a?b=c\r\n[DEFAULT]\r\ne =\r\n- = 1",
-			table{"top": "1", "DEFAULT/top": "a#b;c", "a.b/valid users": "x", "a.b/idmap * : backend": "tdb", "a.b/url": "http://a?b=c", "DEFAULT/e": "", "DEFAULT/-": "1"},
-			table{iniPythonNotice: `"valid users" on line 6, "idmap * : backend" on line 7`, iniSectionNotice: `"DEFAULT" on line 9`}},
-		{"opts:-Dx=y", table{"opts:-Dx": "y"}, table{iniPythonNotice: `"opts:-Dx" on line 1`}},
-		{" a = 1\n\n  b = 2", table{"a": "1", "b": "2"}, table{iniPythonNotice: a1}},
-		{"a = 1 ; c", table{"a": "1"}, table{iniCommentNotice: a1}},
-		{"a = ; c", table{"a": ""}, table{iniCommentNotice: a1}},
-		{"a:\t#\tc", table{"a": ""}, table{iniCommentNotice: a1}},
-		{"a = it's ; don't", table{"a": "it's"}, table{iniCommentNotice: a1}},
-		{"a = #fff", table{"a": "#fff"}, table{iniKeptNotice: a1}},
-		{"a = ;", table{"a": ";"}, table{iniKeptNotice: a1}},
-		{"a=; c", table{"a": "; c"}, table{iniKeptNotice: a1}},
-		{"a = #fff ; c", table{"a": "#fff"}, table{iniKeptNotice: a1, iniCommentNotice: a1}},
-		{`a = sh -c "x \" ; y"`, table{"a": `sh -c "x \" ; y"`}, table{iniKeptNotice: a1}},
-		{"a = sh -c 'x # y' ; c", table{"a": "sh -c 'x # y'"}, table{iniKeptNotice: a1, iniCommentNotice: a1}},
-		{"a = \"x ; y\"\t# don't", table{"a": "x ; y"}, table{iniKeptNotice: a1, iniCommentNotice: a1, iniQuotesNotice: a1}},
-		{"a = `x ; y`", table{"a": "x ; y"}, table{iniKeptNotice: a1, iniQuotesNotice: a1}},
-		{`a = """x " ; y"""`, table{"a": `x " ; y`}, table{iniKeptNotice: a1, iniQuotesNotice: a1}},
-		{"a = `date` +1", table{"a": "date"}, table{iniQuotesNotice: a1, iniTailNotice: a1}},
-		{`a = """x""" y`, table{"a": "x"}, table{iniQuotesNotice: a1, iniTailNotice: a1}},
-		{"a = 1; c", table{"a": "1; c"}, table{iniKeptNotice: a1}},
-		{`a = "x";c`, table{"a": `"x";c`}, table{iniKeptNotice: a1}},
-		{`"a" = 1`, table{"a": "1"}, table{iniQuotesNotice: a1}},
-		{`a = 5" ; c`, table{"a": `5"`}, table{iniCommentNotice: a1, iniUnclosedNotice: a1}},
-		{"a = \"x\nb = 1\"", table{"a": `"x`, "b": `1"`}, table{iniUnclosedNotice: a1 + `, "b" on line 2`}},
-		{"a = C:\\tmp\\\nb = x \\\ny", table{"a": `C:\tmp\`, "b": "x y"}, table{iniBackslashNotice: a1 + `, "b" on line 2`}},
-		{"a = x \\\ny ; c \\\nz", table{"a": "x y"}, table{iniBackslashNotice: a1, iniCommentNotice: a1, iniInsideNotice: `"a" on line 2`}},
-		{"a =\n  x>=1\n# c\n\n  y ; c\n\n; d\nc = 1", table{"a": "\nx>=1\n\ny ; c", "c": "1"}, table{iniIndentNotice: a1, iniInsideNotice: `"a" on line 3, "a" on line 5`}},
-		{"[s]\na=1\na=\na=2", table{"s/a": `["1","","2"]`}, table{iniRepeatedNotice: `"a" on line 3, "a" on line 4`}},
-		{"[mysqld]\nskip-networking # default=off", table{"mysqld/skip-networking": "true"}, table{iniBareNotice: `"skip-networking" on line 2`}},
-		{"[a]\n[b]\nc=1", table{"b/c": "1"}, table{absentNotice: a1}},
-		{"!includedir /etc/a", table{}, table{iniIncludeNotice: `"!includedir /etc/a" on line 1`}},
-		{"a=1 ;\nb=2 ;\nc=3 ;\nd=4 ;", table{"a": "1", "b": "2", "c": "3", "d": "4"}, table{iniCommentNotice: a1 + `, "b" on line 2, "c" on line 3, "d" on line 4`}},
+	for text, want := range map[string]table{
+		"; c\r\ntop=1\r\n[DEFAULT]\r\ntop = a#b;c\r\n[a.b] ; see [c]\r\n\tvalid users = x\r\n\t\tidmap * : backend = tdb\r\nurl: http://a?b=c\r\n[DEFAULT]\r\ne =\r\n- = 1": {
+			"top": "1", "DEFAULT/top": "a#b;c", "a.b/valid users": "x", "a.b/idmap * : backend": "tdb", "a.b/url": "http://a?b=c", "DEFAULT/e": "", "DEFAULT/-": "1",
+		},
+		"opts:-Dx=y":                     {"opts:-Dx": "y"},
+		" a = 1\n\n  b = 2":              {"a": "1", "b": "2"},
+		"a = 1 ; c":                      {"a": "1"},
+		"a = 1 ## c":                     {"a": "1"},
+		"a = 1 ;":                        {"a": "1"},
+		"a = ; c":                        {"a": ""},
+		"a:\t#\tc":                       {"a": ""},
+		"a = it's ; don't":               {"a": "it's"},
+		"a = #fff":                       {"a": "#fff"},
+		"a = ;":                          {"a": ";"},
+		"a=; c":                          {"a": "; c"},
+		"a = #fff ; c":                   {"a": "#fff"},
+		`a = "abc #123" #c`:              {"a": "abc #123"},
+		`a = sh -c "x \" ; y"`:           {"a": `sh -c "x \" ; y"`},
+		"a = sh -c 'x # y' ; c":          {"a": "sh -c 'x # y'"},
+		"a = \"x ; y\"\t# don't":         {"a": "x ; y"},
+		"a = `x ; y`":                    {"a": "x ; y"},
+		`a = """x " ; y"""`:              {"a": `x " ; y`},
+		`a = """'tis"""`:                 {"a": "'tis"},
+		`a = "C:\a b\"`:                  {"a": `C:\a b\`},
+		`a = "C:\a b.exe" -x`:            {"a": `"C:\a b.exe" -x`},
+		`a = 5" disk`:                    {"a": `5" disk`},
+		"a = 1; c":                       {"a": "1; c"},
+		`"a" = 1`:                        {"a": "1"},
+		"a = C:\\tmp\\\nb = x \\\ny ; c": {"a": `C:\tmp\`, "b": "x y"},
+		"a =\n  x>=1\n# c\n\n  y ; c\n\n; d\nc = 1": {"a": "\nx>=1\n\ny ; c", "c": "1"},
+		"[s]\na=1\na=\na=2":                         {"s/a": `["1","","2"]`},
+		"[mysqld]\nskip-networking # default=off":   {"mysqld/skip-networking": "true"},
+		"[a]\n[b]\nc=1":                             {"b/c": "1"},
+		"include = /etc/a":                          {"include": "/etc/a"},
 	} {
-		t.Run(c.text, func(t *testing.T) {
-			values, lines := readINI(t, c.text)
-			must.DeepEqual(t, values, c.want)
-			notices := table{}
-			for _, line := range lines {
-				notice, named, _ := strings.Cut(strings.TrimPrefix(line, "f: "), ": ")
-				notices[notice] = named
-			}
-			must.DeepEqual(t, notices, c.notices)
-		})
+		t.Run(text, func(t *testing.T) { must.DeepEqual(t, readINI(t, text), want) })
 	}
 }
 
-func TestINIErrorNamesAnUnclosedQuote(t *testing.T) {
-	_, err := parseText(INI, "query = \"SELECT id\nFROM orders\"")
-	must.Equal(t, fmt.Sprint(err), "bad_request: f:2: want [SECTION] or NAME = VALUE; the quote on line 1 is not closed, and quotes cannot span lines")
+func TestAmbiguousINIIsRefused(t *testing.T) {
+	for text, want := range map[string]string{
+		"[db]\npassword = abc #123":      "f:2: password: # may begin a comment or belong to the value",
+		"a = x ;c":                       "f:1: a: ; may begin",
+		"a = ;c":                         "f:1: a: ; may begin",
+		"a = `date` +1":                  "f:1: a: text follows the closing quote",
+		`a = """x""" y`:                  "f:1: a: text follows the closing quote",
+		`a = "x";c`:                      "f:1: a: text follows the closing quote",
+		`a = 5" ; c`:                     "f:1: a: a quote is not closed",
+		"a = \"SELECT id\nFROM orders\"": "f:1: a: a quote is not closed",
+		"a = \"\"\"x\ny\"\"\"":           "f:1: a quote is not closed",
+		"a = x \\\ny ; c \\\nz":          "f:1: a: a comment would end the continued value",
+		"a = x ; c \\\nb = 1":            "f:1: a: a comment would end the continued value",
+		"a = x,\\\ny":                    "f:1: a: the final backslash may continue",
+		"a = 1\n!includedir /etc/a":      "f:2: other files are not included",
+		".include = /etc/a":              "f:1: other files are not included",
+	} {
+		if _, err := parseText(INI, text); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%q: got %v, want %q", text, err, want)
+		}
+	}
 }
 
 func TestINICommentsAgreeWithGit(t *testing.T) {
@@ -92,48 +97,42 @@ func TestINICommentsAgreeWithGit(t *testing.T) {
 		name, value, _ := strings.Cut(entry, "\n")
 		want[strings.Replace(name, ".", "/", 1)] = value
 	}
-	got, _ := readINI(t, text)
-	must.DeepEqual(t, got, want)
+	must.DeepEqual(t, readINI(t, text), want)
 }
 
-// readWithPython prints the keys of each file, as configparser reads them with and without inline comments.
-// It prints nothing for a file that it refuses.
+// readWithPython prints the keys of each file, as configparser reads them with inline comments.
 const readWithPython = `import configparser, json, sys
-def read(text, prefixes):
-    p = configparser.ConfigParser(interpolation=None, inline_comment_prefixes=prefixes)
+def read(text):
+    p = configparser.ConfigParser(interpolation=None, inline_comment_prefixes=(";", "#"))
     p.optionxform = str
-    try:
-        p.read_string(text)
-    except configparser.Error:
-        return {}
+    p.read_string(text)
     return {s + "/" + name: value for s in p.sections() for name, value in p[s].items()}
-json.dump([[read(text, None), read(text, (";", "#"))] for text in json.load(sys.stdin)], sys.stdout)`
+json.dump([read(text) for text in json.load(sys.stdin)], sys.stdout)`
 
-func TestINIWithoutANoticeAgreesWithPython(t *testing.T) {
+// The files use only the syntax that Python has too: no quotes, backslashes or repeated names.
+func TestAcceptedINIAgreesWithPython(t *testing.T) {
 	if _, err := exec.LookPath("python3"); err != nil {
 		t.Skip("needs python3")
 	}
 	r := testseed.New(t)
 	pick := func(from ...string) string { return from[r.IntN(len(from))] }
-	word := func() string {
-		return pick("", "x", "x", " y", " y", ";", " ; c", "#", " #c", `"`, `"q"`, "'", "=", ":", `\`, "\t", "`")
-	}
-	var silent []string
+	word := func() string { return pick("", "x", "x", " y", " y", ";", " ; c", "#", " #c", "=", ":", "\t") }
+	var accepted []string
 	var read []map[string]string
-	for len(silent) < 200 {
-		text := "[s]\n" + pick("", " ") + "a = " + word() + word() + "\n"
-		for range r.IntN(4) {
-			text += pick("", "", "", " ", "  ") + pick("", "; c", "[s]", "[t]", "x", pick("a", "b", "c d")+pick("=", " = ", ":", ": ")+word()+word()) + "\n"
+	for len(accepted) < 200 {
+		text := "[s]\n"
+		for _, name := range []string{"a", "b", "c d"} {
+			text += name + pick("=", " = ", ": ") + "v" + word() + word() + "\n" + pick("", "", "\n", "; c\n", "  x\n", "["+name+"]\n")
 		}
-		if entries, notices, err := parse(File{Format: INI, Data: []byte(text)}); err == nil && len(notices) == 0 {
-			silent, read = append(silent, text), append(read, valuesOf(entries))
+		if entries, err := parseText(INI, text); err == nil {
+			accepted, read = append(accepted, text), append(read, valuesOf(entries))
 		}
 	}
 	python := exec.Command("python3", "-c", readWithPython)
-	python.Stdin = strings.NewReader(marshalJSON(silent))
-	var fromPython [][2]map[string]string
+	python.Stdin = strings.NewReader(marshalJSON(accepted))
+	var fromPython []map[string]string
 	must.OK(t, json.Unmarshal(must.Get(python.Output()), &fromPython))
-	for i, text := range silent {
-		t.Run(text, func(t *testing.T) { must.DeepEqual(t, [2]map[string]string{read[i], read[i]}, fromPython[i]) })
+	for i, text := range accepted {
+		t.Run(text, func(t *testing.T) { must.DeepEqual(t, read[i], fromPython[i]) })
 	}
 }

@@ -1,6 +1,7 @@
 package keyfile
 
 import (
+	"fmt"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -67,4 +68,14 @@ func quotedLength(text, quote string) int {
 		}
 	}
 	return 0
+}
+
+// isDoubtfulComment reports whether text directly follows the ; or # of a comment, as in the password "abc #123".
+func isDoubtfulComment(comment string) bool {
+	text := strings.TrimLeft(comment, ";#")
+	return text != "" && !isIndented(text)
+}
+
+func errDoubtfulComment(comment string) error {
+	return fmt.Errorf("%c may begin a comment or belong to the value: put a space after it, or the value in quotes", comment[0])
 }

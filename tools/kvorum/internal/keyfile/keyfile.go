@@ -82,8 +82,7 @@ type File struct {
 	Name   string // for messages
 	Format Format
 	Data   []byte // UTF-8 or UTF-16
-	// Document selects a document of a YAML or properties file, from 1. With 0, a YAML file must have only one document, and the
-	// documents of a properties file are merged.
+	// Document selects a document of a YAML or properties file, from 1. With 0, the file must have only one.
 	Document int
 	// EscapeSlashes makes each name one path segment, whatever it contains.
 	EscapeSlashes bool
@@ -111,7 +110,7 @@ func parse(f File) (entries []Entry, notices []string, err error) {
 	case Properties:
 		err = p.parseProperties(f.Document)
 	case INI:
-		err = (&iniParser{parser: p}).parse()
+		err = p.parseINI()
 	default:
 		err = p.parseEnv()
 	}

@@ -30,9 +30,10 @@ func TestParse(t *testing.T) {
 			keys{"a": "007", "b": "1.10", "c": "no", "d": "2001-01-01", "1": "null", "f": "x\ny\n", "g": "\xff\x00"}},
 		{YAML, "base: &b {x: 1, y: 2}\r\nprod:\r\n  <<: *b\r\n  y: 3 # comment\r\n", keys{"base/x": "1", "base/y": "2", "prod/x": "1", "prod/y": "3"}},
 		{YAML, "l: [007, 1.10, no, true, '1', ~, {a: <b>}]", keys{"l": `["007",1.10,"no",true,"1",null,{"a":"<b>"}]`}},
+		{JSON, `[{"Key": "app/", "Flags": 0, "Value": null}, {"Key": "app/e", "Flags": 0, "Value": null}]`, keys{"app/e": ""}},
 		{YAML, "# nothing\n", keys{}},
-		{Env, "# c\r\n\r\nexport A=007\r\n  B = two words # c\r\nC=a#b$HOME\r\nD=\r\nE= # c\r\nexport=it's", keys{"A": "007", "B": "two words", "C": "a#b$HOME", "D": "", "E": "", "export": "it's"}},
-		{Env, "A=\"x\\n\\\"$B\\d\" # c\nB='a\r\n\\n # b'\\''c'\nC=$'\\xff\\n'\nD=''", keys{"A": "x\n\"$B\\d", "B": "a\n\\n # b'c", "C": "\xff\n", "D": ""}},
+		{Env, "# c\r\n\r\nexport A=007\r\n  B = two words # c\r\nC=a#b$\r\nD=\r\nE= # c\r\nexport=it's", keys{"A": "007", "B": "two words", "C": "a#b$", "D": "", "E": "", "export": "it's"}},
+		{Env, "A=\"x\\n\\\"\\$B\\\\d\" #c\nB='a\r\n\\n # b'\\''c'\nC=$'\\xff\\n'\nD=''", keys{"A": "x\n\"$B\\d", "B": "a\n\\n # b'c", "C": "\xff\n", "D": ""}},
 	} {
 		entries, err := parseText(c.format, c.text)
 		got := valuesOf(entries)
@@ -66,6 +67,15 @@ func TestParseRefuses(t *testing.T) {
 		{JSON, `[{"key": "a", "value": "true"}]`, "only as the output of consul"},
 		{JSON, `[{"key": "a", "flags": 0, "value": "true", "enabled": true}]`, "only as the output of consul"},
 		{JSON, `[{"key": "a", "flags": 0, "value": "%"}]`, "not base64"},
+		{JSON, `[{"key": "a", "flags": 0, "value": [1]}]`, "not base64"},
+		{JSON, `[{"key": "a", "flags": 0}]`, "only as the output of consul"},
+		{Env, "A=db\nURL=postgres://${A}/app", "f:2: URL: variables are not expanded"},
+		{Env, `A="a $B"`, "f:1: A: variables are not expanded"},
+		{Env, "A=$(date)", "f:1: A: variables are not expanded"},
+		{Env, "A=abc #123", "f:1: A: # may begin a comment"},
+		{Env, `A="C:\temp\data"`, "f:1: A: only some of the backslashes"},
+		{Env, "A\x00=\x001\x00", "save the file as UTF-8"},
+		{Properties, "a=1\n[db]\na=2", "f:2: properties have no sections"},
 		{JSON, strings.Repeat(`{"a":`, 33) + "1" + strings.Repeat("}", 33), "more than 32 levels"},
 		{YAML, "a: 1\nb: 2\na: {}", `f:3: "a" is already defined on line 1`},
 		{YAML, "a: 1\nb: \xff", "f:2: the line is not valid UTF-8"},

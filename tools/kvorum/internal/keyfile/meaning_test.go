@@ -81,13 +81,13 @@ func sourceOf(r *rand.Rand, format Format) (doc document, text []byte) {
 	return doc, text
 }
 
-// trimValues removes the white space around values, which INI cannot express.
+// trimValues removes what is syntax in INI: the white space around values, comments and quotes.
 func trimValues(doc document) {
 	for name, value := range doc {
 		if section, ok := value.(document); ok {
 			trimValues(section)
 		} else {
-			doc[name] = strings.TrimSpace(value.(string))
+			doc[name] = strings.NewReplacer(" ; ", ";", `"`, "").Replace(strings.TrimSpace(value.(string)))
 		}
 	}
 }
@@ -163,7 +163,7 @@ func TestEscapedSlashes(t *testing.T) {
 }
 
 func TestProfiles(t *testing.T) {
-	for number, want := range []string{"map[a:3 b:#---] [f: defined more than once, so the last value counts: \"a\" f: its 2 documents", "map[a:1 b:#---] []", "map[a:3] []", "no document 3"} {
+	for number, want := range []string{"f:9: the file has 2 documents", "map[a:1 b:#---] []", "map[a:3] []", "no document 3"} {
 		entries, notices, err := parse(File{Name: "f", Format: Properties, Data: []byte("#---\na=1\n#----\nb=\\\n#---\n!--- \r\n# c\n#---\na=3"), Document: number})
 		if got := fmt.Sprint(valuesOf(entries), notices, err); !strings.Contains(got, want) {
 			t.Errorf("document %d: %s", number, got)

@@ -119,11 +119,9 @@ func (p *parser) absent(line int, key string) error {
 }
 
 // noteLoss adds a key to a notice that names all of its keys, because each may have lost its value, or a part of it.
-func (p *parser) noteLoss(notice, key string) { p.noteAlways(notice, strconv.Quote(key)) }
-
-func (p *parser) noteAlways(notice, example string) {
+func (p *parser) noteLoss(notice, key string) {
 	e := p.noted[notice]
-	e.first = append(e.first, example)
+	e.first = append(e.first, strconv.Quote(key))
 	p.noted[notice] = e
 }
 

@@ -2,7 +2,6 @@ package keyfile
 
 import (
 	"encoding/json"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -36,7 +35,7 @@ func (p *parser) propertyDocuments() (documents [][]property) {
 	return documents
 }
 
-// parseProperties reads one document, or for 0 all of them, as java.util.Properties does.
+// parseProperties reads the document with a number, or for 0 the only one, as java.util.Properties does.
 func (p *parser) parseProperties(number int) error {
 	documents := p.propertyDocuments()
 	switch count := len(documents); {
@@ -45,7 +44,7 @@ func (p *parser) parseProperties(number int) error {
 	case number > 0:
 		documents = documents[number-1 : number]
 	case count > 1:
-		p.noted[fmt.Sprintf("its %d documents, which #--- separates for Spring's profiles, are merged: choose one with --document N", count)] = examples{}
+		return p.errorf(documents[1][0].line, "the file has %d documents, which #--- separates for Spring's profiles: choose one with --document N, or remove the separators", count)
 	}
 	return p.addProperties(slices.Concat(documents...))
 }
@@ -59,8 +58,8 @@ func (p *parser) addProperties(all []property) error {
 	positions := map[string]int{} // in p.entries
 	for _, next := range all {
 		line, text := next.line, next.text
-		if iniSection.MatchString(text) {
-			p.note("properties have no sections, so a header becomes a key; --format ini reads sections", text)
+		if iniSection.MatchString(text) && !strings.Contains(text, "=") {
+			return p.errorf(line, "properties have no sections: use --format ini")
 		}
 		if at := loneSurrogate([]byte(text)); at >= 0 {
 			return p.errorf(line, "%s is half of a surrogate pair", text[at:at+len(`\ud800`)])
