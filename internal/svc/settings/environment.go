@@ -47,6 +47,9 @@ func checkEnvironment(program *pflag.FlagSet) error {
 		return nil
 	}
 	var known []string
+	for _, flag := range once { // ignored: KVORUM_NODE_VERSION may describe an image
+		known = append(known, Variable(program, flag))
+	}
 	program.VisitAll(func(f *pflag.Flag) { known = append(known, Variable(program, f.Name)) })
 	return CheckVariables(prefix, known)
 }

@@ -99,7 +99,7 @@ func TestFaults(t *testing.T) {
 		"data-dir = /x # here":             ":1: a comment must be on its own line",
 		"s3cretS3cretS3cret":               ":1: want NAME = VALUE",
 		"c2VjcmV0IHNlY3JldCBzZWNyZXQgMQ==": ":1: unknown setting",
-		"name\x00":                         "save it as UTF-8",
+		"name\x00":                         "save the file as UTF-8",
 		strings.Repeat("#", 1<<20+1):       "larger than 1048576 bytes",
 	} {
 		_, _, err := read(t, "--config", must.TempFile(t, "kvorum.conf", content))

@@ -16,6 +16,8 @@ var (
 	iniColon = regexp.MustCompile(`^[^=\s]+:\s|^[^=]*$`)
 	// iniBareComment matches a name without a value, and a comment, which may contain a delimiter.
 	iniBareComment = regexp.MustCompile(`^([^\s=:]+)\s+[;#].*`)
+	// iniValueInName matches a name whose colon is more likely a delimiter, as in Python, than a part of it, as in Samba.
+	iniValueInName = regexp.MustCompile(`\S:\s|:(-|.*[/?])`)
 	// iniInclude matches the directives of MySQL, OpenSSL, Mercurial and others that read further files.
 	iniInclude = regexp.MustCompile(`(?i)^[!.%@]include`)
 	// iniQuotedTail matches a quoted value with a ; or # directly behind it, which is a comment only in some dialects.
@@ -112,6 +114,8 @@ func iniEntry(lines []string) (name, value string, n int, err error) {
 		return "", "", 0, errINILine
 	case !assigned:
 		return name, value, n, nil
+	case name == strings.TrimSpace(before) && iniValueInName.MatchString(name):
+		return "", "", 0, errors.New("the name may end at the colon or at the =: write = in place of the colon, or put the name in quotes")
 	}
 	err = cmp.Or(checkINIValue(strings.TrimSuffix(written, comment), value, comment, unclosed), checkContinuation(lines, n, comment))
 	if err != nil {

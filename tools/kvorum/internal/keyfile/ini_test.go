@@ -25,7 +25,8 @@ func TestINI(t *testing.T) {
 		"; c\r\ntop=1\r\n[DEFAULT]\r\ntop = a#b;c\r\n[a.b] ; see [c]\r\n\tvalid users = x\r\n\t\tidmap * : backend = tdb\r\nurl: http://a?b=c\r\n[DEFAULT]\r\ne =\r\n- = 1": {
 			"top": "1", "DEFAULT/top": "a#b;c", "a.b/valid users": "x", "a.b/idmap * : backend": "tdb", "a.b/url": "http://a?b=c", "DEFAULT/e": "", "DEFAULT/-": "1",
 		},
-		"opts:-Dx=y":                     {"opts:-Dx": "y"},
+		"fruit:model = x":                {"fruit:model": "x"},
+		`"a b: c" = 1`:                   {"a b: c": "1"},
 		" a = 1\n\n  b = 2":              {"a": "1", "b": "2"},
 		"a = 1 ; c":                      {"a": "1"},
 		"a = 1 ## c":                     {"a": "1"},
@@ -63,6 +64,8 @@ func TestINI(t *testing.T) {
 func TestAmbiguousINIIsRefused(t *testing.T) {
 	for text, want := range map[string]string{
 		"[db]\npassword = abc #123":      "f:2: password: # may begin a comment or belong to the value",
+		"opts:-Dx=y":                     "f:1: the name may end at the colon",
+		"base url: http://a?b=c":         "f:1: the name may end at the colon",
 		"a = x ;c":                       "f:1: a: ; may begin",
 		"a = ;c":                         "f:1: a: ; may begin",
 		"a = `date` +1":                  "f:1: a: text follows the closing quote",
