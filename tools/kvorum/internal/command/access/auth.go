@@ -80,9 +80,6 @@ func enableUsers(ctx context.Context, s *command.Session, c *client.Client, _ []
 			return err
 		}
 	}
-	if legacy := s.Login.LegacyPassword; there && legacy != "" {
-		s.Passwords.Set(password, legacy) // try both passwords, since any login succeeds until authentication is enabled
-	}
 	changes := []*client.AuthChange{client.GrantRole(rootName, rootName), client.EnableUsers()}
 	var resp *kvpb.AuthChangeResponse
 	if !there {
