@@ -29,14 +29,3 @@ func (b *ClientBus) AnnounceCluster() error {
 	defer b.mu.Unlock()
 	return b.setRoutes(b.cfg.Routes)
 }
-
-// MayBeForeign reports whether a write that arrived on a subject may come from a node of another cluster that runs an earlier
-// release. Such a node does not close the route between the clusters from its side. From cluster version 8 on, every write from
-// this cluster's members has a stamp in its subject (see StampAt), so only writes without a stamp are in doubt.
-func (b *ClientBus) MayBeForeign(subject string) bool {
-	if stamp, rest := CutStamp(subject); stamp != "" || rest == subject || b.cfg.Cluster == nil || !b.cfg.Cluster.Announced().AllAnnounce() {
-		return false
-	}
-	b.server.Guard.CheckRoutes()
-	return b.server.Guard.BesideEarlierRelease()
-}

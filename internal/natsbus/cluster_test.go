@@ -18,22 +18,17 @@ func (upgradedNode) Announced() identity.Identity {
 }
 func (upgradedNode) Met(identity.Identity) {}
 
-// A server of an earlier release is refused, and its writes count as foreign.
-func TestWriteOfAnEarlierRelease(t *testing.T) {
+func TestServerThatAnnouncesNoClusterIsRefused(t *testing.T) {
 	cfg := natsbus.ClientConfig{Name: "one", RouteListen: "127.0.0.1:0", ClusterName: "test", Secret: "secret", Cluster: upgradedNode{}}
 	own := must.Get(natsbus.StartClient(cfg))
 	defer own.Close()
 	cfg.Name, cfg.Cluster, cfg.Routes = "old", nil, []string{own.RouteAddress()}
 	old := must.Get(natsbus.StartClient(cfg))
 	defer old.Close()
-	write := natsbus.At("one") + "kv.put.a"
 
 	waittest.Until(t, "the refusal", func() bool { return len(own.Contacts()) > 0 })
 	if routed := own.Routed(); len(routed) > 0 {
 		t.Errorf("routes are left: %v", routed)
-	}
-	if !own.MayBeForeign(write) || own.MayBeForeign(natsbus.Stamped("one", "1-1")+"kv.put.a") {
-		t.Error("not exactly the write without a stamp counts as foreign")
 	}
 }
 

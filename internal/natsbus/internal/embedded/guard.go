@@ -104,12 +104,6 @@ func (g *Guard) check(r natsx.Route, isNew bool) bool {
 	return false
 }
 
-// BesideEarlierRelease reports whether one of the recently refused servers (see Contacts) runs an earlier release, which
-// announces no identity.
-func (g *Guard) BesideEarlierRelease() bool {
-	return slices.ContainsFunc(g.Contacts(), func(c identity.Contact) bool { return c.Kind == identity.Unannounced })
-}
-
 func closeSocket(c server.ClientAuthentication) {
 	if conn := natsx.Socket(c); conn != nil {
 		_ = conn.Close() // fails if the other end has already closed it
@@ -142,8 +136,8 @@ func (g *Guard) note(r natsx.Route, other identity.Identity) {
 	case len(g.contacts) >= contactsMax:
 		return
 	case other.Kind == identity.Unannounced:
-		g.server.Log.Warn("refusing a server that runs an earlier release than 0.7.0, from which rolling upgrades start: "+
-			"if it is a fan-out, upgrade it; if it is a member, go back to its release and upgrade to 0.7.0 first, or stop all nodes and upgrade them together; "+
+		g.server.Log.Warn("refusing a server that is too old to announce its cluster; rolling upgrades start from 0.9.0: "+
+			"if it is a fan-out, upgrade it; if it is a member, stop all nodes and upgrade them together; "+
 			"if it belongs to another cluster, remove this cluster's addresses from its settings", "server", c.Name, "host", c.Host)
 	default:
 		g.server.Log.Warn("refusing a server of another cluster that has the same secret and token, such as a restored copy: remove each cluster's addresses from the other's settings",

@@ -48,9 +48,6 @@ func timeoutOf(h nats.Header) time.Duration {
 
 // ServeRequest implements routing.Handler.
 func (s *Server) ServeRequest(op *wire.Operation, m *nats.Msg) {
-	if op.Leader && s.Clients.MayBeForeign(m.Subject) {
-		return // the request may belong to another cluster, which answers it
-	}
 	if s.ReplyGuard.Refuses(m) {
 		return
 	}
