@@ -33,6 +33,9 @@ type Config struct {
 	// NewCluster promises that the cluster has never run. Otherwise a single node with an empty
 	// directory first listens for members that remember it.
 	NewCluster bool
+	// SharedDisk promises that all members keep their data in one place, as in kvorum dev, so that this node cannot lose its own
+	// alone. Like NewCluster, it lets a node that is alone in Peers have other members.
+	SharedDisk bool
 	// Join is where NATS clients reach a cluster that the node is to join: URLs, separated
 	// by commas. It takes the place of Peers. A member asks there only while it has no leader.
 	Join string
@@ -143,7 +146,12 @@ func (c *Config) clusterOptions() cluster.Options {
 		Advertise: c.Advertise, Listen: c.Listen, PeerListen: c.PeerListen, RouteListen: c.RouteListen, Routes: c.Routes, Doors: c.Doors,
 		Certs: c.Certs, AllowPlain: c.AllowPlain, ClientCertAuth: c.ClientCertAuth, Log: c.Logger, InboxPrefixes: c.InboxPrefixes,
 		MaxSubscriptions: c.MaxSubscriptions, MaxRequestBytes: c.MaxRequestBytes, MinFreeBytes: c.MinFreeBytes, Timing: c.timing(),
+		SharedDisk: c.SharedDisk || c.NewCluster,
 	}
+}
+
+func (c *Config) bootstrapOptions() bootstrap.Options {
+	return bootstrap.Options{Join: c.Join, Replaces: c.Replaces, LeaveOnStop: c.LeaveOnStop, Standby: c.Standby, Set: c.Set}
 }
 
 // ParsePeers reads "NAME=HOST:PORT,...".
@@ -220,7 +228,7 @@ func (c *Config) peersAreMembers() bool {
 func (c *Config) peerPort() string {
 	i := slices.IndexFunc(c.Peers, func(p Peer) bool { return p.Name == c.Name })
 	if i < 0 {
-		return "7000"
+		return cluster.DefaultPeerPort
 	}
 	_, port, _ := net.SplitHostPort(c.Peers[i].Address) // ParsePeers has approved it
 	return port

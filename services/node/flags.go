@@ -95,6 +95,8 @@ func readFlags(args []string) (cfg Config, err error) {
 	fs.BoolVar(&cfg.EtcdProgressBeforeCompaction, "etcd-watch-progress-before-compaction", false, "at --etcd-listen: send progress to all quiet watches before compaction passes them, so that they can resume after a lost connection; clients must accept responses without events")
 	fs.DurationVar(&cfg.EtcdProgressInterval, "watch-progress-notify-interval", 10*time.Minute, "at --etcd-listen: interval of progress notifications, for idle watches that request them")
 	fs.StringSliceVar(&cfg.EtcdAdvertise, "etcd-advertise-client-urls", nil, "URLs of --etcd-listen, for endpoint discovery; empty: derived from --advertise")
+	fs.BoolVar(&cfg.SharedDisk, "dev-shared-disk", false, "for kvorum dev, whose nodes share one directory")
+	fs.Lookup("dev-shared-disk").Hidden = true
 	keyValueFlags(fs, &cfg)
 	policy.Flag(fs, &cfg.MayDiffer)
 	monitor.Flag(fs, &cfg.MetricsListen)

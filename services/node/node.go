@@ -59,6 +59,9 @@ type Node struct {
 // when starting ends. Logins wait until admitted is closed.
 func (n *Node) connect(starting context.Context, admitted <-chan struct{}, m *metrics) (err error) {
 	cfg, data := n.cfg, n.data
+	if err := bootstrap.AwaitEmptyPeers(starting, data, cfg.bootstrapOptions()); err != nil {
+		return err
+	}
 	n.raft, err = raftnode.Open(n.ctx, raftnode.Options{ID: data.NodeID, Store: data.Store, Budget: &data.Budget, Cluster: data, Metrics: m.raft, Log: cfg.Logger, Fail: n.fail, LeaderPriority: cfg.LeaderPriority, Timing: cfg.timing()})
 	if err != nil {
 		return err

@@ -55,7 +55,7 @@ func restoreMain(ctx context.Context, args []string) error {
 	if !done.Clock.IsZero() {
 		fmt.Printf("That revision was taken from this machine's clock, which read %s.\n", done.Clock.UTC().Format(time.RFC3339))
 	}
-	fmt.Printf("Start %s with the same --name, --peers and --cluster-token. All other nodes join it, with empty data directories.\n", r.Peers[0].Name)
+	fmt.Printf("Start %s with the same --name, --peers and --cluster-token. It waits for any other nodes in --peers to start without data.\n", r.Peers[0].Name)
 	return nil
 }
 
@@ -138,11 +138,12 @@ func checkRestore(r *bootstrap.Restore, name string) error {
 	if r.Bump < bootstrap.BumpByClock || r.Bump > bumpMax {
 		return fmt.Errorf("--bump-revision %d: it must be from 0 to %d, or -1 for the clock", r.Bump, int64(bumpMax))
 	}
-	// Restoring on two nodes would create two clusters behind the same addresses.
-	if !slices.ContainsFunc(r.Peers, func(p Peer) bool { return p.Name == name }) {
+	switch i := slices.IndexFunc(r.Peers, func(p Peer) bool { return p.Name == name }); {
+	case i < 0:
 		return fmt.Errorf("--peers does not list this node, %s", name)
-	} else if first := r.Peers[0].Name; first != name {
-		return fmt.Errorf("a backup is restored on one node, the first in --peers, which is %s: %s joins it with an empty data directory; to restore on %s instead, list it first, for this command only", first, name, name)
+	case i > 0:
+		return fmt.Errorf("a backup is restored on one node only, the first in --peers, which is %[1]s: start %[2]s with an empty data directory, "+
+			"and it copies the data from %[1]s. If %[1]s is gone, %[3]s", r.Peers[0].Name, name, bootstrap.AloneAdvice(r.Peers[i]))
 	}
 	return nil
 }

@@ -91,6 +91,23 @@ func TestRestoreOnce(t *testing.T) {
 	}
 }
 
+// Clients of etcd compare terms, so the term follows the clock even if the revision does not.
+func TestTermFollowsTheClockWithBumpRevision(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "backup")
+	writeBackup(t, file, 3, 10)
+	termAfter := func(flags ...string) uint64 {
+		cfg := Config{Name: "a", DataDir: t.TempDir()}
+		must.Get(restorationOf(t, append(flags, file, "--name=a", "--data-dir", cfg.DataDir)...).Run(t.Context()))
+		st := must.Get(cluster.NewView(cfg.clusterOptions()).Open()).Store
+		defer st.Close()
+		return must.Get(st.Log().Term(cluster.RestoredIndex))
+	}
+	terms := []uint64{termAfter(), termAfter("--bump-revision=0"), termAfter("--bump-revision=1000000000000000"), termAfter()}
+	if !slices.IsSorted(terms) {
+		t.Errorf("successive restores have the terms %v", terms)
+	}
+}
+
 // Whoever belonged to the lost cluster is told that it was removed, also if it joined after the
 // backup had begun.
 func TestRestoreKnowsAllMembers(t *testing.T) {
@@ -121,6 +138,7 @@ func TestRestoreFlags(t *testing.T) {
 		"--data-dir d": "takes one BACKUP",
 		"b --name a":   "--data-dir",
 		"b --name b --data-dir d --peers a=h:1,b=h:2,c=h:3": "the first in --peers, which is a",
+		"b --name c --data-dir d --peers a=h:1,b=h:2,c=h:3": "`--peers c=h:3 --cluster-token restored-",
 		"b --name x --data-dir d --peers a=h:1":             "does not list this node",
 		"b --name a --data-dir d --until someday":           "neither a revision nor a time",
 		"b --name a --data-dir d --bump-revision -2":        "must be from 0",

@@ -51,6 +51,9 @@ func Run(ctx context.Context, cfg Config) (err error) {
 	if view.Removed && !cfg.LeaveOnStop && cfg.Set == nil {
 		return cluster.ErrRemoved
 	}
+	if view.FoundsAlone() && !view.Alone() {
+		return svc.Usagef("the cluster has other members, but %s", view.FoundsAloneAdvice(view.Others()...))
+	}
 	m.monitor.Certificate(certs.FirstEnd(cfg.Certs))
 	if err := cfg.prepareKeyValue(m); err != nil {
 		return err
@@ -66,7 +69,7 @@ func Run(ctx context.Context, cfg Config) (err error) {
 	go svc.TellReady(ctx, m.ready)
 	var rebuilds []time.Time
 	for {
-		if err := bootstrap.Prepare(ctx, view, bootstrap.Options{Join: cfg.Join, Replaces: cfg.Replaces, LeaveOnStop: cfg.LeaveOnStop, Standby: cfg.Standby, Set: cfg.Set}); err != nil {
+		if err := bootstrap.Prepare(ctx, view, cfg.bootstrapOptions()); err != nil {
 			return unlessStopped(ctx, err)
 		}
 		err := serve(ctx, &cfg, view, m)

@@ -21,7 +21,6 @@ func TestAllMoveWithJoin(t *testing.T) {
 	for i, p := range c.Nodes {
 		to := harness.FreePorts(t, 3)
 		c.URLs[i] = strings.Replace(c.URLs[i], p.Flag("--listen"), to[2], 1)
-		p.Without("--peers")
 		p.With("--peer-listen", to[0], "--route-listen", to[1], "--listen", to[2])
 	}
 	for i, p := range c.Nodes {

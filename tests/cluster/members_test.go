@@ -163,7 +163,7 @@ func TestMovedMembers(t *testing.T) {
 	}
 }
 
-// A node that founded its cluster alone loses its disk when two others have joined.
+// A node that founded its cluster alone loses its disk when two others have joined, and is started with its first flags.
 func TestLoneFounderLosesDisk(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, harness.Options{Nodes: 1, Joiners: 2})
@@ -173,6 +173,7 @@ func TestLoneFounderLosesDisk(t *testing.T) {
 	awaitVoters(t, c, cl, 3)
 	l.await(c, 200)
 	harness.Wipe(c.Nodes[0])
+	listOnlyItself(c.Nodes[0])
 	c.Nodes[0].Start()
 	l.await(c, 2000)
 	l.stop()

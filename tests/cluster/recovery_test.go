@@ -46,9 +46,10 @@ func TestAdviceAfterAllAddressesChanged(t *testing.T) {
 	for _, p := range c.Nodes {
 		p.Terminate()
 	}
-	for _, p := range c.Nodes {
-		to := harness.FreePorts(t, 2)
-		p.With("--peer-listen", to[0], "--route-listen", to[1])
+	for i, p := range c.Nodes {
+		to := harness.FreePorts(t, 3)
+		c.URLs[i] = strings.Replace(c.URLs[i], p.Flag("--listen"), to[2], 1)
+		p.With("--peer-listen", to[0], "--route-listen", to[1], "--listen", to[2])
 		p.Start()
 	}
 	_, peers, _ := strings.Cut(awaitAdvice(c, c.Nodes[0], "kvorum-node"), "--peers ")

@@ -17,8 +17,8 @@ import (
 	"github.com/kvorum/kvorum/tests/harness"
 )
 
-// A cluster is restored from a backup: one node starts from it, one joins with an empty disk,
-// and those that still have the lost cluster's data are sent away. Clients that are still there
+// A cluster is restored from a backup: one node starts from it once the other founders have
+// no data, and a later member with the lost cluster's data is sent away. Clients that are still there
 // see that there was a break, and no time that goes back.
 func TestRestore(t *testing.T) {
 	t.Parallel()
@@ -50,14 +50,18 @@ func TestRestore(t *testing.T) {
 	c.Nodes[0].LoseDisk()
 	c.Nodes[1].LoseDisk()
 	c.Nodes[0].Restore(file)
-	harness.StartAll(c.Nodes)
-	for _, p := range c.Nodes[2:] {
-		if code := p.Wait(); code == 0 || !strings.Contains(p.Log(), "predates a restore") {
-			t.Errorf("%s, with the lost cluster's data, ended with code %d", p.Name, code)
-		}
-		p.LoseDisk()
-		p.Start()
+	harness.StartAll(c.Nodes[:3])
+	c.Nodes[0].AwaitLog("is waiting for node-3 (has data).")
+	harness.Wipe(c.Nodes[2]) // node-2 has met the lost cluster, and needs no restart
+	c.Nodes[2].Start()
+	awaitVoters(t, c, cl, 3)
+	old := c.Nodes[3]
+	old.Start()
+	if code := old.Wait(); code == 0 || !strings.Contains(old.Log(), "predates a restore") {
+		t.Errorf("%s, with the lost cluster's data, ended with code %d", old.Name, code)
 	}
+	old.LoseDisk()
+	old.Start()
 	awaitVoters(t, c, cl, 4)
 
 	if _, err := watcher.Next(ctx); api.KindOf(err) != api.KindCompacted {

@@ -129,8 +129,8 @@ func TestRetainedVersionsSurvive(t *testing.T) {
 	harness.Wipe(c.Nodes...)
 	first := c.Nodes[0]
 	first.Restore(file)
-	first.Start()
-	c.Leader()
+	harness.StartAll(c.Nodes)
+	awaitVoters(t, c, cl, 3)
 	if got := k.ok("log", "/app/", "-o", "json"); got != log {
 		t.Errorf("the log after the restore:\n%swant:\n%s", got, log)
 	}

@@ -124,7 +124,6 @@ func TestStandbyIsRefused(t *testing.T) {
 	must.OK(t, must.Err(c.ClientOf(0).AddMember(bounded(t), &client.Member{PeerAddress: joiner.Flag("--peer-listen")})))
 	refuses(joiner, "reserved for a voter")
 	founder.Kill()
-	refuses(founder, "the initial members vote")
-	founder.Without("--peers")
-	refuses(founder, "one of the cluster's initial members", "--join", c.URLs[1])
+	refuses(founder, "the initial members vote", "--peers", founder.Name+"="+founder.Flag("--peer-listen"))
+	refuses(founder, "one of the cluster's initial members")
 }

@@ -25,22 +25,24 @@ func saveBackupOf(t *testing.T, c *harness.Cluster) string {
 func TestTwinClusters(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, harness.Options{OwnUsers: true})
-	origin, ports := c.Client(), harness.FreePorts(t, 6)
+	origin, ports := c.Client(), harness.FreePorts(t, 9)
 	c.Until("node-1 to lead", func(ctx context.Context) bool { return origin.MoveLeader(ctx, "node-1") == nil })
-	peers := "node-1=" + ports[0] + ",node-2=" + ports[3] + ",node-3=" + c.Nodes[2].Flag("--peer-listen")
+	peers := "node-1=" + ports[0] + ",node-2=" + ports[3] + ",node-3="
 	copyOf := func(p *harness.Process, at []string) *harness.Process { // it keeps the origin's --routes
 		twin := harness.NewProcess(t, p.Name, filepath.Join(harness.Bin(), "kvorum-node"), p.Args()...)
-		twin.With("--data-dir", t.TempDir(), "--peers", peers, "--peer-listen", at[0], "--route-listen", at[1], "--listen", at[2])
+		twin.With("--data-dir", t.TempDir(), "--peers", peers+ports[6], "--peer-listen", at[0], "--route-listen", at[1], "--listen", at[2])
 		return twin
 	}
-	first, second := copyOf(c.Nodes[0], ports), copyOf(c.Nodes[1], ports[3:])
+	first, second, third := copyOf(c.Nodes[0], ports), copyOf(c.Nodes[1], ports[3:]), copyOf(c.Nodes[2], ports[6:])
 	first.Restore(saveBackupOf(t, c))
-	first.Start()
+	harness.StartAll([]*harness.Process{first, second, third})
 	first.AwaitLog("another cluster")
-	second.Start()
+	twin := connect.Client(t, ports[2], client.GivenServersOnly())
+	awaitVoters(t, c, twin, 3)
+	harness.Wipe(second)
+	second.Restart("--peers", peers+c.Nodes[2].Flag("--peer-listen"))
 	second.AwaitLog("--peers names nodes of two clusters")
 
-	twin := connect.Client(t, ports[2])
 	c.AwaitPut("a write to the twin", twin, "/twin", nil)
 	c.AwaitPut("a write to the origin", origin, "/origin", nil)
 	for key, cl := range map[string]*client.Client{"/twin": origin, "/origin": twin} {

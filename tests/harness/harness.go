@@ -135,6 +135,12 @@ func Start(t testing.TB, o Options) *Cluster {
 	if o.programs == bin {
 		c.AwaitVersion(o.Nodes, roster.Version)
 	}
+	if o.Nodes == 1 && o.Joiners > 0 { // a node that is alone in its --peers admits no member
+		c.Nodes[0].Terminate()
+		c.Nodes[0].Without("--peers")
+		c.Nodes[0].Restart("--join", strings.Join(c.URLs[1:], ","), "--advertise", "127.0.0.1")
+		c.awaitReady(o.Fanouts > 0)
+	}
 	if login != "" {
 		c.EnableUsers()
 	}

@@ -30,10 +30,11 @@ const (
 	restoreFirstNode = "3. Restore on the first node"
 )
 
-// Several guides refer to this step of replacing a machine.
+// Several guides refer to these steps of changing the members.
 const (
 	membershipGuide = "docs/operate/membership.md"
 	copySettings    = "Copy the settings to a new machine"
+	growSingleNode  = "Grow a single node"
 )
 
 // prepareNodes are the steps of the installation guide before the nodes start.
@@ -82,6 +83,33 @@ func TestRestore(t *testing.T) {
 	l.do("ls /var/lib/kvorum-old.*/LINEAGE", nodes...)
 	// The fan-outs kept running.
 	l.do("kvorum watch /after --from $(kvorum put /after yes) --limit 1", "admin")
+}
+
+func TestRestoreWithoutAMachine(t *testing.T) {
+	l := installSecure(t)
+	l.do("kvorum snapshot save monday.backup; scp monday.backup node-1:restore.backup", "admin")
+	l.lose("node-3")
+	restore := l.open(backupGuide).replacing("node-1, node-2 and node-3", "node-1 and node-2")
+	restore.follow("If a machine is gone", moveDataAside, restoreFirstNode)
+	l.do("systemctl start kvorum-node", "node-1")
+	l.do("kvorum get /db/primary", "admin")
+	l.open(membershipGuide).replacing("node-1, node-2 and node-3", "node-1 and node-2").follow(growSingleNode)
+	l.do("until kvorum member list | grep '^node-2 *voter'; do sleep 0.2; done", "admin")
+}
+
+func TestGrowingASingleNode(t *testing.T) {
+	l := newLab(t, "admin", "node-1", "node-2", "node-3")
+	installation := l.open(secureCluster)
+	installation.follow(prepareNodes...)
+	l.do("sed -i '/^peers/s/,.*//' /etc/kvorum/node.conf; systemctl enable --now kvorum-node", "node-1")
+	const kvorum = "kvorum --server tls://10.0.0.1:4222 --ca-file certs/ca.crt --cert-file certs/node-1.crt --key-file certs/node-1.key "
+	l.do(kvorum+"put /before growing", "admin")
+	l.open(membershipGuide).follow(growSingleNode)
+	l.do("until [ $("+kvorum+"member list | grep -cE ' (leader|voter) ') = 3 ]; do sleep 0.2; done", "admin")
+
+	// With those settings, the first node finds the cluster after it has lost its disk.
+	l.do("systemctl stop kvorum-node; find /var/lib/kvorum -mindepth 1 -delete; systemctl start kvorum-node", "node-1")
+	l.do("until "+kvorum+"status --check --node node-1; do sleep 0.2; done; "+kvorum+"get /before", "admin")
 }
 
 func TestRestoreDrill(t *testing.T) {

@@ -37,9 +37,9 @@
 // If a majority has no data, Decide decides nothing, and nothing more is lost.
 // An operator has to resolve this.
 //
-// A node that founded its cluster alone knows nobody whom it could ask. If it loses its
-// disk when others have joined, it has to be told of them: otherwise it founds another
-// cluster.
+// A node that founded its cluster alone knows nobody whom it could ask. With an empty
+// disk it would found another cluster, so the node admits no member until its settings
+// name other nodes.
 package joining
 
 import (
@@ -84,6 +84,8 @@ type Membership struct {
 	Users bool `json:"users,omitempty"`
 	// Replaces is the member that is to be removed once this one votes, 0 for none.
 	Replaces uint64 `json:"replaces,omitempty"`
+	// Restored is set from a restore until the node has seen all other initial members without data.
+	Restored bool `json:"restored,omitempty"`
 }
 
 // Hello is what a node without data asks the other members.

@@ -16,7 +16,7 @@ import (
 func (s *Settings) Print(w io.Writer) error {
 	lines := map[string]string{}
 	s.program.VisitAll(func(f *pflag.Flag) {
-		if !slices.Contains(once, f.Name) {
+		if !f.Hidden && !slices.Contains(once, f.Name) {
 			lines[s.from[f.Name].kind] += line(f)
 		}
 	})

@@ -70,6 +70,16 @@ func (s *Set) Without(scale Scale, node string) bool {
 	return ok && err == nil && scale.Wanted > 0 && ordinal >= scale.Wanted
 }
 
+// Absent returns a function that reports whether a node has no pod and gets none. While surplus pods are terminating, it reports
+// no node, because those may still serve.
+func (s *Set) Absent(ctx context.Context) (func(node string) bool, error) {
+	scale, err := s.Scale(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return func(node string) bool { return scale.Running <= scale.Wanted && s.Without(scale, node) }, nil
+}
+
 // First reports whether a node is the StatefulSet's first and only pod. It returns an error if another pod has left a volume
 // behind, because that volume may hold the data of an existing cluster.
 func (s *Set) First(ctx context.Context, node string) (bool, error) {
@@ -87,7 +97,6 @@ func (s *Set) First(ctx context.Context, node string) (bool, error) {
 		case err == nil:
 			return false, fmt.Errorf("%s has left a volume, which may hold the cluster's data: scale back to the previous replica count to use it, or delete the claim %s to start with an empty cluster", pod, claim)
 		case errors.Is(err, ErrNone):
-		case errors.Is(err, errDenied) && ordinal > 1: // a Role written for 0.5.0 names only the second pod's claim
 		default:
 			return false, err
 		}

@@ -7,6 +7,7 @@ import (
 	"net/http/httptest"
 	"net/url"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -53,6 +54,23 @@ func TestScale(t *testing.T) {
 		if got != c.want || (err == nil) != (c.err == "") || err != nil && !strings.Contains(err.Error(), c.err) {
 			t.Errorf("%d %s: %v, %v", c.status, c.answer, got, err)
 		}
+	}
+}
+
+// A restored pod waits for the pods that the StatefulSet wants, and for those that are terminating.
+func TestAbsent(t *testing.T) {
+	k, s := kubernetes(t)
+	for scale, want := range map[Scale][]string{{1, 1}: {"kv-1", "kv-2"}, {2, 1}: {"kv-2"}, {3, 1}: nil, {1, 2}: nil, {0, 0}: nil} {
+		k.scale = answer{200, fmt.Sprintf(`{"kind":"Scale","spec":{"replicas":%d},"status":{"replicas":%d}}`, scale.Wanted, scale.Running)}
+		absent := must.Get(s.Absent(t.Context()))
+		got := slices.DeleteFunc([]string{"kv-0", "kv-1", "kv-2", "outside"}, func(node string) bool { return !absent(node) })
+		if !slices.Equal(got, want) {
+			t.Errorf("%+v: %v are absent, want %v", scale, got, want)
+		}
+	}
+	k.scale = answer{503, `{}`}
+	if _, err := s.Absent(t.Context()); err == nil {
+		t.Error("no error without an answer from Kubernetes")
 	}
 }
 
@@ -105,7 +123,7 @@ func TestFirstWithVolumeOfLaterPod(t *testing.T) {
 	k, s := kubernetes(t)
 	k.scale, k.claim = answer{200, `{"kind":"Scale","spec":{"replicas":1},"status":{"replicas":1}}`}, none
 	for last, want := range map[answer]string{
-		{200, `{"kind":"PersistentVolumeClaim"}`}: "kv-6 has left a volume", {503, `{}`}: "503", {403, `{}`}: "", none: "",
+		{200, `{"kind":"PersistentVolumeClaim"}`}: "kv-6 has left a volume", {503, `{}`}: "503", {403, `{}`}: "403 Forbidden", none: "",
 	} {
 		k.lastClaim = last
 		got, err := s.First(t.Context(), "kv-0")

@@ -38,7 +38,7 @@ func TestChart(t *testing.T) {
 	t.Run("Placement", func(t *testing.T) { testPlacement(t, c) })
 	for name, test := range map[string]func(*testing.T, *cluster){
 		"Guide": testGuide, "Scale": testScale, "Losses": testLosses, "RollingUpdate": testRollingUpdate,
-		"UpgradeFromLastRelease": testUpgrade,
+		"UpgradeFromLastRelease": testUpgrade, "RestoreWithoutAMachine": testRestoreWithoutAMachine,
 		"LostVolumes": testLostVolumes, "Settings": testSettings, "Revocation": testRevocation, "KubectlScale": testKubectlScale, "Manifests": testManifests,
 	} {
 		t.Run(name, func(t *testing.T) {

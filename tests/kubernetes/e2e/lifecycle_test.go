@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/client"
 )
 
@@ -18,6 +19,11 @@ const (
 	rollout     = "\nkubectl rollout status statefulset/kvorum"
 	// crash kills containers, as the failure of a machine does.
 	crash = "kubectl delete pod --force --grace-period=0 "
+	// backupClaim creates the claim that the guide saves backups to.
+	backupClaim = `kubectl create -f - <<END
+{"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "backups"},
+ "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}}
+END`
 )
 
 // A cluster goes from one node to five and back while clients write.
@@ -117,6 +123,24 @@ func testLostVolumes(t *testing.T, c *cluster) {
 	}
 	sh.run(rollout + "\nkubectl exec kvorum-0 -- kvorum put /new cluster")
 	sh.expect("kubectl exec kvorum-0 -- kvorum list / --keys", "/new")
+}
+
+// After a restore, a pod cannot be scheduled. The restored pod waits for it until the StatefulSet has one replica.
+func testRestoreWithoutAMachine(t *testing.T, c *cluster) {
+	sh, k := c.shell(t, "restore"), startKubelet(t, c, "restore")
+	guide := must.CodeBlocks(t, repository+"/docs/install/kubernetes.md")
+	sh.run(backupClaim + "\n" + install + rollout + "\nkubectl exec kvorum-0 -- kvorum put /saved value")
+	for _, block := range slices.Concat(guide["Back up"][:2], guide["Restore"][:3]) {
+		sh.run(block)
+	}
+	k.block("kvorum-2", true)
+	sh.run(helmUpgrade + " --set nodes=3")
+	k.awaitLog("kvorum-0", "is waiting for kvorum-2")
+	sh.run(helmUpgrade + " --set nodes=1" + rollout)
+	sh.expect("kubectl exec kvorum-0 -- kvorum get /saved", "value")
+	k.block("kvorum-2", false)
+	sh.run(helmUpgrade + " --set nodes=3" + rollout)
+	k.awaitVoters(k.connect(), 3)
 }
 
 // block keeps new pods with this name pending, or releases them.

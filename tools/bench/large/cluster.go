@@ -31,6 +31,7 @@ type node struct {
 	process.Process
 	name, url string
 	groups    cgroups
+	joinArgs  []string // the flags with which the first node admits the others
 }
 
 // cluster begins with one node. The others are started by join.
@@ -82,7 +83,16 @@ func (c *cluster) start(ctx context.Context) error {
 			return errors.Join(context.Cause(ctx), err)
 		}
 	}
-	return c.awaitVoter(ctx, c.nodes[0])
+	first := c.nodes[0]
+	if err := c.awaitVoter(ctx, first); err != nil {
+		return err
+	}
+	first.Kill()
+	first.Args = first.joinArgs
+	if err := first.Start(); err != nil {
+		return err
+	}
+	return c.awaitVoter(ctx, first)
 }
 
 func (c *cluster) configure() error {
@@ -97,8 +107,10 @@ func (c *cluster) configure() error {
 		n := &node{name: name, url: "nats://" + settings.Listen, groups: cgroups{}}
 		n.Launch = n.groups.launch
 		n.Path, n.LogFile = filepath.Join(c.bin, "kvorum-node"), filepath.Join(c.dir, "large-"+name+".log")
-		n.Args = settings.Args([]process.Node{settings}, nil)
-		if i > 0 {
+		if i == 0 {
+			n.Args = settings.Args([]process.Node{settings}, nil)
+			n.joinArgs = append(settings.JoinArgs([]string{"nats://" + addresses[3]}), "--advertise", "127.0.0.1")
+		} else {
 			n.Args = settings.JoinArgs([]string{c.nodes[0].url})
 		}
 		n.Exited = func(state *os.ProcessState) {

@@ -32,10 +32,18 @@ func (l *layout) nodeChildren(program, logLevel string) []*child {
 		children = append(children, &child{
 			name: name(i), node: true, leaving: l.leaves(i), dir: l.dir,
 			argv: slices.Concat([]string{program}, l.settings(i + 1)[i].Args(l.founders(), l.settings(len(l.nodes()))),
-				[]string{"--log-level", logLevel, "--nats-kv"}, l.etcdFlags(p), l.tlsFlags(name(i))),
+				[]string{"--log-level", logLevel, "--nats-kv"}, l.founderFlags(i), l.etcdFlags(p), l.tlsFlags(name(i))),
 		})
 	}
 	return children
+}
+
+// founderFlags returns the flag that lets node i admit members although it has bootstrapped the cluster alone.
+func (l *layout) founderFlags(i int) []string {
+	if i > 0 || len(l.founders()) > 1 {
+		return nil
+	}
+	return []string{"--dev-shared-disk"}
 }
 
 // etcdFlags returns the flags that make a node serve etcd's API, or nil if that API is disabled.

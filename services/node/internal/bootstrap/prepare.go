@@ -103,6 +103,11 @@ func discover(ctx context.Context, v *cluster.View, urls string) error {
 	ctx, cancel := context.WithTimeout(ctx, contactTimeout)
 	defer cancel()
 	redacted := svc.RedactURLs(urls)
+	notice := time.AfterFunc(cluster.WaitingNotice, func() {
+		v.Options.Log.Warn("waiting for a node in --join to answer. A restored node answers only once the other nodes in its --peers have started "+
+			"with the same --peers, in place of --join", "join", redacted)
+	})
+	defer notice.Stop()
 	c, err := connect(ctx, &v.Options, urls)
 	if err != nil {
 		return fmt.Errorf("--join %s: %w", redacted, err)

@@ -138,7 +138,7 @@ func (r *Restore) member() (badgerstore.Identity, rules.Membership) {
 	is := &command.Roster{Version: roster.Version, Members: []*command.Member{me}, Voters: []uint64{me.Id}}
 	return id, rules.Membership{
 		Incarnation: me.Incarnation, State: rules.StateMember, Founders: map[uint64]uint64{me.Id: me.Incarnation},
-		Roster: is, Token: cmp.Or(r.Token, cluster.DefaultToken),
+		Roster: is, Token: cmp.Or(r.Token, cluster.DefaultToken), Restored: true,
 	}
 }
 
@@ -154,8 +154,7 @@ func (r *Restore) removed(members []uint64) []uint64 {
 // fill loads the pages. Its last step marks the directory as a member's.
 func (r *Restore) fill(ctx context.Context, id badgerstore.Identity, m rules.Membership, first *kvpb.BackupPage, pages *backup.Pages) (done Restored, err error) {
 	now := time.Now()
-	raise := termRaise(first.Term, r.Bump, now)
-	index, term := uint64(cluster.RestoredIndex), first.Term+raise
+	index, term := uint64(cluster.RestoredIndex), restoredTerm(first, now)
 	st, err := badgerstore.Open(badgerstore.Config{
 		Dir: r.DataDir, Identity: id, Logger: slog.Default(), Head: mvcc.Head,
 		Bootstrap: &raftpb.SnapshotMetadata{ConfState: roster.Conf(m.Roster), Index: &index, Term: &term},
@@ -181,7 +180,12 @@ func (r *Restore) fill(ctx context.Context, id badgerstore.Identity, m rules.Mem
 	}
 	done.Revision, done.Time = loader.Revision(), time.UnixMilli(last.TimeMillis)
 	done.Next, done.Clock = nextRevision(done.Revision, r.Bump, now)
-	authRaise := max(raise, uint64(done.Next-done.Revision)/1000) // also invalidates the tokens of an earlier restore
+	authRaise := uint64(done.Next-done.Revision) / 1000 // also invalidates the tokens of an earlier restore
+	if done.Clock.IsZero() {
+		authRaise = max(authRaise, fallbackRaise)
+	} else {
+		authRaise = max(authRaise, term-first.Term)
+	}
 	err = loader.Finish(mvcc.Begin{
 		Index: index, Term: term, Revision: done.Next, Members: m.Roster.Members, Removed: r.removed(last.Members),
 		AuthRaise: authRaise, TokenKey: []byte(rand.Text()), RestoredMillis: time.Now().UnixMilli(),
@@ -196,7 +200,7 @@ func (r *Restore) fill(ctx context.Context, id badgerstore.Identity, m rules.Mem
 		return done, err
 	}
 	// The lost cluster may have had elections while the backup followed it.
-	newest := max(term, last.Term+raise)
+	newest := max(term, restoredTerm(last, now))
 	if err := st.Log().Append(store.Batch{Hard: &raftpb.HardState{Term: &newest, Commit: &index}, Checkpoint: index}); err != nil {
 		return done, err
 	}

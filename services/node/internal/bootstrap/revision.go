@@ -3,6 +3,8 @@ package bootstrap
 import (
 	"log/slog"
 	"time"
+
+	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
 // BumpByClock is the Bump of a restore that takes its revision from the clock.
@@ -21,22 +23,27 @@ const (
 	// revisionsPerTerm divides the clock's revision to give a restored cluster's Raft term. That term thus counts seconds, and
 	// fits into the term of a delivery.Epoch.
 	revisionsPerTerm = 1000 * revisionsPerMilli
-	// minTermRaise is the least that a restore adds to the backup's Raft term if it does not derive the term from the clock.
-	minTermRaise = 1_000_000
+	// fallbackRaise is added to the backup's Raft term and auth revision if they cannot be derived from the clock.
+	fallbackRaise = 1_000_000
 )
 
 func clockRevision(now time.Time) int64 {
 	return (now.UnixMilli() - clockStartMillis) * revisionsPerMilli
 }
 
-// termRaise returns what a restore adds to the backup's Raft term. The term follows the clock as the revision
-// does, because some of etcd's clients, such as Patroni, refuse a term below one that they have seen.
-func termRaise(backup uint64, bump int64, now time.Time) uint64 {
-	clock := clockRevision(now)
-	if raise := clock/revisionsPerTerm - int64(backup); bump == BumpByClock && raise > 0 && clock < clockRevisionLimit {
-		return uint64(raise)
+// restoredTerm returns the Raft term at which a cluster continues from a page of a backup. It follows the clock, however the
+// revision is chosen, because some of etcd's clients, such as Patroni, refuse a term below one that they have seen. A term that is
+// ahead of the clock rises by the page's age instead, so that a later restore of the same backup still gets a higher term.
+func restoredTerm(p *kvpb.BackupPage, now time.Time) uint64 {
+	clock, saved := clockRevision(now), clockRevision(time.UnixMilli(p.GetTimeMillis()))
+	switch term := uint64(clock / revisionsPerTerm); {
+	case clock <= 0 || clock >= clockRevisionLimit:
+	case saved > 0 && saved <= clock:
+		return max(term, p.GetTerm()+1+uint64(clock-saved)/revisionsPerTerm)
+	case term > p.GetTerm():
+		return term
 	}
-	return uint64(max(minTermRaise, bump/1000))
+	return p.GetTerm() + fallbackRaise
 }
 
 // nextRevision returns the revision at which a restored cluster continues. used is now if that revision was derived from the

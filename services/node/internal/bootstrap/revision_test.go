@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/testkit/must"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
 func TestNextRevision(t *testing.T) {
@@ -41,25 +42,27 @@ func TestNextRevision(t *testing.T) {
 	}
 }
 
-func TestTermRaise(t *testing.T) {
-	start := time.Date(2026, time.January, 1, 0, 0, 0, 0, time.UTC)
+func TestRestoredTerm(t *testing.T) {
 	const clock = 30_000_000
 	for name, c := range map[string]struct {
-		backup, want  uint64
-		bump, seconds int64
+		backup, want uint64
+		saved, now   int64 // in seconds since 2026
 	}{
-		"the first restore":                {backup: 2, bump: BumpByClock, seconds: clock, want: clock},
-		"the same backup, a minute later":  {backup: 2, bump: BumpByClock, seconds: clock + 60, want: clock + 60},
-		"a backup of the restored cluster": {backup: clock + 3, bump: BumpByClock, seconds: clock + 60, want: clock + 60},
-		"a backup at the clock":            {backup: clock, bump: BumpByClock, seconds: clock, want: clock + 1e6},
-		"a clock before 2026":              {backup: 2, bump: BumpByClock, seconds: -60, want: 1_000_002},
-		"a clock at the fan-outs' epoch":   {backup: 2, bump: BumpByClock, seconds: 1e9, want: 1_000_002},
-		"no bump":                          {backup: 2, bump: 0, seconds: clock, want: 1_000_002},
-		"a bump":                           {backup: 2, bump: 2e9, seconds: clock, want: 2_000_002},
+		"the first restore":                {backup: 2, saved: clock - 60, now: clock, want: clock},
+		"the same backup, a minute later":  {backup: 2, saved: clock - 60, now: clock + 60, want: clock + 60},
+		"a backup of the restored cluster": {backup: clock + 3, saved: clock + 30, now: clock + 60, want: clock + 60},
+		"a backup right after a restore":   {backup: clock + 1, saved: clock, now: clock, want: clock + 2},
+		"a term ahead of the clock":        {backup: clock + 1e6, saved: clock, now: clock + 60, want: clock + 1e6 + 61},
+		"that backup, a minute later":      {backup: clock + 1e6, saved: clock, now: clock + 120, want: clock + 1e6 + 121},
+		"a backup from before 2026":        {backup: 2, saved: -60, now: clock, want: clock},
+		"a clock behind the backup's time": {backup: 2, saved: clock + 60, now: clock, want: clock},
+		"a clock behind its time and term": {backup: clock, saved: clock + 60, now: clock, want: clock + 1e6},
+		"a clock before 2026":              {backup: 2, saved: clock, now: -60, want: 1_000_002},
+		"a clock at the fan-outs' epoch":   {backup: 2, saved: clock, now: 1e9, want: 1_000_002},
 	} {
 		t.Run(name, func(t *testing.T) {
-			now := start.Add(time.Duration(c.seconds) * time.Second)
-			must.Equal(t, c.backup+termRaise(c.backup, c.bump, now), c.want)
+			page := &kvpb.BackupPage{Term: c.backup, TimeMillis: clockStartMillis + 1000*c.saved}
+			must.Equal(t, restoredTerm(page, time.UnixMilli(clockStartMillis+1000*c.now)), c.want)
 		})
 	}
 }

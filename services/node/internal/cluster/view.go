@@ -38,7 +38,7 @@ type Options struct {
 	MinFreeBytes                               uint64
 	Timing                                     timing.Scale
 	Certs                                      *certs.Source
-	AllowPlain, ClientCertAuth                 bool
+	AllowPlain, ClientCertAuth, SharedDisk     bool
 	Log                                        *slog.Logger
 }
 
@@ -85,6 +85,16 @@ func NewView(o Options) *View {
 		v.AuthEnabled.Store(m.Users)
 	}
 	return v
+}
+
+// Outsider returns the view of a node that is no member, and knows only the other nodes in --peers. It announces no cluster UID
+// and has an id of its own, so other nodes mistake it neither for this member nor for a successor of their cluster.
+func (v *View) Outsider() *View {
+	outsider := &View{Options: v.Options, Identity: v.Identity, Token: v.Token, Changed: wait.NewSignal()}
+	outsider.NodeID = JoinerID(v.Name, NewIncarnation())
+	others := slices.DeleteFunc(slices.Clone(v.Options.Peers), func(p Peer) bool { return p.Name == v.Name })
+	outsider.known.Store(initialRoster(others, nil))
+	return outsider
 }
 
 // initialRoster lists the members at cluster version 0: the peers that created the cluster,

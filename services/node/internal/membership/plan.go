@@ -16,7 +16,11 @@ import (
 // change is nil if r already is as requested.
 func (j *Manager) Plan(r *command.Roster, ask any) (*command.Change, uint64, error) {
 	if r.Version > 0 {
-		return planChange(r, ask)
+		change, id, err := planChange(r, ask)
+		if added := change.GetAdd(); added != nil && j.data.FoundsAlone() {
+			return nil, 0, api.Errorf(api.KindBadRequest, "no member can be added yet, because %s, and try again", j.data.FoundsAloneAdvice(added))
+		}
+		return change, id, err
 	}
 	// Cluster version 0 allows no membership changes. Remember which member is to be removed, so that the upgrade of the cluster
 	// version does not wait for that member.

@@ -1,0 +1,116 @@
+package bootstrap
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/core/command"
+	rules "github.com/kvorum/kvorum/internal/core/joining"
+	"github.com/kvorum/kvorum/internal/core/roster"
+	"github.com/kvorum/kvorum/internal/svc"
+	"github.com/kvorum/kvorum/libs/shared/wait"
+	"github.com/kvorum/kvorum/services/node/internal/cluster"
+)
+
+// askPeersEvery is how often a restored node asks the other initial members whether they have data.
+const askPeersEvery = 250 * time.Millisecond
+
+// AwaitEmptyPeers delays the first start after a restore until all other nodes in --peers have answered that they have no data. A
+// restored node is a quorum by itself, so it would otherwise serve beside another restored node, or beside the cluster that it
+// was meant to repair. A majority is not enough, because two restored nodes could count the same empty one.
+func AwaitEmptyPeers(ctx context.Context, data *cluster.Metadata, o Options) error {
+	if !data.Get().Restored {
+		return nil
+	}
+	outsider := data.Outsider()
+	if err := checkFirstStart(data.View, outsider.Alone(), o.Join); err != nil {
+		return err
+	}
+	if !outsider.Alone() {
+		if err := awaitEmpty(ctx, outsider, o); err != nil {
+			return err
+		}
+	}
+	return data.Update(func(m *rules.Membership) { m.Restored = false })
+}
+
+// checkFirstStart refuses settings that point to other nodes which the restored node cannot ask.
+func checkFirstStart(v *cluster.View, alone bool, join string) error {
+	switch {
+	case alone && join != "":
+		return svc.Usagef("this node was restored as a new cluster, but --join names an existing one: to rejoin that cluster, " +
+			"start with an empty data directory; to replace it, start with the --peers of the restore, and without --join")
+	case len(v.Options.Peers) == 0 && v.ClusterID != cluster.ID([]cluster.Peer{{Name: v.Name}}, v.Token):
+		return svc.Usagef("--peers is missing: the first start after a restore needs the --peers of the restore")
+	}
+	return nil
+}
+
+// awaitEmpty returns when all members of the outsider's roster answer without data in the same round.
+func awaitEmpty(ctx context.Context, outsider *cluster.View, o Options) error {
+	peers, err := outsider.StartPeers(ctx, discardInbox{})
+	if err != nil {
+		return err
+	}
+	defer peers.Close()
+	hello := rules.Hello{Node: outsider.NodeID, Version: roster.Version}
+	logged := time.Now()
+	wait.Poll(ctx, askPeersEvery, func() bool {
+		awaited := notEmpty(peers, outsider.Others(), cluster.Broadcast[rules.Reply](ctx, peers, cluster.SubjectHello, hello))
+		var because []any
+		if o.Set != nil && len(awaited) > 0 {
+			if absent, err := o.Set.Absent(ctx); err != nil {
+				because = []any{"error", err}
+			} else {
+				maps.DeleteFunc(awaited, func(name, _ string) bool { return absent(name) })
+			}
+		}
+		if len(awaited) > 0 && time.Since(logged) >= cluster.WaitingNotice {
+			logged = time.Now()
+			outsider.Options.Log.Warn(waitingAdvice(outsider, awaited, o.Set != nil), because...)
+		}
+		return len(awaited) == 0
+	})
+	return ctx.Err()
+}
+
+// notEmpty maps the names of the members that have not answered without data to the reason.
+func notEmpty(peers *cluster.Peers, members []*command.Member, replies map[uint64]rules.Reply) map[string]string {
+	reasons := map[string]string{}
+	for _, m := range members {
+		switch reply, answered := replies[m.Id]; {
+		case answered && reply.State != "":
+			reasons[m.Name] = "has data"
+		case !answered && peers.Trouble(m.Id) != "":
+			reasons[m.Name] = "does not answer: " + peers.Trouble(m.Id)
+		case !answered:
+			reasons[m.Name] = "does not answer"
+		}
+	}
+	return reasons
+}
+
+func waitingAdvice(v *cluster.View, awaited map[string]string, isPod bool) string {
+	var names []string
+	for _, name := range slices.Sorted(maps.Keys(awaited)) {
+		names = append(names, fmt.Sprintf("%s (%s)", name, awaited[name]))
+	}
+	ifGone := AloneAdvice(cluster.Peer{Name: v.Name, Address: v.Self(0).PeerAddress})
+	if isPod {
+		ifGone = "scale the StatefulSet to one replica (in the chart, nodes=1), and scale it up once this pod is ready"
+	}
+	return "this node was restored from a backup, and is waiting for " + strings.Join(names, " and ") + ". " +
+		"Restore on one node only, and start all others with the same --peers and empty data directories. " +
+		"If a machine is gone, " + ifGone + ". " +
+		"If the cluster still runs and only this node needs repair, start this node with an empty data directory instead"
+}
+
+// AloneAdvice says how to restore a backup on a node without waiting for other nodes.
+func AloneAdvice(self cluster.Peer) string {
+	return fmt.Sprintf("restore into an empty data directory with `--peers %s=%s --cluster-token %s%s`, start %[1]s with the same flags, and add the other nodes with --join",
+		self.Name, self.Address, cluster.RestoredTokenPrefix, time.Now().UTC().Format("20060102-1504"))
+}

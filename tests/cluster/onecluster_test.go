@@ -1,0 +1,226 @@
+package cluster
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/testkit/must"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/tests/harness"
+)
+
+// What a node is expected to do. Apart from the first two, each is a part of the message that it logs instead of serving.
+const (
+	serves        = "serves"
+	hasNoLeader   = "has the alarm no_leader"
+	awaitsEmpty   = "was restored from a backup, and is waiting for"
+	awaitsFounder = "requires all initial members"
+	awaitsLeader  = "waiting for the others to elect a leader"
+	awaitsCluster = "waiting for a node in --join"
+	awaitsJoining = "waiting to join the cluster"
+)
+
+// Three nodes start from every combination of current data, an empty disk, a restored backup and another restore of it. The nodes
+// are interchangeable, and each restored node has a restore of its own, so ten rows cover all combinations. The nodes that were not
+// restored have the three founders in --peers, or the other two nodes in --join.
+func TestAtMostOneCluster(t *testing.T) {
+	t.Parallel()
+	for disks, want := range map[string]struct{ peers, join [3]string }{
+		"current current current":    {[3]string{serves, serves, serves}, [3]string{serves, serves, serves}},
+		"current current empty":      {[3]string{serves, serves, serves}, [3]string{serves, serves, serves}},
+		"current empty empty":        {[3]string{hasNoLeader, awaitsLeader, awaitsLeader}, [3]string{hasNoLeader, awaitsJoining, awaitsJoining}},
+		"empty empty empty":          {[3]string{serves, serves, serves}, [3]string{awaitsCluster, awaitsCluster, awaitsCluster}},
+		"restored current current":   {[3]string{awaitsEmpty, serves, serves}, [3]string{awaitsEmpty, serves, serves}},
+		"restored current empty":     {[3]string{awaitsEmpty, hasNoLeader, awaitsLeader}, [3]string{awaitsEmpty, hasNoLeader, awaitsJoining}},
+		"restored empty empty":       {[3]string{serves, serves, serves}, [3]string{awaitsEmpty, awaitsCluster, awaitsCluster}},
+		"restored restored current":  {[3]string{awaitsEmpty, awaitsEmpty, hasNoLeader}, [3]string{awaitsEmpty, awaitsEmpty, hasNoLeader}},
+		"restored restored empty":    {[3]string{awaitsEmpty, awaitsEmpty, awaitsFounder}, [3]string{awaitsEmpty, awaitsEmpty, awaitsCluster}},
+		"restored restored restored": {peers: [3]string{awaitsEmpty, awaitsEmpty, awaitsEmpty}}, // no node is left for --join
+	} {
+		for flag, want := range map[string][3]string{"--peers": want.peers, "--join": want.join} {
+			if want[0] == "" {
+				continue
+			}
+			t.Run(disks+" with "+flag, func(t *testing.T) {
+				t.Parallel()
+				expectOneCluster(t, startFromDisks(t, strings.Fields(disks), flag == "--join"), want)
+			})
+		}
+	}
+}
+
+// startFromDisks creates a cluster, stops it, and starts its nodes from the given kinds of disks.
+func startFromDisks(t *testing.T, disks []string, join bool) *harness.Cluster {
+	t.Helper()
+	c := harness.Start(t, harness.Options{OwnUsers: true})
+	sameDigests(t, c)
+	file := saveBackupOf(t, c)
+	for _, p := range c.Nodes {
+		p.Terminate()
+	}
+	for i, p := range c.Nodes {
+		switch {
+		case disks[i] == "restored": // a restore requires the node to be the first in --peers
+			peers := strings.Split(p.Flag("--peers"), ",")
+			p.Restore(file, "--peers", strings.Join(slices.Concat(peers[i:], peers[:i]), ","))
+		case join:
+			p.Without("--peers")
+			p.With("--join", strings.Join(slices.Concat(c.URLs[:i], c.URLs[i+1:]), ","), "--advertise", "127.0.0.1")
+		}
+		if disks[i] == "empty" {
+			p.LoseDisk()
+		}
+	}
+	harness.StartAll(c.Nodes)
+	return c
+}
+
+// expectOneCluster checks that the nodes that serve share one store, and that the others say why and acknowledge no write.
+func expectOneCluster(t *testing.T, c *harness.Cluster, want [3]string) {
+	t.Helper()
+	var serving []*client.Client
+	for i, p := range c.Nodes {
+		switch want[i] {
+		case serves:
+			serving = append(serving, c.ClientOf(i))
+			c.AwaitStatus(p.Name+" to be ready", serving[len(serving)-1], i, (*kvpb.StatusResponse).GetReady)
+		case hasNoLeader:
+			c.AwaitStatus(p.Name+" to report an alarm", c.ClientOf(i), i, func(s *kvpb.StatusResponse) bool {
+				return slices.Contains(s.GetAlarms(), string(api.KindNoLeader))
+			})
+		default:
+			p.AwaitLog(want[i])
+		}
+	}
+	for i, p := range c.Nodes {
+		if want[i] != serves && acknowledgesWrite(t, c.URLs[i]) {
+			t.Errorf("%s has acknowledged a write", p.Name)
+		}
+	}
+	for i, writer := range serving {
+		c.AwaitPut("a write", writer, "/last", []byte{byte(i)})
+		for _, reader := range serving {
+			must.DeepEqual(t, must.Get(reader.Get(bounded(t), "/last")).Value, []byte{byte(i)})
+		}
+	}
+}
+
+// acknowledgesWrite gives a node that is expected to refuse a write a short time to accept it.
+func acknowledgesWrite(t *testing.T, url string) bool {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
+	defer cancel()
+	cl, err := client.Connect(ctx, url, client.GivenServersOnly())
+	if err != nil {
+		return false
+	}
+	defer cl.Close()
+	return must.Err(cl.Put(ctx, "/refused", nil)) == nil
+}
+
+// A machine is gone, so the operator follows the advice of the restored node.
+func TestRestoreWithoutAMachine(t *testing.T) {
+	t.Parallel()
+	c := harness.Start(t, harness.Options{OwnUsers: true})
+	file, first, second := saveBackupOf(t, c), c.Nodes[0], c.Nodes[1]
+	harness.Wipe(c.Nodes...)
+	first.Restore(file)
+	harness.StartAll(c.Nodes[:2])
+	first.AwaitLog("is waiting for node-3 (does not answer")
+	second.Kill()
+
+	flags := strings.Fields(awaitAdvice(c, first, "--peers"))
+	first.Restore(append(flags, file)...)
+	first.Restart(flags...)
+	cl := c.ClientOf(0)
+	must.Get(cl.Get(bounded(t), "/ready"))
+	second.Without("--peers")
+	second.Restart("--join", c.URLs[0])
+	awaitVoters(t, c, cl, 2)
+
+	// Later starts wait for nobody.
+	first.Restart()
+	c.AwaitPut("a write after a restart", cl, "/again", nil)
+}
+
+// Once a restored node has served, it starts like any other member.
+func TestRestoredNodeWaitsOnlyOnce(t *testing.T) {
+	t.Parallel()
+	c := startFromDisks(t, []string{"restored", "empty", "empty"}, false)
+	cl := c.ClientOf(0)
+	awaitVoters(t, c, cl, 3)
+	harness.KillAll(c.Nodes)
+	harness.StartAll(c.Nodes[:2])
+	c.AwaitPut("a write without node-3", cl, "/again", nil)
+}
+
+// A restored node refuses flags with which it could not ask the other members.
+func TestRestoredNodeNeedsItsPeers(t *testing.T) {
+	t.Parallel()
+	c := harness.Start(t, harness.Options{OwnUsers: true})
+	file, node := saveBackupOf(t, c), c.Nodes[0]
+	node.Restore(file)
+	node.Without("--peers")
+	node.Start()
+	expectUsageError(t, node, "needs the --peers of the restore")
+
+	// The node had joined the cluster, and is restored with its own settings.
+	node.LoseDisk()
+	harness.Run(t, "kvorum-node", "restore", file, "--name", node.Name, "--data-dir", node.Flag("--data-dir"))
+	node.Restart("--join", c.URLs[1])
+	expectUsageError(t, node, "--join names an existing one")
+}
+
+func expectUsageError(t *testing.T, p *harness.Process, message string) {
+	t.Helper()
+	p.AwaitLog(message)
+	must.Equal(t, p.Wait(), 2)
+}
+
+// listOnlyItself gives a node the flags with which it founds a cluster alone.
+func listOnlyItself(p *harness.Process) {
+	p.Without("--join")
+	p.Without("--advertise")
+	p.With("--peers", p.Name+"="+p.Flag("--peer-listen"))
+}
+
+// A node never has both other members, and flags with which it would found another cluster.
+func TestLoneFounderCannotFoundAgain(t *testing.T) {
+	t.Parallel()
+	c := harness.Start(t, harness.Options{Nodes: 1, Joiners: 1, OwnUsers: true})
+	founder, joiner, cl := c.Nodes[0], c.Nodes[1], c.ClientOf(0)
+	listOnlyItself(founder)
+	founder.Restart()
+	c.AwaitPut("a write", cl, "/kept", nil)
+	if _, err := cl.AddMember(bounded(t), &client.Member{PeerAddress: "127.0.0.1:1"}); api.KindOf(err) != api.KindBadRequest {
+		t.Errorf("reserving a member: %v", err)
+	}
+	joiner.Start()
+	joiner.AwaitLog("lists only itself")
+	must.Equal(t, joiner.Wait(), 1)
+	flags := awaitAdvice(c, joiner, "--join")
+	must.Equal(t, flags, "--join "+c.URLs[1]+" --advertise 127.0.0.1 --peer-listen "+founder.Flag("--peer-listen"))
+
+	founder.Without("--peers")
+	founder.Restart(strings.Fields(flags)...)
+	joiner.Start()
+	awaitVoters(t, c, cl, 2)
+	founder.Terminate()
+	joiner.Kill()
+
+	listOnlyItself(founder)
+	founder.Start()
+	expectUsageError(t, founder, "the cluster has other members")
+	must.Equal(t, awaitAdvice(c, founder, "--join"), flags)
+
+	founder.LoseDisk()
+	founder.Without("--peers")
+	founder.Restart(strings.Fields(flags)...)
+	founder.AwaitLog(awaitsCluster)
+	must.Equal(t, acknowledgesWrite(t, c.URLs[0]), false)
+}
