@@ -92,7 +92,7 @@ func (e *Election) Proclaim(ctx context.Context, value []byte) error {
 		return err
 	}
 	req := &kvpb.ProclaimRequest{Name: []byte(e.name), Lease: e.s.lease, Fence: e.Fence(), Value: value}
-	return e.s.client.Call(ctx, api.SubjectProclaim, req, &kvpb.ProclaimResponse{})
+	return e.s.client.Call(e.s.store.in(ctx), api.SubjectProclaim, req, &kvpb.ProclaimResponse{})
 }
 
 // Leader is Client.Leader.

@@ -37,11 +37,6 @@ func (h *hold) guard() {
 		if h.ctx.Err() != nil { // the deletion may be that of its own release
 			return
 		}
-		if taken && err != nil { // the restored store may have the key
-			h.cancel(err)
-			h.place.leave()
-			return
-		}
 		if taken {
 			lost := api.Errorf(api.KindNotHeld, "the key %q was deleted: another session may hold %q", key, h.place.name)
 			h.cancel(lost)
@@ -54,26 +49,22 @@ func (h *hold) guard() {
 	}
 }
 
-// watch returns when the key was taken away, or when it cannot be told. A slot is
-// also taken away by a restore, which err then says.
+// watch returns when the key was taken away, or when it cannot be told.
 func (h *hold) watch(c *Client, key string) (taken bool, err error) {
-	ctx := new(pin).in(h.ctx)
-	if slot := h.place.slot; slot != nil {
+	ctx, store := h.ctx, &h.place.s.store
+	if h.place.slot != nil {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(slot.store.in(h.ctx), slotRecheck)
+		ctx, cancel = context.WithTimeout(ctx, slotRecheck)
 		defer cancel()
 	}
-	now, err := c.Range(ctx, Key(key))
-	if h.place.slot != nil && api.KindOf(err) == api.KindCompacted {
-		return true, h.place.errRestored()
-	}
+	now, err := c.Range(store.in(ctx), Key(key))
 	if err != nil {
 		return false, err
 	}
 	if len(now.KVs) == 0 || now.KVs[0].CreateRevision != h.place.fence {
 		return true, nil
 	}
-	w, err := c.Watch(ctx, Key(key), From(now.Revision+1))
+	w, err := c.Watch(store.quiet().in(ctx), Key(key), From(now.Revision+1))
 	if err != nil {
 		return false, err
 	}

@@ -16,7 +16,8 @@ func NewMutex(s *Session, name string) *Mutex { return &Mutex{seat{s: s, name: n
 
 // Lock waits for the lock, as long as ctx and the session live, and returns its
 // fence. If it fails, the place in the queue is given up, in the background if
-// need be; ErrAlreadyHeld if the session has it or waits for it.
+// need be; ErrAlreadyHeld if the session has it or waits for it, ErrBadRequest if
+// the name is in use as a Semaphore.
 func (m *Mutex) Lock(ctx context.Context) (fence int64, err error) { return m.take(ctx, nil, false) }
 
 // TryLock takes the lock if nobody holds it. Otherwise ok is false: it never joins the queue.

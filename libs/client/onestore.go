@@ -24,7 +24,10 @@ func OneStore(ctx context.Context) context.Context {
 }
 
 // pin holds the UID of the store to which a group of calls is tied. The first reply with a UID sets it.
-type pin struct{ uid atomic.Pointer[string] }
+type pin struct {
+	uid      atomic.Pointer[string]
+	replaced func() // if not nil, it is called when another store answers a request, also a write
+}
 
 type pinKey struct{}
 
@@ -71,6 +74,23 @@ func (p *pin) check(uid string) *api.Error {
 	default:
 		return api.Errorf(api.KindCompacted, "the store was set up anew or restored (its UID is %s, not %s): read the keys again", uid, pinned)
 	}
+}
+
+// checkReply is check for the reply to a request.
+func (p *pin) checkReply(uid string) *api.Error {
+	e := p.check(uid)
+	if e != nil && e != errNoUID && p.replaced != nil {
+		p.replaced()
+	}
+	return e
+}
+
+// quiet returns a pin for the same store that does not call replaced. It is for watches, whose requests a fan-out of an earlier
+// store may answer.
+func (p *pin) quiet() *pin {
+	q := new(pin)
+	q.learn(p.known())
+	return q
 }
 
 func uidOf(h nats.Header) string { return h.Get(api.HeaderClusterUID) }

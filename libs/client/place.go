@@ -11,6 +11,7 @@ import (
 	"github.com/kvorum/kvorum/libs/client/internal/transport"
 	"github.com/kvorum/kvorum/libs/shared/failpoint"
 	"github.com/kvorum/kvorum/libs/shared/retry"
+	"github.com/kvorum/kvorum/libs/shared/slots"
 )
 
 // A request for a name waits as long as the lease would live without renewal,
@@ -90,7 +91,7 @@ func (s *Session) enter(ctx context.Context, name string, value []byte, try bool
 	if err != nil {
 		return nil, err
 	}
-	both, cancel := s.Context(ctx)
+	both, cancel := s.Context(s.store.in(ctx))
 	defer cancel()
 	switch p.tries, p.slot = try, slot; {
 	case try:
@@ -120,22 +121,43 @@ func (s *Session) enter(ctx context.Context, name string, value []byte, try bool
 
 // try takes the name if nobody holds it.
 func (p *place) try(ctx context.Context) error {
-	put := Put(contender(p.name, p.s.lease), p.value, WithLease(p.s.lease))
 	free := LockHeld(p.name, 0)
 	if p.slot != nil {
 		free = p.slot.unchanged
 	}
-	res, err := p.s.client.Txn().If(free).Then(put).MsgID(p.id).Commit(ctx)
+	c, unused := p.s.client, p.otherKindUnused()
+	res, err := c.Txn().If(free, unused).Then(p.put()).Else(c.Txn().If(unused).Op()).MsgID(p.id).Commit(ctx)
 	switch {
 	case api.KindOf(err) == api.KindLeaseNotFound:
 		p.s.cancel(err)
 	case err != nil:
 	case res.Succeeded:
 		p.fence = res.Revision
+	case len(res.Results) == 1 && res.Results[0].Txn != nil && !res.Results[0].Txn.Succeeded:
+		return p.errOtherKind()
 	default:
 		return errTaken
 	}
 	return err
+}
+
+// put returns the operation that adds the place to its queue.
+func (p *place) put() Op { return Put(contender(p.name, p.s.lease), p.value, WithLease(p.s.lease)) }
+
+// otherKindUnused returns the comparison that a lock's name is not in use as a semaphore, or the other way round.
+func (p *place) otherKindUnused() Compare {
+	if p.slot != nil {
+		return LockHeld(p.slot.name, 0)
+	}
+	return LockHeld(slots.Queue(p.name), 0)
+}
+
+// errOtherKind returns the error for a false otherKindUnused.
+func (p *place) errOtherKind() error {
+	if p.slot != nil {
+		return slots.ErrLock(p.slot.name)
+	}
+	return slots.ErrSemaphore(p.name)
 }
 
 // await asks until the place is the first of its queue.
@@ -144,7 +166,7 @@ func (p *place) await(ctx context.Context) error {
 		resp, err := p.campaign(ctx, min(max(p.s.ttl, shortestWait), longestWait))
 		switch kind := api.KindOf(err); {
 		case err == nil && p.fence != 0 && resp.GetFence() != p.fence:
-			// The store had neither the id nor the place, as after a restore, and may not know the holder either.
+			// The store had neither the id nor the place.
 			p.fence = resp.GetFence()
 			return p.errDeleted()
 		case err == nil && resp.GetHeld():
@@ -201,10 +223,6 @@ func (p *place) errDeleted() error {
 	return api.Errorf(api.KindNotHeld, "the place in the queue for %q was deleted", p.name)
 }
 
-func (p *place) errRestored() error {
-	return api.Errorf(api.KindNotHeld, "the store was set up anew or restored: the place in the queue for %q is no longer valid", p.name)
-}
-
 // leave sees to it that the place is in the queue no more, beside the session.
 func (p *place) leave() {
 	p.s.mu.Lock()
@@ -224,9 +242,13 @@ func (p *place) leave() {
 func (p *place) resign(ctx context.Context) error {
 	for pause := newBackoff(); ; {
 		var err error
-		if p.fence == 0 && p.tries {
+		switch {
+		case p.fence != 0:
+		case p.tries:
 			err = p.try(ctx)
-		} else if p.fence == 0 {
+		case p.slot != nil:
+			_, err = p.join(ctx)
+		default:
 			var resp *kvpb.LockResponse
 			resp, err = p.campaign(ctx, 0)
 			p.fence = resp.GetFence()
@@ -234,8 +256,9 @@ func (p *place) resign(ctx context.Context) error {
 				p.fence = modRevision(err)
 			}
 		}
-		// If the store has forgotten the id of a try, the holder that refuses it may be this place.
-		if p.fence != 0 || p.tries && !api.KindOf(err).Retryable() {
+		// A refusal does not show that the place is absent. If the store has forgotten the id of a try, the holder that refuses it
+		// may be this place. And if the first request had a note, this one counts as another request with the same id.
+		if p.fence != 0 || !api.KindOf(err).Retryable() {
 			req := &kvpb.UnlockRequest{Name: []byte(p.name), Lease: p.s.lease, Fence: p.fence}
 			err = p.s.client.Call(ctx, api.SubjectResign, req, &kvpb.UnlockResponse{})
 			failpoint.Reach(failpoint.LockReleased)

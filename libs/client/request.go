@@ -41,7 +41,7 @@ func addContext(ctx context.Context, r *transport.Request) {
 	act(ctx, r.Header)
 	trace(ctx, r.Header)
 	if p := pinOf(ctx); p != nil {
-		r.Store = p.check
+		r.Store = p.checkReply
 	}
 }
 

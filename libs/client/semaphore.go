@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/kvorum/kvorum/libs/api"
@@ -8,19 +9,19 @@ import (
 )
 
 // Semaphore is a lock that a limited number of sessions hold at the same time. Its queue is fair. It
-// has the methods of Mutex, with these differences:
+// has the methods of Mutex. But several fences are valid at once, so other systems must not refuse a lower one. Guard writes with
+// Held; LockHeld does not apply.
 //
-//   - Several fences are valid at once, so other systems must not refuse a lower one. Guard writes
-//     with Held; LockHeld does not apply.
-//   - A restore of the store ends the hold, and the wait for it, with ErrNotHeld.
+// A name is either a Semaphore, or a Mutex or Election: while one kind is in use, the other fails with ErrBadRequest.
 //
-// A session holds at most one slot of a semaphore. A Semaphore and a Mutex of the same name do not exclude each other. Each
-// contender applies the limit that it was created with, so the largest limit bounds the number of holders.
+// A session holds at most one slot of a semaphore. Each contender applies the limit that it was created with, so the largest limit
+// bounds the number of holders.
 //
 // A waiting contender watches every change of the semaphore's queue. If no watch fan-out (kvorum-watch) is running, it notices a
 // free slot only after some seconds.
 type Semaphore struct {
 	seat
+	base   string // the name without the suffix of the queue
 	limit  int
 	holder string
 }
@@ -33,7 +34,7 @@ func SemaphoreHolder(text string) SemaphoreOption { return func(m *Semaphore) { 
 
 // NewSemaphore returns the semaphore of that name, for a session. limit must be at least 1.
 func NewSemaphore(s *Session, name string, limit int, opts ...SemaphoreOption) *Semaphore {
-	m := &Semaphore{seat: seat{s: s, name: slots.Queue(name)}, limit: limit}
+	m := &Semaphore{seat: seat{s: s, name: slots.Queue(name)}, base: name, limit: limit}
 	for _, o := range opts {
 		o(m)
 	}
@@ -46,7 +47,7 @@ func (m *Semaphore) Lock(ctx context.Context) (fence int64, err error) {
 	if err := m.check(); err != nil {
 		return 0, err
 	}
-	return m.takeSlot(ctx, slots.Value(m.limit, m.holder), false, &slot{limit: m.limit})
+	return m.takeSlot(ctx, slots.Value(m.limit, m.holder), false, &slot{name: m.base, limit: m.limit})
 }
 
 // TryLock takes a slot if one is free. Otherwise ok is false; TryLock never waits in the queue. After an error, the caller holds
@@ -56,10 +57,10 @@ func (m *Semaphore) TryLock(ctx context.Context) (fence int64, ok bool, err erro
 		return 0, false, err
 	}
 	for {
-		s := &slot{limit: m.limit}
-		queue, err := m.s.client.Snapshot(s.store.in(ctx), Prefix(m.name+"/"))
+		s := &slot{name: m.base, limit: m.limit}
+		queue, err := m.s.client.Snapshot(m.s.store.in(ctx), Prefix(m.name+"/"))
 		if err != nil || s.full(queue, m.name, queue.Revision()+1) {
-			return 0, false, err
+			return 0, false, cmp.Or(m.s.Err(), err)
 		}
 		s.unchanged = CreateRevision(m.name + "/").Every().Less(queue.Revision() + 1)
 		fence, err = m.takeSlot(ctx, slots.Value(m.limit, m.holder), true, s)
@@ -84,7 +85,7 @@ func (m *Semaphore) Held() Compare {
 
 func (m *Semaphore) check() error {
 	switch {
-	case m.name == slots.Queue(""):
+	case m.base == "":
 		return api.Errorf(api.KindBadKey, "the semaphore's name is empty")
 	case m.limit < 1:
 		return api.Errorf(api.KindBadRequest, "the semaphore's limit is %d: want at least 1", m.limit)

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"time"
@@ -31,6 +32,10 @@ func awake() time.Duration { return time.Since(started) }
 // errSessionClosed ends a session whose user closed it.
 var errSessionClosed = api.Errorf(api.KindUnavailable, "the session was closed")
 
+// errStoreReplaced ends a session when another store answers. A restored store may have the session's lease, but not the holder of
+// a lock for which the session would queue.
+var errStoreReplaced = api.Errorf(api.KindLeaseNotFound, "the store was restored or set up anew, so the session has ended")
+
 // Session is a lease that keeps itself alive, and what it holds: keys that are
 // put WithLease, locks, leaderships.
 //
@@ -42,6 +47,8 @@ var errSessionClosed = api.Errorf(api.KindUnavailable, "the session was closed")
 // its whole machine perhaps, between looking at the clock and writing: for that
 // compare the fence, with LockHeld.
 //
+// It is also lost when another store answers, after a restore: see ClusterUID.
+//
 // A lost session stays lost: make a new one. It has two goroutines, and one for each renewal and
 // each name that it holds or leaves, which all end with it; a session ends with
 // Close, with its Client, or when it is lost.
@@ -52,7 +59,7 @@ type Session struct {
 	renew  func(ctx context.Context) error
 	closed <-chan struct{} // with the client
 	clock  func() time.Duration
-	store  pin // that granted the lease
+	store  pin // that granted the lease; a reply from another one ends the session
 
 	ctx    context.Context // ends with the session; its cause says why
 	cancel context.CancelCauseFunc
@@ -112,24 +119,21 @@ func (c *Client) NewSession(ctx context.Context, opts ...SessionOption) (*Sessio
 func newSession(c *Client, l Lease, clock func() time.Duration, sent time.Duration) *Session {
 	s := &Session{client: c, lease: l.ID, ttl: l.TTL, clock: clock, until: sent + l.TTL, places: map[string]*place{}}
 	s.ctx, s.cancel = context.WithCancelCause(context.Background())
+	s.store.replaced = func() { s.cancel(errStoreReplaced) }
 	return s
 }
 
 // keepAlive renews the lease; ErrLeaseNotFound if it is over.
 func (s *Session) keepAlive(ctx context.Context) error {
 	var resp kvpb.LeaseKeepAliveResponse
-	header, err := s.client.call(ctx, api.SubjectLeaseKeepAlive, "", &kvpb.LeaseKeepAliveRequest{Ids: []int64{s.lease}}, &resp)
-	if err != nil {
+	err := s.client.Call(s.store.in(ctx), api.SubjectLeaseKeepAlive, &kvpb.LeaseKeepAliveRequest{Ids: []int64{s.lease}}, &resp)
+	if err = cmp.Or(context.Cause(s.ctx), err); err != nil { // a renewal in another store does not count
 		return err
 	}
 	if len(resp.GetLeases()) != 1 {
 		return api.Errorf(api.KindInternal, "the keep-alive reply does not contain exactly one lease")
 	}
-	if err := leaseError(resp.GetLeases()[0]); err != nil {
-		return err
-	}
-	s.store.learn(uidOf(header)) // a new cluster may have had no UID at the grant
-	return nil
+	return leaseError(resp.GetLeases()[0])
 }
 
 // ClusterUID identifies the store that granted the session's lease. It is empty until a server has told it,

@@ -28,8 +28,8 @@ func recheckAfter(ctx context.Context) time.Duration {
 // contender holds one of the semaphore's slots once fewer than limit contenders have a lower create revision. Within one store,
 // the number of those contenders can only fall. So a stale count may delay a waiter, but never admits too many holders.
 type slot struct {
+	name      string // of the semaphore
 	limit     int
-	store     pin     // the store in which the contender joined the queue: see OneStore
 	unchanged Compare // for TryLock: true if nobody has joined the queue since a slot was seen to be free
 }
 
@@ -48,7 +48,6 @@ func (s *slot) full(queue *Snapshot, name string, before int64) bool {
 
 // awaitSlot joins the semaphore's queue, and waits until this contender holds a slot.
 func (p *place) awaitSlot(ctx context.Context) error {
-	ctx = p.slot.store.in(ctx)
 	for pause, free := newBackoff(), false; ; {
 		var err error
 		switch {
@@ -79,22 +78,36 @@ func (p *place) awaitSlot(ctx context.Context) error {
 	}
 }
 
-// join adds this contender to the semaphore's queue without waiting, and reports whether it already holds a slot.
+// join adds this contender to the semaphore's queue without waiting, and reports whether it already holds a slot. However often it
+// is called, there is one place.
 func (p *place) join(ctx context.Context) (free bool, err error) {
-	resp, err := p.campaign(ctx, 0)
-	// An earlier attempt has joined the queue, and the store has forgotten that attempt's message id.
-	if api.KindOf(err) == api.KindAlreadyHeld {
-		p.fence = modRevision(err)
+	ctx, cancel := context.WithTimeout(ctx, p.s.client.timeout)
+	defer cancel()
+	own := contender(p.name, p.s.lease)
+	res, err := p.s.client.Txn().If(CreateRevision(own).Equal(0), p.otherKindUnused()).
+		Then(p.put(), Range(Prefix(p.name+"/"), CountOnly())).Else(Get(own, KeysOnly())).MsgID(p.id).Commit(ctx)
+	if err != nil {
+		return false, err
+	}
+	var read *RangeResult
+	if n := len(res.Results); n > 0 {
+		read = res.Results[n-1].Range
+	}
+	switch {
+	case res.Succeeded:
+		p.fence = res.Revision
+		return read != nil && read.Count <= int64(p.slot.limit), nil
+	case read != nil && len(read.KVs) > 0: // an earlier attempt has joined the queue, and the store has forgotten its message id
+		p.fence = read.KVs[0].CreateRevision
 		return false, nil
 	}
-	p.fence = resp.GetFence()
-	return err == nil && resp.GetAhead() < int64(p.slot.limit), err
+	return false, p.errOtherKind()
 }
 
 // follow watches the semaphore's queue for up to slotRecheck, until a slot is free. It also returns if this contender's key is
 // gone.
 func (p *place) follow(ctx context.Context) (free bool, err error) {
-	view, err := p.s.client.View(ctx, Prefix(p.name+"/"))
+	view, err := p.s.client.View(p.s.store.quiet().in(ctx), Prefix(p.name+"/"))
 	if api.KindOf(err) == api.KindCompacted { // the revision was compacted between two pages of the snapshot
 		return false, nil
 	} else if err != nil {
@@ -117,13 +130,10 @@ func (p *place) follow(ctx context.Context) (free bool, err error) {
 	return false, err
 }
 
-// confirm fails with not_held unless this contender's key still exists, in the same store in which it was created.
+// confirm fails with not_held unless this contender's key still exists. ctx is tied to the session's store.
 func (p *place) confirm(ctx context.Context) error {
-	now, err := p.s.client.Range(p.slot.store.in(ctx), Key(contender(p.name, p.s.lease)), KeysOnly())
-	switch {
-	case api.KindOf(err) == api.KindCompacted:
-		return p.errRestored()
-	case err == nil && (len(now.KVs) == 0 || now.KVs[0].CreateRevision != p.fence):
+	now, err := p.s.client.Range(ctx, Key(contender(p.name, p.s.lease)), KeysOnly())
+	if err == nil && (len(now.KVs) == 0 || now.KVs[0].CreateRevision != p.fence) {
 		return p.errDeleted()
 	}
 	return err

@@ -14,6 +14,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/core/auth"
 	"github.com/kvorum/kvorum/internal/core/capability"
+	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/internal/natsbus"
 	"github.com/kvorum/kvorum/internal/protocol/stamp"
 	"github.com/kvorum/kvorum/libs/api"
@@ -93,10 +94,9 @@ func (h KeyValueHost) BucketID(name string) (id uint64, revision int64) {
 	return p.Bucket(name).GetId(), p.Revision
 }
 
-// Lost reports whether a revision is one that the cluster skipped when it was restored.
+// Lost reports whether a revision is one that the cluster skipped in one of its restores.
 func (h KeyValueHost) Lost(revision int64) bool {
-	r := h.node.raft.State().Roster
-	return r.GetLostAfter() < revision && revision < r.GetLostBefore()
+	return roster.GapAt(h.node.raft.State().Roster, revision) != nil
 }
 
 // Purged returns the revision before which values may have been both purged and compacted, as of the node's applied state.

@@ -114,16 +114,13 @@ func TestSemaphore(t *testing.T) {
 	t.Run("only holders can write", func(t *testing.T) {
 		first, _ := newSlot(t, cl, "/a", 2)
 		second, session := newSlot(t, cl, "/a", 2)
-		third, other := newSlot(t, cl, "/a", 2)
+		third, _ := newSlot(t, cl, "/a", 2)
 		must.Get(first.Lock(ctx))
 		must.Get(second.Lock(ctx))
 		waiting := lockInBackground(ctx, third)
 		awaitContenders(t, cl, "/a", 3)
 		if !writes(first) || !writes(second) || writes(third) {
 			t.Error("a holder cannot write, or the waiter can")
-		}
-		if _, ok, err := client.NewMutex(other, "/a").TryLock(ctx); !ok {
-			t.Errorf("the plain lock of the same name is not free: %v", err)
 		}
 		must.Get(cl.RevokeLease(ctx, session.Lease()))
 		must.OK(t, <-waiting)
@@ -185,8 +182,8 @@ func TestSemaphore(t *testing.T) {
 	})
 
 	t.Run("a restore ends holds and waits", func(t *testing.T) {
-		holder, _ := newSlot(t, cl, "/e", 1)
-		waiter, _ := newSlot(t, cl, "/e", 1)
+		holder, held := newSlot(t, cl, "/e", 1)
+		waiter, waited := newSlot(t, cl, "/e", 1)
 		must.Get(holder.Lock(ctx))
 		waiting := lockInBackground(ctx, waiter)
 		awaitContenders(t, cl, "/e", 2)
@@ -200,10 +197,11 @@ func TestSemaphore(t *testing.T) {
 		case <-ctx.Done():
 		}
 		for _, err := range []error{holder.Err(), <-waiting} {
-			if !errors.Is(err, client.ErrNotHeld) || !strings.Contains(err.Error(), "restored") {
+			if !errors.Is(err, client.ErrLeaseNotFound) || !strings.Contains(err.Error(), "restored") {
 				t.Error(err)
 			}
 		}
+		must.OK(t, errors.Join(held.Close(ctx), waited.Close(ctx)))
 		awaitContenders(t, cl, "/e", 0)
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"syscall"
+	"time"
 
 	"github.com/kvorum/kvorum/internal/testkit/check"
 	"github.com/kvorum/kvorum/internal/testkit/must"
@@ -107,6 +108,16 @@ func waiterTimeout(s *scene) error {
 		return errors.New("a lease is left")
 	}
 	return nil
+}
+
+// semaphoreName checks that a lock is refused while its name is in use as a semaphore, with and without waiting.
+func semaphoreName(s *scene) error {
+	d, _ := s.connect()
+	session := must.Get(s.admin.NewSession(s.ctx, client.SessionTTL(longTTL*time.Second)))
+	must.Get(client.NewSemaphore(session, lockName, 1).Lock(s.ctx))
+	try := lockCommand(longTTL)
+	try.Try = true
+	return errors.Join(expect("the waiter", d.do(lockCommand(longTTL)), "bad_request"), expect("the try", d.do(try), "bad_request"))
 }
 
 // tryLock checks that exactly one of several tries takes a free lock, and that the others write no key.

@@ -50,6 +50,7 @@ var scenarios = map[string]scenario{
 	"colon prefix":   colonPrefix,
 	"watch limit":    watchLimit,
 	"try lock":       tryLock,
+	"semaphore":      semaphoreName,
 	"deleted key":    deletedKey,
 	"revoked lease":  revokedLease,
 	"unaware holder": unawareHolder,

@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"os/exec"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
 	"go.uber.org/zap"
@@ -44,7 +46,18 @@ func TestNativeLocksExcludeEtcds(t *testing.T) {
 	campaign := nativeContender(native, func(ctx context.Context, s *client.Session, name string) error {
 		return must.Err(client.NewElection(s, name).Campaign(ctx, []byte("native")))
 	})
+	var chosen atomic.Int64
+	withID := func(sign int64) contend {
+		return func(t *testing.T, name string) (func() bool, func()) {
+			ctx, id := waittest.Context(t), sign*chosen.Add(1)
+			must.Get(pb.NewLeaseClient(etcd.ActiveConnection()).LeaseGrant(ctx, &pb.LeaseGrantRequest{ID: id, TTL: 600}))
+			s := must.Get(concurrency.NewSession(etcd, concurrency.WithLease(clientv3.LeaseID(id))))
+			return inBackground(func() error { return concurrency.NewMutex(s, name).Lock(ctx) }), func() { must.OK(t, s.Close()) }
+		}
+	}
 	for name, pair := range map[string]struct{ native, etcd contend }{
+		"short-id":      {lock, withID(1)},
+		"negative-id":   {lock, withID(-1)},
 		"etcdctl-lock":  {lock, etcdctlContender(c.Etcd[0], "lock")},
 		"etcdctl-elect": {campaign, etcdctlContender(c.Etcd[0], "elect", "etcd")},
 		"mutex": {lock, recipeContender(etcd, func(ctx context.Context, s *concurrency.Session, name string) error {

@@ -423,16 +423,17 @@ type Roster struct {
 	Changes uint64    `protobuf:"varint,5,opt,name=changes,proto3" json:"changes,omitempty"`        // how many have been made
 	// Unique to this cluster, in hex. Set when it reaches version 2, and never changed.
 	Uid string `protobuf:"bytes,6,opt,name=uid,proto3" json:"uid,omitempty"`
-	// Of a restored cluster: the revisions that it skipped, after lost_after and before lost_before.
-	// Whoever has seen one of them has seen writes that the backup lacks.
+	// The gap of a cluster that was restored below cluster version 10. Read it with roster.Gaps.
 	LostAfter  int64 `protobuf:"varint,7,opt,name=lost_after,json=lostAfter,proto3" json:"lost_after,omitempty"`
 	LostBefore int64 `protobuf:"varint,8,opt,name=lost_before,json=lostBefore,proto3" json:"lost_before,omitempty"`
 	// From cluster version 5 on: the ids whose no_space alarm was raised by hand, sorted.
 	Alarms []uint64 `protobuf:"varint,9,rep,packed,name=alarms,proto3" json:"alarms,omitempty"`
 	// From cluster version 8 on: when the cluster was restored, in Unix milliseconds.
 	RestoredMillis int64 `protobuf:"varint,10,opt,name=restored_millis,json=restoredMillis,proto3" json:"restored_millis,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// From cluster version 10 on: the revisions that restores have skipped, oldest first.
+	Gaps          []*kvpb.RevisionGap `protobuf:"bytes,11,rep,name=gaps,proto3" json:"gaps,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Roster) Reset() {
@@ -533,6 +534,13 @@ func (x *Roster) GetRestoredMillis() int64 {
 		return x.RestoredMillis
 	}
 	return 0
+}
+
+func (x *Roster) GetGaps() []*kvpb.RevisionGap {
+	if x != nil {
+		return x.Gaps
+	}
+	return nil
 }
 
 // Raise raises the cluster version from 1 or higher.
@@ -1481,7 +1489,7 @@ var File_internal_core_command_command_proto protoreflect.FileDescriptor
 
 const file_internal_core_command_command_proto_rawDesc = "" +
 	"\n" +
-	"#internal/core/command/command.proto\x12\x11kvorum.command.v1\x1a\x18libs/api/kvpb/auth.proto\x1a\x1alibs/api/kvpb/bucket.proto\x1a\x16libs/api/kvpb/kv.proto\x1a\x1alibs/api/kvpb/limits.proto\x1a\x19libs/api/kvpb/quota.proto\x1a\x1clibs/api/kvpb/versions.proto\"j\n" +
+	"#internal/core/command/command.proto\x12\x11kvorum.command.v1\x1a\x18libs/api/kvpb/auth.proto\x1a\x1alibs/api/kvpb/backup.proto\x1a\x1alibs/api/kvpb/bucket.proto\x1a\x16libs/api/kvpb/kv.proto\x1a\x1alibs/api/kvpb/limits.proto\x1a\x19libs/api/kvpb/quota.proto\x1a\x1clibs/api/kvpb/versions.proto\"j\n" +
 	"\x06Expire\x12\x14\n" +
 	"\x05lease\x18\x01 \x01(\x03R\x05lease\x12\x18\n" +
 	"\agranted\x18\x02 \x01(\x04R\agranted\x120\n" +
@@ -1508,7 +1516,7 @@ const file_internal_core_command_command_proto_rawDesc = "" +
 	"\fpeer_address\x18\x04 \x01(\tR\vpeerAddress\x12#\n" +
 	"\rroute_address\x18\x05 \x01(\tR\frouteAddress\x12%\n" +
 	"\x0eclient_address\x18\x06 \x01(\tR\rclientAddress\x12#\n" +
-	"\rstays_learner\x18\a \x01(\bR\fstaysLearner\"\xb6\x02\n" +
+	"\rstays_learner\x18\a \x01(\bR\fstaysLearner\"\xe2\x02\n" +
 	"\x06Roster\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x123\n" +
 	"\amembers\x18\x02 \x03(\v2\x19.kvorum.command.v1.MemberR\amembers\x12\x16\n" +
@@ -1522,7 +1530,8 @@ const file_internal_core_command_command_proto_rawDesc = "" +
 	"lostBefore\x12\x16\n" +
 	"\x06alarms\x18\t \x03(\x04R\x06alarms\x12'\n" +
 	"\x0frestored_millis\x18\n" +
-	" \x01(\x03R\x0erestoredMillis\";\n" +
+	" \x01(\x03R\x0erestoredMillis\x12*\n" +
+	"\x04gaps\x18\v \x03(\v2\x16.kvorum.v1.RevisionGapR\x04gaps\";\n" +
 	"\x05Raise\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x18\n" +
 	"\achanges\x18\x02 \x01(\x04R\achanges\"\xd7\x02\n" +
@@ -1634,61 +1643,63 @@ var file_internal_core_command_command_proto_goTypes = []any{
 	nil,                              // 14: kvorum.command.v1.AuthState.UsersEntry
 	nil,                              // 15: kvorum.command.v1.AuthState.RolesEntry
 	(*kvpb.BucketSetRequest)(nil),    // 16: kvorum.v1.BucketSetRequest
-	(*kvpb.Limits)(nil),              // 17: kvorum.v1.Limits
-	(*kvpb.Permission)(nil),          // 18: kvorum.v1.Permission
-	(*kvpb.PutRequest)(nil),          // 19: kvorum.v1.PutRequest
-	(*kvpb.DeleteRangeRequest)(nil),  // 20: kvorum.v1.DeleteRangeRequest
-	(*kvpb.TxnRequest)(nil),          // 21: kvorum.v1.TxnRequest
-	(*kvpb.CompactRequest)(nil),      // 22: kvorum.v1.CompactRequest
-	(*kvpb.LeaseGrantRequest)(nil),   // 23: kvorum.v1.LeaseGrantRequest
-	(*kvpb.LeaseRevokeRequest)(nil),  // 24: kvorum.v1.LeaseRevokeRequest
-	(*kvpb.AuthChangeRequest)(nil),   // 25: kvorum.v1.AuthChangeRequest
-	(*kvpb.RetainRequest)(nil),       // 26: kvorum.v1.RetainRequest
-	(*kvpb.PurgeRequest)(nil),        // 27: kvorum.v1.PurgeRequest
-	(*kvpb.BucketWriteRequest)(nil),  // 28: kvorum.v1.BucketWriteRequest
-	(*kvpb.BucketPurgeRequest)(nil),  // 29: kvorum.v1.BucketPurgeRequest
-	(*kvpb.BucketDeleteRequest)(nil), // 30: kvorum.v1.BucketDeleteRequest
-	(*kvpb.QuotaSetRequest)(nil),     // 31: kvorum.v1.QuotaSetRequest
+	(*kvpb.RevisionGap)(nil),         // 17: kvorum.v1.RevisionGap
+	(*kvpb.Limits)(nil),              // 18: kvorum.v1.Limits
+	(*kvpb.Permission)(nil),          // 19: kvorum.v1.Permission
+	(*kvpb.PutRequest)(nil),          // 20: kvorum.v1.PutRequest
+	(*kvpb.DeleteRangeRequest)(nil),  // 21: kvorum.v1.DeleteRangeRequest
+	(*kvpb.TxnRequest)(nil),          // 22: kvorum.v1.TxnRequest
+	(*kvpb.CompactRequest)(nil),      // 23: kvorum.v1.CompactRequest
+	(*kvpb.LeaseGrantRequest)(nil),   // 24: kvorum.v1.LeaseGrantRequest
+	(*kvpb.LeaseRevokeRequest)(nil),  // 25: kvorum.v1.LeaseRevokeRequest
+	(*kvpb.AuthChangeRequest)(nil),   // 26: kvorum.v1.AuthChangeRequest
+	(*kvpb.RetainRequest)(nil),       // 27: kvorum.v1.RetainRequest
+	(*kvpb.PurgeRequest)(nil),        // 28: kvorum.v1.PurgeRequest
+	(*kvpb.BucketWriteRequest)(nil),  // 29: kvorum.v1.BucketWriteRequest
+	(*kvpb.BucketPurgeRequest)(nil),  // 30: kvorum.v1.BucketPurgeRequest
+	(*kvpb.BucketDeleteRequest)(nil), // 31: kvorum.v1.BucketDeleteRequest
+	(*kvpb.QuotaSetRequest)(nil),     // 32: kvorum.v1.QuotaSetRequest
 }
 var file_internal_core_command_command_proto_depIdxs = []int32{
 	1,  // 0: kvorum.command.v1.Expire.keys:type_name -> kvorum.command.v1.ExpireKey
 	16, // 1: kvorum.command.v1.QuotaStep.bucket:type_name -> kvorum.v1.BucketSetRequest
 	5,  // 2: kvorum.command.v1.Roster.members:type_name -> kvorum.command.v1.Member
-	6,  // 3: kvorum.command.v1.Change.found:type_name -> kvorum.command.v1.Roster
-	5,  // 4: kvorum.command.v1.Change.add:type_name -> kvorum.command.v1.Member
-	5,  // 5: kvorum.command.v1.Change.update:type_name -> kvorum.command.v1.Member
-	7,  // 6: kvorum.command.v1.Change.raise:type_name -> kvorum.command.v1.Raise
-	17, // 7: kvorum.command.v1.AuthUser.limits:type_name -> kvorum.v1.Limits
-	18, // 8: kvorum.command.v1.AuthRole.permissions:type_name -> kvorum.v1.Permission
-	9,  // 9: kvorum.command.v1.AuthState.settings:type_name -> kvorum.command.v1.AuthSettings
-	14, // 10: kvorum.command.v1.AuthState.users:type_name -> kvorum.command.v1.AuthState.UsersEntry
-	15, // 11: kvorum.command.v1.AuthState.roles:type_name -> kvorum.command.v1.AuthState.RolesEntry
-	19, // 12: kvorum.command.v1.Command.put:type_name -> kvorum.v1.PutRequest
-	20, // 13: kvorum.command.v1.Command.delete_range:type_name -> kvorum.v1.DeleteRangeRequest
-	21, // 14: kvorum.command.v1.Command.txn:type_name -> kvorum.v1.TxnRequest
-	22, // 15: kvorum.command.v1.Command.compact:type_name -> kvorum.v1.CompactRequest
-	23, // 16: kvorum.command.v1.Command.lease_grant:type_name -> kvorum.v1.LeaseGrantRequest
-	24, // 17: kvorum.command.v1.Command.lease_revoke:type_name -> kvorum.v1.LeaseRevokeRequest
-	0,  // 18: kvorum.command.v1.Command.expire:type_name -> kvorum.command.v1.Expire
-	8,  // 19: kvorum.command.v1.Command.change:type_name -> kvorum.command.v1.Change
-	25, // 20: kvorum.command.v1.Command.auth:type_name -> kvorum.v1.AuthChangeRequest
-	26, // 21: kvorum.command.v1.Command.retain:type_name -> kvorum.v1.RetainRequest
-	27, // 22: kvorum.command.v1.Command.purge:type_name -> kvorum.v1.PurgeRequest
-	2,  // 23: kvorum.command.v1.Command.sweep:type_name -> kvorum.command.v1.Sweep
-	28, // 24: kvorum.command.v1.Command.bucket_write:type_name -> kvorum.v1.BucketWriteRequest
-	16, // 25: kvorum.command.v1.Command.bucket_set:type_name -> kvorum.v1.BucketSetRequest
-	29, // 26: kvorum.command.v1.Command.bucket_purge:type_name -> kvorum.v1.BucketPurgeRequest
-	30, // 27: kvorum.command.v1.Command.bucket_delete:type_name -> kvorum.v1.BucketDeleteRequest
-	3,  // 28: kvorum.command.v1.Command.tick:type_name -> kvorum.command.v1.Tick
-	31, // 29: kvorum.command.v1.Command.quota_set:type_name -> kvorum.v1.QuotaSetRequest
-	4,  // 30: kvorum.command.v1.Command.quota_step:type_name -> kvorum.command.v1.QuotaStep
-	10, // 31: kvorum.command.v1.AuthState.UsersEntry.value:type_name -> kvorum.command.v1.AuthUser
-	11, // 32: kvorum.command.v1.AuthState.RolesEntry.value:type_name -> kvorum.command.v1.AuthRole
-	33, // [33:33] is the sub-list for method output_type
-	33, // [33:33] is the sub-list for method input_type
-	33, // [33:33] is the sub-list for extension type_name
-	33, // [33:33] is the sub-list for extension extendee
-	0,  // [0:33] is the sub-list for field type_name
+	17, // 3: kvorum.command.v1.Roster.gaps:type_name -> kvorum.v1.RevisionGap
+	6,  // 4: kvorum.command.v1.Change.found:type_name -> kvorum.command.v1.Roster
+	5,  // 5: kvorum.command.v1.Change.add:type_name -> kvorum.command.v1.Member
+	5,  // 6: kvorum.command.v1.Change.update:type_name -> kvorum.command.v1.Member
+	7,  // 7: kvorum.command.v1.Change.raise:type_name -> kvorum.command.v1.Raise
+	18, // 8: kvorum.command.v1.AuthUser.limits:type_name -> kvorum.v1.Limits
+	19, // 9: kvorum.command.v1.AuthRole.permissions:type_name -> kvorum.v1.Permission
+	9,  // 10: kvorum.command.v1.AuthState.settings:type_name -> kvorum.command.v1.AuthSettings
+	14, // 11: kvorum.command.v1.AuthState.users:type_name -> kvorum.command.v1.AuthState.UsersEntry
+	15, // 12: kvorum.command.v1.AuthState.roles:type_name -> kvorum.command.v1.AuthState.RolesEntry
+	20, // 13: kvorum.command.v1.Command.put:type_name -> kvorum.v1.PutRequest
+	21, // 14: kvorum.command.v1.Command.delete_range:type_name -> kvorum.v1.DeleteRangeRequest
+	22, // 15: kvorum.command.v1.Command.txn:type_name -> kvorum.v1.TxnRequest
+	23, // 16: kvorum.command.v1.Command.compact:type_name -> kvorum.v1.CompactRequest
+	24, // 17: kvorum.command.v1.Command.lease_grant:type_name -> kvorum.v1.LeaseGrantRequest
+	25, // 18: kvorum.command.v1.Command.lease_revoke:type_name -> kvorum.v1.LeaseRevokeRequest
+	0,  // 19: kvorum.command.v1.Command.expire:type_name -> kvorum.command.v1.Expire
+	8,  // 20: kvorum.command.v1.Command.change:type_name -> kvorum.command.v1.Change
+	26, // 21: kvorum.command.v1.Command.auth:type_name -> kvorum.v1.AuthChangeRequest
+	27, // 22: kvorum.command.v1.Command.retain:type_name -> kvorum.v1.RetainRequest
+	28, // 23: kvorum.command.v1.Command.purge:type_name -> kvorum.v1.PurgeRequest
+	2,  // 24: kvorum.command.v1.Command.sweep:type_name -> kvorum.command.v1.Sweep
+	29, // 25: kvorum.command.v1.Command.bucket_write:type_name -> kvorum.v1.BucketWriteRequest
+	16, // 26: kvorum.command.v1.Command.bucket_set:type_name -> kvorum.v1.BucketSetRequest
+	30, // 27: kvorum.command.v1.Command.bucket_purge:type_name -> kvorum.v1.BucketPurgeRequest
+	31, // 28: kvorum.command.v1.Command.bucket_delete:type_name -> kvorum.v1.BucketDeleteRequest
+	3,  // 29: kvorum.command.v1.Command.tick:type_name -> kvorum.command.v1.Tick
+	32, // 30: kvorum.command.v1.Command.quota_set:type_name -> kvorum.v1.QuotaSetRequest
+	4,  // 31: kvorum.command.v1.Command.quota_step:type_name -> kvorum.command.v1.QuotaStep
+	10, // 32: kvorum.command.v1.AuthState.UsersEntry.value:type_name -> kvorum.command.v1.AuthUser
+	11, // 33: kvorum.command.v1.AuthState.RolesEntry.value:type_name -> kvorum.command.v1.AuthRole
+	34, // [34:34] is the sub-list for method output_type
+	34, // [34:34] is the sub-list for method input_type
+	34, // [34:34] is the sub-list for extension type_name
+	34, // [34:34] is the sub-list for extension extendee
+	0,  // [0:34] is the sub-list for field type_name
 }
 
 func init() { file_internal_core_command_command_proto_init() }

@@ -7,10 +7,12 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/core/capability"
 	"github.com/kvorum/kvorum/internal/core/command"
 	"github.com/kvorum/kvorum/internal/core/mvcc"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/shared/slots"
 )
 
 // Claim tracks a request to join a lock's queue, from its first command to its reply. The leader drives it:
@@ -23,36 +25,37 @@ import (
 //
 // A retry with the same message id gets the same place in the queue.
 type Claim struct {
-	ask       *kvpb.LockRequest
-	principal string
-	granted   bool     // the request also grants its lease
-	todo      [][]byte // the commands that are left to propose, in order
-	place     *kvpb.LockResponse
-	again     bool // an earlier attempt of the same request had already joined the queue
+	ask     *kvpb.LockRequest
+	granted bool     // the request also grants its lease
+	todo    [][]byte // the commands that are left to propose, in order
+	place   *kvpb.LockResponse
+	again   bool // an earlier attempt of the same request had already joined the queue
 }
 
 // NewClaim prepares the commands for a lock request that CheckLock accepts. If the client gave a time to live instead of a lease,
 // the first command grants a lease. The caller must already have put that lease's id into the request: see LeaseFor.
-func NewClaim(ask *kvpb.LockRequest, msgID, principal string) (*Claim, error) {
-	return NewClaimWithNote(ask, msgID, principal, "")
-}
-
-// NewClaimWithNote is like NewClaim, with a note for the revision that creates the contender's key.
-func NewClaimWithNote(ask *kvpb.LockRequest, msgID, principal, note string) (*Claim, error) {
-	c := &Claim{ask: ask, principal: principal, granted: ask.GetTtlMillis() != 0}
+// note is for the revision that creates the contender's key.
+func NewClaim(ask *kvpb.LockRequest, msgID, principal, note string, members *command.Roster) (*Claim, error) {
+	c := &Claim{ask: ask, granted: ask.GetTtlMillis() != 0}
 	if c.granted {
 		grant := &kvpb.LeaseGrantRequest{Id: ask.Lease, TtlMillis: ask.TtlMillis}
-		if err := c.plan(&command.Command{Op: &command.Command_LeaseGrant{LeaseGrant: grant}}, grantID(msgID)); err != nil {
+		data, err := command.Encode(&command.Command{Op: &command.Command_LeaseGrant{LeaseGrant: grant}}, grantID(msgID), principal)
+		if err != nil {
 			return nil, err
 		}
+		c.todo = append(c.todo, data)
 	}
-	return c, c.plan(&command.Command{Op: &command.Command_Txn{Txn: Lock(ask)}, Note: note}, msgID)
-}
-
-func (c *Claim) plan(cmd *command.Command, msgID string) error {
-	data, err := command.Encode(cmd, msgID, c.principal)
+	txn := Lock(ask)
+	join := &command.Command{Op: &command.Command_Txn{Txn: txn}, Note: note}
+	data, err := command.Encode(join, msgID, principal)
+	if err == nil && capability.LockKinds.In(members) {
+		// The comparison is added after Encode has set the request's hash. So the hash is the same at every cluster version, and
+		// a waiter that repeats its request while the version rises keeps its place.
+		txn.Compare = append(txn.Compare, Held([]byte(slots.Queue(string(ask.GetName()))), 0))
+		data, err = proto.Marshal(join)
+	}
 	c.todo = append(c.todo, data)
-	return err
+	return c, err
 }
 
 // LeaseFor returns the id of the lease to grant for a request that names no lease. The id is derived from the message id, so that

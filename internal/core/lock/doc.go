@@ -6,7 +6,7 @@
 // attached to that lease. The contender with the lowest create revision holds
 // the name, and that revision is its fence. A queue is therefore ordinary
 // state: it survives leader changes, it is ordered by revision, and contenders
-// leave it when their lease ends.
+// leave it when their lease ends. The contenders of etcd's clients are in the same queue: see package lockkey.
 //
 // The package builds the transactions that join a queue, leave it and change a
 // holder's value, and interprets their responses. A Claim takes a request to join

@@ -5,6 +5,7 @@ import (
 
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/shared/slots"
 )
 
 // Lock plans the transaction that joins the queue for a name. r.Lease is set.
@@ -20,8 +21,12 @@ func Lock(r *kvpb.LockRequest) *kvpb.TxnRequest {
 
 // Locked reads what Lock's transaction answered: the contender's key and fence.
 // Held and Ahead are left to be found out. The error is already_held, with the
-// fence as its ModRevision, where the lease contended before.
+// fence as its ModRevision, where the lease contended before. Otherwise only the
+// comparison that NewClaim adds can have failed.
 func Locked(r *kvpb.LockRequest, resp *kvpb.TxnResponse) (*kvpb.LockResponse, error) {
+	if !resp.GetSucceeded() && fenceOf(resp) == 0 {
+		return nil, slots.ErrSemaphore(string(r.GetName()))
+	}
 	if !resp.GetSucceeded() {
 		e := api.Errorf(api.KindAlreadyHeld,
 			"lease %016x already contends for %q, with fence %d: repeat the first request with its Nats-Msg-Id to keep waiting, or unlock it first",

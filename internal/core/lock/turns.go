@@ -7,11 +7,37 @@ import (
 
 	"github.com/kvorum/kvorum/internal/core/mutant"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/shared/lockkey"
 )
+
+// Concerns reports whether an event may change the queue of a lock.
+func Concerns(e *kvpb.Event) bool {
+	kv := e.GetKv()
+	if _, lease, ok := lockkey.Short(kv.GetKey()); ok {
+		// A delete, or a put of an existing key, does not tell to which lease the key was attached.
+		return kv.GetLease() == lease || kv.GetVersion() != 1
+	}
+	_, _, ok := Contender(kv.GetKey())
+	return ok
+}
+
+// shortEvent takes the event of a key of the form of lockkey.Short. No request waits with such a key, but any put of it may make
+// it the first contender, or end that.
+func (r *Registry) shortEvent(name []byte, lease int64, kv *kvpb.KeyValue) {
+	q := r.queues[string(name)]
+	if q != nil && q.known && (kv.GetLease() == lease || bytes.Equal(kv.GetKey(), q.first.GetKey())) {
+		q.known = false
+		r.look(q)
+	}
+}
 
 // Event takes an event of the store.
 func (r *Registry) Event(e *kvpb.Event) {
 	kv := e.GetKv()
+	if name, lease, ok := lockkey.Short(kv.GetKey()); ok {
+		r.shortEvent(name, lease, kv)
+		return
+	}
 	name, lease, ok := Contender(kv.GetKey())
 	if !ok {
 		return

@@ -43,7 +43,9 @@ func (l *leader) apply(data []byte) mvcc.Result {
 	applied, err := l.machine.Apply([]mvcc.Entry{{Index: l.index, Term: 1, Commands: []*command.Command{c}}})
 	must.OK(l, err)
 	for _, e := range applied.Events {
-		l.Event(e)
+		if lock.Concerns(e) {
+			l.Event(e)
+		}
 	}
 	return applied.Results[0][0]
 }
@@ -62,7 +64,7 @@ func (l *leader) revoke(id int64) {
 func (l *leader) contend(msgID string, lease, wait int64) *lock.Wait {
 	l.Helper()
 	ask := &kvpb.LockRequest{Name: []byte("job"), Lease: lease, TtlMillis: 5000, WaitMillis: wait}
-	c, err := lock.NewClaim(ask, msgID, "")
+	c, err := lock.NewClaim(ask, msgID, "", "", l.machine.Published().Roster)
 	must.OK(l, err)
 	for data := c.Command(); data != nil; data = c.Command() {
 		must.OK(l, c.Applied(l.apply(data)))

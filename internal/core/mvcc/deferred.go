@@ -286,7 +286,7 @@ func (p *parts) deleteKey(i *stored.Item) error {
 		change.Was.Value = b.Arena.Clone(rec.Value)
 	}
 	b.WriteRecord(change, rec.Chunks())
-	p.noteContender(key)
+	p.noteContender(key, rec.Lease)
 	if p.logsKeys {
 		b.liveChanges = pending.AppendLiveChanges(b.liveChanges, []*pending.Version{change})
 	}
@@ -295,9 +295,8 @@ func (p *parts) deleteKey(i *stored.Item) error {
 
 // noteContender records in Unlisted.Contenders that a lock's queue has changed. It does so if the deleted key belongs to a
 // contender for a lock, and the delete gets no event in Applied.Events.
-func (p *parts) noteContender(key []byte) {
-	_, contender := lockqueue.PlaceOf(key, 0)
-	if contender && !p.listsEvents {
+func (p *parts) noteContender(key []byte, lease int64) {
+	if !p.listsEvents && lockqueue.Contends(key, lease) {
 		p.b.unlisted.Contenders = p.b.meta.Revision + 1
 	}
 }

@@ -50,7 +50,7 @@ func (b *batch) deleteLeaseKeys(l *leaseKeys) error {
 func (p *parts) deleteLease(l *leaseKeys) error {
 	b := p.b
 	err := b.eachLeaseKey(l, func(v *pending.Version) error {
-		p.noteContender(v.Key)
+		p.noteContender(v.Key, l.id)
 		return p.add(v, p.listsEvents)
 	})
 	b.liveChanges = pending.AppendLiveChanges(b.liveChanges, b.Src.Overlay.Current())

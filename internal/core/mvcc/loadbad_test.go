@@ -37,6 +37,8 @@ func TestLoadRefuses(t *testing.T) {
 	}{
 		"nothing":              {nil, "empty"},
 		"no revision":          {[]*kvpb.BackupPage{{}}, "begin at 1"},
+		"a gap in the future":  {[]*kvpb.BackupPage{{Revision: 9, Gaps: []*kvpb.RevisionGap{{After: 2, Before: 10}}}}, "invalid gap"},
+		"gaps that overlap":    {[]*kvpb.BackupPage{{Revision: 9, Gaps: []*kvpb.RevisionGap{{After: 2, Before: 6}, {After: 4, Before: 8}}}}, "invalid gap"},
 		"a key too few":        {[]*kvpb.BackupPage{keysPage(a)}, "1 keys, expected 2"},
 		"keys out of order":    {[]*kvpb.BackupPage{keysPage(b), keysPage(a)}, "order"},
 		"a key twice":          {[]*kvpb.BackupPage{keysPage(a, a)}, "order"},

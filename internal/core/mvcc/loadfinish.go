@@ -54,7 +54,8 @@ func (l *Loader) Finish(to Begin) error {
 		if !recorded {
 			recordRevision(b, to.Revision, changes, s)
 		}
-		if err := foundCluster(b, &command.Roster{Members: to.Members, Removed: to.Removed, LostAfter: revision, LostBefore: to.Revision, RestoredMillis: to.RestoredMillis}); err != nil {
+		gaps := roster.AddGap(l.restore.Gaps, revision, to.Revision)
+		if err := foundCluster(b, &command.Roster{Members: to.Members, Removed: to.Removed, Gaps: gaps, RestoredMillis: to.RestoredMillis}); err != nil {
 			return err
 		}
 		if err := loadAuth(b, l.restore.Auth, &to); err != nil {

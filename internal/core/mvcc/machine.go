@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kvorum/kvorum/internal/core/auth"
+	"github.com/kvorum/kvorum/internal/core/capability"
 	"github.com/kvorum/kvorum/internal/core/command"
 	"github.com/kvorum/kvorum/internal/core/mutant"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/dedup"
@@ -130,6 +131,7 @@ func open(st store.State, index uint64, l limits) (*Machine, error) {
 	if err = m.openFeatures(view); err != nil {
 		return nil, fmt.Errorf("mvcc: open at index %d: %w", index, err)
 	}
+	m.queues.CountShortIDs(capability.ShortLeaseIDs.In(m.roster))
 	m.judge = auth.NewView(m.auth)
 	m.purged = m.meta.Revision // a snapshot may skip a purge
 	m.live, m.counts = livekeys.New(store.EndOf(index), l.live), &stored.CountCache{}

@@ -5,8 +5,10 @@ import (
 	"maps"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
+	"github.com/kvorum/kvorum/internal/core/capability"
 	"github.com/kvorum/kvorum/internal/core/command"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -70,9 +72,11 @@ func (s state) attached(id int64) (keys []string) {
 
 var leaseDigits = regexp.MustCompile("^[0-9a-f]{16}$")
 
-func (s state) contenders(name []byte) (queue []*kvpb.KeyValue) {
+func (s state) contenders(name []byte, members *command.Roster) (queue []*kvpb.KeyValue) {
 	for _, k := range slices.Sorted(maps.Keys(s)) {
-		if lease, found := strings.CutPrefix(k, string(name)+"/"); found && leaseDigits.MatchString(lease) {
+		lease, found := strings.CutPrefix(k, string(name)+"/")
+		short := capability.ShortLeaseIDs.In(members) && s[k].Lease != 0 && lease == strconv.FormatInt(s[k].Lease, 16)
+		if found && (short || leaseDigits.MatchString(lease)) {
 			queue = append(queue, s[k])
 		}
 	}
@@ -80,8 +84,8 @@ func (s state) contenders(name []byte) (queue []*kvpb.KeyValue) {
 	return queue
 }
 
-func (s state) fence(name []byte) int64 {
-	if queue := s.contenders(name); len(queue) > 0 {
+func (s state) fence(name []byte, members *command.Roster) int64 {
+	if queue := s.contenders(name, members); len(queue) > 0 {
 		return queue[0].CreateRevision
 	}
 	return 0

@@ -36,7 +36,8 @@ type model struct {
 	entryOf    map[int64]uint64 // by revision
 	now        int64            // the time, since the first one that this cluster had
 	since      int64
-	restored   int64 // the revision with which a restored cluster began
+	restored   int64          // the revision with which a restored cluster began
+	skipped    map[int64]bool // the revisions that restores have skipped
 	elapsed    int64
 	elapsedAt  map[int64]int64 // by revision
 	untallied  int64           // the last revision before cluster version 7, whose markers a bucket counts even if they are hidden
@@ -371,7 +372,7 @@ func (t *modelTxn) outcomes(r *kvpb.TxnRequest) map[*kvpb.TxnRequest]bool {
 	holds := true
 	for _, c := range r.Compare {
 		if c.Target == kvpb.Compare_LOCK {
-			holds = holds && (t.now.fence(c.Key) == c.Number) == (c.Result == kvpb.Compare_EQUAL)
+			holds = holds && (t.now.fence(c.Key, t.m.roster) == c.Number) == (c.Result == kvpb.Compare_EQUAL)
 			continue
 		}
 		keys := t.now.keys(c.Key, c.RangeEnd)

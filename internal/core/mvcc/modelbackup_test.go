@@ -163,9 +163,13 @@ func (n *modelNode) load(dir string, until backup.Until, bump int64) {
 // restore changes what a restore is meant to change. It takes the members, the ids of users and
 // the timers of leases from the restored state.
 func (m *model) restore(to modelReader, bump int64) {
-	for range bump {
+	skipped := map[int64]bool{} // a new map, because clones of the model share the old one
+	maps.Copy(skipped, m.skipped)
+	for i := range bump {
 		m.states, m.events = append(m.states, m.current()), append(m.events, nil)
+		skipped[m.revision()] = i < bump-1
 	}
+	m.skipped = skipped
 	m.compacted, m.restored, m.since, m.window = m.revision(), m.revision(), 0, nil
 	to.users()
 	m.users, m.roster = to.p.Auth, to.p.Roster

@@ -74,6 +74,8 @@ func oneOf[T any](g *generator, choices ...T) T { return choices[g.IntN(len(choi
 var (
 	someBuckets  = []string{"a", "a", "a", "a-b"}
 	somePrefixes = []string{"a", "a/", "a/1", "b", "\xff", "/", "/a/", "/a/x", "k00"}
+	// mixedContenders are the keys of someLeases for the lock "a", in the native form and in that of etcd's clients.
+	mixedContenders = []string{"a/-3", "a/0000000000000007", "a/7", "a/8", "a/fffffffffffffffd"}
 	// manyKeys are more than a block of a change record holds.
 	manyKeys = func() (keys []string) {
 		for i := range stored.BlockChanges + 30 {
@@ -101,6 +103,8 @@ func (g *generator) chooseKeys() {
 		g.keys = []string{g.bucketKey(oneOf(g, someBuckets...)), g.bucketKey("a"), g.bucketKey("a"), g.bucketKey("a")}
 		slices.Sort(g.keys)
 		g.bulk = 3
+	case n < 40:
+		g.keys, g.bulk = mixedContenders, 3
 	}
 }
 

@@ -151,6 +151,12 @@ func (r modelReader) rangeAt(key, end []byte) {
 		ask.Revision, ask.TimeNanos = 0, min(r.someTime(), r.m.now)
 		revision = r.m.revisionAt(ask.TimeNanos)
 	}
+	if r.m.skipped[ask.Revision] {
+		if page, err := r.p.RangeAt(ask, 0); api.KindOf(err) != api.KindCompacted {
+			r.fatalf("range %v at a skipped revision: %.300v, %v", ask, page, err)
+		}
+		return
+	}
 	var got, want []*kvpb.KeyValue
 	for _, k := range r.m.states[revision].keys(key, end) {
 		want = append(want, withoutOwner(r.m.states[revision][k]))

@@ -161,7 +161,7 @@ func (r modelReader) leases() {
 		got, err := r.p.Lease(id, true)
 		r.same(id, got, err, want, wantErr)
 	}
-	queue := now.contenders([]byte("a"))
+	queue := now.contenders([]byte("a"), r.p.Roster)
 	sameQueue(r.t, r.p, []byte("a"), queue[:min(1+r.g.IntN(3), len(queue))])
 }
 

@@ -10,9 +10,11 @@ import (
 
 	"github.com/kvorum/kvorum/internal/core/command"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/lockqueue"
+	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/internal/core/store"
 	"github.com/kvorum/kvorum/internal/core/store/memstore"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/shared/lockkey"
 )
 
 // TestQueuesAgainstReading runs the same random commands with queues in memory, with
@@ -20,6 +22,7 @@ import (
 func TestQueuesAgainstReading(t *testing.T) {
 	for seed := range uint64(10) {
 		g := &generator{Rand: rand.New(rand.NewPCG(seed, 8)), revision: 1, keys: contenderKeys(9), model: newModel(8, 100), bulk: 12}
+		g.keys = slices.Compact(slices.Sorted(slices.Values(append(g.keys, slices.Concat(mixedContenders, []string{"a/b/7", "b/8"})...))))
 		var machines []*Machine
 		for _, room := range []int{0, 15 * lockqueue.PlaceBytes, queueBytesMax} {
 			l := defaultLimits
@@ -30,10 +33,16 @@ func TestQueuesAgainstReading(t *testing.T) {
 			}
 			machines = append(machines, m)
 		}
-		for index := uint64(1); index <= 150; index++ {
+		for index := uint64(1); index <= 250; index++ {
 			var list []*command.Command
 			for n := range g.IntN(6) {
 				c := g.command()
+				c.MsgId, c.RequestHash = "", nil // the generator gives different requests the same hash
+				if r := g.model.roster; r.Version < roster.Version && g.chance(6) {
+					change, err := roster.NextVersion(r, &command.Roster{Members: []*command.Member{{Id: 1}}, Voters: []uint64{1}})
+					must(t, err)
+					c = &command.Command{Op: &command.Command_Change{Change: change}}
+				}
 				list = append(list, proto.Clone(c).(*command.Command))
 				g.model.apply(c, store.At(index, n))
 				g.revision = g.model.revision()
@@ -45,7 +54,7 @@ func TestQueuesAgainstReading(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				queue := g.model.states[g.revision].contenders(name)
+				queue := g.model.states[g.revision].contenders(name, g.model.roster)
 				got := fmt.Sprintf("%x %v", m.Published().Digest, applied.Results)
 				sameQueue(t, m.Published(), name, queue[:min(limit, len(queue))])
 				if i == 0 {
@@ -69,6 +78,9 @@ func sameQueue(t *testing.T, p *Published, name []byte, want []*kvpb.KeyValue) {
 		t.Fatalf("at entry %d: contenders of %q: %v %v, want %v", p.Index, name, got, err, want)
 	}
 	for i, kv := range want {
+		if _, _, short := lockkey.Short(kv.Key); short { // no request waits with such a key
+			continue
+		}
 		for create := kv.CreateRevision - 1; create <= kv.CreateRevision; create++ {
 			n, found, err := p.Ahead(kv.Key, create)
 			if err != nil || found != (create == kv.CreateRevision) || found && int(n) != i {

@@ -206,7 +206,7 @@ func (g *generator) compare() *kvpb.Compare {
 	case c.Target == kvpb.Compare_LOCK:
 		c.Key, c.RangeEnd, c.Result = []byte("a"), nil, kvpb.Compare_Result(3*g.IntN(2))
 		if g.model != nil && g.chance(50) {
-			c.Number = g.model.states[g.model.revision()].fence(c.Key)
+			c.Number = g.model.states[g.model.revision()].fence(c.Key, g.model.roster)
 		}
 	case c.Target == kvpb.Compare_VALUE:
 		c.Value = []byte(fmt.Sprint(g.IntN(50)))

@@ -4,6 +4,7 @@ import (
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/feature"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retention"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/stored"
+	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
@@ -33,6 +34,9 @@ func (p *Published) RangeAt(r *kvpb.RangeAtRequest, now int64) (*kvpb.RangeAtRes
 	if err := CheckRangeAt(r); err != nil {
 		return nil, err
 	}
+	if err := p.checkGaps(r.Revision); err != nil {
+		return nil, err
+	}
 	// The open views keep the store from discarding p's history, so the reads below all use the same compacted revision.
 	p, view, compacted, err := p.openHistory()
 	if err != nil {
@@ -60,6 +64,19 @@ func (p *Published) RangeAt(r *kvpb.RangeAtRequest, now int64) (*kvpb.RangeAtRes
 		return nil, err
 	}
 	return resp, nil
+}
+
+// checkGaps refuses a read as of a revision that a restore has skipped. Such a revision is always compacted, but the retained
+// versions would answer for it with the state of the backup.
+func (p *Published) checkGaps(revision int64) error {
+	gap := roster.GapAt(p.Roster, revision)
+	if gap == nil {
+		return nil
+	}
+	e := api.Errorf(api.KindCompacted, "revision %d does not exist, because a restore went from revision %d to %d: use a revision outside that gap",
+		revision, gap.GetAfter(), gap.GetBefore())
+	e.Compacted = p.Compacted
+	return e
 }
 
 func (p *Published) rangeUncompacted(r *kvpb.RangeAtRequest, resp *kvpb.RangeAtResponse) error {

@@ -6,6 +6,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/core/capability"
 	"github.com/kvorum/kvorum/internal/core/command"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/row"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/stored"
@@ -66,6 +67,8 @@ func (b *batch) setRoster(next *command.Roster) error {
 		return err
 	}
 	b.roster = next
+	b.m.queues.CountShortIDs(capability.ShortLeaseIDs.In(next))
+	b.queues = b.m.queues.Live()
 	b.Muts = append(b.Muts, b.Row(rosterKey, encoded))
 	b.m.digest.Roster(encoded)
 	return nil

@@ -34,6 +34,13 @@ func (p *Published) Versions(r *kvpb.VersionsRequest) (*kvpb.VersionsResponse, e
 	if err := CheckVersions(r); err != nil {
 		return nil, err
 	}
+	newest := r.Before.GetRevision() // the newest revision of which the page can have changes
+	if r.Before.GetSub() == 0 {
+		newest--
+	}
+	if err := p.checkGaps(newest); err != nil {
+		return nil, err
+	}
 	p, view, compacted, err := p.openHistory()
 	if err != nil {
 		return nil, err

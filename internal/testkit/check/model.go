@@ -7,6 +7,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"slices"
+	"strconv"
 
 	"google.golang.org/protobuf/proto"
 
@@ -233,12 +234,13 @@ func is(want kvpb.Compare_Result, order int) bool {
 }
 
 // fence is the lowest create revision of the contenders for a name: keys
-// NAME/LEASE, with the lease's 16 hex digits, attached to that lease.
+// NAME/LEASE, with the lease in hex, padded to 16 digits or not, attached to that lease.
 func (r *run) fence(name []byte) (fence int64) {
 	prefix := string(name) + "/"
 	for _, kv := range r.list([]byte(prefix), []byte(string(name)+"0")) {
 		digits := hex.EncodeToString(binary.BigEndian.AppendUint64(nil, uint64(kv.Lease)))
-		if kv.Lease != 0 && string(kv.Key) == prefix+digits && (fence == 0 || kv.CreateRevision < fence) {
+		named := string(kv.Key) == prefix+digits || string(kv.Key) == prefix+strconv.FormatInt(kv.Lease, 16)
+		if kv.Lease != 0 && named && (fence == 0 || kv.CreateRevision < fence) {
 			fence = kv.CreateRevision
 		}
 	}

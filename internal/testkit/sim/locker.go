@@ -6,6 +6,7 @@ import (
 	"github.com/kvorum/kvorum/internal/core/command"
 	"github.com/kvorum/kvorum/internal/core/lock"
 	"github.com/kvorum/kvorum/internal/core/mvcc"
+	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
@@ -73,6 +74,8 @@ func (l *locker) contend(msgID string) {
 				}
 				over = true
 				switch {
+				case api.KindOf(err) == api.KindBadRequest: // for example, because the cluster version has risen since the first attempt
+					l.w.fail("the request %s for the lock was refused: %v", msgID, err)
 				case err != nil: // the lease has ended
 					t.stopped = true
 					l.w.after(l.w.between(1, 100), l.turn)

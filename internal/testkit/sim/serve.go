@@ -101,7 +101,7 @@ func (n *node) lock(ask *kvpb.LockRequest, msgID string, reply func(*kvpb.LockRe
 	n.ask(ask.WaitMillis*ms, &request{
 		refuse: refuse,
 		lead: func(at *node, r *request) {
-			c, err := lock.NewClaim(ask, msgID, auth.Anonymous)
+			c, err := lock.NewClaim(ask, msgID, auth.Anonymous, "", at.machine.Published().Roster)
 			at.must(err)
 			t := &turn{n: at, r: r, claim: c, term: at.role.Term, until: at.now() + ask.WaitMillis*ms}
 			t.next()

@@ -31,6 +31,7 @@ func (f fields) backup(m proto.Message) bool {
 		messages(f, "events", &m.Events, filled)
 		f.bytes("next", &m.Next, filled)
 		list(f, "members", &m.Members, filled, (*reader).hex, (*writer).hex)
+		messages(f, "gaps", &m.Gaps, filled)
 		messages(f, "rules", &m.Rules, filled)
 		messages(f, "versions", &m.Versions, filled)
 		messages(f, "quotas", &m.Quotas, filled)
@@ -38,6 +39,9 @@ func (f fields) backup(m proto.Message) bool {
 		message(f, "entry", &m.Entry)
 		messages(f, "entries", &m.Entries, filled)
 		f.bool("leases_journaled", &m.LeasesJournaled, filled)
+	case *kvpb.RevisionGap:
+		f.int64("after", &m.After, always)
+		f.int64("before", &m.Before, always)
 	case *kvpb.BackupRevision:
 		f.int64("events", &m.Events, always)
 		messages(f, "deletes", &m.Deletes, filled)

@@ -137,6 +137,7 @@ type BackupPage struct {
 	ClusterUid string          `protobuf:"bytes,12,opt,name=cluster_uid,json=clusterUid,proto3" json:"cluster_uid,omitempty"` // as in StatusResponse
 	Subs       []int64         `protobuf:"varint,13,rep,packed,name=subs,proto3" json:"subs,omitempty"`                       // of each of kvs, the place of its last put inside that revision; none: 0
 	LastChange *BackupRevision `protobuf:"bytes,14,opt,name=last_change,json=lastChange,proto3" json:"last_change,omitempty"` // absent: unknown, or too large
+	Gaps       []*RevisionGap  `protobuf:"bytes,15,rep,name=gaps,proto3" json:"gaps,omitempty"`                               // on the first page of a backup with keys; oldest first
 	// Retention rules by prefix, then their versions by rule, key and revision. They follow the
 	// keys, and are left out with them.
 	Rules    []*BackupRule    `protobuf:"bytes,20,rep,name=rules,proto3" json:"rules,omitempty"`
@@ -286,6 +287,13 @@ func (x *BackupPage) GetLastChange() *BackupRevision {
 	return nil
 }
 
+func (x *BackupPage) GetGaps() []*RevisionGap {
+	if x != nil {
+		return x.Gaps
+	}
+	return nil
+}
+
 func (x *BackupPage) GetRules() []*BackupRule {
 	if x != nil {
 		return x.Rules
@@ -335,6 +343,60 @@ func (x *BackupPage) GetQuotas() []*Quota {
 	return nil
 }
 
+// RevisionGap is the revisions that a restore has skipped. Whoever has seen one of them has seen
+// writes that the backup lacked.
+type RevisionGap struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	After         int64                  `protobuf:"varint,1,opt,name=after,proto3" json:"after,omitempty"`   // the revision of the backup
+	Before        int64                  `protobuf:"varint,2,opt,name=before,proto3" json:"before,omitempty"` // the revision at which the restored store continued
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RevisionGap) Reset() {
+	*x = RevisionGap{}
+	mi := &file_libs_api_kvpb_backup_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RevisionGap) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RevisionGap) ProtoMessage() {}
+
+func (x *RevisionGap) ProtoReflect() protoreflect.Message {
+	mi := &file_libs_api_kvpb_backup_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RevisionGap.ProtoReflect.Descriptor instead.
+func (*RevisionGap) Descriptor() ([]byte, []int) {
+	return file_libs_api_kvpb_backup_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *RevisionGap) GetAfter() int64 {
+	if x != nil {
+		return x.After
+	}
+	return 0
+}
+
+func (x *RevisionGap) GetBefore() int64 {
+	if x != nil {
+		return x.Before
+	}
+	return 0
+}
+
 // BackupRevision describes the events of the revision as of which the keys are. Its puts are the
 // keys with that mod_revision.
 type BackupRevision struct {
@@ -347,7 +409,7 @@ type BackupRevision struct {
 
 func (x *BackupRevision) Reset() {
 	*x = BackupRevision{}
-	mi := &file_libs_api_kvpb_backup_proto_msgTypes[2]
+	mi := &file_libs_api_kvpb_backup_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -359,7 +421,7 @@ func (x *BackupRevision) String() string {
 func (*BackupRevision) ProtoMessage() {}
 
 func (x *BackupRevision) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_backup_proto_msgTypes[2]
+	mi := &file_libs_api_kvpb_backup_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -372,7 +434,7 @@ func (x *BackupRevision) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRevision.ProtoReflect.Descriptor instead.
 func (*BackupRevision) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_backup_proto_rawDescGZIP(), []int{2}
+	return file_libs_api_kvpb_backup_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *BackupRevision) GetEvents() int64 {
@@ -412,7 +474,7 @@ type JournalEntry struct {
 
 func (x *JournalEntry) Reset() {
 	*x = JournalEntry{}
-	mi := &file_libs_api_kvpb_backup_proto_msgTypes[3]
+	mi := &file_libs_api_kvpb_backup_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -424,7 +486,7 @@ func (x *JournalEntry) String() string {
 func (*JournalEntry) ProtoMessage() {}
 
 func (x *JournalEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_backup_proto_msgTypes[3]
+	mi := &file_libs_api_kvpb_backup_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -437,7 +499,7 @@ func (x *JournalEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JournalEntry.ProtoReflect.Descriptor instead.
 func (*JournalEntry) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_backup_proto_rawDescGZIP(), []int{3}
+	return file_libs_api_kvpb_backup_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *JournalEntry) GetNumber() uint64 {
@@ -544,7 +606,7 @@ type BackupRule struct {
 
 func (x *BackupRule) Reset() {
 	*x = BackupRule{}
-	mi := &file_libs_api_kvpb_backup_proto_msgTypes[4]
+	mi := &file_libs_api_kvpb_backup_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -556,7 +618,7 @@ func (x *BackupRule) String() string {
 func (*BackupRule) ProtoMessage() {}
 
 func (x *BackupRule) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_backup_proto_msgTypes[4]
+	mi := &file_libs_api_kvpb_backup_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -569,7 +631,7 @@ func (x *BackupRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRule.ProtoReflect.Descriptor instead.
 func (*BackupRule) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_backup_proto_rawDescGZIP(), []int{4}
+	return file_libs_api_kvpb_backup_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *BackupRule) GetPrefix() []byte {
@@ -667,7 +729,7 @@ type BackupVersion struct {
 
 func (x *BackupVersion) Reset() {
 	*x = BackupVersion{}
-	mi := &file_libs_api_kvpb_backup_proto_msgTypes[5]
+	mi := &file_libs_api_kvpb_backup_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -679,7 +741,7 @@ func (x *BackupVersion) String() string {
 func (*BackupVersion) ProtoMessage() {}
 
 func (x *BackupVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_backup_proto_msgTypes[5]
+	mi := &file_libs_api_kvpb_backup_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -692,7 +754,7 @@ func (x *BackupVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupVersion.ProtoReflect.Descriptor instead.
 func (*BackupVersion) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_backup_proto_rawDescGZIP(), []int{5}
+	return file_libs_api_kvpb_backup_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *BackupVersion) GetRule() int64 {
@@ -747,7 +809,7 @@ type BackupMoment struct {
 
 func (x *BackupMoment) Reset() {
 	*x = BackupMoment{}
-	mi := &file_libs_api_kvpb_backup_proto_msgTypes[6]
+	mi := &file_libs_api_kvpb_backup_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -759,7 +821,7 @@ func (x *BackupMoment) String() string {
 func (*BackupMoment) ProtoMessage() {}
 
 func (x *BackupMoment) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_backup_proto_msgTypes[6]
+	mi := &file_libs_api_kvpb_backup_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -772,7 +834,7 @@ func (x *BackupMoment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupMoment.ProtoReflect.Descriptor instead.
 func (*BackupMoment) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_backup_proto_rawDescGZIP(), []int{6}
+	return file_libs_api_kvpb_backup_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *BackupMoment) GetRevision() int64 {
@@ -799,7 +861,7 @@ type BackupLease struct {
 
 func (x *BackupLease) Reset() {
 	*x = BackupLease{}
-	mi := &file_libs_api_kvpb_backup_proto_msgTypes[7]
+	mi := &file_libs_api_kvpb_backup_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -811,7 +873,7 @@ func (x *BackupLease) String() string {
 func (*BackupLease) ProtoMessage() {}
 
 func (x *BackupLease) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_backup_proto_msgTypes[7]
+	mi := &file_libs_api_kvpb_backup_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -824,7 +886,7 @@ func (x *BackupLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupLease.ProtoReflect.Descriptor instead.
 func (*BackupLease) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_backup_proto_rawDescGZIP(), []int{7}
+	return file_libs_api_kvpb_backup_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *BackupLease) GetId() int64 {
@@ -855,7 +917,7 @@ type BackupAuth struct {
 
 func (x *BackupAuth) Reset() {
 	*x = BackupAuth{}
-	mi := &file_libs_api_kvpb_backup_proto_msgTypes[8]
+	mi := &file_libs_api_kvpb_backup_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -867,7 +929,7 @@ func (x *BackupAuth) String() string {
 func (*BackupAuth) ProtoMessage() {}
 
 func (x *BackupAuth) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_backup_proto_msgTypes[8]
+	mi := &file_libs_api_kvpb_backup_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -880,7 +942,7 @@ func (x *BackupAuth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupAuth.ProtoReflect.Descriptor instead.
 func (*BackupAuth) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_backup_proto_rawDescGZIP(), []int{8}
+	return file_libs_api_kvpb_backup_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *BackupAuth) GetRevision() uint64 {
@@ -916,7 +978,7 @@ const file_libs_api_kvpb_backup_proto_rawDesc = "" +
 	"\x05saved\x18\x04 \x01(\bR\x05saved\x12\x14\n" +
 	"\x05entry\x18\n" +
 	" \x01(\x04R\x05entry\x12\x14\n" +
-	"\x05batch\x18\v \x01(\bR\x05batch\"\x96\x06\n" +
+	"\x05batch\x18\v \x01(\bR\x05batch\"\xc2\x06\n" +
 	"\n" +
 	"BackupPage\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x12\x1f\n" +
@@ -937,7 +999,8 @@ const file_libs_api_kvpb_backup_proto_rawDesc = "" +
 	"clusterUid\x12\x12\n" +
 	"\x04subs\x18\r \x03(\x03R\x04subs\x12:\n" +
 	"\vlast_change\x18\x0e \x01(\v2\x19.kvorum.v1.BackupRevisionR\n" +
-	"lastChange\x12+\n" +
+	"lastChange\x12*\n" +
+	"\x04gaps\x18\x0f \x03(\v2\x16.kvorum.v1.RevisionGapR\x04gaps\x12+\n" +
 	"\x05rules\x18\x14 \x03(\v2\x15.kvorum.v1.BackupRuleR\x05rules\x124\n" +
 	"\bversions\x18\x15 \x03(\v2\x18.kvorum.v1.BackupVersionR\bversions\x12\x1d\n" +
 	"\n" +
@@ -945,7 +1008,10 @@ const file_libs_api_kvpb_backup_proto_rawDesc = "" +
 	"\x05entry\x18\x1f \x01(\v2\x17.kvorum.v1.JournalEntryR\x05entry\x121\n" +
 	"\aentries\x18  \x03(\v2\x17.kvorum.v1.JournalEntryR\aentries\x12)\n" +
 	"\x10leases_journaled\x18! \x01(\bR\x0fleasesJournaled\x12(\n" +
-	"\x06quotas\x18( \x03(\v2\x10.kvorum.v1.QuotaR\x06quotas\"T\n" +
+	"\x06quotas\x18( \x03(\v2\x10.kvorum.v1.QuotaR\x06quotas\";\n" +
+	"\vRevisionGap\x12\x14\n" +
+	"\x05after\x18\x01 \x01(\x03R\x05after\x12\x16\n" +
+	"\x06before\x18\x02 \x01(\x03R\x06before\"T\n" +
 	"\x0eBackupRevision\x12\x16\n" +
 	"\x06events\x18\x01 \x01(\x03R\x06events\x12*\n" +
 	"\adeletes\x18\x02 \x03(\v2\x10.kvorum.v1.EventR\adeletes\"\xa0\x03\n" +
@@ -1012,49 +1078,51 @@ func file_libs_api_kvpb_backup_proto_rawDescGZIP() []byte {
 	return file_libs_api_kvpb_backup_proto_rawDescData
 }
 
-var file_libs_api_kvpb_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
+var file_libs_api_kvpb_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_libs_api_kvpb_backup_proto_goTypes = []any{
 	(*BackupRequest)(nil),  // 0: kvorum.v1.BackupRequest
 	(*BackupPage)(nil),     // 1: kvorum.v1.BackupPage
-	(*BackupRevision)(nil), // 2: kvorum.v1.BackupRevision
-	(*JournalEntry)(nil),   // 3: kvorum.v1.JournalEntry
-	(*BackupRule)(nil),     // 4: kvorum.v1.BackupRule
-	(*BackupVersion)(nil),  // 5: kvorum.v1.BackupVersion
-	(*BackupMoment)(nil),   // 6: kvorum.v1.BackupMoment
-	(*BackupLease)(nil),    // 7: kvorum.v1.BackupLease
-	(*BackupAuth)(nil),     // 8: kvorum.v1.BackupAuth
-	(*KeyValue)(nil),       // 9: kvorum.v1.KeyValue
-	(*Event)(nil),          // 10: kvorum.v1.Event
-	(*Quota)(nil),          // 11: kvorum.v1.Quota
-	(*Bucket)(nil),         // 12: kvorum.v1.Bucket
-	(*AuthChange)(nil),     // 13: kvorum.v1.AuthChange
+	(*RevisionGap)(nil),    // 2: kvorum.v1.RevisionGap
+	(*BackupRevision)(nil), // 3: kvorum.v1.BackupRevision
+	(*JournalEntry)(nil),   // 4: kvorum.v1.JournalEntry
+	(*BackupRule)(nil),     // 5: kvorum.v1.BackupRule
+	(*BackupVersion)(nil),  // 6: kvorum.v1.BackupVersion
+	(*BackupMoment)(nil),   // 7: kvorum.v1.BackupMoment
+	(*BackupLease)(nil),    // 8: kvorum.v1.BackupLease
+	(*BackupAuth)(nil),     // 9: kvorum.v1.BackupAuth
+	(*KeyValue)(nil),       // 10: kvorum.v1.KeyValue
+	(*Event)(nil),          // 11: kvorum.v1.Event
+	(*Quota)(nil),          // 12: kvorum.v1.Quota
+	(*Bucket)(nil),         // 13: kvorum.v1.Bucket
+	(*AuthChange)(nil),     // 14: kvorum.v1.AuthChange
 }
 var file_libs_api_kvpb_backup_proto_depIdxs = []int32{
-	9,  // 0: kvorum.v1.BackupPage.kvs:type_name -> kvorum.v1.KeyValue
-	7,  // 1: kvorum.v1.BackupPage.leases:type_name -> kvorum.v1.BackupLease
-	8,  // 2: kvorum.v1.BackupPage.auth:type_name -> kvorum.v1.BackupAuth
-	10, // 3: kvorum.v1.BackupPage.events:type_name -> kvorum.v1.Event
-	2,  // 4: kvorum.v1.BackupPage.last_change:type_name -> kvorum.v1.BackupRevision
-	4,  // 5: kvorum.v1.BackupPage.rules:type_name -> kvorum.v1.BackupRule
-	5,  // 6: kvorum.v1.BackupPage.versions:type_name -> kvorum.v1.BackupVersion
-	3,  // 7: kvorum.v1.BackupPage.entry:type_name -> kvorum.v1.JournalEntry
-	3,  // 8: kvorum.v1.BackupPage.entries:type_name -> kvorum.v1.JournalEntry
-	11, // 9: kvorum.v1.BackupPage.quotas:type_name -> kvorum.v1.Quota
-	10, // 10: kvorum.v1.BackupRevision.deletes:type_name -> kvorum.v1.Event
-	7,  // 11: kvorum.v1.JournalEntry.lease:type_name -> kvorum.v1.BackupLease
-	8,  // 12: kvorum.v1.JournalEntry.auth:type_name -> kvorum.v1.BackupAuth
-	6,  // 13: kvorum.v1.BackupRule.since:type_name -> kvorum.v1.BackupMoment
-	6,  // 14: kvorum.v1.BackupRule.forgotten:type_name -> kvorum.v1.BackupMoment
-	12, // 15: kvorum.v1.BackupRule.owner:type_name -> kvorum.v1.Bucket
-	10, // 16: kvorum.v1.BackupVersion.event:type_name -> kvorum.v1.Event
-	6,  // 17: kvorum.v1.BackupVersion.removed_delete:type_name -> kvorum.v1.BackupMoment
-	6,  // 18: kvorum.v1.BackupVersion.removed_creation:type_name -> kvorum.v1.BackupMoment
-	13, // 19: kvorum.v1.BackupAuth.changes:type_name -> kvorum.v1.AuthChange
-	20, // [20:20] is the sub-list for method output_type
-	20, // [20:20] is the sub-list for method input_type
-	20, // [20:20] is the sub-list for extension type_name
-	20, // [20:20] is the sub-list for extension extendee
-	0,  // [0:20] is the sub-list for field type_name
+	10, // 0: kvorum.v1.BackupPage.kvs:type_name -> kvorum.v1.KeyValue
+	8,  // 1: kvorum.v1.BackupPage.leases:type_name -> kvorum.v1.BackupLease
+	9,  // 2: kvorum.v1.BackupPage.auth:type_name -> kvorum.v1.BackupAuth
+	11, // 3: kvorum.v1.BackupPage.events:type_name -> kvorum.v1.Event
+	3,  // 4: kvorum.v1.BackupPage.last_change:type_name -> kvorum.v1.BackupRevision
+	2,  // 5: kvorum.v1.BackupPage.gaps:type_name -> kvorum.v1.RevisionGap
+	5,  // 6: kvorum.v1.BackupPage.rules:type_name -> kvorum.v1.BackupRule
+	6,  // 7: kvorum.v1.BackupPage.versions:type_name -> kvorum.v1.BackupVersion
+	4,  // 8: kvorum.v1.BackupPage.entry:type_name -> kvorum.v1.JournalEntry
+	4,  // 9: kvorum.v1.BackupPage.entries:type_name -> kvorum.v1.JournalEntry
+	12, // 10: kvorum.v1.BackupPage.quotas:type_name -> kvorum.v1.Quota
+	11, // 11: kvorum.v1.BackupRevision.deletes:type_name -> kvorum.v1.Event
+	8,  // 12: kvorum.v1.JournalEntry.lease:type_name -> kvorum.v1.BackupLease
+	9,  // 13: kvorum.v1.JournalEntry.auth:type_name -> kvorum.v1.BackupAuth
+	7,  // 14: kvorum.v1.BackupRule.since:type_name -> kvorum.v1.BackupMoment
+	7,  // 15: kvorum.v1.BackupRule.forgotten:type_name -> kvorum.v1.BackupMoment
+	13, // 16: kvorum.v1.BackupRule.owner:type_name -> kvorum.v1.Bucket
+	11, // 17: kvorum.v1.BackupVersion.event:type_name -> kvorum.v1.Event
+	7,  // 18: kvorum.v1.BackupVersion.removed_delete:type_name -> kvorum.v1.BackupMoment
+	7,  // 19: kvorum.v1.BackupVersion.removed_creation:type_name -> kvorum.v1.BackupMoment
+	14, // 20: kvorum.v1.BackupAuth.changes:type_name -> kvorum.v1.AuthChange
+	21, // [21:21] is the sub-list for method output_type
+	21, // [21:21] is the sub-list for method input_type
+	21, // [21:21] is the sub-list for extension type_name
+	21, // [21:21] is the sub-list for extension extendee
+	0,  // [0:21] is the sub-list for field type_name
 }
 
 func init() { file_libs_api_kvpb_backup_proto_init() }
@@ -1072,7 +1140,7 @@ func file_libs_api_kvpb_backup_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_libs_api_kvpb_backup_proto_rawDesc), len(file_libs_api_kvpb_backup_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   9,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -4,10 +4,23 @@ package slots
 import (
 	"strconv"
 	"strings"
+
+	"github.com/kvorum/kvorum/libs/api"
 )
 
 // Queue returns the name of the queue in which the contenders of a semaphore wait.
 func Queue(name string) string { return name + "/slots" }
+
+// ErrSemaphore returns the error that refuses a contender for a lock or an election while its name is in use as a semaphore.
+// Like ErrLock, it has a kind that all clients know, because they keep retrying after an unknown one.
+func ErrSemaphore(name string) error {
+	return api.Errorf(api.KindBadRequest, "%q is in use as a semaphore, so it cannot be a lock too: take it with the same limit, or use another name", name)
+}
+
+// ErrLock returns the error that refuses a contender for a semaphore while its name is in use as a lock or an election.
+func ErrLock(name string) error {
+	return api.Errorf(api.KindBadRequest, "%q is in use as a lock, so it cannot be a semaphore too: take it without a limit, or use another name", name)
+}
 
 // Value returns the value of a contender's key. holder describes the contender for humans, and may be empty.
 func Value(limit int, holder string) []byte {

@@ -188,9 +188,13 @@ export class Hold {
   /** Acquires the lock if it is free. Otherwise it writes nothing, so that it delays no other contender. */
   async take(name: string, value: Message): Promise<boolean> {
     const put = { ...keyField("key", `${name}/${this.id}`), ...value, lease: this.id };
-    const body = { if: [{ ...keyField("lock", name), fence: 0 }], then: [{ put }] };
-    const { succeeded, revision } = (await this.#request("kv.txn", body, { write: true, note: this.note })).json<WireTxnResult>();
-    return succeeded && this.#awaitTurn(name, readNumber(revision), true, 0);
+    const noSemaphore = { ...keyField("lock", `${name}/slots`), fence: 0 };
+    const body = { if: [{ ...keyField("lock", name), fence: 0 }, noSemaphore], then: [{ put }], else: [{ txn: { if: [noSemaphore] } }] };
+    const reply = (await this.#request("kv.txn", body, { write: true, note: this.note })).json<WireTxnResult>();
+    if (reply.results?.[0]?.txn?.succeeded === false) {
+      throw new KvorumError("bad_request", `${keyText(name)} is in use as a semaphore, so it cannot be a lock too: use another name`);
+    }
+    return reply.succeeded && this.#awaitTurn(name, readNumber(reply.revision), true, 0);
   }
 
   async #awaitTurn(name: string, fence: number, held: boolean, deadline: number): Promise<boolean> {

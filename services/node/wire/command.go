@@ -40,7 +40,7 @@ func (r *Request) completeWrite(h headers) error {
 	}
 	r.Command = c
 	if ask, ok := r.Ask.(*kvpb.LockRequest); ok {
-		r.Claim, err = lock.NewClaimWithNote(ask, r.MsgID, r.Principal, c.Note)
+		r.Claim, err = lock.NewClaim(ask, r.MsgID, r.Principal, c.Note, r.members)
 		return err
 	}
 	r.Entry, err = requesthash.Encode(c, r.MsgID, r.Principal, r.members)

@@ -27,7 +27,7 @@ from ._encoding import (
     value_bytes,
     value_field,
 )
-from ._errors import TEMPORARY, Error, LeaseLost, LeaseNotFound, LockLost, LockTimeout, Unavailable, fresh
+from ._errors import TEMPORARY, BadRequest, Error, LeaseLost, LeaseNotFound, LockLost, LockTimeout, Unavailable, fresh
 from ._link import log
 from ._model import Entry, parse_entry
 from ._sender import FIRST_PATIENCE, Reply
@@ -211,9 +211,20 @@ class Hold:
     async def take(self, name: bytes, value: bytes) -> bool:
         """Acquires the lock if it is free. Otherwise it writes nothing, so that it delays no other contender."""
         contender = Put(name + b"/" + self.id.encode(), value, lease=self.id)
-        body = {"if": [field("lock", name) | {"fence": 0}], "then": messages([contender], Operation)}
-        result = TxnResult((await self._request("kv.txn", body, write=True, note=self._note)).json())
-        return result.succeeded and await self._await_turn(name, result.revision, True, 0)
+        no_semaphore = field("lock", name + b"/slots") | {"fence": 0}
+        body = {
+            "if": [field("lock", name) | {"fence": 0}, no_semaphore],
+            "then": messages([contender], Operation),
+            "else": [{"txn": {"if": [no_semaphore]}}],
+        }
+        reply = (await self._request("kv.txn", body, write=True, note=self._note)).json()
+        if reply["succeeded"]:
+            return await self._await_turn(name, int(reply["revision"]), True, 0)
+        if any(not result["txn"]["succeeded"] for result in reply.get("results", [])):
+            raise BadRequest(
+                f"{key_text(name)!r} is in use as a semaphore, so it cannot be a lock too: use another name"
+            )
+        return False
 
     async def _await_turn(self, name: bytes, fence: int, held: bool, deadline: float) -> bool:
         self.fence = fence

@@ -156,7 +156,7 @@ func (l *Locks) Applied(events []*kvpb.Event, unlisted int64) {
 	var contenders []*kvpb.Event
 	var bytes int64
 	for _, e := range events {
-		if _, _, ok := lock.Contender(e.Kv.Key); ok {
+		if lock.Concerns(e) {
 			contenders, bytes = append(contenders, e), bytes+int64(lockEventBytes+e.Kv.DataBytes())
 		}
 	}

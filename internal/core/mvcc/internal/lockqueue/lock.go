@@ -13,6 +13,9 @@ import (
 // The contenders of a lock are the keys that consist of the lock's name, a slash, and a lease id as 16 lower-case hex digits. The
 // contender with the lowest create revision holds the lock, and that revision is its fence (fencing token). If several contenders
 // were created in one revision, which lock requests never do, the lowest key comes first.
+//
+// With capability.ShortLeaseIDs, a key of the form of lockkey.Short is a contender too, while it is attached to the lease that it
+// names.
 const contenderDigits = 16
 
 func isContender(suffix []byte) bool {
@@ -70,19 +73,25 @@ func (q *View) Ahead(s *pending.Source, p Contender) (n int, found bool, err err
 // readQueue reads all contenders of a name from the state.
 func (q *View) readQueue(s *pending.Source, name []byte) (all []Contender, err error) {
 	prefix := append(bytes.Clone(name), '/')
-	// These bounds include every suffix that begins with a hex digit. isContender filters out the other keys.
-	lower, upper := append(bytes.Clone(prefix), '0'), append(bytes.Clone(prefix), 'f'+1)
+	// These bounds include every suffix that begins with a sign or a hex digit. The other keys are filtered out below.
+	lower, upper := append(bytes.Clone(prefix), '-'), append(bytes.Clone(prefix), 'f'+1)
 	own := string(name)
 	err = s.Scan(lower, upper, false, func(i *stored.Item) (bool, error) {
-		if !isContender(i.Key[len(prefix):]) {
+		p, short := shortPlaceOf(i.Key)
+		short = short && q.shortIDs && p.name == own
+		if !short && !isContender(i.Key[len(prefix):]) {
 			return true, nil
 		}
 		rec, err := i.Record()
 		if err != nil {
 			return false, err
 		}
-		p, _ := PlaceOf(i.Key, rec.Create)
-		p.name = own
+		if !short {
+			p, _ = PlaceOf(i.Key, rec.Create)
+		} else if p.lease != uint64(rec.Lease) {
+			return true, nil
+		}
+		p.name, p.Create = own, rec.Create
 		all = append(all, p)
 		return true, nil
 	})

@@ -1,10 +1,12 @@
 package lockqueue
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/hex"
 	"fmt"
 	"sort"
+	"strconv"
 	"strings"
 	"sync/atomic"
 
@@ -20,11 +22,12 @@ import (
 // If the cache exceeds its limit, all queues are dropped, and are read again when they are needed. A queue that exceeds the limit
 // by itself is never cached.
 type Queues struct {
-	Tree  ordered.Tree[Contender]
-	shown ordered.Tree[Contender] // a copy of Tree for readers; nil if Tree has changed since the last copy
-	bytes int
-	max   int
-	asked atomic.Pointer[string] // a name whose queue a reader did not find in the cache: see Answer
+	Tree     ordered.Tree[Contender]
+	shown    ordered.Tree[Contender] // a copy of Tree for readers; nil if Tree has changed since the last copy
+	bytes    int
+	max      int
+	shortIDs bool                   // see CountShortIDs
+	asked    atomic.Pointer[string] // a name whose queue a reader did not find in the cache: see Answer
 }
 
 // Contender is an element of a lock's queue. A Contender with a create revision of 0 is a sentinel: it sorts before the real
@@ -33,6 +36,7 @@ type Contender struct {
 	name   string
 	Create int64
 	lease  uint64 // the lease id at the end of the contender's key
+	short  bool   // the key has the form of lockkey.Short
 }
 
 // PlaceBytes is the approximate memory of one Contender, without the name, which is stored once per queue.
@@ -42,12 +46,18 @@ func (p Contender) compare(o Contender) int {
 	if c := strings.Compare(p.name, o.name); c != 0 {
 		return c
 	}
+	if p.Create == o.Create && (p.short || o.short) {
+		return bytes.Compare(p.Key(), o.Key())
+	}
 	return cmp.Or(cmp.Compare(p.Create, o.Create), cmp.Compare(p.lease, o.lease))
 }
 
 // Key returns the contender's key.
 func (p Contender) Key() []byte {
 	key := append([]byte(p.name), '/')
+	if p.short {
+		return strconv.AppendInt(key, int64(p.lease), 16)
+	}
 	var id [contenderDigits / 2]byte
 	for i := range id {
 		id[i] = byte(p.lease >> (56 - 8*i))
@@ -80,14 +90,14 @@ func New(bytesMax int) *Queues {
 
 // Live returns a view of the current queues, for the goroutine that applies log entries. When that view has to read a queue from
 // the state, it adds the queue to the cache.
-func (q *Queues) Live() View { return View{q.Tree, q.keep} }
+func (q *Queues) Live() View { return View{q.Tree, q.shortIDs, q.keep} }
 
 // Show returns an immutable view for readers.
 func (q *Queues) Show() View {
 	if q.shown == nil {
 		q.shown = ordered.Copy(q.Tree)
 	}
-	return View{q.shown, q.ask}
+	return View{q.shown, q.shortIDs, q.ask}
 }
 
 func (q *Queues) ask(name []byte, queue []Contender) {
@@ -131,6 +141,10 @@ func (q *Queues) Follow(changes []*pending.Version) error {
 		if q.Tree.Len() == 0 {
 			return nil
 		}
+		if p, ok := shortPlaceOf(v.Key); ok && q.shortIDs {
+			q.followShort(p, v)
+			continue
+		}
 		if v.Adds == 0 {
 			continue
 		}
@@ -150,18 +164,26 @@ func (q *Queues) Follow(changes []*pending.Version) error {
 				return fmt.Errorf("%w: contender %q of revision %d is not in its queue", store.ErrCorrupt, v.Key, p.Create)
 			}
 			q.shown, q.bytes = nil, q.bytes-PlaceBytes
-		} else if q.grow(PlaceBytes) {
-			q.bytes = 0 // grow has emptied the cache, including this contender's queue, so the contender is not added
 		} else {
-			q.Tree.Set(p)
+			q.add(p)
 		}
 	}
 	return nil
 }
 
+// add adds a contender to its queue, which is cached.
+func (q *Queues) add(p Contender) {
+	if q.grow(PlaceBytes) {
+		q.bytes = 0 // grow has emptied the cache, including this contender's queue, so the contender is not added
+	} else {
+		q.Tree.Set(p)
+	}
+}
+
 // View finds the contenders of a lock, in the cache or else in the state.
 type View struct {
-	tree ordered.Tree[Contender]
+	tree     ordered.Tree[Contender]
+	shortIDs bool
 	// missed is called with a queue that was not in the cache and has been read from the state.
 	missed func(name []byte, queue []Contender)
 }

@@ -39,9 +39,10 @@ type Rules struct {
 
 // Restore is the state of the restore of one backup. It is unusable after an error.
 type Restore struct {
-	Revision int64            // the revision reached so far; 0 before the first page
-	Followed bool             // events have been applied on top of the keys
-	Auth     *kvpb.BackupAuth // the newest users and roles in the backup; not validated yet
+	Revision int64               // the revision reached so far; 0 before the first page
+	Followed bool                // events have been applied on top of the keys
+	Auth     *kvpb.BackupAuth    // the newest users and roles in the backup; not validated yet
+	Gaps     []*kvpb.RevisionGap // the revisions that earlier restores have skipped
 
 	target    Target
 	rules     Rules
@@ -108,7 +109,7 @@ func (r *Restore) Complete() (err error) {
 	return err
 }
 
-// head records a page's key count, users and roles.
+// head records a page's key count, gaps, users and roles.
 func (r *Restore) head(p *kvpb.BackupPage) error {
 	if r.Revision == 0 {
 		if p.Revision < 1 {
@@ -116,6 +117,16 @@ func (r *Restore) head(p *kvpb.BackupPage) error {
 		}
 		r.Revision = p.Revision
 		r.target.Begin(p.Revision)
+	}
+	for _, gap := range p.GetGaps() {
+		earliest := int64(1)
+		if n := len(r.Gaps); n > 0 {
+			earliest = r.Gaps[n-1].GetBefore()
+		}
+		if gap.GetAfter() < earliest || gap.GetBefore() <= gap.GetAfter() || gap.GetBefore() > r.Revision {
+			return fmt.Errorf("the backup has an invalid gap between revisions %d and %d", gap.GetAfter(), gap.GetBefore())
+		}
+		r.Gaps = append(r.Gaps, &kvpb.RevisionGap{After: gap.GetAfter(), Before: gap.GetBefore()})
 	}
 	r.count = max(r.count, p.Count)
 	if more := p.Auth; more.GetContinues() && r.Auth != nil {

@@ -121,6 +121,7 @@ func (s *Source) begin(q *BackupQuery, first *kvpb.BackupPage) error {
 	if q.ask.WithoutKeys {
 		return nil
 	}
+	first.Gaps = roster.Gaps(s.Roster)
 	if q.head.Count, err = state.Count(); err == nil {
 		first.LastChange, err = s.describe(state.Revision)
 	}

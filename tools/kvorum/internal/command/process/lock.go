@@ -43,7 +43,7 @@ func LockCommand() *command.Command {
 			"token in KVORUM_FENCE, the lock's name in KVORUM_LOCK and its lease in KVORUM_LEASE. Writes with the condition\n" +
 			"{\"lock\":NAME,\"fence\":FENCE} are rejected once the lock is lost, however long they were delayed.\n\n" +
 			"With --limit, the command gets no fencing token, but its key in KVORUM_LOCK_KEY and that key's create revision in\n" +
-			"KVORUM_SLOT_REVISION. A semaphore and a plain lock of the same name do not exclude each other.\n\n" +
+			"KVORUM_SLOT_REVISION. A name is either a lock or a semaphore: while one is in use, the other is refused.\n\n" +
 			"If the lock cannot be renewed, or kvorum is terminated or killed, the command and its descendants get SIGTERM,\n" +
 			"and SIGKILL 5 s later, or sooner if the lock is about to expire. Only then is the lock released. If the\n" +
 			"command exits by itself, its background processes continue without the lock. Ctrl-C and Ctrl-Z go to the\n" +

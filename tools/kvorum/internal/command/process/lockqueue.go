@@ -8,6 +8,7 @@ import (
 
 	"github.com/kvorum/kvorum/libs/api/kvjson"
 	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/libs/shared/lockkey"
 	"github.com/kvorum/kvorum/libs/shared/slots"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
 )
@@ -18,7 +19,7 @@ func readQueue(ctx context.Context, c *client.Client, name string) (queue []clie
 		if err != nil {
 			return nil, err
 		}
-		if kv.Lease != 0 && kv.Key == fmt.Sprintf("%s/%016x", name, uint64(kv.Lease)) {
+		if of, ok := lockkey.Name(kv.Key, kv.Lease); ok && of == name {
 			queue = append(queue, kv)
 		}
 	}
