@@ -3,7 +3,6 @@ package manage
 import (
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -11,6 +10,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/libs/shared/keyspace"
+	"github.com/kvorum/kvorum/libs/shared/lockkey"
 	"github.com/kvorum/kvorum/libs/shared/slots"
 	"github.com/kvorum/kvorum/services/console/internal/display"
 	"github.com/kvorum/kvorum/services/console/internal/page"
@@ -62,7 +62,7 @@ func LocksPage(v *page.Visit) error {
 	for _, l := range view.Leases {
 		leases[l.ID] = l
 		for _, key := range l.Keys {
-			if name, ok := contended(key, l.ID); ok {
+			if name, ok := lockkey.Name(key, l.ID); ok {
 				names[name] = true
 			}
 		}
@@ -121,17 +121,6 @@ func (view *locksView) scanLeases(v *page.Visit, ranges []keyspace.Range) error 
 // parentOf returns a key without its last segment. For a lock's key, that is the name of the lock.
 func parentOf(key string) string { return key[:max(strings.LastIndexByte(key, '/'), 0)] }
 
-// contended returns the name of the lock for which a key contends. ok is true if the key's last segment is its lease id in hex,
-// with leading zeros or, as etcd's clients write it, without them.
-func contended(key string, lease int64) (name string, ok bool) {
-	name = parentOf(key)
-	if name == "" || lease == 0 {
-		return "", false
-	}
-	id := key[len(name)+1:]
-	return name, id == display.LeaseName(lease) || id == fmt.Sprintf("%x", uint64(lease))
-}
-
 // read finds the holder of the name and its waiters.
 func (l *lockView) read(ctx context.Context, c *client.Client, leases map[int64]client.Lease) error {
 	reply, err := c.Range(ctx, client.Prefix(l.Name+"/"), client.Limit(page.EntriesMax), client.SortBy(kvpb.RangeRequest_CREATE, kvpb.RangeRequest_ASCEND))
@@ -140,7 +129,7 @@ func (l *lockView) read(ctx context.Context, c *client.Client, leases map[int64]
 	}
 	l.More = reply.More
 	for _, kv := range reply.KVs {
-		if name, ok := contended(kv.Key, kv.Lease); ok && name == l.Name {
+		if name, ok := lockkey.Name(kv.Key, kv.Lease); ok && name == l.Name {
 			l.Queue = append(l.Queue, contender{kv, leases[kv.Lease], display.PreviewOf(kv.Value), len(l.Queue) < slots.Limit(name, kv.Value)})
 		}
 	}
