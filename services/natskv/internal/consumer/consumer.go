@@ -153,9 +153,6 @@ func (c *consumer) announceEnd() {
 	cause := context.Cause(c.ctx)
 	c.unacked.remove(0, len(c.unacked.all))
 	c.endPulls(cause)
-	if c.bound && !c.config.Ordered() {
-		c.sendStatus(c.inbox.Subject, "", statusDeleted)
-	}
 	switch cause {
 	case errDeleted, errUnsubscribed, errInactive, context.Cause(c.set.ctx):
 		// The client already knows that the consumer has ended, or is about to lose its connection to this node.

@@ -185,3 +185,15 @@ func TestNodeWithoutLeaderSendsNoHeartbeats(t *testing.T) {
 		n.expect()
 	})
 }
+
+// Clients would pass a status to the application as an empty message.
+func TestDeletedPushConsumerSendsNoStatus(t *testing.T) {
+	withNode(t, func(t *testing.T, n *fakeNode) {
+		n.put("a=1")
+		n.set.Interest("", watchInbox, true)
+		must.Get(n.create("p", jsapi.ConsumerConfig{DeliverSubject: watchInbox}))
+		n.expect("a@2/0")
+		must.OK(t, n.set.Delete(ID{Bucket: "b", Name: "p"}))
+		n.expect()
+	})
+}
