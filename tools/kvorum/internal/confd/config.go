@@ -22,6 +22,7 @@ import (
 	"github.com/pelletier/go-toml/v2"
 
 	"github.com/kvorum/kvorum/internal/input/textfile"
+	"github.com/kvorum/kvorum/internal/svc/spelling"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/filesync"
 )
 
@@ -128,7 +129,11 @@ func (c *Config) readSettings() error {
 		SyncOnly    bool `toml:"sync-only"`
 	}
 	path := filepath.Join(c.Dir, "confd.toml")
-	if _, err := decode(path, &settings); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	unknown, err := decode(path, &settings)
+	if err == nil {
+		err = checkSpelling(unknown, "prefix", "interval", "watch", "noop", "sync-only")
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("%s: %w", path, err)
 	}
 	if settings.Noop {
@@ -177,4 +182,17 @@ func decode(path string, v any) (unknown []string, err error) {
 		err = fmt.Errorf("line %d: %w", line, err)
 	}
 	return nil, err
+}
+
+// checkSpelling fails for an unknown setting that resembles a known one. Ignoring it, as confd does, would install a file without
+// its check or mode, or from other keys.
+func checkSpelling(unknown []string, known ...string) error {
+	for _, name := range unknown {
+		for _, meant := range known {
+			if spelling.OneEditApart(strings.ToLower(strings.TrimPrefix(name, "template.")), meant) {
+				return fmt.Errorf("unknown setting %s: did you mean %s?", name, meant)
+			}
+		}
+	}
+	return nil
 }

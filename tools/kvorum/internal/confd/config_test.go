@@ -34,6 +34,7 @@ func TestInvalidResourcesAreSkipped(t *testing.T) {
 		minimal:                                 "a.toml has the same dest",
 		minimal + "mode = '0999'":               "want an octal number",
 		minimal + "uid = 'root'":                "line 4",
+		minimal + "check-cmd = 'false'":         "did you mean check_cmd?",
 		minimal + "gid = -1":                    "negative",
 		minimal + `check_cmd = '{{getv "/a"}}'`: `"getv" not defined`,
 	}) {
@@ -44,7 +45,8 @@ func TestInvalidResourcesAreSkipped(t *testing.T) {
 	}
 	for want, files := range map[string]tree{
 		"no such file": nil, "no valid": {"conf.d/a.toml": "["},
-		"noop": {"confd.toml": "noop = true", "conf.d/a.toml": minimal}, "confd.toml: line 1": {"confd.toml": "interval = -1", "conf.d/a.toml": minimal},
+		"did you mean prefix?": {"confd.toml": "prefx = '/prod'", "conf.d/a.toml": minimal},
+		"noop":                 {"confd.toml": "noop = true", "conf.d/a.toml": minimal}, "confd.toml: line 1": {"confd.toml": "interval = -1", "conf.d/a.toml": minimal},
 	} {
 		if _, _, err := load(t, Config{}, files); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)

@@ -64,6 +64,9 @@ func readResource(c Config, name string) (r *resource, unknown []string, err err
 	if err != nil {
 		return nil, nil, err
 	}
+	if err := checkSpelling(unknown, "src", "dest", "prefix", "mode", "keys", "uid", "gid", "check_cmd", "reload_cmd"); err != nil {
+		return nil, nil, err
+	}
 	d := content.Template
 	if d.Src == "" || d.Dest == "" {
 		return nil, nil, errors.New("[template] needs src and dest")
@@ -86,7 +89,7 @@ func readResource(c Config, name string) (r *resource, unknown []string, err err
 
 func (d definition) file(c Config) (f filesync.Single, err error) {
 	f.Reload = hook.Command{Name: "reload_cmd", Line: d.Reload, Timeout: c.HookTimeout, Output: c.ReloadOutput, Logf: c.Logf}
-	f.Attributes = keydir.Attributes{UID: cmp.Or(d.UID, new(os.Geteuid())), GID: cmp.Or(d.GID, new(os.Getegid()))}
+	f.Attributes = keydir.Attributes{UID: cmp.Or(d.UID, new(os.Geteuid())), GID: cmp.Or(d.GID, new(os.Getegid())), Public: true}
 	if *f.Attributes.UID < 0 || *f.Attributes.GID < 0 {
 		return f, errors.New("uid and gid must not be negative")
 	}

@@ -37,10 +37,7 @@ func openDir(path string, attributes keydir.Attributes) (_ *dir, err error) {
 	if d.path, err = filepath.Abs(path); err != nil {
 		return nil, err
 	}
-	if err := os.MkdirAll(d.path, 0o755); err != nil {
-		return nil, err
-	}
-	if d.root, err = os.OpenRoot(d.path); err != nil {
+	if d.root, err = attributes.OpenRoot(d.path); err != nil {
 		return nil, err
 	}
 	if err = d.acquire(); err == nil {

@@ -38,7 +38,8 @@ func (c Config) Prefixes() []string { return append([]string{c.Prefix}, c.Others
 // Template is a template with the name of its output below the directory.
 type Template struct {
 	*render.Template
-	Name string
+	Name   string
+	Folder bool // the output is a directory, whose files the template names; its Name may be "."
 }
 
 // Syncer owns a directory. It is not safe for concurrent use.
@@ -104,7 +105,7 @@ func (s *Syncer) update(ctx context.Context, next keyset.Set) error {
 	}
 	if s.Check.Line != "" {
 		if err := s.dir.stage(files, s.installed == nil); err != nil {
-			return err
+			return errors.Join(err, s.dir.discard())
 		}
 	}
 	changes := len(p.Write) + len(p.Delete)
@@ -115,7 +116,7 @@ func (s *Syncer) update(ctx context.Context, next keyset.Set) error {
 	}
 	if changes+len(p.Release)+len(p.Adopt) > 0 {
 		if err := s.dir.commit(p); err != nil {
-			return err
+			return errors.Join(err, s.dir.discard())
 		}
 		if err := s.dir.install(); err != nil {
 			return err

@@ -20,8 +20,11 @@ func tempName(sequence uint64, i int) string { return fmt.Sprintf("%s/%d.%d", te
 // repair completes an update that was interrupted after its commit record was written to the journal, and discards an update that
 // was interrupted before that.
 func (d *dir) repair() error {
-	// Rewrite the journal first. After a failed append, the file may contain a commit record whose temporary files are removed
-	// below.
+	if err := d.discard(); err != nil { // frees the space that the journal may need
+		return err
+	}
+	// Rewrite the journal before the reset. After a failed append, the file may contain a commit record whose temporary files are
+	// removed below.
 	if err := d.journal.compact(); err != nil {
 		return err
 	}
@@ -31,6 +34,16 @@ func (d *dir) repair() error {
 		}
 	}
 	return d.reset(tempPath)
+}
+
+// discard removes the files of an update that has failed, so that they do not fill the disk. It keeps those that a commit record
+// may need. The next update must begin with repair.
+func (d *dir) discard() error {
+	err := d.root.RemoveAll(stagedPath)
+	if d.journal.pending == nil && !d.journal.doubtful {
+		err = errors.Join(err, d.root.RemoveAll(tempPath))
+	}
+	return err
 }
 
 // reset replaces name with an empty directory.
@@ -110,7 +123,7 @@ func (d *dir) rename(temp, target string) error {
 	if _, err := d.root.Lstat(temp); errors.Is(err, fs.ErrNotExist) {
 		return nil // it was already renamed before a crash
 	}
-	if err := d.root.MkdirAll(path.Dir(target), 0o755); err != nil {
+	if err := d.attributes.MkdirAll(d.root, path.Dir(target)); err != nil {
 		return err
 	}
 	return replace(d.root, temp, target)

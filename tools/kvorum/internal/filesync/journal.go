@@ -64,6 +64,8 @@ type journal struct {
 	root    *os.Root
 	file    *os.File // nil if the journal must be rewritten before the next record
 	records int
+	// doubtful is set while the file may have a commit record that was not applied, because its sync has failed.
+	doubtful bool
 
 	sequence  uint64
 	files     map[name]string // the SHA-256 of each file that kvorum sync may delete
@@ -136,6 +138,7 @@ func (j *journal) append(r record) error {
 	err := json.NewEncoder(j.file).Encode(r)
 	if err == nil && r.Commit != nil {
 		err = j.file.Sync()
+		j.doubtful = err != nil
 	}
 	if err != nil {
 		j.close() // the file may end with a partial record
@@ -172,9 +175,10 @@ func (j *journal) compact() error {
 	}
 	if err != nil {
 		f.Close()
+		_ = j.root.Remove(journalPath + ".new") // it may have been renamed
 		return err
 	}
-	j.file, j.records = f, 0
+	j.file, j.records, j.doubtful = f, 0, false
 	return nil
 }
 

@@ -25,16 +25,26 @@ func (s *Syncer) output(next keyset.Set) ([]file, error) {
 
 func (s *Syncer) render(next keyset.Set) (files []file, err error) {
 	for _, t := range s.Templates {
-		data, err := t.Render(next)
+		rendered, err := s.renderOne(t, next)
 		if err != nil {
 			return nil, err
 		}
-		if len(bytes.TrimSpace(data)) == 0 && !s.AllowEmpty {
-			return nil, fmt.Errorf("%q would be empty (--allow-empty accepts that)", t.Name)
+		files = append(files, rendered...)
+	}
+	for _, f := range files {
+		if !f.delete && len(bytes.TrimSpace(f.data)) == 0 && !s.AllowEmpty {
+			return nil, fmt.Errorf("%q would be empty (--allow-empty accepts that)", f.name)
 		}
-		files = append(files, file{name: t.Name, data: data, permanent: true})
 	}
 	return files, nil
+}
+
+func (s *Syncer) renderOne(t Template, next keyset.Set) ([]file, error) {
+	if t.Folder {
+		return s.renderFolder(t, next)
+	}
+	data, err := t.Render(next)
+	return []file{{name: t.Name, data: data, permanent: true}}, err
 }
 
 func (s *Syncer) mirror(next *client.Snapshot) (files []file, err error) {

@@ -96,12 +96,9 @@ func (s *Single) Holds(data []byte) bool {
 }
 
 func (s *Single) install(ctx context.Context, root *os.Root, data []byte, old fs.FileInfo) error {
-	temp, attributes := s.sibling("new"), s.Attributes
+	temp := s.sibling("new")
 	defer func() { _ = root.Remove(temp) }() // it is gone after a success
-	if old == nil && attributes.Mode == nil {
-		attributes.Mode = new(fs.FileMode(0o644))
-	}
-	f, err := attributes.Create(root, temp, data, old)
+	f, err := s.Attributes.Create(root, temp, data, old)
 	if err == nil {
 		err = errors.Join(f.Sync(), f.Close())
 	}

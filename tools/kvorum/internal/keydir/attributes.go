@@ -11,10 +11,11 @@ import (
 )
 
 // Attributes are the mode and owner of written files. A nil field is taken from the file that is replaced. If there is none, the
-// file has mode 0644 less the umask, and belongs to this process's user.
+// file has mode 0600, and belongs to this process's user.
 type Attributes struct {
 	Mode     *fs.FileMode
 	UID, GID *int
+	Public   bool // 0644 less the umask takes the place of 0600
 }
 
 // ParseAttributes parses an octal mode and USER[:GROUP], each of which may be empty.
@@ -60,10 +61,12 @@ func (a Attributes) Match(info fs.FileInfo) bool {
 // Create writes a new file that is to replace the file old, which is nil if there is none. It sets the attributes before it
 // writes the content. The caller must sync and close the file.
 func (a Attributes) Create(root *os.Root, name string, data []byte, old fs.FileInfo) (f *os.File, err error) {
-	uid, gid, mode := -1, -1, fs.FileMode(0o644)
+	uid, gid, mode := -1, -1, fs.FileMode(0o600)
 	if old != nil {
 		stat := old.Sys().(*syscall.Stat_t)
 		uid, gid, mode = int(stat.Uid), int(stat.Gid), old.Mode().Perm()
+	} else if a.Public {
+		mode = 0o644
 	}
 	uid, gid, mode = or(a.UID, uid), or(a.GID, gid), or(a.Mode, mode)
 	explicit, initial := old != nil || a.Mode != nil, mode

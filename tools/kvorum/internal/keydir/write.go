@@ -19,10 +19,7 @@ func Write(dir, prefix string, entries []keyfile.Entry, a Attributes) error {
 	if err := checkNames(prefix, entries); err != nil {
 		return err
 	}
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return err
-	}
-	root, err := os.OpenRoot(dir)
+	root, err := a.OpenRoot(dir)
 	if err != nil {
 		return err
 	}
@@ -86,7 +83,7 @@ func Holds(root *os.Root, name string, info fs.FileInfo, data []byte) bool {
 // replace atomically replaces the file of an entry. It does not use atomicfile.File, which is not confined to a root and has a
 // fixed mode.
 func replace(root *os.Root, e keyfile.Entry, old fs.FileInfo, a Attributes) error {
-	if err := root.MkdirAll(path.Dir(e.Key), 0o755); err != nil {
+	if err := a.MkdirAll(root, path.Dir(e.Key)); err != nil {
 		return err
 	}
 	temp := path.Join(path.Dir(e.Key), StateName+"."+rand.Text())

@@ -40,7 +40,7 @@ func join(separator string, list any) (string, error) {
 		texts := make([]string, len(list))
 		for i, v := range list {
 			switch v.(type) {
-			case string, json.Number, bool:
+			case string, number, zero, bool:
 				texts[i] = fmt.Sprint(v)
 			default:
 				return "", fmt.Errorf("element %d is not a string, number or boolean", i)
@@ -78,7 +78,7 @@ func parseJSON(text string) (v any, err error) {
 	d := json.NewDecoder(strings.NewReader(text))
 	d.UseNumber()
 	err = d.Decode(&v)
-	return v, err
+	return withNumbers(v), err
 }
 
 func toJSON(v any) (string, error) {
@@ -101,5 +101,9 @@ func printf(format string, args ...any) (string, error) {
 	if slices.Contains(args, nil) {
 		return "", errNull
 	}
-	return fmt.Sprintf(format, args...), nil
+	text := fmt.Sprintf(format, args...)
+	if mistake := "%!"; strings.Count(text, mistake) > strings.Count(format+fmt.Sprint(args...), mistake) {
+		return "", fmt.Errorf("the format %q does not fit its values: use %%v, or json to make a number of a text", format)
+	}
+	return text, nil
 }

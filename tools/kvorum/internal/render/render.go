@@ -21,20 +21,23 @@ var errTooLarge = fmt.Errorf("the output of a template has more than %d bytes", 
 type Template struct {
 	parsed *template.Template
 	keys   *keys
+	folder *folder // nil except during RenderFiles
 }
 
 // Parse parses a template. Its keys must be relative to the first prefix, or absolute and below one of the prefixes. name appears
 // in error messages.
 func Parse(name, text string, prefixes []string) (*Template, error) {
-	k := &keys{prefixes: prefixes}
-	parsed, err := template.New(name).Option("missingkey=error").Funcs(k.functions()).Funcs(textFunctions()).Parse(text)
+	t := &Template{keys: &keys{prefixes: prefixes}}
+	parsed, err := template.New(name).Option("missingkey=error").
+		Funcs(t.keys.functions()).Funcs(textFunctions()).Funcs(comparisons()).Funcs(template.FuncMap{"file": t.startFile}).Parse(text)
 	if err != nil {
 		return nil, err
 	}
-	for _, t := range parsed.Templates() {
-		guard(t.Root)
+	for _, defined := range parsed.Templates() {
+		guard(defined.Root)
 	}
-	return &Template{parsed, k}, nil
+	t.parsed = parsed
+	return t, nil
 }
 
 // Render renders the template.

@@ -61,3 +61,30 @@ func TestErrors(t *testing.T) {
 		}
 	}
 }
+
+func TestNumbersFromJSON(t *testing.T) {
+	const values = "{{$b := json `" + `{"zero": 0, "point": 0.0, "low": 900, "high": 1000, "half": 0.50, "id": 9007199254740993, "on": true, "none": null}` + "`}}"
+	for text, want := range map[string]string{
+		`{{if $b.zero}}a{{end}}{{with $b.point}}b{{end}}{{if $b.half}}c{{end}} {{not $b.zero}} {{or $b.point 5}} {{and $b.low $b.zero}}`:         "c true 5 0",
+		`{{lt $b.low $b.high}} {{le $b.low 900}} {{gt $b.half $b.zero}} {{ge $b.half 1}} {{lt "10" "9"}} {{gt (len "ab") $b.half}}`:              "true true true false true true",
+		`{{eq $b.zero $b.point}} {{eq $b.half 1 0.5}} {{ne $b.id 9007199254740992}} {{eq $b.on true}} {{eq $b.zero $b.none}} {{eq "a" "b" "c"}}`: "true true true true false false",
+		`{{printf "%05d %.1f %.1f %x %d %s %v" $b.low $b.half $b.low $b.high $b.zero $b.half $b.point}}`:                                         "00900 0.5 900.0 3e8 0 0.50 0.0",
+		`{{$b.point}} {{$b.half}} {{$b.id}} {{$b.zero | default 1}} {{json "[0.0, 1.10]" | toJSON}} {{json "[0, 1]" | join ","}}`:                "0.0 0.50 9007199254740993 0 [0.0,1.10] 0,1",
+		`{{printf "%s%%!" "100%!"}}`: "100%!%!",
+	} {
+		if got, err := run(values + text); got != want || err != nil {
+			t.Errorf("%s: got %q, %v; want %q", text, got, err, want)
+		}
+	}
+	for text, want := range map[string]string{
+		`{{lt $b.low "1000"}}`:                     "want two numbers or two texts",
+		`{{eq $b.low "900"}}`:                      "want two numbers or two texts",
+		`{{eq $b $b}}`:                             "want two numbers or two texts",
+		`{{printf "%d" $b.half}}`:                  "does not fit",
+		`{{printf "%d" (get "services/db/port")}}`: "does not fit",
+	} {
+		if _, err := run(values + text); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want %q", text, err, want)
+		}
+	}
+}

@@ -20,7 +20,7 @@ func DumpCommand() *command.Command {
 	format := fs.String("format", "", "json, yaml or env, for stdout; json by default")
 	typed := fs.Bool("typed", false, "in JSON and YAML, write numbers, booleans and lists as such instead of as strings")
 	escape := fs.Bool("escape-slashes", false, "in JSON and YAML, write %2F in a name as a slash, to reverse apply --escape-slashes")
-	mode := fs.String("mode", "", "octal `MODE` of the files in DIR; by default that of the replaced file, or 0644 less the umask")
+	mode := fs.String("mode", "", "octal `MODE` of the files in DIR; by default that of the replaced file, or 0600")
 	command.VariableFlags(fs, &rules)
 	ephemeral := command.NewEphemeralFilter(fs)
 	return &command.Command{

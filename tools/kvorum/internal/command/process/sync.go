@@ -4,6 +4,7 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -33,7 +34,7 @@ type syncOptions struct {
 func SyncCommand() *command.Command {
 	fs := command.FlagSet()
 	o := &syncOptions{flags: fs}
-	fs.StringArrayVar(&o.templates, "template", nil, "`SRC:DEST`: render the Go template SRC to the file DEST in DIR; repeatable")
+	fs.StringArrayVar(&o.templates, "template", nil, "`SRC:DEST`: render the Go template SRC to the file DEST in DIR, or to several files if DEST ends with /; repeatable")
 	fs.StringArrayVar(&o.prefixes, "prefix", nil, "another `PREFIX` that templates read, at the same revision; repeatable")
 	fs.BoolVar(&o.once, "once", false, "update the files once and exit")
 	fs.StringVar(&o.check, "check", "", "shell `COMMAND` that must accept the new files, which are in $KVORUM_DIR, before they are installed")
@@ -41,7 +42,7 @@ func SyncCommand() *command.Command {
 	flagvalue.AllowJoinedEmpty(fs, "check", "reload") // for kvorum-sync@.service
 	fs.DurationVar(&o.hookTimeout, "hook-timeout", time.Minute, "timeout of each check and reload")
 	fs.StringVar(&o.debounce, "debounce", "", "`MIN:MAX`: update when no key has changed for MIN, but at most MAX after a change")
-	fs.StringVar(&o.mode, "mode", "", "octal `MODE` of the files; by default that of the replaced file, or 0644 less the umask")
+	fs.StringVar(&o.mode, "mode", "", "octal `MODE` of the files; by default that of the replaced file, or 0600")
 	fs.StringVar(&o.owner, "owner", "", "`USER[:GROUP]` of the files; by default that of the replaced file")
 	fs.BoolVar(&o.allowEmpty, "allow-empty", false, "accept a prefix without keys, and a template that renders nothing")
 	fs.StringVar(&o.confd, "confd", "", "run the template resources of confd's `DIRECTORY`, such as /etc/confd")
@@ -54,7 +55,8 @@ func SyncCommand() *command.Command {
 			"atomically. --reload runs once for a transaction, and not if the files are unchanged. If the check fails, a required key is\n" +
 			"missing or the cluster is unreachable, the files stay as they are. A file is deleted only with its key, and if it is unmodified.\n\n" +
 			"Templates read keys with get KEY, lookup KEY, exists KEY, list PREFIX, dirs PREFIX and match PATTERN. Their other functions are\n" +
-			"json, toJSON, default, trim, lower, upper, contains, split, join, replace, base, dir and env.\n" +
+			"json, toJSON, default, trim, lower, upper, contains, split, join, replace, base, dir and env. In a template whose\n" +
+			"DEST ends with /, file NAME begins the next file, and the files that it no longer names are deleted.\n" +
 			"Without DIR, each DEST is a path, and DIR is the directory of the first.\n\n" +
 			"With --confd, the resources in conf.d name the keys, files and commands, and templates have confd's functions. There is no\n" +
 			"DIR, and PREFIX is optional: like confd's -prefix, it replaces the prefix of every resource.",
@@ -129,31 +131,35 @@ func (o *syncOptions) config(args []string) (config filesync.Config, err error) 
 }
 
 func addTemplates(config *filesync.Config, flags []string) error {
-	base, names := config.Dir, map[string]bool{}
+	base := config.Dir
 	for _, flag := range flags {
 		source, dest, _ := strings.Cut(flag, ":")
 		if source == "" || dest == "" {
 			return command.Usagef("--template %s: want SRC:DEST", command.Text(flag))
 		}
+		t := filesync.Template{Folder: strings.HasSuffix(dest, "/")}
 		if !filepath.IsAbs(dest) {
 			dest = filepath.Join(base, dest)
 		}
-		if config.Dir == "" {
+		if config.Dir == "" && t.Folder {
+			config.Dir = dest
+		} else if config.Dir == "" {
 			config.Dir = filepath.Dir(dest)
 		}
-		name, ok := keydir.Below(config.Dir, dest)
-		if !ok || names[name] {
-			return command.Usagef("--template %s: DEST must be a distinct file inside %s", command.Text(flag), command.Text(config.Dir))
+		var inside bool
+		t.Name, inside = keydir.Below(config.Dir, dest)
+		overlaps := slices.ContainsFunc(config.Templates, func(other filesync.Template) bool { return t.Contains(other.Name) || other.Contains(t.Name) })
+		if overlaps || !inside && (!t.Folder || t.Name != ".") {
+			return command.Usagef("--template %s: DEST must be a distinct file or directory inside %s", command.Text(flag), command.Text(config.Dir))
 		}
 		data, err := textfile.Read(source)
 		if err != nil {
 			return err
 		}
-		t, err := render.Parse(source, string(data), config.Prefixes())
-		if err != nil {
+		if t.Template, err = render.Parse(source, string(data), config.Prefixes()); err != nil {
 			return err
 		}
-		names[name], config.Templates = true, append(config.Templates, filesync.Template{Template: t, Name: name})
+		config.Templates = append(config.Templates, t)
 	}
 	return nil
 }
