@@ -27,13 +27,26 @@ func newHandler(st *store.Store, m *metrics, conn *grpc.ClientConn) (http.Handle
 	if err != nil {
 		return nil, err
 	}
+	forms = refuseWebPages(forms)
 	mux := http.NewServeMux()
 	mux.Handle("/v3/", forms)
 	mux.Handle("/v3beta/", http.StripPrefix("/v3beta", below("/v3", forms))) // its first name, which etcd still takes
-	mux.Handle("/metrics", m.monitor.Metrics())
+	mux.Handle("/metrics", m.monitor.MetricsWithoutNames())
 	mux.Handle("/version", get(serveVersion))
 	handleHealth(mux, st)
 	return http.MaxBytesHandler(mux, 2*int64(st.ReceiveBytes())), nil // JSON has keys and values in base64
+}
+
+// refuseWebPages refuses every request with an Origin, which browsers add to each POST. The port serves no pages, so all origins
+// are foreign. Comparing Origin with Host would admit a page whose own name resolves to this address (DNS rebinding).
+func refuseWebPages(h http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if len(r.Header.Values("Origin")) > 0 {
+			http.Error(w, "web pages may not use this API: send the request without an Origin header", http.StatusForbidden)
+			return
+		}
+		h.ServeHTTP(w, r)
+	})
 }
 
 // below puts a prefix before the path of each request.

@@ -12,7 +12,7 @@ import (
 // quotaSeriesMax bounds the number of quota limits that are exported as metrics.
 const quotaSeriesMax = 100
 
-var quotaLabels = []string{"prefix", "source", "resource"}
+var quotaLabels = []string{monitor.LabelPrefix, "source", "resource"}
 
 var quotaFamilies = []monitor.Family[*sample]{
 	monitor.Gauges("kvorum_prefix_quota_used", "Usage of the 100 fullest limits of quotas, by source (quota, bucket) and resource (bytes, keys, history_bytes).",

@@ -21,7 +21,7 @@ var userFamilies = []monitor.Family[*sample]{
 		ofUsers(func(u clients.Series) int64 { return u.Usage.Watches })),
 	monitor.Gauges("kvorum_user_leases", "Leases of a user in the cluster.", userLabel,
 		ofUsers(func(u clients.Series) int64 { return u.Usage.Leases })),
-	monitor.Counters("kvorum_user_throttled_total", "Times that a user exceeded a limit (connections, watches, leases, rate, write_rate).", []string{"user", "limit"},
+	monitor.Counters("kvorum_user_throttled_total", "Times that a user exceeded a limit (connections, watches, leases, rate, write_rate).", []string{monitor.LabelUser, "limit"},
 		func(s *sample, add func(float64, ...string)) {
 			for _, u := range s.users {
 				for limit, n := range u.Throttled {
@@ -31,7 +31,7 @@ var userFamilies = []monitor.Family[*sample]{
 		}),
 }
 
-var userLabel = []string{"user"}
+var userLabel = []string{monitor.LabelUser}
 
 func ofUsers(read func(clients.Series) int64) func(*sample, func(float64, ...string)) {
 	return func(s *sample, add func(float64, ...string)) {

@@ -6,11 +6,13 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
+	dto "github.com/prometheus/client_model/go"
 	"github.com/spf13/pflag"
 
 	"github.com/kvorum/kvorum/internal/svc"
@@ -19,6 +21,12 @@ import (
 const (
 	// scrapesMax is the number of scrapes that are served at the same time. Further scrapes are refused.
 	scrapesMax = 4
+)
+
+// The labels for names of users and for key prefixes. MetricsWithoutNames leaves out the metrics that have them.
+const (
+	LabelUser   = "user"
+	LabelPrefix = "prefix"
 )
 
 // Monitor has the metrics and probes of one service.
@@ -66,8 +74,23 @@ func (m *Monitor) Certificate(ends func() time.Time) {
 }
 
 // Metrics answers scrapes.
-func (m *Monitor) Metrics() http.Handler {
-	return promhttp.HandlerFor(m.registry, promhttp.HandlerOpts{
+func (m *Monitor) Metrics() http.Handler { return serveMetrics(m.registry) }
+
+// MetricsWithoutNames answers scrapes at a port for clients. It leaves out the metrics that name users or key prefixes, because a
+// scrape needs no login.
+func (m *Monitor) MetricsWithoutNames() http.Handler {
+	return serveMetrics(prometheus.GathererFunc(func() ([]*dto.MetricFamily, error) {
+		families, err := m.registry.Gather()
+		return slices.DeleteFunc(families, func(f *dto.MetricFamily) bool { return slices.ContainsFunc(f.GetMetric(), hasName) }), err
+	}))
+}
+
+func hasName(series *dto.Metric) bool {
+	return slices.ContainsFunc(series.GetLabel(), func(l *dto.LabelPair) bool { return l.GetName() == LabelUser || l.GetName() == LabelPrefix })
+}
+
+func serveMetrics(from prometheus.Gatherer) http.Handler {
+	return promhttp.HandlerFor(from, promhttp.HandlerOpts{
 		ErrorLog: slog.NewLogLogger(slog.Default().Handler(), slog.LevelWarn), ErrorHandling: promhttp.ContinueOnError, MaxRequestsInFlight: scrapesMax,
 	})
 }
