@@ -10,6 +10,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/certs"
 	"github.com/kvorum/kvorum/internal/natsbus/internal/testkit"
+	"github.com/kvorum/kvorum/internal/svc"
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/internal/testkit/must/connect"
 	"github.com/kvorum/kvorum/tests/harness"
@@ -68,24 +69,33 @@ func TestDoorsWithTLS(t *testing.T) {
 func TestOriginsOfPages(t *testing.T) {
 	for _, c := range []struct {
 		allowed    []string
-		origin     string // SELF: the websocket's own
+		origin     string // PORT: the websocket's own
 		wantStatus int
 	}{
 		{nil, "", http.StatusSwitchingProtocols},
-		{nil, "SELF", http.StatusSwitchingProtocols},
+		{nil, "http://127.0.0.1:PORT", http.StatusSwitchingProtocols},
+		{nil, "http://localhost:PORT", http.StatusSwitchingProtocols},
+		{nil, "http://rebound.example:PORT", http.StatusForbidden},
+		{nil, "null", http.StatusForbidden},
 		{nil, "https://elsewhere.example", http.StatusForbidden},
 		{[]string{"https://app.example"}, "https://app.example", http.StatusSwitchingProtocols},
 		{[]string{"https://app.example"}, "http://app.example", http.StatusForbidden},
 		{[]string{"https://app.example"}, "https://elsewhere.example", http.StatusForbidden},
 	} {
 		cfg := clientConfig("a", "127.0.0.1:0")
-		cfg.Doors = Doors{Websocket: "127.0.0.1:0", Origins: c.allowed}
+		address, reserved, err := svc.ReserveFree()
+		must.OK(t, err)
+		t.Cleanup(func() { _ = reserved.Close() })
+		_, port, _ := strings.Cut(address, ":")
+		cfg.Doors = Doors{Websocket: address, Origins: c.allowed}
 		at := strings.Replace(startClient(t, cfg).WebsocketURL(), "ws://", "http://", 1)
 		req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, at, nil)
 		must.OK(t, err)
 		req.Header = http.Header{"Connection": {"Upgrade"}, "Upgrade": {"websocket"}, "Sec-Websocket-Version": {"13"}, "Sec-Websocket-Key": {"dGhlIHNhbXBsZSBub25jZQ=="}}
 		if c.origin != "" {
-			req.Header.Set("Origin", strings.Replace(c.origin, "SELF", at, 1))
+			origin := strings.Replace(c.origin, "PORT", port, 1)
+			req.Header.Set("Origin", origin)
+			_, req.Host, _ = strings.Cut(origin, "//") // as if the page's name resolved to the listener
 		}
 		resp, err := http.DefaultClient.Do(req)
 		must.OK(t, err)

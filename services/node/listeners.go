@@ -11,7 +11,7 @@ import (
 // listenerFlags defines the flags of the WebSocket and leaf node listeners.
 func listenerFlags(fs *pflag.FlagSet, listeners *natsbus.Doors) (origins *string) {
 	fs.StringVar(&listeners.Websocket, "websocket-listen", "", "address for WebSocket clients, such as browsers; empty: disabled. Requires TLS if a certificate is set")
-	origins = fs.String("websocket-origins", "", "origins allowed to open WebSocket connections: https://HOST[:PORT],... (default: same origin only)")
+	origins = fs.String("websocket-origins", "", "origins of the web pages that may open WebSocket connections: https://HOST[:PORT],... (default: none)")
 	fs.StringVar(&listeners.Leaf, "leaf-listen", "", "address for leaf node connections from other NATS servers; empty: disabled. Requires TLS if a certificate is set")
 	fs.IntVar(&listeners.LeafMaxPayload, "leaf-max-payload-bytes", natsbus.DefaultLeafMaxPayload, "smallest max_payload of the NATS servers behind --leaf-listen; larger replies and events are not sent, because they would close the link")
 	fs.BoolVar(&listeners.LeafOldServers, "leaf-old-servers", false, "let NATS servers older than 2.15 connect to --leaf-listen; all servers then log a harmless error when they connect")
