@@ -63,7 +63,7 @@ func readFlags(args []string) (cfg Config, err error) {
 	fs.StringVar(&cfg.DataDir, "data-dir", "", "data directory")
 	fs.StringVar(&cfg.Listen, "listen", "127.0.0.1:4222", "address for NATS clients")
 	origins := listenerFlags(fs, &cfg.Doors)
-	fs.BoolVar(&cfg.LeafRequireReply, "leaf-require-reply", false, "drop requests from leaf links that have no reply subject, so that the reply of a service at a hub cannot be a write; use the same value on all nodes")
+	fs.BoolVar(&cfg.LeafRequireReply, "leaf-require-reply", true, "drop requests from leaf links that have no reply subject; with =false, a hub's client can make any service there write keys. Use the same value on all nodes")
 	fs.StringSliceVar(&cfg.InboxPrefixes, "inbox-prefixes", nil, "additional inbox prefixes for users who may read only some keys, besides _INBOX, _INBOX_USER and _INBOX_ROLE; all other clients may use any")
 	fs.StringVar(&cfg.PeerListen, "peer-listen", "", "address for Raft traffic (default: the port in --peers, otherwise 7000, on every interface)")
 	fs.StringVar(&cfg.RouteListen, "route-listen", "0.0.0.0:6222", "address for NATS routes from other nodes and fan-outs")

@@ -97,6 +97,7 @@ func (n *Node) connect(starting context.Context, admitted <-chan struct{}, m *me
 	if n.internal, err = n.clients.Internal(); err != nil {
 		return err
 	}
+	n.replyGuard = leaflinks.NewReplyGuard(cfg.LeafRequireReply, cfg.Logger)
 	if n.policies, err = policies.New(n.internal, data.Name, cfg.Certs, n.policy); err != nil {
 		return err
 	}
@@ -125,7 +126,6 @@ func (n *Node) connect(starting context.Context, admitted <-chan struct{}, m *me
 		Raft: n.raft, Data: data, Peers: n.peers, Clients: n.clients, Subscribers: n.subscribers,
 		Members: n.members, Maintenance: n.maintenance, Usage: n.usage, Policies: n.policies,
 	})
-	n.replyGuard = leaflinks.NewReplyGuard(cfg.LeafRequireReply, cfg.Logger)
 	n.server, err = server.New(n.ctx, server.Options{
 		Log: cfg.Logger, Fail: n.fail, Timing: cfg.timing(), ReplyGuard: n.replyGuard, Floor: &stamper.Floor{Raft: n.raft, AuthEpoch: n.users.Epoch},
 		Limits: mvcc.Limits{TxnOps: max(cfg.MaxTxnOps, api.MaxTxnOps), RequestBytes: max(cfg.MaxRequestBytes, api.MaxRequestBytes)},

@@ -26,6 +26,7 @@ func (n *Node) policy() *kvpb.Policy {
 			fmt.Sprintf("A restart with an older list would admit revoked certificates until you correct this: %v.", *err))
 	}
 	c.issuers.Report(p)
+	n.replyGuard.Report(p)
 	policy.Set(p, policy.JWTKeyFile, (*authn.JWT)(c.WebTokens).Digest())
 	policy.Set(p, policy.AuthTokenTTL, c.tokenTTL().String())
 	policy.Set(p, policy.InboxPrefixes, strings.Join(slices.Compact(slices.Sorted(slices.Values(c.InboxPrefixes))), ","))

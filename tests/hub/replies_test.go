@@ -32,11 +32,7 @@ func TestLeafRequireReply(t *testing.T) {
 				_, err := direct.Get(ctx, key)
 				return err == nil
 			}
-			must.OK(t, nc.Publish("kv.put.plain", nil))
-			c.Until("a plain publish without the setting", func(context.Context) bool { return exists("/plain") })
-			node.Restart("--leaf-require-reply")
-			h.Await()
-			c.AwaitPut("the restart", direct, "/plain", nil)
+			c.AwaitPut("the first write", direct, "/plain", nil)
 
 			js := must.Get(jetstream.New(nc))
 			stream := must.Get(js.CreateStream(ctx, jetstream.StreamConfig{
@@ -64,6 +60,16 @@ func TestLeafRequireReply(t *testing.T) {
 			if list := string(request(ctx, t, nc, api.SubjectList, "").Data); strings.Contains(list, `"/forged`) || !exists("/plain") {
 				t.Errorf("the store has %s", list)
 			}
+			c.Until("the report of the dropped publishes", func(context.Context) bool {
+				status := harness.Run(t, "kvorum", "status", "--server", c.URLs[0], "--secret-file", node.Flag("--secret-file"), "-o", "json")
+				return strings.Contains(status, "publishes from leaf links were dropped")
+			})
+
+			node.Restart("--leaf-require-reply=false")
+			h.Await()
+			c.Until("a plain publish without the setting", func(context.Context) bool {
+				return nc.Publish("kv.put.allowed", nil) == nil && exists("/allowed")
+			})
 		})
 	}
 }

@@ -118,3 +118,9 @@ func TestAdviceForAnEmptyValue(t *testing.T) {
 		}
 	}
 }
+
+func TestLeafRequireReplyCountsOnlyWithLeafLinks(t *testing.T) {
+	lax := program("n2", "leaf-listen=", "leaf-require-reply=")
+	must.Equal(t, len(Compare([]*kvpb.Policy{program("n1", "leaf-listen=", "leaf-require-reply=true"), lax})), 0)
+	must.Equal(t, len(Compare([]*kvpb.Policy{program("n1", "leaf-listen=true", "leaf-require-reply=true"), lax})), 1)
+}

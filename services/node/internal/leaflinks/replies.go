@@ -1,6 +1,7 @@
 package leaflinks
 
 import (
+	"fmt"
 	"log/slog"
 	"sync/atomic"
 	"time"
@@ -9,10 +10,15 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/kvorum/kvorum/internal/natsbus"
+	"github.com/kvorum/kvorum/internal/svc/policy"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
 // headerRequestInfo is the header in which the NATS server names the account of a principal's request.
 const headerRequestInfo = "Nats-Request-Info"
+
+// reportFor is how long a dropped request appears in kvorum status.
+const reportFor = time.Hour
 
 // ReplyGuard drops requests that arrive over a leaf link without a reply subject. That stops the following attack. A client of
 // the NATS server behind the link sends a request to any service there, with the subject of a Kvorum write as the reply subject.
@@ -22,6 +28,7 @@ type ReplyGuard struct {
 	enabled bool
 	log     *slog.Logger
 	refused atomic.Uint64
+	last    atomic.Pointer[time.Time] // when the last request was dropped
 	logging rate.Sometimes
 }
 
@@ -58,8 +65,21 @@ func (g *ReplyGuard) RefusesPlainWrite(account, subject string) bool {
 // Refused returns the number of dropped requests.
 func (g *ReplyGuard) Refused() uint64 { return g.refused.Load() }
 
+// Report adds a problem to the report of a node's settings if a request was dropped recently. Its sender learns nothing of that.
+// The report names no subject, because every user may read it.
+func (g *ReplyGuard) Report(p *kvpb.Policy) {
+	last := g.last.Load()
+	if last == nil || time.Since(*last) > reportFor {
+		return
+	}
+	policy.AddProblem(p, policy.LeafRequireReply, "publishes from leaf links were dropped", fmt.Sprintf("They had no reply subject: %d in all, the last at %s. "+
+		"The node's log has their subjects. Send requests instead, or set `--leaf-require-reply=false` if you trust every client of the hub.",
+		g.Refused(), last.UTC().Format(time.RFC3339)))
+}
+
 func (g *ReplyGuard) note(subject string) {
 	total := g.refused.Add(1)
+	g.last.Store(new(time.Now()))
 	g.logging.Do(func() {
 		g.log.Warn("dropped a request from a leaf link, because it has no reply subject (--leaf-require-reply)", "subject", subject, "total", total)
 	})

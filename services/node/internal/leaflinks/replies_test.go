@@ -3,10 +3,14 @@ package leaflinks
 import (
 	"log/slog"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/nats-io/nats.go"
 
 	"github.com/kvorum/kvorum/internal/natsbus"
+	"github.com/kvorum/kvorum/internal/testkit/must"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
 func TestReplyGuard(t *testing.T) {
@@ -28,4 +32,21 @@ func TestReplyGuard(t *testing.T) {
 			t.Errorf("%s: refused %t, counted %d", name, got, g.Refused())
 		}
 	}
+}
+
+func TestDroppedRequestsAreReportedForAnHour(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := NewReplyGuard(true, slog.New(slog.DiscardHandler))
+		problems := func() int {
+			p := new(kvpb.Policy)
+			g.Report(p)
+			return len(p.GetProblems())
+		}
+		must.Equal(t, problems(), 0)
+		g.Refuses(&nats.Msg{Subject: natsbus.As("leaf") + "kv.put.a"})
+		time.Sleep(reportFor)
+		must.Equal(t, problems(), 1)
+		time.Sleep(time.Second)
+		must.Equal(t, problems(), 0)
+	})
 }

@@ -12,7 +12,7 @@ import (
 // only causes repeats after a change of the user's permissions.
 const scopeBytesMax = 1536
 
-// scope says which events a link may read. The zero value means that this is unknown: release 0.8.0 neither writes nor keeps it.
+// scope says which events a link may read. The zero value means that this is unknown, as in a provisional record or an old file.
 type scope struct {
 	// Account identifies the allowed subjects, even if Allow lacks some.
 	Account string `json:"account"`

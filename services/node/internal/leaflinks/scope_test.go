@@ -1,7 +1,6 @@
 package leaflinks
 
 import (
-	"encoding/json"
 	"fmt"
 	"log/slog"
 	"strings"
@@ -55,47 +54,11 @@ func TestOnlyAGrantWidensAScope(t *testing.T) {
 	}
 }
 
-// asRelease080 returns the records of a table as a node of release 0.8.0 reads them, and then shares or saves them. That node
-// may change them in between.
-func asRelease080(t *testing.T, from *table, change func(r *record)) []byte {
-	type oldRecord struct {
-		Connected int64        `json:"connected"`
-		Position  api.Position `json:"position"`
-	}
-	var old struct {
-		ClusterUID string               `json:"cluster_uid"`
-		Links      map[string]oldRecord `json:"links"`
-	}
-	must.OK(t, json.Unmarshal(from.encode(from.all, ""), &old))
-	for link, o := range old.Links {
-		r := record{Connected: o.Connected, Position: o.Position}
-		change(&r)
-		old.Links[link] = oldRecord{r.Connected, r.Position}
-	}
-	return must.Get(json.Marshal(old))
-}
-
-func TestScopeOutlastsAVisitToRelease080(t *testing.T) {
-	narrow, wide := scopeOf(linkWith("web")), scopeOf(linkWith("db web"))
+// The link continues at its position with its present scope. A later grant sends all of the new keys.
+func TestSavedRecordWithoutAScope(t *testing.T) {
 	node := loadTable(t.TempDir(), "uid", slog.New(slog.DiscardHandler))
-	node.connected("hub.alice", narrow, api.End(5), false)
-	must.OK(t, node.merge(asRelease080(t, node, func(r *record) { r.Connected, r.Position = r.Connected+1, api.End(9) })))
-	r, _ := node.connected("hub.alice", wide, api.End(20), false)
-	must.Equal(t, r, record{Connected: r.Connected, Position: api.End(9), Scope: narrow, Since: api.End(5)})
-
-	// That node is behind, and sends older events again.
-	must.OK(t, node.merge(asRelease080(t, node, func(r *record) { r.Connected, r.Position = r.Connected+1, api.End(3) })))
-	r, _ = node.connected("hub.alice", wide, api.End(20), false)
-	must.Equal(t, r, record{Connected: r.Connected, Position: api.End(3), Scope: narrow, Since: api.End(3)})
-}
-
-// The scope is lost, so the link continues at its position with its present scope. A later grant sends all of the new keys.
-func TestUpgradeAfterARollback(t *testing.T) {
-	empty := func() *table { return loadTable(t.TempDir(), "uid", slog.New(slog.DiscardHandler)) }
-	before, after := empty(), empty()
-	before.connected("hub.alice", scopeOf(linkWith("db web")), api.End(5), false)
-	must.OK(t, after.merge(asRelease080(t, before, func(*record) {})))
+	must.OK(t, node.merge(node.encode(map[string]record{"hub.alice": {Connected: 2, Position: api.End(5)}}, "")))
 	present := scopeOf(linkWith("web"))
-	r, _ := after.connected("hub.alice", present, api.End(20), false)
+	r, _ := node.connected("hub.alice", present, api.End(20), false)
 	must.Equal(t, r, record{Connected: r.Connected, Position: api.End(5), Scope: present})
 }

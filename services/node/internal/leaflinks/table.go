@@ -171,9 +171,6 @@ func (t *table) put(link string, r record) {
 	if len(t.all) == 0 {
 		close(t.filled)
 	}
-	if r.Scope == (scope{}) { // the link has visited a node of release 0.8.0
-		r.Scope, r.Since = old.Scope, old.Since
-	}
 	t.all[link], t.unsaved = r, true
 	if r.Connected != old.Connected {
 		t.saveNow.Notify()

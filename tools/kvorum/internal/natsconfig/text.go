@@ -103,7 +103,6 @@ func (c *Config) server(w *writer, urls []string) {
 		w.line("# In a supercluster, print these settings for each cluster with another --link-account.")
 		w.line("# Otherwise subscribers get each event several times.")
 	}
-	w.line("# Start the nodes with --leaf-require-reply, or a client can make any service write keys with its reply.")
 	w.line("# If these servers are older than 2.15, start the nodes with --leaf-old-servers.")
 	w.line("leafnodes {")
 	w.line("  remotes: [{")
