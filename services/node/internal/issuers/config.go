@@ -80,7 +80,7 @@ func parse(text []byte) ([]settings, error) {
 	for i := range all {
 		s := &all[i]
 		s.Claim = cmp.Or(s.Claim, "sub")
-		if err := cmp.Or(s.check(all[:i]), s.checkRequire()); err != nil {
+		if err := cmp.Or(s.check(all[:i]), s.checkRequire(), s.checkOwner()); err != nil {
 			return nil, fmt.Errorf("entry %d: %w", i+1, err)
 		}
 	}
@@ -139,8 +139,7 @@ func digestOf(sorted []settings) string {
 	if len(sorted) == 0 {
 		return ""
 	}
-	// For an entry without require, the hashed text must stay the same as in release 0.6.0, because nodes compare their digests
-	// with those of nodes that run that release.
+	// The hashed text must not change, because nodes of different releases compare their digests.
 	var entries []string
 	for _, s := range sorted {
 		entry := fmt.Sprintf("{%q %q %q %q %q %q %q %q}", s.Name, s.Issuer, s.Audience, s.Claim, s.KeysURL, s.KeysFile, s.CAFile, s.BearerFile)

@@ -27,9 +27,6 @@ func (s *Set) Report(p *kvpb.Policy) {
 		i.mu.Lock()
 		keys, problem := i.keys.all, i.problem
 		i.mu.Unlock()
-		if advice := i.strangers(); advice != "" {
-			policy.AddProblem(p, policy.IssuersFile, "the issuer "+i.Name+" admits strangers", advice)
-		}
 		switch {
 		case problem != nil && len(keys) == 0:
 			policy.AddProblem(p, policy.IssuersFile, "the issuer "+i.Name+" has no usable keys", fmt.Sprintf("None of its tokens can log in. The cause: %v.", problem))

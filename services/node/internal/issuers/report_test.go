@@ -100,16 +100,19 @@ func TestSharedIssuers(t *testing.T) {
 	for _, c := range [][3]string{
 		{github, "claim: sub", ""},
 		{github, "claim: environment", "require: {repository_owner_id"},
-		{github, "claim: environment, require: {ref: refs/heads/main}", "admits strangers"},
+		{github, "claim: environment, require: {ref: refs/heads/main}", "would admit strangers"},
 		{github, "claim: environment, require: {repository_owner: shop}", ""},
 		{gitlab, "claim: ref", "require: {namespace_id"},
-		{gitlab, "claim: user_login", "admits strangers"},
+		{gitlab, "claim: user_login", "would admit strangers"},
 		{gitlab, "claim: preferred_username", ""},
 		{gitlab, "claim: nickname", ""},
 		{gitlab, "claim: ci_config_ref_uri", ""},
 		{gitlab, "claim: ref, require: {source_namespace_id: 1}", ""},
 		{"https://gitlab.example.com", "claim: ref", ""},
 	} {
-		run(t, fmt.Sprintf("- {name: ci, issuer: %q, audience: kvorum, keys-file: %q, %s}", c[0], keys, c[1]), t.TempDir()).wantProblem(c[2])
+		_, err := parse(fmt.Appendf(nil, "- {name: ci, issuer: %q, audience: kvorum, keys-file: %q, %s}", c[0], keys, c[1]))
+		if (err == nil) != (c[2] == "") || !strings.Contains(fmt.Sprint(err), c[2]) {
+			t.Errorf("%s, %s: got %v, want %q", c[0], c[1], err, c[2])
+		}
 	}
 }

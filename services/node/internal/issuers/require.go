@@ -63,7 +63,7 @@ func (t *Token) checkRequired() *refusal {
 }
 
 // ownerClaims lists the issuers that give anybody a token for any audience. For each issuer, it has the claims whose values a
-// stranger cannot choose. Warnings recommend the first claim of the list. Claims about the person who started a CI job, or about
+// stranger cannot choose. The refusal recommends the first claim of the list. Claims about the person who started a CI job, or about
 // a workflow that the job calls, are not listed, because the job may run in a stranger's repository.
 var ownerClaims = map[string][]string{
 	"https://token.actions.githubusercontent.com": {"repository_owner_id", "repository_owner", "repository_id", "repository", "sub", "workflow_ref", "enterprise_id", "enterprise"},
@@ -75,12 +75,12 @@ var ownerClaims = map[string][]string{
 	},
 }
 
-// strangers returns a warning if the entry is known to accept tokens that anybody can obtain, and otherwise "".
-func (s *settings) strangers() string {
+// checkOwner refuses an entry that is known to accept tokens that anybody can obtain.
+func (s *settings) checkOwner() error {
 	safe := ownerClaims[s.Issuer]
 	if safe == nil || slices.ContainsFunc(safe, func(claim string) bool { return claim == s.Claim || s.Require[claim] != nil }) {
-		return ""
+		return nil
 	}
-	return fmt.Sprintf("Anybody can get a token of %s for your audience, and the claim %q does not say whose repository it is from. "+
-		"Add `require: {%s: YOUR-ID}` to the entry in `--issuers-file`.", s.Issuer, s.Claim, safe[0])
+	return fmt.Errorf("the issuer %s would admit strangers: anybody can get a token of %s for your audience, and the claim %q does not say "+
+		"whose repository it is from. Add `require: {%s: YOUR-ID}`", s.Name, s.Issuer, s.Claim, safe[0])
 }

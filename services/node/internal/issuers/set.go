@@ -139,9 +139,6 @@ func (s *Set) apply(ctx context.Context, f *file, running map[*issuer]func()) {
 	for _, i := range f.byIssuer {
 		if running[i] == nil {
 			running[i] = start(ctx, i)
-			if advice := i.strangers(); advice != "" {
-				i.log.Warn("an issuer admits strangers", "advice", advice)
-			}
 		}
 	}
 	s.log.Info("accepting workload tokens", "issuers", len(f.byIssuer), "digest", f.digest)
