@@ -2,6 +2,7 @@ package files
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -94,7 +95,7 @@ user grant ci:org/repo all
 	wide, _ := binary.Append(nil, binary.LittleEndian, utf16.Encode([]rune(windows)))
 	r.unchanged(func() {
 		for _, text := range []string{usersFile, windows, string(wide)} {
-			r.write(tree{"seed/users.yaml": text, "seed/app.password": "\ufeffsecond\r\n"})
+			r.write(tree{"seed/users.yaml": text, "seed/app.password": "\ufeffhunter2\r\n"})
 			r.apply(0, "no changes")
 		}
 	})
@@ -112,7 +113,7 @@ user grant ci:org/repo all
 		client.GrantSpan("app", client.MayRead, client.Key("/both")),
 		client.GrantSpan("app", client.MayRead, client.Key("/flip")),
 		client.GrantSpan("app", client.MayRead, client.Interval("/a", "/c")))))
-	r.expect(r.apply(0, "", "--reset-passwords"), `role grant app read /config/ --prefix
+	r.expect(r.apply(0, ""), `role grant app read /config/ --prefix
 role revoke app /a --to /c
 role revoke app /flip
 user passwd app
@@ -121,21 +122,61 @@ role grant app readwrite /both
 role grant app write /flip
 `)
 	r.apply(0, "no changes")
-	r.expect(strings.Join(must.Get(r.logIn("app", "second").User(r.ctx, "app")).GetNkeys(), " "), nkey)
+	r.expect(strings.Join(must.Get(r.logIn("app", "hunter2").User(r.ctx, "app")).GetNkeys(), " "), nkey)
+}
+
+// accepts reports whether a password logs in.
+func (r realm) accepts(user, password string) bool {
+	r.t.Helper()
+	_, _, err := r.client.Token(r.ctx, user, password)
+	if !errors.Is(err, client.ErrLoginFailed) {
+		r.must(err)
+	}
+	return err == nil
+}
+
+func TestAuthApplyPutsPasswordsIntoEffect(t *testing.T) {
+	r := newRealm(t)
+	r.apply(0, "")
+	r.write(tree{"seed/app.password": "second\n"})
+	r.unchanged(func() { r.expect(r.apply(0, "", "--dry-run"), "user passwd app\n") })
+	r.expect(r.apply(0, ""), "user passwd app\n")
+	must.Equal(t, r.accepts("app", "hunter2"), false)
+	must.Equal(t, r.accepts("app", "second"), true)
+	r.expect(r.apply(0, "", "--reset-passwords"), "user passwd app\n")
+
+	r.write(tree{"seed/users.yaml": "users: {app: {roles: [app], no_password: true}, ci:org/repo: {roles: [all], password_file: app.password}}"})
+	r.expect(r.apply(0, ""), "user passwd app\nuser passwd ci:org/repo\n")
+	must.Equal(t, r.accepts("app", "second"), false)
+	must.Equal(t, r.accepts("ci:org/repo", "second"), true)
+
+	r.write(tree{"seed/app.password": "third\n"})
+	r.run(0, "", "--user", "ops:ops", "auth", "disable")
+	r.expect(r.apply(0, "no effect until"), "user passwd ci:org/repo\n")
 }
 
 func TestAuthApplySparesRootAndTheCaller(t *testing.T) {
 	r := newRealm(t)
 	r.apply(0, "")
 	r.unchanged(func() {
-		r.write(tree{"seed/users.yaml": "users: {root: {no_password: true}, ops: {password_file: app.password}}"})
-		r.apply(0, "users.yaml:1: skipped", "--reset-passwords")
+		r.write(tree{"seed/root": "root\n", "seed/ops": "ops\n"})
+		for text, why := range map[string]string{
+			"users: {root: {no_password: true}}":                        "the password of root or its own user",
+			"users: {root: {password_file: ops}}":                       "the password of root or its own user",
+			"users: {ops: {password_file: root, roles: [root, staff]}}": "the password of root or its own user",
+			"users: {ops: {password_file: ops, roles: [staff]}}":        "the roles of root or its own user",
+			"roles: {root: {read: [/a]}}":                               "cannot be limited",
+		} {
+			r.write(tree{"seed/users.yaml": text})
+			r.apply(1, why)
+		}
+		r.write(tree{"seed/users.yaml": "users: {root: {password_file: root}, ops: {password_file: ops, roles: [root, staff]}}"})
+		r.apply(0, "no changes", "--reset-passwords")
 		for _, empty := range []string{"", "# none", "users:\nroles: {}"} {
 			r.write(tree{"seed/users.yaml": empty})
 			r.apply(1, "would delete all", "--prune")
 		}
 		r.write(tree{"seed/users.yaml": "users: {app: {roles: [app], no_password: true}}"})
-		r.apply(0, "only --reset-passwords")
 		r.apply(1, `users.yaml:1: there is no role "app"`, "--prune")
 	})
 	r.write(tree{"seed/users.yaml": "roles: {empty: {}}"})

@@ -1,7 +1,9 @@
 package cli_test
 
 import (
+	"fmt"
 	"slices"
+	"sync/atomic"
 	"testing"
 
 	"github.com/nats-io/nats.go"
@@ -14,7 +16,7 @@ import (
 )
 
 // An administrator replaces the user's nkey after auth apply has made its plan.
-func TestResetPasswordsKeepsTheCurrentNkey(t *testing.T) {
+func TestAuthApplyKeepsTheCurrentNkey(t *testing.T) {
 	nkey, changes := "old", make(chan []byte, 1)
 	url := cluster(t, map[string]func(*nats.Msg) *nats.Msg{
 		api.SubjectAuthStatus: func(*nats.Msg) *nats.Msg { return answer(&kvpb.AuthStatusResponse{}) },
@@ -28,7 +30,7 @@ func TestResetPasswordsKeepsTheCurrentNkey(t *testing.T) {
 		},
 	})
 	t.Setenv("APP_PASSWORD", "a password")
-	code, _, stderr := run(t, "users: {app: {password_env: APP_PASSWORD}}", "--server", url, "auth", "apply", "--reset-passwords", "-")
+	code, _, stderr := run(t, "users: {app: {password_env: APP_PASSWORD}}", "--server", url, "auth", "apply", "-")
 	if code != cli.ExitOK {
 		t.Fatalf("exit code %d: %s", code, stderr)
 	}
@@ -37,4 +39,27 @@ func TestResetPasswordsKeepsTheCurrentNkey(t *testing.T) {
 	if got := request.Changes[0].GetSetLogin().GetNkeys(); !slices.Equal(got, []string{"new"}) {
 		t.Errorf("the user gets the nkeys %q", got)
 	}
+}
+
+func TestAuthApplyListsUsersOnceForAllParts(t *testing.T) {
+	var lists, parts atomic.Int64
+	url := cluster(t, map[string]func(*nats.Msg) *nats.Msg{
+		api.SubjectAuthStatus: func(*nats.Msg) *nats.Msg { return answer(&kvpb.AuthStatusResponse{}) },
+		api.SubjectAuthList: func(*nats.Msg) *nats.Msg {
+			lists.Add(1)
+			return answer(&kvpb.AuthListResponse{})
+		},
+		api.SubjectAuthChange: func(*nats.Msg) *nats.Msg {
+			parts.Add(1)
+			return answer(&kvpb.AuthChangeResponse{})
+		},
+	})
+	file := []byte("users:\n")
+	for i := range 3 * api.MaxAuthChanges {
+		file = fmt.Appendf(file, "  u%d: {no_password: true}\n", i)
+	}
+	code, _, _ := run(t, string(file), "--server", url, "auth", "apply", "--parts", "-")
+	must.Equal(t, code, cli.ExitOK)
+	must.Equal(t, parts.Load(), 3)
+	must.Equal(t, lists.Load(), 1)
 }

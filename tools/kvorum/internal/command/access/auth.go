@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -24,13 +23,15 @@ func AuthCommand() *command.Command {
 		Example: "kvorum auth status\n" +
 			"kvorum auth enable\n" +
 			"kvorum auth apply users.yaml --dry-run"},
-		"enable prompts for the password of the user root, or reads it from --password-file, and creates that user if\n"+
-			"needed. All clients must then authenticate. Manage users and roles, before or afterwards, with kvorum user and\n"+
-			"kvorum role. The cluster secret (--secret-file) always grants access, for example to reset a lost password.\n\n"+
-			"apply gives the users and roles in FILE exactly these roles and permissions. It sets passwords only for new users, and\n"+
-			"never changes root or the caller. A key that ends with / is a prefix, and {prefix: KEY} is any other one, or with \"\"\n"+
-			"all keys. Quote a key that could be mistaken for several, such as \"/a, /b\". Password files are relative to FILE,\n"+
-			"and must exist at every run. FILE has at most 1 MiB; - is stdin.\n\n"+
+		"enable sets the password of the user root, which it creates if needed. It prompts for the password, or reads it\n"+
+			"from --password-file. All clients must then authenticate. If they must already, enable changes nothing. Manage\n"+
+			"users and roles, before or afterwards, with kvorum user and kvorum role. The cluster secret (--secret-file)\n"+
+			"always grants access, for example to reset a lost password.\n\n"+
+			"apply gives the users and roles in FILE exactly these passwords, roles and permissions. A new password closes the\n"+
+			"user's connections. While authentication is enabled, apply fails if it would have to change root or the caller.\n"+
+			"A key that ends with / is a prefix, and {prefix: KEY} is any other one, or with \"\" all keys. Quote a key that\n"+
+			"could be mistaken for several, such as \"/a, /b\". Password files are relative to FILE, and must exist at every\n"+
+			"run. FILE has at most 1 MiB; - is stdin.\n\n"+
 			"  roles:\n"+
 			"    app: {read: [/config/], readwrite: [/app/]}\n"+
 			"  users:\n"+
@@ -38,7 +39,7 @@ func AuthCommand() *command.Command {
 			"    web: {roles: [app], password_env: WEB_PASSWORD}\n"+
 			"    job: {roles: [app], no_password: true}",
 		command.Verb{Name: "status", Summary: "print whether it is enabled, and the current user and limits", Run: command.Connected(authStatus)},
-		command.Verb{Name: "enable", Summary: "require all clients to authenticate", Run: command.Connected(enableUsers)},
+		command.Verb{Name: "enable", Summary: "require all clients to authenticate", Run: enableUsers},
 		command.Verb{Name: "disable", Summary: "allow anonymous access to everything; users and roles are kept", Run: authChange(func([]string) *client.AuthChange { return client.DisableUsers() })},
 		applyVerb(flags),
 		command.Verb{Name: "revoke-tokens", Summary: "invalidate all tokens, except JWTs, by replacing their signing key", Run: command.Connected(revokeTokens)})
@@ -52,50 +53,6 @@ func authStatus(ctx context.Context, s *command.Session, c *client.Client, _ []s
 	row := fmt.Sprintf("%v\t%d\t%s", st.GetEnabled(), st.GetAuthRevision(), cmp.Or(st.GetUser(), "-"))
 	lines := term.Align(term.Cells("ENABLED\tREVISION\tUSER", []string{row}), 0)
 	return s.Print(st, append(lines, ownLimitLines(st)...)...)
-}
-
-// enableUsers creates the user root if necessary, grants it the role root, and enables authentication. Enabling authentication
-// closes all anonymous connections. So unless the flags give another credential, enableUsers first reconnects as root. The nodes
-// accept that login unchecked while authentication is still disabled.
-func enableUsers(ctx context.Context, s *command.Session, c *client.Client, _ []string) error {
-	all, err := c.Users(ctx)
-	if err != nil {
-		return err
-	}
-	there := slices.ContainsFunc(all.GetUsers(), func(u *kvpb.User) bool { return u.GetName() == rootName })
-	name, password, _ := strings.Cut(s.Login.User, ":")
-	if name != rootName && (!there || !s.Login.HasKey()) {
-		ask := s.NewPassword
-		if there {
-			ask = s.Password
-		}
-		if password, err = ask(ctx, "Password for root: ", s.Login.PasswordFile, "--password-file"); err != nil {
-			return err
-		}
-	}
-	if name != rootName && !s.Login.HasKey() {
-		s.Login.User = rootName + ":" + password
-		c.Close()
-		if c, err = s.Connect(ctx); err != nil {
-			return err
-		}
-	}
-	changes := []*client.AuthChange{client.GrantRole(rootName, rootName), client.EnableUsers()}
-	var resp *kvpb.AuthChangeResponse
-	if !there {
-		resp, err = c.ChangeUsers(ctx, append([]*client.AuthChange{client.AddUser(&client.Login{Name: rootName, Password: password})}, changes...)...)
-	}
-	if there || errors.Is(err, client.ErrUserExists) { // ErrUserExists: the request was applied, but its reply was lost with the connection
-		resp, err = c.ChangeUsers(ctx, changes...)
-	}
-	if errors.Is(err, client.ErrUnauthenticated) {
-		return errors.New("authentication is enabled, but root's credentials were rejected: try another password, or reset it with --secret-file FILE user passwd root")
-	}
-	if err != nil {
-		return err
-	}
-	fmt.Fprintf(s.Err, "kvorum: authentication is enabled: log in with --user root or $%s, and create more users with kvorum user add\n", command.UserVariable)
-	return printChange(s, resp)
 }
 
 // revokeTokens disables and enables authentication, which makes the cluster choose a new signing key for tokens. Both changes are

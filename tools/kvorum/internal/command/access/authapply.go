@@ -3,6 +3,7 @@ package access
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -23,7 +24,7 @@ import (
 func applyVerb(flags *pflag.FlagSet) command.Verb {
 	prune := flags.Bool("prune", false, "apply: delete the users and roles that are not in FILE")
 	dry := flags.Bool("dry-run", false, "apply: only print what would change")
-	reset := flags.Bool("reset-passwords", false, "apply: also set the passwords of existing users, which closes their connections")
+	reset := flags.Bool("reset-passwords", false, "apply: also set the passwords that are unchanged, which closes those users' connections and revokes their tokens")
 	parts := flags.Bool("parts", false, "apply: use several requests, revocations first, if the changes do not fit in one")
 	return command.Verb{Name: "apply", Args: "FILE", Flags: "prune dry-run reset-passwords parts", Summary: "make users and roles match a YAML file, in one atomic change",
 		Run: func(ctx context.Context, s *command.Session, args []string) error {
@@ -127,6 +128,10 @@ func planSteps(ctx context.Context, s *command.Session, file *authfile.File, p *
 	if err != nil {
 		return nil, err
 	}
+	current, err := c.Users(ctx) // this read is linearizable, so the status and the logins below are not stale
+	if err != nil {
+		return nil, err
+	}
 	status, err := c.AuthStatus(ctx)
 	if err != nil {
 		return nil, err
@@ -134,14 +139,35 @@ func planSteps(ctx context.Context, s *command.Session, file *authfile.File, p *
 	if !status.GetEnabled() {
 		p.logf("users and roles have no effect until authentication is enabled: see kvorum auth enable")
 	}
-	current, err := c.Users(ctx)
-	if err != nil {
-		return nil, err
-	}
 	given, _, _ := strings.Cut(s.Login.User, ":") // without authentication, the cluster does not know the caller
-	p.protected = []string{rootName, status.GetUser(), given}
+	p.enabled, p.protected = status.GetEnabled(), []string{rootName, status.GetUser(), given}
+	if p.enabled {
+		if p.samePassword, err = samePasswords(ctx, c, file, current); err != nil {
+			return nil, err
+		}
+	}
 	err = p.compare(file, current)
 	return slices.Concat(p.revocations, p.grants), err
+}
+
+// samePasswords returns the names of the existing users whose password in the file is in effect. The cluster does not reveal
+// hashes, so samePasswords tries to log in with each password. That needs authentication to be enabled.
+func samePasswords(ctx context.Context, c *client.Client, file *authfile.File, current *kvpb.AuthListResponse) (map[string]bool, error) {
+	hasPassword, same := map[string]bool{}, map[string]bool{}
+	for _, u := range current.GetUsers() {
+		hasPassword[u.GetName()] = !u.GetNoPassword()
+	}
+	for _, u := range file.Users {
+		if u.Password == "" || !hasPassword[u.Name] {
+			continue
+		}
+		_, _, err := c.Token(ctx, u.Name, u.Password)
+		if err != nil && !errors.Is(err, client.ErrLoginFailed) {
+			return nil, fmt.Errorf("%s: check the password: %w", u.Place, err)
+		}
+		same[u.Name] = err == nil
+	}
+	return same, nil
 }
 
 // applySteps sends the steps in one request. It hashes the passwords itself, because a node could not hash so many within the
@@ -173,17 +199,13 @@ func applySteps(ctx context.Context, s *command.Session, steps []step) (err erro
 // refreshNkeys copies each user's current nkeys into the changes that set a password. Hashing takes long, and such a change must
 // not restore an nkey that was replaced in the meantime.
 func refreshNkeys(ctx context.Context, c *client.Client, changes []*client.AuthChange) error {
-	current, err := c.Users(ctx)
-	if err != nil {
-		return err
-	}
-	nkeys := map[string][]string{}
-	for _, u := range current.GetUsers() {
-		nkeys[u.GetName()] = u.GetNkeys()
-	}
 	for _, change := range changes {
 		if login := change.GetSetLogin(); login != nil {
-			login.Nkeys = nkeys[login.GetName()]
+			u, err := c.User(ctx, login.GetName())
+			if err != nil {
+				return err
+			}
+			login.Nkeys = u.GetNkeys()
 		}
 	}
 	return nil

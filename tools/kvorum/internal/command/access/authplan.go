@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/authfile"
@@ -21,7 +22,9 @@ type step struct {
 // authPlan has the changes that make users and roles match a file.
 type authPlan struct {
 	prune, resetPasswords bool
-	protected             []string // users who are never changed
+	enabled               bool            // authentication is enabled
+	protected             []string        // users who are never deleted, and not changed while authentication is enabled
+	samePassword          map[string]bool // the users whose password is known to be the file's
 	logf                  func(format string, args ...any)
 	// Revocations are applied before grants, so no intermediate state allows more than the old or the new permissions do.
 	revocations, grants []step
@@ -49,7 +52,11 @@ func (p *authPlan) compare(file *authfile.File, current *kvpb.AuthListResponse) 
 	}
 	for _, r := range file.Roles {
 		remains[r.Name] = true
-		p.compareRole(r, roles[r.Name])
+		if r.Name != rootName {
+			p.compareRole(r, roles[r.Name])
+		} else if len(r.Permissions) > 0 {
+			return api.Errorf(api.KindBadRequest, "%s: the role root always permits everything, and cannot be limited: remove it from the file, or rename it", r.Place)
+		}
 	}
 	for _, u := range file.Users {
 		for _, role := range u.Roles {
@@ -57,7 +64,9 @@ func (p *authPlan) compare(file *authfile.File, current *kvpb.AuthListResponse) 
 				return authfile.Errorf(role, "there is no role %q in the file", role.Text)
 			}
 		}
-		p.compareUser(u, users[u.Name])
+		if err := p.compareUser(u, users[u.Name]); err != nil {
+			return err
+		}
 		delete(users, u.Name)
 	}
 	for _, name := range slices.Sorted(maps.Keys(users)) {
@@ -75,10 +84,6 @@ func (p *authPlan) compare(file *authfile.File, current *kvpb.AuthListResponse) 
 
 func (p *authPlan) compareRole(want authfile.Role, have *kvpb.Role) {
 	name := want.Name
-	if name == rootName {
-		p.logf("%s: skipped, because the role root always permits everything", want.Place)
-		return
-	}
 	if have == nil {
 		p.grants = append(p.grants, newStep(client.AddRole(name), "role add", name))
 	}
@@ -109,21 +114,35 @@ func (p *authPlan) compareRole(want authfile.Role, have *kvpb.Role) {
 	}
 }
 
-func (p *authPlan) compareUser(want authfile.User, have *kvpb.User) {
+// compareUser adds the steps for one user. It fails if that user is protected and differs from the file.
+func (p *authPlan) compareUser(want authfile.User, have *kvpb.User) error {
 	name := want.Name
+	protected := p.enabled && slices.Contains(p.protected, name)
+	before := len(p.revocations) + len(p.grants)
 	login := &client.Login{Name: name, Nkeys: have.GetNkeys()}
 	switch {
-	case slices.Contains(p.protected, name):
-		p.logf("%s: skipped, because auth apply never changes root or its own user", want.Place)
-		return
 	case have == nil:
 		p.grants = append(p.grants, step{client.AddUser(login), "user add " + command.KeyText(name), want.Password})
 	case have.GetNoPassword() && want.Password == "":
-	case p.resetPasswords:
+	case protected && !p.samePassword[name]:
+		return errProtected(want, "password", "kvorum user passwd")
+	case !p.samePassword[name], p.resetPasswords && !protected:
 		p.revocations = append(p.revocations, step{client.SetLogin(login), "user passwd " + command.KeyText(name), want.Password})
-	case have.GetNoPassword() || want.Password == "":
-		p.logf("%s: only --reset-passwords adds or removes the password of an existing user", want.Place)
 	}
+	p.compareUserRoles(want, have)
+	if protected && len(p.revocations)+len(p.grants) > before {
+		return errProtected(want, "roles", "kvorum user grant or revoke")
+	}
+	return nil
+}
+
+func errProtected(u authfile.User, what, commands string) error {
+	return api.Errorf(api.KindBadRequest, "%s: auth apply does not change the %s of root or its own user, and nothing was changed: use %s first, or remove %s from the file",
+		u.Place, what, commands, command.KeyText(u.Name))
+}
+
+func (p *authPlan) compareUserRoles(want authfile.User, have *kvpb.User) {
+	name := want.Name
 	others := slices.Clone(have.GetRoles())
 	for _, role := range want.Roles {
 		if i := slices.Index(others, role.Text); i >= 0 {
@@ -133,6 +152,8 @@ func (p *authPlan) compareUser(want authfile.User, have *kvpb.User) {
 		}
 	}
 	for _, role := range others {
-		p.revocations = append(p.revocations, newStep(client.RevokeRole(name, role), "user revoke", name, command.KeyText(role)))
+		if name != rootName || role != rootName { // root has that role even if the file omits it
+			p.revocations = append(p.revocations, newStep(client.RevokeRole(name, role), "user revoke", name, command.KeyText(role)))
+		}
 	}
 }

@@ -100,22 +100,9 @@ func setPassword(ctx context.Context, s *command.Session, name string, how login
 	}
 	if own, password, _ := strings.Cut(s.Login.User, ":"); own == name {
 		s.Passwords.Set(password, l.Password)
-		if l.CurrentPassword, err = currentPassword(ctx, c, u, password); err != nil {
-			return err
-		}
+		l.CurrentPassword = password
 	}
 	return changeUsers(ctx, s, c, client.SetLogin(l))
-}
-
-// currentPassword returns password if the user u must present the current password in order to change it. That is the case if
-// authentication is enabled and u lacks the role root. Otherwise it returns "", because earlier releases refuse the field
-// CurrentPassword.
-func currentPassword(ctx context.Context, c *client.Client, u *kvpb.User, password string) (string, error) {
-	status, err := c.AuthStatus(ctx)
-	if err != nil || !status.GetEnabled() || slices.Contains(u.GetRoles(), rootName) {
-		return "", err
-	}
-	return password, nil
 }
 
 const userHeading = "NAME\tROLES\tLOGS IN WITH"
