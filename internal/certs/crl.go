@@ -2,6 +2,7 @@ package certs
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
@@ -118,7 +119,8 @@ func (l *loaded) isRevoked(c *x509.Certificate) bool {
 // checkRevoked fails if a certificate of a peer's chain is revoked.
 func (l *loaded) checkRevoked(chain []*x509.Certificate) error {
 	if i := slices.IndexFunc(chain, l.isRevoked); i >= 0 {
-		return fmt.Errorf("the certificate of %q with serial number %X is revoked in %s", chain[i].Subject.CommonName, chain[i].SerialNumber, l.files.CRL)
+		return fmt.Errorf("the certificate of %q with serial number %X is revoked in %s",
+			chain[i].Subject.CommonName, chain[i].SerialNumber, cmp.Or(l.files.CRL, "an earlier revocation list"))
 	}
 	return nil
 }
@@ -129,7 +131,7 @@ func (l *loaded) revokesMoreThan(earlier *loaded) bool {
 		return false
 	}
 	for r := range l.crl.revoked {
-		if !earlier.crl.revoked[r] {
+		if earlier.crl == nil || !earlier.crl.revoked[r] {
 			return true
 		}
 	}

@@ -8,9 +8,11 @@ import (
 	"encoding/asn1"
 	"encoding/pem"
 	"fmt"
+	"log/slog"
 	"math/big"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -56,9 +58,16 @@ func TestDeltaLists(t *testing.T) {
 		saved := filepath.Join(t.TempDir(), "saved")
 		must.OK(t, running.SaveRevocations(saved))
 		must.WriteFile(t, files.CRL, slices.Concat(c.after...))
-		restarted, _ := load(t, files)
-		must.OK(t, restarted.RestoreRevocations(saved))
-		for when, s := range map[string]*certs.Source{"running": running, "restarted": restarted} {
+		sources := map[string]*certs.Source{"running": running}
+		restarted, err := files.Load(slog.New(slog.DiscardHandler))
+		if complete := strings.HasSuffix(c.want, "lacks <nil>"); complete != (err == nil) {
+			t.Fatalf("%s: the restart ends with %v", name, err)
+		}
+		if err == nil {
+			must.OK(t, restarted.RestoreRevocations(saved))
+			sources["restarted"] = restarted
+		}
+		for when, s := range sources {
 			verdict := "admitted"
 			if connect(t, configOrFatal(t)(s.MutualConfig()), presenting(user)).serverErr != nil {
 				verdict = "refused"

@@ -1,7 +1,6 @@
 package certs_test
 
 import (
-	"bytes"
 	"crypto"
 	"crypto/rand"
 	"crypto/x509"
@@ -9,10 +8,11 @@ import (
 	"encoding/asn1"
 	"encoding/pem"
 	"fmt"
+	"log/slog"
 	"math/big"
-	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -53,7 +53,6 @@ func TestHistoriesOfLists(t *testing.T) {
 		"an older file revokes under its own number":  {history{list(12, 0, none), held}, "1 revoked, 0 kept, number 10"},
 		"another partition undoes nothing":            {history{list(10, 0, compromised, users), slices.Concat(list(8, 0, none, users), ofCAs)}, "1 revoked, 1 kept, number 12"},
 		"another partition releases nothing":          {history{slices.Concat(heldUser, ofCAs, list(13, 12, release, cas))}, "1 revoked, 0 kept, number 13"},
-		"another partition is no base":                {history{slices.Concat(heldUser, ofCAs, list(13, 12, release, users))}, "1 revoked, 0 kept, number 13"},
 		"another partition does not end a release":    {history{slices.Concat(heldUser, list(11, 10, release, users)), ofCAs}, "0 revoked, 0 kept, number 12"},
 		"the same partition undoes":                   {history{list(10, 0, compromised, users), list(11, 0, none, users)}, "0 revoked, 0 kept, number 11"},
 		"another partition takes nothing over":        {history{list(10, 0, compromised, users), list(11, 0, compromised, cas), ofCAs}, "1 revoked, 1 kept, number 12"},
@@ -79,9 +78,13 @@ func TestHistoriesOfLists(t *testing.T) {
 			}
 		}
 	}
+	files.CRL = temp(t, slices.Concat(heldUser, ofCAs, list(13, 12, release, users)))
+	if _, err := files.Load(slog.New(slog.DiscardHandler)); !strings.Contains(text(err), "lacks its full list") {
+		t.Errorf("another partition is the base of a delta list: %v", err)
+	}
 }
 
-func TestUnreadableSavedListsAreNotReplaced(t *testing.T) {
+func TestUnreadableSavedListsAreRefused(t *testing.T) {
 	ca := newCA(t)
 	files := issue(t, ca, certs.Node, "node-1")
 	list := revocationList(t, ca)
@@ -91,13 +94,27 @@ func TestUnreadableSavedListsAreNotReplaced(t *testing.T) {
 	for name, content := range map[string][]byte{"empty": {}, "truncated": list[:len(list)/2], "a changed bit": flipped} {
 		saved := temp(t, content)
 		s, _ := load(t, files)
-		if s.RestoreRevocations(saved) == nil || s.SaveRevocations(saved) == nil || !bytes.Equal(must.ReadFile(t, saved), content) {
-			t.Errorf("%s: the file is accepted or replaced", name)
+		if s.RestoreRevocations(saved) == nil {
+			t.Errorf("%s: the file is accepted", name)
 		}
-		must.OK(t, os.Remove(saved))
-		must.OK(t, s.SaveRevocations(saved))
-		must.OK(t, s.SaveRevocations(saved))
-		must.OK(t, s.RestoreRevocations(saved))
+	}
+}
+
+func TestSavedListsApplyWithoutAFile(t *testing.T) {
+	ca := newCA(t)
+	files, bad, good := issue(t, ca, certs.Node, "node-1"), pair(t, issue(t, ca, certs.User, "bad")), pair(t, issue(t, ca, certs.User, "good"))
+	saved, _, err := ca.Revoke("bad")
+	must.OK(t, err)
+	files.CA = temp(t, must.ReadFile(t, files.CA))
+	s, _ := load(t, files)
+	must.OK(t, s.RestoreRevocations(saved))
+	for _, when := range []string{"at the start", "after a reload"} {
+		config := configOrFatal(t)(s.MutualConfig())
+		if err := connect(t, config, presenting(bad)).serverErr; !strings.Contains(text(err), "is revoked") {
+			t.Errorf("%s: the handshake ends with %v", when, err)
+		}
+		must.OK(t, connect(t, config, presenting(good)).serverErr)
+		must.WriteFile(t, files.CA, slices.Concat(must.ReadFile(t, files.CA), must.ReadFile(t, newCA(t).Files().CA)))
 	}
 }
 

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"slices"
 
 	"github.com/kvorum/kvorum/internal/system/atomicfile"
@@ -31,9 +30,9 @@ func (s *Source) Revocations() (text []byte, digest string) {
 }
 
 // MergeRevocations takes the result of Revocations in another program, and treats those revocation lists as if they had been in
-// effect here until now. It skips the lists that no CA in Files.CA has signed, and does nothing without Files.CRL.
+// effect here until now. It skips the lists that no CA in Files.CA has signed.
 func (s *Source) MergeRevocations(text []byte) error {
-	if len(text) == 0 || s.files.CRL == "" {
+	if len(text) == 0 {
 		return nil
 	}
 	parsed, err := parseCRLs(text)
@@ -52,8 +51,11 @@ func (s *Source) keep(parsed []*x509.RevocationList) {
 	earlier, _ := before.signed(parsed) // ignore the lists of CAs that are not trusted here
 	l := *before
 	l.crl = l.crl.keeping(earlier, l.cas)
-	if slices.Equal(l.crl.lists, before.crl.lists) {
+	if slices.Equal(l.crl.lists, before.crl.inEffect()) {
 		return
+	}
+	if before.crl == nil && l.crl.missing == 0 {
+		return // lists without entries would only hide that the program has no file
 	}
 	l.dropRevokedCAs()
 	if l.revokesMoreThan(before) {
@@ -64,15 +66,11 @@ func (s *Source) keep(parsed []*x509.RevocationList) {
 	s.warnOfKept(&l)
 }
 
-// SaveRevocations writes the revocation lists that are in effect to a file, unless they are
-// unchanged since the last call. It does not replace a file that RestoreRevocations could not read.
+// SaveRevocations writes the revocation lists that are in effect to a file, unless they are unchanged since the last call.
+// Without Files.CRL it does nothing, because the lists then come from that file.
 func (s *Source) SaveRevocations(path string) error {
-	if unread := s.unread.Load(); unread != nil {
-		if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("the saved lists are unreadable, so revoked certificates may work already. "+
-				"Copy another node's file and restart, or check --crl-file and delete this one: %w", *unread)
-		}
-		s.unread.Store(nil)
+	if s.files.CRL == "" {
+		return nil
 	}
 	crl := s.current().crl
 	if crl == s.saved.Load() {
@@ -92,17 +90,9 @@ func (s *Source) SaveRevocations(path string) error {
 }
 
 // RestoreRevocations loads the revocation lists that SaveRevocations has written, and treats them as if they had been in effect
-// until now. So a restart with an older list does not make a revoked certificate valid again. Call it before the first handshake.
-// It does nothing if the file does not exist. Without Files.CRL, it only sets Trust.Unapplied.
+// until now. So a restart with an older list, or without one, does not make a revoked certificate valid again. Call it before the
+// first handshake. It does nothing if the file does not exist.
 func (s *Source) RestoreRevocations(path string) error {
-	err := s.restore(path)
-	if err != nil {
-		s.unread.Store(&err)
-	}
-	return err
-}
-
-func (s *Source) restore(path string) error {
 	s.reloading.Lock()
 	defer s.reloading.Unlock()
 	parsed, err := ReadCRL(path)
@@ -112,16 +102,10 @@ func (s *Source) restore(path string) error {
 	if err != nil {
 		return err
 	}
-	l := s.newest.Load()
-	if l.crl != nil {
-		s.keep(parsed)
-	} else if earlier, _ := l.signed(parsed); combine(nil, earlier, l.cas).missing > 0 {
-		s.unapplied.Store(&path)
-		s.log.Warn("revoked certificates work again, because --crl-file is no longer set", "saved", path)
-	}
-	if slices.ContainsFunc(parsed, l.damaged) {
+	if slices.ContainsFunc(parsed, s.newest.Load().damaged) {
 		return fmt.Errorf("%s: a list has an invalid signature", path)
 	}
+	s.keep(parsed)
 	return nil
 }
 

@@ -215,7 +215,11 @@ func (v *verifiedCRL) add(list *signedList, serials []string) *revokedByCA {
 }
 
 // keeping returns a copy of v that also takes the given earlier revocation lists into account, by the rules of combine.
+// v may be nil.
 func (v *verifiedCRL) keeping(earlier []*signedList, cas []*x509.Certificate) *verifiedCRL {
+	if v == nil {
+		return combine(nil, earlier, cas)
+	}
 	n := len(v.lists) - v.kept
 	more := combine(v.lists[:n], slices.Concat(v.lists[n:], earlier), cas)
 	more.skipped = v.skipped

@@ -4,7 +4,6 @@ import (
 	"crypto"
 	"crypto/rand"
 	"crypto/x509"
-	"crypto/x509/pkix"
 	"math/big"
 	"os"
 	"path/filepath"
@@ -25,11 +24,10 @@ func TestRevocationDoesNotGoBackwards(t *testing.T) {
 		must.OK(t, err)
 		return must.ReadFile(t, path)
 	}
-	empty := func(number int64, next time.Time, extensions ...pkix.Extension) []byte {
-		list := &x509.RevocationList{Number: big.NewInt(number), NextUpdate: next, ExtraExtensions: extensions}
+	empty := func(number int64, next time.Time) []byte {
+		list := &x509.RevocationList{Number: big.NewInt(number), NextUpdate: next}
 		return must.Get(x509.CreateRevocationList(rand.Reader, list, signer.Leaf, signer.PrivateKey.(crypto.Signer)))
 	}
-	delta := pkix.Extension{Id: []int{2, 5, 29, 27}, Critical: true, Value: []byte{2, 1, 2}}
 	older, current := revoke(), revoke("bad")
 	for name, c := range map[string]struct {
 		list []byte
@@ -39,7 +37,6 @@ func TestRevocationDoesNotGoBackwards(t *testing.T) {
 		"only another CA's":                  {revocationList(t, other), 1},
 		"from an old copy of the directory":  {empty(9, ca.Ends()), 1},
 		"an older one of another tool":       {empty(1, time.Now().Add(time.Hour)), 1},
-		"a delta without its base":           {empty(9, time.Now().Add(time.Hour), delta), 1},
 		"a newer one of another tool undoes": {empty(9, time.Now().Add(time.Hour)), 0},
 	} {
 		files.CRL = temp(t, current)

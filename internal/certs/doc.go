@@ -22,5 +22,5 @@
 // node.
 //
 // Revocation lists apply to the certificates of clients and of other nodes. They are reloaded with the other files, and Watch
-// closes the connections whose certificates they revoke. Installing an older list does not undo a revocation.
+// closes the connections whose certificates they revoke. Neither an older list nor a missing one undoes a revocation.
 package certs

@@ -106,7 +106,7 @@ func (l *loaded) loadTrust(crl *crlCache, before *loaded, now time.Time) error {
 			return err
 		}
 	}
-	if before != nil && isPipe(l.files.CRL) {
+	if before != nil && before.crl != nil && (l.files.CRL == "" || isPipe(l.files.CRL)) { // there is no file to read again
 		l.crl = before.crl
 		l.dropRevokedCAs()
 	} else if l.files.CRL != "" {

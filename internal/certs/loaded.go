@@ -24,7 +24,7 @@ type loaded struct {
 	// removals counts the reloads up to this one that removed a CA or revoked a certificate.
 	removals int
 
-	crl *verifiedCRL // nil without a file of revocation lists
+	crl *verifiedCRL // nil without revocation lists
 
 	minVersion uint16
 	suites     []uint16 // nil: the defaults

@@ -2,6 +2,7 @@ package certs
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"slices"
 	"sync"
@@ -14,16 +15,14 @@ const reloadEvery = time.Second
 
 // Source has the newest valid content of a set of Files. It is safe for concurrent use.
 type Source struct {
-	files     Files
-	log       *slog.Logger
-	newest    atomic.Pointer[loaded]
-	node      atomic.Bool                 // a reload must find a node certificate in Files.Cert
-	service   bool                        // a user's certificate in Files.Cert is refused: see LoadNATS
-	accepted  *sync.Map                   // keys are *accepted
-	failure   atomic.Pointer[error]       // the result of the last reload
-	saved     atomic.Pointer[verifiedCRL] // see SaveRevocations
-	unapplied atomic.Pointer[string]      // see Trust.Unapplied
-	unread    atomic.Pointer[error]       // the error of RestoreRevocations, until the unreadable file is deleted
+	files    Files
+	log      *slog.Logger
+	newest   atomic.Pointer[loaded]
+	node     atomic.Bool                 // a reload must find a node certificate in Files.Cert
+	service  bool                        // a user's certificate in Files.Cert is refused: see LoadNATS
+	accepted *sync.Map                   // keys are *accepted
+	failure  atomic.Pointer[error]       // the result of the last reload
+	saved    atomic.Pointer[verifiedCRL] // see SaveRevocations
 
 	reloading sync.Mutex // guards the following fields
 	every     time.Duration
@@ -39,6 +38,10 @@ func (f Files) Load(log *slog.Logger) (*Source, error) {
 	l, err := f.load(crl, nil, now)
 	if err != nil {
 		return nil, err
+	}
+	if l.crl != nil && l.crl.missingBase != nil { // a reload accepts this, because the earlier lists then stay in effect
+		return nil, fmt.Errorf("--crl-file: a delta list in %s lacks its full list, so revoked certificates would work: "+
+			"add the CA's full list number %v, or a later one", f.CRL, l.crl.missingBase)
 	}
 	s := &Source{files: f, log: log, accepted: new(sync.Map), every: reloadEvery, checkedAt: now, crl: crl}
 	s.newest.Store(l)
@@ -120,7 +123,11 @@ func (s *Source) warnOfSkipped(l *loaded) {
 }
 
 func (s *Source) warnOfKept(l *loaded) {
-	if l.crl != nil && l.crl.missing > 0 {
+	switch {
+	case l.crl == nil || l.crl.missing == 0:
+	case s.files.CRL == "":
+		s.log.Warn("earlier revocations stay in effect, but new ones need --crl-file", "revocations", l.crl.missing)
+	default:
 		s.log.Error("the revocation list lacks earlier revocations, which stay in effect: install the current list", "crl", s.files.CRL, "revocations", l.crl.missing)
 	}
 }

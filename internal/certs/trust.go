@@ -3,7 +3,6 @@ package certs
 import (
 	"crypto/x509"
 	"math/big"
-	"os"
 	"time"
 )
 
@@ -13,11 +12,8 @@ type Trust struct {
 	CAs   []TrustedCA
 	// Failure is why the files cannot be reloaded, or nil.
 	Failure error
-	// Kept counts the revocations that stay in effect although Files.CRL no longer lists them.
+	// Kept counts the revocations that stay in effect although Files.CRL no longer lists them, or is not set.
 	Kept int
-	// Unapplied is the path of a file with saved revocations that have no effect because Files.CRL is empty. It is "" once that
-	// file is gone.
-	Unapplied string
 	// MissingBase is the number of the full list that a delta list in Files.CRL needs, if that file lacks it.
 	MissingBase *big.Int
 	// Overdue is the time at which a revocation list was due for an update. It is zero if no list is overdue.
@@ -39,11 +35,6 @@ func (s *Source) Trust() Trust {
 	t := Trust{Files: s.files}
 	if failure := s.failure.Load(); failure != nil {
 		t.Failure = *failure
-	}
-	if path := s.unapplied.Load(); path != nil {
-		if _, err := os.Stat(*path); err == nil {
-			t.Unapplied = *path
-		}
 	}
 	var byCA map[string]*revokedByCA
 	if l.crl != nil {

@@ -46,7 +46,9 @@ func Run(ctx context.Context, cfg Config) (err error) {
 	if _, m := badgerstore.Inspect(cfg.DataDir); m.State == rules.StateRestoring {
 		return errUnfinished
 	}
-	cfg.restoreRevocations()
+	if err := cfg.restoreRevocations(); err != nil {
+		return err
+	}
 	view, m := cluster.NewView(cfg.clusterOptions()), newMetrics()
 	if view.Removed && !cfg.LeaveOnStop && cfg.Set == nil {
 		return cluster.ErrRemoved

@@ -10,6 +10,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/certs"
 	"github.com/kvorum/kvorum/internal/certs/authority"
+	"github.com/kvorum/kvorum/internal/svc"
 	"github.com/kvorum/kvorum/internal/testkit/issuertest"
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/internal/testkit/waittest"
@@ -52,7 +53,8 @@ func TestUnequalRules(t *testing.T) {
 
 	flags := slices.Concat(tls, []string{via(c)})
 	findings := strings.Join([]string{
-		`the revocation list lacks earlier revocations on fan-out \S+`, "the revocation list is missing on BOTH", "the trusted CAs differ on NODE",
+		`the revocation list is not set on gateway \S+`, `the revocation list lacks earlier revocations on fan-out \S+`,
+		"the revocation list is missing on NODE", "the trusted CAs differ on NODE",
 		"clients need no certificate on BOTH", "clients need no TLS on NODE", "clients may use TLS 1.2 on BOTH",
 		"the issuers of tokens differ on NODE", "the JWT key differs on NODE", "--auth-token-ttl differs on NODE", "--inbox-prefixes differs on NODE",
 		"the KeyValue API is off on NODE", "--etcd-listen is missing on NODE", "--websocket-listen is missing on NODE", "--leaf-listen is missing on NODE",
@@ -80,11 +82,15 @@ func TestUnequalRules(t *testing.T) {
 	await(t, healthy, flags...)
 
 	saved := filepath.Join(joiner.Flag("--data-dir"), "revocations.pem")
-	joiner.Terminate()
 	must.OK(t, errors.Join(os.Remove(saved), os.MkdirAll(filepath.Join(saved, "obstacle"), 0o700)))
-	joiner.Start()
+	must.WriteFile(t, crl, revoke())
 	await(t, "Warning: the revocation list cannot be saved on "+joiner.Name+`\.\n`, flags...)
+	joiner.Terminate()
+	joiner.Start()
+	joiner.AwaitLog("cannot read the saved revocation lists")
+	must.Equal(t, joiner.Wait(), svc.ExitUsage)
 	must.OK(t, os.RemoveAll(saved))
+	joiner.Start()
 	await(t, healthy, flags...)
 
 	both := first.Name + " and " + joiner.Name + `\.\n`
@@ -108,7 +114,8 @@ func TestUnequalRules(t *testing.T) {
 	// No comparison is needed to notice that a node has lost the setting.
 	joiner.Without("--crl-file")
 	joiner.Restart("--nats-kv-domain=kvorum", "--may-differ=crl-file")
-	await(t, "Warning: the revocation list is no longer set on "+joiner.Name+`\.\n`, flags...)
+	await(t, "Warning: the revocation list is not set on "+joiner.Name+`\.\n`, flags...)
 	must.OK(t, os.Remove(saved))
+	joiner.Restart()
 	await(t, healthy, flags...)
 }

@@ -27,10 +27,10 @@ func RevocationsPage(source *certs.Source, ask *kvpb.RevocationsPage, replyBytes
 }
 
 // FetchRevocations fetches a node's certificate revocation lists, and merges them with the lists of source. That way, a program
-// that restarts with an older list does not accept a revoked certificate again. Only lists that a CA of source has signed are
-// merged. No request is sent if source is nil or has no revocation list of its own.
+// that restarts with an older list, or without one, does not accept a revoked certificate again. Only lists that a CA of source
+// has signed are merged. No request is sent if source is nil or has no CA.
 func FetchRevocations(source *certs.Source, ask func(*kvpb.RevocationsPage) (*kvpb.RevocationsPage, error)) error {
-	if source == nil || source.Trust().Files.CRL == "" {
+	if source == nil || source.Trust().Files.CA == "" {
 		return nil
 	}
 	// Ask for the bytes after the end of the program's own revocation lists, so that a node with the same lists sends no data.

@@ -69,3 +69,13 @@ func TestFetchRevocations(t *testing.T) {
 		t.Errorf("%d bytes follow the end", len(page.Data))
 	}
 }
+
+func TestProgramWithoutAListFetchesRevocations(t *testing.T) {
+	ca := must.Get(authority.Create(t.TempDir(), false)).Files()
+	node := revoking(t, ca, 2)
+	own := must.Get(certs.Files{Cert: ca.Cert, Key: ca.Key, CA: ca.CA}.Load(slog.New(slog.DiscardHandler)))
+	must.OK(t, FetchRevocations(own, func(ask *kvpb.RevocationsPage) (*kvpb.RevocationsPage, error) {
+		return RevocationsPage(node, ask, 64<<10), nil
+	}))
+	must.Equal(t, own.Trust().CAs[0].Revoked, 2)
+}

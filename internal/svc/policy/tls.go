@@ -48,17 +48,15 @@ func SetTrust(p *kvpb.Policy, t certs.Trust) {
 	Set(p, CAFile, Digest(ids...))
 
 	AddReloadFailure(p, t.Failure)
-	if t.Kept > 0 {
+	if t.Kept > 0 && t.Files.CRL == "" {
+		AddProblem(p, CRLFile, "the revocation list is not set", "Earlier revocations stay in effect, but new ones are not applied. Set `--crl-file`, and restart.")
+	} else if t.Kept > 0 {
 		AddProblem(p, CRLFile, "the revocation list lacks earlier revocations", fmt.Sprintf("%s has lost %d of them, which stay in effect. Install the current list. "+
 			"If that is lost, run `kvorum cert revoke --none --crl-file FILE` with revocations.pem from a node's data directory.", t.Files.CRL, t.Kept))
 	}
 	if t.MissingBase != nil {
 		AddProblem(p, CRLFile, "a delta revocation list lacks its full list", fmt.Sprintf("Its entries apply, but revocations may be missing. "+
 			"Add the CA's full list number %v, or a later one, to %s.", t.MissingBase, t.Files.CRL))
-	}
-	if t.Unapplied != "" {
-		AddProblem(p, CRLFile, "the revocation list is no longer set", fmt.Sprintf("Revoked certificates work again. Set `--crl-file`, and restart. "+
-			"If that is intended, delete %s.", t.Unapplied))
 	}
 	if !t.Overdue.IsZero() {
 		AddProblem(p, CRLFile, "the revocation list is outdated", fmt.Sprintf("A list in %s was due for an update on %s. It still applies, but may lack newer revocations. "+
