@@ -10,7 +10,7 @@ import pytest
 from conftest import command, until
 
 import kvorum
-from kvorum import Compare, Delete, DeletePrefix, Exists, Get, Missing, Put, Unchanged
+from kvorum import Add, Compare, Delete, DeletePrefix, Exists, Get, Missing, Put, Unchanged
 
 DEEP = "/deep" * 20
 
@@ -36,6 +36,24 @@ def test_conditions_and_metadata(kv: Any, key: str) -> None:
         kv.get(key).text()
     assert kv.delete(key, if_revision=second) is True
     assert kv.delete(key) is False
+
+
+def test_add(kv: Any) -> None:
+    assert kv.add("/n", ttl=3600) == 1
+    assert kv.add("/n", -1, 0, note="sold") == 0
+    with pytest.raises(kvorum.CompareFailed):
+        kv.add("/n", -1, bound=0)
+    with pytest.raises(kvorum.CompareFailed):
+        kv.txn(then=[Put("/order", ""), Add("/n", 2, bound=1)])
+    assert kv.get("/order") is None
+    entry = kv.get("/n")
+    assert (entry.value, entry.ttl, entry.note) == (b"0", 3600, "sold")
+    assert kv.txn(then=[Put("/text", "5 apples"), Add("/n", 0), Add(DEEP, -(2**63))]).results == (None, 0, -(2**63))
+    for key, amount in ("/text", 1), (DEEP, -1), ("/n", 2**63):
+        with pytest.raises(kvorum.BadRequest):
+            kv.add(key, amount)
+    with pytest.raises(TypeError):
+        kv.add("/n", 1.5)
 
 
 def test_random_keys_and_values_round_trip(kv: Any) -> None:

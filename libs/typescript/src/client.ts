@@ -9,7 +9,7 @@ import { Cursor, type ListOptions, type ScanOptions, readSpan } from "./pages.js
 import { type RegisterOptions, type Registration, register } from "./register.js";
 import type { Session } from "./session.js";
 import * as store from "./store.js";
-import type { CallOptions, Lifetime, Txn, WriteOptions } from "./txn.js";
+import type { Addition, CallOptions, Lifetime, Txn, WriteOptions } from "./txn.js";
 import { View, Watch, type WatchOptions } from "./watch.js";
 
 type Work<T> = (lock: Lock) => T | Promise<T>;
@@ -57,6 +57,12 @@ export class Kvorum {
   /** Writes a key, and returns the revision. */
   put(key: Data, value: Data, options: store.PutOptions = {}): Promise<number> {
     return store.put(this.#session, key, value, options);
+  }
+
+  /** Adds to a key's value, a decimal integer, and returns the sum. A missing key counts as 0. */
+  async add(key: Data, amount = 1, options: Addition & WriteOptions = {}): Promise<number> {
+    const { note, signal, ...addition } = only(options, "bound", "ttl", "lease", "note", "signal");
+    return (await this.txn().add(key, amount, addition).commit({ note, signal })).results[0] as number;
   }
 
   /**

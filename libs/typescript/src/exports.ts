@@ -12,5 +12,5 @@ export type { ConnectOptions, Credential } from "./options.js";
 export type { ListOptions, ScanOptions } from "./pages.js";
 export type { RegisterOptions, Registration } from "./register.js";
 export type { DeleteOptions, GetOptions, PutOptions } from "./store.js";
-export type { CallOptions, Comparand, Lifetime, Txn, TxnResult, WriteOptions } from "./txn.js";
+export type { Addition, CallOptions, Comparand, Lifetime, Txn, TxnResult, WriteOptions } from "./txn.js";
 export type { View, Watch, WatchOptions } from "./watch.js";

@@ -24,6 +24,12 @@ export interface Lifetime {
   lease?: { readonly id: string } | string;
 }
 
+/** An addition without ttl and lease leaves the key with the one that it has. */
+export interface Addition extends Lifetime {
+  /** The lowest sum for a negative amount, and the highest for a positive one. Crossing it fails with compare_failed. */
+  bound?: number;
+}
+
 /** Exactly one property of a key. */
 export type Comparand =
   | { value: Data } | { version: number } | { createRevision: number } | { modRevision: number }
@@ -39,7 +45,12 @@ export interface WireTxnResult {
   succeeded: boolean;
   revision: string;
   results_omitted?: boolean;
-  results?: { get?: { kvs?: WireEntry[]; more?: boolean }; delete?: { deleted: string }; txn?: WireTxnResult }[];
+  results?: {
+    get?: { kvs?: WireEntry[]; more?: boolean };
+    put?: { kv?: { value?: string } };
+    delete?: { deleted: string };
+    txn?: WireTxnResult;
+  }[];
 }
 
 export type Commit = (txn: WireTxn, options: WriteOptions & { write: boolean }) => Promise<WireTxnResult>;
@@ -69,6 +80,14 @@ export function revisionRead(key: Data, entry: Entry | undefined): number {
   return integer("modRevision", entry.modRevision);
 }
 
+/** Parses the sum of an addition, which has taken effect even if a number cannot hold the sum. */
+function readSum(text: string): number {
+  if (Number.isSafeInteger(Number(text))) return Number(text);
+  const error = new KvorumError("too_large", `the amount was added, but the sum ${text} is beyond 2^53: read the key with BigInt`);
+  error.maybeApplied = true;
+  throw error;
+}
+
 export class TxnResult {
   /** All conditions held. */
   readonly ok: boolean;
@@ -85,7 +104,7 @@ export class TxnResult {
 
   /**
    * One result for each operation that ran: the entry or undefined for a get, the number of keys for a delete,
-   * and undefined for a put. Throws too_large if the server could not send them.
+   * the sum for an addition, and undefined for a put. Throws too_large if the server could not send them.
    */
   get results(): (Entry | number | undefined)[] {
     const { results = [], results_omitted: omitted } = this.#reply;
@@ -95,6 +114,8 @@ export class TxnResult {
       throw error;
     }
     return results.map((result) => {
+      const sum = result.put?.kv?.value;
+      if (sum) return readSum(sum);
       const found = result.get?.kvs?.[0];
       return result.delete ? readNumber(result.delete.deleted) : found && new Entry(found);
     });
@@ -158,6 +179,15 @@ export class Txn {
   put(key: Data, value: Data, lifetime: Lifetime = {}): this {
     only(lifetime, "ttl", "lease");
     this.#branch.push({ put: { ...keyField("key", binaryKey(key)), ...valueField(value), ...lifetimeFields(lifetime) } });
+    return this;
+  }
+
+  /** Adds to a counter, like the client's add. Crossing the bound fails the whole transaction. */
+  add(key: Data, amount = 1, options: Addition = {}): this {
+    const { bound } = only(options, "bound", "ttl", "lease");
+    const numbers: Message = { add: integer("amount", amount, Number.MIN_SAFE_INTEGER) };
+    if (bound !== undefined) numbers.bound = integer("bound", bound, Number.MIN_SAFE_INTEGER);
+    this.#branch.push({ put: { ...keyField("key", binaryKey(key)), ...numbers, ...lifetimeFields(options) } });
     return this;
   }
 

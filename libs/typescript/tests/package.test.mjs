@@ -63,6 +63,22 @@ withClient("conditions, on a subject and in a body", async (kv) => {
   }
 });
 
+withClient("additions", async (kv) => {
+  assert.equal(await kv.add("/n", 1, { ttl }), 1);
+  assert.equal(await kv.add("/n", -1, { bound: 0, note: "sold" }), 0);
+  await assert.rejects(kv.add("/n", -1, { bound: 0 }), { kind: "compare_failed", maybeApplied: false });
+  await assert.rejects(kv.txn().put("/order", "").add("/n", 2, { bound: 1 }).commit(), { kind: "compare_failed" });
+  assert.equal(await kv.get("/order"), undefined);
+  const entry = await kv.get("/n");
+  assert.deepEqual([entry.text(), entry.ttl, entry.note], ["0", ttl, "sold"]);
+  const { results } = await kv.txn().put("/text", "5 apples").add("/n", 0).add(DEEP, Number.MAX_SAFE_INTEGER).commit();
+  assert.deepEqual(results, [undefined, 0, Number.MAX_SAFE_INTEGER]);
+  await assert.rejects(kv.add(DEEP), { kind: "too_large", maybeApplied: true });
+  for (const refused of [["/text"], ["/n", 1.5], ["/n", -1, 0], ["/n", -1, { floor: 0 }]]) {
+    await assert.rejects(kv.add(...refused), { kind: "bad_request" });
+  }
+});
+
 withClient("a condition takes an entry or its absence", async (kv) => {
   for (const key of ["/short", DEEP]) {
     assert.ok((await kv.txn().unchanged(undefined, key).commit()).ok);

@@ -30,6 +30,7 @@ from ._errors import (
 from ._model import Change, Entry, Event, Listing
 from ._options import Options
 from ._txn import (
+    Add,
     Compare,
     Condition,
     Delete,
@@ -45,6 +46,7 @@ from ._txn import (
 )
 
 __all__ = [
+    "Add",
     "BadKey",
     "BadRequest",
     "Change",

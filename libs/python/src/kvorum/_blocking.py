@@ -29,7 +29,7 @@ from ._register import register
 from ._runtime import Runtimes, Work
 from ._session import Session
 from ._store import Unset
-from ._txn import Condition, Delete, LeaseRef, Operation, Put, TxnResult, txn_message
+from ._txn import Add, Condition, Delete, LeaseRef, Operation, Put, TxnResult, txn_message
 
 T = TypeVar("T")
 
@@ -248,6 +248,24 @@ class Client:
         """
         expected = _store.expected_revision(key, if_revision, if_unchanged)
         return self._run(lambda session: _store.put(session, key, value, ttl, lease, expected, note))
+
+    def add(
+        self,
+        key: Data,
+        amount: int = 1,
+        bound: int | None = None,
+        *,
+        ttl: Duration | None = None,
+        lease: LeaseRef | None = None,
+        note: str | None = None,
+    ) -> int:
+        """Adds to a key's value, a decimal integer, and returns the sum. A missing key counts as 0.
+
+        Raises CompareFailed if a negative amount would take the sum below `bound`, or a positive one above it.
+        The key keeps its ttl or lease, unless the call has one.
+        """
+        operation = Add(key, amount, bound, ttl=ttl, lease=lease)
+        return self._run(lambda session: _store.add(session, operation, note))
 
     def update(
         self,

@@ -119,7 +119,7 @@ def parse_duration(text: str) -> float:
 
 
 def integer(name: str, number: int, minimum: int = 0) -> int:
-    """Validates the argument `name`, which is a revision, a version or a count."""
+    """Validates the argument `name`, which is a revision, a version, a count or an amount."""
     if isinstance(number, bool) or not isinstance(number, int):
         raise TypeError(f"{name} must be an int, not {type(number).__name__}")
     if not minimum <= number < 2**63:

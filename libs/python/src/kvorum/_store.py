@@ -22,6 +22,7 @@ from ._errors import BadRequest, CompareFailed, Error
 from ._model import Entry, entry_from_headers, parse_entry
 from ._session import Session
 from ._txn import (
+    Add,
     Compare,
     Delete,
     Get,
@@ -96,6 +97,10 @@ async def put(
         headers["Kv-" + name.title()] = text
     reply = await session.request("kv.put." + subject, value_bytes(value), headers, write=True, note=note)
     return int(reply.headers["Kv-Revision"])
+
+
+async def add(session: Session, operation: Add, note: str | None) -> int:
+    return int((await txn(session, txn_message([], [operation], []), note)).results[0])
 
 
 async def delete(session: Session, key: Data, if_revision: int | None, note: str | None) -> bool:

@@ -20,6 +20,7 @@ from ._errors import BadRequest, TooLarge
 from ._model import Entry, parse_entry
 
 _OPERATORS = {"==": "=", "!=": "!=", "<": "<", ">": ">"}
+_INT64_MIN = -(2**63)
 
 
 class HasLeaseId(Protocol):
@@ -155,6 +156,24 @@ class Put(Operation):
         self._message = {"put": field("key", key_bytes(key)) | value_field(value_bytes(value)) | lifetime(ttl, lease)}
 
 
+class Add(Operation):
+    """Adds to a counter, like `Client.add`. The result is the sum. Crossing the bound fails the whole transaction."""
+
+    def __init__(
+        self,
+        key: Data,
+        amount: int = 1,
+        bound: int | None = None,
+        *,
+        ttl: Duration | None = None,
+        lease: LeaseRef | None = None,
+    ) -> None:
+        numbers = {"add": integer("amount", amount, _INT64_MIN)}
+        if bound is not None:
+            numbers["bound"] = integer("bound", bound, _INT64_MIN)
+        self._message = {"put": field("key", key_bytes(key)) | numbers | lifetime(ttl, lease)}
+
+
 class Delete(Operation):
     """Deletes a key. The result is the number of deleted keys: 0 or 1."""
 
@@ -214,5 +233,8 @@ class TxnResult:
 def _parse_result(result: Json) -> Entry | int | None:
     if "delete" in result:
         return int(result["delete"]["deleted"])
+    if "put" in result:
+        total = result["put"].get("kv", {}).get("value")
+        return int(total) if total else None
     found = result.get("get", {}).get("kvs")
     return parse_entry(found[0]) if found else None

@@ -35,7 +35,7 @@ from ._register import register
 from ._runtime import Runtime, Runtimes, Work
 from ._session import Session
 from ._store import Unset
-from ._txn import Condition, Delete, LeaseRef, Operation, Put, TxnResult, txn_message
+from ._txn import Add, Condition, Delete, LeaseRef, Operation, Put, TxnResult, txn_message
 
 __all__ = [
     "Client",
@@ -336,6 +336,23 @@ class Client:
         """
         expected = _store.expected_revision(key, if_revision, if_unchanged)
         return await _store.put(self._session, key, value, ttl, lease, expected, note)
+
+    async def add(
+        self,
+        key: Data,
+        amount: int = 1,
+        bound: int | None = None,
+        *,
+        ttl: Duration | None = None,
+        lease: LeaseRef | None = None,
+        note: str | None = None,
+    ) -> int:
+        """Adds to a key's value, a decimal integer, and returns the sum. A missing key counts as 0.
+
+        Raises CompareFailed if a negative amount would take the sum below `bound`, or a positive one above it.
+        The key keeps its ttl or lease, unless the call has one.
+        """
+        return await _store.add(self._session, Add(key, amount, bound, ttl=ttl, lease=lease), note)
 
     async def update(
         self,
