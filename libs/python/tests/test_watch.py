@@ -4,6 +4,7 @@ import asyncio
 import gc
 import json
 import threading
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 from unittest.mock import Mock
 
@@ -67,6 +68,58 @@ def test_view(kv: Any) -> None:
     view.close()
     with pytest.raises(kvorum.Closed):
         view.get("/flags/a")
+
+
+def test_snapshots(kvorum_client: kvorum.Client) -> None:
+    kv = kvorum_client
+    with kv.view("/flags/") as view:
+        snapshots = view.snapshots()
+        assert next(snapshots) == {}
+        kv.put("/flags/a", "")
+        view.wait(kv.put("/flags/b", ""))
+        assert list(next(snapshots)) == ["/flags/a", "/flags/b"]  # The state between the two puts is skipped.
+        view.wait(kv.put("/elsewhere", ""))
+        with ThreadPoolExecutor() as pool:
+            waiting = pool.submit(next, snapshots)
+            until(lambda: view._runtime.jobs or waiting.done())
+            kv.delete("/flags/a")
+            assert list(waiting.result(PATIENCE)) == ["/flags/b"]
+
+
+@pytest.mark.parametrize("closed", ["view", "client"])
+def test_closing_ends_waiting_snapshots(kvorum_url: str, closed: str) -> None:
+    with ThreadPoolExecutor() as pool, kvorum.connect(kvorum_url) as kv:
+        view = kv.view("/unused/")
+        waiting = pool.submit(list, view.snapshots())
+        until(lambda: view._runtime.jobs)
+        (view if closed == "view" else kv).close()
+        assert waiting.result(PATIENCE) == [{}]
+
+
+def test_snapshots_with_asyncio(kvorum_url: str, kvorum_client: kvorum.Client) -> None:
+    async def main() -> None:
+        async with asyncio.timeout(PATIENCE), kvorum.aio.connect(kvorum_url) as kv, kv.view("/flags/") as view:
+            snapshots = view.snapshots()
+            assert await anext(snapshots) == {}
+            await view.wait(await kv.put("/elsewhere", ""))
+            waiting = asyncio.ensure_future(anext(snapshots))
+            await kv.put("/flags/a", "")
+            assert list(await waiting) == ["/flags/a"]
+            ending = asyncio.ensure_future(anext(snapshots, None))
+            await asyncio.sleep(0)  # The task begins to wait.
+            view.close()
+            assert await ending is None
+
+    asyncio.run(main())
+
+
+def test_snapshots_raise_the_failure_of_the_view(kvorum_client: kvorum.Client) -> None:
+    view = kvorum_client.view("/flags/")
+    snapshots = view.snapshots()
+    next(snapshots)
+    view._runtime.post(lambda: view._follower.end(kvorum.PermissionDenied("revoked")))
+    with pytest.raises(kvorum.PermissionDenied):
+        next(snapshots)
 
 
 def test_cancelled_waits_lose_no_change(kvorum_url: str) -> None:

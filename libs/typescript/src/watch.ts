@@ -1,7 +1,7 @@
 // The watches and views that applications get.
 
 import { Wakeup, forEach, now, onAbort } from "./clock.js";
-import { type Data, binaryPrefix, integer, milliseconds } from "./encoding.js";
+import { type Data, binaryPrefix, integer, milliseconds, only } from "./encoding.js";
 import { KvorumError, hasKind } from "./errors.js";
 import type { Follower } from "./follow.js";
 import type { Change, Entry, WatchEvent } from "./model.js";
@@ -112,6 +112,8 @@ export class View extends Following {
   #entries = new Map<string, Entry>();
   readonly #waiters = new Set<Wakeup>();
   #revision = 0;
+  /** Counts the updates of the entries. The revision cannot tell them: it also rises without a change of the span. */
+  #updates = 0;
   readonly #timeout: number;
 
   /** @internal */
@@ -150,6 +152,30 @@ export class View extends Following {
   snapshot(): Map<string, Entry> {
     const sorted = [...this.#current()].sort(([a], [b]) => (a < b ? -1 : 1));
     return new Map(sorted.map(([, entry]) => [entry.key, entry]));
+  }
+
+  /**
+   * Yields the current snapshot, and then the newest one after each change. A slow consumer skips some.
+   * It ends when the view or its client is closed, and throws if the view cannot go on.
+   */
+  async *snapshots(options: CallOptions = {}): AsyncGenerator<Map<string, Entry>, void> {
+    const { signal } = only(options, "signal");
+    const changed = new Wakeup();
+    this.#waiters.add(changed);
+    try {
+      for (let seen = -1; !hasKind(this.follower.signal.reason, "closed"); ) {
+        signal?.throwIfAborted();
+        this.follower.signal.throwIfAborted();
+        if (seen === this.#updates) {
+          await changed.wait(Infinity, signal);
+        } else {
+          seen = this.#updates;
+          yield this.snapshot();
+        }
+      }
+    } finally {
+      this.#waiters.delete(changed);
+    }
   }
 
   /** Waits until the view has reached a revision, or rejects with timeout. The default is the client's timeout. */
@@ -192,6 +218,7 @@ export class View extends Following {
       if (reset) await forEach(events, apply);
       else events.forEach(apply);
       this.#entries = entries;
+      if (reset || events.length > 0) this.#updates++;
     }
     this.#revision = this.follower.revision;
   }

@@ -79,6 +79,42 @@ withClient("additions", async (kv) => {
   }
 });
 
+withClient("a view yields a snapshot after each change", async (kv) => {
+  const view = await kv.view("/flags/");
+  const snapshots = view.snapshots();
+  const keys = async (next) => [...(await next).value.keys()];
+  assert.deepEqual(await keys(snapshots.next()), []);
+  await kv.put("/flags/a", "");
+  await view.wait(await kv.put("/flags/b", ""));
+  assert.deepEqual(await keys(snapshots.next()), ["/flags/a", "/flags/b"]); // The state between the two puts is skipped.
+  const waiting = snapshots.next();
+  await view.wait(await kv.put("/elsewhere", ""));
+  await kv.delete("/flags/a");
+  assert.deepEqual(await keys(waiting), ["/flags/b"]);
+  const ending = snapshots.next();
+  view.close();
+  assert.equal((await ending).done, true);
+});
+
+withClient("waiting snapshots end with a signal or with their client", async (kv) => {
+  const waiting = async (view, options) => {
+    const snapshots = view.snapshots(options);
+    await snapshots.next();
+    return { next: snapshots.next() };
+  };
+  const own = new AbortController();
+  const ofView = new AbortController();
+  const view = await kv.view("/flags/", { signal: ofView.signal });
+  for (const [controller, options] of [[own, { signal: own.signal }], [ofView, {}]]) {
+    const { next } = await waiting(view, options);
+    controller.abort(new Error("enough"));
+    await assert.rejects(next, /enough/);
+  }
+  const { next } = await waiting(await kv.view("/flags/"));
+  await kv.close();
+  assert.equal((await next).done, true);
+});
+
 withClient("a condition takes an entry or its absence", async (kv) => {
   for (const key of ["/short", DEEP]) {
     assert.ok((await kv.txn().unchanged(undefined, key).commit()).ok);

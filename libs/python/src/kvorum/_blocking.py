@@ -174,6 +174,20 @@ class View(ViewHandle):
         """Waits until the view has reached a revision, or raises Timeout. The default is the client's timeout."""
         self._runtime.run(self._wait(revision, timeout))
 
+    def snapshots(self) -> Iterator[dict[str, Entry]]:
+        """Yields the current snapshot, and then the newest one after each change. A slow consumer skips some.
+
+        It ends when the view or its client is closed, and raises if the view cannot continue.
+        """
+        try:
+            while True:
+                seen, snapshot = self._counted_snapshot()
+                yield snapshot
+                self._runtime.run(self._wait_for_update(seen))
+        except Closed:
+            if self._runtime.inherited:
+                raise
+
     def __enter__(self) -> Self:
         return self
 

@@ -198,9 +198,13 @@ class ViewHandle(FollowerHandle, Mapping[str, Entry]):
 
     def snapshot(self) -> dict[str, Entry]:
         """Returns a copy of all entries as of one revision, in key order."""
+        return self._counted_snapshot()[1]
+
+    def _counted_snapshot(self) -> tuple[int, dict[str, Entry]]:
+        """Returns a snapshot, with the number of updates that it includes."""
         with self._locked() as entries:
-            copied = list(entries.items())
-        return dict(sorted(copied, key=lambda item: key_bytes(item[0])))
+            updates, copied = self._replica.updates, list(entries.items())
+        return updates, dict(sorted(copied, key=lambda item: key_bytes(item[0])))
 
     def __getitem__(self, key: Data) -> Entry:
         with self._locked() as entries:
@@ -222,6 +226,10 @@ class ViewHandle(FollowerHandle, Mapping[str, Entry]):
     def _locked(self) -> AbstractContextManager[dict[str, Entry]]:
         self._check_open()
         return self._replica.locked()
+
+    def _wait_for_update(self, seen: int) -> Work[None]:
+        self._check_open()
+        return lambda _: self._replica.wait_for_update(seen)
 
     def _wait(self, revision: int, timeout: Duration | None) -> Work[None]:
         self._check_open()

@@ -18,6 +18,8 @@ class Replica:
     def __init__(self, follower: Follower) -> None:
         self.follower = follower
         self.revision = 0
+        # Counts the updates of the entries. The revision cannot tell them: it also rises without a change of the span.
+        self.updates = 0
         self._entries: dict[str, Entry] = {}
         self._mutex = threading.RLock()  # A signal handler may read the view while its thread does.
         self._applied = asyncio.Event()  # It is set and replaced after each fetch.
@@ -49,6 +51,11 @@ class Replica:
             if now() >= deadline:
                 raise Timeout(f"the view is at revision {self.revision}, not yet at {revision}")
             await wait_until(self._applied, deadline)
+
+    async def wait_for_update(self, seen: int) -> None:
+        """Waits until `updates` differs from `seen`, or the view has ended."""
+        while self.updates == seen and self.follower.failure is None:
+            await self._applied.wait()
 
     async def _run(self) -> None:
         while self.follower.failure is None:
@@ -85,3 +92,5 @@ class Replica:
                     self._entries.pop(key, None)
                 self._entries.update(puts)
             self.revision = self.follower.revision
+            if reset or events:
+                self.updates += 1

@@ -257,6 +257,20 @@ class View(ViewHandle):
         """Waits until the view has reached a revision, or raises Timeout. The default is the client's timeout."""
         await self._runtime.run_async(self._wait(revision, timeout))
 
+    async def snapshots(self) -> AsyncIterator[dict[str, Entry]]:
+        """Yields the current snapshot, and then the newest one after each change. A slow consumer skips some.
+
+        It ends when the view or its client is closed, and raises if the view cannot continue.
+        """
+        try:
+            while True:
+                seen, snapshot = self._counted_snapshot()
+                yield snapshot
+                await self._runtime.run_async(self._wait_for_update(seen))
+        except Closed:
+            if self._runtime.inherited:
+                raise
+
     async def __aenter__(self) -> Self:
         return self
 
