@@ -12,7 +12,7 @@ RESULTS := ../../bin/bench
 PAGES   := results
 SUMMARY := ../../docs/benchmarks/README.md
 
-.PHONY: list build performance gateway listing watch-rate nats-kv backup large curves latency tail connections memory light zones failover degraded neighbours kubernetes clients quick
+.PHONY: list build performance gateway counter listing watch-rate nats-kv backup large curves latency tail connections memory light zones failover degraded neighbours kubernetes clients quick
 
 list:
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  %-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -32,6 +32,12 @@ gateway: ## the etcd gateway beside etcd, with etcd's clients
 	mkdir -p bin/bench
 	cd tools/bench && GOWORK=off go run . --rows '$(GATEWAY_ROWS)' --systems gateway-inside,gateway,etcd --watchers 1,100,1000 --keys 10000 \
 		--profiles $(RESULTS)/profiles --profile-rows put/64,compare-and-put/64,get/64,watch-latency/1 --repeat $(REPEAT) --markdown $(RESULTS)/gateway.md $(FLAGS)
+
+counter: SYSTEMS = stock,js-always,etcd
+counter: ## additions to one key from 64 stock clients, beside puts, JetStream's synced counter and etcd's compare-and-set loop, in 2 minutes
+	mkdir -p bin/bench
+	cd tools/bench && GOWORK=off go run . --rows 'counter-*/64' --systems $(SYSTEMS) --keys 1000 --aging 0 --quiet 1s \
+		--repeat $(REPEAT) --markdown $(RESULTS)/counter.md $(FLAGS)
 
 listing: SYSTEMS = stock,gateway-inside,etcd
 listing: ## CPU time and memory to list 3,000 keys with and without values of 4 kB, beside etcd, in 3 minutes

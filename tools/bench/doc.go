@@ -100,6 +100,8 @@
 //     gets. compare-and-put compares the revision of the client's own key,
 //     after a check that a wrong revision is refused. JetStream's get may be
 //     stale, so it is compared with the serializable ones.
+//   - counter-add, counter-put, each /CLIENTS: closed loops that add 1 to one key, or put a number there, with a connection for
+//     each client. JetStream adds in a stream of counters, and etcd's client repeats a compare-and-set until it succeeds.
 //   - list-3000/CLIENTS: a closed loop that lists the last 3,000 keys without their values.
 //   - listing/values: a new cluster gets 3,000 keys with values of 4 kB, and one client at the leader lists them
 //     in a loop. etcd's client asks as Kubernetes does when it fills its cache, and the system stock reads

@@ -128,7 +128,7 @@ func goals() (all []goal) {
 	}
 	add("idle: nodes and fan-outs", "x etcd", most, 1, against("idle", "idle", "etcd", result.cpuPercent))
 	add("idle: three nodes", "% of a core", most, 1, own("idle-nodes", result.cpuPercent))
-	return slices.Concat(sustainedGoals(), connectionGoals(), latencyGoals(), agedGoals(), all, gatewayGoals(), natsKVGoals())
+	return slices.Concat(sustainedGoals(), connectionGoals(), counterGoals(), latencyGoals(), agedGoals(), all, gatewayGoals(), natsKVGoals())
 }
 
 // gatewayGoals are for etcd's own client, at nodes that speak its API.

@@ -171,6 +171,7 @@ func groups() []tableOf {
 			spread("MiB resident, node", residentMiB), spread("MiB anonymous, node", anonymousMiB), spread("MiB at the peak, node", peakMiB), times("peak : etcd", peakMiB),
 		}, ratios)},
 		{"Writes", []string{"put/", "compare-and-put/", "txn-4/"}, slices.Concat(throughput, operations, ratios)},
+		{"Additions and puts to one key", []string{"counter-"}, slices.Concat(throughput, operations, ratios)},
 		{"Many large writes", []string{"uploads-"}, uploadColumns()},
 		{"Reads", []string{"get/", "get-serializable/", "range-100/", "list-3000/"}, slices.Concat(throughput, operations, ratios, []column{ofLimit})},
 		{"Listings of 3,000 keys with values of 4 kB", []string{"listing/"}, listingColumns()},

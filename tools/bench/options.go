@@ -46,6 +46,7 @@ type options struct {
 var usual = []usualRows{
 	{rows: "limit-sync limit-request/1 limit-request/64 limit-request/256 limit-fanout/100 limit-fanout/1000 limit-fanout/10000"},
 	{rows: "put/64 compare-and-put/64 get/64", systems: []string{"kvorum", "gateway", "gateway-inside", "nats-kv", "etcd", "js-always"}},
+	{rows: "counter-put/64 counter-add/64", systems: []string{"stock", "etcd", "js-always"}},
 	{rows: "put/64 put/256", systems: []string{"js-default"}},
 	{rows: "put/1 put/256 get-serializable/64", systems: []string{"kvorum", "etcd", "js-always"}},
 	{rows: "get/1 get/256 range-100/64 txn-4/64 watch-create/10000", systems: []string{"kvorum", "etcd"}},

@@ -38,6 +38,7 @@ func rowsOf(o options) (rows []row) {
 	rows = append(rows, idleRow("idle", drivers.Put, (*procs.Group).All), idleRow("idle-nodes", drivers.FanOut, (*procs.Group).Nodes))
 	rows = append(rows, loadRows(o.clients)...)
 	rows = append(rows, connectionRows(o.sharings)...)
+	rows = append(rows, counterRows(o.clients)...)
 	rows = append(rows, leaseRows()...)
 	rows = append(rows, watchRows(o.watchers)...)
 	rows = append(rows, watchRateRows(o.rates)...)

@@ -31,9 +31,9 @@ func TestRows(t *testing.T) {
 	for name, rows := range map[string]string{
 		"kvorum":         "put/8,compare-and-put/8,get*/8,range-100/8,txn-4/8,lease-keepalive/64,users-*,watch-*/20,watch-rate/300,scale-direct/20,backup/*,keys-1000,curve-clients/8,curve-keys/500,curve-nodes/5,latency-*/2ms/all/300",
 		"gateway":        "put/8,users-get/8,lease-keepalive/64,watch-latency/20",
-		"stock":          "put/8,compare-and-put/8,get*/8,sustained-get/64,connections-put/8/8,listing/*",
+		"stock":          "put/8,compare-and-put/8,counter-*/8,get*/8,sustained-get/64,connections-put/8/8,listing/*",
 		"kvorum-zones":   "latency-watch/2ms/all/300",
-		"gateway-inside": "put/8,get/8,aged-versions/recent,aged-deleted/lock,listing/*",
+		"gateway-inside": "put/8,get/8,counter-add/8,aged-versions/recent,aged-deleted/lock,listing/*",
 		"nats-kv":        "put/8,compare-and-put/8,get/8,watch-max/20",
 	} {
 		t.Run(name, func(t *testing.T) { testRows(ctx, t, bin, name, rows) })

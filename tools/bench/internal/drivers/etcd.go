@@ -181,6 +181,8 @@ func (s *EtcdSession) Do(ctx context.Context, k Kind, n int, key string, value [
 		}
 		s.revisions[n] = res.Header.Revision
 		return nil
+	case Add:
+		return addWithCompare(ctx, c, key)
 	case RangeOf100:
 		return Found(100)(c.Get(ctx, key, clientv3.WithRange(prefixEnd), clientv3.WithLimit(100)))
 	case KeysOf3000:

@@ -34,7 +34,7 @@ func (j *jetstream) Name() string {
 func (j *jetstream) Servers() *procs.Group { return &j.group }
 
 func (j *jetstream) Has(k Kind) bool {
-	return k == Put || k == GetSerializable || k == CompareAndPut || k == Watching || k == Outliving
+	return k == Put || k == GetSerializable || k == CompareAndPut || k == Add || k == Watching || k == Outliving
 }
 
 // bucket is the name of the KV store.
@@ -200,6 +200,8 @@ func (s *JetSession) Do(ctx context.Context, k Kind, n int, key string, value []
 		if revision, err = kv.Update(ctx, jetKey(key), value, s.revisions[n]); err == nil {
 			s.revisions[n] = revision
 		}
+	case Add:
+		err = s.add(ctx, n, key)
 	default:
 		err = ErrUnsupported
 	}

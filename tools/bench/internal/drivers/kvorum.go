@@ -184,6 +184,9 @@ func (s *KvorumSession) Do(ctx context.Context, k Kind, n int, key string, value
 	case Put:
 		_, err := c.Put(ctx, key, value)
 		return err
+	case Add:
+		_, err := c.Add(ctx, key, 1)
+		return err
 	case Get:
 		_, err := c.Get(ctx, key)
 		return err

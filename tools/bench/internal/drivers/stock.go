@@ -43,7 +43,7 @@ func (s *stock) Start(ctx context.Context, dir string) error {
 }
 
 func (s *stock) Has(k Kind) bool {
-	return k == Put || k == Get || k == GetSerializable || k == CompareAndPut || k == ListValues || k == ListKeys
+	return k == Put || k == Get || k == GetSerializable || k == CompareAndPut || k == Add || k == ListValues || k == ListKeys
 }
 
 func (s *stock) Open(ctx context.Context, connections int, to Place) (Session, error) {
@@ -79,6 +79,8 @@ func (s *stockSession) Do(ctx context.Context, k Kind, n int, key string, value 
 	case Put:
 	case CompareAndPut:
 		m.Header = nats.Header{api.HeaderIfRevision: {cmp.Or(s.written[n], "0")}}
+	case Add:
+		m.Header, m.Data = nats.Header{api.HeaderAdd: {"1"}}, nil
 	case Get:
 		m = &nats.Msg{Subject: api.SubjectGet + tokens}
 	case GetSerializable:

@@ -76,6 +76,7 @@ const (
 	Get
 	GetSerializable
 	CompareAndPut
+	Add // adds 1 to a counter, in the best way that the system has
 	RangeOf100
 	KeysOf3000 // a listing without values
 	ListValues // lists all keys below Prefix with their values, and expects ListedKeys
