@@ -108,7 +108,7 @@ func TestUndoReadsTimesInTheBrowsersZone(t *testing.T) {
 	}
 }
 
-func TestUndoWarnsThatItCannotRestoreNeverExpiry(t *testing.T) {
+func TestUndoRestoresNeverExpiry(t *testing.T) {
 	s := start(t)
 	bucket := &kvpb.BucketSetRequest{Name: "b", Settings: &kvpb.BucketSettings{AllowTtl: true}}
 	must.OK(t, s.client.Call(t.Context(), api.SubjectBucketSet, bucket, new(kvpb.BucketResponse)))
@@ -116,18 +116,6 @@ func TestUndoWarnsThatItCannotRestoreNeverExpiry(t *testing.T) {
 	must.OK(t, s.client.Call(t.Context(), api.SubjectBucketWrite, permanent, new(kvpb.BucketWriteResponse)))
 	b := s.browser()
 	deleted := b.done(b.open(http.StatusOK, href("/delete", "key", "/b/permanent")))
-	has(t, b.follow(deleted, "/undo"), "Nats-TTL: never")
-}
-
-func TestUndoWarnsOfNeverExpiryBeyondItsPreview(t *testing.T) {
-	s := start(t)
-	bucket := &kvpb.BucketSetRequest{Name: "b", Settings: &kvpb.BucketSettings{AllowTtl: true}}
-	must.OK(t, s.client.Call(t.Context(), api.SubjectBucketSet, bucket, new(kvpb.BucketResponse)))
-	large := strings.Repeat("x", api.MaxRequestBytes*2/3)
-	s.put("/b/1", large)
-	s.put("/b/2", large)
-	permanent := &kvpb.BucketWriteRequest{Key: []byte("/b/permanent"), TtlMillis: -1}
-	must.OK(t, s.client.Call(t.Context(), api.SubjectBucketWrite, permanent, new(kvpb.BucketWriteResponse)))
-	deleted := must.Get(s.client.Txn().Then(client.DeleteRange(client.Prefix("/b/"))).Commit(t.Context()))
-	has(t, s.browser().open(http.StatusOK, undoLink(deleted.Revision)), "Nats-TTL: never")
+	b.done(b.follow(deleted, "/undo"))
+	must.Equal(t, must.Get(s.client.GetAt(t.Context(), "/b/permanent", client.Moment{})).NeverExpires, true)
 }

@@ -7,7 +7,6 @@ import (
 
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/api"
-	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
 )
 
@@ -65,15 +64,6 @@ func TestUndoOfALargeRevisionContinuesOnlyOnRequest(t *testing.T) {
 	has(t, refused, "/a/first", "already has its earlier state")
 	b.done(b.read(http.StatusOK, b.submit(refused, "continue", "on", "do", "preview")))
 	must.Equal(t, s.count("/a/"), keys+1)
-}
-
-func TestUndoOfARowNamesAKeyThatOnlyLostNeverExpiry(t *testing.T) {
-	s := start(t)
-	bucket := &kvpb.BucketSetRequest{Name: "b", Settings: &kvpb.BucketSettings{AllowTtl: true}}
-	must.OK(t, s.client.Call(t.Context(), api.SubjectBucketSet, bucket, new(kvpb.BucketResponse)))
-	permanent := &kvpb.BucketWriteRequest{Key: []byte("/b/k"), Value: []byte("v"), TtlMillis: -1}
-	must.OK(t, s.client.Call(t.Context(), api.SubjectBucketWrite, permanent, new(kvpb.BucketWriteResponse)))
-	has(t, s.browser().open(http.StatusOK, undoLink(s.put("/b/k", "v"))), "/b/k", "Nats-TTL: never")
 }
 
 func TestUndoNeedsAPrefixFromAUserWhoCannotReadEverything(t *testing.T) {

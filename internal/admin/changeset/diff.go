@@ -2,6 +2,7 @@ package changeset
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -33,7 +34,7 @@ func (f Filter) OnlyDeleted() Filter {
 
 // Diff yields the keys of a span that differ between two moments, in order.
 func Diff(ctx context.Context, c *client.Client, span client.Span, from, to client.Moment, skip Filter) iter.Seq2[Change, error] {
-	return restoringDiff(ctx, c, span, from, to, skip, nil)
+	return diff(ctx, c, span, from, to, skip, func(d Change) (bool, error) { return !same(d), nil })
 }
 
 // Warn receives a warning about a key, as full sentences. A nil Warn discards it.
@@ -45,9 +46,37 @@ func (w Warn) printf(format string, args ...any) {
 	}
 }
 
-// restoringDiff is like Diff, for a caller that will write the changes. A key that differs only in the KeyValue API's setting
-// "Nats-TTL: never" is not yielded as a change, because a transaction cannot set that. The key is reported to warn instead.
+// restoringDiff is like Diff, for a caller that will write the changes. It also yields a key that differs only in the KeyValue
+// API's setting "Nats-TTL: never".
 func restoringDiff(ctx context.Context, c *client.Client, span client.Span, from, to client.Moment, skip Filter, warn Warn) iter.Seq2[Change, error] {
+	return diff(ctx, c, span, from, to, skip, func(d Change) (bool, error) {
+		if d.From == nil || d.To == nil {
+			return true, nil
+		}
+		err := keepNeverExpiry(ctx, c, d, to, warn)
+		return !same(d) || d.From.NeverExpires != d.To.NeverExpires, err
+	})
+}
+
+// keepNeverExpiry sets d.To.NeverExpires if the key has that setting, and its version at the moment to may have had it. Versions
+// that a retention rule has kept from before the compacted revision do not record the setting.
+func keepNeverExpiry(ctx context.Context, c *client.Client, d Change, to client.Moment, warn Warn) error {
+	if !d.From.NeverExpires || d.To.NeverExpires || d.To.Ephemeral() {
+		return nil
+	}
+	if d.From.ModRevision != d.To.ModRevision {
+		_, err := c.Range(ctx, client.Key(d.Key()), client.AtRevision(cmp.Or(to.Revision, d.To.ModRevision)), client.CountOnly())
+		if !errors.Is(err, client.ErrCompacted) {
+			return err
+		}
+		warn.printf(`%q keeps "Nats-TTL: never", because its earlier version does not record whether it had that setting.`, d.Key())
+	}
+	d.To.NeverExpires = true
+	return nil
+}
+
+// diff pairs the versions of each key at two moments, and yields the pairs for which differs is true.
+func diff(ctx context.Context, c *client.Client, span client.Span, from, to client.Moment, skip Filter, differs func(Change) (bool, error)) iter.Seq2[Change, error] {
 	return func(yield func(Change, error) bool) {
 		old, stop := iter.Pull2(c.ListAt(ctx, span, from))
 		defer stop()
@@ -64,9 +93,11 @@ func restoringDiff(ctx context.Context, c *client.Client, span client.Span, from
 					d.From = nil
 				}
 			}
-			if same(d) {
-				warnOfNeverExpiry(d, warn)
-			} else if !skip(d.From, d.To) && !yield(d, nil) {
+			var changed bool
+			if changed, err = differs(d); err != nil {
+				break
+			}
+			if changed && !skip(d.From, d.To) && !yield(d, nil) {
 				return
 			}
 			if d.From != nil {
@@ -82,18 +113,6 @@ func restoringDiff(ctx context.Context, c *client.Client, span client.Span, from
 		if err != nil {
 			yield(Change{}, err)
 		}
-	}
-}
-
-// warnOfNeverExpiry warns if two versions with the same value differ in "Nats-TTL: never".
-func warnOfNeverExpiry(d Change, warn Warn) {
-	switch {
-	// Both are the same version. They can differ only because the copy kept for a retention rule lacks the setting.
-	case d.From.ModRevision == d.To.ModRevision:
-	case d.To.NeverExpires && !d.From.NeverExpires:
-		warn.printf(`%q has its earlier value, but does not get "Nats-TTL: never" back. %s`, d.Key(), NeverExpiryAdvice)
-	case d.From.NeverExpires && !d.To.NeverExpires:
-		warn.printf(`%q has its earlier value, so it is not written, and keeps "Nats-TTL: never".`, d.Key())
 	}
 }
 

@@ -57,19 +57,6 @@ func (c Change) Key() string { return cmp.Or(c.From, c.To).Key }
 // restoresBucketKey reports whether the change recreates a key that had been created through a bucket.
 func (c Change) restoresBucketKey() bool { return c.From == nil && c.To.BucketOwned }
 
-// LosesNeverExpiry reports whether the change puts a key that has, or should get back, the setting "Nats-TTL: never". Only a
-// write through the KeyValue API can make that setting, and a transaction drops it. The key's current version is checked too,
-// because versions that a retention rule has kept from before the compacted revision do not record the setting.
-func (c Change) LosesNeverExpiry() bool {
-	if c.To == nil {
-		return false
-	}
-	return c.To.NeverExpires || (c.From != nil && c.From.NeverExpires)
-}
-
-// NeverExpiryAdvice is the sentence that follows a warning about LosesNeverExpiry.
-const NeverExpiryAdvice = "Such a key can expire once its bucket's TTL changes. To prevent that, put it again through the KeyValue API, with that header."
-
 // Size is the bytes of keys and values that the change adds to a transaction.
 func (c Change) Size() int {
 	size := 2 * len(c.Key())
@@ -245,6 +232,9 @@ func (p *Plan) txn(c *client.Client, changes []Change) *client.Txn {
 		options := []client.WriteOption{client.WithLease(change.To.Lease), client.WithTTL(change.To.TTL)}
 		if p.version7 && change.restoresBucketKey() {
 			options = append(options, client.WithBucketOwned())
+		}
+		if change.To.NeverExpires {
+			options = append(options, client.NeverExpires())
 		}
 		txn.Then(client.Put(change.Key(), change.To.Value, options...))
 	}

@@ -24,9 +24,6 @@ type TransferPlan struct {
 
 	Sources       int      // the keys that Source selects, without the ephemeral ones
 	EphemeralKeys []string // sources that stay because they have a lease or TTL
-	// LoseNeverExpiry lists the target keys that will lack the setting "Nats-TTL: never", although they or their source keys have
-	// it now.
-	LoseNeverExpiry []string
 	// The plan must not be committed if EphemeralTargets or DifferentTargets is not empty.
 	EphemeralTargets []string // existing target keys that have a lease or TTL
 	DifferentTargets []string // existing target keys with another value than their source; empty with Force
@@ -93,25 +90,21 @@ func (t Transfer) add(p *TransferPlan, source *client.KeyValue, targets map[stri
 	}
 	put := Change{To: &client.KeyValue{Key: name, Value: source.Value, BucketOwned: source.BucketOwned}, Counterpart: source, DeletesCounterpart: t.Move}
 	target, exists := targets[name]
-	losesNeverExpiry := source.NeverExpires || target.NeverExpires
+	put.To.NeverExpires = source.NeverExpires || target.NeverExpires // a transfer never makes a key expire
 	switch {
 	case !exists:
 		p.Changes = append(p.Changes, put)
 	case target.Ephemeral():
 		p.EphemeralTargets = append(p.EphemeralTargets, name)
-	case bytes.Equal(target.Value, source.Value):
-		losesNeverExpiry = source.NeverExpires && !target.NeverExpires // the target is not written
+	case bytes.Equal(target.Value, source.Value) && target.NeverExpires == put.To.NeverExpires:
 		if t.Move {
 			p.Changes = append(p.Changes, Change{From: source, Counterpart: &target})
 		}
-	case t.Force:
+	case t.Force, bytes.Equal(target.Value, source.Value):
 		put.From = &target
 		p.Changes = append(p.Changes, put)
 	default:
 		p.DifferentTargets = append(p.DifferentTargets, name)
-	}
-	if losesNeverExpiry {
-		p.LoseNeverExpiry = append(p.LoseNeverExpiry, name)
 	}
 	return nil
 }

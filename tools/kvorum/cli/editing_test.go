@@ -8,7 +8,6 @@ import (
 
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/api"
-	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/libs/kvorumtest"
 )
@@ -113,34 +112,6 @@ func TestMoveOfManyKeysNeedsParts(t *testing.T) {
 	e.expect("mv --dry-run --parts /b/ /small/", 1, "quota")
 	e.expect("mv --parts /b/ /c/", 0, "63 moved", "1 moved")
 	must.Equal(t, e.expect("list --count /c/", 0), "64\n")
-}
-
-func TestEditsOfABucketsKeys(t *testing.T) {
-	t.Parallel()
-	e := newEditor(t)
-	ctx, c := t.Context(), e.cluster.Client()
-	must.OK(t, c.Call(ctx, api.SubjectBucketSet, &kvpb.BucketSetRequest{Name: "b", Settings: &kvpb.BucketSettings{AllowTtl: true}}, new(kvpb.BucketResponse)))
-	permanent := &kvpb.BucketWriteRequest{Key: []byte("/b/old"), Value: []byte("v"), TtlMillis: -1}
-	must.OK(t, c.Call(ctx, api.SubjectBucketWrite, permanent, new(kvpb.BucketWriteResponse)))
-	e.expect("cp /b/old /b/copy", 0, `"/b/copy" will not have "Nats-TTL: never"`)
-	must.Equal(t, must.Get(c.GetAt(ctx, "/b/copy", client.Moment{})).BucketOwned, true)
-	e.expect("mv /b/old /b/copy", 0, `"/b/copy" will not have "Nats-TTL: never"`, "revision 4")
-	e.expect("undo 4", 0, `"/b/old" is restored without "Nats-TTL: never"`)
-	must.Equal(t, must.Get(c.GetAt(ctx, "/b/old", client.Moment{})).BucketOwned, true)
-}
-
-func TestWarningOfAKeyThatDiffersOnlyInNeverExpiry(t *testing.T) {
-	t.Parallel()
-	e := newEditor(t)
-	ctx, c := t.Context(), e.cluster.Client()
-	must.OK(t, c.Call(ctx, api.SubjectBucketSet, &kvpb.BucketSetRequest{Name: "b", Settings: &kvpb.BucketSettings{AllowTtl: true}}, new(kvpb.BucketResponse)))
-	e.do("put /b/k v")
-	permanent := &kvpb.BucketWriteRequest{Key: []byte("/b/k"), Value: []byte("v"), TtlMillis: -1}
-	must.OK(t, c.Call(ctx, api.SubjectBucketWrite, permanent, new(kvpb.BucketWriteResponse)))
-	e.expect("undo 3", 0, `"/b/k"`, `keeps "Nats-TTL: never"`)
-	e.do("put /b/k v")
-	e.expect("undo 4", 0, `"/b/k"`, `does not get "Nats-TTL: never" back`)
-	e.expect("revert --to 3 /b/", 0, `"/b/k"`, `does not get "Nats-TTL: never" back`)
 }
 
 func TestWarningOfATargetThatIsProbablyAMistake(t *testing.T) {

@@ -9,7 +9,6 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/kvorum/kvorum/internal/admin/changeset"
-	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
@@ -113,20 +112,5 @@ func TestRevertMany(t *testing.T) {
 	code, stdout, _ = run(t, "", "revert", "--parts", "--to", "5", "/k/", "--server", url)
 	if code != 0 || strings.Count(stdout, "\n") != len(then) || len(committed) != 5 {
 		t.Errorf("in parts: exit code %d, %d transactions, %d lines", code, len(committed), strings.Count(stdout, "\n"))
-	}
-}
-
-func TestRevertWarnsThatItCannotRestoreNeverExpiry(t *testing.T) {
-	t.Parallel()
-	for name, flags := range map[string][]string{"revert": nil, "dry run": {"--dry-run"}} {
-		t.Run(name, func(t *testing.T) {
-			permanent := kv("/b/permanent", "old", 3)
-			permanent.OwnTtlMillis = -1
-			url := past(t, []*kvpb.KeyValue{permanent, kv("/b/plain", "old", 4)}, nil, new([]*kvpb.TxnRequest))
-			code, _, stderr := run(t, "", append([]string{"revert", "--to", "5", "/b/", "--server", url}, flags...)...)
-			must.Equal(t, code, 0)
-			must.Equal(t, strings.Count(stderr, `"/b/permanent" is restored without "Nats-TTL: never"`), 1)
-			must.Equal(t, strings.Count(stderr, "/b/plain"), 0)
-		})
 	}
 }

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"slices"
 
 	"github.com/kvorum/kvorum/internal/admin/changeset"
 	"github.com/kvorum/kvorum/libs/api"
@@ -94,11 +93,6 @@ func (p *undoPreview) describe(f *page.FormView, u *undo) {
 		keys = "more than " + keys
 	}
 	f.Button, f.Keys = f.Button+" changes of "+keys, p.keys
-	if i := slices.IndexFunc(p.plan.Changes, changeset.Change.LosesNeverExpiry); i >= 0 {
-		f.Notes = append(f.Notes, fmt.Sprintf(`An undo cannot restore "Nats-TTL: never", for example of %q. %s`, p.keys[i].Key, changeset.NeverExpiryAdvice))
-	} else if p.more {
-		f.Notes = append(f.Notes, `An undo cannot restore "Nats-TTL: never", and only the first keys were checked for it. `+changeset.NeverExpiryAdvice)
-	}
 	action := "Restoring " + u.then.String()
 	if u.onlyNext {
 		action = "The undo"

@@ -101,7 +101,6 @@ func (r *revert) add(ctx context.Context, d changeset.Change) error {
 	r.undoBytes += changeset.Change{From: d.To, To: d.From}.Size()
 	r.keys++
 	if r.dry {
-		r.warnOfExpiry(d)
 		if err := printChanges(r.Session, d); err != nil {
 			return err
 		}
@@ -133,7 +132,6 @@ func (r *revert) commit(ctx context.Context) error {
 	err := plan.Commit(ctx, r.c, r.inParts, func(revision int64, changes []changeset.Change) error {
 		r.revision = revision
 		r.done += len(changes)
-		r.warnOfExpiry(changes...)
 		return printChanges(r.Session, changes...)
 	})
 	if r.dry && errors.Is(err, client.ErrPermissionDenied) { // a user who may only read can still preview the changes
@@ -141,13 +139,4 @@ func (r *revert) commit(ctx context.Context) error {
 		return nil
 	}
 	return err
-}
-
-// warnOfExpiry names the keys that are restored without "Nats-TTL: never".
-func (r *revert) warnOfExpiry(changes ...changeset.Change) {
-	for _, change := range changes {
-		if change.LosesNeverExpiry() {
-			r.Logf(`warning: %q is restored without "Nats-TTL: never". %s`, change.Key(), changeset.NeverExpiryAdvice)
-		}
-	}
 }

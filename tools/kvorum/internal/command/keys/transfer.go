@@ -123,9 +123,6 @@ func reportTransfer(ctx context.Context, s *command.Session, t changeset.Transfe
 	case len(p.Changes) == 0:
 		s.Logf("no changes")
 	}
-	for _, key := range p.LoseNeverExpiry {
-		s.Logf(`warning: %q will not have "Nats-TTL: never". %s`, key, changeset.NeverExpiryAdvice)
-	}
 	return nil
 }
 
