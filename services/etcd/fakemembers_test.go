@@ -14,9 +14,6 @@ import (
 func (f *fakeNodes) list(*nats.Msg) proto.Message {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.old {
-		return &kvpb.Error{Kind: string(api.KindUnknownOperation), Message: "what?"}
-	}
 	for _, n := range f.all {
 		if n.Leader == n.Node {
 			return proto.Clone(&kvpb.MembersResponse{Members: n.Members, ClusterVersion: 1})

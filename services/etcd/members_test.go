@@ -167,19 +167,6 @@ func TestLeaderRefuses(t *testing.T) {
 	}
 }
 
-// While nodes are updated, the leader may be one that does not know the request.
-func TestMembersOfAnOldLeader(t *testing.T) {
-	nodes := newFakeNodes(t)
-	nodes.old = true
-	cluster, ctx := pb.NewClusterClient(startGateway(t, nodes.url).conn), testContext(t)
-	if list, err := cluster.MemberList(ctx, &pb.MemberListRequest{Linearizable: true}); err != nil || len(list.Members) != 3 {
-		t.Errorf("%v, %v", list, err)
-	}
-	if _, err := cluster.MemberRemove(ctx, &pb.MemberRemoveRequest{ID: 11}); text(err) != "Unavailable kvorum: membership changes require a newer version on all nodes: upgrade the others first" {
-		t.Errorf("%v", err)
-	}
-}
-
 // A node that joins while the gateway runs is known soon after it has answered, and one
 // that was removed until it does not answer any more.
 func TestHeadersOfNewNodes(t *testing.T) {

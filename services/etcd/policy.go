@@ -22,8 +22,7 @@ import (
 )
 
 // refusedPolicyPause is how long the gateway stops reporting its settings (policy) after the node has refused a report, unless
-// the gateway reconnects. Nodes of earlier releases refuse these reports. So does every node if authentication is enabled and the
-// gateway has no key.
+// the gateway reconnects. A node refuses these reports if authentication is enabled and the gateway has no key.
 const refusedPolicyPause = 10 * time.Minute
 
 // policy returns what the gateway enforces now.
@@ -50,7 +49,7 @@ func reportPolicy(ctx context.Context, cfg Config, st *store.Store, id string, a
 		}
 		_, err := clientStore{st}.Report(ctx, &kvpb.GatewayRequest{Id: id, Policy: cfg.policy(host + "/" + address.String())})
 		switch api.KindOf(err) {
-		case api.KindBadRequest, api.KindUnknownOperation, api.KindPermissionDenied:
+		case api.KindBadRequest, api.KindPermissionDenied:
 			refused, refusedOn = time.Now(), connection
 		}
 	}

@@ -26,19 +26,12 @@ const (
 	changeAttempt  = time.Second
 )
 
-// errOldLeader means that the leader runs a release that cannot change the membership.
-var errOldLeader = status.Error(codes.Unavailable, "kvorum: membership changes require a newer version on all nodes: upgrade the others first")
-
 // members returns the leader's member list, after a linearizable read has confirmed that there is a leader.
 func (s *Server) members(ctx context.Context) ([]*kvpb.Member, *pb.ResponseHeader, error) {
 	if err := s.Store.Confirm(ctx, false); err != nil { // waits for a leader, and fails with the same errors as a read
 		return nil, nil, err
 	}
 	members, header, err := s.askMembers(ctx, 2*s.Store.Timing.Survey(), api.SubjectMemberList, &kvpb.MemberListRequest{})
-	switch api.KindOf(err) {
-	case api.KindUnknownOperation, api.KindUnavailable:
-		return nil, nil, errOldLeader // there is a leader, but it does not serve this request
-	}
 	return members, header, convert.Error(ctx, err)
 }
 
@@ -93,7 +86,7 @@ func (s *Server) change(ctx context.Context, c change) ([]*kvpb.Member, *pb.Resp
 	var refusal error
 	for unanswered := false; ; unanswered = unanswered || api.KindOf(refusal) == api.KindTimeout {
 		members, header, err := s.members(soon)
-		if soon.Err() != nil && !errors.Is(err, errOldLeader) {
+		if soon.Err() != nil {
 			err = cmp.Or(c.refused(refusal), c.leaderless)
 		}
 		switch {
@@ -128,8 +121,6 @@ func (c change) refused(err error) error {
 		return status.Error(codes.FailedPrecondition, "kvorum: "+e.Message)
 	case api.KindNotFound:
 		return rpctypes.ErrGRPCMemberNotFound
-	case api.KindUnknownOperation:
-		return errOldLeader
 	case api.KindUnavailable:
 		return cmp.Or(c.notYet, err)
 	}

@@ -27,7 +27,6 @@ func TestRefusedChanges(t *testing.T) {
 		{api.KindNotFound, nil, text(rpctypes.ErrGRPCMemberNotFound)},
 		{api.KindNoLeader, nil, text(rpctypes.ErrGRPCNoLeader)},
 		{api.KindTimeout, rpctypes.ErrGRPCLearnerNotReady, text(rpctypes.ErrGRPCTimeout)},
-		{api.KindUnknownOperation, nil, text(errOldLeader)},
 	} {
 		err := change{notYet: c.notYet}.refused(fmt.Errorf("%w (more)", api.Errorf(c.kind, "why")))
 		if got := text(convert.Error(t.Context(), err)); got != c.want {

@@ -5,7 +5,6 @@ package cluster
 import (
 	"cmp"
 	"context"
-	"errors"
 	"slices"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -39,7 +38,7 @@ func (s *Server) MemberList(ctx context.Context, r *pb.MemberListRequest) (*pb.M
 	if err == nil && s.Inside {
 		_, _ = s.Store.Survey(ctx) // refreshes the nodes' client URLs; a node that does not answer keeps its old ones
 	}
-	if err = convert.Error(ctx, err); err == nil || store.IsRefused(err) || (r.Linearizable && !errors.Is(err, errOldLeader)) {
+	if err = convert.Error(ctx, err); err == nil || store.IsRefused(err) || r.Linearizable {
 		return &pb.MemberListResponse{Header: header, Members: s.list(ctx, members)}, err
 	}
 	n, err := s.Store.Status(ctx, "")
