@@ -2,6 +2,9 @@
 # With Prometheus and Grafana beside it: docker compose --profile monitoring up --build
 # Works with Compose v2 and with docker-compose 1.28 or later.
 # docs/reference/deployment.md lists the variables. docs/install/compose.md says why the secret must be replaced.
+#
+# Docker's forwarded connections do not come from loopback, so the services need --allow-anonymous. Publish their
+# ports on 127.0.0.1 only. The flag is in the commands, which deploy/secure.yml replaces.
 
 x-kvorum: &kvorum
   image: ${KVORUM_IMAGE:-kvorum:dev}
@@ -51,6 +54,7 @@ services:
       - --peers=node-1=node-1:7000,node-2=node-2:7000,node-3=node-3:7000
       - --data-dir=/data
       - --listen=0.0.0.0:4222
+      - --allow-anonymous
       - --route-listen=0.0.0.0:6222
       - --routes=node-2:6222,node-3:6222
       - --secret-file=/run/secrets/cluster
@@ -73,6 +77,7 @@ services:
       - --peers=node-1=node-1:7000,node-2=node-2:7000,node-3=node-3:7000
       - --data-dir=/data
       - --listen=0.0.0.0:4222
+      - --allow-anonymous
       - --route-listen=0.0.0.0:6222
       - --routes=node-1:6222,node-3:6222
       - --secret-file=/run/secrets/cluster
@@ -95,6 +100,7 @@ services:
       - --peers=node-1=node-1:7000,node-2=node-2:7000,node-3=node-3:7000
       - --data-dir=/data
       - --listen=0.0.0.0:4222
+      - --allow-anonymous
       - --route-listen=0.0.0.0:6222
       - --routes=node-1:6222,node-2:6222
       - --secret-file=/run/secrets/cluster
@@ -123,6 +129,7 @@ services:
       - --peers=node-1=node-1:7000,node-2=node-2:7000,node-3=node-3:7000
       - --data-dir=/data
       - --listen=0.0.0.0:4222
+      - --allow-anonymous
       - --leave-on-stop
       - --secret-file=/run/secrets/cluster
       - --metrics-listen=0.0.0.0:9100
@@ -162,6 +169,7 @@ services:
       - /kvorum-etcd
       - --nats=nats://node-1:4222,nats://node-2:4222,nats://node-3:4222
       - --listen=0.0.0.0:2379
+      - --allow-anonymous
       - --secret-file=/run/secrets/cluster
       - --metrics-listen=0.0.0.0:9100
     ports: ["127.0.0.1:${KVORUM_ETCD_PORT:-2379}:2379"]

@@ -1,6 +1,7 @@
-# The chart's default objects, for kubectl without Helm. Create the cluster secret first:
+# The chart's default objects, for kubectl without Helm. Create the cluster secret and root's password first:
 #
-#   kubectl create secret generic kvorum --from-literal=cluster="$(head -c 32 /dev/urandom | base64)"
+#   kubectl create secret generic kvorum --from-literal=cluster="$(head -c 32 /dev/urandom | base64)" \
+#     --from-literal=password="$(head -c 24 /dev/urandom | base64)"
 #   kubectl apply -f deploy/kubernetes/kvorum.yaml
 #
 # This file is generated. Change the chart, and run in tests/kubernetes: GOWORK=off go test -run TestManifests -update .
@@ -505,3 +506,65 @@ spec:
     app.kubernetes.io/component: etcd
   ports:
     - {name: etcd, port: 2379, targetPort: etcd, appProtocol: tcp}
+---
+# Enables authentication, which is idempotent. A Job is immutable, so its name depends on its pod.
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: kvorum-users-8eeb5dcf
+  labels:
+    app.kubernetes.io/component: users
+    app.kubernetes.io/instance: kvorum
+    app.kubernetes.io/managed-by: kubectl
+    app.kubernetes.io/name: kvorum
+spec:
+  backoffLimit: 20
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/component: users
+        app.kubernetes.io/instance: kvorum
+        app.kubernetes.io/managed-by: kubectl
+        app.kubernetes.io/name: kvorum
+      annotations: {"cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes":"tmp"}
+    spec:
+      enableServiceLinks: false # variables that begin with KVORUM_ are settings
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 65532
+        runAsGroup: 65532
+        fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
+      restartPolicy: OnFailure
+      containers:
+        - name: users
+          image: kvorum:dev
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          command: [/kvorum]
+          args:
+            - auth
+            - enable
+            - --password-file=/run/kvorum/root/password
+            - --timeout=1h # waits for the nodes without Kubernetes' restart backoff
+            - --server=nats://kvorum.$(NAMESPACE).svc:4222
+            - --secret-file=/run/kvorum/secret/cluster
+          env:
+            - name: POD
+              valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - name: NAMESPACE
+              valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+          resources: {"limits":{"memory":"512Mi"},"requests":{"cpu":"50m","memory":"64Mi"}}
+          volumeMounts:
+            - {name: tmp, mountPath: /tmp}
+            - {name: root, mountPath: /run/kvorum/root, readOnly: true}
+            - {name: secret, mountPath: /run/kvorum/secret, readOnly: true}
+      volumes:
+        - {name: tmp, emptyDir: {}}
+        - name: root
+          secret: {secretName: kvorum, defaultMode: 0440}
+        - name: secret
+          secret: {secretName: kvorum, defaultMode: 0440}

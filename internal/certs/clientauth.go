@@ -23,8 +23,6 @@ func (f Files) CheckListener(clientCertAuth, allowPlain bool) error {
 		return errors.New("--client-cert-auth and --allow-plain are mutually exclusive: a client without TLS has no certificate")
 	case clientCertAuth && (f.Cert == "" || f.CA == ""):
 		return errors.New("--client-cert-auth needs --cert-file and --ca-file")
-	case allowPlain && f.Cert == "":
-		return errors.New("--allow-plain is set without --cert-file: without a certificate, no client uses TLS")
 	}
 	return nil
 }

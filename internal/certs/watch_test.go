@@ -124,10 +124,9 @@ func TestServiceRefusesUserCertificate(t *testing.T) {
 
 func TestCheckListener(t *testing.T) {
 	for want, err := range map[string]error{
-		"mutually exclusive":  certs.Files{Cert: "c", CA: "ca"}.CheckListener(true, true),
-		"and --ca-file":       certs.Files{Cert: "c"}.CheckListener(true, false),
-		"needs --cert-file":   certs.Files{CA: "ca"}.CheckListener(true, false),
-		"without --cert-file": certs.Files{}.CheckListener(false, true),
+		"mutually exclusive": certs.Files{Cert: "c", CA: "ca"}.CheckListener(true, true),
+		"and --ca-file":      certs.Files{Cert: "c"}.CheckListener(true, false),
+		"needs --cert-file":  certs.Files{CA: "ca"}.CheckListener(true, false),
 	} {
 		if !strings.Contains(text(err), want) {
 			t.Errorf("%v, want %q", err, want)

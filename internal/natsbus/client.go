@@ -46,6 +46,9 @@ type ClientConfig struct {
 	TLS        *tls.Config
 	AllowPlain bool
 	RouteTLS   *tls.Config
+	// AllowAnonymous admits every client that Login takes for anonymous. Otherwise such a client must connect from a loopback
+	// address, or have a verified certificate or a token of the secret.
+	AllowAnonymous bool
 	// MaxSubscriptions bounds those of one connection or leaf link; 0 is the constant of that name.
 	MaxSubscriptions int
 	// MaxRequestBytes determines the max_payload of clients: see api.PayloadBytes. The connections
@@ -173,7 +176,7 @@ func (b *ClientBus) options(password string) (*server.Options, error) {
 	secrets := embedded.Secrets{Primary: cfg.Secret, Secondary: cfg.SecondarySecret}
 	if b.logins == nil {
 		b.logins, err = logins.New(logins.Config{
-			Listening: cfg.Listen != "", Password: password, Secrets: secrets,
+			Listening: cfg.Listen != "", AllowAnonymous: cfg.AllowAnonymous, Password: password, Secrets: secrets,
 			InboxPrefixes: cfg.InboxPrefixes, MaxControlLineBytes: MaxControlLineBytes, Login: cfg.Login,
 		}, cmp.Or(b.max, MaxConnections))
 		if err != nil {

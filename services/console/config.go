@@ -13,6 +13,7 @@ import (
 	"github.com/kvorum/kvorum/internal/certs"
 	"github.com/kvorum/kvorum/internal/svc"
 	"github.com/kvorum/kvorum/internal/svc/hubflags"
+	"github.com/kvorum/kvorum/internal/svc/protected"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/services/console/internal/page"
@@ -34,6 +35,7 @@ type Config struct {
 	// certificates.
 	Hub hubflags.Options
 
+	allowPlain     bool          // serve other machines without TLS although the nodes use TLS
 	certs          *certs.Source // the source of the certificates in TLS
 	clientCertAuth bool          // TLS requires a client certificate
 }
@@ -54,12 +56,16 @@ func Main(ctx context.Context, args []string) error {
 	fs.StringVar(&files.CA, "ca-file", "", "`file` with the CA of the browsers' certificates; used only with --client-cert-auth")
 	files.ListenerFlags(fs)
 	certs.ClientAuthFlag(fs, &cfg.clientCertAuth)
+	fs.BoolVar(&cfg.allowPlain, "allow-plain", false, "serve other machines without HTTPS although the nodes use TLS, for a console behind a TLS proxy")
 	err := svc.ParseAndValidate(fs, args, func() error {
 		cfg.Logger = slog.Default()
 		if err := cfg.check(); err != nil {
 			return err
 		}
-		return cfg.read(natsFiles, files)
+		if err := cfg.read(natsFiles, files); err != nil {
+			return err
+		}
+		return cfg.checkTLS()
 	})
 	if err != nil {
 		return err
@@ -72,7 +78,7 @@ func Main(ctx context.Context, args []string) error {
 
 // read loads the certificate files that the flags name.
 func (c *Config) read(natsFiles, files certs.Files) (err error) {
-	if err := files.CheckListener(c.clientCertAuth, false); err != nil {
+	if err := files.CheckListener(c.clientCertAuth, c.allowPlain); err != nil {
 		return svc.Usagef("%v", err)
 	}
 	serverConfig := (*certs.Source).MutualConfig
@@ -101,6 +107,14 @@ func (c *Config) check() error {
 	}
 	if c.Hub.Creds != "" && !c.restricted() {
 		return svc.Usagef("with --creds, every visitor acts as the user of the hub's link: listen on loopback, or use --client-cert-auth")
+	}
+	return nil
+}
+
+// checkTLS refuses to serve other machines without TLS if the connection to the nodes has it.
+func (c *Config) checkTLS() error {
+	if c.TLS == nil && !c.local() && !c.allowPlain && (c.NATSCerts != nil || c.Nodes != nil || protected.RequiresTLS(c.NATS)) {
+		return protected.PlainError(c.Listen)
 	}
 	return nil
 }

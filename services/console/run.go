@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -21,7 +22,7 @@ const stopTimeout = 2 * time.Second
 // Run serves until ctx ends. An error means that it could not start, or that the listener
 // failed.
 func Run(ctx context.Context, cfg Config) error {
-	if err := cfg.check(); err != nil {
+	if err := cmp.Or(cfg.check(), cfg.checkTLS()); err != nil {
 		return err
 	}
 	if err := cfg.checkUsers(ctx); err != nil {
@@ -73,7 +74,7 @@ func (c *Config) checkUsers(ctx context.Context) error {
 	if c.restricted() {
 		return nil
 	}
-	if c.TLS == nil {
+	if c.TLS == nil && !c.allowPlain {
 		c.Logger.Warn("passwords are sent unencrypted: set --cert-file and --key-file, unless the console is behind a TLS proxy")
 	}
 	ctx, cancel := context.WithTimeout(ctx, page.Timeout)

@@ -1,6 +1,7 @@
 package etcd
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -16,6 +17,7 @@ import (
 	"github.com/kvorum/kvorum/internal/svc/hubflags"
 	"github.com/kvorum/kvorum/internal/svc/monitor"
 	"github.com/kvorum/kvorum/internal/svc/policy"
+	"github.com/kvorum/kvorum/internal/svc/protected"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/services/etcd/internal/mux"
@@ -42,6 +44,8 @@ type Config struct {
 	// AllowPlain also accepts clients without TLS. ClientCertAuth requires a client certificate
 	// from the CA of Certs.
 	AllowPlain, ClientCertAuth bool
+	// AllowAnonymous turns protected mode off: see package protected.
+	AllowAnonymous bool
 	// ProgressInterval is how often a watch that asked for it hears of progress
 	// while nothing changes.
 	ProgressInterval time.Duration
@@ -65,7 +69,8 @@ type Config struct {
 	// MayDiffer names the flags in which this gateway differs from the other programs on purpose.
 	MayDiffer []string
 
-	exposed string // see exposedAt
+	open            string // see openAt
+	natsCertificate bool   // NATSCerts has a client certificate
 }
 
 // Defaults and bounds, etcd's own.
@@ -93,7 +98,8 @@ func Main(ctx context.Context, args []string) error {
 	files.Flags(fs)
 	files.ListenerFlags(fs)
 	certs.ClientAuthFlag(fs, &cfg.ClientCertAuth)
-	fs.BoolVar(&cfg.AllowPlain, "allow-plain", false, "accept clients without TLS although a certificate is set")
+	fs.BoolVar(&cfg.AllowPlain, "allow-plain", false, "accept clients without TLS although a certificate is set, or the nodes use TLS")
+	protected.Flag(fs, &cfg.AllowAnonymous)
 	policy.Flag(fs, &cfg.MayDiffer)
 	monitor.Flag(fs, &cfg.MetricsListen)
 	check := fs.Bool("check", false, "check the health of the gateway at --listen and exit, with 0 if it is ready. With --client-cert-auth, it presents --cert-file")
@@ -108,7 +114,7 @@ func Main(ctx context.Context, args []string) error {
 		if err := cfg.read(*secretFile, natsFiles, files); err != nil {
 			return err
 		}
-		return cfg.checkHub()
+		return cmp.Or(cfg.checkHub(), cfg.checkExposure())
 	})
 	if err != nil {
 		return err
@@ -159,6 +165,7 @@ func (c *Config) read(secretFile string, natsFiles, files certs.Files) (err erro
 		}
 		c.Key = key
 	}
+	c.natsCertificate = natsFiles.Cert != ""
 	if c.NATSCerts, err = natsFiles.LoadNATS(c.Logger); err != nil || !files.Given() {
 		return err
 	}
@@ -173,8 +180,8 @@ func (c *Config) connection() []client.Option {
 		return append(opts, client.Inside(c.Node, c.Key))
 	}
 	opts = append(opts, c.Hub.Client()...)
-	if c.exposed != "" {
-		opts = append(opts, client.NATS(nats.Name(api.OpenGatewayPrefix+c.exposed+" "+api.SelfFailover)))
+	if c.open != "" {
+		opts = append(opts, client.NATS(nats.Name(api.OpenGatewayPrefix+c.open+" "+api.SelfFailover)))
 	} else { // the name tells the node that the cluster serves etcd's API
 		opts = append(opts, client.NATS(nats.Name("kvorum-etcd "+api.SelfFailover)))
 	}

@@ -9,6 +9,7 @@
 //	run.go        the listeners, and the order in which things start and stop
 //	intercept.go  what applies to every call: client versions, hasleader; with
 //	              leadership.go, streams.go and metrics.go
+//	protection.go protected mode; exposure.go refuses a listener that is weaker than the nodes
 //	lease.go      the Lease service; keepalive.go shares renewals among streams
 //	watch.go      the Watch service, on package hub, which follows the store
 //	lock.go       Lock and Election, on etcd's own client-side recipes

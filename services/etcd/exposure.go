@@ -2,39 +2,105 @@ package etcd
 
 import (
 	"context"
-	"log/slog"
 	"net"
+	"slices"
+	"strings"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/svc"
+	"github.com/kvorum/kvorum/internal/svc/policy"
+	"github.com/kvorum/kvorum/internal/svc/protected"
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/shared/wait"
 	"github.com/kvorum/kvorum/services/etcd/internal/store"
 )
 
-// exposedAt returns the listener's address if it is not a loopback address and requires no client certificate, and otherwise "".
-// It also returns "" for a gateway inside a node, because the node reports that listener itself.
-func (c *Config) exposedAt(address net.Addr) string {
-	if tcp, ok := address.(*net.TCPAddr); !ok || tcp.IP.IsLoopback() || c.ClientCertAuth || c.Node != nil {
+// authInterval is how often an exposed gateway asks whether authentication is enabled. It cannot wait for its connection to
+// close instead, because a NATS hub keeps that open.
+const authInterval = time.Second
+
+const ownLoginAdvice = "connect to the nodes with --secret-file instead, set --client-cert-auth, or listen on loopback"
+
+// exposed reports whether clients on other machines can connect without a certificate.
+func (c *Config) exposed() bool { return !c.ClientCertAuth && !protected.Loopback(c.Listen) }
+
+// openAt returns the listener's address if it gives other machines full access while authentication is disabled, and otherwise
+// "". It also returns "" for a gateway inside a node, because the node reports that listener itself.
+func (c *Config) openAt(address net.Addr) string {
+	if !c.exposed() || !c.AllowAnonymous || c.Node != nil {
 		return ""
 	}
 	return address.String()
 }
 
-// warnIfOpen logs a warning if clients need not authenticate, until ctx ends. It checks once for each new connection to a node.
-// That is enough, because disabling authentication closes the gateway's connection.
-func warnIfOpen(ctx context.Context, st *store.Store, address string, log *slog.Logger) {
-	var asked uint64
-	for more := true; more; more = wait.Idle(ctx, time.Second) {
-		if connection := st.Client.Conn().Stats().Reconnects + 1; connection != asked {
-			if auth, err := st.Client.AuthStatus(ctx); err == nil {
-				if !auth.Enabled {
-					log.Warn("anonymous clients can read and write every key: "+api.OpenListenerAdvice, "listeners", "etcd "+address)
-				} else if auth.User != "" {
-					log.Warn("every etcd client acts as the user of the gateway's NATS connection: connect to the nodes with --secret-file, or use --client-cert-auth",
-						"user", auth.User, "listeners", "etcd "+address)
-				}
-				asked = connection
+// checkExposure refuses settings with which the listener would be weaker than the gateway's connection to the nodes.
+func (c *Config) checkExposure() error {
+	switch {
+	case !c.exposed():
+		return nil
+	case strings.Contains(c.NATS, "@"):
+		return svc.Usagef("--nats contains a login, which every client of --listen %s would share: %s", c.Listen, ownLoginAdvice)
+	case c.plain() && (c.NATSCerts != nil || c.Nodes != nil || protected.RequiresTLS(c.NATS)):
+		return protected.PlainError(c.Listen)
+	case c.natsCertificate && !slices.Contains(c.MayDiffer, policy.ClientCertAuth):
+		return svc.Usagef("the gateway presents --nats-cert-file to the nodes, but --listen %s would admit other machines without a certificate: "+
+			"set --client-cert-auth, or --may-differ client-cert-auth if that is intended", c.Listen)
+	}
+	return nil
+}
+
+// plain reports whether the listener lacks TLS without a setting that allows that.
+func (c *Config) plain() bool { return c.Certs == nil && c.TLS == nil && !c.AllowPlain }
+
+// checkConnection is checkExposure for what only the connection shows: a node may require TLS of any URL, and the leaf link of
+// a NATS server in between may log in as a user.
+func (c *Config) checkConnection(ctx context.Context, st *store.Store) error {
+	if !c.exposed() || c.Node != nil {
+		return nil
+	}
+	if _, err := st.Client.Conn().TLSConnectionState(); err == nil && c.plain() {
+		return protected.PlainError(c.Listen)
+	}
+	for ctx.Err() == nil {
+		auth, err := st.Client.AuthStatus(ctx)
+		if err == nil {
+			return c.checkUser(auth)
+		}
+		c.Logger.Warn("no node has said whether authentication is enabled: retrying", "error", err)
+		wait.Sleep(ctx, connectPause)
+	}
+	return nil
+}
+
+// checkUser fails if the nodes take the gateway's own connection for that of a user.
+func (c *Config) checkUser(auth *kvpb.AuthStatusResponse) error {
+	if !auth.GetEnabled() || auth.GetUser() == "" {
+		return nil
+	}
+	return svc.Usagef("every client of --listen %s would act as %q, the user of the gateway's NATS connection: %s", c.Listen, auth.GetUser(), ownLoginAdvice)
+}
+
+// followAuth keeps an exposed gateway informed of whether authentication is enabled, until ctx ends. It returns an error if the
+// gateway must stop.
+func (s *servers) followAuth(ctx context.Context, cfg *Config) error {
+	guard, warned := &s.calls.protection, false
+	for more := cfg.exposed(); more; more = wait.Idle(ctx, authInterval) {
+		auth, err := guard.store.Client.AuthStatus(ctx)
+		if err != nil {
+			continue // calls fail too, or get the last answer
+		}
+		if err := cfg.checkUser(auth); err != nil {
+			return err
+		}
+		guard.authEnabled.Store(auth.GetEnabled())
+		if !auth.GetEnabled() {
+			s.calls.streams.endIf(errProtected, guard.appliesTo)
+			if cfg.open != "" && !warned {
+				cfg.Logger.Warn("anonymous clients can read and write every key: "+api.OpenListenerAdvice, "listeners", "etcd "+cfg.open)
 			}
 		}
+		warned = !auth.GetEnabled()
 	}
+	return nil
 }

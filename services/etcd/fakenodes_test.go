@@ -37,7 +37,6 @@ type fakeNodes struct {
 	// refuse answers changes of the members instead; meanwhile it may make another one.
 	refuse       func([]*kvpb.StatusResponse) *kvpb.Error
 	staysLearner bool // as the last member was added
-	old          bool // they know nothing of changes
 }
 
 // newFakeNodes starts nodes with the ids 11, 12 and 13, of which the second leads.
@@ -169,6 +168,7 @@ func startGatewayWith(t *testing.T, cfg Config) *testGateway {
 	if err != nil {
 		t.Fatal(err)
 	}
+	cfg.Listen = l.Addr().String()
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
 	go func() {

@@ -62,7 +62,7 @@ func jsonAPI(conn *grpc.ClientConn) (http.Handler, error) {
 	mux := runtime.NewServeMux(runtime.WithMarshalerOption(runtime.MIMEWildcard, &runtime.HTTPBodyMarshaler{Marshaler: &runtime.JSONPb{
 		MarshalOptions:   protojson.MarshalOptions{UseProtoNames: true},
 		UnmarshalOptions: protojson.UnmarshalOptions{DiscardUnknown: true},
-	}}), runtime.WithMetadata(jsonSender), runtime.WithIncomingHeaderMatcher(func(name string) (string, bool) {
+	}}), runtime.WithMetadata(jsonSender), runtime.WithMetadata(markStranger), runtime.WithIncomingHeaderMatcher(func(name string) (string, bool) {
 		if strings.EqualFold(name, api.HeaderTrace) {
 			return api.HeaderTrace, true
 		}

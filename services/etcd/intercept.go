@@ -27,12 +27,13 @@ import (
 // its client speaks a version that can be read, and where it wants a leader there
 // is one. It also finds out who calls.
 type interceptor struct {
-	leader    leadership
-	logins    *authn.Logins
-	streams   streams
-	metrics   *metrics
-	clients   *clients.Registry
-	admission admission
+	leader     leadership
+	logins     *authn.Logins
+	streams    streams
+	metrics    *metrics
+	clients    *clients.Registry
+	admission  admission
+	protection protection
 }
 
 // options are the gRPC server's. How many streams a connection has is not
@@ -63,6 +64,9 @@ func (i *interceptor) unary(ctx context.Context, req any, info *grpc.UnaryServer
 		}
 		call := newCall(traced(ctx))
 		resp, err = i.logins.CallUnary(call, req, info, func(ctx context.Context, req any) (any, error) {
+			if err := i.protection.admit(ctx, info.FullMethod); err != nil {
+				return nil, err
+			}
 			return i.admission.serve(ctx, call, req, handler)
 		})
 		if proposes {
@@ -84,6 +88,9 @@ func (i *interceptor) stream(srv any, ss grpc.ServerStream, info *grpc.StreamSer
 	}
 	if err == nil {
 		defer release()
+		err = i.protection.admit(ctx, info.FullMethod)
+	}
+	if err == nil {
 		identify(ctx, fair.CallOf(ctx))
 		err = i.streams.serve(ctx, srv, i.logins.Extending(ss), needsLeader, m, handler)
 	}

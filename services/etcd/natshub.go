@@ -1,10 +1,6 @@
 package etcd
 
-import (
-	"net"
-
-	"github.com/kvorum/kvorum/internal/svc"
-)
+import "github.com/kvorum/kvorum/internal/svc"
 
 // A gateway can connect to a NATS hub: an external NATS server that is linked to the cluster by a leaf node connection. The store
 // then sees every request as made by the user of that link, and ignores tokens. So the gateway cannot tell its clients apart, and
@@ -16,13 +12,12 @@ func (c *Config) checkHub() error {
 	if err := c.Hub.Check(); err != nil {
 		return svc.Usagef("%v", err)
 	}
-	host, _, _ := net.SplitHostPort(c.Listen)
 	switch {
 	case !c.Hub.OnHub():
 		return nil
 	case c.Key != "" || c.Node != nil:
 		return svc.Usagef("--secret-file is for a connection to the nodes, and must not be sent to a NATS hub: remove it, or --creds and --subject-prefix")
-	case !c.ClientCertAuth && host != "localhost" && !net.ParseIP(host).IsLoopback():
+	case c.exposed():
 		return svc.Usagef("behind a NATS hub, every etcd client acts as the user of the hub's link: listen on loopback, or use --client-cert-auth")
 	}
 	return nil

@@ -63,7 +63,7 @@ const (
 // Run serves until ctx ends. An error means that it could not start, or that a
 // listener failed.
 func Run(ctx context.Context, cfg Config) error {
-	if err := cfg.checkHub(); err != nil {
+	if err := cmp.Or(cfg.checkHub(), cfg.checkExposure()); err != nil {
 		return err
 	}
 	l, err := net.Listen("tcp", cfg.Listen)
@@ -89,7 +89,7 @@ func serve(ctx context.Context, cfg Config, l net.Listener) error {
 	if cfg.Node == nil { // else that is the node's to tell
 		go svc.TellReady(ctx, m.ready)
 	}
-	cfg.exposed = cfg.exposedAt(l.Addr())
+	cfg.open = cfg.openAt(l.Addr())
 	st := connect(ctx, cfg)
 	if st == nil {
 		return nil // it was stopped before
@@ -98,8 +98,8 @@ func serve(ctx context.Context, cfg Config, l net.Listener) error {
 	if cfg.NATSCerts != nil {
 		go cfg.NATSCerts.WatchClient(st.Client.Conn())
 	}
-	if cfg.exposed != "" {
-		go warnIfOpen(ctx, st, cfg.exposed, cfg.Logger)
+	if err := cfg.checkConnection(ctx, st); err != nil {
+		return err
 	}
 	if cfg.Node == nil {
 		followRevocations(ctx, cfg, st)
@@ -125,7 +125,7 @@ func serve(ctx context.Context, cfg Config, l net.Listener) error {
 		cfg.Logger.Info("serving the etcd API", "address", l.Addr().String())
 		l = descriptors.Limit(l, cfg.Logger)
 	}
-	return s.serve(ctx, l, self.Listener)
+	return s.serve(ctx, &cfg, l, self.Listener)
 }
 
 // tellReady logs once that the store behind the gateway serves.
@@ -183,6 +183,7 @@ func newServers(cfg Config, st *store.Store, m *metrics, self *mux.Loop, address
 	s.watches.ProgressBeforeCompaction = cfg.ProgressBeforeCompaction
 	s.calls.leader.store, s.calls.metrics = st, m
 	s.calls.leader.partitioned = cfg.Partitioned
+	s.calls.protection.store, s.calls.protection.on = st, cfg.exposed() && !cfg.AllowAnonymous
 	s.calls.logins = authn.NewLogins(st)
 	s.calls.clients = newClients(st)
 	memory := budget.MemoryBytes()
@@ -194,7 +195,7 @@ func newServers(cfg Config, st *store.Store, m *metrics, self *mux.Loop, address
 	s.mixed = httpgrpc.New(st.ReceiveBytes(), &m.bytes.Received, &m.bytes.Sent, s.calls.options()...)
 	pb.RegisterKVServer(s, &kv.Server{Store: st})
 	pb.RegisterLeaseServer(s, newLeaseServer(st, s.calls.leader.cutOff))
-	pb.RegisterWatchServer(s, &watchServer{store: st, hub: s.watches, clients: s.calls.clients, interval: cfg.ProgressInterval})
+	pb.RegisterWatchServer(s, &watchServer{store: st, hub: s.watches, clients: s.calls.clients, protection: &s.calls.protection, interval: cfg.ProgressInterval})
 	pb.RegisterClusterServer(s, &cluster.Server{Store: st, Advertise: cfg.Advertise, Address: address.String(), TLS: cfg.TLS != nil, Inside: cfg.Node != nil})
 	pb.RegisterMaintenanceServer(s, maintenance.NewServer(st, cfg.Logger))
 	pb.RegisterAuthServer(s, authn.NewServer(st, cfg.Logger, cfg.Key != ""))
@@ -219,9 +220,9 @@ func (s *servers) RegisterService(desc *grpc.ServiceDesc, impl any) {
 }
 
 // serve answers clients of both listeners until ctx ends or a listener fails.
-func (s *servers) serve(ctx context.Context, l, self net.Listener) error {
+func (s *servers) serve(ctx context.Context, cfg *Config, l, self net.Listener) error {
 	port := mux.NewSplit(s.calls.clients.Listen(l), s.tls, &s.calls.metrics.bytes)
-	ended := make(chan error, 3)
+	ended := make(chan error, 4)
 	work, stop := context.WithCancel(context.Background()) // what calls need until they have ended
 	var wait sync.WaitGroup
 	wait.Go(port.Run)
@@ -229,6 +230,11 @@ func (s *servers) serve(ctx context.Context, l, self net.Listener) error {
 	wait.Go(func() { s.calls.clients.Run(work) })
 	wait.Go(func() { s.calls.logins.FollowIssuers(work, s.calls.leader.store.IssuersDigest) })
 	wait.Go(func() { s.calls.watchLeader(work) })
+	wait.Go(func() {
+		if err := s.followAuth(work, cfg); err != nil {
+			ended <- err
+		}
+	})
 	wait.Go(func() { ended <- s.grpc.Serve(port.GRPC) })
 	wait.Go(func() { ended <- s.grpc.Serve(self) })
 	wait.Go(func() { ended <- s.http.Serve(port.HTTP) })

@@ -120,3 +120,14 @@ func (s *streams) end(reason error, all bool) {
 		}
 	}
 }
+
+// endIf ends the streams whose context matches, with a status as the reason.
+func (s *streams) endIf(reason error, matches func(context.Context) bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for one := range s.all {
+		if matches(one.ctx) {
+			one.cancel(reason)
+		}
+	}
+}

@@ -25,20 +25,22 @@ import (
 
 // watchServer is the Watch service.
 type watchServer struct {
-	store    *store.Store
-	hub      *hub.Hub
-	clients  *clients.Registry
-	interval time.Duration // see Config.ProgressInterval
+	store      *store.Store
+	hub        *hub.Hub
+	clients    *clients.Registry
+	interval   time.Duration // see Config.ProgressInterval
+	protection *protection
 	pb.UnimplementedWatchServer
 }
 
 // watchStream is one call of Watch.
 type watchStream struct {
 	*hub.Stream
-	hub     *hub.Hub
-	store   *store.Store
-	rpc     grpc.BidiStreamingServer[pb.WatchRequest, pb.WatchResponse]
-	counted *clients.Stream
+	hub        *hub.Hub
+	store      *store.Store
+	rpc        grpc.BidiStreamingServer[pb.WatchRequest, pb.WatchResponse]
+	counted    *clients.Stream
+	protection *protection
 
 	authorized bool // the nodes have accepted the stream's token before; hear owns it
 }
@@ -49,7 +51,7 @@ func (s *watchServer) Watch(rpc grpc.BidiStreamingServer[pb.WatchRequest, pb.Wat
 	ctx, cancel := context.WithCancelCause(rpc.Context())
 	defer cancel(nil)
 	// Clients that were started together should not all be told at once.
-	w := &watchStream{Stream: s.hub.Stream(s.interval + rand.N(s.interval/10)), hub: s.hub, store: s.store, rpc: rpc}
+	w := &watchStream{Stream: s.hub.Stream(s.interval + rand.N(s.interval/10)), hub: s.hub, store: s.store, rpc: rpc, protection: s.protection}
 	w.May, w.counted = w.mayStill, s.clients.Watching(connectionOf(ctx), client.TokenOf(ctx), w.Stream)
 	w.Fragments = true
 	defer w.counted.Close()
@@ -99,6 +101,9 @@ func (w *watchStream) create(ctx context.Context, r *pb.WatchCreateRequest) erro
 	if r.StartRevision < 0 {
 		w.Refuse(rpctypes.ErrCompacted.Error())
 		return nil
+	}
+	if err := w.protection.admit(ctx, pb.Watch_Watch_FullMethodName); err != nil {
+		return err
 	}
 	spec := hub.Spec{Key: string(r.Key), End: string(r.RangeEnd), From: r.StartRevision, PrevKV: r.PrevKv, Notify: r.ProgressNotify, Fragment: r.Fragment}
 	if spec.Key == "" {

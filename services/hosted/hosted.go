@@ -22,7 +22,7 @@ func KeyValue() *node.KeyValue {
 func Gateway(ctx context.Context, h node.Host) error {
 	return etcd.Run(ctx, etcd.Config{
 		Node: h, Gone: h.Gone, Key: h.Token, Listen: h.Listen, Advertise: h.Advertise, Certs: h.Certs, Logger: h.Logger,
-		AllowPlain: h.AllowPlain, ClientCertAuth: h.ClientCertAuth,
+		AllowPlain: h.AllowPlain, ClientCertAuth: h.ClientCertAuth, AllowAnonymous: h.AllowAnonymous,
 		ProgressBeforeCompaction: h.ProgressBeforeCompaction, ProgressInterval: h.ProgressInterval,
 		MaxRequestBytes: h.MaxRequestBytes, Monitor: h.Monitor, ElectionTimeout: h.ElectionTimeout, Partitioned: h.Partitioned,
 	})

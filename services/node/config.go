@@ -80,6 +80,8 @@ type Config struct {
 	AllowPlain bool
 	// ClientCertAuth requires a certificate from the CA at every client listener.
 	ClientCertAuth bool
+	// AllowAnonymous turns protected mode off: see package protected.
+	AllowAnonymous bool
 	// WebTokens, if not nil, are the tokens of users, beside those of the nodes' own.
 	WebTokens *webTokens
 	// IssuersFile lists the issuers of workload tokens, and is read again when it changes; empty: none.
@@ -127,6 +129,8 @@ type Config struct {
 	MetricsListen string
 	Version       string
 	Logger        *slog.Logger
+
+	newData bool // DataDir had no data when Run began
 }
 
 // Peer is a founding member.
@@ -144,7 +148,7 @@ func (c *Config) clusterOptions() cluster.Options {
 	return cluster.Options{
 		Name: c.Name, Token: c.Token, DataDir: c.DataDir, Secret: c.Secret, SecondarySecret: c.SecondarySecret, Peers: c.Peers, JoinHosts: bootstrap.JoinHosts(c.Join),
 		Advertise: c.Advertise, Listen: c.Listen, PeerListen: c.PeerListen, RouteListen: c.RouteListen, Routes: c.Routes, Doors: c.Doors,
-		Certs: c.Certs, AllowPlain: c.AllowPlain, ClientCertAuth: c.ClientCertAuth, Log: c.Logger, InboxPrefixes: c.InboxPrefixes,
+		Certs: c.Certs, AllowPlain: c.AllowPlain, ClientCertAuth: c.ClientCertAuth, AllowAnonymous: c.AllowAnonymous, Log: c.Logger, InboxPrefixes: c.InboxPrefixes,
 		MaxSubscriptions: c.MaxSubscriptions, MaxRequestBytes: c.MaxRequestBytes, MinFreeBytes: c.MinFreeBytes, Timing: c.timing(),
 		SharedDisk: c.SharedDisk || c.NewCluster,
 	}

@@ -36,7 +36,8 @@ type Host struct {
 	Logger    *slog.Logger
 	Gone      <-chan struct{} // closed when the node stops answering
 
-	// AllowPlain and ClientCertAuth are as in Config.
+	// AllowPlain, AllowAnonymous and ClientCertAuth are as in Config.
+	AllowAnonymous             bool
 	AllowPlain, ClientCertAuth bool
 	ProgressBeforeCompaction   bool          // see Config.EtcdProgressBeforeCompaction
 	ProgressInterval           time.Duration // see Config.EtcdProgressInterval
@@ -106,7 +107,7 @@ func (n *Node) startGateway(m *monitor.Monitor) *gateway {
 	h := Host{
 		Listen: n.cfg.EtcdListen, Advertise: n.cfg.EtcdAdvertise, Token: api.SecretToken(auth.Gateway, n.cfg.Secret),
 		Certs: n.cfg.Certs, Logger: n.cfg.Logger, Gone: n.ctx.Done(), node: n,
-		AllowPlain: n.cfg.AllowPlain, ClientCertAuth: n.cfg.ClientCertAuth,
+		AllowPlain: n.cfg.AllowPlain, ClientCertAuth: n.cfg.ClientCertAuth, AllowAnonymous: n.cfg.AllowAnonymous,
 		ProgressBeforeCompaction: n.cfg.EtcdProgressBeforeCompaction, ProgressInterval: n.cfg.EtcdProgressInterval,
 		MaxRequestBytes: n.cfg.MaxRequestBytes, ElectionTimeout: n.cfg.ElectionTimeout, Monitor: m,
 	}

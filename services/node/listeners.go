@@ -1,11 +1,10 @@
 package node
 
 import (
-	"net"
-
 	"github.com/spf13/pflag"
 
 	"github.com/kvorum/kvorum/internal/natsbus"
+	"github.com/kvorum/kvorum/internal/svc/protected"
 )
 
 // listenerFlags defines the flags of the WebSocket and leaf node listeners.
@@ -27,8 +26,7 @@ func (c *Config) exposedListeners() (exposed []string) {
 	for _, l := range []struct{ protocol, address string }{
 		{"nats", c.Listen}, {"websocket", c.Doors.Websocket}, {"leaf", c.Doors.Leaf}, {"etcd", c.EtcdListen},
 	} {
-		host, _, err := net.SplitHostPort(l.address)
-		if err == nil && host != "localhost" && !net.ParseIP(host).IsLoopback() {
+		if l.address != "" && !protected.Loopback(l.address) {
 			exposed = append(exposed, l.protocol+" "+l.address)
 		}
 	}

@@ -66,6 +66,9 @@ func (n *Node) connect(starting context.Context, admitted <-chan struct{}, m *me
 	if err != nil {
 		return err
 	}
+	if err := n.checkPublicSecret(); err != nil {
+		return err
+	}
 	n.successor.Go(func() {
 		data.YieldToSuccessor(n.ctx, func() bool { return n.raft.Started() && n.raft.Role().Leader != 0 }, n.fail)
 	})
@@ -117,7 +120,7 @@ func (n *Node) connect(starting context.Context, admitted <-chan struct{}, m *me
 		return err
 	}
 	n.reporter = status.New(n.ctx, status.Options{
-		Version: cfg.Version, EtcdURLs: cfg.etcdURLs(data.Advertised(cfg.EtcdListen)), Exposed: cfg.exposedListeners(), Log: cfg.Logger,
+		Version: cfg.Version, EtcdURLs: cfg.etcdURLs(data.Advertised(cfg.EtcdListen)), Exposed: cfg.openListeners(), Log: cfg.Logger,
 		LeaderPriority: cfg.LeaderPriority, Timing: cfg.timing(), Certs: cfg.Certs, OtherAPIs: cfg.EtcdListen != "" || cfg.NatsKV,
 		IssuersDigest: cfg.issuers.Digest,
 		LocksWaiting:  func() int64 { return n.server.Load().LocksWaiting },
@@ -128,7 +131,8 @@ func (n *Node) connect(starting context.Context, admitted <-chan struct{}, m *me
 	})
 	n.server, err = server.New(n.ctx, server.Options{
 		Log: cfg.Logger, Fail: n.fail, Timing: cfg.timing(), ReplyGuard: n.replyGuard, Floor: &stamper.Floor{Raft: n.raft, AuthEpoch: n.users.Epoch},
-		Limits: mvcc.Limits{TxnOps: max(cfg.MaxTxnOps, api.MaxTxnOps), RequestBytes: max(cfg.MaxRequestBytes, api.MaxRequestBytes)},
+		PublicSecret: cfg.publicSecret(),
+		Limits:       mvcc.Limits{TxnOps: max(cfg.MaxTxnOps, api.MaxTxnOps), RequestBytes: max(cfg.MaxRequestBytes, api.MaxRequestBytes)},
 
 		Raft: n.raft, Data: data, Clients: n.clients, Subscribers: n.subscribers, Status: n.reporter, Policies: n.policies,
 		Auth: authenticator, Users: n.users, Enforcer: n.enforcer, Members: n.members, Maintenance: n.maintenance, Usage: n.usage,
@@ -178,6 +182,7 @@ func (n *Node) servePeer(m *nats.Msg) {
 // startWorkers starts what runs while the log is replayed, and afterwards.
 func (n *Node) startWorkers(wg *sync.WaitGroup) {
 	wg.Go(n.raft.Run)
+	wg.Go(n.guardPublicSecret)
 	wg.Go(func() { n.peers.WarnIfUnreachable(n.ctx) })
 	wg.Go(func() {
 		bootstrap.Locate(n.ctx, n.data.View, n.cfg.Join, func() bool { return n.raft.Role().Leader != 0 })

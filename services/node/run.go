@@ -46,6 +46,10 @@ func Run(ctx context.Context, cfg Config) (err error) {
 	if _, m := badgerstore.Inspect(cfg.DataDir); m.State == rules.StateRestoring {
 		return errUnfinished
 	}
+	if err := cfg.checkOpenCluster(); err != nil {
+		return err
+	}
+	cfg.newData = !hasData(cfg.DataDir)
 	if err := cfg.restoreRevocations(); err != nil {
 		return err
 	}
@@ -144,6 +148,9 @@ func serve(ctx context.Context, cfg *Config, view *cluster.View, m *metrics) (er
 	}
 	if err := devsecret.Record(cfg.DataDir, cfg.Secret, cfg.SecondarySecret); err != nil { // a node must start on a full disk
 		cfg.Logger.Warn("cannot record that the secret is private", "error", err)
+	}
+	if err := cfg.recordProtected(); err != nil {
+		cfg.Logger.Warn("cannot record that the node has started in protected mode", "error", err)
 	}
 	// The parts live longer than ctx: leadership is handed over first.
 	work, stop := context.WithCancelCause(context.Background())

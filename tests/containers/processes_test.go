@@ -27,6 +27,8 @@ type processes struct {
 	project   composeProject    // of the last command
 	started   map[string]*harness.Process
 	commands  map[string][]string // with which they were started
+
+	allInterfaces bool // the ports for clients stay on 0.0.0.0
 }
 
 func processStack(t *testing.T, files ...string) *stack {
@@ -189,6 +191,9 @@ var (
 func (p *processes) translate(service, text string) string {
 	text = hostAndPort.ReplaceAllStringFunc(text, func(address string) string {
 		host, port, _ := strings.Cut(address, ":")
+		if p.allInterfaces && host == "0.0.0.0" && slices.Contains([]string{"4222", "2379", "4280"}, port) {
+			return strings.Replace(p.address(service, port), "127.0.0.1", host, 1)
+		}
 		if p.project.services[host] == nil {
 			host = service
 		}

@@ -1,7 +1,9 @@
 package harness
 
 import (
+	"errors"
 	"os"
+	"os/exec"
 	"syscall"
 	"testing"
 )
@@ -19,4 +21,28 @@ func SmallDisk(t testing.TB, size string) (dir string) {
 	}
 	t.Cleanup(func() { _ = syscall.Unmount(dir, syscall.MNT_DETACH) })
 	return dir
+}
+
+// Isolated reports whether the test has a network namespace of its own. If not, it runs the test again in one.
+func Isolated(t *testing.T) bool {
+	t.Helper()
+	const marker = "KVORUM_TEST_ISOLATED"
+	if os.Getenv(marker) != "" {
+		return true
+	}
+	if _, err := exec.LookPath("ip"); err != nil || os.Geteuid() != 0 {
+		t.Skip("needs root and ip")
+	}
+	cmd := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$", "-test.v")
+	cmd.Env = append(os.Environ(), marker+"=1", "KVORUM_BIN="+Bin())
+	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET, Pdeathsig: syscall.SIGKILL}
+	out, err := cmd.CombinedOutput()
+	if errors.Is(err, syscall.EPERM) {
+		t.Skipf("needs the right to create namespaces: %v", err)
+	}
+	t.Logf("%s", out)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return false
 }

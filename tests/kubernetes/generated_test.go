@@ -14,9 +14,10 @@ const (
 	regenerate = "run in tests/kubernetes: GOWORK=off go test -run TestManifests -update ."
 	generated  = "#\n# This file is generated. Change the chart, and " + regenerate + "\n"
 
-	manifestsHeader = `# The chart's default objects, for kubectl without Helm. Create the cluster secret first:
+	manifestsHeader = `# The chart's default objects, for kubectl without Helm. Create the cluster secret and root's password first:
 #
-#   kubectl create secret generic kvorum --from-literal=cluster="$(head -c 32 /dev/urandom | base64)"
+#   kubectl create secret generic kvorum --from-literal=cluster="$(head -c 32 /dev/urandom | base64)" \
+#     --from-literal=password="$(head -c 24 /dev/urandom | base64)"
 #   kubectl apply -f deploy/kubernetes/kvorum.yaml
 `
 	restoreHeader = `# Restores a backup into the first node's volume: see "Restore" in docs/install/kubernetes.md. In a copy of
@@ -40,7 +41,7 @@ func TestManifests(t *testing.T) {
 	// The chart has a copy of the rules, because a link would break when the chart is copied.
 	alerts := must.ReadFile(t, "../../deploy/monitoring/alerts.yml")
 	for name, want := range map[string]string{
-		"kvorum.yaml":      manifestsHeader + generated + plain(map[string]any{"secret": "kvorum"}, ""),
+		"kvorum.yaml":      manifestsHeader + generated + plain(map[string]any{"secret": "kvorum", "root": "kvorum"}, ""),
 		"restore.yaml":     restoreHeader + generated + plain(parse(t, "{backup: {claim: backups}, restore: {file: monday.backup}}"), "restore.yaml"),
 		"chart/alerts.yml": string(alerts),
 	} {

@@ -44,12 +44,21 @@ func parse(t *testing.T, values string) map[string]any {
 
 // renderChart returns the objects of the templates whose names end with suffix, in the order of their files.
 func renderChart(c *helmchart.Chart, values map[string]any, suffix string) (string, error) {
+	return renderRelease(c, values, suffix, nil)
+}
+
+// renderRelease is renderChart for a cluster that has a release already, if live is not nil.
+func renderRelease(c *helmchart.Chart, values map[string]any, suffix string, live *liveRelease) (string, error) {
 	release := chartutil.ReleaseOptions{Name: "kvorum", Namespace: "default", IsInstall: true}
+	render := helm.Render
+	if live != nil {
+		release.IsInstall, release.IsUpgrade, render = live.uninstalled, !live.uninstalled, live.render
+	}
 	all, err := chartutil.ToRenderValues(c, values, release, nil) // checks the schema
 	if err != nil {
 		return "", err
 	}
-	files, err := helm.Render(c, all)
+	files, err := render(c, all)
 	if err != nil {
 		return "", err
 	}

@@ -79,7 +79,6 @@ func TestRevocationLists(t *testing.T) {
 		"nodes: a, gateways: b, crl: c":                 {"c", "c", "c"},
 		"nodes: a, gateways: b, gatewaysCRL: c":         {"c", "c", "c"},
 		"nodes: a, gateways: b, crl: c, gatewaysCRL: d": {"c", "c", "d"},
-		"nodes: a, crl: c":                              {"c", "c", ""},
 		"gateways: b, gatewaysCRL: c":                   {"", "", "c"},
 	} {
 		all := objects(t, parse(t, "tls: {"+tls+"}"))
@@ -232,7 +231,7 @@ func TestRestore(t *testing.T) {
 
 // With a user's certificate, the backup Job has no access to the cluster secret.
 func TestBackupUser(t *testing.T) {
-	values := parse(t, "{tls: {nodes: nodes}, backup: {schedule: '@daily', claim: backups, certificate: user}}")
+	values := parse(t, "{tls: {nodes: nodes, gateways: gateways}, backup: {schedule: '@daily', claim: backups, certificate: user}}")
 	pod := find[*batch.CronJob](t, objects(t, values), "kvorum-backup").Spec.JobTemplate.Spec.Template.Spec
 	checkPod(t, "backup", pod, func(name string) bool { return slices.Contains([]string{"backups", "nodes", "user"}, name) })
 	if args := strings.Join(pod.Containers[0].Args, " "); strings.Contains(args, "--secret-file") || !strings.Contains(args, "--cert-file=/run/kvorum/user/") {

@@ -202,21 +202,30 @@ func TestLostMajority(t *testing.T) {
 	recovery.followRest()
 }
 
+// installPackages follows the guide for machines, except for enabling authentication. The script settings
+// runs on each node before it starts. tests/packages runs the same page with systemd.
+func (l *lab) installPackages(settings string) {
+	l.t.Helper()
+	guide := l.machinesGuide()
+	l.do(guide["1. Install"][0], nodes...)
+	l.do("echo dGhlIHNlY3JldCBvZiB0aGlzIHRlc3QncyBtYWNoaW5lcw | "+guide["2. Share a secret"][1], nodes...)
+	l.do(settings+"\n"+guide["3. Start the nodes"][0], nodes...)
+	l.do(guide["4. Start the fan-outs"][0], "node-1", "node-2")
+	more := guide["6. Start what else you need"]
+	l.do(more[1]+more[2], "node-3")
+}
+
+func (l *lab) machinesGuide() map[string][]string {
+	return must.CodeBlocks(l.t, repository+"/docs/install/machines.md")
+}
+
 func TestSecuringARunningCluster(t *testing.T) {
 	l := newLab(t, "admin", "node-1", "node-2", "node-3")
-	// tests/packages runs this page with systemd.
-	open := must.CodeBlocks(t, repository+"/docs/install/machines.md")
-	l.do(open["1. Install"][0], nodes...)
-	l.do("echo dGhlIHNlY3JldCBvZiB0aGlzIHRlc3QncyBtYWNoaW5lcw | "+open["2. Share a secret"][1], nodes...)
-	l.do(open["3. Start the nodes"][0], nodes...)
-	l.do(open["4. Start the fan-outs"][0], "node-1", "node-2")
-	more := open["6. Start what else you need"]
-	l.do(more[1]+more[2], "node-3")
+	l.installPackages(`echo "allow-anonymous = true" | tee -a /etc/kvorum/node.conf >>/etc/kvorum/etcd.conf`)
 	l.do("kvorum put /db/primary 10.0.0.6", "node-1")
 
 	anyNode := newMask(`, gateway 10.0.0.3:2379$`, "") // the gateway reports to the node that it is connected to
 	security := l.open("docs/operate/security.md", anyNode)
-	security.follow("1. Cluster secret")
 	l.open(secureCluster).follow("The certificates")
 	security.follow("2. Certificates", "3. TLS", "4. Users")
 	// The fan-outs and the gateway work with their new settings, and the console has started.

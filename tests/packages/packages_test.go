@@ -63,8 +63,11 @@ func machines(t *testing.T, l *lab, old, update string) {
 	for _, m := range nodes[:2] {
 		m.run(t, steps.scripts(t, "4. Start the fan-outs", 1)[0])
 	}
-	use := steps.scripts(t, "5. Connect clients", 1)[0]
-	if out := client.run(t, use); strings.Count(out, "10.0.0.6") < 2 || !strings.Contains(out, "one machine at a time") {
+	logIn := steps.scripts(t, "5. Connect clients", 2)
+	password := nodes[0].run(t, "systemctl start kvorum-node\n"+logIn[0]+"cat root.password")
+	client.answer(t, "umask 077; cat >root.password", password)
+	use := logIn[1]
+	if out := client.run(t, use); !strings.Contains(out, "put /db/primary 10.0.0.6") {
 		t.Fatalf("%s", out)
 	}
 	more := steps.scripts(t, "6. Start what else you need", 3)
@@ -76,7 +79,7 @@ func machines(t *testing.T, l *lab, old, update string) {
 	nodes[0].run(t, syncUnit) // it keeps running, so the update must restart it too
 
 	// Clients notice nothing of an update.
-	connect, _, _ := strings.Cut(use, "\n")
+	connect, _, _ := strings.Cut(use, "\nkvorum ")
 	written := make(chan func(t *testing.T) string)
 	go func() {
 		out, err := client.try(connect+"\ni=0; while [ ! -e enough ]; do i=$((i+1)); kvorum put /count $i >/dev/null; done; echo $i", "")
@@ -104,7 +107,7 @@ func machines(t *testing.T, l *lab, old, update string) {
 	// A fourth machine takes the same steps.
 	client.answer(t, secret[1], shared)
 	client.run(t, start+"systemctl start kvorum-node") // which waits until it serves
-	if out := client.run(t, "kvorum member list"); !strings.Contains(out, "node-4") {
+	if out := client.run(t, "kvorum member list --secret-file /etc/kvorum/cluster.secret"); !strings.Contains(out, "node-4") {
 		t.Errorf("no member has the name of the fourth machine:\n%s", out)
 	}
 	client.run(t, "apt-get purge -y kvorum")
@@ -124,7 +127,7 @@ const syncUnit = `mkdir /etc/kvorum/sync
 echo '{{get "primary"}}' >/etc/db.tmpl
 sed -e 's|^PREFIX=.*|PREFIX=/db/|; s|^DIR=.*|DIR="/etc/my db"|; s|/etc/haproxy/haproxy.tmpl|/etc/db.tmpl|' \
 	-e 's|haproxy -c -f|test -s|; s|systemctl try-reload-or-restart haproxy|cp "$KVORUM_DIR/haproxy.cfg" /run/reloaded|' \
-	-e 's|127.0.0.1|10.0.0.1|' /usr/share/kvorum/sync.conf >/etc/kvorum/sync/db.conf
+	-e 's|127.0.0.1|10.0.0.1|; s|^OPTIONS=.|&--secret-file /etc/kvorum/cluster.secret |' /usr/share/kvorum/sync.conf >/etc/kvorum/sync/db.conf
 systemctl enable --now kvorum-sync@db
 for _ in $(seq 900); do
 	grep -qsx 10.0.0.6 /run/reloaded && exit 0

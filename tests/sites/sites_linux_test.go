@@ -2,13 +2,10 @@ package sites
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/kvorum/kvorum/internal/system/process"
@@ -23,23 +20,10 @@ func TestMain(m *testing.M) { harness.Main(m) }
 
 // isolated reports whether the test has a network namespace of its own. If not, it runs the test again in one.
 func isolated(t *testing.T) bool {
-	const marker = "KVORUM_TEST_ISOLATED"
-	if os.Getenv(marker) != "" {
-		return true
+	if !network.CanShape() {
+		t.Skip("needs root and /dev/net/tun")
 	}
-	if _, err := exec.LookPath("ip"); err != nil || os.Geteuid() != 0 || !network.CanShape() {
-		t.Skip("needs root, ip and /dev/net/tun")
-	}
-	cmd := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$", "-test.v")
-	cmd.Env = append(os.Environ(), marker+"=1", "KVORUM_BIN="+harness.Bin())
-	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET, Pdeathsig: syscall.SIGKILL}
-	out, err := cmd.CombinedOutput()
-	if errors.Is(err, syscall.EPERM) {
-		t.Skipf("needs the right to create namespaces: %v", err)
-	}
-	t.Logf("%s", out)
-	must.OK(t, err)
-	return false
+	return harness.Isolated(t)
 }
 
 // node is a kvorum-node on a host of its own.
@@ -86,7 +70,10 @@ func (s *sites) add(name string) *node {
 	}}
 	n.Process = &process.Process{
 		Path: filepath.Join(harness.Bin(), "kvorum-node"), LogFile: filepath.Join(s.t.ArtifactDir(), name+".log"),
-		Launch: func(cmd *exec.Cmd) error { return s.net.Inside(h, cmd.Start) },
+		Launch: func(cmd *exec.Cmd) error {
+			cmd.Env = append(cmd.Environ(), process.AllowAnonymous)
+			return s.net.Inside(h, cmd.Start)
+		},
 	}
 	s.t.Cleanup(func() {
 		n.Kill()

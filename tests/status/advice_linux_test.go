@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/rand"
 	"fmt"
-	"net"
 	"os/exec"
 	"regexp"
 	"strings"
@@ -45,34 +44,6 @@ func TestAdviceForAFullStore(t *testing.T) {
 	follow(t, status, via(c))
 	await(t, healthy, via(c))
 	c.AwaitPut("a write after the advice", cl, "/new", value)
-}
-
-func TestAdviceForAGatewayWithALogin(t *testing.T) {
-	t.Parallel()
-	c := harness.Start(t, harness.Options{Nodes: 1, Fanouts: 1, Gateways: 1, OwnUsers: true})
-	root, gateway := c.EnableUsers(harness.User("app", "app")...), c.Gateways[0]
-	_, port, err := net.SplitHostPort(c.Etcd[0])
-	must.OK(t, err)
-	status := func() string {
-		return string(must.Get(harness.Command(t, "kvorum", "status", via(c), "--user=root:root").CombinedOutput()))
-	}
-
-	gateway.Without("--secret-file")
-	gateway.Restart("--listen", "0.0.0.0:"+port, "--nats", strings.Replace(c.URLs[0], "//", "//app:app@", 1))
-	warning := regexp.MustCompile(`permissions of the gateway's own login at\n  node-1: gateway \S+:` + port + `\n.*--secret-file`)
-	c.Until("the warning", func(context.Context) bool { return warning.MatchString(status()) })
-
-	// Earlier releases would report any entry as open access to every key.
-	must.Equal(t, len(must.Get(root.Status(t.Context())).GetOpenListeners()), 0)
-
-	gateway.Terminate()
-	c.Until("the warning to end", func(context.Context) bool { return !warning.MatchString(status()) })
-	const serving = "serving the etcd API"
-	starts := strings.Count(gateway.Log(), serving)
-	gateway.With("--secret-file", c.Nodes[0].Flag("--secret-file"), "--nats", c.URLs[0])
-	gateway.Start()
-	c.Until("the gateway to connect", func(context.Context) bool { return strings.Count(gateway.Log(), serving) > starts })
-	must.Equal(t, len(must.Get(root.Status(t.Context())).GetGatewaysWithLogin()), 0)
 }
 
 func TestAdviceForAnAlarmRaisedByHand(t *testing.T) {

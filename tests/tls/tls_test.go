@@ -147,7 +147,7 @@ func TestOpenListeners(t *testing.T) {
 			t.Errorf("%s warns about loopback", p.Name)
 		}
 		_, port, _ := net.SplitHostPort(p.Flag("--listen"))
-		p.Restart("--listen", "0.0.0.0:"+port)
+		p.Restart("--listen", "0.0.0.0:"+port, "--allow-anonymous")
 		awaitStatus(":"+port, true)
 		c.Until("the warning in the log and the console", func(context.Context) bool {
 			return strings.Contains(p.Log(), warning) && strings.Contains(page("http://"+console, nil), warning)

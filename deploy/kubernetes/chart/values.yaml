@@ -68,12 +68,13 @@ flags: []
 env: []
 
 # An existing Secret with the cluster secret in the key "cluster". By default, Helm generates one.
+# With it, also set root, tls.clients or allowAnonymous.
 secret: ""
 
 # Secrets with the keys tls.crt, tls.key and ca.crt. Without them, traffic is not encrypted.
 tls:
   nodes: "" # for nodes and fan-outs
-  gateways: ""
+  gateways: "" # required with nodes, unless there are no gateways
   # A gateway certificate from the nodes' CA, which gateways, the console and Jobs present to the nodes.
   # With it, nodes and gateways require client certificates (--client-cert-auth).
   clients: ""
@@ -83,7 +84,11 @@ tls:
   gatewaysCRL: ""
 
 # A Secret with the initial password of the user root in the key "password". Enables authentication.
+# By default, helm install generates the password, unless secret, tls.clients or allowAnonymous is set.
 root: ""
+# Gives every pod full access while authentication is disabled. To secure a cluster that is open, upgrade with
+# this first, then set root, and then remove this.
+allowAnonymous: false
 
 # Login with the tokens of workloads: see "Service account tokens".
 tokens:

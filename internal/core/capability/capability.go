@@ -95,6 +95,8 @@ const (
 	OwnTTLInPuts Capability = 10
 	// AnonymousRepeats recognises a repeated write after the last user was deleted.
 	AnonymousRepeats Capability = 10
+	// ProtectedMode says that no node admits anonymous clients from other machines unless it is told to. It changes no command.
+	ProtectedMode Capability = 10
 )
 
 // In reports whether a cluster has the capability.

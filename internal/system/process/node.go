@@ -5,6 +5,10 @@ import (
 	"strings"
 )
 
+// AllowAnonymous is the variable with which a node admits clients from other network namespaces. Unlike the flag, it does no harm
+// to earlier releases.
+const AllowAnonymous = "KVORUM_NODE_ALLOW_ANONYMOUS=true"
+
 // Node has the settings that every kvorum-node needs.
 type Node struct {
 	Name, DataDir, SecretFile       string

@@ -12,8 +12,7 @@ import (
 
 // prerequisites are what the guide expects to exist. The claim has a label of the release, as it
 // does if a parent chart creates it.
-const prerequisites = `echo password-of-this-test >root.password
-kubectl create -f - <<END
+const prerequisites = `kubectl create -f - <<END
 {"apiVersion": "storage.k8s.io/v1", "kind": "StorageClass", "provisioner": "example.com/local", "allowVolumeExpansion": true,
  "metadata": {"name": "default", "annotations": {"storageclass.kubernetes.io/is-default-class": "true"}}}
 {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "backups", "labels": {"app.kubernetes.io/instance": "kvorum"}},
@@ -38,20 +37,24 @@ func testGuide(t *testing.T, c *cluster) {
 	sh.run(prerequisites)
 	follow("Install")
 	follow("Connect")
+	const stranger = "kubectl exec kvorum-0 -- kvorum --user nobody:x get /saved" // accepted while authentication is disabled
+	sh.fails(stranger, "login_failed")
+	sh.run(kvorum + "auth disable") // so that the backup has no authentication
 	sh.run(kvorum + "put /saved before-authentication")
 	follow("Back up")
 	sh.run("kvorum snapshot status local.backup")
 
 	follow("TLS and authentication")
+	// The Job runs again, because its flags have changed.
+	sh.run("kubectl wait --for=condition=complete job --selector app.kubernetes.io/component=users --timeout=5m")
 	follow("Connect")
-	const stranger = "kubectl exec kvorum-0 -- kvorum --user nobody:x get /saved" // accepted while authentication is disabled
 	sh.fails(stranger, "login_failed")
 	follow("Service account tokens")
 	logInWithTokens(sh, k)
 	follow("Client certificates")
 	follow("Connect")
 	secured := []nats.Option{
-		nats.RootCAs(sh.dir + "/certs/ca.crt"), nats.UserInfo("root", "password-of-this-test"),
+		nats.RootCAs(sh.dir + "/certs/ca.crt"), nats.UserInfo("root", sh.run("cat root.password")),
 		nats.ClientCert(sh.dir+"/certs/kvorum-clients.crt", sh.dir+"/certs/kvorum-clients.key"),
 	}
 	sh.run("for name in watch etcd console; do kubectl rollout status deployment/kvorum-$name; done")

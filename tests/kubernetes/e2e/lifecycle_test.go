@@ -14,7 +14,7 @@ import (
 
 const (
 	onlyNodes   = " --set fanouts=0,gateways=0,console=false"
-	install     = "helm install kvorum deploy/kubernetes/chart" + onlyNodes
+	install     = "helm install kvorum deploy/kubernetes/chart" + onlyNodes + ",allowAnonymous=true"
 	helmUpgrade = "helm upgrade kvorum deploy/kubernetes/chart --reuse-values"
 	rollout     = "\nkubectl rollout status statefulset/kvorum"
 	// crash kills containers, as the failure of a machine does.

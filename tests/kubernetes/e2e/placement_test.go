@@ -6,6 +6,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/kvorum/kvorum/libs/api"
 )
 
 // schedulerConfig ignores volumes, as if they were network volumes in one zone.
@@ -68,7 +72,7 @@ func testDrainWithoutHelm(sh *shell, k *kubelet) {
 	sh.drain("a")
 	sh.awaitUnschedulable()
 	sh.run("kubectl uncordon a\nkubectl taint node a node.kubernetes.io/unschedulable-")
-	k.awaitVoters(k.connect(), 3)
+	k.awaitVoters(k.connect(nats.Token(api.SecretToken("system", "the-cluster-secret-of-this-test"))), 3)
 	sh.expectMachines("a", "b", "c")
 }
 

@@ -29,7 +29,8 @@ func testUpgrade(t *testing.T, c *cluster) {
 	w := startWrites(t, cl)
 	const identity = "kubectl get statefulset/kvorum secret/kvorum pvc/data-kvorum-0 -o jsonpath='{..metadata.uid} {..data.cluster}'"
 	before := sh.run(identity)
-	for _, flags := range []string{"", " --set image=kvorum:2"} {
+	sh.fails(helmUpgrade, "choose who may connect")
+	for _, flags := range []string{" --set allowAnonymous=true", " --set image=kvorum:2"} {
 		sh.run(helmUpgrade + flags + rollout)
 		k.awaitVoters(cl, 3)
 		w.awaitProgress()
@@ -42,7 +43,7 @@ func testUpgrade(t *testing.T, c *cluster) {
 func testKubectlScale(t *testing.T, c *cluster) {
 	sh := c.shell(t, "server-side")
 	sh.run(checkOut(lastRelease) + "helm install kvorum release/deploy/kubernetes/chart" + onlyNodes)
-	sh.run(helmUpgrade + " --set nodes=4")
+	sh.run(helmUpgrade + " --set nodes=4,allowAnonymous=true")
 	sh.run("kubectl scale statefulset/kvorum --replicas=5\n" + helmUpgrade + " --set image=kvorum:2")
 	sh.expect(replicas, "5")
 	sh.fails(helmUpgrade+" --set nodes=7", "conflict")
@@ -51,7 +52,7 @@ func testKubectlScale(t *testing.T, c *cluster) {
 	sh.fails(helmUpgrade+" --set restore.file=monday.backup,backup.claim=backups", "for helm template only")
 
 	sh = c.shell(t, "client-side") // as Helm 3 does it
-	sh.run(checkOut(lastRelease) + "helm install kvorum release/deploy/kubernetes/chart --server-side=false" + onlyNodes + "\n" + helmUpgrade)
+	sh.run(checkOut(lastRelease) + "helm install kvorum release/deploy/kubernetes/chart --server-side=false" + onlyNodes + "\n" + helmUpgrade + " --set allowAnonymous=true")
 	sh.run("kubectl scale statefulset/kvorum --replicas=5\n" + helmUpgrade + " --set image=kvorum:2")
 	sh.expect(replicas, "3")
 }

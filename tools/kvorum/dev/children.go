@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kvorum/kvorum/internal/svc/protected"
 	"github.com/kvorum/kvorum/internal/system/process"
 )
 
@@ -32,7 +33,7 @@ func (l *layout) nodeChildren(program, logLevel string) []*child {
 		children = append(children, &child{
 			name: name(i), node: true, leaving: l.leaves(i), dir: l.dir,
 			argv: slices.Concat([]string{program}, l.settings(i + 1)[i].Args(l.founders(), l.settings(len(l.nodes()))),
-				[]string{"--log-level", logLevel, "--nats-kv"}, l.founderFlags(i), l.etcdFlags(p), l.tlsFlags(name(i))),
+				[]string{"--log-level", logLevel, "--nats-kv"}, l.founderFlags(i), l.etcdFlags(p), l.anonymousFlags(), l.tlsFlags(name(i))),
 		})
 	}
 	return children
@@ -52,6 +53,14 @@ func (l *layout) etcdFlags(p nodePorts) []string {
 		return nil
 	}
 	return []string{"--etcd-listen", l.listen(p.Etcd)}
+}
+
+// anonymousFlags returns the flags with which a cluster without users admits anyone who can reach --client-host.
+func (l *layout) anonymousFlags() []string {
+	if l.secure || protected.Loopback(l.listen(0)) {
+		return nil
+	}
+	return []string{"--allow-anonymous"}
 }
 
 // fanoutChildren returns the processes of the fan-out replicas.
@@ -82,5 +91,5 @@ func (l *layout) gatewayChildren(program, logLevel string) []*child {
 	if l.secure {
 		argv = append(argv, "--nats-ca-file", l.tls("").CA)
 	}
-	return []*child{{name: gatewayName, dir: l.dir, argv: append(argv, l.tlsFlags(gatewayName)...)}}
+	return []*child{{name: gatewayName, dir: l.dir, argv: slices.Concat(argv, l.anonymousFlags(), l.tlsFlags(gatewayName))}}
 }

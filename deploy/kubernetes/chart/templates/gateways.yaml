@@ -26,6 +26,7 @@ spec:
           args:
             - --nats={{ include "kvorum.nats" . }}
             {{- if .Values.tls.nodes }}
+            {{- $_ := required "tls.nodes needs tls.gateways, or gateways=0: the gateways would serve the store without TLS" .Values.tls.gateways }}
             - --nats-ca-file=/run/kvorum/nodes/ca.crt
             {{- end }}
             {{- if .Values.tls.clients }}
@@ -43,6 +44,7 @@ spec:
             {{- include "kvorum.secretFlags" (list . .Values.tls.gateways) | nindent 12 }}
             {{- include "kvorum.crlFlag" $crl | nindent 12 }}
           {{- include "kvorum.env" . | nindent 10 }}
+            {{- include "kvorum.anonymousVariable" (list . "ETCD") | nindent 12 }}
           ports:
             - {name: etcd, containerPort: 2379}
             - {name: metrics, containerPort: 9100}

@@ -88,6 +88,7 @@ spec:
             {{- end }}
           {{- include "kvorum.env" . | nindent 10 }}
             {{- include "kvorum.gatewaysCRLVariable" (list . "NODE") | nindent 12 }}
+            {{- include "kvorum.anonymousVariable" (list . "NODE") | nindent 12 }}
             {{- with .Values.leaderPriorities }}
             # Nodes read --config only at their start. This restarts them when it changes.
             - {name: LEADER_PRIORITIES, value: {{ toJson . | quote }}}

@@ -115,7 +115,7 @@ spec:
         - name: data
           persistentVolumeClaim: {claimName: data-{{ $name }}-0}
         {{- include "kvorum.readerVolumes" . | trim | nindent 8 }}
-{{- if .Values.root }}
+{{- if include "kvorum.root" . }}
 ---
 # The backup may be from before authentication was enabled. This Job waits for the nodes.
 apiVersion: batch/v1

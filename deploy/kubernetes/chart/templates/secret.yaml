@@ -1,8 +1,8 @@
 {{- if not .Values.secret }}
 {{- $name := include "kvorum.name" . }}
 {{- $there := lookup "v1" "Secret" .Release.Namespace $name }}
-# The cluster secret, with which nodes, fan-outs and gateways authenticate to each other. It is
-# generated once and, like the nodes' volumes, survives "helm uninstall".
+# The cluster secret, with which nodes, fan-outs and gateways authenticate to each other, and root's
+# initial password. They are generated once and, like the nodes' volumes, survive "helm uninstall".
 apiVersion: v1
 kind: Secret
 metadata:
@@ -13,4 +13,8 @@ metadata:
   annotations: {helm.sh/resource-policy: keep}
 data:
   cluster: {{ (dig "data" "cluster" "" $there) | default (randAlphaNum 43 | b64enc) }}
+  {{- $password := dig "data" "password" "" $there }}
+  {{- if or $password (eq (include "kvorum.root" .) $name) }}
+  password: {{ $password | default (randAlphaNum 32 | b64enc) }}
+  {{- end }}
 {{- end }}

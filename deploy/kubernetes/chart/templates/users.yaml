@@ -1,4 +1,4 @@
-{{- if .Values.root }}
+{{- if include "kvorum.root" . }}
 {{- $name := include "kvorum.name" . -}}
 {{- $pod := include "kvorum.usersPod" (list . "users") -}}
 # Enables authentication, which is idempotent. A Job is immutable, so its name depends on its pod.
@@ -43,7 +43,7 @@ spec:
   volumes:
     - {name: tmp, emptyDir: {}}
     - name: root
-      secret: {secretName: {{ $.Values.root }}, defaultMode: 0440}
+      secret: {secretName: {{ include "kvorum.root" $ }}, defaultMode: 0440}
     {{- include "kvorum.secretVolumes" (list $ "") | nindent 4 }}
     {{- include "kvorum.nodesVolume" $ | nindent 4 }}
 {{- end }}

@@ -10,9 +10,11 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nkeys"
+	"golang.org/x/time/rate"
 
 	"github.com/kvorum/kvorum/internal/natsbus/internal/accounts"
 	"github.com/kvorum/kvorum/internal/natsbus/internal/connections"
@@ -29,6 +31,7 @@ import (
 // Config says whom a server admits.
 type Config struct {
 	Listening           bool   // if false, only the internal users are admitted
+	AllowAnonymous      bool   // see natsbus.ClientConfig
 	Password            string // the password of the internal users
 	Secrets             embedded.Secrets
 	InboxPrefixes       []string
@@ -51,6 +54,8 @@ type Logins struct {
 	expiries expiries
 	prepared chan struct{}                    // closed when clients may enter: see Open
 	route    atomic.Pointer[localroute.Route] // stored under mu
+
+	protectedLog rate.Sometimes // limits the log of refusals in protected mode
 
 	// mu ensures that if a client is admitted after a change of users, its credentials were also checked after that change. mu is
 	// never held while Login runs.
@@ -75,6 +80,7 @@ func New(cfg Config, connectionsMax int) (*Logins, error) {
 	l := &Logins{
 		cfg: cfg, Operator: key, accounts: map[string]*server.Account{}, granted: map[string][]accounts.Client{},
 		refused: map[uint64]*refused{}, own: map[uint64]bool{}, prepared: make(chan struct{}), Max: connectionsMax,
+		protectedLog: rate.Sometimes{Interval: time.Minute},
 	}
 	l.Uploads = flowcontrol.NewUploads(fair.UploadBytes(), l.backlog)
 	return l, err
@@ -126,6 +132,10 @@ func (l *Logins) Check(c server.ClientAuthentication) bool {
 	for range loginAttempts {
 		revision := l.revised()
 		client, err := l.ask(proof)
+		if err == nil && client.Principal == "" && !l.mayBeAnonymous(c, proof) {
+			l.refuseAnonymous(c, proof.Address)
+			break
+		}
 		in := false
 		if err == nil {
 			in, err = l.enter(c, client, proof, revision)

@@ -74,6 +74,9 @@ func Connect(ctx context.Context, urls string, cfg Config) (*Conn, error) {
 		if refusesLogin(err) {
 			return nil, errLogin(at, cfg.NATS)
 		}
+		if e := errProtected(err); e != nil {
+			return nil, e
+		}
 		if e := errConnectionLimit(err, at.shown); e != nil {
 			pause := e.RetryAfter + Jittered(e.RetryAfter/4)
 			if end, _ := trying.Deadline(); time.Until(end) < pause+retry.Quick || !wait.Sleep(trying, pause) {

@@ -39,6 +39,14 @@ func deferredLogin(err error) string {
 	return ""
 }
 
+// errProtected returns the refusal of a node in protected mode, or nil if err is any other error.
+func errProtected(err error) *api.Error {
+	if _, advice, found := strings.Cut(err.Error(), usage.ProtectedMode); found {
+		return api.Errorf(api.KindPermissionDenied, "%s%s", usage.ProtectedMode, strings.TrimSuffix(advice, "'"))
+	}
+	return nil
+}
+
 // connectAdvice says what to check after a connection has failed.
 func connectAdvice(err error) string {
 	switch cause := deferredLogin(err); {

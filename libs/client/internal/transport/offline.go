@@ -65,6 +65,8 @@ func (c *Conn) whyOffline() *api.Error {
 	switch err := c.nc.LastError(); {
 	case refusesLogin(err), err == nil && c.dialer != nil && c.dialer.refused.Load():
 		return ErrLoginEnded
+	case err != nil && errProtected(err) != nil:
+		return api.Errorf(api.KindUnavailable, "not connected to a NATS server: %s", errProtected(err).Message)
 	case err != nil && deferredLogin(err) != "":
 		return api.Errorf(api.KindUnavailable, "not connected to a NATS server: %s", deferredLogin(err))
 	case err != nil && tlsAdvice(err) != "":

@@ -84,6 +84,7 @@ func (l *Logins) CallUnary(ctx context.Context, req any, info *grpc.UnaryServerI
 	if err != nil {
 		return nil, err
 	}
+	ctx = noteUnverified(ctx, session)
 	if !session.Expiry.IsZero() {
 		return l.callExpiring(ctx, session, req, info, handler)
 	}
@@ -165,7 +166,7 @@ func (l *Logins) StreamContext(ctx context.Context) (_ context.Context, release 
 	}
 	session, err := l.sessionOf(ctx, true)
 	if session.Token != "" || err != nil {
-		ctx = client.Acting(ctx, session.Token)
+		ctx = client.Acting(noteUnverified(ctx, session), session.Token)
 	} else if user := certified(ctx); user != "" {
 		ctx, err = l.enterVerified(ctx, user)
 	}

@@ -47,7 +47,7 @@ func (l *Logins) sessionOf(ctx context.Context, renew bool) (sessions.Session, e
 	case refused && token == longToken:
 		return sessions.Session{}, errLongToken
 	case refused:
-		return sessions.Session{Token: NoToken}, nil // the handler reports the refusal, in etcd's order of errors
+		return sessions.Session{Token: NoToken, Unverified: true}, nil // the handler reports the refusal, in etcd's order of errors
 	case err != nil:
 		return sessions.Session{}, convert.Error(ctx, err)
 	}
@@ -61,7 +61,7 @@ func (l *Logins) session(ctx context.Context, token string) (sessions.Session, e
 	ctx, asked := client.Acting(ctx, token), time.Now()
 	resp, err := loginAsGateway(ctx, l.store, &kvpb.LoginRequest{AcceptExpiring: jwt})
 	if kind := api.KindOf(err); kind == api.KindBadRequest || kind == api.KindAuthNotEnabled {
-		return sessions.Session{Token: strings.Clone(token), TTL: sessionRetry}, nil
+		return sessions.Session{Token: strings.Clone(token), TTL: sessionRetry, Unverified: true}, nil
 	}
 	s := sessions.Session{Token: resp.Token, TTL: time.Duration(resp.LeftMillis) * time.Millisecond, Sliding: !jwt}
 	if resp.Expiring {
@@ -91,4 +91,19 @@ func (s extendingStream) RecvMsg(m any) error {
 		s.sessions.Use(s.token, time.Now())
 	}
 	return err
+}
+
+type unverifiedKey struct{}
+
+// noteUnverified records in a call's context if the nodes have not verified the token of its session.
+func noteUnverified(ctx context.Context, s sessions.Session) context.Context {
+	if s.Unverified {
+		return context.WithValue(ctx, unverifiedKey{}, true)
+	}
+	return ctx
+}
+
+// HasSession reports whether a handler's caller has a token that the nodes have accepted.
+func HasSession(ctx context.Context) bool {
+	return client.TokenOf(ctx) != "" && ctx.Value(unverifiedKey{}) == nil
 }

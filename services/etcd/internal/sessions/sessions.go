@@ -18,9 +18,11 @@ const MaxBytes = 64 << 20
 
 // Session is what a client's token was exchanged for.
 type Session struct {
-	Token   string
-	TTL     time.Duration
-	Sliding bool // each use restarts TTL
+	// Unverified says that the nodes have refused the client's token, or have not looked at it.
+	Unverified bool
+	Token      string
+	TTL        time.Duration
+	Sliding    bool // each use restarts TTL
 	// Expiry is when the calls of this session must end; zero if they may outlast TTL.
 	Expiry time.Time
 }

@@ -140,7 +140,7 @@ func connect(ctx context.Context, o *cluster.Options, urls string) (*client.Clie
 		secure = append(secure, nats.Secure(o.Certs.ClientConfig()))
 	}
 	c, err := client.Connect(ctx, urls, client.NATS(secure...))
-	if kind := api.KindOf(err); kind != api.KindUnauthenticated && kind != api.KindLoginFailed {
+	if kind := api.KindOf(err); kind != api.KindUnauthenticated && kind != api.KindLoginFailed && kind != api.KindPermissionDenied {
 		return c, err
 	}
 	return client.Connect(ctx, urls, client.NATS(append(secure, nats.Token(api.SecretToken(auth.System, o.Secret)))...))

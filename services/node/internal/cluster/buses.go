@@ -63,6 +63,7 @@ func (v *View) StartClients(login func(natsbus.Credentials) (natsbus.Client, err
 		ClusterName: v.Token, Secret: o.Secret, SecondarySecret: o.SecondarySecret, Logger: o.Log, Login: login,
 		TLS: clientTLS, AllowPlain: o.AllowPlain, RouteTLS: routeTLS, MaxSubscriptions: o.MaxSubscriptions, InboxPrefixes: o.InboxPrefixes,
 		MaxRequestBytes: o.MaxRequestBytes, ElectionTimeout: o.Timing.Election(), Cluster: v,
+		AllowAnonymous: o.AllowAnonymous || o.ClientCertAuth, // a login cannot see that the WebSocket port has verified a certificate
 	})
 	if err != nil {
 		return nil, fmt.Errorf("starting the client bus: %w", err)

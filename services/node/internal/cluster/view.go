@@ -39,6 +39,7 @@ type Options struct {
 	Timing                                     timing.Scale
 	Certs                                      *certs.Source
 	AllowPlain, ClientCertAuth, SharedDisk     bool
+	AllowAnonymous                             bool
 	Log                                        *slog.Logger
 }
 

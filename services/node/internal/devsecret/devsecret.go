@@ -12,12 +12,24 @@ import (
 
 	"github.com/kvorum/kvorum/internal/svc"
 	"github.com/kvorum/kvorum/internal/system/atomicfile"
+	"github.com/kvorum/kvorum/libs/api"
 )
 
 const marker = "PRIVATE_SECRET"
 
-// public reports whether any of the accepted secrets is the development secret.
-func public(secrets []string) bool {
+const replaceAdvice = `which would give anybody full access: use deploy/secure.yml, or follow "Replace the secret" in docs/install/compose.md`
+
+// The public secret and authentication exclude each other. Refusing only the login with that secret would not be enough, because
+// the secret also admits routes.
+var (
+	// ErrEnable refuses to enable authentication.
+	ErrEnable = api.Errorf(api.KindBadRequest, "authentication cannot be enabled while the nodes accept the public development secret, %s", replaceAdvice)
+	// ErrAuthEnabled stops a node.
+	ErrAuthEnabled = svc.Usagef("authentication is enabled, but --secret-file has the public development secret, %s", replaceAdvice)
+)
+
+// Public reports whether any of the accepted secrets is the development secret.
+func Public(secrets ...string) bool {
 	return slices.ContainsFunc(secrets, func(s string) bool { return strings.HasPrefix(s, "development-only-") })
 }
 
@@ -25,7 +37,7 @@ func public(secrets []string) bool {
 // secret.
 func Check(dataDir string, secrets ...string) error {
 	path := filepath.Join(dataDir, marker)
-	if _, err := os.Stat(path); err == nil && public(secrets) {
+	if _, err := os.Stat(path); err == nil && Public(secrets...) {
 		return svc.Usagef("--secret-file has the public development secret, but this node has run with a private one. "+
 			"With Compose, set COMPOSE_FILE=docker-compose.yml:deploy/secure.yml or KVORUM_SECRET_FILE as before. "+
 			"To use the public secret on purpose, delete %s", path)
@@ -36,7 +48,7 @@ func Check(dataDir string, secrets ...string) error {
 // Record durably creates the marker file in the data directory if none of the secrets is the public development secret.
 func Record(dataDir string, secrets ...string) error {
 	path := filepath.Join(dataDir, marker)
-	if _, err := os.Stat(path); err == nil || public(secrets) {
+	if _, err := os.Stat(path); err == nil || Public(secrets...) {
 		return nil
 	}
 	if err := os.WriteFile(path, nil, 0o600); err != nil {

@@ -95,6 +95,8 @@ func (a *Audit) wants(r *Request, err error) bool {
 	case *kvpb.FeedRequest:
 		poll := auditlog.Poll{Principal: cmp.Or(r.Parsed.Principal, r.From), Key: string(ask.Key), End: string(ask.RangeEnd)}
 		return err == nil && r.Parsed.Operation != wire.FeedFanout && a.polls.Due(poll, r.Began)
+	case *kvpb.AuthStatusRequest:
+		return r.Parsed.Principal != auth.Anonymous // gateways ask every second
 	case *kvpb.Batch, *kvpb.StatusRequest, *kvpb.LeaseKeepAliveRequest, *kvpb.GatewayRequest:
 		return false // the parts of a batch have their own records
 	}

@@ -34,8 +34,7 @@ func (r *request) Precheck(users *auth.View) error {
 		// A change with passwords is checked here even if it has a message id, so that a refusal comes before the expensive
 		// hashing. There are two exceptions. A change that enables authentication closes the client's connection, so its retry
 		// must get the original reply. A user's change of their own login needs no role, and is verified by the handler.
-		enables := slices.ContainsFunc(ask.Changes, func(c *kvpb.AuthChange) bool { return c.GetEnable() != nil })
-		if users.OwnLogin(q.Principal, ask) != nil || (q.MsgID != "" && (enables || !hashes)) {
+		if users.OwnLogin(q.Principal, ask) != nil || (q.MsgID != "" && (enablesAuth(ask) || !hashes)) {
 			return nil
 		}
 	}

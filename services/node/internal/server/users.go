@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"slices"
 
 	"google.golang.org/protobuf/proto"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/kvorum/kvorum/internal/core/mvcc"
 	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/services/node/internal/devsecret"
 )
 
 // hashing runs fn, which may hash passwords, in a goroutine, with a context that ends when the client stops waiting. Senders
@@ -46,6 +48,10 @@ func changeAuth(r *request) {
 		r.Fail(err)
 		return
 	}
+	if r.server.PublicSecret && enablesAuth(r.Parsed.Ask.(*kvpb.AuthChangeRequest)) {
+		r.Fail(devsecret.ErrEnable)
+		return
+	}
 	r.later = func(res mvcc.Result) {
 		go func() {
 			if resp, ok := res.Response.(*kvpb.AuthChangeResponse); ok {
@@ -70,6 +76,10 @@ func changeAuth(r *request) {
 		}
 		write(r)
 	})
+}
+
+func enablesAuth(ask *kvpb.AuthChangeRequest) bool {
+	return slices.ContainsFunc(ask.Changes, func(c *kvpb.AuthChange) bool { return c.GetEnable() != nil })
 }
 
 func authStatus(r *request) {

@@ -27,7 +27,7 @@ import (
 type Options struct {
 	Version        string
 	EtcdURLs       []string // the URLs of the etcd gateway in this process
-	Exposed        []string // listeners beyond loopback that require no certificate
+	Exposed        []string // listeners beyond loopback that require no certificate, with --allow-anonymous
 	LeaderPriority uint64
 	Timing         timing.Scale
 	Certs          *certs.Source // nil without TLS

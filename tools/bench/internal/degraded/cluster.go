@@ -111,7 +111,10 @@ func (c *cluster) startEtcd() (err error) {
 func (c *cluster) startProgram(n *node, program string, args ...string) error {
 	p := &process.Process{
 		Path: filepath.Join(c.bin, program), Args: args, LogFile: filepath.Join(c.dir, n.Name+"-"+program+".log"),
-		Launch: func(cmd *exec.Cmd) error { return c.net.Inside(n.Host, cmd.Start) },
+		Launch: func(cmd *exec.Cmd) error {
+			cmd.Env = append(cmd.Environ(), process.AllowAnonymous)
+			return c.net.Inside(n.Host, cmd.Start)
+		},
 	}
 	n.processes = append(n.processes, p)
 	return p.Start()

@@ -1,0 +1,39 @@
+// Package protected has the rules that nodes, gateways and the console share for listeners that other machines can reach.
+//
+// While authentication is disabled, a listener is in protected mode: it admits only loopback peers, verified client
+// certificates and the cluster's own services. And a gateway or console is never weaker than its own connection to the nodes.
+package protected
+
+import (
+	"net"
+	"slices"
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"github.com/kvorum/kvorum/internal/svc"
+)
+
+// Flag registers --allow-anonymous.
+func Flag(fs *pflag.FlagSet, allow *bool) {
+	fs.BoolVar(allow, "allow-anonymous", false, "while authentication is disabled, give full access to clients on other machines too; by default they need a client certificate or the cluster secret")
+}
+
+// Loopback reports whether a host:port is on the loopback interface, regardless of DNS.
+func Loopback(address string) bool {
+	host, _, _ := net.SplitHostPort(address)
+	return host == "localhost" || net.ParseIP(host).IsLoopback()
+}
+
+// RequiresTLS reports whether the scheme of any of the comma-separated NATS URLs requires TLS.
+func RequiresTLS(urls string) bool {
+	return slices.ContainsFunc(svc.List(strings.ToLower(urls)), func(url string) bool {
+		return strings.HasPrefix(url, "tls://") || strings.HasPrefix(url, "wss://")
+	})
+}
+
+// PlainError is the refusal to listen beyond loopback without TLS, although the connection to the nodes has TLS.
+func PlainError(listen string) error {
+	return svc.Usagef("the nodes use TLS, but --listen %s would serve other machines without it: "+
+		"set --cert-file and --key-file, or --allow-plain if a proxy provides TLS", listen)
+}
