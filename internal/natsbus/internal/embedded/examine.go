@@ -12,6 +12,7 @@ import (
 	"log/slog"
 	"net"
 	"os"
+	"regexp"
 	"strings"
 	"time"
 
@@ -99,6 +100,9 @@ func (r Route) greet(parent context.Context, next func(greeting, net.Conn, *bufi
 	return next(other, conn, in)
 }
 
+// nonMemberSuffix is the id that a node appends to its name while it does not act as a member.
+var nonMemberSuffix = regexp.MustCompile(`-[0-9a-f]{16}$`)
+
 func (r Route) judge(other greeting, conn net.Conn, in *bufio.Reader) string {
 	switch announced := identity.Parse(other.Export.Deny); {
 	case other.ID == r.From:
@@ -107,6 +111,8 @@ func (r Route) judge(other greeting, conn net.Conn, in *bufio.Reader) string {
 		return fmt.Sprintf("the server at %s belongs to another cluster, or this is the port of another bus: --cluster-token and the names in --peers must be the same everywhere", r.Address)
 	case r.Own.Differs(announced):
 		return fmt.Sprintf("the server at %s belongs to another cluster, whose UID is %s", r.Address, announced.UID)
+	case r.Server != "" && nonMemberSuffix.ReplaceAllString(other.Name, "") == r.Server && other.Name != r.Server:
+		return "it is joining the cluster, or waiting after a restore: see its log"
 	case r.Server != "" && other.Name != r.Server:
 		return fmt.Sprintf("the server at %s is %s: the configured address is wrong", r.Address, other.Name)
 	}

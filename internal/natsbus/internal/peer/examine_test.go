@@ -21,6 +21,7 @@ func TestTroubleIsNamed(t *testing.T) {
 		"secret":     {func(_, two *Config) { two.Secret = "guess" }, "--secret-file"},
 		"token":      {func(_, two *Config) { two.ClusterID++ }, "--cluster-token"},
 		"other name": {func(_, two *Config) { two.NodeID, two.Name = 7, "node-7" }, " is node-7: the configured address is wrong"},
+		"no member":  {func(_, two *Config) { two.NodeID, two.Name = 7, two.Name+"-0000000000000007" }, "waiting after a restore"},
 		"itself": {func(one, two *Config) {
 			one.Peers, two.Peers = map[uint64]Peer{2: {Name: two.Name, Address: one.Listen}}, nil
 		}, "points to this process"},
