@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -98,5 +99,16 @@ func TestDevSpeaksEtcdAtEveryNode(t *testing.T) {
 		if got := post(node+"/v3/kv/range", `{"key": "a2V5"}`); !strings.Contains(got, "dmFs") {
 			t.Errorf("at %s: %s", node, got)
 		}
+	}
+}
+
+// The first node is alone in its --peers, and still admits the others.
+func TestDevGrowsFromOneNode(t *testing.T) {
+	t.Parallel()
+	d := startDev(t, "1", "0")
+	d.expect(d.stdout, "ready")
+	out := harness.Run(t, "kvorum", slices.Concat(d.cmd.Args[1:], []string{"--nodes", "3"})...)
+	if !strings.Contains(out, "node-3") || !strings.HasSuffix(out, "\nready\n") {
+		t.Errorf("kvorum dev --nodes 3:\n%s", out)
 	}
 }
