@@ -160,6 +160,9 @@ func runCommand(ctx context.Context, s *command.Session, root *pflag.FlagSet, c 
 	if s.Timeout <= 0 {
 		return command.Usagef("--timeout %s: want more than 0", s.Timeout)
 	}
+	if err := checkRequired(c, fs.Args()); err != nil {
+		return err
+	}
 	warnOfSlips(s, c, line)
 	s.Transfers = slices.Contains(command.TransferCommands, c.Name)
 	err := command.ExplainInterruption(ctx, c.Run(ctx, s, fs.Args()))

@@ -20,13 +20,26 @@ var emptyArguments = []struct {
 	{"get,del,watch,history,log,revert", 0, "prefix", "KEY is empty, which selects all keys"},
 	{"retain", 0, "", "PREFIX is empty"},
 	{"lock", 0, "list", "NAME is empty"},
-	{"import nats-kv,export nats-kv", 0, "", "URL is empty, which selects the default server"},
-	{"user show,user limit", 0, "", "NAME is empty, which selects the only user if there is just one"},
+	{"user show", 0, "", "NAME is empty, which selects the only user if there is just one"},
 	{"role show", 0, "", "ROLE is empty, which selects the only role if there is just one"},
 	{"role grant", 2, "prefix", "KEY is empty, which selects all keys"},
 	{"role revoke", 1, "prefix", "KEY is empty, which selects all keys"},
 	{"role grant", 2, "to", "KEY is empty, so the range begins with the first key"},
 	{"role revoke", 1, "to", "KEY is empty, so the range begins with the first key"},
+}
+
+// requiredArguments names the first argument of the verbs that write, and would take an empty one for a default.
+var requiredArguments = map[string]string{"import nats-kv": "URL", "export nats-kv": "URL", "user limit": "NAME"}
+
+// checkRequired refuses an empty argument in requiredArguments.
+func checkRequired(c *command.Command, args []string) error {
+	if len(args) < 2 || args[1] != "" {
+		return nil
+	}
+	if name, found := requiredArguments[c.Name+" "+args[0]]; found {
+		return command.Usagef("%s is empty: give it a value: usage: kvorum %s %s %[1]s ...", name, c.Name, args[0])
+	}
+	return nil
 }
 
 // warnOfSlips prints warnings for the arguments in emptyArguments.

@@ -48,6 +48,16 @@ func TestCommandsKeepTheirArguments(t *testing.T) {
 	}
 }
 
+func TestEmptyArgumentSelectsNoDefault(t *testing.T) {
+	url := fake(t)
+	for _, args := range [][]string{{"import", "nats-kv", ""}, {"export", "nats-kv", "", "b"}, {"user", "limit", "--rate", "1", ""}} {
+		code, _, stderr := run(t, "", append(args, "--server", url)...)
+		if code != cli.ExitUsage || !strings.Contains(stderr, "is empty: give it a value") {
+			t.Errorf("%q: exit code %d, %q", args, code, stderr)
+		}
+	}
+}
+
 // everyUse has valid command lines. An argument in <> is tried empty. One that is not marked, such as
 // the VALUE of put, means just that when it is empty. The flags of a command are tried on its first line.
 var everyUse = []string{

@@ -273,3 +273,12 @@ func TestRegionInAnErrorDocument(t *testing.T) {
 		t.Errorf("got %q, %v", got, err)
 	}
 }
+
+// The SDK would find no section in such a file, and send the backup to AWS.
+func TestConfigFileThatIsNotTextIsRefused(t *testing.T) {
+	t.Setenv("AWS_CONFIG_FILE", must.TempFile(t, "config", "[\x00d\x00]\x00"))
+	t.Setenv("AWS_SHARED_CREDENTIALS_FILE", must.TempFile(t, "credentials", ""))
+	if _, err := loadConfig(t.Context()); err == nil || !strings.Contains(err.Error(), "save the file as UTF-8") {
+		t.Errorf("got %v", err)
+	}
+}

@@ -44,6 +44,7 @@ func TestFormats(t *testing.T) {
 		{Properties, "a=1\na=2", keys{"a": "2"}, `the last value counts: "a"`},
 		{Properties, "a\nb\nc\nd\na\nb\nc\nd", keys{"a": "", "b": "", "c": "", "d": ""}, `the last value counts: "a", "b", "c", "d"`},
 		{Env, "A=a#\nB=b#\nC=c#\nD=d#", keys{"A": "a#", "B": "b#", "C": "c#", "D": "d#"}, ""},
+		{Properties, `a="b","c"`, keys{"a": `"b","c"`}, ""},
 		{Properties, `a="b"`, keys{"a": `"b"`}, `quotes are part of the value, as in Java: "a"`},
 		{Properties, "a=\xe9", keys{"a": "é"}, "ISO 8859-1"},
 		{YAML, "a: {b/c: 1}\nl: [{d/e: 1}]", keys{"a/b/c": "1", "l": `[{"d/e":1}]`}, `--escape-slashes keeps such names: "b/c"`},

@@ -70,7 +70,7 @@ func (p *parser) addProperties(all []property) error {
 		}
 		for name, value := range read.Map() {
 			name = p.key("", name)
-			if len(value) > 1 && value[0] == '"' && strings.HasSuffix(value, `"`) {
+			if strings.Count(value, `"`) == 2 && value[0] == '"' && strings.HasSuffix(value, `"`) {
 				p.note("quotes are part of the value, as in Java", name)
 			}
 			if at, found := positions[name]; found {
