@@ -17,7 +17,7 @@ import (
 // protocol is the protocol document, all of it.
 func protocol(t *testing.T) (text []byte) {
 	t.Helper()
-	for _, name := range []string{"../PROTOCOL.md", "../ERRORS.md", "../WATCHING.md", "../LEASES.md", "../VERSIONS.md", "../BUCKETS.md", "../QUOTAS.md", "../ADMIN.md", "../AUTH.md", "../CLIENTS.md"} {
+	for _, name := range []string{"../PROTOCOL.md", "../ERRORS.md", "../WATCHING.md", "../LEASES.md", "../VERSIONS.md", "../BUCKETS.md", "../QUOTAS.md", "../COUNTERS.md", "../ADMIN.md", "../AUTH.md", "../CLIENTS.md"} {
 		part, err := os.ReadFile(name)
 		if err != nil {
 			t.Fatal(err)

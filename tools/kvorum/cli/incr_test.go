@@ -88,3 +88,12 @@ func TestIncrWithoutAnswer(t *testing.T) {
 		t.Errorf("exit code %d, stderr %q", code, stderr)
 	}
 }
+
+// The sum reveals the value.
+func TestIncrNeedsPermissionToRead(t *testing.T) {
+	t.Parallel()
+	e := newEditor(t, kvorumtest.User("alice", "alice", "/own/"))
+	e.as("root").do("role grant alice write /n", "put /n 5")
+	e.as("alice").expect("incr /n", 1, `permission_denied: "alice" may not read "/n"`)
+	must.Equal(t, e.keys(), "/n=5")
+}
