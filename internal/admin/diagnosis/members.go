@@ -84,7 +84,7 @@ func silentMembers(e *Evidence) (all []Finding) {
 		} else {
 			f.Detail = "Check that it runs, and read its log."
 			if ready := e.ready(); len(ready) > 0 && ready[0].GetClusterVersion() < rollingFromVersion {
-				f.Detail += " If it was just upgraded, go back: rolling upgrades start from 0.7.0."
+				f.Detail += " If it was just upgraded, go back: rolling upgrades start from 0.9.0."
 			}
 			for _, t := range Troubles(e.Members) {
 				if t.Member == name {
