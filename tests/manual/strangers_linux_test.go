@@ -3,10 +3,13 @@ package manual
 import (
 	"crypto/tls"
 	"net"
+	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/internal/testkit/stranger"
 )
 
@@ -28,10 +31,11 @@ const (
 nats = tls://10.0.0.1:4222,tls://10.0.0.2:4222
 listen = 0.0.0.0:2379
 $(grep -E '^(cert|key|ca)-file' /etc/kvorum/node.conf | sed 'p; s/^/nats-/')
-client-cert-auth = true
+$(grep ^client-cert-auth /etc/kvorum/node.conf || echo may-differ = client-cert-auth)
 END
 		systemctl start kvorum-etcd`
-	enableAgain = "(umask 077; echo a password >another); $kvorum auth enable --password-file another"
+	enableAgain  = "(umask 077; echo a password >another); $kvorum auth enable --password-file another"
+	secureKvorum = "kvorum --secret-file /etc/kvorum/cluster.secret --ca-file /etc/kvorum/ca.crt --cert-file /etc/kvorum/node.crt --key-file /etc/kvorum/node.key"
 	// awaitNodes is repeated because a node that has just started refuses connections.
 	awaitNodes = `for node in node-1 node-2 node-3; do until $kvorum status --check --node $node; do sleep 0.2; done; done` + "\n"
 )
@@ -61,18 +65,20 @@ func TestStrangers(t *testing.T) {
 			checkRestored: checkWaysOut,
 		},
 		"secure-cluster": {
-			install: func(l *lab) {
-				guide := l.open(secureCluster)
-				guide.follow(prepareNodes...)
-				l.do(allListeners, nodes...)
-				guide.follow("4. Start the cluster")
-				l.do(secureGateway, "node-3")
-			},
-			secure:       func(l *lab) { l.open(secureCluster).follow("5. Connect", "6. Enable authentication") },
-			kvorum:       "kvorum --secret-file /etc/kvorum/cluster.secret --ca-file /etc/kvorum/ca.crt --cert-file /etc/kvorum/node.crt --key-file /etc/kvorum/node.key",
+			install:      func(l *lab) { l.startSecure(true) },
+			secure:       enableSecure,
+			kvorum:       secureKvorum,
 			tls:          &tls.Config{InsecureSkipVerify: true},
 			withoutUsers: stranger.NoCertificate, withUsers: stranger.NoCertificate,
 			checkRestored: func(*lab, stranger.Client) {},
+		},
+		"TLS without client-cert-auth": {
+			install:      func(l *lab) { l.startSecure(false) },
+			secure:       enableSecure,
+			kvorum:       secureKvorum,
+			tls:          &tls.Config{InsecureSkipVerify: true},
+			withoutUsers: stranger.Protected, withUsers: stranger.NoLogin,
+			checkRestored: checkCertificateAdmits,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -100,6 +106,28 @@ func TestStrangers(t *testing.T) {
 			c.checkRestored(l, anonymous)
 		})
 	}
+}
+
+// startSecure follows the guide for production until the nodes run, with all listeners and a gateway.
+func (l *lab) startSecure(clientCertAuth bool) {
+	l.t.Helper()
+	guide := l.open(secureCluster)
+	if !clientCertAuth {
+		guide.replacing("client-cert-auth = true\n", "")
+	}
+	guide.follow(prepareNodes...)
+	l.do(allListeners, nodes...)
+	guide.follow("4. Start the cluster")
+	l.do(secureGateway, "node-3")
+}
+
+func enableSecure(l *lab) { l.open(secureCluster).follow("5. Connect", "6. Enable authentication") }
+
+// checkCertificateAdmits gives the client a certificate. The WebSocket port asks for one only with --client-cert-auth.
+func checkCertificateAdmits(l *lab, client stranger.Client) {
+	root := filepath.Join(l.homes, "admin/certs/root")
+	client.TLS = &tls.Config{InsecureSkipVerify: true, Certificates: []tls.Certificate{must.Get(tls.LoadX509KeyPair(root+".crt", root+".key"))}}
+	client.Admitted(l.t, slices.DeleteFunc(slices.Clone(clientPorts), func(p stranger.Port) bool { return p.Protocol == stranger.WebSocket })...)
 }
 
 // restore replaces the cluster's data with a backup on node-1.
