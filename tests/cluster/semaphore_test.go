@@ -170,7 +170,7 @@ func TestSemaphore(t *testing.T) {
 		defer deaf.Close()
 		m, _ := newSlot(t, deaf, "/d", 1)
 		dropping.Store(true)
-		canceled, cancel := context.WithCancel(ctx)
+		canceled, cancel := context.WithCancel(client.WithNote(ctx, "the repeated request lacks this note"))
 		waiting := lockInBackground(canceled, m)
 		awaitContenders(t, cl, "/d", 1)
 		cancel()
