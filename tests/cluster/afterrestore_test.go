@@ -49,7 +49,7 @@ func TestSessionEndsWhenAnotherStoreAnswers(t *testing.T) {
 	for name := range uses {
 		sessions[name] = newSession(time.Hour)
 	}
-	renewed := newSession(30 * time.Second)
+	renewed := newSession(time.Minute)
 	saveBackup(t, c)()
 
 	errs := map[string]error{}
