@@ -55,6 +55,9 @@ func (c *Client) currentRevision(ctx context.Context, s Span) (int64, error) {
 		return 0, err
 	}
 	r, err := c.Range(ctx, Span{key: s.key}, CountOnly(), KeysOnly())
+	if api.KindOf(err) == api.KindPermissionDenied && len(s.end) > 0 { // get the refusal that names the span, not its first key
+		r, err = c.Range(ctx, s, CountOnly(), KeysOnly())
+	}
 	if err != nil {
 		return 0, err
 	}

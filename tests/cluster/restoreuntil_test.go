@@ -41,15 +41,15 @@ func TestRestoreUntilInPause(t *testing.T) {
 		return kv
 	}
 	k.ok("user", "add", "app", "--no-password")
-	k.ok("retain", "/k", "--versions", "9")
+	k.ok("retain", "/k", "--any-prefix", "--versions", "9")
 	followUpTo(t, c, dir, put("/k", "secret").ModRevision)
 
 	good := put("/k", "good")
 	k.ok("user", "delete", "app")
 	between := time.Now() // no revision follows until the next change of users
 	k.ok("user", "add", "later", "--no-password")
-	k.ok("retain", "/k", "--purge")
-	k.ok("retain", "/other", "--versions", "2")
+	must.Get(cl.Purge(ctx, client.Key("/k"))) // without the compaction, which would leave a gap in the backup
+	k.ok("retain", "/other", "--any-prefix", "--versions", "2")
 	must.OK(t, cl.Call(ctx, api.SubjectBucketSet, &kvpb.BucketSetRequest{Name: "b"}, new(kvpb.BucketResponse)))
 	mistake := put("/k", "mistake")
 	must.OK(t, cl.Call(ctx, api.SubjectBucketDelete, &kvpb.BucketDeleteRequest{Bucket: "b"}, new(kvpb.BucketPurgeResponse)))

@@ -160,7 +160,7 @@ func TestDeleteRetainedWithoutSpace(t *testing.T) {
 				len(page.Events) != 2 || string(page.Events[1].Kv.Value) != string(f.value) {
 				t.Fatalf("the deleted key has %d versions: %v", len(page.Events), err)
 			}
-			f.follow(refusal, "retain PREFIX --purge")
+			f.follow(refusal, "retain PREFIX --purge --compact")
 			f.follow(refusal, "defrag --compact")
 			f.wantRoom()
 		})
@@ -200,7 +200,7 @@ func TestStartAfterCopiesFilledTheDisk(t *testing.T) {
 		_, refusal = f.cl.Put(ctx, "/new", f.value)
 		return api.KindOf(refusal) == api.KindNoSpace
 	})
-	f.follow(refusal, "retain PREFIX --purge")
+	f.follow(refusal, "retain PREFIX --purge --compact")
 	f.follow(refusal, "defrag --compact")
 	f.wantRoom()
 }

@@ -27,7 +27,8 @@ func TestApply(t *testing.T) {
 	}
 	out := f.run(0, "4 changed", "apply", "src", "/app", "--prune")
 	s := f.snapshot("/app")
-	if same, _ := s.Get("/app/same"); out != diff || s.Revision() != before+1 || same.Version != 1 {
+	const written = "+ /app/.hidden\n- /app/db/host\n+ /app/db/host\n- /app/extra\n+ /app/link\n"
+	if same, _ := s.Get("/app/same"); out != written || s.Revision() != before+1 || same.Version != 1 {
 		t.Fatalf("revision %d after %d, %+v\n%s", s.Revision(), before, same, out)
 	}
 	f.equal(treeOf(s, "/app"), tree{"/same": "1", "/db/host": "new\r\n\x1b", "/.hidden": "", "/link": "1", "le": "x"})

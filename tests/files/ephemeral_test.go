@@ -32,13 +32,15 @@ func TestApplyAndDumpSkipEphemeralKeys(t *testing.T) {
 	f.must(f.client.Call(f.ctx, api.SubjectBucketSet, &kvpb.BucketSetRequest{Name: "app", Settings: &kvpb.BucketSettings{TtlMillis: 3600_000}}, &kvpb.BucketResponse{}))
 	f.must(f.client.Call(f.ctx, api.SubjectBucketWrite, &kvpb.BucketWriteRequest{Key: []byte("/app/session"), Value: []byte("live")}, &kvpb.BucketWriteResponse{}))
 
-	f.run(0, "skipped 3 keys with a lease or TTL", "dump", "/app/", "some")
+	f.run(0, "skipped 3 keys with a lease or TTL", "dump", "/app/", "some", "--skip-ephemeral")
 	f.equal(f.files("some"), tree{"setting": "old", "extra": "x"})
 	f.run(0, "", "dump", "/app/", "all", "--include-ephemeral")
 	f.equal(f.files("all"), f.keys("/app/"))
 
 	f.write(tree{"a.json": `{"setting": "new", "leased": "new"}`})
-	f.run(0, "skipped 3 keys", "apply", "a.json", "/app/", "--prune")
+	f.run(3, "/app/leased with a lease or TTL", "apply", "a.json", "/app/", "--prune")
+	f.write(tree{"b.json": `{"setting": "new"}`})
+	f.run(0, "skipped 3 keys", "apply", "b.json", "/app/", "--prune")
 	f.equal(f.keys("/app/"), tree{"setting": "new", "leased": "live", "beat": "live", "session": "live"})
 	f.run(0, "3 changed", "apply", "a.json", "/app/", "--prune", "--include-ephemeral")
 	f.equal(f.keys("/app/"), tree{"setting": "new", "leased": "new"})
@@ -60,14 +62,15 @@ func TestRevertSkipsEphemeralKeys(t *testing.T) {
 			f.must(err)
 		}
 
-		if out, want := f.run(0, "skipped 5 keys", "diff", then, "--key", prefix), fmt.Sprintf("- %ssetting old\n+ %[1]ssetting new\n", prefix); out != want {
+		const diff = "- %[1]snow-leased old\n+ %[1]snow-leased new\n- %[1]snow-permanent old\n+ %[1]snow-permanent new\n- %[1]ssetting old\n+ %[1]ssetting new\n"
+		if out := f.run(0, "skipped 3 keys", "diff", then, "--key", prefix); out != fmt.Sprintf(diff, prefix) {
 			t.Errorf("diff:\n%s", out)
 		}
-		f.run(0, "skipped 5 keys", "revert", prefix, "--to", then)
-		f.equal(f.keys(prefix), tree{"setting": "old", "now-leased": "new", "now-permanent": "new", "beat": "new"})
+		f.run(0, "skipped 3 keys", "revert", prefix, "--to", then)
+		f.equal(f.keys(prefix), tree{"setting": "old", "now-leased": "old", "now-permanent": "old", "beat": "new"})
 		f.run(0, "", "revert", prefix, "--to", then, "--include-ephemeral")
 		f.equal(f.keys(prefix), tree{"setting": "old", "now-leased": "old", "now-permanent": "old", "was-leased": "old", "was-beat": "old"})
-		f.run(0, "skipped 3 keys", "dump", prefix) // their leases and TTL are back
+		f.run(0, "skipped 3 keys", "dump", prefix, "--skip-ephemeral") // their leases and TTL are back
 	}
 }
 

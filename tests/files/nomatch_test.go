@@ -52,7 +52,7 @@ func TestUndoCommandWorksAsPrinted(t *testing.T) {
 	for _, c := range []struct{ key, flag string }{{"/a/", "--prefix=false"}, {"/it's  $(x)", "--prefix"}, {"-b/", "--parts"}} {
 		good := f.put(tree{c.key + "k": "good"})
 		f.put(tree{c.key + "k": "bad"})
-		out, err := f.kvorum("--server", f.URLs[0], "revert", c.flag, "--to", fmt.Sprint(good), "--", c.key).CombinedOutput()
+		out, err := f.kvorum("--server", f.URLs[0], "revert", c.flag, "--any-prefix", "--to", fmt.Sprint(good), "--", c.key).CombinedOutput()
 		f.must(err)
 		f.equal(f.keys(c.key), tree{"k": "good"})
 		_, undo, _ := strings.Cut(string(out), "to undo this, use ")
@@ -85,23 +85,5 @@ func TestDryRunFailsLikeTheRealRun(t *testing.T) {
 		if out := f.run(0, "", strings.Fields(line+" --user app:app")...); !strings.Contains(out, " /p/") {
 			t.Errorf("%s: %q", line, out)
 		}
-	}
-}
-
-// To decide whether to ask, del counts keys that the user may not be allowed to read.
-func TestRestrictedUserDeletesOnTerminal(t *testing.T) {
-	f := single(t)
-	if f.command("script", "-qec", "true", "/dev/null").Run() != nil {
-		t.Skip("needs script of util-linux")
-	}
-	f.client = f.enableUsers(client.MayReadWrite)
-	for _, access := range []client.Access{client.MayReadWrite, client.MayWrite} {
-		_, err := f.client.ChangeUsers(f.ctx, client.GrantSpan("app", access, client.Prefix("/p/")))
-		f.must(err)
-		f.put(tree{"/p/a": "1"})
-		if out, err := f.command("script", "-qec", "kvorum --timeout 3m --user app:app del --prefix /p/", "/dev/null").CombinedOutput(); err != nil {
-			t.Fatalf("%v: %s", err, out)
-		}
-		f.equal(f.keys("/p/"), tree{})
 	}
 }

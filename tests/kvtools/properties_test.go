@@ -58,10 +58,10 @@ func TestPropertiesOfMigrations(t *testing.T) {
 
 		{"export: revision, time and note", exportOf(&settings{}), []string{"new revision and time: 2", "note was omitted" + key}},
 		{"export: lease", exportOf(&settings{}, lease), []string{"were skipped" + key}},
-		{"export: own TTL", exportOf(&settings{}, client.WithTTL(time.Hour)), []string{"were skipped" + key}},
+		{"export: own TTL", exportOf(&settings{}, client.WithTTL(time.Hour)), []string{`would lack "/B/k"`, "--skip-ephemeral"}},
 		{"export: allowed TTL", exportOf(&settings{AllowTtl: true, TtlMillis: 3e6}, client.WithTTL(time.Hour)),
 			[]string{"own TTL that were omitted" + key, "TTL started again" + key, "cut to the bucket's" + key}},
-		{"export: no TTL", exportOf(&settings{TtlMillis: 3e6}), []string{"now have the bucket's" + key}},
+		{"export: no TTL", exportOf(&settings{TtlMillis: 3e6}), []string{`"/B/k" has no TTL`, "nats kv edit B --marker-ttl"}},
 		{"export: native settings", exportOf(&settings{MarkerMillis: 3e6, Config: []byte("x"), MaxBytes: 1 << 20}), []string{`settings that were omitted: 2, such as "marker_ttl"`}},
 
 		{"export to etcd: all of the above", func(m *migration) string { return m.stderr("export", "etcd", filepath.Join(m.TempDir(), "db")) }, []string{

@@ -16,10 +16,11 @@ import (
 // key did not exist.
 type Filter func(versions ...*client.KeyValue) bool
 
-// SkipEphemeral returns a filter that leaves out and counts the keys with a lease or TTL, unless include is set.
+// SkipEphemeral returns a filter that leaves out and counts the keys that exist only with a lease or TTL, such as locks and
+// heartbeats, unless include is set. A permanent key that was overridden with a lease or TTL is a change like any other.
 func SkipEphemeral(include bool, skipped *int) Filter {
 	return func(versions ...*client.KeyValue) bool {
-		if include || !slices.ContainsFunc(versions, func(kv *client.KeyValue) bool { return kv != nil && kv.Ephemeral() }) {
+		if include || slices.ContainsFunc(versions, func(kv *client.KeyValue) bool { return kv != nil && !kv.Ephemeral() }) {
 			return false
 		}
 		*skipped++

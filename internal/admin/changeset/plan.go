@@ -18,9 +18,6 @@ import (
 // attemptsMax bounds how often a transaction is sent while keys with a lease or TTL keep changing below the plan's prefix.
 const attemptsMax = 100
 
-// version7 is the cluster version that added dry runs, and puts that mark a key as owned by its KeyValue bucket.
-const version7 = 7
-
 // Never is a revision that no key has, so a comparison with it for equality always fails.
 const Never = math.MaxInt64
 
@@ -28,7 +25,7 @@ const Never = math.MaxInt64
 type Options struct {
 	Prune            bool // delete the keys that the plan's source, such as a file, does not have
 	Missing          bool // only create keys
-	IncludeEphemeral bool // also overwrite and delete keys with a lease or TTL
+	IncludeEphemeral bool // also delete keys with a lease or TTL
 }
 
 // Change is the old and the new version of a key. From is nil for a new key, and To is nil for a deleted key.
@@ -73,9 +70,8 @@ func (c Change) Size() int {
 // makes those changes.
 type Plan struct {
 	Changes []Change // sorted by key
-	Skipped int      // the number of keys with a lease or TTL that would have changed
-	// DryRun makes the cluster check the limits, permissions and quotas of the transactions, without writing anything. Below
-	// cluster version 7, the transactions get a condition that never holds instead, so quotas are not checked.
+	Skipped int      // the number of keys with a lease or TTL that would have been pruned
+	// DryRun makes the cluster check the limits, permissions and quotas of the transactions, without writing anything.
 	DryRun   bool
 	Prefix   string
 	Options  Options
@@ -83,8 +79,6 @@ type Plan struct {
 	// WithoutOldValues says that the changes lack the values that they replace. A dry run that needs several transactions then
 	// checks the quotas for each transaction alone, because it cannot add up their effects.
 	WithoutOldValues bool
-
-	version7 bool // the cluster has version 7 or later; set by Commit, only if it matters
 }
 
 // Skips reports whether the plan leaves a key alone because the key has a lease or TTL.
@@ -115,9 +109,6 @@ func (p *Plan) Commit(ctx context.Context, c *client.Client, parts bool, committ
 	if len(p.Changes) == 0 {
 		return nil
 	}
-	if err := p.learnVersion(ctx, c); err != nil {
-		return err
-	}
 	var err error = api.Errorf(api.KindTooLarge, "the transaction has more than %d bytes of keys and values", api.MaxRequestBytes)
 	if len(p.Changes) == 1 || p.Fit(p.Changes, math.MaxInt) == len(p.Changes) {
 		err = p.commit(ctx, c, p.Changes, committed) // only the cluster knows its --max-txn-ops and --max-request-bytes
@@ -135,10 +126,17 @@ func (p *Plan) Commit(ctx context.Context, c *client.Client, parts bool, committ
 	return p.commitParts(ctx, c, committed)
 }
 
-// commitParts writes the changes as several revisions.
+// commitParts writes the changes as several revisions. With Prune, it checks the prefix once at the end: a comparison in each
+// part would scan the whole prefix, and fail at every heartbeat. Each part still requires that its own keys are unmodified.
 func (p *Plan) commitParts(ctx context.Context, c *client.Client, committed func(int64, []Change) error) error {
+	part := &Plan{DryRun: p.DryRun}
+	var own []int64
+	record := func(revision int64, changes []Change) error {
+		own = append(own, revision)
+		return committed(revision, changes)
+	}
 	var usage projection
-	if p.DryRun && p.version7 && !p.WithoutOldValues {
+	if p.DryRun && !p.WithoutOldValues {
 		quotas, err := c.Quotas(ctx)
 		if err != nil {
 			return err
@@ -147,8 +145,8 @@ func (p *Plan) commitParts(ctx context.Context, c *client.Client, committed func
 	}
 	for rest := p.Changes; len(rest) > 0; {
 		n := max(1, p.Fit(rest, api.MaxTxnOps))
-		err := p.commit(ctx, c, rest[:n], committed)
-		for ; n > 1 && errors.Is(err, client.ErrTooLarge); err = p.commit(ctx, c, rest[:n], committed) {
+		err := part.commit(ctx, c, rest[:n], record)
+		for ; n > 1 && errors.Is(err, client.ErrTooLarge); err = part.commit(ctx, c, rest[:n], record) {
 			n /= 2 // a NATS hub may have a lower message limit than the nodes
 		}
 		if err == nil {
@@ -159,17 +157,23 @@ func (p *Plan) commitParts(ctx context.Context, c *client.Client, committed func
 		}
 		rest = rest[n:]
 	}
-	return nil
-}
-
-// learnVersion asks for the cluster version and sets p.version7, but only if the plan can use a feature of version 7.
-func (p *Plan) learnVersion(ctx context.Context, c *client.Client) error {
-	if !p.DryRun && !slices.ContainsFunc(p.Changes, Change.restoresBucketKey) {
+	if !p.Options.Prune || p.DryRun {
 		return nil
 	}
-	status, err := c.Status(ctx)
-	p.version7 = status.GetClusterVersion() >= version7
-	return err
+	return p.checkPrefix(ctx, c, own)
+}
+
+// checkPrefix fails if another client has put a key under the prefix since p.Revision. own has the plan's revisions, in order.
+func (p *Plan) checkPrefix(ctx context.Context, c *client.Client, own []int64) error {
+	for kv, err := range c.List(ctx, client.Prefix(p.Prefix), client.KeysOnly(), client.ModifiedBetween(p.Revision+1, 0)) {
+		if err != nil {
+			return err
+		}
+		if _, isOwn := slices.BinarySearch(own, kv.ModRevision); !isOwn && !p.Skips(kv) {
+			return api.Errorf(api.KindCompareFailed, "all parts are written, but another client has written %q meanwhile: try again", kv.Key)
+		}
+	}
+	return nil
 }
 
 func (p *Plan) commit(ctx context.Context, c *client.Client, changes []Change, committed func(int64, []Change) error) error {
@@ -206,7 +210,7 @@ func (p *Plan) onlySkippedChanged(res *client.TxnResult, changes []Change) bool 
 // got a lease or TTL since it was read.
 func (p *Plan) txn(c *client.Client, changes []Change) *client.Txn {
 	txn := c.Txn()
-	if p.DryRun && p.version7 {
+	if p.DryRun {
 		txn.DryRun()
 	}
 	if p.Options.Prune { // require that no key under the prefix was added or changed
@@ -218,9 +222,9 @@ func (p *Plan) txn(c *client.Client, changes []Change) *client.Txn {
 		txn.Else(client.Range(client.Prefix(p.Prefix), client.KeysOnly(), client.ModifiedBetween(p.Revision+1, 0)))
 	}
 	for _, change := range changes {
-		txn.If(p.unmodified(change.Key(), change.From))
+		txn.If(unmodified(change.Key(), change.From))
 		if other := change.Counterpart; other != nil {
-			txn.If(p.unmodified(other.Key, other))
+			txn.If(unmodified(other.Key, other))
 		}
 		if change.DeletesCounterpart {
 			txn.Then(client.Delete(change.Counterpart.Key))
@@ -230,7 +234,7 @@ func (p *Plan) txn(c *client.Client, changes []Change) *client.Txn {
 			continue
 		}
 		options := []client.WriteOption{client.WithLease(change.To.Lease), client.WithTTL(change.To.TTL)}
-		if p.version7 && change.restoresBucketKey() {
+		if change.restoresBucketKey() {
 			options = append(options, client.WithBucketOwned())
 		}
 		if change.To.NeverExpires {
@@ -242,11 +246,9 @@ func (p *Plan) txn(c *client.Client, changes []Change) *client.Txn {
 }
 
 // unmodified returns the condition that a key still has the given version, or does not exist if version is nil.
-func (p *Plan) unmodified(key string, version *client.KeyValue) client.Compare {
+func unmodified(key string, version *client.KeyValue) client.Compare {
 	var seen int64
-	if p.DryRun && !p.version7 {
-		seen = Never
-	} else if version != nil {
+	if version != nil {
 		seen = version.ModRevision
 	}
 	return client.ModRevision(key).Equal(seen)

@@ -24,6 +24,7 @@ type TransferPlan struct {
 
 	Sources       int      // the keys that Source selects, without the ephemeral ones
 	EphemeralKeys []string // sources that stay because they have a lease or TTL
+	KeysWithTTL   []string // those of EphemeralKeys that have no lease
 	// The plan must not be committed if EphemeralTargets or DifferentTargets is not empty.
 	EphemeralTargets []string // existing target keys that have a lease or TTL
 	DifferentTargets []string // existing target keys with another value than their source; empty with Force
@@ -44,7 +45,7 @@ func (t Transfer) span(name string) client.Span {
 	return client.Key(name)
 }
 
-// Plan reads the sources and the targets at one revision. The transactions of the plan fail if one of their
+// Plan reads the sources and the targets at one revision. Committing the plan fails if one of its
 // sources or targets has changed since then, or if a permanent key was written below the source prefix.
 func (t Transfer) Plan(ctx context.Context, c *client.Client) (*TransferPlan, error) {
 	if t.Overlaps() {
@@ -52,8 +53,8 @@ func (t Transfer) Plan(ctx context.Context, c *client.Client) (*TransferPlan, er
 	}
 	ctx = client.OneStore(ctx)
 	// Get the current revision. Unlike the reads at a fixed revision below, this read waits until a bucket purge in progress has
-	// removed the source keys.
-	now, err := c.Range(ctx, t.span(t.Source), client.CountOnly())
+	// removed the sources and the targets.
+	now, err := c.Txn().Then(client.Range(t.span(t.Source), client.CountOnly()), client.Range(t.span(t.Target), client.CountOnly())).Commit(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -81,6 +82,9 @@ func (t Transfer) Plan(ctx context.Context, c *client.Client) (*TransferPlan, er
 func (t Transfer) add(p *TransferPlan, source *client.KeyValue, targets map[string]client.KeyValue) error {
 	if source.Ephemeral() {
 		p.EphemeralKeys = append(p.EphemeralKeys, source.Key)
+		if source.Lease == 0 {
+			p.KeysWithTTL = append(p.KeysWithTTL, source.Key)
+		}
 		return nil
 	}
 	p.Sources++

@@ -23,7 +23,7 @@ type Undo struct {
 	// Resume leaves alone a key that already has its earlier state again, for example after an interrupted undo. Without Resume,
 	// such a key is a conflict like any other key that was changed later.
 	Resume bool
-	// Skipped counts the keys that are left alone because they have a lease or TTL. It must not be nil.
+	// Skipped counts the keys that are left alone because they exist only with a lease or TTL. It must not be nil.
 	Skipped *int
 	// Warn is told of each key that is left alone because its earlier state cannot be restored. It may be nil.
 	Warn Warn
@@ -52,6 +52,11 @@ func (u *Undo) Changes(ctx context.Context, c *client.Client) iter.Seq2[Change, 
 
 // each checks all changes, and then passes them to yield. If they were too many to keep in memory, it reads them a second time.
 func (u *Undo) each(ctx context.Context, c *client.Client, yield func(Change) bool) error {
+	if u.Resume { // a key that seems restored may belong to a bucket purge in progress, which only this kind of read waits for
+		if _, err := c.Range(ctx, u.Span, client.CountOnly()); err != nil {
+			return err
+		}
+	}
 	spans, err := spansOfRevision(ctx, c, u.Span, u.Revision)
 	if err != nil {
 		return err

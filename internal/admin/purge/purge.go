@@ -19,7 +19,8 @@ type Plan struct {
 	Span client.Span
 	// Last is the position of the span's newest stored change. It is zero if no version is stored, as for a mistyped key.
 	Last api.Position
-	// CompactTo is the last revision that replaced or deleted a value of the span, or 0 if the history no longer has such a value.
+	// CompactTo is the first revision whose history has no earlier value of the span, or 0 if that is compacted already. Usually
+	// it is the last revision that replaced or deleted such a value.
 	CompactTo int64
 }
 
@@ -27,6 +28,7 @@ type Plan struct {
 func Prepare(ctx context.Context, c *client.Client, span client.Span) (*Plan, error) {
 	ctx = client.OneStore(ctx)
 	p := &Plan{Span: span}
+	var deleted bool // revision CompactTo has a delete after the current event
 	for q := (client.VersionsQuery{KeysOnly: true}); ; {
 		page, err := c.Versions(ctx, span, q)
 		if err != nil {
@@ -36,12 +38,16 @@ func Prepare(ctx context.Context, c *client.Client, span client.Span) (*Plan, er
 			if p.Last == (api.Position{}) {
 				p.Last = e.Position
 			}
-			if e.Position.Revision <= page.Compacted {
+			if e.Position.Revision <= page.Compacted || e.Position.Revision < p.CompactTo {
 				return p, nil
 			}
+			if deleted && !e.Delete {
+				if brief, err := p.passBriefValue(ctx, c, e); brief || err != nil {
+					return p, err
+				}
+			}
 			if e.Delete || e.KV.Version > 1 {
-				p.CompactTo = e.Position.Revision
-				return p, nil
+				p.CompactTo, deleted = e.Position.Revision, deleted || e.Delete
 			}
 			q.Before = e.Position
 		}
@@ -49,6 +55,21 @@ func Prepare(ctx context.Context, c *client.Client, span client.Span) (*Plan, er
 			return p, nil
 		}
 	}
+}
+
+// passBriefValue raises CompactTo past a put whose key was deleted in the same revision, because a compaction keeps the events of
+// its own revision. It reports whether put is such a put.
+func (p *Plan) passBriefValue(ctx context.Context, c *client.Client, put client.Event) (bool, error) {
+	next := put.Position.Revision + 1
+	page, err := c.Versions(ctx, client.Key(put.KV.Key), client.VersionsQuery{Before: api.Position{Revision: next}, Limit: 1, KeysOnly: true})
+	if err != nil || len(page.Events) == 0 || !page.Events[0].Delete {
+		return false, err
+	}
+	if next > page.Revision {
+		return true, fmt.Errorf("the newest revision has an earlier value of %q, and cannot be compacted: write any key, and repeat the purge", put.KV.Key)
+	}
+	p.CompactTo = next
+	return true, nil
 }
 
 // Commit purges the retained versions, and compacts the history up to CompactTo. If that is needed and mayCompact is false, it

@@ -26,6 +26,9 @@ type Need struct {
 	Backup bool
 	// Any means that permission to read or write at least one key of the range is enough.
 	Any bool
+	// NamesFirstKey makes the refusal of all keys describe them as the range from "\x00" on. A refusal is remembered with its
+	// message id, so the log keeps that text in the cluster versions that had it.
+	NamesFirstKey bool
 }
 
 var root = []Need{{Root: true}}

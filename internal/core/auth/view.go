@@ -140,6 +140,8 @@ func errDenied(u *command.AuthUser, n Need) error {
 		return api.Errorf(api.KindPermissionDenied, "only a user with the role %q may do this, and %q does not have it", Root, u.Name)
 	case n.Backup:
 		return api.Errorf(api.KindPermissionDenied, "a backup requires the role %q, or the role %q and read access to all keys; %q has neither role", Root, BackupRole, u.Name)
+	case !n.Any && !n.NamesFirstKey && string(n.Key) == "\x00" && keyspace.Unbounded(n.End):
+		return api.Errorf(api.KindPermissionDenied, "%q may not %s all keys", u.Name, access)
 	case n.Any:
 		return api.Errorf(api.KindPermissionDenied, "%q may not read or write any key under %q", u.Name, n.Key)
 	case n.Lease != 0:

@@ -93,6 +93,8 @@ const (
 	Additions Capability = 10
 	// OwnTTLInPuts allows a put to state the key's own time to live in a bucket, including that the key never expires.
 	OwnTTLInPuts Capability = 10
+	// RefusalOfAllKeys words a missing permission for all keys without naming the key "\x00".
+	RefusalOfAllKeys Capability = 10
 	// AnonymousRepeats recognises a repeated write after the last user was deleted.
 	AnonymousRepeats Capability = 10
 	// ProtectedMode says that no node admits anonymous clients from other machines unless it is told to. It changes no command.

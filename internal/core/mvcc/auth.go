@@ -129,6 +129,9 @@ func (b *batch) permit(c *command.Command) error {
 		}
 	}
 	needs := auth.OfCommand(c)
+	for i := range needs {
+		needs[i].NamesFirstKey = !capability.RefusalOfAllKeys.In(b.roster)
+	}
 	// Check the keys that the command names before the keys of its leases, so that the error for a forbidden key does not depend
 	// on which keys a lease has.
 	if capability.LeaseKeysLast.In(b.roster) && slices.ContainsFunc(needs, func(n auth.Need) bool { return n.Lease != 0 }) {

@@ -64,8 +64,8 @@ var (
 	likeJSON = regexp.MustCompile(`^[\s\[]*[{\[]\s*"`)
 )
 
-// IsCompoundJSON reports whether a value is a JSON object or array.
-func IsCompoundJSON(value []byte) bool { return compoundJSON.Match(value) && json.Valid(value) }
+// isCompoundJSON reports whether a value is a JSON object or array.
+func isCompoundJSON(value []byte) bool { return compoundJSON.Match(value) && json.Valid(value) }
 
 // Detect returns the format that a key declares, or else the one in which its value is valid.
 // A single line is never taken for YAML or TOML: "error: none" and "a=1" are ordinary text.
@@ -73,7 +73,7 @@ func Detect(key string, value []byte) Format {
 	switch {
 	case Named(key) != Text:
 		return Named(key)
-	case IsCompoundJSON(value):
+	case isCompoundJSON(value):
 		return JSON
 	case !bytes.Contains(bytes.TrimSpace(value), []byte("\n")):
 		return Text

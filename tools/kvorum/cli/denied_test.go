@@ -41,3 +41,12 @@ func TestDeniedReadSuggestsACommand(t *testing.T) {
 		}
 	}
 }
+
+func TestRefusalOfAllKeysNamesNoKey(t *testing.T) {
+	t.Parallel()
+	alice := newEditor(t, kvorumtest.User("alice", "alice", "/own/")).as("alice")
+	for access, args := range map[string][]string{"read": {"get", "--prefix", ""}, "write": {"del", "--prefix", "--any-prefix", ""}} {
+		_, _, stderr := run(t, "", append(args, alice.flags...)...)
+		must.Equal(t, strings.HasSuffix(stderr, `"alice" may not `+access+" all keys\n"), true)
+	}
+}

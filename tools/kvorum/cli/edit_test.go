@@ -39,7 +39,7 @@ func TestEdit(t *testing.T) {
 		{name: "a removed file", before: "a", script: `rm "$1"`, code: 1, after: "a"},
 		{name: "emptied", before: "a", script: `echo >"$1"`, code: 1, after: "a", kept: "\n"},
 		{name: "broken JSON", before: "{}", script: `echo { >"$1"`, code: 1, after: "{}", kept: "{\n"},
-		{name: "guessed YAML", before: "a: 1\nb: 2\n", script: `echo 'a: b: c' >"$1"`, after: "a: b: c\n"},
+		{name: "guessed YAML", before: "a: 1\nb: 2\n", script: `echo 'a: b: c' >"$1"`, code: 1, after: "a: 1\nb: 2\n", kept: "a: b: c\n"},
 		{name: "forced", before: "{}", script: `echo { >"$1"`, flag: "--force", after: "{"},
 		{name: "binary", before: "\x00", script: `echo b >"$1"`, code: 1, after: "\x00"},
 		{name: "a conflict", before: "a", script: `echo b >"$1"; echo changed`, code: 3, after: "theirs", kept: "b\n"},
@@ -85,7 +85,7 @@ func TestEditChecksYAMLAndTOML(t *testing.T) {
 	t.Setenv("VISUAL", "sh "+must.TempFile(t, "editor", `if grep -q '!' "$1"; then echo '# repaired' >"$1"; else echo 'x: y: !' >>"$1"; fi`))
 	for key, before := range map[string]string{"/a.yaml": "a: 1\n", "/a.toml": "a = 1\n"} {
 		must.Get(c.Client().Put(t.Context(), key, []byte(before)))
-		if code, _, stderr := run(t, "", "edit", "--server", c.URL(), key); code != 0 || !strings.Contains(stderr, "at line 2") || value(key) != before+"x: y: !\n" {
+		if code, _, stderr := run(t, "", "edit", "--server", c.URL(), key); code != 1 || !strings.Contains(stderr, "at line 2") || value(key) != before {
 			t.Errorf("%s: exit code %d, value %q: %s", key, code, value(key), stderr)
 		}
 	}
@@ -96,6 +96,14 @@ func TestEditChecksYAMLAndTOML(t *testing.T) {
 			t.Errorf("answer %q: value %q: %q", answer, value("/config"), lines)
 		}
 	}
+}
+
+func TestEditStartsNoDefaultEditorWithoutATerminal(t *testing.T) {
+	t.Setenv("VISUAL", "")
+	t.Setenv("EDITOR", "")
+	code, _, stderr := run(t, "", "edit", "--server", fake(t), "/a")
+	must.Equal(t, code, cli.ExitUsage)
+	must.Equal(t, strings.Contains(stderr, "set $VISUAL or $EDITOR"), true)
 }
 
 func TestEditSuggestsOnlyKeys(t *testing.T) {

@@ -78,12 +78,12 @@ func TestMoveAndCopy(t *testing.T) {
 	e := newEditor(t)
 	e.do("put /a/x 1", "put /a/y 2", "put /a/beat up --ttl 1h", "put /ab 3")
 	const moved = "- /a/x 1\n+ /b/x 1\n- /a/y 2\n+ /b/y 2\n"
-	must.Equal(t, e.expect("mv --dry-run /a/ /b/", 0), moved)
-	must.Equal(t, e.expect("mv /a/ /b --note renamed", 0, "skipped /a/beat", "revision 6: 2 moved"), moved)
+	must.Equal(t, e.expect("mv --dry-run --skip-ephemeral /a/ /b/", 0), moved)
+	must.Equal(t, e.expect("mv /a/ /b --skip-ephemeral --note renamed", 0, "skipped /a/beat", "revision 6: 2 moved"), "- /a/x\n+ /b/x\n- /a/y\n+ /b/y\n")
 	must.Equal(t, must.Get(e.cluster.Client().Get(t.Context(), "/b/x")).Note, "renamed")
 	must.Equal(t, e.keys(), "/a/beat=up /ab=3 /b/x=1 /b/y=2")
 
-	must.Equal(t, e.expect("cp /b/x /c/", 0), "+ /c/x 1\n")
+	must.Equal(t, e.expect("cp /b/x /c/", 0), "+ /c/x\n")
 	e.expect("cp /b/x /c/x", 0, "no changes")
 	e.do("put /c/y other")
 	e.expect("mv /b/ /c/", 3, "the target /c/y has another value", "--force")
@@ -147,7 +147,7 @@ func TestUndoCommand(t *testing.T) {
 	e.do("put /a/x 1", "put /a/y 2", "mv /a/ /b/", "put /a/z 3")
 	const undone = "+ /a/x 1\n+ /a/y 2\n- /b/x 1\n- /b/y 2\n"
 	must.Equal(t, e.expect("undo --dry-run 4", 0), undone)
-	must.Equal(t, e.expect("undo 4", 0, "revision 6: 4 changed"), undone)
+	must.Equal(t, e.expect("undo 4", 0, "revision 6: 4 changed"), "+ /a/x\n+ /a/y\n- /b/x\n- /b/y\n")
 	e.expect("undo 4", 3, "already has its earlier state", "--continue")
 	e.expect("undo --parts 4", 3, "--continue")
 	e.expect("undo --continue 4", 0, "no changes")

@@ -18,10 +18,10 @@ import (
 // commandOf has a command line that sends each operation, by way of the Go client.
 var commandOf = map[string]string{
 	"get": "get /a", "range": "list /a/", "put": "put /a b", "delete": "del /a", "delete-range": "del --prefix /a/",
-	"txn": `txn {"then":[{"put":{"key":"/a"}}]}`, "compact": "compact 5", "history": "history --from 5", "sync": "history",
+	"txn": `txn {"then":[{"put":{"key":"/a","value":""}}]}`, "compact": "compact 5", "history": "history --from 5", "sync": "history",
 	"versions": "log /a", "range-at": "get /a --at 2020-01-02T03:04:05Z",
-	"retention-list": "retain", "retention-set": "retain /a --versions 3", "retention-purge": "retain /a --purge",
-	"quota-list": "quota list", "quota-set": "quota set /a --keys 3", "sizes": "du /a/",
+	"retention-list": "retain", "retention-set": "retain /a/ --versions 3", "retention-purge": "retain /a --purge",
+	"quota-list": "quota list", "quota-set": "quota set /a/ --keys 3", "sizes": "du /a/",
 	"status": "status", "move-leader": "move-leader node-2", "defragment": "defrag node-1", "backup": "snapshot save FILE",
 	"member-list": "member list", "member-remove": "member remove node-2", "member-promote": "member promote node-2",
 	"member-update": "member update node-2 --peer-address a:1",

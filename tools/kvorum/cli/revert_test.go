@@ -8,7 +8,6 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"github.com/kvorum/kvorum/internal/admin/changeset"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
@@ -36,13 +35,12 @@ func past(t *testing.T, then, now []*kvpb.KeyValue, committed *[]*kvpb.TxnReques
 			if len(req.Success) > api.MaxTxnOps {
 				return refuse(api.Errorf(api.KindTooManyOps, "more than %d operations", api.MaxTxnOps))
 			}
-			if req.Compare[0].Number == changeset.Never {
+			if req.DryRun {
 				return answer(&kvpb.TxnResponse{Revision: 9})
 			}
 			*committed = append(*committed, req)
 			return answer(&kvpb.TxnResponse{Revision: 10, Succeeded: len(*committed) != 2})
 		},
-		api.SubjectStatus: func(*nats.Msg) *nats.Msg { return answer(&kvpb.StatusResponse{ClusterVersion: 6}) },
 		"kv.lease.info": func(m *nats.Msg) *nats.Msg {
 			if request(m, &kvpb.LeaseInfoRequest{}).GetId() == 7 {
 				return answer(&kvpb.LeaseInfoResponse{Id: 7, TtlMillis: 5000})
@@ -74,10 +72,10 @@ func TestDiffAndRevert(t *testing.T) {
 	}
 
 	back := "- /a new\n+ /a old\n- /added x\n+ /deleted d\n+ /living l\n"
-	if code, stdout, _ := run("revert --include-ephemeral --dry-run --to 5 /"); code != 0 || stdout != back || len(committed) > 0 {
+	if code, stdout, _ := run("revert --include-ephemeral --dry-run --to 5 --any-prefix /"); code != 0 || stdout != back || len(committed) > 0 {
 		t.Errorf("revert --dry-run: exit code %d, %d transactions\n%s", code, len(committed), stdout)
 	}
-	if code, stdout, stderr := run("revert --include-ephemeral --to 5 /"); code != 0 || stdout != back || !strings.Contains(stderr, "--include-ephemeral --to 9 /\n") || len(committed) != 1 {
+	if code, stdout, stderr := run("revert --include-ephemeral --to 5 --any-prefix /"); code != 0 || stdout != "- /a\n+ /a\n- /added\n+ /deleted\n+ /living\n" || !strings.Contains(stderr, "--include-ephemeral --to 9 --any-prefix /\n") || len(committed) != 1 {
 		t.Fatalf("revert: exit code %d, %d transactions\n%s%s", code, len(committed), stdout, stderr)
 	}
 	var did []string
@@ -89,7 +87,7 @@ func TestDiffAndRevert(t *testing.T) {
 	if !slices.Equal(did, want) || committed[0].Success[1].GetDeleteRange() == nil {
 		t.Errorf("the transaction: %q", did)
 	}
-	if code, stdout, stderr := run("revert --to 5 /"); code != 3 || stdout != "" || !strings.Contains(stderr, "0 keys were changed") {
+	if code, stdout, stderr := run("revert --to 5 --any-prefix /"); code != 3 || stdout != "" || !strings.Contains(stderr, "0 keys were changed") {
 		t.Errorf("somebody else was faster: exit code %d\n%s%s", code, stdout, stderr)
 	}
 }

@@ -74,29 +74,6 @@ func TestNothingIsObeyed(t *testing.T) {
 	}
 }
 
-// TestDeleteAsks: who can answer is asked before everything goes.
-func TestDeleteAsks(t *testing.T) {
-	for _, c := range []struct {
-		answer, prefix string
-		left           int
-	}{{"n\n", "", 2}, {"\n", "/", 2}, {"y\n", "", 0}, {"", "/a", 1}} {
-		s := newStore(t, "/a", "/b")
-		code, lines := shown(t, 80, c.answer, s.url, "del", "--prefix", c.prefix)
-		if asked := strings.Contains(strings.Join(lines, "\n"), "Delete everything in the store, 2 keys?"); len(s.values) != c.left || asked != (c.answer != "") || (code == 0) != (c.left < 2) {
-			t.Errorf("%q, answer %q: exit code %d, %d keys are left: %q", c.prefix, c.answer, code, len(s.values), lines)
-		}
-	}
-}
-
-func TestDeleteOfRootAsks(t *testing.T) {
-	for answer, left := range map[string]int{"n\n": 3, "y\n": 1} {
-		s := newStore(t, "/a", "/b", "without a slash")
-		if _, lines := shown(t, 80, answer, s.url, "del", "--prefix", "/"); len(s.values) != left || !strings.Contains(strings.Join(lines, "\n"), "Delete everything below /, 2 keys?") {
-			t.Errorf("answer %q: %d keys are left: %q", answer, len(s.values), lines)
-		}
-	}
-}
-
 func TestKeysAreNeverTruncated(t *testing.T) {
 	keys := []string{"/a", strings.Repeat("/long", 7) + "1", strings.Repeat("/long", 7) + "2", strings.Repeat("/long", 30) + "1", strings.Repeat("/long", 30) + "2"}
 	s := newStore(t, keys...)

@@ -17,14 +17,12 @@ var emptyArguments = []struct {
 	warning  string
 }{
 	{"list,du", 0, "", "PREFIX is empty, which selects all keys"},
-	{"get,del,watch,history,log,revert", 0, "prefix", "KEY is empty, which selects all keys"},
+	{"get,watch,history,log", 0, "prefix", "KEY is empty, which selects all keys"},
 	{"retain", 0, "", "PREFIX is empty"},
 	{"lock", 0, "list", "NAME is empty"},
 	{"user show", 0, "", "NAME is empty, which selects the only user if there is just one"},
 	{"role show", 0, "", "ROLE is empty, which selects the only role if there is just one"},
-	{"role grant", 2, "prefix", "KEY is empty, which selects all keys"},
 	{"role revoke", 1, "prefix", "KEY is empty, which selects all keys"},
-	{"role grant", 2, "to", "KEY is empty, so the range begins with the first key"},
 	{"role revoke", 1, "to", "KEY is empty, so the range begins with the first key"},
 }
 

@@ -13,9 +13,9 @@ func TestDoubtfulNamesAreAcceptedWithAWarning(t *testing.T) {
 	for _, tt := range []struct{ args, warning string }{
 		{"user|add|dave |--no-password", `"dave " ends with white space`},
 		{"role|add| shop", `" shop" begins with white space`},
-		{"role|grant| shop|read|/shop/*|--prefix", "not a wildcard"},
-		{"quota|set|/shop/*|--bytes|1.5 GiB", "not a wildcard"},
-		{"retain|/shop/*|--versions|2|--for|2 weeks", "not a wildcard"},
+		{"role|grant| shop|read|/shop/*", "not a wildcard"},
+		{"quota|set| /shop/|--bytes|1.5 GiB", "begins with white space"},
+		{"retain| /shop/|--versions|2|--for|2 weeks", "begins with white space"},
 		{"retain|/shop/|--versions|2", ""},
 	} {
 		code, _, stderr := run(t, "", append(strings.Split(tt.args, "|"), "--server", c.URL())...)

@@ -180,17 +180,6 @@ func TestManyKeys(t *testing.T) {
 	}
 }
 
-// TestDeleteEverything: it is said, and how to read what is gone. Whatever leaves
-// something is deleted without a word.
-func TestDeleteEverything(t *testing.T) {
-	for prefix, said := range map[string]bool{"": true, "/": true, "/a": false, "/none": false} {
-		code, stdout, stderr := newStore(t, "/a", "/b").run(nil, "del", "--prefix", prefix)
-		if code != 0 || strings.Contains(stderr, " --revision 19") != said || !said && (stderr != "") != (prefix == "/none") {
-			t.Errorf("%q: exit code %d, stdout %q, stderr %q", prefix, code, stdout, stderr)
-		}
-	}
-}
-
 func TestDeleteInParts(t *testing.T) {
 	s := newStore(t, "/other")
 	for i := range 20_001 {
@@ -230,7 +219,7 @@ func TestSavedByAnEditor(t *testing.T) {
 		"an empty value":     {`{"then":[{"put":{"key":"/a","value":""}}]}`, ""},
 	} {
 		code, _, stderr := run(t, c.text, "txn", "--server", url)
-		if refused := strings.Contains(stderr, "bad_request"); (code == 0) == refused || !contains(stderr, c.stderr) {
+		if (code == 0) != (c.stderr == "") || !contains(stderr, c.stderr) {
 			t.Errorf("%s: exit code %d, stderr %q", name, code, stderr)
 		}
 	}

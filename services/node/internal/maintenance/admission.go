@@ -150,7 +150,7 @@ func (s *Space) refusal(p *mvcc.Published, addsData bool) error {
 	}
 	if addsData {
 		return api.Errorf(api.KindNoSpace, "%s, or free space: delete keys, purge the versions that retention rules and buckets keep "+
-			"(kvorum retain lists them; kvorum retain PREFIX --purge), %s%s", s.cause(), reclaim, uncopied(p))
+			"(kvorum retain lists them; kvorum retain PREFIX --purge --compact), %s%s", s.cause(), reclaim, uncopied(p))
 	}
 	return api.Errorf(api.KindNoSpace, "%s. Even a delete takes space until it is compacted. To free space, remove the retention rules and buckets "+
 		"that keep deleted keys (kvorum retain lists them; kvorum retain PREFIX --remove, nats kv del BUCKET), delete fewer keys at a time "+

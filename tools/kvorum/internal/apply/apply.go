@@ -12,17 +12,14 @@ import (
 	"github.com/kvorum/kvorum/tools/kvorum/internal/keyfile"
 )
 
-// NewPlan compares entries with the current keys.
+// NewPlan compares entries with the current keys. An entry is permanent, so it differs from any key with a lease or TTL.
 func NewPlan(prefix string, current *client.Snapshot, entries []keyfile.Entry, o changeset.Options) (*changeset.Plan, error) {
 	p := &changeset.Plan{Prefix: prefix, Options: o, Revision: current.Revision()}
 	wanted := map[string]bool{}
 	for _, e := range entries {
 		c := changeset.Change{To: &client.KeyValue{Key: prefix + e.Key, Value: e.Value}}
 		wanted[c.Key()] = true
-		if kv, found := current.Get(c.Key()); found && (o.Missing || bytes.Equal(kv.Value, e.Value)) {
-			continue
-		} else if found && p.Skips(kv) {
-			p.Skipped++
+		if kv, found := current.Get(c.Key()); found && (o.Missing || (bytes.Equal(kv.Value, e.Value) && !kv.Ephemeral())) {
 			continue
 		} else if found {
 			c.From = &kv
@@ -46,4 +43,14 @@ func NewPlan(prefix string, current *client.Snapshot, entries []keyfile.Entry, o
 	}
 	slices.SortFunc(p.Changes, func(a, b changeset.Change) int { return strings.Compare(a.Key(), b.Key()) })
 	return p, nil
+}
+
+// Ephemeral returns the keys with a lease or TTL that a plan overwrites or deletes.
+func Ephemeral(p *changeset.Plan) (keys []string) {
+	for _, c := range p.Changes {
+		if c.From != nil && c.From.Ephemeral() {
+			keys = append(keys, c.Key())
+		}
+	}
+	return keys
 }

@@ -3,6 +3,7 @@ package apply
 import (
 	"slices"
 
+	"github.com/kvorum/kvorum/internal/admin/changeset"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/envvar"
@@ -41,14 +42,15 @@ func MatchVariables(prefix string, current *client.Snapshot, entries []keyfile.E
 	return nil
 }
 
-// OmittedVariables returns the existing keys that map to protected variables, such as PATH, and that the entries lack. kvorum
-// dump leaves those keys out of a .env file, so applying that file with --prune would otherwise delete them.
-func OmittedVariables(prefix string, current *client.Snapshot, entries []keyfile.Entry) (omitted []keyfile.Entry) {
-	for kv := range current.List(prefix) {
-		key := kv.Key[len(prefix):]
-		if envvar.Protected(envvar.Name(key)) && !slices.ContainsFunc(entries, func(e keyfile.Entry) bool { return e.Key == key }) {
-			omitted = append(omitted, keyfile.Entry{Key: key, Value: kv.Value})
+// KeepOmittedVariables removes from a plan the deletes of keys that map to protected variables, such as PATH, and returns those
+// keys. kvorum dump leaves them out of a .env file, so applying that file with --prune would otherwise delete them.
+func KeepOmittedVariables(p *changeset.Plan) (kept []string) {
+	p.Changes = slices.DeleteFunc(p.Changes, func(c changeset.Change) bool {
+		omitted := c.To == nil && envvar.Protected(envvar.Name(c.Key()[len(p.Prefix):]))
+		if omitted {
+			kept = append(kept, c.Key())
 		}
-	}
-	return omitted
+		return omitted
+	})
+	return kept
 }

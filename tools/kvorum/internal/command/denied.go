@@ -44,7 +44,7 @@ func ExplainDenied(ctx context.Context, s *Session, name string, args []string, 
 	if len(readable) > readableMax {
 		readable = append(readable[:readableMax], "and more")
 	}
-	message := strings.NewReplacer(`read all keys from "\x00" on`, "read all keys", `read "\x00"`, "read all keys").Replace(err.Error())
+	message := err.Error()
 	if len(readable) > 0 {
 		message += "; you may read " + strings.Join(readable, ", ") + hint
 	}
@@ -64,7 +64,7 @@ func readHint(s *Session, name string, args []string, what suggest.Selection) st
 	case name == "diff":
 		words = append([]string{"--key=" + what.Key}, args...)
 	case name == "undo": // the selection is only a guess, so the suggested command must not write
-		words = append([]string{"--dry-run", args[0]}, KeyArgs(what.Key, what.Prefix)...)
+		words = append([]string{"--dry-run", args[0]}, GuardedKeyArgs(what.Key, what.Prefix)...)
 	case name != "list" && name != "du":
 		words = KeyArgs(what.Key, what.Prefix)
 	}

@@ -1,8 +1,11 @@
 package command
 
 import (
+	"fmt"
+
 	"github.com/spf13/pflag"
 
+	"github.com/kvorum/kvorum/internal/admin/changeset"
 	"github.com/kvorum/kvorum/libs/client"
 )
 
@@ -19,16 +22,9 @@ func NewEphemeralFilter(fs *pflag.FlagSet) *EphemeralFilter {
 	return f
 }
 
-// Skip reports whether to leave out a key because one of the given versions has a lease or TTL, and counts it. A version may be
-// nil.
+// Skip is the changeset.Filter of the flag.
 func (f *EphemeralFilter) Skip(versions ...*client.KeyValue) bool {
-	for _, kv := range versions {
-		if !f.Include && kv != nil && kv.Ephemeral() {
-			f.Skipped++
-			return true
-		}
-	}
-	return false
+	return changeset.SkipEphemeral(f.Include, &f.Skipped)(versions...)
 }
 
 // Report prints how many keys were skipped, if any.
@@ -38,5 +34,24 @@ func (f *EphemeralFilter) Report(s *Session) {
 		s.Logf("skipped 1 key with a lease or TTL: --include-ephemeral includes it")
 	case f.Skipped > 1:
 		s.Logf("skipped %d keys with a lease or TTL: --include-ephemeral includes them", f.Skipped)
+	}
+}
+
+// SkipEphemeralFlag defines --skip-ephemeral in fs, for a command that copies keys. Without that flag, the command must fail
+// instead of omitting a key with a TTL: it may be a setting that is overridden for a while. A key with a lease belongs to a
+// running program, and is omitted in any case.
+func SkipEphemeralFlag(fs *pflag.FlagSet) *bool {
+	return fs.Bool("skip-ephemeral", false, "leave out keys with a TTL, instead of failing")
+}
+
+// NameKeys returns a phrase such as "/a and 2 more keys". keys must not be empty.
+func NameKeys(keys []string) string {
+	switch first := KeyText(keys[0]); len(keys) {
+	case 1:
+		return first
+	case 2:
+		return first + " and " + KeyText(keys[1])
+	default:
+		return fmt.Sprintf("%s and %d more keys", first, len(keys)-1)
 	}
 }

@@ -46,10 +46,13 @@ func NewFile(key string, value []byte) (*File, error) {
 	return f, nil
 }
 
+// Chosen returns the editor that the environment names, or "".
+func Chosen() string { return cmp.Or(os.Getenv("VISUAL"), os.Getenv("EDITOR")) }
+
 // Edit runs the editor, and returns the file's content even if the editor has failed. It drops a final newline that the original
 // value did not have, unless that value was empty and the new one has several lines.
 func (f *File) Edit(in io.Reader, out, errOut io.Writer) ([]byte, error) {
-	editor := cmp.Or(os.Getenv("VISUAL"), os.Getenv("EDITOR"), "vi")
+	editor := cmp.Or(Chosen(), "vi")
 	cmd := exec.Command("sh", "-c", "exec "+editor+` "$1"`, "sh", f.Path) // as in git, the variable may have arguments
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = in, out, errOut
 	keys := make(chan os.Signal, 1) // Ctrl-C is for the editor

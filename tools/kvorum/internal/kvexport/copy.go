@@ -50,7 +50,7 @@ type lifetime struct {
 
 // findLifetimes fills e.lifetimes and e.permanent. It also proves that the user may read the whole bucket, before the target is
 // changed.
-func (e *export) findLifetimes(ctx context.Context) error {
+func (e *export) findLifetimes(ctx context.Context, skipTTL bool) error {
 	e.lifetimes, e.permanent = map[string]lifetime{}, map[int64]bool{}
 	if err := e.findPermanent(ctx); err != nil {
 		return fmt.Errorf("reading it in Kvorum: %w", err)
@@ -62,6 +62,8 @@ func (e *export) findLifetimes(ctx context.Context) error {
 			switch ttl := time.Duration(kv.TtlMillis) * time.Millisecond; {
 			case entry.Event.Type != kvpb.Event_PUT, kv.Lease == 0 && ttl == e.config.MaxAge:
 				continue
+			case kv.Lease == 0 && ttl > 0 && !e.config.AllowMsgTTL && !skipTTL:
+				return fmt.Errorf("the copy would lack %q, which has its own TTL: add --skip-ephemeral to leave out such keys, or %s", kv.Key, e.allowTTLs())
 			case kv.Lease != 0, ttl > 0 && !e.config.AllowMsgTTL:
 				e.Skipped++
 				e.Lost.Add("keys with a lease, or with a TTL that the bucket does not allow, were skipped", 1, kv.Key)
@@ -71,14 +73,17 @@ func (e *export) findLifetimes(ctx context.Context) error {
 			case e.config.AllowMsgTTL:
 				own.ttl = "never"
 			default:
-				e.Expiring++
-				e.Lost.Add("keys that had no TTL now have the bucket's", 1, kv.Key)
-				continue
+				return fmt.Errorf("%q has no TTL, and would expire with the bucket's in the copy: delete such keys, or %s", kv.Key, e.allowTTLs())
 			}
 			e.lifetimes[string(kv.Key)] = own
 		}
 		return nil
 	})
+}
+
+// allowTTLs says how to let the keys of the bucket have their own TTL in JetStream.
+func (e *export) allowTTLs() string {
+	return fmt.Sprintf("first allow TTLs per key in Kvorum, with nats kv edit %s --marker-ttl 1m", e.Bucket)
 }
 
 // findPermanent records the values that were put with "Nats-TTL: never" in a bucket without a TTL. The entries of such a bucket

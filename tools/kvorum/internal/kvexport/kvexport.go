@@ -67,10 +67,8 @@ type Result struct {
 	Revision int64  `json:"revision"` // the revision of Kvorum that was exported
 	Copied   int64  `json:"copied"`   // the number of copied entries
 	// Skipped counts the keys with a lease or TTL that the bucket cannot have in JetStream.
-	Skipped int64 `json:"skipped"`
-	// Expiring counts the keys that have no TTL in Kvorum, and get the bucket's in JetStream.
-	Expiring int64        `json:"expiring"`
-	Lost     losses.Tally `json:"-"`
+	Skipped int64        `json:"skipped"`
+	Lost    losses.Tally `json:"-"`
 }
 
 // Buckets returns the names of the buckets that the user can see.
@@ -83,8 +81,9 @@ func Buckets(ctx context.Context, c *client.Client) (names []string, err error) 
 	return names, err
 }
 
-// Run creates the bucket at the target, and copies its entries. After a failure, it deletes the bucket again.
-func (t *Target) Run(ctx context.Context, c *client.Client, bucket string) (Result, error) {
+// Run creates the bucket at the target, and copies its entries. After a failure, it deletes the bucket again. Unless
+// skipTTL is set, a key with a TTL that the bucket cannot have in JetStream is an error.
+func (t *Target) Run(ctx context.Context, c *client.Client, bucket string, skipTTL bool) (Result, error) {
 	ctx = client.OneStore(ctx)
 	var info kvpb.BucketResponse
 	if err := c.Call(ctx, api.SubjectBucketInfo, &kvpb.BucketInfoRequest{Name: bucket}, &info); err != nil {
@@ -92,7 +91,7 @@ func (t *Target) Run(ctx context.Context, c *client.Client, bucket string) (Resu
 	}
 	e := &export{c: c, js: t.js, timeout: t.timeout, config: jsapi.InfoOf(info.Bucket).Config, Result: Result{Bucket: bucket, Revision: info.Revision}}
 	e.countSettings(info.Bucket)
-	if err := e.findLifetimes(ctx); err != nil {
+	if err := e.findLifetimes(ctx, skipTTL); err != nil {
 		return Result{}, err
 	}
 	stream, err := t.create(ctx, e.config, info.Bucket.GetCreatedNanos())

@@ -13,11 +13,15 @@ import (
 	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
 )
 
+// backupRole is the role whose users may take backups, if they may also read all keys.
+const backupRole = "kvorum:backup"
+
 // RoleCommand returns kvorum role.
 func RoleCommand() *command.Command {
 	fs := command.FlagSet()
 	prefix := fs.Bool("prefix", false, "grant, revoke: all keys that begin with KEY; \"\" means all keys")
 	to := fs.String("to", "", "grant, revoke: the range from KEY up to, but excluding, this `key`; empty: no end")
+	guard := command.NewPrefixGuard("role grant", fs)
 	span := func(key string) (client.Span, error) {
 		switch {
 		case *prefix && fs.Changed("to"):
@@ -37,7 +41,8 @@ func RoleCommand() *command.Command {
 			"kvorum role grant db readwrite /db/ --prefix\n" +
 			"kvorum user grant alice db"},
 		"ACCESS is read, write or readwrite. grant replaces an existing permission for the same range; revoke removes\n"+
-			"the permission for exactly that range. The built-in role root permits everything.",
+			"the permission for exactly that range. The built-in role root permits everything.\n\n"+
+			command.PrefixHelp+" A range without a start or an end needs it too.",
 		command.Verb{Name: "list", Summary: "print all roles", Run: command.Connected(listRoles)},
 		command.Verb{Name: "show", Args: "ROLE", Summary: "print a role's permissions", Run: command.Connected(func(ctx context.Context, s *command.Session, c *client.Client, args []string) error {
 			r, err := c.Role(ctx, args[0])
@@ -50,13 +55,23 @@ func RoleCommand() *command.Command {
 			s.Warn(userinput.NameWarning(args[0]))
 			return change(ctx, s, client.AddRole(args[0]))
 		}},
-		command.Verb{Name: "grant", Args: "ROLE ACCESS KEY", Flags: "prefix to", Summary: "grant access to a key or range", Run: func(ctx context.Context, s *command.Session, args []string) error {
+		command.Verb{Name: "grant", Args: "ROLE ACCESS KEY", Flags: "prefix to any-prefix", Summary: "grant access to a key or range", Run: func(ctx context.Context, s *command.Session, args []string) error {
 			access, ok := authfile.Accesses[args[1]]
 			keys, err := span(args[2])
 			switch {
 			case !ok:
 				return command.Unknown("access", args[1], []string{"read", "write", "readwrite"}, "kvorum role --help")
 			case err != nil:
+				return err
+			}
+			switch {
+			case guard.Any, args[0] == backupRole && access == client.MayRead && args[2] == "": // that role exists to read all keys
+			case *prefix:
+				err = guard.Check(s, args, 2)
+			case fs.Changed("to") && (args[2] == "" || *to == ""):
+				err = guard.Refuse(s, args, "the range has no start or no end")
+			}
+			if err != nil {
 				return err
 			}
 			s.Warn(userinput.SelectionWarning(args[2]))

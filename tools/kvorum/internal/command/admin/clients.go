@@ -68,8 +68,7 @@ func listClients(ctx context.Context, s *command.Session, ask *kvpb.ClientsReque
 	if err := s.Print(resp, clientLines(resp, cmp.Or(s.Width, clientsWidth))...); err != nil || len(resp.Unanswered) == 0 {
 		return err
 	}
-	s.Logf("%s did not answer, so the list is incomplete: see kvorum status", strings.Join(resp.Unanswered, ", "))
-	return nil
+	return fmt.Errorf("%s did not answer, so the list is incomplete: see kvorum status", strings.Join(resp.Unanswered, ", "))
 }
 
 // clientLines formats a table of users and a table of connections. Each connection has a second line that identifies its client.

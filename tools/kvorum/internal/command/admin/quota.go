@@ -28,12 +28,16 @@ func QuotaCommand() *command.Command {
 	fs.Int64Var(&limit.Bytes, "bytes", 0, "set: limit the keys and values, live and retained, to `SIZE`, such as 1GiB")
 	fs.Int64Var(&limit.Keys, "keys", 0, "set: limit the live keys to `N`")
 	fs.Int64Var(&limit.HistoryBytes, "history-bytes", 0, "set: limit the replaced and deleted values that await compaction to `SIZE`")
+	guard := command.NewPrefixGuard("quota set", fs)
 	return command.WithVerbs(&command.Command{Name: "quota", Args: "[PREFIX]", Summary: "limit what the keys under a prefix may take", Flags: fs,
 		Example: "kvorum quota set /team-a/ --bytes 1GiB --keys 100000 --history-bytes 4GiB"},
-		"PREFIX is matched byte by byte. Where quotas overlap, all apply. A write past one fails with quota_exceeded;\n"+
-			"deletes always work. Changing quotas needs the role root.",
-		command.Verb{Name: "set", Args: "PREFIX", Flags: "bytes keys history-bytes", Summary: "set the given limits, or with 0 remove them, and print the usage",
+		"Where quotas overlap, all apply. A write past one fails with quota_exceeded; deletes always work. Changing quotas\n"+
+			"needs the role root.\n\n"+command.PrefixHelp,
+		command.Verb{Name: "set", Args: "PREFIX", Flags: "bytes keys history-bytes any-prefix", Summary: "set the given limits, or with 0 remove them, and print the usage",
 			Run: func(ctx context.Context, s *command.Session, args []string) error {
+				if err := guard.Check(s, args, 0); err != nil {
+					return err
+				}
 				return setQuota(ctx, s, fs, args[0], limit)
 			}},
 		command.Verb{Name: "list", Summary: "print the quotas of the keys that you may use, with their usage", Run: command.Connected(listQuotas)},
@@ -67,7 +71,7 @@ func setQuota(ctx context.Context, s *command.Session, fs *pflag.FlagSet, prefix
 	if limit == (client.QuotaAmounts{}) {
 		return command.Usagef("the quota would have no limit: 0 means none, and kvorum quota remove removes a quota")
 	}
-	s.Warn(userinput.SelectionWarning(prefix))
+	s.Warn(userinput.KeyWarning(prefix))
 	q, err := c.SetQuota(ctx, prefix, limit)
 	if err != nil {
 		return err

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/admin/diagnosis"
-	"github.com/kvorum/kvorum/internal/protocol/timing"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
@@ -159,13 +158,13 @@ func statusTable(s *command.Session, all []client.NodeStatus, wide bool) error {
 	return nil
 }
 
-// electionTimeoutWarning lists the nodes' election timeouts if they differ. Older releases report none, and have the default.
+// electionTimeoutWarning lists the nodes' election timeouts if they differ.
 func electionTimeoutWarning(all []client.NodeStatus) string {
 	var nodes []string
 	distinct := map[time.Duration]bool{}
 	for _, n := range all {
 		if n.Err == nil && n.Status.GetState() != api.StateDamaged {
-			timeout := cmp.Or(time.Duration(n.Status.GetElectionTimeoutMillis())*time.Millisecond, timing.DefaultElection)
+			timeout := time.Duration(n.Status.GetElectionTimeoutMillis()) * time.Millisecond
 			distinct[timeout] = true
 			nodes = append(nodes, fmt.Sprintf("%s has %s", n.Status.GetNode(), timeout))
 		}

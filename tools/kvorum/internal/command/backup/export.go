@@ -23,6 +23,7 @@ func ExportCommand() *command.Command {
 	identities := identityFlag(fs)
 	var target jetStreamLogin
 	targetFlags := target.flags(fs, "target")
+	skipTTL := command.SkipEphemeralFlag(fs)
 	c := command.WithVerbs(&command.Command{Name: "export", Summary: "write an etcd snapshot, or copy buckets to JetStream", Flags: fs,
 		Example: "kvorum export etcd snapshot.db\nkvorum export nats-kv nats://10.0.0.9:4222 --target-creds app.creds"},
 		"\n`etcdutl snapshot restore` restores FILE for etcd 3.6 or later. Per-key TTLs become leases. Users' nkeys are omitted.\n\n"+
@@ -38,8 +39,8 @@ func ExportCommand() *command.Command {
 				}
 				return exportEtcd(ctx, s, *from, *identities, args[0])
 			}},
-		command.Verb{Name: "nats-kv", Args: "URL [BUCKET]", Flags: targetFlags, Summary: "copy a bucket, or all, to JetStream", Run: func(ctx context.Context, s *command.Session, args []string) error {
-			return exportBuckets(ctx, s, &target, args[0], args[1:])
+		command.Verb{Name: "nats-kv", Args: "URL [BUCKET]", Flags: targetFlags + " skip-ephemeral", Summary: "copy a bucket, or all, to JetStream", Run: func(ctx context.Context, s *command.Session, args []string) error {
+			return exportBuckets(ctx, s, &target, args[0], args[1:], *skipTTL)
 		}})
 	c.Args = "etcd FILE | nats-kv URL [BUCKET]"
 	return c

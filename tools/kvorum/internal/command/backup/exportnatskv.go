@@ -11,7 +11,7 @@ import (
 )
 
 // exportBuckets copies the named bucket, or else all, to JetStream.
-func exportBuckets(ctx context.Context, s *command.Session, login *jetStreamLogin, url string, buckets []string) error {
+func exportBuckets(ctx context.Context, s *command.Session, login *jetStreamLogin, url string, buckets []string, skipTTL bool) error {
 	if err := login.check(buckets); err != nil {
 		return err
 	}
@@ -39,7 +39,7 @@ func exportBuckets(ctx context.Context, s *command.Session, login *jetStreamLogi
 	}
 	failed := 0
 	for _, bucket := range buckets {
-		switch r, err := target.Run(ctx, c, bucket); {
+		switch r, err := target.Run(ctx, c, bucket, skipTTL); {
 		case err == nil:
 			if err := printExport(s, r); err != nil {
 				return err

@@ -78,10 +78,11 @@ func importBuckets(ctx context.Context, s *command.Session, b *bucketImport, l e
 	if err != nil {
 		return importFailure(ctx, r.Copied, err)
 	}
-	if r.Changed && l.idle == 0 {
-		s.Logf("%s", sourceChanged)
+	if err := printImport(s, r); err != nil || !r.Changed || l.idle != 0 {
+		return err
 	}
-	return printImport(s, r)
+	s.Logf("%s", sourceChanged)
+	return command.ErrNo
 }
 
 const sourceChanged = "the source was written to during the import: stop its writers, and run the command again"
@@ -106,6 +107,7 @@ func importAll(ctx context.Context, s *command.Session, b *bucketImport, source 
 	if err != nil {
 		return importFailure(ctx, copied, err)
 	}
+	var incomplete error
 	for _, o := range all {
 		if o.Err != nil {
 			failed++
@@ -114,6 +116,7 @@ func importAll(ctx context.Context, s *command.Session, b *bucketImport, source 
 		}
 		if o.Changed {
 			s.Logf("bucket %s: %s", o.Bucket, sourceChanged)
+			incomplete = command.ErrNo
 		}
 		if err := printImport(s, o.Result); err != nil {
 			return err
@@ -122,7 +125,7 @@ func importAll(ctx context.Context, s *command.Session, b *bucketImport, source 
 	if failed > 0 {
 		return fmt.Errorf("%d of %d buckets were not imported completely", failed, len(all))
 	}
-	return nil
+	return incomplete
 }
 
 // importFailure adds advice on how to continue to an import's error.

@@ -36,8 +36,8 @@ func saveSnapshot(ctx context.Context, s *command.Session, file string, to encry
 	var done backup.Summary
 	var saved *backups.File
 	if file == "-" {
-		if err := restrictToOwner(s.Out); err != nil {
-			fmt.Fprintf(s.Err, "kvorum: other users may be able to read the backup: %v\n", err)
+		if err := restrictToOwner(s.Out); err != nil && len(to) == 0 {
+			return fmt.Errorf("other users could read the backup: create the file after umask 077, or use --encrypt-to: %w", err)
 		}
 		err = writeSnapshot(s, ctx, c, to)
 	} else {

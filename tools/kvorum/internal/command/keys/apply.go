@@ -3,6 +3,7 @@ package keys
 import (
 	"cmp"
 	"context"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
@@ -31,19 +32,26 @@ func ApplyCommand() *command.Command {
 	document := fs.Int("document", 0, "read the `N`th document of a YAML or properties file, from 1")
 	escape := fs.Bool("escape-slashes", false, "store a slash in a name as %2F, instead of separating path segments with it")
 	ephemeral := command.NewEphemeralFilter(fs)
+	guard := command.NewPrefixGuard("apply", fs)
+	ifPlan := fs.String("if-plan", "", "write only if the changes are still those for which --diff printed this `DIGEST`; otherwise exit with 3")
 	return &command.Command{
 		Name: "apply", Args: "SOURCE PREFIX", Summary: "load keys from a file or directory", Least: 2, Most: 2, Flags: fs,
 		Example: "kvorum apply config.yaml /app/\n" +
 			"kvorum apply --diff --prune --exit-code config.yaml /app/",
 		Details: "Prints the differences and writes only those, in one transaction. If another client changes one of those keys meanwhile, or with\n" +
-			"--prune adds or changes any key below PREFIX, nothing is written: exit code 3. Keys with a lease or TTL are neither\n" +
-			"overwritten nor pruned; with --include-ephemeral, an overwritten key loses its lease or TTL. With --missing, keys that\n" +
-			"another client creates meanwhile are left out, so several runs can start at once.\n\n" +
+			"--prune adds or changes any key below PREFIX, nothing is written: exit code 3. With --missing, keys that another\n" +
+			"client creates meanwhile are left out, so several runs can start at once. With --parts, earlier parts stay written.\n\n" +
+			"Keys with a lease or TTL are not pruned. If SOURCE has such a key, it counts as a difference, and nothing is written: exit\n" +
+			"code 3. --include-ephemeral prunes and overwrites them, and an overwritten key loses its lease or TTL.\n\n" +
+			"With --prune, PREFIX must contain a name and no wildcard, unless you add --any-prefix.\n\n" +
 			"The files of a directory or a mounted ConfigMap are stored byte for byte, without .git. In JSON, YAML and TOML, nested maps\n" +
 			"become path segments, as sections do in INI; a list is stored as JSON, and null means that there is no such key. JSON may have comments and trailing\n" +
 			"commas. The output of consul kv export is recognised. SOURCE - is stdin.",
 		Run: func(ctx context.Context, s *command.Session, args []string) error {
 			prefix, err := command.PrefixOf(args[1])
+			if err == nil && *prune && !*diff {
+				err = guard.Check(s, []string{args[0], prefix}, 1)
+			}
 			if err != nil {
 				return err
 			}
@@ -52,6 +60,9 @@ func ApplyCommand() *command.Command {
 			}
 			if *exitCode && !*diff && !*dry {
 				return command.Usagef("--exit-code needs --diff or --dry-run")
+			}
+			if _, err := hex.DecodeString(*ifPlan); fs.Changed("if-plan") && (err != nil || len(*ifPlan) != changeset.DigestLength) {
+				return command.Usagef("--if-plan %s: want the %d hex digits that --diff prints", command.Text(*ifPlan), changeset.DigestLength)
 			}
 			if fs.Changed("document") && *document < 1 {
 				return command.Usagef("--document %d: want 1 or more", *document)
@@ -70,38 +81,45 @@ func ApplyCommand() *command.Command {
 			if err != nil {
 				return err
 			}
-			if *prune && f == keyfile.Env {
-				for _, e := range apply.OmittedVariables(prefix, current, entries) {
-					s.Logf("%s is not pruned, because dump omits its variable: use kvorum del", command.KeyText(prefix+e.Key))
-					entries = append(entries, e)
-				}
-			}
 			plan, err := apply.NewPlan(prefix, current, entries, changeset.Options{Prune: *prune, Missing: *missing, IncludeEphemeral: ephemeral.Include})
 			if err != nil {
 				return err
 			}
+			if *prune && f == keyfile.Env {
+				for _, key := range apply.KeepOmittedVariables(plan) {
+					s.Logf("%s is not pruned, because dump omits its variable: use kvorum del", command.KeyText(key))
+				}
+			}
 			ephemeral.Skipped = plan.Skipped
 			ephemeral.Report(s)
 			warnOfNotFiles(s, prefix, apply.NotFiles(plan, current))
-			switch {
+			plan.DryRun = *dry || *diff
+			if err := previewPlan(s, plan, *ifPlan); err != nil {
+				return err
+			}
+			switch overridden := apply.Ephemeral(plan); {
 			case len(entries) == 0:
 				s.Logf("no changes: %s has no keys", command.Text(args[0]))
 			case len(plan.Changes) == 0:
 				s.Logf("no changes")
-			case *dry || *diff:
-				plan.DryRun = true
-				if err := printChanges(s, plan.Changes...); err != nil || *diff {
-					return cmp.Or(err, differenceError(*exitCode, len(plan.Changes) > 0))
-				}
+			case len(overridden) == 0 || ephemeral.Include:
+			case *diff:
+				s.Logf("the store has %s with a lease or TTL, which only --include-ephemeral overwrites", command.NameKeys(overridden))
+			default:
+				return api.Errorf(api.KindCompareFailed, "nothing was written, because the store has %s with a lease or TTL: if no running program owns such keys, use %s",
+					command.NameKeys(overridden), command.LineWithFlags(s, "apply", fs, args, "--include-ephemeral"))
+			}
+			if *diff {
+				return differenceError(*exitCode, len(plan.Changes) > 0)
 			}
 			done := 0
 			committed := func(revision int64, changes []changeset.Change) error {
 				done += len(changes)
 				defer s.Logf("revision %d: %d changed", revision, len(changes))
-				return printChanges(s, changes...)
+				return printWritten(s, changes...)
 			}
 			err = plan.Commit(ctx, s.Client, *parts, committed)
-			if *missing && errors.Is(err, client.ErrCompareFailed) {
+			if *missing && *ifPlan == "" && errors.Is(err, client.ErrCompareFailed) {
 				err = createRemaining(ctx, s, plan, *parts, committed)
 			}
 			if err != nil && done > 0 {
@@ -112,6 +130,22 @@ func ApplyCommand() *command.Command {
 			return cmp.Or(err, differenceError(*exitCode, len(plan.Changes) > 0))
 		},
 	}
+}
+
+// previewPlan prints the changes and the digest of a dry run. It fails if reviewed, the value of --if-plan, is another digest.
+func previewPlan(s *command.Session, plan *changeset.Plan, reviewed string) (err error) {
+	stale := reviewed != "" && !strings.EqualFold(reviewed, plan.Digest())
+	switch {
+	case plan.DryRun:
+		err = printChanges(s, plan.Changes...)
+		s.Logf("plan %s", plan.Digest())
+	case stale:
+		err = printWritten(s, plan.Changes...)
+	}
+	if err == nil && stale {
+		err = api.Errorf(api.KindCompareFailed, "nothing was written, because the changes differ from plan %s: review them again with --diff", reviewed)
+	}
+	return err
 }
 
 // maxNotFiles bounds the keys that warnOfNotFiles names.

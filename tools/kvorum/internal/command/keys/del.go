@@ -5,10 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
-	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/libs/shared/wait"
@@ -25,14 +23,14 @@ func DelCommand() *command.Command {
 	ifRevision := fs.Int64("if-revision", 0, "delete only if the key's mod revision is `N`")
 	prev := fs.Bool("prev", false, "print the deleted keys and values")
 	id := fs.String("id", "", "idempotency key: repeating the command with it deletes only once")
+	guard := command.NewPrefixGuard("del", fs)
 	return &command.Command{
 		Name: "del", Alias: "rm", Args: "KEY...", Summary: "delete keys", Least: 1, Most: command.MaxKeys, Flags: fs,
 		Example: "kvorum del /db/primary\n" +
 			"kvorum del --prefix /cache/",
 		Details: "Prints the number of deleted keys. Several KEYs are deleted one at a time. A missing key is reported, and is not an\n" +
 			"error unless a similar argument would match, such as --prefix /app/ for /app. Then the exit code is 3, as it is if\n" +
-			"--if-revision fails. On a terminal, del asks before it deletes the prefix / or every key, and before\n" +
-			"--prefix /app deletes a key outside /app/, such as /application/x. In a script, it warns of such a key on stderr.",
+			"--if-revision fails.\n\n" + command.PrefixHelp,
 		Run: func(ctx context.Context, s *command.Session, args []string) error {
 			opts, err := command.WriteOptions(fs.Changed("if-revision"), *ifRevision, *prev, *id)
 			switch {
@@ -46,6 +44,13 @@ func DelCommand() *command.Command {
 				return command.Usagef("--parts requires --prefix, and cannot be used with --prev or --id")
 			case *dry && (fs.Changed("if-revision") || *prev):
 				return command.Usagef("--dry-run cannot be used with --if-revision or --prev")
+			case guard.Any && !*prefix:
+				return command.Usagef("--any-prefix requires --prefix")
+			}
+			for i := 0; *prefix && i < len(args); i++ {
+				if err := guard.Check(s, args, i); err != nil {
+					return err
+				}
 			}
 			c, err := s.Connect(ctx)
 			if err != nil {
@@ -53,7 +58,7 @@ func DelCommand() *command.Command {
 			}
 			d := &deletion{s: s, c: c, prev: *prev, opts: opts}
 			var mistaken error
-			for i, key := range args {
+			for _, key := range args {
 				what, earlier := command.FlagSelection(key, *prefix), d.total.Deleted
 				switch {
 				case *dry:
@@ -68,9 +73,6 @@ func DelCommand() *command.Command {
 				}
 				if err != nil && !*dry && (len(args) > 1 || d.total.Deleted > 0) {
 					err = fmt.Errorf("%s, after %d keys were deleted: %w", command.KeyText(key), d.total.Deleted, err)
-				}
-				if err != nil && *prefix && !*dry && !api.KindOf(err).Retryable() { // after a retryable error, the read in hintIfEmptied would time out too
-					d.hintIfEmptied(ctx, args[:i])
 				}
 				if err != nil && len(d.total.Prev) > 0 {
 					err = errors.Join(err, printDelete(s, &d.total, true))
@@ -89,9 +91,6 @@ func DelCommand() *command.Command {
 				s.Logf("%d would be deleted", d.total.Deleted)
 				return mistaken
 			}
-			if *prefix {
-				d.hintIfEmptied(ctx, args)
-			}
 			return cmp.Or(printDelete(s, &d.total, *prev), mistaken)
 		},
 	}
@@ -105,7 +104,6 @@ type deletion struct {
 	opts []client.WriteOption
 
 	total    client.DeleteResult
-	before   int64     // the revision before the first key was deleted
 	resumeAt time.Time // with --parts, when the next delete may begin; zero before the first
 }
 
@@ -115,24 +113,8 @@ func (d *deletion) add(ctx context.Context, span client.Span, res *client.Delete
 		res.Deleted = max(res.Deleted, 1) // the reply for a single key omits the count too
 		res.Prev, err = readPrevious(ctx, d.c, span, res.Revision)
 	}
-	if d.total.Deleted == 0 {
-		d.before = res.Revision - 1
-	}
 	d.total = client.DeleteResult{Revision: res.Revision, Deleted: d.total.Deleted + res.Deleted, Prev: append(d.total.Prev, res.Prev...)}
 	return err
-}
-
-// hintIfEmptied prints how to read the old data if the whole store was deleted. Call it before printing the result, because a
-// write to a closed pipe ends the process.
-func (d *deletion) hintIfEmptied(ctx context.Context, deleted []string) {
-	if d.total.Deleted > 0 && (slices.Contains(deleted, "") || d.emptiedStore(ctx)) {
-		fmt.Fprintf(d.s.Err, "kvorum: everything in the store was deleted; until it is compacted, %s still reads it\n", command.Line(d.s, "list", "--revision", fmt.Sprint(d.before)))
-	}
-}
-
-func (d *deletion) emptiedStore(ctx context.Context) bool {
-	left, err := d.c.Range(ctx, client.All(), client.CountOnly(), client.AtRevision(d.total.Revision))
-	return err == nil && left.Count == 0
 }
 
 func (d *deletion) deleteKey(ctx context.Context, key string) error {
@@ -143,19 +125,9 @@ func (d *deletion) deleteKey(ctx context.Context, key string) error {
 	return d.add(ctx, client.Key(key), res)
 }
 
-// deletePrefix deletes the keys under a prefix. If that may be more than the user meant, it asks on a terminal, and otherwise
-// warns.
+// deletePrefix deletes the keys under a prefix. If they are too many for one revision, it offers parts on a terminal.
 func (d *deletion) deletePrefix(ctx context.Context, prefix string, parts bool) error {
 	s, span := d.s, client.Prefix(prefix)
-	if s.Interactive() {
-		if question, err := deleteQuestion(ctx, d.c, prefix); err != nil {
-			return err
-		} else if question != "" && !s.Confirm(ctx, "%s", question) {
-			return errors.New("nothing was deleted")
-		}
-	} else {
-		warnOfSiblings(ctx, s, d.c, prefix)
-	}
 	if !parts {
 		switch res, err := d.c.DeleteRange(ctx, span, d.opts...); {
 		case err == nil:

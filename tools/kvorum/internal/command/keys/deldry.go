@@ -5,7 +5,6 @@ import (
 
 	"github.com/kvorum/kvorum/internal/admin/changeset"
 	"github.com/kvorum/kvorum/libs/api"
-	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
 )
@@ -24,19 +23,10 @@ func previewDelete(ctx context.Context, s *command.Session, what command.Selecti
 	})
 	switch {
 	case err != nil || res.Deleted == 0:
-	case !parts && res.Deleted > api.MaxDeleteKeys && (res.Deleted > api.MaxLargeDeleteKeys || keyBytes > api.MaxLargeDeleteBytes || hasOldLimit(ctx, s.Client)):
+	case !parts && res.Deleted > api.MaxDeleteKeys && (res.Deleted > api.MaxLargeDeleteKeys || keyBytes > api.MaxLargeDeleteBytes):
 		err = api.Errorf(api.KindTooLarge, "%d keys are more than one revision can delete: use --parts", res.Deleted)
 	default:
 		_, err = s.Client.Txn().If(client.ModRevision(first).Equal(changeset.Never)).Then(client.DeleteRange(what.Span())).Commit(ctx)
 	}
 	return res, err
-}
-
-// largeDeleteVersion is the first cluster version that can delete more than api.MaxDeleteKeys keys in one revision.
-const largeDeleteVersion = 6
-
-// hasOldLimit reports whether the cluster is known to refuse more than api.MaxDeleteKeys.
-func hasOldLimit(ctx context.Context, c *client.Client) bool {
-	status := new(kvpb.StatusResponse)
-	return c.Call(ctx, api.SubjectStatus, &kvpb.StatusRequest{}, status) == nil && status.ClusterVersion < largeDeleteVersion
 }

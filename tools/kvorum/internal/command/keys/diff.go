@@ -5,7 +5,6 @@ import (
 	"context"
 
 	"github.com/kvorum/kvorum/internal/admin/changeset"
-	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/suggest"
@@ -24,7 +23,7 @@ func DiffCommand() *command.Command {
 		Details: "Prints each key that differs: - with its value at the first revision, + with its value at the second, which\n" +
 			"defaults to the current one. With -o json, prints the changes from the first to the second. Compacted\n" +
 			"revisions can be compared only where kvorum retain keeps the versions: name the prefix with --key.\n" +
-			"Keys that have a lease or TTL at either revision are skipped.\n\n" + command.TimeHelp,
+			"Keys that exist only with a lease or TTL, such as locks and heartbeats, are skipped.\n\n" + command.TimeHelp,
 		Run: func(ctx context.Context, s *command.Session, args []string) error {
 			revisions := make([]client.Moment, 2)
 			for i, a := range args {
@@ -59,24 +58,6 @@ func DiffCommand() *command.Command {
 func differenceError(exitCode, differs bool) error {
 	if exitCode && differs {
 		return command.ErrNo
-	}
-	return nil
-}
-
-// printChanges prints changes as events in JSON, or as the lines of a diff.
-func printChanges(s *command.Session, changes ...changeset.Change) error {
-	for _, c := range changes {
-		e := &kvpb.Event{Type: kvpb.Event_DELETE, Kv: &kvpb.KeyValue{Key: []byte(c.Key())}}
-		var lines []string
-		if c.From != nil {
-			e.PrevKv, lines = c.From.Proto(), append(lines, s.Fit("- "+command.KeyText(c.Key()), c.From.Value))
-		}
-		if c.To != nil {
-			e.Type, e.Kv, lines = kvpb.Event_PUT, c.To.Proto(), append(lines, s.Fit("+ "+command.KeyText(c.Key()), c.To.Value))
-		}
-		if err := s.Print(e, lines...); err != nil {
-			return err
-		}
 	}
 	return nil
 }

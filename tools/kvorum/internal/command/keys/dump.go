@@ -3,6 +3,7 @@ package keys
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 
@@ -23,12 +24,14 @@ func DumpCommand() *command.Command {
 	mode := fs.String("mode", "", "octal `MODE` of the files in DIR; by default that of the replaced file, or 0600")
 	command.VariableFlags(fs, &rules)
 	ephemeral := command.NewEphemeralFilter(fs)
+	skip := command.SkipEphemeralFlag(fs)
 	return &command.Command{
 		Name: "dump", Args: "PREFIX [DIR]", Summary: "export keys as files, JSON, YAML or .env", Least: 1, Most: 2, Flags: fs,
 		Example: "kvorum dump --format yaml --typed /app/",
 		Details: "All keys are read at one revision, and kvorum apply reads the result back unchanged. In DIR, files are replaced atomically\n" +
-			"and none is deleted. Keys with a lease or TTL are skipped, and in .env, those for protected variables such as PATH. Exit\n" +
-			"code 3 if there are no keys.",
+			"and none is deleted. Exit code 3 if there are no keys.\n\n" +
+			"Keys with a lease, such as locks, are skipped, and in .env, those for protected variables such as PATH. A key with a\n" +
+			"TTL makes the command fail, unless you add --skip-ephemeral or --include-ephemeral.",
 		Run: func(ctx context.Context, s *command.Session, args []string) error {
 			prefix, err := command.PrefixOf(args[0])
 			f, toDir := cmp.Or(keyfile.Format(*format), keyfile.JSON), len(args) == 2
@@ -50,9 +53,22 @@ func DumpCommand() *command.Command {
 				return command.Usagef("--escape-slashes applies only to JSON and YAML")
 			case f != keyfile.Env && (rules.KeepCase || rules.Allowed != nil):
 				return command.Usagef("--keep-case and --allow-variable require --format env")
+			case *skip && ephemeral.Include:
+				return command.Usagef("--skip-ephemeral and --include-ephemeral are mutually exclusive")
 			}
-			entries, err := readEntries(ctx, s, prefix, ephemeral)
-			if err == nil && f == keyfile.Env {
+			entries, withTTL, err := readEntries(ctx, s, prefix, ephemeral)
+			if err != nil {
+				return err
+			}
+			if len(withTTL) > 0 && !*skip {
+				return fmt.Errorf("nothing was written, because the dump would lack %s, with a TTL: add --include-ephemeral, or to leave out such keys, use %s",
+					command.NameKeys(withTTL), command.LineWithFlags(s, "dump", fs, args, "--skip-ephemeral"))
+			}
+			ephemeral.Report(s)
+			if len(entries) == 0 {
+				return api.Errorf(api.KindNotFound, "there are no keys below %q%s", prefix, command.SelectionOf(prefix, true).Hint(ctx, command.LocalKeys(s.Client)))
+			}
+			if f == keyfile.Env {
 				entries, err = asVariables(s, rules, prefix, entries)
 			}
 			if err != nil {
@@ -69,22 +85,20 @@ func DumpCommand() *command.Command {
 	}
 }
 
-// readEntries returns the keys under a prefix, and fails if there are none.
-func readEntries(ctx context.Context, s *command.Session, prefix string, ephemeral *command.EphemeralFilter) (entries []keyfile.Entry, err error) {
+// readEntries returns the keys under a prefix, and the names of those that it has left out because of their TTL.
+func readEntries(ctx context.Context, s *command.Session, prefix string, ephemeral *command.EphemeralFilter) (entries []keyfile.Entry, withTTL []string, err error) {
 	snapshot, err := s.ReadPrefix(ctx, prefix)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	for kv := range snapshot.List(prefix) {
 		if !ephemeral.Skip(&kv) {
 			entries = append(entries, keyfile.Entry{Key: kv.Key[len(prefix):], Value: kv.Value})
+		} else if kv.Lease == 0 {
+			withTTL = append(withTTL, kv.Key)
 		}
 	}
-	ephemeral.Report(s)
-	if len(entries) == 0 {
-		return nil, api.Errorf(api.KindNotFound, "there are no keys below %q%s", prefix, command.SelectionOf(prefix, true).Hint(ctx, command.LocalKeys(s.Client)))
-	}
-	return entries, nil
+	return entries, withTTL, nil
 }
 
 // asVariables renames entries to their variables, and leaves out the protected ones.

@@ -3,7 +3,6 @@ package keys
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -15,6 +14,7 @@ import (
 	"github.com/kvorum/kvorum/tools/kvorum/internal/editor"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/shell"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/suggest"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/term"
 )
 
 // EditCommand returns kvorum edit.
@@ -28,10 +28,14 @@ func EditCommand() *command.Command {
 			"code is 3. The key keeps its lease or TTL. A final newline that the editor adds is dropped. Text that cannot be\n" +
 			"saved stays in a temporary file.\n\n" +
 			"The value is checked as JSON, YAML or TOML if the key has that extension or the earlier value had that format. On a\n" +
-			"terminal, edit names the line of an error and offers to open the editor again or to save anyway.",
+			"terminal, edit names the line of an error and offers to open the editor again or to save anyway. Without a\n" +
+			"terminal, it needs $VISUAL or $EDITOR, and does not save an invalid value.",
 		Run: func(ctx context.Context, s *command.Session, args []string) error {
 			terminal := s.Streams
 			s.DetectTerminals()
+			if editor.Chosen() == "" && term.Width(terminal.In) == 0 {
+				return command.Usagef("stdin is not a terminal, which vi needs: set $VISUAL or $EDITOR, or use %s", command.Line(s, "put", append(command.KeyArgs(args[0], false), "VALUE")...))
+			}
 			kv, err := readForEdit(ctx, s, args[0], *force)
 			if err != nil {
 				return err
@@ -88,8 +92,7 @@ func readForEdit(ctx context.Context, s *command.Session, key string, binary boo
 }
 
 // editUntilValid runs the editor, and checks the syntax of the result. After a syntax error on a terminal, it offers to edit
-// again or to save anyway. Without a terminal it only warns, but refuses to replace a valid JSON object or array with invalid
-// JSON.
+// again or to save anyway. Without a terminal, it fails.
 func editUntilValid(ctx context.Context, s *command.Session, terminal command.Streams, file *editor.File, kv client.KeyValue, force bool) ([]byte, error) {
 	for {
 		value, err := file.Edit(terminal.In, terminal.Out, terminal.Err)
@@ -110,9 +113,6 @@ func editUntilValid(ctx context.Context, s *command.Session, terminal command.St
 			if s.Confirm(ctx, "Save it anyway?") {
 				return value, nil
 			}
-		case !syntax.IsCompoundJSON(kv.Value) || json.Valid(value):
-			s.Logf("warning: the value is %v", invalid)
-			return value, nil
 		}
 		return value, fmt.Errorf("not saved without --force, because the value is %w", invalid)
 	}

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/admin/purge"
 	"github.com/kvorum/kvorum/internal/input/moment"
 	"github.com/kvorum/kvorum/internal/input/userinput"
 	"github.com/kvorum/kvorum/libs/api"
@@ -24,41 +25,55 @@ func RetainCommand() *command.Command {
 	versions := fs.Int64("versions", 0, "keep the last `N` versions of each key, including the current one and deletes")
 	age := fs.String("for", "", "with --versions: keep a version at most `DURATION` after it was replaced, such as 30d")
 	remove := fs.Bool("remove", false, "remove the rule of PREFIX, and the versions that only it keeps")
-	purge := fs.Bool("purge", false, "remove the earlier versions of one key, or of a prefix that ends with /")
-	compact := fs.Bool("compact", false, "with --purge: also compact the history of all keys, if it still has such versions")
+	purging := fs.Bool("purge", false, "remove the earlier versions of one key, or of a prefix that ends with /")
+	compact := fs.Bool("compact", false, "with --purge: compact the history of all keys, as far as it still has such versions")
+	guard := command.NewPrefixGuard("retain", fs)
 	return &command.Command{
 		Name: "retain", Args: "[PREFIX]", Summary: "keep earlier versions of keys beyond compaction", Most: 1, Flags: fs,
 		Example: "kvorum retain /app/ --versions 20 --for 90d\n" +
 			"kvorum retain /app/password --purge --compact",
-		Details: "Without flags, lists the rules, or those that overlap PREFIX. PREFIX is matched byte by byte. Where rules overlap,\n" +
-			"a version is kept while any of them keeps it. Changing rules and purging need the role root.",
+		Details: "Without flags, lists the rules, or those that overlap PREFIX. Where rules overlap, a version is kept while any of\n" +
+			"them keeps it. Changing rules and purging need the role root.\n\n" +
+			"After a purge, the earlier values cannot be read. If the history still has one, the purge needs --compact, and\n" +
+			"otherwise fails and changes nothing.\n\n" + command.PrefixHelp,
 		Run: func(ctx context.Context, s *command.Session, args []string) error {
 			set := fs.Changed("versions")
 			maxAge, err := maxAgeOf(*age, fs.Changed("for"))
 			switch {
 			case err != nil:
 				return err
-			case (set && (*remove || *purge)) || (*remove && *purge):
+			case (set && (*remove || *purging)) || (*remove && *purging):
 				return command.Usagef("--versions, --remove and --purge are mutually exclusive")
 			case set && (*versions < 1 || *versions > api.MaxRetainedVersions):
 				return command.Usagef("--versions %d: want 1 to %d; --remove removes a rule", *versions, api.MaxRetainedVersions)
 			case maxAge > 0 && !set:
 				return command.Usagef("--for requires --versions")
-			case *compact && !*purge:
+			case *compact && !*purging:
 				return command.Usagef("--compact requires --purge")
-			case len(args) == 0 && (set || *remove || *purge):
+			case len(args) == 0 && (set || *remove || *purging):
 				return command.Usagef("PREFIX is missing: usage: kvorum retain PREFIX --versions N")
+			case *purging && args[0] == "":
+				return command.Usagef("PREFIX is empty")
 			}
 			prefix := strings.Join(args, "")
+			if set || (*purging && strings.HasSuffix(prefix, "/")) {
+				if err := guard.Check(s, args, 0); err != nil {
+					return err
+				}
+			}
 			c, err := s.Connect(ctx)
 			switch {
 			case err != nil:
-			case *purge:
-				return purgeVersions(ctx, s, c, command.SelectionOf(args[0], false), *compact)
+			case *purging:
+				err = purgeVersions(ctx, s, c, command.SelectionOf(prefix, false), *compact)
+				if errors.Is(err, purge.ErrNeedsCompaction) {
+					err = fmt.Errorf("%w: use %s", err, command.LineWithFlags(s, "retain", fs, args, "--compact"))
+				}
+				return err
 			case *remove:
 				return removeRule(ctx, c, prefix)
 			case set:
-				s.Warn(userinput.SelectionWarning(prefix))
+				s.Warn(userinput.KeyWarning(prefix))
 				err = c.Retain(ctx, prefix, *versions, maxAge)
 			}
 			if err != nil {
@@ -123,25 +138,19 @@ func printRules(ctx context.Context, s *command.Session, c *client.Client, prefi
 	return command.PrintAll(s, messages, "PREFIX\tVERSIONS\tFOR\tSINCE\tRETAINED\tSIZE\tSOURCE", rows)
 }
 
-// purgeVersions removes the earlier versions that retention rules keep, and prints a notice if the uncompacted history still has
-// them.
+// purgeVersions makes the earlier values of keys unreadable, and prints how many retained versions it has removed.
 func purgeVersions(ctx context.Context, s *command.Session, c *client.Client, what command.Selection, compact bool) error {
-	res, err := c.Purge(ctx, what.Span())
+	plan, err := purge.Prepare(ctx, c, what.Span())
+	if err != nil {
+		return err
+	}
+	res, err := plan.Commit(ctx, c, compact)
 	if err != nil {
 		return err
 	}
 	var mistaken error
-	if res.Purged == 0 && what.ReportIfEmpty(ctx, s, suggest.Versions(c)) {
-		mistaken, res.CompactTo = command.ErrNo, 0 // a mistyped key must not compact the history of all keys
+	if res.Purged == 0 && plan.Last == (api.Position{}) && (what.Report(ctx, s, suggest.Versions(c)) || compact) {
+		mistaken = command.ErrNo
 	}
-	if res.CompactTo != 0 && compact {
-		if _, err := c.Compact(ctx, res.CompactTo, true); err != nil && !errors.Is(err, client.ErrCompacted) {
-			return fmt.Errorf("%d retained versions were purged, but the compaction to revision %d failed: %w", res.Purged, res.CompactTo, err)
-		}
-		res.CompactTo = 0
-	}
-	if res.CompactTo != 0 {
-		s.Logf("earlier values stay readable until the history is compacted: %s does that now, for all keys", command.Line(s, "compact", fmt.Sprint(res.CompactTo)))
-	}
-	return cmp.Or(s.Print(&kvpb.PurgeResponse{Revision: res.Revision, Purged: res.Purged, CompactTo: res.CompactTo}, fmt.Sprint(res.Purged)), mistaken)
+	return cmp.Or(s.Print(&kvpb.PurgeResponse{Revision: res.Revision, Purged: res.Purged}, fmt.Sprint(res.Purged)), mistaken)
 }

@@ -21,6 +21,7 @@ func RevertCommand() *command.Command {
 	fs.BoolVar(&r.dry, "dry-run", false, "print what would change, and check that it fits in a transaction")
 	fs.BoolVar(&r.inParts, "parts", false, "write several revisions if the changes do not fit in one transaction")
 	ephemeral := command.NewEphemeralFilter(fs)
+	guard := command.NewPrefixGuard("revert", fs)
 	return &command.Command{
 		Name: "revert", Args: "KEY", Summary: "restore keys to an earlier revision or time", Least: 1, Most: 1, Flags: fs,
 		Example: "kvorum revert --to 120 /db/\n" +
@@ -29,13 +30,20 @@ func RevertCommand() *command.Command {
 			"keys is modified concurrently, nothing changes and the exit code is 3. Before the compacted revision, it\n" +
 			"needs the versions that kvorum retain keeps. The exit code is also 3 if KEY matches nothing.\n" +
 			"It discards all later changes of the keys: to take back only one revision, use kvorum undo.\n\n" +
-			"Keys that have a lease or TTL, now or at the earlier revision, are skipped. With --include-ephemeral they are\n" +
-			"restored with their lease or TTL, and a key whose lease has ended is deleted.\n\n" + command.TimeHelp,
+			"Keys that exist only with a lease or TTL, such as locks and heartbeats, are skipped unless you add\n" +
+			"--include-ephemeral. A key is restored with its earlier lease or TTL, and is deleted if that lease has ended.\n\n" +
+			command.PrefixHelp + "\n\n" + command.TimeHelp,
 		Run: func(ctx context.Context, s *command.Session, args []string) error {
+			if args[0] == "" && !*prefix {
+				return command.Usagef("KEY is empty")
+			}
 			if *to == "" {
 				return command.Usagef("--to is missing: specify the revision or time to restore")
 			}
 			then, err := s.MomentOf("--to", *to)
+			if err == nil && command.SelectionOf(args[0], *prefix).Prefix {
+				err = guard.Check(s, args, 0)
+			}
 			if err != nil {
 				return err
 			}
@@ -80,7 +88,6 @@ type revert struct {
 	pending      []changeset.Change // the changes for the next transaction
 	bytes        int                // the size of pending
 	keys, done   int                // the number of keys that differ, and of keys that were changed
-	revision     int64              // the revision of the last transaction
 	undoBytes    int                // the size of a transaction that would undo all changes
 }
 
@@ -94,7 +101,7 @@ func (r *revert) undoCommand(what command.Selection, revision int64, ephemeral b
 		words = append(words, "--parts")
 	}
 	words = append(words, "--to", fmt.Sprint(revision))
-	return command.Line(r.Session, "revert", append(words, command.KeyArgs(what.Key, what.Prefix)...)...)
+	return command.Line(r.Session, "revert", append(words, command.GuardedKeyArgs(what.Key, what.Prefix)...)...)
 }
 
 func (r *revert) add(ctx context.Context, d changeset.Change) error {
@@ -130,9 +137,9 @@ func (r *revert) commit(ctx context.Context) error {
 	plan := changeset.Plan{Changes: r.pending, DryRun: r.dry}
 	r.pending, r.bytes = nil, 0
 	err := plan.Commit(ctx, r.c, r.inParts, func(revision int64, changes []changeset.Change) error {
-		r.revision = revision
+		defer r.Logf("revision %d: %d changed", revision, len(changes))
 		r.done += len(changes)
-		return printChanges(r.Session, changes...)
+		return printWritten(r.Session, changes...)
 	})
 	if r.dry && errors.Is(err, client.ErrPermissionDenied) { // a user who may only read can still preview the changes
 		r.Logf("without --dry-run, this would fail: %v", err)

@@ -15,19 +15,19 @@ import (
 
 // MoveCommand returns kvorum mv.
 func MoveCommand() *command.Command {
-	c := transferCommand(true)
-	c.Name, c.Summary = "mv", "rename a key or prefix"
+	c := transferCommand("mv")
+	c.Summary = "rename a key or prefix"
 	c.Example = "kvorum mv /app/db/ /app/database/\n" +
 		"kvorum mv --dry-run /app/host /app/db/host"
 	c.Details += "\n\nWith --parts, each key is written and deleted in the same transaction. An interrupted run loses nothing: repeat\n" +
-		"it to move the remaining keys. Watchers see a delete of the old key and a put of the new one."
+		"it to move the remaining keys. Watchers see a delete of the old key and a put of the new one.\n\n" + command.PrefixHelp
 	return c
 }
 
 // CopyCommand returns kvorum cp.
 func CopyCommand() *command.Command {
-	c := transferCommand(false)
-	c.Name, c.Summary = "cp", "copy a key or prefix"
+	c := transferCommand("cp")
+	c.Summary = "copy a key or prefix"
 	c.Example = "kvorum cp /staging/app/ /test/app/\n" +
 		"kvorum cp --force /staging/app/pool /prod/app/"
 	c.Details += "\n\nTo copy only the keys that TARGET lacks, use kvorum dump KEY | kvorum apply - TARGET --format json --missing.\n" +
@@ -36,24 +36,34 @@ func CopyCommand() *command.Command {
 }
 
 // transferCommand returns the part of the definition that mv and cp share.
-func transferCommand(move bool) *command.Command {
+func transferCommand(name string) *command.Command {
 	fs := command.FlagSet()
 	dry := fs.Bool("dry-run", false, "print what would change, and check permissions, request limits and quotas")
 	force := fs.Bool("force", false, "overwrite targets that have another value")
 	parts := fs.Bool("parts", false, "write several revisions if the changes do not fit in one transaction")
+	skip := command.SkipEphemeralFlag(fs)
+	move := name == "mv"
+	var guard *command.PrefixGuard
+	if move {
+		guard = command.NewPrefixGuard(name, fs)
+	}
 	return &command.Command{
-		Args: "KEY TARGET", Least: 2, Most: 2, Flags: fs,
+		Name: name, Args: "KEY TARGET", Least: 2, Most: 2, Flags: fs,
 		Details: "A KEY that ends with / is a prefix, and then TARGET is one too. The two must not overlap. A single key keeps its\n" +
 			"last segment if TARGET ends with /. Other keys below TARGET stay. Prints the changes, like diff.\n\n" +
 			"The changes are one transaction, which by default holds 63 keys. Nothing is written, and the exit code is 3, if\n" +
 			"KEY matches nothing, if a target has another value and --force is not given, or if another client meanwhile\n" +
-			"changes a source or target. Keys with a lease or TTL, such as locks, are named and left alone: such a source is\n" +
-			"skipped, and such a target is refused even with --force.\n\n" +
+			"changes a source or target.\n\n" +
+			"Keys with a lease or TTL are never copied or overwritten. A source with a lease, such as a lock, is named and\n" +
+			"skipped. A source with a TTL makes the command fail, unless you add --skip-ephemeral.\n\n" +
 			"History stays with the old name, and so do permissions, quotas and retention rules. A new key belongs to the\n" +
 			"bucket of its new name, and is deleted with that bucket only if the source was created through a bucket. It does\n" +
 			"not get the bucket's TTL.",
 		Run: func(ctx context.Context, s *command.Session, args []string) error {
 			t, err := parseTransfer(args[0], args[1])
+			if err == nil && move && t.Prefix {
+				err = guard.Check(s, args, 0)
+			}
 			if err != nil {
 				return err
 			}
@@ -68,10 +78,14 @@ func transferCommand(move bool) *command.Command {
 				return err
 			}
 			plan, err := t.Plan(ctx, c)
-			if err == nil {
-				err = reportTransfer(ctx, s, t, plan)
-			}
 			if err != nil {
+				return err
+			}
+			if len(plan.KeysWithTTL) > 0 && plan.Sources > 0 && !*skip {
+				return fmt.Errorf("nothing was written, because the target would lack %s, with a TTL: to leave out such keys, use %s",
+					command.NameKeys(plan.KeysWithTTL), command.LineWithFlags(s, name, fs, args, "--skip-ephemeral"))
+			}
+			if err := reportTransfer(ctx, s, t, plan); err != nil {
 				return err
 			}
 			plan.DryRun = *dry
@@ -140,7 +154,7 @@ func commitTransfer(ctx context.Context, s *command.Session, p *changeset.Plan, 
 	err := p.Commit(ctx, s.Client, parts, func(revision int64, changes []changeset.Change) error {
 		done += len(changes)
 		defer s.Logf("revision %d: %d %s", revision, len(changes), verb)
-		return printChanges(s, changeset.Writes(changes)...)
+		return printWritten(s, changeset.Writes(changes)...)
 	})
 	if err != nil && done > 0 {
 		return fmt.Errorf("at least %d of %d keys were %s, and the same command continues with the others: %w", done, len(p.Changes), verb, err)

@@ -22,10 +22,7 @@ func TTLCommand() *command.Command {
 				return command.Usagef("KEY is empty")
 			}
 			var timer kvpb.LeaseInfoResponse
-			err := s.Call(ctx, api.SubjectLeaseInfo, &kvpb.LeaseInfoRequest{Key: []byte(args[0])}, &timer)
-			if api.KindOf(err) == api.KindBadRequest && strings.Contains(err.Error(), "this version of LeaseInfoRequest") {
-				return api.Errorf(api.KindUnavailable, "the leader's release cannot tell the time left of a key: upgrade all nodes")
-			} else if err != nil {
+			if err := s.Call(ctx, api.SubjectLeaseInfo, &kvpb.LeaseInfoRequest{Key: []byte(args[0])}, &timer); err != nil {
 				return err
 			}
 			if timer.TtlMillis == 0 {

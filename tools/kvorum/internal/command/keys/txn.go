@@ -2,7 +2,6 @@ package keys
 
 import (
 	"context"
-	"fmt"
 	"os"
 	"slices"
 
@@ -47,7 +46,9 @@ Prints the response as JSON. Exit code 3 if the conditions failed and the "else"
 			if err := kvjson.Unmarshal(body, &req); err != nil {
 				return err
 			}
-			warnOfNoValue(s, &req)
+			if err := requireValues(&req); err != nil {
+				return err
+			}
 			var resp kvpb.TxnResponse
 			if err := s.Call(ctx, api.SubjectTxn, &req, &resp); err != nil {
 				return err
@@ -63,14 +64,17 @@ Prints the response as JSON. Exit code 3 if the conditions failed and the "else"
 	}
 }
 
-// warnOfNoValue warns about each put without a "value" field, because it writes an empty value.
-func warnOfNoValue(s *command.Session, req *kvpb.TxnRequest) {
+// requireValues refuses a put without a "value" field, which would replace the key's value with an empty one.
+func requireValues(req *kvpb.TxnRequest) error {
 	for _, op := range slices.Concat(req.GetSuccess(), req.GetFailure()) {
 		if put := op.GetPut(); put != nil && put.Value == nil && !put.GetIgnoreValue() && put.Add == nil {
-			fmt.Fprintf(s.Err, "kvorum: the put of %s has no \"value\": it writes an empty one\n", command.KeyText(string(put.GetKey())))
+			return command.Usagef(`the put of %s has no "value": for an empty one, add "value":""`, command.KeyText(string(put.GetKey())))
 		}
 		if nested := op.GetTxn(); nested != nil {
-			warnOfNoValue(s, nested)
+			if err := requireValues(nested); err != nil {
+				return err
+			}
 		}
 	}
+	return nil
 }

@@ -22,6 +22,7 @@ func UndoCommand() *command.Command {
 	fs.BoolVar(&r.inParts, "parts", false, "write several revisions if the changes do not fit in one transaction")
 	resume := fs.Bool("continue", false, "finish an interrupted undo: accept keys that already have their earlier state")
 	ephemeral := command.NewEphemeralFilter(fs)
+	guard := command.NewPrefixGuard("undo", fs)
 	return &command.Command{
 		Name: "undo", Args: "REVISION [PREFIX]", Summary: "take back the changes of one revision", Least: 1, Most: 2, Flags: fs, ReadsAll: true,
 		Example: "kvorum undo 120\n" +
@@ -34,8 +35,9 @@ func UndoCommand() *command.Command {
 			"PREFIX limits the undo to the keys below it, or to one key if it does not end with /. A user who may not read all\n" +
 			"keys must give it, because the revision may have changed other keys too. A compacted revision needs the versions\n" +
 			"that kvorum retain keeps, and a PREFIX that the rule covers.\n\n" +
-			"Keys that have a lease or TTL, before or after the revision, are skipped. With --include-ephemeral they are\n" +
-			"restored with their lease or TTL. A key whose lease has ended cannot be restored.",
+			"Keys that exist only with a lease or TTL, such as locks and heartbeats, are skipped unless you add\n" +
+			"--include-ephemeral. A key is restored with its earlier lease or TTL, which is impossible if that lease has ended.\n\n" +
+			command.PrefixHelp,
 		Run: func(ctx context.Context, s *command.Session, args []string) error {
 			revision, err := strconv.ParseInt(args[0], 10, 64)
 			if err != nil || revision < 1 || revision == math.MaxInt64 {
@@ -44,6 +46,11 @@ func UndoCommand() *command.Command {
 			keys := args[1:]
 			if len(keys) == 1 && keys[0] == "" {
 				return command.Usagef("PREFIX is empty")
+			}
+			if len(keys) == 1 && command.SelectionOf(keys[0], *prefix).Prefix {
+				if err := guard.Check(s, args, 1); err != nil {
+					return err
+				}
 			}
 			if r.c, err = s.Connect(ctx); err != nil {
 				return err
@@ -63,8 +70,6 @@ func UndoCommand() *command.Command {
 				return fmt.Errorf("at least %d keys were changed; to finish, repeat the command with --continue: %w", r.done, err)
 			case err != nil:
 				return explainUndo(ctx, r.c, keys, *prefix, err)
-			case r.done > 0:
-				s.Logf("revision %d: %d changed", r.revision, r.done)
 			case r.keys == 0:
 				s.Logf("no changes")
 			}

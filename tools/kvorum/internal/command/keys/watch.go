@@ -26,7 +26,7 @@ func WatchCommand() *command.Command {
 			"prefix; without KEY, all keys are watched. The watch resumes after reconnects and failovers without missing a\n" +
 			"change, and runs until it is interrupted or the reader of its pipe exits.\n\n" +
 			"With COMMAND, it runs that for each change instead, one at a time, with the value on stdin and the variables KVORUM_EVENT,\n" +
-			"KVORUM_KEY and KVORUM_REVISION.",
+			"KVORUM_KEY and KVORUM_REVISION. If COMMAND fails, the watch exits with 1, and says how to resume at that revision.",
 		Run: func(ctx context.Context, s *command.Session, args []string) error {
 			var program []string
 			if len(args) > 1 || *initial { // "watch -- KEY" names a key, which may begin with a dash
@@ -75,6 +75,9 @@ func WatchCommand() *command.Command {
 				}
 			}
 			err = command.Each(events(current, w), *limit, handle)
+			if failure, ok := errors.AsType[*commandFailure](err); ok {
+				return failure.withResumeHint(*initial, *from)
+			}
 			if errors.Is(err, context.Canceled) {
 				return nil // an interruption is the normal end
 			}

@@ -1,0 +1,52 @@
+package cli_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/kvorum/kvorum/internal/testkit/must"
+	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/tools/kvorum/cli"
+)
+
+func TestPurgeCompactsOnlyAsFarAsNeeded(t *testing.T) {
+	t.Parallel()
+	for _, removal := range []string{"del /app/token", "put /app/token new"} {
+		t.Run(removal, func(t *testing.T) {
+			t.Parallel()
+			e := newEditor(t)
+			e.do("retain /app/ --versions 5", "put /app/token s3cret", removal, "put /db old", "put /db new", "put /app/later 1")
+			e.expect("retain /app/ --purge", cli.ExitError, "nothing was purged", "to revision 3")
+			must.Equal(t, e.expect("get /app/token --at 2", 0), "s3cret\n")
+
+			e.follow(cli.ExitError, "retain", "/app/", "--purge")
+			e.expect("get /app/token --at 2", cli.ExitError, "compacted")
+			must.Equal(t, strings.Contains(e.expect("log -o json", 0), "s3cret"), false)
+			must.Equal(t, e.expect("get /db --revision 4", 0), "old\n")
+			e.do("retain /app/ --purge")
+		})
+	}
+}
+
+func TestPurgeWithoutEarlierValuesDoesNotCompact(t *testing.T) {
+	t.Parallel()
+	e := newEditor(t)
+	e.do("put /db old", "put /db new", "put /app/token 1")
+	e.expect("retain /app/tokn --purge --compact", cli.ExitNo, "nothing matches")
+	e.do("retain /app/token --purge --compact", "retain /app/token --purge")
+	must.Equal(t, e.expect("get /db --revision 2", 0), "old\n")
+}
+
+func TestPurgeOfAValueThatItsRevisionDeleted(t *testing.T) {
+	t.Parallel()
+	e := newEditor(t)
+	must.Get(e.cluster.Client().Txn().Then(client.Put("/a", []byte("s3cret")), client.DeleteRange(client.Interval("/a", ""))).Commit(t.Context()))
+	e.expect("retain /a --purge --compact", cli.ExitError, "write any key")
+	e.do("put /other 1", "retain /a --purge --compact")
+	for _, line := range []string{"log -o json", "history -o json", "history -o json --from 2", "get /a --at 2"} {
+		_, stdout, _ := run(t, "", append(strings.Fields(line), e.flags...)...)
+		if strings.Contains(stdout, "s3cret") {
+			t.Errorf("kvorum %s: %s", line, stdout)
+		}
+	}
+}

@@ -1,0 +1,58 @@
+package command
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/spf13/pflag"
+
+	"github.com/kvorum/kvorum/internal/admin/prefixrule"
+)
+
+// AnyPrefixFlag makes a command take its prefix literally. Unlike an argument, it cannot result from an empty shell variable.
+const AnyPrefixFlag = "--any-prefix"
+
+// PrefixHelp is the help's paragraph for a command with a PrefixGuard.
+const PrefixHelp = "A prefix must contain a name, end with one of /-_.: and have no wildcard, because / selects nearly all keys, and\n" +
+	"/app also selects /apple. " + AnyPrefixFlag + " takes any prefix literally."
+
+// PrefixGuard applies package prefixrule to the arguments of a command that deletes, rewrites, grants or limits a prefix.
+type PrefixGuard struct {
+	Any     bool // --any-prefix is given
+	command string
+	flags   *pflag.FlagSet
+}
+
+// NewPrefixGuard defines --any-prefix in fs, the flags of the named command.
+func NewPrefixGuard(command string, fs *pflag.FlagSet) *PrefixGuard {
+	g := &PrefixGuard{command: command, flags: fs}
+	fs.BoolVar(&g.Any, "any-prefix", false, "accept a prefix without a name or a final separator, such as / or /app")
+	return g
+}
+
+// Check returns a usage error with the corrected command line if the prefix args[i] is refused.
+func (g *PrefixGuard) Check(s *Session, args []string, i int) error {
+	var refusal *prefixrule.Error
+	if g.Any || !errors.As(prefixrule.Check(args[i]), &refusal) {
+		return nil
+	}
+	if refusal.Suggestion == "" {
+		return g.Refuse(s, args, refusal.Reason)
+	}
+	corrected := slices.Clone(args)
+	corrected[i] = refusal.Suggestion
+	return Usagef("%s: add %s if that is intended, or use %s", refusal.Reason, AnyPrefixFlag, LineWithFlags(s, g.command, g.flags, corrected))
+}
+
+// Refuse returns the usage error for arguments that are accepted only with --any-prefix.
+func (g *PrefixGuard) Refuse(s *Session, args []string, reason string) error {
+	return Usagef("%s: is a variable empty? If it is intended, use %s", reason, LineWithFlags(s, g.command, g.flags, args, AnyPrefixFlag))
+}
+
+// GuardedKeyArgs is like KeyArgs, for a command with a PrefixGuard.
+func GuardedKeyArgs(key string, prefix bool) []string {
+	if SelectionOf(key, prefix).Prefix && prefixrule.Check(key) != nil {
+		return append([]string{AnyPrefixFlag}, KeyArgs(key, prefix)...)
+	}
+	return KeyArgs(key, prefix)
+}
