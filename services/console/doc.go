@@ -6,9 +6,9 @@
 // connection to the cluster, with only its user's permissions.
 //
 // This package wires the pages together, and has the login and the overview. The other pages are in internal/keys and
-// internal/manage, and what they share is in internal/page. Pages are rendered on the server. The console's JavaScript refreshes
-// parts of a page by fetching the same page again, and stores the viewer's choice to hide values. Everything else works without
-// JavaScript.
+// internal/manage, and what they share is in internal/page. Pages are rendered on the server. The console's JavaScript keeps
+// pages current or marks them as out of date, submits forms in place, keeps drafts, and stores the viewer's choice to hide values.
+// Everything else works without JavaScript.
 //
 // Keys and values are untrusted bytes. They reach a page only through html/template, and bytes that are not text are shown as
 // escape sequences (internal/display). Keys are passed in the query of a URL, which can encode any byte. A form passes the key

@@ -18,10 +18,9 @@ func TestDoubtfulInputNeedsASecondClick(t *testing.T) {
 	}{
 		{"/add-user", "ends with white space", []string{"name", "dave ", "no-password", "on"}},
 		{"/add-role", "begins with white space", []string{"name", " shop"}},
-		{"/grant?role=r", "not a wildcard", []string{"access", "read", "match", matchPrefix, "key", "/shop/*"}},
+		{"/grant?role=r", "not a wildcard", []string{"access", "read", "match", matchKey, "key", "/shop/*"}},
 		{"/grant?role=r", "a single key here", []string{"access", "read", "match", matchKey, "key", "/shop/"}},
-		{"/set-rule", "not a wildcard", []string{"prefix", "/shop/*", "versions", "2"}},
-		{"/set-quota", "not a wildcard", []string{"prefix", "/shop/*", "keys", "10,000"}},
+		{"/set-rule", "begins with white space", []string{"prefix", " /shop/", "versions", "2"}},
 		{"/set-quota", "is read as 1500 MB", []string{"prefix", "/shop/", "bytes", "1,500 MB"}},
 	} {
 		page := b.read(http.StatusUnprocessableEntity, b.submit(b.open(http.StatusOK, tt.target), tt.fields...))
@@ -33,6 +32,33 @@ func TestDoubtfulInputNeedsASecondClick(t *testing.T) {
 	has(t, b.read(http.StatusBadRequest, b.submit(b.open(http.StatusOK, "/set-quota"), "prefix", "/a/", "bytes", "1,5 GiB")), "write 1.5 GiB")
 	has(t, b.read(http.StatusOK, b.submit(b.open(http.StatusOK, "/edit?prefix=%2F"), "name", "k ", "value", "v")), "ends with white space", "Save anyway")
 	has(t, b.read(http.StatusOK, b.submit(b.open(http.StatusOK, "/edit"), "name", "db.primary", "value", "v")), "looks like a NATS subject", "Save anyway")
+}
+
+func TestDoubtfulPrefixNeedsTheCheckbox(t *testing.T) {
+	s := start(t)
+	b := s.browser()
+	must.Get(s.client.ChangeUsers(t.Context(), client.AddRole("r")))
+	for prefix, says := range map[string]string{"/app": "Enter &#34;/app/&#34;", "/": "contains no name", "/shop/*": "not a wildcard"} {
+		for target, fields := range map[string][]string{
+			"/grant?role=r": {"access", "read", "match", matchPrefix, "key", prefix},
+			"/set-rule":     {"prefix", prefix, "versions", "2"},
+			"/set-quota":    {"prefix", prefix, "keys", "10"},
+		} {
+			refused := b.read(http.StatusBadRequest, b.submit(b.open(http.StatusOK, target), fields...))
+			has(t, refused, says)
+			b.done(refused, append(fields, "literal", "on")...) // a conflict if the refused form had changed something
+		}
+	}
+	b.done(b.open(http.StatusOK, "/set-rule?prefix=%2Fapp"), "versions", "3")
+	b.done(b.open(http.StatusOK, "/set-quota?prefix=%2Fapp"), "keys", "20")
+	b.read(http.StatusBadRequest, b.submit(b.open(http.StatusOK, "/set-quota?prefix=%2Fother"), "keys", "20"))
+
+	endless := []string{"access", "read", "match", "range", "key", "/m"}
+	b.done(b.read(http.StatusBadRequest, b.submit(b.open(http.StatusOK, "/grant?role=r"), endless...)), append(endless, "literal", "on")...)
+
+	s.put("/apple", "1")
+	refused := b.read(http.StatusBadRequest, b.submit(b.open(http.StatusOK, "/purge?prefix=%2Fapp")))
+	b.done(refused, "literal", "on")
 }
 
 func TestPagesOfferOnlyPermittedChanges(t *testing.T) {

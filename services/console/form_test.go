@@ -64,9 +64,9 @@ func (b *browser) done(page string, changes ...string) string {
 	b.t.Helper()
 	resp := b.submit(page, changes...)
 	next := resp.Header.Get("Location")
-	if resp.StatusCode == http.StatusOK { // a busy node has not confirmed a change of users within a second
+	if resp.StatusCode == http.StatusOK { // an undo has a count, or a busy node has not confirmed a change of users in time
 		notice := b.read(http.StatusOK, resp)
-		has(b.t, notice, "The change is stored.")
+		has(b.t, notice, "<h1>Done</h1>")
 		next = html.UnescapeString(continueLink.FindStringSubmatch(notice)[1])
 	} else {
 		b.read(http.StatusSeeOther, resp)
@@ -237,7 +237,7 @@ func TestBucketsAndRetention(t *testing.T) {
 
 	add = b.open(http.StatusOK, "/set-rule")
 	list = b.done(add, "prefix", odd, "versions", "9", "for", "2d")
-	has(t, b.read(http.StatusConflict, b.submit(add, "prefix", odd, "versions", "1")), "9 versions, for 2d") // not replaced unseen
+	has(t, b.read(http.StatusConflict, b.submit(add, "prefix", odd, "versions", "1")), "9 versions, for 2d", "Edit that rule") // not replaced unseen
 	remove = b.follow(list, "/remove-rule")
 	b.done(b.follow(list, "/set-rule"), "versions", "3")
 	if rules, err := s.client.RetentionRules(t.Context()); err != nil || len(rules) != 1 || rules[0].Prefix != odd || rules[0].Versions != 3 || rules[0].For != 48*time.Hour {
@@ -246,7 +246,9 @@ func TestBucketsAndRetention(t *testing.T) {
 	s.put(odd, "1")
 	purge := b.follow(list, "/purge")
 	s.put(odd, "2")
-	has(t, b.read(http.StatusOK, b.submit(b.read(http.StatusConflict, b.submit(purge)))), "Purged 1 version.", "kvorum compact")
+	purge = b.read(http.StatusConflict, b.submit(purge))
+	has(t, b.read(http.StatusConflict, b.submit(purge)), "Nothing was purged")
+	has(t, b.read(http.StatusOK, b.submit(purge, "compact", "on")), "Purged 1 retained version, and compacted")
 	has(t, b.done(b.read(http.StatusConflict, b.submit(remove))), "no retention rules")
 
 	s.cfg.ReadOnly = true

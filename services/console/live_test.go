@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/testkit/must"
+	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
 )
 
@@ -102,4 +103,23 @@ func TestPagesOfAnotherStore(t *testing.T) {
 		}
 	}
 	b.read(http.StatusConflict, b.submit(b.open(http.StatusOK, "/delete?prefix=%2Fa%2F"), "store", "another"))
+}
+
+// The keys below the lock's name exceed what one search reads.
+func TestLockBehindManyKeys(t *testing.T) {
+	s := start(t)
+	b := s.browser()
+	holder, _ := s.contend("/jobs", "first")
+	for part := range 160 {
+		txn := s.client.Txn()
+		for i := range api.MaxTxnOps {
+			txn.Then(client.Put(fmt.Sprintf("/jobs/-%d-%d", part, i), nil))
+		}
+		must.Get(txn.Commit(t.Context()))
+	}
+	waiter, _ := s.contend("/jobs", "second")
+	has(t, b.open(http.StatusOK, "/locks"), ">first<", ">second<")
+	has(t, b.open(http.StatusOK, "/locks?prefix=%2Fjobs%2F"), "the search is incomplete")
+	has(t, b.open(http.StatusOK, href("/release", "key", holder)), "Release this lock?")
+	has(t, b.open(http.StatusOK, href("/release", "key", waiter)), "Remove this waiter?")
 }

@@ -40,15 +40,17 @@ func (s *server) overviewPage(v *page.Visit) error {
 		o.Mood, o.Verdict, o.Trouble = "bad", "No member is reachable.", page.ErrorOf(now.Err)
 		return v.OK("overview", "Overview", o)
 	}
-	verdict, ok := v.Sampler.Judge(v.Ctx, now.Statuses, s.cfg.NATSCerts)
-	o.Verdict, o.Findings = verdict.Headline(), verdict.Findings
-	o.Fanouts, o.Examined = v.Sampler.LastFanouts(), ok
+	report, ok := v.Sampler.Judge(v.Ctx, now, s.cfg.NATSCerts)
+	if !ok {
+		o.Verdict = "Checking the cluster…"
+		return v.OK("overview", "Overview", o)
+	}
+	o.Verdict, o.Findings, o.Members = report.Headline(), report.Findings, report.Members
+	o.Fanouts, o.Examined = report.Fanouts, true
 	switch {
-	case !ok:
-		o.Verdict, o.Findings = "Checking the cluster…", nil
-	case verdict.Level == diagnosis.Healthy:
-		o.Mood, o.Note = "good", strings.TrimSpace(tolerance(max(diagnosis.SpareVoters(now.Statuses), 0))+" "+verdict.Note)
-	case verdict.Level < diagnosis.Unavailable:
+	case report.Level == diagnosis.Healthy:
+		o.Mood, o.Note = "good", strings.TrimSpace(tolerance(max(diagnosis.SpareVoters(report.Statuses), 0))+" "+report.Note)
+	case report.Level < diagnosis.Unavailable:
 		o.Mood = "warn"
 	default:
 		o.Mood = "bad"

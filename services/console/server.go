@@ -1,7 +1,9 @@
 package console
 
 import (
+	"maps"
 	"net/http"
+	"slices"
 
 	"github.com/kvorum/kvorum/services/console/internal/keys"
 	"github.com/kvorum/kvorum/services/console/internal/manage"
@@ -44,33 +46,55 @@ var (
 	}
 )
 
-func (s *server) handler() http.Handler {
-	editor, deletion := page.Page{Serve: keys.EditPage, Keep: keys.KeepEdit, Changes: true}, page.Page{Serve: keys.DeletePage, Changes: true}
+// pages returns all pages, by path.
+func (s *server) pages() map[string]page.Page {
 	pages := map[string]page.Page{
-		"GET /{$}":      {Serve: s.overviewPage},
-		"GET /keys":     {Serve: keys.ListPage},
-		"GET /key":      {Serve: keys.KeyPage},
-		"GET /value":    {Serve: keys.ValueFile},
-		"GET /history":  {Serve: keys.HistoryPage},
-		"POST /history": {Serve: keys.HistoryPage, Changes: true},
-		"GET /live":     {Serve: keys.LivePage},
-		"GET /locks":    {Serve: manage.LocksPage},
-		"GET /edit":     editor,
-		"POST /edit":    editor,
-		"GET /delete":   deletion,
-		"POST /delete":  deletion,
-		"/":             {Serve: func(*page.Visit) error { return page.ErrNoPage }},
+		"/":        {Serve: s.overviewPage, Live: true},
+		"/keys":    {Serve: keys.ListPage},
+		"/key":     {Serve: keys.KeyPage, Live: true},
+		"/history": {Serve: keys.HistoryPage},
+		"/live":    {Serve: keys.LivePage, Live: true},
+		"/locks":   {Serve: manage.LocksPage, Live: true},
+		"/edit":    {Serve: keys.EditPage, Keep: keys.KeepEdit, Changes: true},
+		"/delete":  {Serve: keys.DeletePage, Changes: true},
 	}
 	for _, t := range tabs {
-		pages["GET "+t.Path] = page.Page{Serve: t.Serve}
+		pages[t.Path] = page.Page{Serve: t.Serve}
 	}
 	for path, f := range forms {
-		pages["GET "+path], pages["POST "+path] = f.Page(), f.Page()
+		pages[path] = f.Page()
 	}
+	return pages
+}
+
+// actions returns what accepts a submitted form, by path.
+func (s *server) actions() map[string]page.Page {
+	actions := s.pages()
+	maps.DeleteFunc(actions, func(_ string, p page.Page) bool { return !p.Changes })
+	actions["/history"] = page.Page{Serve: keys.HistoryPage, Changes: true}
+	return actions
+}
+
+// Paths returns the paths of all pages, and of all forms that change something. The browser tests cover each of them.
+func Paths() (pages, actions []string) {
+	var s server
+	return slices.Sorted(maps.Keys(s.pages())), slices.Sorted(maps.Keys(s.actions()))
+}
+
+func (s *server) handler() http.Handler {
 	mux := http.NewServeMux()
-	for pattern, p := range pages {
-		mux.Handle(pattern, s.site.Handler(p))
+	for path, p := range s.pages() {
+		if path == "/" {
+			path = "/{$}"
+		}
+		mux.Handle("GET "+path, s.site.Handler(p))
 	}
+	for path, p := range s.actions() {
+		mux.Handle("POST "+path, s.site.Handler(p))
+	}
+	mux.Handle("GET /value", s.site.Handler(page.Page{Serve: keys.ValueFile}))
+	mux.Handle("GET /status", s.site.Handler(page.Page{Serve: page.Status}))
+	mux.Handle("/", s.site.Handler(page.Page{Serve: func(*page.Visit) error { return page.ErrNoPage }}))
 	mux.HandleFunc("GET /login", s.loginForm)
 	mux.HandleFunc("POST /login", s.login)
 	mux.HandleFunc("POST /logout", s.logout)

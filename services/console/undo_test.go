@@ -48,7 +48,7 @@ func TestEveryDeleteCanBeUndone(t *testing.T) {
 		s.fill(prefix, tt.keys, value)
 		preview := b.follow(b.done(b.open(http.StatusOK, href("/delete", "prefix", prefix))), "/undo")
 		has(t, preview, tt.says)
-		b.done(preview)
+		has(t, b.read(http.StatusOK, b.submit(preview)), fmt.Sprintf("Changed %d keys.", tt.keys))
 		if s.count(prefix) != tt.keys || s.value(prefix+"00002") != value {
 			t.Errorf("%s has %d of %d keys, or other values", prefix, s.count(prefix), tt.keys)
 		}

@@ -125,7 +125,7 @@ func forms(t *testing.T, b *tab, c *harness.Cluster) {
 		t.Errorf("%v, %v", u, err)
 	}
 	b.goTo("/edit?key=%2Fshared")
-	if eval[bool](b, `document.querySelector("main form").dataset.maxBytes = 10, document.querySelector("button[value=review]").click(), lost.hidden`) {
+	if eval[bool](b, `document.querySelector("main form").dataset.maxBytes = 10, document.querySelector("button[value=review]").click(), problem.hidden`) {
 		t.Error("a form above the limit is sent")
 	}
 }
@@ -201,7 +201,7 @@ func longRevisions(t *testing.T, b *tab) {
 	b.do(chromedp.EmulateViewport(720, 800)) // just too wide for the layout of a telephone
 	b.goTo("/live?prefix=%2F")
 	b.until("the changes", shows("Revert folder"))
-	eval[string](b, `document.querySelector("#changes .size").textContent = "revision 3\u2009186\u2009830\u2009676\u2009500, 8:40:37 PM"`)
+	eval[string](b, `document.querySelector("#changes .size").textContent = "revision 3\u2009186\u2009830\u2009676\u2009500, 2027-01-05 20:40:37 +01:00"`)
 	must.Equal(t, eval[bool](b, `document.documentElement.scrollWidth <= innerWidth`), true)
 	must.Equal(t, eval[bool](b, `document.querySelector("#changes .preview").offsetWidth > 0`), true)
 }

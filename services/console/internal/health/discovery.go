@@ -86,18 +86,9 @@ type Fanout struct {
 	} `json:"metadata"`
 }
 
-// findFanouts records the fan-outs that answer.
-func (p *Sampler) findFanouts(ctx context.Context) {
-	found := slices.SortedFunc(discover[Fanout](ctx, p.c, "$SRV.PING.kvorum-watch"), func(a, b Fanout) int {
+// findFanouts returns the fan-outs that answer.
+func findFanouts(ctx context.Context, c *client.Client) []Fanout {
+	return slices.SortedFunc(discover[Fanout](ctx, c, "$SRV.PING.kvorum-watch"), func(a, b Fanout) int {
 		return strings.Compare(a.Metadata.Name, b.Metadata.Name)
 	})
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.fanouts = found
-}
-
-func (p *Sampler) LastFanouts() []Fanout {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.fanouts
 }

@@ -7,7 +7,8 @@ const (
 	sampleEvery = 2 * time.Second
 	SamplesMax  = 150
 	// A verdict on the cluster's health is reused for verdictFresh. After that, the overview waits up to verdictWait for a new
-	// verdict. If none arrives, it shows the last one, unless that is older than verdictKept.
+	// verdict. If none arrives, it shows the last one, unless that is older than verdictKept, or a member
+	// has failed or recovered since.
 	verdictFresh = time.Second
 	verdictWait  = 2 * time.Second
 	verdictKept  = 10 * time.Second

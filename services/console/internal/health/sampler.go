@@ -17,7 +17,6 @@ type Sampler struct {
 
 	mu      sync.Mutex
 	samples []Sample // the newest one last
-	fanouts []Fanout // the fan-outs that answered the last health check
 
 	examiner examiner
 }

@@ -14,10 +14,10 @@ func TestOldVerdictIsNotShown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var x examiner
 		results, started := make(chan diagnosis.Level, 1), 0
-		get := func() (diagnosis.Verdict, bool) {
+		get := func() (Report, bool) {
 			ctx, cancel := context.WithTimeout(t.Context(), verdictWait)
 			defer cancel()
-			return x.get(ctx, func() diagnosis.Verdict { started++; return diagnosis.Verdict{Level: <-results} })
+			return x.get(ctx, nil, func() Report { started++; return Report{Verdict: diagnosis.Verdict{Level: <-results}} })
 		}
 		results <- diagnosis.Healthy
 		get()
@@ -32,6 +32,20 @@ func TestOldVerdictIsNotShown(t *testing.T) {
 		results <- diagnosis.Degraded
 		if v, ok := get(); !ok || v.Level != diagnosis.Degraded || started != 2 {
 			t.Errorf("got %v, %v after %d examinations", v.Level, ok, started)
+		}
+	})
+}
+
+func TestVerdictIsNotShownAfterAMemberHasFailed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var x examiner
+		x.get(t.Context(), []Member{{Name: "a", Answers: true, Ready: true}}, func() Report { return Report{} })
+		ctx, cancel := context.WithTimeout(t.Context(), verdictWait)
+		defer cancel()
+		finish := make(chan struct{})
+		defer close(finish)
+		if _, ok := x.get(ctx, []Member{{Name: "a"}}, func() Report { <-finish; return Report{} }); ok {
+			t.Error("the verdict from before the failure is shown")
 		}
 	})
 }

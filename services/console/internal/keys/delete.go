@@ -19,7 +19,10 @@ type deletion struct {
 	Revision    int64  // the delete fails if any of the keys was written after this revision
 	Store       string // the UID of the cluster that Revision belongs to
 	Changed     bool   // a key was written meanwhile, so the delete must be confirmed again
+	Changing    bool   // it is still the same store, so the page offers to delete the keys even if they are written again
 }
+
+var errNothingToDelete = &page.Error{Status: http.StatusNotFound, Title: "Nothing to delete", Text: "It was already deleted, or has expired.", Lasts: true}
 
 func DeletePage(v *page.Visit) error {
 	d := &deletion{Key: v.Query("key"), Prefix: v.Query("prefix")}
@@ -31,7 +34,7 @@ func DeletePage(v *page.Visit) error {
 		if err != nil {
 			return page.BadRequest("The form is missing its revision: reload the page.")
 		}
-		at, err := d.delete(v, v.R.PostFormValue("store"), revision)
+		at, err := d.delete(v, v.R.PostFormValue("store"), revision, v.R.PostFormValue("do") == "force")
 		if err != nil {
 			return err
 		}
@@ -39,13 +42,13 @@ func DeletePage(v *page.Visit) error {
 			http.Redirect(v.W, v.R, d.nextPage(at), http.StatusSeeOther)
 			return nil
 		}
-		d.Changed = true
+		d.Changed, d.Changing = true, d.Store == v.R.PostFormValue("store")
 	}
 	if err := d.count(v); err != nil {
 		return err
 	}
 	if d.Count == 0 {
-		return &page.Error{Status: http.StatusNotFound, Title: "Nothing to delete", Text: "It was already deleted, or has expired.", Lasts: true}
+		return errNothingToDelete
 	}
 	status := http.StatusOK
 	if d.Changed {
@@ -73,9 +76,9 @@ func (d *deletion) count(v *page.Visit) error {
 	return err
 }
 
-// delete deletes the keys, unless one of them was written after the given revision, or the store has been replaced. It returns
-// the revision of the delete, or 0 if it was not made.
-func (d *deletion) delete(v *page.Visit, store string, revision int64) (at int64, err error) {
+// delete deletes the keys, unless the store has been replaced, or one of them was written after the given revision and force is
+// not set. It returns the revision of the delete, or 0 if it was not made.
+func (d *deletion) delete(v *page.Visit, store string, revision int64, force bool) (at int64, err error) {
 	if err := d.count(v); err != nil || (store != "" && d.Store != "" && d.Store != store) {
 		return 0, err
 	}
@@ -83,13 +86,21 @@ func (d *deletion) delete(v *page.Visit, store string, revision int64) (at int64
 	if d.Key == "" {
 		newest = client.ModRevision(d.Prefix).Every()
 	}
-	r, err := v.Txn().If(newest.Less(revision + 1)).Then(client.DeleteRange(d.span())).Commit(v.Ctx)
+	txn := v.Txn()
+	if !force {
+		txn.If(newest.Less(revision + 1))
+	}
+	v.Acting()
+	r, err := txn.Then(client.DeleteRange(d.span())).Commit(v.Ctx)
 	if errors.Is(err, client.ErrTooLarge) {
 		return 0, &page.Error{Status: http.StatusRequestEntityTooLarge, Title: "Too many keys to delete at once", Lasts: true, Cause: err.Error(),
 			Text: "Delete one subfolder at a time, or use kvorum del --prefix --parts."}
 	}
 	if err != nil || !r.Succeeded {
 		return 0, err
+	}
+	if !r.Omitted && r.Results[0].Delete.Deleted == 0 {
+		return 0, errNothingToDelete
 	}
 	return r.Revision, nil
 }

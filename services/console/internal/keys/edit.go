@@ -43,6 +43,7 @@ type edit struct {
 	Invalid  bool   // Wrong is a syntax error in the value, which can be saved anyway
 	Warning  string // a warning about the name of a new key
 	Expiry   string // how saving would change the key's lease or time to live
+	Bucket   string // which settings of the key's bucket do not apply to the save
 	Again    bool   // saving the previewed edit failed, and may be retried
 	JSON     bool   // the value is JSON, so it can be formatted
 }
@@ -147,7 +148,10 @@ func (e *edit) review(v *page.Visit) error {
 	e.Wrong = display.InvalidValue(syntax.CheckEdit(e.Key, before, e.Value))
 	e.Invalid = e.Wrong != ""
 	if before == nil {
-		e.Warning = userinput.KeyWarning(e.Key)
+		e.Warning = cmp.Or(e.joinWarning(), userinput.KeyWarning(e.Key))
+	}
+	if e.Bucket, err = bucketNote(v, e.Key, len(e.Value), e.Lease != 0 || ttl != 0); err != nil {
+		return err
 	}
 	e.Reviewed, e.ID = e.sum(), rand.Text()
 	v.Show(status, "edit", "Edit", e)
@@ -188,6 +192,7 @@ func (e *edit) write(v *page.Visit) error {
 	} else {
 		opts = append(opts, client.WithTTL(ttl))
 	}
+	v.Acting()
 	_, err := v.Put(client.WithNote(v.Ctx, e.Note), e.Key, e.Value, opts...)
 	return err
 }

@@ -46,7 +46,7 @@ func (e *edit) read(form url.Values) (wrong string) {
 	if e.Key == "" {
 		e.Key = e.Prefix + e.Name
 	}
-	e.Field, e.Hex, e.CRLF, e.TTL = strings.ReplaceAll(form.Get("value"), "\r\n", "\n"), form.Has("hex"), form.Has("crlf"), strings.TrimSpace(form.Get("ttl"))
+	e.Field, e.Hex, e.CRLF, e.TTL = strings.ReplaceAll(form.Get("value"), "\r\n", "\n"), form.Get("hex") != "", form.Get("crlf") != "", strings.TrimSpace(form.Get("ttl"))
 	e.Reviewed, e.ID, e.Note = form.Get("reviewed"), form.Get("id"), form.Get("note")
 	if e.Revision, err = strconv.ParseInt(form.Get("revision"), 10, 64); err != nil {
 		return "The form is missing the key's revision: reload the page."

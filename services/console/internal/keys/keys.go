@@ -165,6 +165,9 @@ func KeyPage(v *page.Visit) error {
 
 // ValueFile serves the raw value of a key as a download.
 func ValueFile(v *page.Visit) error {
+	if v.Refreshing() { // the download has failed, and its error page needs a page to replace it
+		return KeyPage(v)
+	}
 	kv, err := v.Get(v.Ctx, v.Query("key"))
 	if err != nil {
 		return err

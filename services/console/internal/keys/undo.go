@@ -116,10 +116,20 @@ func (u *undo) offer(v *page.Visit, f *page.FormView, current, previewed int64) 
 	f.Confirm(func() error {
 		ctx, cancel := v.Prolonged()
 		defer cancel()
+		done := len(p.plan.Changes)
 		if p.inParts { // a later write is never overwritten, even if the preview did not list its key
-			return u.unfinished(changeset.CommitInParts(ctx, v.Client, u.changes(ctx, v.Client, previewed)))
+			done, err = changeset.CommitInParts(ctx, v.Client, u.changes(ctx, v.Client, previewed))
+			err = u.unfinished(done, err)
+		} else {
+			err = p.plan.Commit(ctx, v.Client, false, ignoreCommit)
 		}
-		return p.plan.Commit(ctx, v.Client, false, ignoreCommit)
+		if err == nil {
+			f.Done = "Changed " + display.Many(done, "key", "keys") + "."
+			if u.skipped > 0 {
+				f.Done += " Skipped " + display.Many(u.skipped, "key", "keys") + " with a lease or TTL."
+			}
+		}
+		return err
 	}, state...)
 	return nil
 }

@@ -84,7 +84,7 @@ func (p *undoPreview) describe(f *page.FormView, u *undo) {
 	}
 	if len(p.keys) == 0 {
 		if u.skipped == 0 && u.warning == "" {
-			f.Notes = append(f.Notes, fmt.Sprintf("There is nothing to undo since %s. Keys whose lease has ended cannot be restored.", u.then))
+			f.Notes = append(f.Notes, fmt.Sprintf("There is nothing to undo since %s. Keys whose lease has ended cannot be restored.", u.moment()))
 		}
 		return
 	}
@@ -93,21 +93,28 @@ func (p *undoPreview) describe(f *page.FormView, u *undo) {
 		keys = "more than " + keys
 	}
 	f.Button, f.Keys = f.Button+" changes of "+keys, p.keys
-	action := "Restoring " + u.then.String()
+	action := "Restoring " + u.moment()
 	if u.onlyNext {
 		action = "The undo"
 	}
 	if !p.inParts {
-		f.Notes = append(f.Notes, fmt.Sprintf("%s changes %s, in one transaction:", action, keys))
+		f.Notes = append(f.Notes, fmt.Sprintf("%s changes %s, in one transaction.", action, keys))
 		return
 	}
-	f.Keys = p.keys[:min(len(p.keys), page.EntriesMax)]
+	f.Keys, f.KeysCut = p.keys[:min(len(p.keys), page.EntriesMax)], p.more || len(p.keys) > page.EntriesMax
 	f.Notes = append(f.Notes,
-		fmt.Sprintf("%s changes %s. That takes several transactions, so readers see the states between them. Keep this page open until it has finished.", action, keys))
+		fmt.Sprintf("%s changes %s. That takes several transactions, so readers see the states between them. It continues if you close this page.", action, keys))
 	if !u.onlyDeleted && !u.onlyNext {
 		f.Notes = append(f.Notes, "Keys that were written since then are overwritten or deleted, also those that are not listed here.")
 	}
-	f.Notes = append(f.Notes, "The first "+display.Many(len(f.Keys), "key", "keys")+":")
+}
+
+// moment formats the revision or time that the undo restores.
+func (u *undo) moment() string {
+	if u.then.Time.IsZero() {
+		return u.then.String()
+	}
+	return display.Time(u.then.Time)
 }
 
 func whatUndoDoes(c changeset.Change) string {

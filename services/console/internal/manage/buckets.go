@@ -66,13 +66,15 @@ func loadBucket(v *page.Visit, f *page.FormView) (*kvpb.Bucket, error) {
 	return b, nil
 }
 
+const keyValueOnly = "It applies only to writes through the NATS KeyValue API, so not to those of this console."
+
 var SetBucketForm = page.Form{
 	Title: "Bucket", Button: "Save bucket", Back: "/buckets", About: "name",
 	Fields: []page.Field{
 		{Name: "name", Label: "Name", Hint: "Letters, digits, - and _."},
 		{Name: "history", Label: "History", Hint: "Entries per key, from 1 to 64."},
-		{Name: "ttl", Label: "Time to live", Hint: "Such as 90s, 12h or 30d. Empty means none."},
-		{Name: "max-value", Label: "Largest value", Hint: "Such as 64KiB. Empty means the store's limit."},
+		{Name: "ttl", Label: "Time to live", Hint: "Such as 90s, 12h or 30d. Empty means none. " + keyValueOnly},
+		{Name: "max-value", Label: "Largest value", Hint: "Such as 64KiB. Empty means the store's limit. " + keyValueOnly},
 		{Name: "max-bytes", Label: "Quota", Hint: "Size of all entries, such as 1GiB. Empty means none."},
 	},
 	Load: func(v *page.Visit, f *page.FormView) (err error) {
@@ -131,7 +133,7 @@ var DeleteBucketForm = page.Form{
 		if err != nil {
 			return err
 		}
-		f.Confirm(func() error {
+		return f.ConfirmChanging(v, func() error {
 			var step kvpb.BucketPurgeResponse
 			err := v.Call(v.Ctx, api.SubjectBucketDelete, &kvpb.BucketDeleteRequest{Bucket: b.GetName()}, &step)
 			if len(step.GetNext()) > 0 {
@@ -139,6 +141,5 @@ var DeleteBucketForm = page.Form{
 			}
 			return err
 		}, b.GetId(), b.GetState().GetLastRevision())
-		return nil
 	},
 }

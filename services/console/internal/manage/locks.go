@@ -5,31 +5,12 @@ import (
 	"errors"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/libs/shared/keyspace"
-	"github.com/kvorum/kvorum/libs/shared/lockkey"
-	"github.com/kvorum/kvorum/libs/shared/slots"
-	"github.com/kvorum/kvorum/services/console/internal/display"
 	"github.com/kvorum/kvorum/services/console/internal/page"
 )
-
-// lockView is a lock or an election. Both are a queue of keys below a name, and each key is named after the lease to which it is
-// attached. The key that was created first is the holder. A semaphore has as many holders as its limit.
-type lockView struct {
-	Name  string
-	Queue []contender
-	More  bool
-}
-
-type contender struct {
-	client.KeyValue
-	Lasting client.Lease
-	Shown   display.Preview
-	Holds   bool
-}
 
 type locksView struct {
 	Locks     []lockView
@@ -58,20 +39,22 @@ func LocksPage(v *page.Visit) error {
 	if err != nil {
 		return err
 	}
-	leases, names := map[int64]client.Lease{}, map[string]bool{}
+	leases := map[int64]client.Lease{}
 	for _, l := range view.Leases {
 		leases[l.ID] = l
-		for _, key := range l.Keys {
-			if name, ok := lockkey.Name(key, l.ID); ok {
-				names[name] = true
+	}
+	view.Locks = knownLocks(view.Leases)
+	view.Locks, view.MoreLocks = view.Locks[:min(len(view.Locks), locksMax)], len(view.Locks) > locksMax
+	complete := !view.More && !view.Limited && view.Prefix == "" // all leases were read, and with them all contenders
+	err = page.Each(len(view.Locks), func(i int) error {
+		if !complete {
+			if err := view.Locks[i].search(v); err != nil {
+				return err
 			}
 		}
-	}
-	for _, name := range slices.Sorted(maps.Keys(names)) {
-		view.Locks = append(view.Locks, lockView{Name: name})
-	}
-	view.Locks, view.MoreLocks = view.Locks[:min(len(view.Locks), locksMax)], len(view.Locks) > locksMax
-	if err := page.Each(len(view.Locks), func(i int) error { return page.UnlessDenied(view.Locks[i].read(v.Ctx, v.Client, leases)) }); err != nil {
+		return page.UnlessDenied(view.Locks[i].read(v, leases))
+	})
+	if err != nil {
 		return err
 	}
 	view.Locks = slices.DeleteFunc(view.Locks, func(l lockView) bool { return len(l.Queue) == 0 }) // released meanwhile
@@ -116,24 +99,6 @@ func (view *locksView) scanLeases(v *page.Visit, ranges []keyspace.Range) error 
 		view.Leases[i].Keys = keys[l.ID]
 	}
 	return err
-}
-
-// parentOf returns a key without its last segment. For a lock's key, that is the name of the lock.
-func parentOf(key string) string { return key[:max(strings.LastIndexByte(key, '/'), 0)] }
-
-// read finds the holder of the name and its waiters.
-func (l *lockView) read(ctx context.Context, c *client.Client, leases map[int64]client.Lease) error {
-	reply, err := c.Range(ctx, client.Prefix(l.Name+"/"), client.Limit(page.EntriesMax), client.SortBy(kvpb.RangeRequest_CREATE, kvpb.RangeRequest_ASCEND))
-	if err != nil {
-		return err
-	}
-	l.More = reply.More
-	for _, kv := range reply.KVs {
-		if name, ok := lockkey.Name(kv.Key, kv.Lease); ok && name == l.Name {
-			l.Queue = append(l.Queue, contender{kv, leases[kv.Lease], display.PreviewOf(kv.Value), len(l.Queue) < slots.Limit(name, kv.Value)})
-		}
-	}
-	return nil
 }
 
 // infoOf asks for all leases at the same time, and leaves out those that have ended.

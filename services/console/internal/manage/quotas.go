@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/kvorum/kvorum/internal/admin/sizes"
-	"github.com/kvorum/kvorum/internal/input/userinput"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/services/console/internal/display"
 	"github.com/kvorum/kvorum/services/console/internal/page"
@@ -55,7 +54,7 @@ func QuotasTable(v *page.Visit, r *page.Rights) (*page.Table, error) {
 func loadQuota(v *page.Visit, f *page.FormView) (*client.QuotaAmounts, error) {
 	quotas, err := v.Quotas(v.Ctx)
 	for _, q := range quotas {
-		if q.Prefix == f.Get("prefix") && !q.Bucket {
+		if f.Has("prefix") && q.Prefix == f.Get("prefix") && !q.Bucket {
 			for i, text := range sizes.QuotaUsage(q, display.Size, display.Count) {
 				f.Figure(quotaColumns[i].Name, text)
 			}
@@ -68,7 +67,7 @@ func loadQuota(v *page.Visit, f *page.FormView) (*client.QuotaAmounts, error) {
 var SetQuotaForm = page.Form{
 	Title: "Quota", Text: "An empty limit means none. A quota below the usage refuses only growth.", Button: "Save quota", Back: "/quotas", About: "prefix",
 	Fields: []page.Field{
-		{Name: "prefix", Label: "Prefix", Hint: "Matched byte by byte, such as /app/.", Warning: userinput.SelectionWarning},
+		prefixField, literalField,
 		{Name: "bytes", Label: "Size", Hint: "Of keys and values, live and retained, such as 1GiB."},
 		{Name: "keys", Label: "Keys"},
 		{Name: "history", Label: "History", Hint: "Size of the replaced and deleted values that await compaction."},
@@ -76,6 +75,9 @@ var SetQuotaForm = page.Form{
 	Load: func(v *page.Visit, f *page.FormView) error {
 		found, err := loadQuota(v, f)
 		if err != nil {
+			return err
+		}
+		if err := checkEntry(v, f, "quota", found != nil); err != nil {
 			return err
 		}
 		old := *cmp.Or(found, &client.QuotaAmounts{})

@@ -2,10 +2,7 @@ package manage
 
 import (
 	"cmp"
-	"errors"
-	"fmt"
 
-	"github.com/kvorum/kvorum/internal/input/userinput"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/services/console/internal/display"
 	"github.com/kvorum/kvorum/services/console/internal/page"
@@ -41,7 +38,7 @@ func RetentionTable(v *page.Visit, r *page.Rights) (*page.Table, error) {
 func loadRule(v *page.Visit, f *page.FormView) (client.RetentionRule, error) {
 	rules, err := v.RetentionRules(v.Ctx)
 	for _, r := range rules {
-		if r.Prefix == f.Get("prefix") && !r.Bucket {
+		if f.Has("prefix") && r.Prefix == f.Get("prefix") && !r.Bucket {
 			f.Figure("Current rule", display.Many(r.Versions, "version", "versions")+", for "+cmp.Or(page.DurationField(r.For), "unlimited time"))
 			f.Figure("Retained", display.Many(r.Retained, "version", "versions")+", "+display.Size(r.RetainedBytes))
 			return r, nil
@@ -53,13 +50,16 @@ func loadRule(v *page.Visit, f *page.FormView) (client.RetentionRule, error) {
 var SetRuleForm = page.Form{
 	Title: "Retention rule", Text: "Lowering a rule removes the versions that no other rule keeps.", Button: "Save rule", Back: "/retention", About: "prefix",
 	Fields: []page.Field{
-		{Name: "prefix", Label: "Prefix", Hint: "Matched byte by byte, such as /app/.", Warning: userinput.SelectionWarning},
+		prefixField, literalField,
 		{Name: "versions", Label: "Versions", Hint: "Per key, including the current one and deletes."},
 		{Name: "for", Label: "For at most", Hint: "After a version was replaced, such as 12h or 30d. Empty means no limit."},
 	},
 	Load: func(v *page.Visit, f *page.FormView) error {
 		old, err := loadRule(v, f)
 		if err != nil {
+			return err
+		}
+		if err := checkEntry(v, f, "rule", old.Versions != 0); err != nil {
 			return err
 		}
 		f.Initial("versions", page.NumberField(old.Versions))
@@ -78,40 +78,6 @@ var RemoveRuleForm = page.Form{
 			return cmp.Or(err, page.NotFound("This prefix has no rule."))
 		}
 		f.Confirm(func() error { return v.RemoveRetention(v.Ctx, old.Prefix) }, old.Revision, old.Versions, old.For)
-		return nil
-	},
-}
-
-var PurgeForm = page.Form{
-	Title: "Purge retained versions?", Text: "They are removed for good, whichever rule keeps them. Current values and the rules stay.",
-	Button: "Purge versions", Danger: true, Back: "/retention", About: "prefix",
-	Load: func(v *page.Visit, f *page.FormView) error {
-		keys := client.Prefix(v.Query("prefix"))
-		if key := v.Query("key"); key != "" {
-			keys, f.Subject, f.Back = client.Key(key), key, page.Href("/history", "key", key)
-		} else if f.Subject == "" {
-			return page.BadRequest("The URL is missing a key or prefix.")
-		} else if _, err := loadRule(v, f); err != nil {
-			return err
-		}
-		last, err := v.Versions(v.Ctx, keys, client.VersionsQuery{Limit: 1, KeysOnly: true})
-		if err != nil || len(last.Events) == 0 {
-			return cmp.Or(err, page.NotFound("No versions are stored."))
-		}
-		f.Figure("Last change", "revision "+display.Count(last.Events[0].Position.Revision))
-		f.Confirm(func() error {
-			r, err := v.Purge(v.Ctx, keys)
-			if errors.Is(err, client.ErrPermissionDenied) {
-				return err
-			} else if err != nil {
-				return &page.Error{Status: page.ErrorOf(err).Status, Title: "The purge did not finish", Text: "Some versions may be gone. Repeat it.", Cause: err.Error(), Lasts: true}
-			}
-			f.Done = "Purged " + display.Many(r.Purged, "version", "versions") + "."
-			if r.CompactTo != 0 {
-				f.Done += fmt.Sprintf(" Earlier values stay readable until the history is compacted. To do that now, for all keys, run: kvorum compact %d", r.CompactTo)
-			}
-			return nil
-		}, last.Events[0].Position)
 		return nil
 	},
 }

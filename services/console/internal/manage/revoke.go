@@ -32,14 +32,11 @@ var RevokeLeaseForm = page.Form{
 		for _, key := range lease.Keys[:min(len(lease.Keys), page.EntriesMax)] {
 			f.Keys = append(f.Keys, page.KeyChange{Key: key, What: "delete"})
 		}
-		if len(lease.Keys) > page.EntriesMax {
-			f.Notes = append(f.Notes, "The first "+display.Count(page.EntriesMax)+" keys:")
-		}
-		f.Confirm(func() error {
+		f.KeysCut = len(lease.Keys) > page.EntriesMax
+		return f.ConfirmChanging(v, func() error {
 			_, err := v.RevokeLease(v.Ctx, lease.ID)
 			return err
-		}, lease.TTL, lease.Keys)
-		return nil
+		}, []any{lease.ID, lease.TTL}, lease.Keys)
 	},
 }
 
@@ -47,8 +44,8 @@ var ReleaseForm = page.Form{
 	Title: "Release this lock?", Text: "The next waiter gets it. The holder may still be working: only writes that check its fence are refused.",
 	Button: "Release lock", Danger: true, Back: "/locks", About: "key", Fields: []page.Field{page.NoteField},
 	Load: func(v *page.Visit, f *page.FormView) error {
-		lock := lockView{Name: parentOf(v.Query("key"))}
-		if err := lock.read(v.Ctx, v.Client, nil); err != nil {
+		lock, err := lockOf(v, v.Query("key"))
+		if err != nil {
 			return err
 		}
 		i := slices.IndexFunc(lock.Queue, func(c contender) bool { return c.Key == v.Query("key") })
@@ -60,6 +57,9 @@ var ReleaseForm = page.Form{
 		if !c.Holds {
 			holders = lock.Queue[:min(slots.Limit(lock.Name, c.Value), api.MaxTxnOps-1)]
 			f.Title, f.Text, f.Button = "Remove this waiter?", "It loses its place in the queue. Its lease stays.", "Remove waiter"
+		}
+		if lock.Incomplete {
+			f.Notes = append(f.Notes, "Not all keys below this name were searched, so an earlier holder may exist.")
 		}
 		f.Subject = lock.Name
 		f.Fact("Value", cmp.Or(c.Shown.Text, "–"))

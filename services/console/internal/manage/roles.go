@@ -32,6 +32,9 @@ func keysOf(p *kvpb.Permission) string {
 }
 
 func permissionsOf(r *kvpb.Role) (lines []string) {
+	if r.GetName() == page.RootRole {
+		lines = append(lines, "do everything")
+	}
 	for _, p := range r.GetPermissions() {
 		lines = append(lines, accessNames[p.GetAccess()]+" "+keysOf(p))
 	}
@@ -73,7 +76,9 @@ func permissionsTable(v *page.Visit, r *page.Rights) (*page.Table, error) {
 	name := v.Query("role")
 	role, err := v.Role(v.Ctx, name)
 	t := &page.Table{Title: "Permissions", Subject: name, Columns: []page.Column{{Name: "Keys"}, {Name: "Access"}}, Empty: "This role has no permissions."}
-	if r.Root {
+	if name == page.RootRole {
+		t.Text, t.Empty = "This role may do everything.", "It needs no permissions."
+	} else if r.Root {
 		t.Actions = []page.Action{{Name: "Grant access", Href: page.Href("/grant", "role", name)}}
 	}
 	for _, p := range role.GetPermissions() {
@@ -140,8 +145,9 @@ var GrantForm = page.Form{
 	Fields: []page.Field{
 		{Name: "access", Label: "Access", Type: page.FieldOneOf, Options: accessNames},
 		{Name: "match", Label: "To", Type: page.FieldOneOf, Options: []string{matchPrefix, matchKey, matchRange, matchAll}},
-		{Name: "key", Label: "Prefix or key", Hint: "For example, /app/. For a range, its first key.", Warning: userinput.SelectionWarning},
-		{Name: "end", Label: "End of the range", Hint: "Exclusive. Empty means no end.", Warning: userinput.SelectionWarning},
+		{Name: "key", Label: "Prefix or key", Hint: "For example, /app/. For a range, its first key."},
+		{Name: "end", Label: "End of the range", Hint: "Exclusive.", Warning: userinput.SelectionWarning},
+		{Name: literalField.Name, Label: literalLabel + ", or let the range have no end", Type: page.FieldCheckbox},
 	},
 	Load: func(v *page.Visit, f *page.FormView) error {
 		role, err := loadRole(v, f)
@@ -152,9 +158,7 @@ var GrantForm = page.Form{
 		f.Fact("May now", page.Few(permissionsOf(role))...)
 		f.Initial("access", accessNames[client.MayRead])
 		f.Initial("match", matchPrefix)
-		if f.Get("match") == matchKey && strings.HasSuffix(f.Get("key"), "/") {
-			f.Warn(fmt.Sprintf("%q is a single key here: select %q for all keys that begin with it", f.Get("key"), matchPrefix))
-		}
+		checkGrant(f)
 		f.Confirm(func() error {
 			match, key, end := f.Get("match"), f.Get("key"), f.Get("end")
 			keys, known := map[string]client.Span{matchPrefix: client.Prefix(key), matchKey: client.Key(key), matchRange: client.Interval(key, end), matchAll: client.All()}[match]
@@ -171,6 +175,23 @@ var GrantForm = page.Form{
 		}, permissionsOf(role))
 		return nil
 	},
+}
+
+// checkGrant refuses, or warns of, keys that are probably not those that the visitor means.
+func checkGrant(f *page.FormView) {
+	match, key := f.Get("match"), f.Get("key")
+	switch {
+	case key == "": // the action refuses it, unless "all keys" is selected
+	case match == matchPrefix:
+		checkPrefix(f, key)
+	case match == matchRange && f.Get("end") == "" && !f.Has(literalField.Name):
+		f.Refuse(page.BadRequest(fmt.Sprintf("Without an end, the range has all keys from %q on. Enter its end, or select the checkbox below it.", key)))
+	default:
+		f.Warn(userinput.SelectionWarning(key))
+		if match == matchKey && strings.HasSuffix(key, "/") {
+			f.Warn(fmt.Sprintf("%q is a single key here: select %q for all keys that begin with it", key, matchPrefix))
+		}
+	}
 }
 
 var RevokeAccessForm = page.Form{

@@ -236,7 +236,6 @@ func setOwnLogin(v *page.Visit, f *page.FormView, l *client.Login) error {
 	if v.Site.Visitors.Login(ctx, v.W, v.R, v.UserName, l.Password) != nil {
 		return outcome // if outcome is nil, the next page asks for a login
 	}
-	v.Site.Visitors.End(v.R)
 	return nil
 }
 

@@ -5,10 +5,10 @@ import (
 	"errors"
 	"net/http"
 	"net/url"
+	"strings"
 
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
-	"github.com/kvorum/kvorum/services/console/internal/session"
 )
 
 // Error is an error with the content of its error page.
@@ -21,6 +21,8 @@ type Error struct {
 	Lasts bool
 	// Uncertain says that the change may have been applied despite the error.
 	Uncertain bool
+	// Link, if set, leads to the way out. Only forms show it.
+	Link *Action
 }
 
 func (t *Error) Error() string { return t.Text }
@@ -28,7 +30,7 @@ func (t *Error) Error() string { return t.Text }
 // Explanation returns the text below the title.
 func (t *Error) Explanation() string {
 	if t.Uncertain {
-		return t.Text + " Your change may have taken effect: check before you retry."
+		return strings.TrimSpace(strings.TrimPrefix(t.Text, unchanged) + " Your change may have taken effect: check before you retry.")
 	}
 	return t.Text
 }
@@ -55,9 +57,15 @@ func NotFound(text string) error {
 	return &Error{Status: http.StatusNotFound, Title: "Not found", Text: text, Lasts: true}
 }
 
-// noQuorum is the message for a cluster without a quorum.
-var noQuorum = Error{Title: "The cluster has no quorum",
-	Text: "Too few members can reach each other, so reads and writes fail. No data is lost: the cluster resumes as soon as a majority is available."}
+const unchanged = "Nothing was changed."
+
+var (
+	errUnreachable = &Error{Status: http.StatusServiceUnavailable, Title: "No member is reachable", Text: "The console has no connection to the cluster."}
+	errNoQuorum    = &Error{
+		Status: http.StatusServiceUnavailable, Title: "The cluster has no quorum",
+		Text: "Too few members can reach each other, so reads and writes fail. No data is lost: the cluster resumes as soon as a majority is available.",
+	}
+)
 
 // NeedsLogin reports whether an error means that the visitor has to log in.
 func NeedsLogin(err error) bool { return errors.Is(err, client.ErrUnauthenticated) }
@@ -72,14 +80,15 @@ func (v *Visit) explain(err error) {
 	t := *ErrorOf(err)
 	if !t.Lasts && v.Visitor != nil {
 		if last := v.Sampler.Last(); len(last.Members) > 0 && !last.Quorate() {
-			t.Status, t.Title, t.Text = http.StatusServiceUnavailable, noQuorum.Title, noQuorum.Text
+			t.Status, t.Title, t.Text = http.StatusServiceUnavailable, errNoQuorum.Title, errNoQuorum.Text
 		}
 	}
-	var known *api.Error
-	t.Uncertain = posted && v.R.PostForm.Get("do") != "preview" && errors.As(err, &known) && known.Kind.Unknown()
+	known, typed := errors.AsType[*api.Error](err)
+	t.Uncertain = v.acted && (typed && known.Kind.Unknown() || errors.Is(err, context.DeadlineExceeded))
 	if v.keep != nil && v.keep(v, &t) {
 		return
 	}
+	v.live = !posted && (v.live || !t.Lasts) // the answer to a form must stay until the visitor has read it
 	v.Show(t.Status, "trouble", t.Title, &t)
 }
 
@@ -88,7 +97,7 @@ func (v *Visit) sendToLogin() {
 		v.Site.Visitors.Refused(v.Visitor)
 	}
 	v.Site.Visitors.End(v.R)
-	if v.R.Header.Get(session.HeaderRenews) != "" {
+	if v.Refreshing() {
 		v.W.WriteHeader(http.StatusUnauthorized) // the page's JavaScript then reloads the whole page
 		return
 	}
@@ -106,10 +115,10 @@ func ErrorOf(err error) *Error {
 	if _, tooLong := errors.AsType[*http.MaxBytesError](err); tooLong {
 		return &Error{Status: http.StatusRequestEntityTooLarge, Title: "Request too large", Text: "The value exceeds the size limit.", Lasts: true}
 	}
-	t := &Error{Status: http.StatusBadGateway, Title: "The cluster rejected the request", Text: "Nothing was changed.", Cause: err.Error(), Lasts: true}
+	t := &Error{Status: http.StatusBadGateway, Title: "The cluster rejected the request", Text: unchanged, Cause: err.Error(), Lasts: true}
 	switch kind := api.KindOf(err); kind {
 	case api.KindNoLeader:
-		t.Status, t.Title, t.Text, t.Lasts = http.StatusServiceUnavailable, noQuorum.Title, noQuorum.Text, false
+		t.Status, t.Title, t.Text, t.Lasts = http.StatusServiceUnavailable, errNoQuorum.Title, errNoQuorum.Text, false
 	case api.KindUnavailable, api.KindOverloaded:
 		t.Status, t.Title, t.Lasts = http.StatusServiceUnavailable, "The cluster is unavailable", false
 	case api.KindTimeout:

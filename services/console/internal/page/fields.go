@@ -24,8 +24,8 @@ func parsed[T ~int64](f *FormView, name string, parse func(string) (T, error)) T
 		return 0
 	}
 	n, err := parse(text)
-	if err != nil && f.invalid == nil {
-		f.invalid = BadRequest(err.Error() + ".")
+	if err != nil {
+		f.Refuse(BadRequest(err.Error() + "."))
 	}
 	return n
 }

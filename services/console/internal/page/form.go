@@ -28,7 +28,7 @@ type Form struct {
 	// the page does not show.
 	About  string
 	Fields []Field
-	// Load reads the state, and calls FormView.confirm if there is something to apply.
+	// Load reads the state, and calls FormView.Confirm if there is something to apply.
 	Load func(*Visit, *FormView) error
 }
 
@@ -61,15 +61,19 @@ type FormView struct {
 	Facts    []fact
 	Notes    []string
 	Keys     []KeyChange
+	KeysCut  bool   // Keys has only the first of the affected keys
 	Seen     string // a hash of the state that the page shows
+	Target   string // a hash of the identity of a target that may keep changing
+	Changing bool   // that target has changed, so the page offers to continue regardless
 	Alert    string
+	Link     *Action  // belongs to Alert
 	Warnings []string // about the visitor's input
 	Done     string   // set by apply to report something instead of returning to Back
 
 	Values  url.Values
 	Posted  bool
 	apply   func() error
-	invalid error // the first field that could not be parsed
+	invalid error // the first reason to refuse the input
 }
 
 type fact struct {
@@ -101,7 +105,7 @@ func (d Form) serve(v *Visit) error {
 	switch {
 	case !f.Posted || f.Values.Get("do") == "preview":
 		return v.OK("form", f.Title, f)
-	case f.apply == nil || f.Seen != seen:
+	case f.apply == nil || f.Seen != seen && !f.forced():
 		return ErrChanged
 	case f.invalid != nil:
 		return f.invalid
@@ -114,6 +118,7 @@ func (d Form) serve(v *Visit) error {
 		return BadRequest(err.Error())
 	}
 	v.Ctx = client.WithNote(v.Ctx, note)
+	v.Acting()
 	if err := f.apply(); err != nil {
 		return err
 	}
@@ -129,7 +134,7 @@ func (d Form) read(v *Visit) (*FormView, error) {
 	f := &FormView{Form: d, Subject: v.Query(d.About), Values: v.R.PostForm, Posted: v.R.Method == http.MethodPost}
 	f.Action, f.Seen = v.R.URL.Path+"?"+v.R.URL.Query().Encode(), f.Values.Get("seen")
 	f.Fields = slices.Clone(d.Fields)
-	if f.Subject != "" {
+	if v.R.URL.Query().Has(d.About) {
 		f.Omit(d.About)
 		f.Values.Set(d.About, f.Subject)
 	}
@@ -148,7 +153,7 @@ func (d Form) keep(v *Visit, t *Error) bool {
 			return false
 		}
 	}
-	f.Alert = t.Sentence()
+	f.Alert, f.Link = t.Sentence(), t.Link
 	v.Show(t.Status, "form", f.Title, f)
 	return true
 }
@@ -209,6 +214,14 @@ func (f *FormView) Offer(name string, options []string) {
 func (f *FormView) Omit(names ...string) {
 	f.Fields = slices.DeleteFunc(f.Fields, func(x Field) bool { return slices.Contains(names, x.Name) })
 }
+
+// Shows reports whether the form has one of the named fields.
+func (f *FormView) Shows(names ...string) bool {
+	return slices.ContainsFunc(f.Fields, func(x Field) bool { return slices.Contains(names, x.Name) })
+}
+
+// Refuse keeps the action from being applied, because of the visitor's input. The first refusal is shown.
+func (f *FormView) Refuse(err error) { f.invalid = cmp.Or(f.invalid, err) }
 
 func (f *FormView) Has(name string) bool { return f.Values.Has(name) }
 

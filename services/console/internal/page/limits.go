@@ -10,6 +10,9 @@ const (
 	actionTimeout = time.Hour
 	// formBytesMax bounds a form: the largest value, as hex digits.
 	formBytesMax = 8 << 20
+	// answersMax and answersBytesMax bound the answers that are kept for repeats of submitted forms.
+	answersMax      = 1000
+	answersBytesMax = 32 << 20
 
 	// EntriesMax bounds the rows of a page that lists keys or versions.
 	EntriesMax = 100

@@ -19,7 +19,8 @@ type Site struct {
 	Tabs     []Tab
 	Forms    map[string]Form // by path
 
-	templates *templates
+	templates   *templates
+	submissions submissions
 }
 
 // Page is what the console does for one URL path.
@@ -31,6 +32,8 @@ type Page struct {
 	Keep func(*Visit, *Error) bool
 	// Changes says that the page changes something or leads to a change. A read-only console refuses it.
 	Changes bool
+	// Live says that the browser keeps the page current. Any other page says when it was read.
+	Live bool
 }
 
 // Load parses the templates. It must be called before the site serves.
@@ -48,16 +51,36 @@ func (s *Site) Handler(p Page) http.Handler {
 		p.Serve = func(*Visit) error { return errReadOnly }
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		ctx, cancel := context.WithTimeout(r.Context(), s.Timeout)
-		defer cancel()
-		v := &Visit{Site: s, W: w, R: r, Ctx: client.OneStore(ctx), keep: p.Keep}
 		r.Body = http.MaxBytesReader(w, r.Body, formBytesMax)
-		var err error
-		if v.Visitor, err = s.Visitors.Of(ctx, r); err == nil {
-			err = p.Serve(v)
+		if r.Method != http.MethodPost || !p.Changes {
+			s.serve(w, r, p)
+			return
 		}
-		if err != nil {
-			v.explain(err)
+		p := p
+		if err := r.ParseForm(); err != nil {
+			p.Serve, p.Keep = func(*Visit) error { return err }, nil
 		}
+		if r.PostForm.Get("do") == "preview" { // it changes nothing, so it ends when the browser disconnects
+			s.serve(w, r, p)
+			return
+		}
+		prolong(w)
+		s.submissions.serve(w, r, func(w http.ResponseWriter, r *http.Request) bool { return s.serve(w, r, p) })
 	})
+}
+
+// serve answers a request, and reports whether it may have changed something.
+func (s *Site) serve(w http.ResponseWriter, r *http.Request, p Page) (acted bool) {
+	ctx, cancel := context.WithTimeout(r.Context(), s.Timeout)
+	defer cancel()
+	v := &Visit{Site: s, W: w, R: r, Ctx: client.OneStore(ctx), keep: p.Keep, live: p.Live}
+	var err error
+	if v.Visitor, err = s.Visitors.Of(ctx, r); err == nil {
+		defer v.Hold()()
+		err = p.Serve(v)
+	}
+	if err != nil {
+		v.explain(err)
+	}
+	return v.acted
 }

@@ -2,6 +2,7 @@ package page
 
 import (
 	"bytes"
+	"crypto/rand"
 	"crypto/sha256"
 	"embed"
 	"encoding/hex"
@@ -30,6 +31,8 @@ var functions = template.FuncMap{
 	"ms":     time.Duration.Milliseconds,
 	"many":   display.Many,
 	"crumbs": Crumbs,
+	"time":   func(t time.Time) string { return display.Time(t.UTC()) },
+	"random": rand.Text,
 	"scanLimits": func() string {
 		return fmt.Sprintf("It stops after %d matches, %s keys or %s.", EntriesMax, display.Count(scanKeysMax), display.Size(scanBytesMax))
 	},
@@ -109,6 +112,8 @@ type frame struct {
 	User        string
 	Members     []health.Member
 	HidesValues bool // lists hide the values of keys
+	Live        bool
+	At          time.Time // when the content was read
 	Main        any
 }
 
@@ -132,7 +137,7 @@ const cookieHidesValues = "kvorum-hides-values"
 
 // Show answers with a page.
 func (v *Visit) Show(status int, page, title string, content any) {
-	f := frame{Title: title, Page: page, Section: v.Site.sectionOf(v.R.URL.Path), Stamp: v.Site.templates.stamp, Main: content}
+	f := frame{Title: title, Page: page, Section: v.Site.sectionOf(v.R.URL.Path), Stamp: v.Site.templates.stamp, Live: v.live, At: time.Now(), Main: content}
 	f.HidesValues = len(v.R.CookiesNamed(cookieHidesValues)) > 0
 	if v.Visitor != nil {
 		f.User, f.Members = v.UserName, v.Sampler.Last().Members

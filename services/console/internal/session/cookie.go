@@ -2,28 +2,43 @@ package session
 
 import (
 	"context"
+	"net"
 	"net/http"
 )
 
 // HeaderRenews is set by the page's JavaScript when it refreshes a page automatically.
 const HeaderRenews = "Console-Renews"
 
-const cookieName = "kvorum-console"
+// cookieName has the port in it, because a browser keeps one set of cookies for all ports of a host.
+func cookieName(r *http.Request) string {
+	if _, port, err := net.SplitHostPort(r.Host); err == nil {
+		return "kvorum-console-" + port
+	}
+	return "kvorum-console"
+}
+
+// KeyOf returns the key of the session that the request's cookie names, or "".
+func KeyOf(r *http.Request) string {
+	if cookie, err := r.Cookie(cookieName(r)); err == nil {
+		return cookie.Value
+	}
+	return ""
+}
 
 // Of returns the visitor who has sent a request.
 func (vs *Visitors) Of(ctx context.Context, r *http.Request) (*Visitor, error) {
-	if cookie, err := r.Cookie(cookieName); err == nil {
-		if v, ok := vs.sessions.get(cookie.Value, r.Header.Get(HeaderRenews) == ""); ok {
-			return v, nil
-		}
+	if v, ok := vs.sessions.get(KeyOf(r), r.Header.Get(HeaderRenews) == ""); ok {
+		return v, nil
 	}
 	return vs.Anyone(ctx)
 }
 
-// Login begins a session of a user, and gives the browser its cookie.
+// Login begins a session of a user, and gives the browser its cookie. It ends the session of the cookie that this replaces,
+// because no logout could reach that session any more.
 func (vs *Visitors) Login(ctx context.Context, w http.ResponseWriter, r *http.Request, user, password string) error {
 	key, err := vs.begin(ctx, user, password)
 	if err == nil {
+		vs.End(r)
 		http.SetCookie(w, newCookie(r, key, 0))
 	}
 	return err
@@ -36,15 +51,11 @@ func (vs *Visitors) Logout(w http.ResponseWriter, r *http.Request) {
 }
 
 // End ends the session that the request's cookie names, if there is one.
-func (vs *Visitors) End(r *http.Request) {
-	if cookie, err := r.Cookie(cookieName); err == nil {
-		vs.sessions.end(cookie.Value)
-	}
-}
+func (vs *Visitors) End(r *http.Request) { vs.sessions.end(KeyOf(r)) }
 
 func newCookie(r *http.Request, value string, maxAge int) *http.Cookie {
 	return &http.Cookie{
-		Name: cookieName, Value: value, Path: "/", MaxAge: maxAge,
+		Name: cookieName(r), Value: value, Path: "/", MaxAge: maxAge,
 		HttpOnly: true, SameSite: http.SameSiteStrictMode, Secure: r.TLS != nil,
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 
 	"github.com/nats-io/nats.go"
 
@@ -20,15 +21,25 @@ type Visitor struct {
 	*client.Client
 	UserName string // "" for the anonymous visitor
 	Sampler  *health.Sampler
+
+	holds atomic.Int64 // the connection is closed when this falls below zero
 }
 
 func newVisitor(c *client.Client, user string) *Visitor {
 	return &Visitor{Client: c, UserName: user, Sampler: health.NewSampler(c)}
 }
 
+// Hold keeps the connection open until release is called, so that the end of the session does not stop an action halfway.
+func (v *Visitor) Hold() (release func()) {
+	v.holds.Add(1)
+	return v.leave
+}
+
 func (v *Visitor) leave() {
-	v.Sampler.Stop()
-	v.Close()
+	if v.holds.Add(-1) < 0 {
+		v.Sampler.Stop()
+		v.Close()
+	}
 }
 
 // Visitors holds the connections of all visitors.
