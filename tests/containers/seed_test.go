@@ -13,7 +13,7 @@ import (
 	"github.com/kvorum/kvorum/libs/client"
 )
 
-// testSeed starts the guide's services for own users and keys twice, as plain processes.
+// testSeed starts the guide's services for own users and keys three times, as plain processes.
 func testSeed(t *testing.T) {
 	_, section, _ := strings.Cut(string(must.ReadFile(t, filepath.Join(repository, "docs/reference/deployment.md"))), "## Loading users and keys with Compose\n")
 	files := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllStringSubmatch(section, 2)
@@ -26,14 +26,14 @@ func testSeed(t *testing.T) {
 	must.WriteFile(t, filepath.Join(volumes, "seed/users.yaml"), files[0][1])
 	must.WriteFile(t, filepath.Join(volumes, "seed/keys.yaml"), "db: {host: first}")
 	s.up()
+	ca := filepath.Join(volumes, "certs/ca.crt")
 	logIn := func(password string) *client.Client {
-		c := must.Get(s.logIn(t.Context(), filepath.Join(volumes, "certs/ca.crt"), nats.UserInfo("app", password)))
+		c := must.Get(s.logIn(t.Context(), ca, nats.UserInfo("app", password)))
 		t.Cleanup(func() { c.Close() })
 		return c
 	}
 	app := logIn("first")
 
-	s.env = append(s.env, "APP_PASSWORD=second")
 	must.WriteFile(t, filepath.Join(volumes, "seed/keys.yaml"), "db: {host: second}")
 	s.run("up", "--detach")
 	for _, service := range []string{"seed-users", "seed-keys"} {
@@ -47,6 +47,11 @@ func testSeed(t *testing.T) {
 		t.Errorf("after the second run: %d reconnects, and the value %q", n, host.Value)
 	}
 
-	s.runScript(s.env, regexp.MustCompile("docker compose run [^`]*").FindString(section))
+	s.env = append(s.env, "APP_PASSWORD=second")
+	s.run("up", "--detach")
 	logIn("second")
+	if c, err := s.logIn(t.Context(), ca, nats.UserInfo("app", "first")); err == nil {
+		c.Close()
+		t.Error("the replaced password still works")
+	}
 }
