@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 	"text/template"
@@ -15,7 +16,7 @@ import (
 // pipeline.
 func textFunctions() template.FuncMap {
 	return template.FuncMap{
-		"json": parseJSON, "toJSON": toJSON, "default": orDefault, "notNull": notNull, "printf": printf,
+		"json": parseJSON, "toJSON": toJSON, "default": orDefault, "notNull": notNull, "print": sprint, "printf": printf,
 		"trim": strings.TrimSpace, "lower": strings.ToLower, "upper": strings.ToUpper,
 		"base": path.Base, "dir": path.Dir, "env": os.Getenv, "split": split, "join": join,
 		"replace":  func(old, new, text string) (string, error) { return Replace(text, old, new, -1) },
@@ -97,12 +98,15 @@ func orDefault(fallback, v any) any {
 	return v
 }
 
+// formatMistake matches what package fmt writes for a verb that does not fit, such as %!d(string=80).
+var formatMistake = regexp.MustCompile(`(?s)%!.?\(`)
+
 func printf(format string, args ...any) (string, error) {
 	if slices.Contains(args, nil) {
 		return "", errNull
 	}
 	text := fmt.Sprintf(format, args...)
-	if mistake := "%!"; strings.Count(text, mistake) > strings.Count(format+fmt.Sprint(args...), mistake) {
+	if len(formatMistake.FindAllString(text, -1)) > len(formatMistake.FindAllString(format+fmt.Sprint(args...), -1)) {
 		return "", fmt.Errorf("the format %q does not fit its values: use %%v, or json to make a number of a text", format)
 	}
 	return text, nil

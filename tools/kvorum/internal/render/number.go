@@ -23,6 +23,14 @@ type zero []byte
 func (n number) MarshalJSON() ([]byte, error) { return []byte(n), nil }
 func (z zero) MarshalJSON() ([]byte, error)   { return z[:cap(z)], nil }
 
+// The methods of json.Number, which templates can call.
+func (n number) String() string            { return string(n) }
+func (n number) Int64() (int64, error)     { return json.Number(n).Int64() }
+func (n number) Float64() (float64, error) { return json.Number(n).Float64() }
+func (z zero) String() string              { return string(z[:cap(z)]) }
+func (z zero) Int64() (int64, error)       { return json.Number(z.String()).Int64() }
+func (z zero) Float64() (float64, error)   { return json.Number(z.String()).Float64() }
+
 // Format makes the numeric verbs of printf work.
 func (n number) Format(f fmt.State, verb rune) {
 	var v any = string(n)
@@ -35,7 +43,24 @@ func (n number) Format(f fmt.State, verb rune) {
 	fmt.Fprintf(f, fmt.FormatString(f, verb), v)
 }
 
-func (z zero) Format(f fmt.State, verb rune) { number(z[:cap(z)]).Format(f, verb) }
+func (z zero) Format(f fmt.State, verb rune) { number(z.String()).Format(f, verb) }
+
+// asText replaces a number from JSON with its text.
+func asText(v any) any {
+	switch v.(type) {
+	case number, zero:
+		return fmt.Sprint(v)
+	}
+	return v
+}
+
+// sprint is the function print, which puts no space beside a text or a number from JSON.
+func sprint(args ...any) string {
+	for i := range args {
+		args[i] = asText(args[i])
+	}
+	return fmt.Sprint(args...)
+}
 
 // withNumbers replaces each json.Number in a decoded value, which a template would take for text.
 func withNumbers(v any) any {
@@ -60,7 +85,7 @@ func withNumbers(v any) any {
 // numeric returns the value of a number from JSON, from the template's text or from a function.
 func numeric(v any) (*big.Float, bool) {
 	switch v.(type) {
-	case number, zero, int, uint8, float64:
+	case number, zero, int, int64, uint8, float64:
 		n, _, err := big.ParseFloat(fmt.Sprint(v), 10, numberBits, big.ToNearestEven)
 		return n, err == nil
 	}
@@ -86,10 +111,22 @@ func comparisons() template.FuncMap {
 	}
 }
 
+// operand returns the value of v for a comparison with other. A text, such as the value of a key, counts as a number if other is a
+// number from JSON.
+func operand(v, other any) (*big.Float, bool) {
+	switch other.(type) {
+	case number, zero:
+		if text, ok := v.(string); ok {
+			v = number(text)
+		}
+	}
+	return numeric(v)
+}
+
 // compare orders two numbers or two texts.
 func compare(a, b any) (int, error) {
-	x, aIsNumber := numeric(a)
-	y, bIsNumber := numeric(b)
+	x, aIsNumber := operand(a, b)
+	y, bIsNumber := operand(b, a)
 	if aIsNumber && bIsNumber {
 		return x.Cmp(y), nil
 	}
@@ -101,9 +138,14 @@ func compare(a, b any) (int, error) {
 	return 0, fmt.Errorf("want two numbers or two texts, not %T and %T: json makes a number of a text, and print a text of a number", a, b)
 }
 
-// equal reports whether a equals b or one of the others.
+// equal reports whether a equals b or one of the others. A number from JSON equals the text with which it is written.
 func equal(a, b any, others ...any) (bool, error) {
+	_, aIsText := a.(string)
+	_, bIsText := b.(string)
 	order, err := compare(a, b)
+	if aIsText || bIsText {
+		order, err = compare(asText(a), asText(b))
+	}
 	same := err == nil && order == 0
 	switch {
 	case a == nil || b == nil, reflect.TypeOf(a) == reflect.TypeOf(b) && err != nil && reflect.TypeOf(a).Comparable():

@@ -70,15 +70,19 @@ func TestNumbersFromJSON(t *testing.T) {
 		`{{eq $b.zero $b.point}} {{eq $b.half 1 0.5}} {{ne $b.id 9007199254740992}} {{eq $b.on true}} {{eq $b.zero $b.none}} {{eq "a" "b" "c"}}`: "true true true true false false",
 		`{{printf "%05d %.1f %.1f %x %d %s %v" $b.low $b.half $b.low $b.high $b.zero $b.half $b.point}}`:                                         "00900 0.5 900.0 3e8 0 0.50 0.0",
 		`{{$b.point}} {{$b.half}} {{$b.id}} {{$b.zero | default 1}} {{json "[0.0, 1.10]" | toJSON}} {{json "[0, 1]" | join ","}}`:                "0.0 0.50 9007199254740993 0 [0.0,1.10] 0,1",
-		`{{printf "%s%%!" "100%!"}}`: "100%!%!",
+		`{{printf "%s%%!" "100%!"}} {{printf "%s!" "100%"}} {{printf "%s" "%!d(x)"}}`:                                                            "100%!%! 100%! %!d(x)",
+		`{{eq $b.low "900"}} {{eq "0" $b.zero}} {{eq $b.half "0.5"}} {{ne $b.low ""}} {{eq $b.low "auto" "900"}}`:                                "true true false true true",
+		`{{lt $b.low "1000"}} {{gt "1" $b.zero}} {{ge $b.half "0.5"}}`:                                                                           "true true true",
+		`{{gt $b.low.Int64 10}} {{$b.zero.Int64}} {{$b.half.Float64}} {{$b.point.Float64}} {{upper $b.half.String}} {{$b.point.String}}`:         "true 0 0.5 0 0.50 0.0",
+		`{{print $b.zero $b.zero $b.low}} {{print 1 2}}`:                                                                                         "00900 1 2",
 	} {
 		if got, err := run(values + text); got != want || err != nil {
 			t.Errorf("%s: got %q, %v; want %q", text, got, err, want)
 		}
 	}
 	for text, want := range map[string]string{
-		`{{lt $b.low "1000"}}`:                     "want two numbers or two texts",
-		`{{eq $b.low "900"}}`:                      "want two numbers or two texts",
+		`{{lt $b.low "many"}}`:                     "want two numbers or two texts",
+		`{{eq 900 "900"}}`:                         "want two numbers or two texts",
 		`{{eq $b $b}}`:                             "want two numbers or two texts",
 		`{{printf "%d" $b.half}}`:                  "does not fit",
 		`{{printf "%d" (get "services/db/port")}}`: "does not fit",
