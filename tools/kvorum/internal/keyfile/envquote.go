@@ -2,6 +2,7 @@ package keyfile
 
 import (
 	"errors"
+	"regexp"
 	"strconv"
 	"strings"
 
@@ -14,6 +15,9 @@ var (
 	errExpansion = errors.New("variables are not expanded: write out the value, or put it in single quotes to store the $")
 	errLongValue = errors.New("the value is too long")
 )
+
+// drivePath matches the start of a Windows path whose backslashes are not doubled.
+var drivePath = regexp.MustCompile(`^[A-Z]:\\[^\\]`)
 
 // envValue is the value of a variable in a .env file.
 type envValue struct{ text []byte }
@@ -66,12 +70,14 @@ func (v *envValue) singleQuoted(s string) (string, error) {
 
 // doubleQuoted reads a part in double quotes, and returns the text after it. A backslash that begins no known escape is kept.
 func (v *envValue) doubleQuoted(s string) (string, error) {
-	control, kept := false, false // the kinds of backslashes so far; a path such as C:\temp\data has both
+	control, kept := false, false // the kinds of backslashes so far; a path such as .\temp\data has both
 	for i := 0; i < len(s); i++ {
 		c := s[i]
 		switch {
 		case len(v.text) > api.MaxRequestBytes:
 			return "", errLongValue
+		case c == '"' && control && drivePath.MatchString(s):
+			return "", errors.New(`a backslash of this path begins an escape: use single quotes, or write each backslash as \\`)
 		case c == '"' && control && kept:
 			return "", errors.New(`only some of the backslashes begin an escape: use single quotes, or write each backslash as \\`)
 		case c == '"':

@@ -22,6 +22,10 @@ var (
 	iniInclude = regexp.MustCompile(`(?i)^[!.%@]include`)
 	// iniQuotedTail matches a quoted value with a ; or # directly behind it, which is a comment only in some dialects.
 	iniQuotedTail = regexp.MustCompile(`^("[^"]*"|'[^']*')[;#]`)
+	// iniPathEnd matches a line that ends like the path of a Windows directory.
+	iniPathEnd = regexp.MustCompile(`(:|\\[^\\]*[^\\\s,])\\$`)
+	// iniAssignment matches text that begins with NAME =.
+	iniAssignment = regexp.MustCompile(`^\s*[A-Za-z_][\w.-]*[ \t]*=([^=]|$)`)
 
 	errINILine = errors.New("want [SECTION] or NAME = VALUE")
 )
@@ -122,6 +126,9 @@ func iniEntry(lines []string) (name, value string, n int, err error) {
 		return "", "", 0, fmt.Errorf("%.80s: %w", name, err)
 	}
 	more, count := indentedLines(lines[0], lines[n:])
+	if value != "" && !strings.Contains(value, "=") && iniAssignment.MatchString(more) { // otherwise it is a list of assignments
+		return "", "", 0, fmt.Errorf("%.80s: the indented line below may be an entry: remove its indentation, or begin this value on a line of its own", name)
+	}
 	return name, value + more, n + count, nil
 }
 
@@ -150,6 +157,9 @@ func checkContinuation(lines []string, n int, comment string) error {
 	last := strings.TrimSpace(lines[n-1])
 	if n > 1 && comment != "" && len(comment) >= len(last) {
 		return errors.New("a comment would end the continued value: move it above the entry")
+	}
+	if n > 1 && iniPathEnd.MatchString(strings.TrimSpace(lines[0])) && strings.Contains(lines[1], "=") {
+		return errors.New("the final backslash may end a path or continue the value: quote the path, or put a space before the backslash")
 	}
 	if n < len(lines) && strings.HasSuffix(last, `\`) && comment == "" {
 		if next := strings.TrimSpace(lines[n]); next != "" && !isINIComment(next) && next[0] != '[' && !strings.ContainsAny(next, "=:") {

@@ -33,10 +33,11 @@ func jsonObject(members []member, typed bool) map[string]any {
 	return object
 }
 
-// hasType reports whether a value is a number, boolean or list exactly as Parse stores one.
+// hasType reports whether a value is a number, boolean or list exactly as Parse stores one. A list with invalid UTF-8 or
+// U+FFFD is not: Encode escapes that character, and Parse keeps the escapes of a list.
 func hasType(value []byte) bool {
 	var compact bytes.Buffer
-	return len(value) > 0 && strings.IndexByte("[tf-0123456789", value[0]) >= 0 && utf8.Valid(value) &&
+	return len(value) > 0 && strings.IndexByte("[tf-0123456789", value[0]) >= 0 && !bytes.ContainsRune(value, utf8.RuneError) &&
 		json.Compact(&compact, value) == nil && bytes.Equal(compact.Bytes(), value) && loneSurrogate(value) < 0 &&
 		jsonDepth(value) <= maxDepth
 }

@@ -73,7 +73,8 @@ func TestParseRefuses(t *testing.T) {
 		{Env, `A="a $B"`, "f:1: A: variables are not expanded"},
 		{Env, "A=$(date)", "f:1: A: variables are not expanded"},
 		{Env, "A=abc #123", "f:1: A: # may begin a comment"},
-		{Env, `A="C:\temp\data"`, "f:1: A: only some of the backslashes"},
+		{Env, `A="C:\temp\new"`, "f:1: A: a backslash of this path begins an escape"},
+		{Env, `A="\temp\data"`, "f:1: A: only some of the backslashes"},
 		{Env, "A\x00=\x001\x00", "save the file as UTF-8"},
 		{Properties, "a=1\n[db]\na=2", "f:2: properties have no sections"},
 		{JSON, strings.Repeat(`{"a":`, 33) + "1" + strings.Repeat("}", 33), "more than 32 levels"},
@@ -187,4 +188,17 @@ func FuzzParse(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestTypedListKeepsTheReplacementCharacter(t *testing.T) {
+	entries := []Entry{{Key: "a", Value: []byte("[\"\ufffd\"]")}}
+	for _, format := range []Format{JSON, YAML} {
+		text, err := Encode("/", format, entries, Style{Typed: true})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if read, err := parseText(format, string(text)); err != nil || len(read) != 1 || !sameEntry(read[0], entries[0]) {
+			t.Errorf("%s is read as %q, %v", text, read, err)
+		}
+	}
 }
