@@ -2,10 +2,14 @@ package flagvalue
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 
 	"github.com/spf13/pflag"
 )
+
+// longFlag matches the name of a flag, also one that the command does not have, such as a misspelt --dry-run.
+var longFlag = regexp.MustCompile(`^--[a-z][a-z0-9-]*$`)
 
 // joinedEmpty is the annotation that AllowJoinedEmpty sets.
 const joinedEmpty = "flagvalue-joined-empty"
@@ -28,7 +32,7 @@ func checkGiven(fs *pflag.FlagSet, args []string, f *pflag.Flag, value string) e
 	word, _, _ := strings.Cut(value, "=") // what follows may be a credential
 	_, mayBeJoined := f.Annotations[joinedEmpty]
 	switch {
-	case separate && (value == "--" || word == "--help" || Lookup(fs, word) != nil):
+	case separate && (value == "--" || word == "-h" || longFlag.MatchString(word) || Lookup(fs, word) != nil):
 		return fmt.Errorf("--%s has no value before %s: give it one, or write --%s=%s if that is the value", f.Name, word, f.Name, word)
 	case value != "", strings.Contains(strings.ToLower(f.Usage), "empty:"), mayBeJoined && !separate:
 		return nil

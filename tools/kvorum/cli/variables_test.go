@@ -19,6 +19,7 @@ func TestMisspeltVariables(t *testing.T) {
 		{"KVORUM_EAST", "", ""},
 		{"KVORUM_SERVICE_HOST", "", ""},
 		{"KVORUM_CLI_SERVICE_HOST", "", ""},
+		{"KVORUM_CLI_VERSION", "", ""},
 		{"KVORUM_CLI_CONTEXT", "", ""},
 	} {
 		t.Run(c.variable, func(t *testing.T) {

@@ -68,6 +68,7 @@ func (l *login) checkVariables(flags []string) error {
 	known := []string{
 		ServerVariable, UserVariable, caFileVariable, certFileVariable, keyFileVariable, secretFileVariable, nkeyFileVariable,
 		tokenFileVariable, tokenCommandVariable, credsVariable,
+		VariableOf("version"), // ignored: it may name the release to install
 	}
 	for _, flag := range flags {
 		known = append(known, VariableOf(flag))
