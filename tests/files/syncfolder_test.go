@@ -44,4 +44,10 @@ func TestTemplateWritesSeveralFiles(t *testing.T) {
 	f.write(tree{"none": ""})
 	f.run(0, "2 deleted", "sync", "/w/", "--once", "--template", "none:alone/", "--allow-empty")
 	f.equal(f.files("alone"), tree{})
+
+	// A program that is given the directory must find it, even without files.
+	const exists = `test -d "$KVORUM_DIR/sites"`
+	for _, template := range []string{"none", "site", "none"} {
+		f.run(0, "written", "sync", "/w/", "new", "--once", "--template", template+":sites/", "--allow-empty", "--check", exists, "--reload", exists)
+	}
 }

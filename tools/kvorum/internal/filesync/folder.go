@@ -14,7 +14,8 @@ func (t Template) Contains(name string) bool {
 	return t.Name == "." || strings.HasPrefix(name+"/", t.Name+"/")
 }
 
-// renderFolder returns the files of a template whose output is a directory, and the deletes of those that it no longer has.
+// renderFolder returns the files of a template whose output is a directory, and the deletes of those that it no longer has. It
+// creates that directory.
 func (s *Syncer) renderFolder(t Template, next keyset.Set) (files []file, err error) {
 	rendered, err := t.RenderFiles(next)
 	if err != nil {
@@ -22,6 +23,12 @@ func (s *Syncer) renderFolder(t Template, next keyset.Set) (files []file, err er
 	}
 	if len(rendered) == 0 && !s.AllowEmpty {
 		return nil, fmt.Errorf("%q would have no files (--allow-empty accepts that)", t.Name+"/")
+	}
+	// The directory is not in the journal, so it outlasts its last file. A program that is told to read it may fail without it.
+	if _, info, err := keydir.Inspect(s.dir.root, t.Name); err == nil && info == nil {
+		if err := s.Attributes.MkdirAll(s.dir.root, t.Name); err != nil {
+			return nil, err
+		}
 	}
 	names := map[string]bool{}
 	for _, f := range rendered {

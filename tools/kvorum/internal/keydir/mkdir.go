@@ -6,16 +6,16 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 )
 
 // MkdirAll creates a directory and its missing parents. They get the owner of the files, and are open to those who may read these.
 func (a Attributes) MkdirAll(root *os.Root, name string) error {
-	readers := or(a.Mode, 0) & 0o044
 	for dir := range Parents(name + "/") {
-		err := root.Mkdir(dir, 0o700|readers|readers>>2)
-		if err == nil && (a.UID != nil || a.GID != nil) {
-			if err = root.Lchown(dir, or(a.UID, -1), or(a.GID, -1)); err != nil {
-				return errors.Join(fmt.Errorf("set the owner of a new directory: %w", err), root.Remove(dir))
+		err := root.Mkdir(dir, 0o700)
+		if err == nil {
+			if err = a.setOnDirectory(root, dir); err != nil {
+				return errors.Join(fmt.Errorf("set the mode and owner of a new directory: %w", err), root.Remove(dir))
 			}
 		}
 		if err != nil && !errors.Is(err, fs.ErrExist) {
@@ -25,19 +25,40 @@ func (a Attributes) MkdirAll(root *os.Root, name string) error {
 	return nil
 }
 
-// OpenRoot opens a directory. If that is missing, it first creates it as MkdirAll does.
+// setOnDirectory sets the mode and owner of a new directory. As for files, the umask does not apply to an explicit mode.
+func (a Attributes) setOnDirectory(root *os.Root, dir string) error {
+	if readers := or(a.Mode, 0) & 0o044; readers != 0 {
+		info, err := root.Lstat(dir)
+		if err == nil {
+			err = root.Chmod(dir, info.Mode()|readers|readers>>2) // keeps an inherited set-group-ID bit
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if a.UID == nil && a.GID == nil {
+		return nil
+	}
+	return root.Lchown(dir, or(a.UID, -1), or(a.GID, -1))
+}
+
+// OpenRoot opens a directory. If that is missing, it first creates it as MkdirAll does. Missing parents are ordinary directories,
+// because other users may need to reach their own files below them.
 func (a Attributes) OpenRoot(dir string) (*os.Root, error) {
 	root, err := os.OpenRoot(dir)
-	clean := filepath.Clean(dir)
-	if !errors.Is(err, fs.ErrNotExist) || dir == "" || filepath.Dir(clean) == clean {
+	if !errors.Is(err, fs.ErrNotExist) || dir == "" {
 		return root, err
 	}
-	parent, err := a.OpenRoot(filepath.Dir(clean))
+	above, name := filepath.Split(strings.TrimRight(dir, "/")) // not cleaned: .. may follow a symbolic link
+	if err := os.MkdirAll(above+".", 0o755); err != nil {
+		return nil, err
+	}
+	parent, err := os.OpenRoot(above + ".")
 	if err != nil {
 		return nil, err
 	}
 	defer parent.Close()
-	if err := a.MkdirAll(parent, filepath.Base(clean)); err != nil {
+	if err := a.MkdirAll(parent, name); err != nil {
 		return nil, fmt.Errorf("cannot create %s: %w", dir, err)
 	}
 	return os.OpenRoot(dir)
