@@ -37,7 +37,7 @@ func busyWith(t *testing.T, mayRead bool, diagnostics *kvpb.Diagnostics) string 
 	return cluster(t, map[string]func(*nats.Msg) *nats.Msg{
 		"kv.admin.status":        func(m *nats.Msg) *nats.Msg { revision.Add(1e6); return status(m) },
 		"kv.admin.status.node-1": status,
-		api.SubjectRange:         denied,
+		api.SubjectRangeAt:       denied,
 		api.SubjectSync:          denied,
 		"$SRV.PING.kvorum-watch": func(*nats.Msg) *nats.Msg { return &nats.Msg{} },
 		"$SRV.STATS.kvorum-node.node-1": func(*nats.Msg) *nats.Msg {
