@@ -20,8 +20,8 @@ import (
 type Doors struct {
 	// Websocket is the host:port at which browsers connect. If it is empty, there is no WebSocket listener.
 	Websocket string
-	// Origins lists the origins of the web pages that may connect, such as https://app.example.com. The listener's own loopback
-	// origins are always allowed. Clients other than browsers need no origin.
+	// Origins lists the origins of the web pages that may connect, such as https://app.example.com. The listener's own address,
+	// also on loopback, is always allowed. Clients other than browsers need no origin.
 	Origins []string
 	// Leaf is the host:port at which the NATS servers of other sites connect as leaf nodes. If it is empty, there is no such
 	// listener. A leaf node logs in like a client, and all of its own clients have the permissions of that user.
@@ -79,7 +79,7 @@ func (d *Doors) open(opts *server.Options, c *tls.Config) error {
 		if err != nil {
 			return err
 		}
-		opts.Websocket = server.WebsocketOpts{Host: host, Port: port, TLSConfig: c, NoTLS: c == nil, AllowedOrigins: d.allowedOrigins(port)}
+		opts.Websocket = server.WebsocketOpts{Host: host, Port: port, TLSConfig: c, NoTLS: c == nil, AllowedOrigins: d.allowedOrigins(host, port)}
 	}
 	if d.Leaf != "" {
 		host, port, err := embedded.SplitListen(d.Leaf)
@@ -98,12 +98,15 @@ func (d *Doors) open(opts *server.Options, c *tls.Config) error {
 	return nil
 }
 
-// allowedOrigins returns Origins and the listener's own loopback origins, which some WebSocket libraries send. The result is never
-// empty, because the server would then allow every origin. The server's SameOrigin is no substitute: it admits a page whose own
-// name resolves to the listener's address (DNS rebinding).
-func (d *Doors) allowedOrigins(port int) []string {
-	origins := slices.Clone(d.Origins)
-	for _, host := range []string{"localhost", "127.0.0.1", "::1"} {
+// allowedOrigins returns Origins and the listener's own addresses, which some WebSocket libraries send, and which serve no pages.
+// The result is never empty, because the server would then allow every origin. The server's SameOrigin is no substitute: it admits
+// a page whose own name resolves to the listener's address (DNS rebinding).
+func (d *Doors) allowedOrigins(listenHost string, port int) []string {
+	origins, hosts := slices.Clone(d.Origins), []string{"localhost", "127.0.0.1", "::1"}
+	if listenHost != "" && !net.ParseIP(listenHost).IsUnspecified() {
+		hosts = append(hosts, listenHost)
+	}
+	for _, host := range hosts {
 		address := net.JoinHostPort(host, strconv.Itoa(max(port, 0))) // a random port is negative, and matches no origin
 		origins = append(origins, "http://"+address, "https://"+address)
 	}

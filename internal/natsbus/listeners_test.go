@@ -1,7 +1,9 @@
 package natsbus
 
 import (
+	"net"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -125,6 +127,16 @@ func TestDoorsThatDoNotOpen(t *testing.T) {
 		}
 		if err == nil || !strings.Contains(err.Error(), says) {
 			t.Errorf("%+v: %v, want %q", d, err, says)
+		}
+	}
+}
+
+// Some WebSocket libraries send the address to which they connect as their origin.
+func TestListenersOwnAddressIsAnAllowedOrigin(t *testing.T) {
+	for host, want := range map[string]bool{"10.0.0.1": true, "fd00::1": true, "node-1": true, "0.0.0.0": false, "::": false, "": false} {
+		address := net.JoinHostPort(host, "8222")
+		if got := slices.Contains(new(Doors).allowedOrigins(host, 8222), "http://"+address); got != want {
+			t.Errorf("listening on %s: its own origin is allowed: %v", address, got)
 		}
 	}
 }
