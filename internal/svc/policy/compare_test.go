@@ -6,6 +6,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/certs"
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
@@ -123,4 +124,12 @@ func TestLeafRequireReplyCountsOnlyWithLeafLinks(t *testing.T) {
 	lax := program("n2", "leaf-listen=", "leaf-require-reply=")
 	must.Equal(t, len(Compare([]*kvpb.Policy{program("n1", "leaf-listen=", "leaf-require-reply=true"), lax})), 0)
 	must.Equal(t, len(Compare([]*kvpb.Policy{program("n1", "leaf-listen=true", "leaf-require-reply=true"), lax})), 1)
+}
+
+func TestProgramMayDoWithoutARevocationList(t *testing.T) {
+	for setting, want := range map[string]int{"may-differ=crl-file": 0, "may-differ=ca-file": 1} {
+		p := program("g1", setting)
+		SetTrust(p, certs.Trust{Kept: 1})
+		must.Equal(t, len(p.GetProblems()), want)
+	}
 }

@@ -48,9 +48,10 @@ func SetTrust(p *kvpb.Policy, t certs.Trust) {
 	Set(p, CAFile, Digest(ids...))
 
 	AddReloadFailure(p, t.Failure)
-	if t.Kept > 0 && t.Files.CRL == "" {
-		AddProblem(p, CRLFile, "the revocation list is not set", "Earlier revocations stay in effect, but new ones are not applied. Set `--crl-file`, and restart.")
-	} else if t.Kept > 0 {
+	if t.Kept > 0 && t.Files.CRL == "" && !slices.Contains(p.GetMayDiffer(), CRLFile) {
+		AddProblem(p, CRLFile, "the revocation list is not set", "Earlier revocations stay in effect, but new ones are not applied. "+
+			"Set `--crl-file`, and restart. If a node or gateway needs no list, set `--may-differ crl-file` instead.")
+	} else if t.Kept > 0 && t.Files.CRL != "" {
 		AddProblem(p, CRLFile, "the revocation list lacks earlier revocations", fmt.Sprintf("%s has lost %d of them, which stay in effect. Install the current list. "+
 			"If that is lost, run `kvorum cert revoke --none --crl-file FILE` with revocations.pem from a node's data directory.", t.Files.CRL, t.Kept))
 	}
