@@ -49,6 +49,21 @@ func TestAuthApplyPlansAgainAfterAnEqualRun(t *testing.T) {
 	must.Equal(t, stderr, "kvorum: users and roles have no effect until authentication is enabled: see kvorum auth enable\nkvorum: no changes\n")
 }
 
+func TestAuthEnableSucceedsAfterAnEqualRun(t *testing.T) {
+	var enabled atomic.Bool
+	url := cluster(t, map[string]func(*nats.Msg) *nats.Msg{
+		api.SubjectAuthStatus: func(*nats.Msg) *nats.Msg { return answer(&kvpb.AuthStatusResponse{Enabled: enabled.Load()}) },
+		api.SubjectAuthList:   func(*nats.Msg) *nats.Msg { return refuse(api.Errorf(api.KindUserNotFound, "there is no such user")) },
+		api.SubjectAuthChange: func(*nats.Msg) *nats.Msg {
+			enabled.Store(true)
+			return refuse(api.Errorf(api.KindUnauthenticated, "authentication was enabled"))
+		},
+	})
+	code, _, stderr := run(t, "", "--server", url, "auth", "enable", "--password-file", file(t, "password"))
+	mustContain(t, stderr, "already enabled")
+	must.Equal(t, code, cli.ExitOK)
+}
+
 func TestAuthApplyGivesUpWithoutProgress(t *testing.T) {
 	url, refusals := refusingCluster(t, false)
 	code, _, _ := run(t, "roles: {app: }", "--server", url, "auth", "apply", "-")

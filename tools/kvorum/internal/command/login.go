@@ -86,6 +86,13 @@ func (p *passwords) follow(file, initial string) {
 	p.file, p.initial = file, initial
 }
 
+// FromFile returns the password that the login has read from --password-file, if it has.
+func (p *passwords) FromFile() (password string, ok bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.initial, p.file != ""
+}
+
 func (p *passwords) Set(all ...string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

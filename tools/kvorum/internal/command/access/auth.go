@@ -24,9 +24,9 @@ func AuthCommand() *command.Command {
 			"kvorum auth enable\n" +
 			"kvorum auth apply users.yaml --dry-run"},
 		"enable sets the password of the user root, which it creates if needed. It prompts for the password, or reads it\n"+
-			"from --password-file. All clients must then authenticate. If they must already, enable changes nothing. Manage\n"+
-			"users and roles, before or afterwards, with kvorum user and kvorum role. The cluster secret (--secret-file)\n"+
-			"always grants access, for example to reset a lost password.\n\n"+
+			"from --password-file, and removes root's nkeys except the caller's. Other users stay, so check kvorum user list\n"+
+			"first. All clients must then authenticate. If they must already, enable changes nothing. The cluster secret\n"+
+			"(--secret-file) always grants access, for example to reset a lost password.\n\n"+
 			"apply gives the users and roles in FILE exactly these passwords, roles and permissions. A new password closes the\n"+
 			"user's connections. While authentication is enabled, apply fails if it would have to change root or the caller.\n"+
 			"A key that ends with / is a prefix, and {prefix: KEY} is any other one, or with \"\" all keys. Quote a key that\n"+

@@ -1,9 +1,9 @@
 package access
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"slices"
 	"strings"
 
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -11,14 +11,23 @@ import (
 	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
 )
 
-// enableUsers gives root the password from the flags and enables authentication, in one change. If authentication is enabled
+// enableUsers gives root the credentials from the flags and enables authentication, in one change. If authentication is enabled
 // already, it changes nothing, so that a job which runs again does not undo a later change of the password.
 func enableUsers(ctx context.Context, s *command.Session, _ []string) error {
-	c, err := s.Connect(ctx)
-	if errors.Is(err, client.ErrUnauthenticated) && s.Login.User == "" && s.Login.PasswordFile != "" && !s.Login.HasKey() {
-		s.Login.User = rootName // an earlier run with the same flags has locked anonymous clients out
-		c, err = s.Connect(ctx)
+	err := tryEnabling(ctx, s)
+	if !errors.Is(err, client.ErrUnauthenticated) || s.Login.HasKey() || s.Login.User+s.Login.PasswordFile == "" {
+		return err
 	}
+	// An earlier or concurrent run has locked anonymous clients out, and perhaps it had the same password.
+	if s.Client != nil {
+		s.Client.Close()
+	}
+	s.Login.User = cmp.Or(s.Login.User, rootName)
+	return tryEnabling(ctx, s)
+}
+
+func tryEnabling(ctx context.Context, s *command.Session) error {
+	c, err := s.Connect(ctx)
 	if err != nil {
 		return err
 	}
@@ -34,28 +43,37 @@ func enableUsers(ctx context.Context, s *command.Session, _ []string) error {
 		s.Logf("authentication is already enabled, and nothing was changed: to change root's password, use kvorum user passwd root")
 		return s.Print(&kvpb.AuthChangeResponse{Enabled: true, AuthRevision: status.GetAuthRevision()})
 	}
-	password, err := rootPassword(ctx, s, root)
-	if err != nil {
+	// Anybody may have given root a password or an nkey while authentication was disabled, so keep only the caller's own nkey.
+	login := &client.Login{Name: rootName}
+	var removed []string
+	for _, key := range root.GetNkeys() {
+		if key == c.Conn().Opts.Nkey {
+			login.Nkeys = append(login.Nkeys, key)
+		} else {
+			removed = append(removed, key)
+		}
+	}
+	if login.Password, err = rootPassword(ctx, s, root.GetNoPassword() && len(removed) == 0); err != nil {
 		return err
 	}
 	// Enabling authentication closes anonymous connections, so reconnect as root first. The nodes accept that login unchecked
 	// while authentication is disabled.
-	if login := rootName + ":" + password; s.Login.User != login && !s.Login.HasKey() {
-		s.Login.User = login
+	if user := rootName + ":" + login.Password; s.Login.User != user && (s.Login.User != "" || !s.Login.HasKey()) {
+		s.Login.User = user
 		c.Close()
 		if c, err = s.Connect(ctx); err != nil {
 			return err
 		}
 	}
-	resp, err := c.ChangeUsers(ctx, enablingChanges(root, password)...)
+	resp, err := c.ChangeUsers(ctx, enablingChanges(login, root != nil)...)
 	if errors.Is(err, client.ErrUserExists) { // the reply was lost with the connection, or another client has created root
-		resp, err = c.ChangeUsers(ctx, enablingChanges(new(kvpb.User), password)...)
-	}
-	if errors.Is(err, client.ErrUnauthenticated) {
-		return errors.New("authentication is enabled, but these credentials were rejected: log in with --user root, or with --secret-file FILE")
+		resp, err = c.ChangeUsers(ctx, enablingChanges(login, true)...)
 	}
 	if err != nil {
 		return err
+	}
+	if len(removed) > 0 {
+		s.Logf("removed root's nkeys %s: if they are yours, restore them with kvorum user passwd root --nkey KEY,... --new-password-file FILE", strings.Join(removed, ","))
 	}
 	s.Logf("authentication is enabled: log in with --user root or $%s, and create more users with kvorum user add", command.UserVariable)
 	return printChange(s, resp)
@@ -70,26 +88,27 @@ func findRoot(ctx context.Context, c *client.Client) (*kvpb.User, error) {
 	return root, err
 }
 
-// rootPassword returns the password that root is to have. It returns "" if root exists, and the caller neither gives a password
-// nor needs one.
-func rootPassword(ctx context.Context, s *command.Session, root *kvpb.User) (string, error) {
+// rootPassword returns the password that root is to have. It returns "" if the caller has a key and gives no password, and root
+// exists with no credentials to replace.
+func rootPassword(ctx context.Context, s *command.Session, nothingToReplace bool) (string, error) {
+	if password, ok := s.Passwords.FromFile(); ok {
+		return password, nil // the file may be a pipe, which cannot be read again
+	}
 	switch name, password, _ := strings.Cut(s.Login.User, ":"); {
-	case name == rootName:
+	case s.Login.PasswordFile != "":
+	case name == rootName && password != "":
 		return password, nil
-	case root != nil && s.Login.HasKey() && s.Login.PasswordFile == "":
+	case name == "" && s.Login.HasKey() && nothingToReplace:
 		return "", nil
 	}
 	return s.NewPassword(ctx, "New password for root: ", s.Login.PasswordFile, "--password-file")
 }
 
-// enablingChanges returns the changes that enable authentication. root is nil if that user does not exist.
-func enablingChanges(root *kvpb.User, password string) []*client.AuthChange {
-	changes := []*client.AuthChange{client.GrantRole(rootName, rootName), client.EnableUsers()}
-	switch login := (&client.Login{Name: rootName, Password: password, Nkeys: root.GetNkeys()}); {
-	case root == nil:
-		return slices.Insert(changes, 0, client.AddUser(login))
-	case password != "":
-		return slices.Insert(changes, 0, client.SetLogin(login))
+// enablingChanges returns the changes that give root its login and enable authentication.
+func enablingChanges(root *client.Login, exists bool) []*client.AuthChange {
+	set := client.AddUser(root)
+	if exists {
+		set = client.SetLogin(root)
 	}
-	return changes
+	return []*client.AuthChange{set, client.GrantRole(rootName, rootName), client.EnableUsers()}
 }
