@@ -149,6 +149,8 @@ func TestUsersAndRoles(t *testing.T) {
 		{"user delete alice", 3, "", "user_not_found"},
 		{"role delete db -o json", 0, `{"enabled":true,"auth_revision":"16"}` + "\n", ""},
 		{"role list", 0, "ROLE  ACCESS  KEYS\n", ""},
+		{"role add root", 0, "", ""},
+		{"role show root", 0, "ROLE  ACCESS  KEYS\nroot  all     (may do everything)\n", ""},
 		{"auth disable", 0, "", ""},
 		{"auth revoke-tokens", 1, "", "authentication is disabled"},
 	} {

@@ -92,14 +92,16 @@ func RoleCommand() *command.Command {
 
 const roleHeading = "ROLE\tACCESS\tKEYS"
 
-// roleRows has a row for each permission.
+// roleRows has a row for each permission, and one for what the built-in role root permits.
 func roleRows(roles ...*kvpb.Role) (rows []string) {
 	for _, r := range roles {
 		for _, p := range r.GetPermissions() {
 			access := map[client.Access]string{client.MayRead: "read", client.MayWrite: "write", client.MayReadWrite: "readwrite"}[p.GetAccess()]
 			rows = append(rows, fmt.Sprintf("%s\t%s\t%s", command.KeyText(r.GetName()), access, keysOf(p)))
 		}
-		if len(r.GetPermissions()) == 0 {
+		if r.GetName() == "root" {
+			rows = append(rows, "root\tall\t(may do everything)")
+		} else if len(r.GetPermissions()) == 0 {
 			rows = append(rows, command.KeyText(r.GetName())+"\t-\t-")
 		}
 	}
