@@ -23,8 +23,8 @@ func (e *edit) joinWarning() string {
 // bucketNote says which settings of a key's bucket a save would ignore, or returns "". They apply only to the KeyValue API.
 func bucketNote(v *page.Visit, key string, size int, expires bool) (string, error) {
 	name := string(api.BucketOf([]byte(key)))
-	if api.CheckBucketName(name) != nil {
-		return "", nil //nolint:nilerr // the key is in no bucket
+	if inBucket := api.CheckBucketName(name) == nil; !inBucket {
+		return "", nil
 	}
 	var resp kvpb.BucketResponse
 	err := v.Call(v.Ctx, api.SubjectBucketInfo, &kvpb.BucketInfoRequest{Name: name}, &resp)

@@ -93,7 +93,7 @@ func (f *FormView) checkFields() {
 // confirms that the visitor has seen them.
 func (f *FormView) Warned() string { return fingerprint(f.Warnings) }
 
-// NumberField, DurationField and SizeField are the exact inverses of number, duration and size.
+// NumberField is the exact inverse of FormView.Number. DurationField and SizeField are those of Duration and Size.
 func NumberField(n int64) string {
 	if n == 0 {
 		return ""

@@ -63,9 +63,9 @@ for (const type of ["input", "change"]) {
   });
 }
 
-// A link within a form, such as Cancel, abandons it on purpose.
+// A link within a form or its alert, such as Cancel, abandons it on purpose.
 document.addEventListener("click", (event) => {
-  if (event.target.closest(`${changingForm} a`) && !event.ctrlKey && !event.metaKey && !event.shiftKey) unsaved = false;
+  if (event.target.closest(`${changingForm} a, main .alert a`) && !event.ctrlKey && !event.metaKey && !event.shiftKey) unsaved = false;
 });
 
 // send submits a form, and shows the answer. It reports whether the browser is leaving the page.
