@@ -2,10 +2,12 @@ package client
 
 import (
 	"context"
+	"errors"
 	"strconv"
-
-	"github.com/kvorum/kvorum/libs/api"
 )
+
+// ErrSumOmitted is the error of a repeated Add whose key was purged after the first attempt. Do not repeat it again.
+var ErrSumOmitted = errors.New("the addition has taken effect, but its sum is no longer known: read the key")
 
 // WithBound limits the sum of an addition: it is the lowest sum for a negative amount, and the highest for a positive one. An
 // addition that would cross it fails with ErrCompareFailed, and so does its whole transaction.
@@ -26,7 +28,7 @@ func (c *Client) Add(ctx context.Context, key string, amount int64, opts ...Writ
 		return 0, err
 	}
 	if res.Omitted {
-		return 0, api.Errorf(api.KindTimeout, "the addition to %q has taken effect, but its sum is no longer known: read the key", key)
+		return 0, ErrSumOmitted
 	}
 	return res.Sum, nil
 }

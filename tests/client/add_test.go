@@ -7,6 +7,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/libs/kvorumtest"
 )
@@ -29,4 +30,17 @@ func TestAdd(t *testing.T) {
 	res := must.Get(c.Txn().Then(client.Add("/a", -3), client.Add("/b", 3, client.WithBound(3))).Commit(ctx))
 	must.Equal(t, res.Results[0].Put.Sum, -3)
 	must.Equal(t, res.Results[1].Put.Sum, 3)
+}
+
+// ErrTimeout would ask for another attempt, which adds again once the store has forgotten the id.
+func TestRepeatedAddAfterAPurge(t *testing.T) {
+	t.Parallel()
+	ctx, c := t.Context(), kvorumtest.Start(t).Client()
+	must.Get(c.Add(ctx, "/n", 2, client.MsgID("a")))
+	must.OK(t, c.Call(ctx, api.SubjectRetentionPurge, &kvpb.PurgeRequest{Key: []byte("/n")}, new(kvpb.PurgeResponse)))
+	_, err := c.Add(ctx, "/n", 2, client.MsgID("a"))
+	if !errors.Is(err, client.ErrSumOmitted) || errors.Is(err, client.ErrTimeout) {
+		t.Errorf("the repeat: %v", err)
+	}
+	must.Equal(t, string(must.Get(c.Get(ctx, "/n")).Value), "2")
 }
