@@ -121,24 +121,7 @@ func (l *load) verify(t *testing.T, ctx context.Context, cl *client.Client) {
 // their states.
 func sameDigests(t *testing.T, c *harness.Cluster) {
 	t.Helper()
-	cl := c.Client()
-	c.Until("equal states on all nodes", func(ctx context.Context) bool {
-		indexes, digests := map[uint64]bool{}, map[string]bool{}
-		for i, p := range c.Nodes {
-			if !p.Running() {
-				continue
-			}
-			s := c.Status(ctx, cl, i)
-			if s == nil {
-				return false
-			}
-			indexes[s.AppliedIndex], digests[s.Digest] = true, true
-		}
-		if len(indexes) == 1 && len(digests) != 1 {
-			t.Fatalf("states differ at the same index: %v %v", indexes, digests)
-		}
-		return len(indexes) == 1
-	})
+	c.CompareDigests()
 }
 
 // A watcher's record of one key's values.
