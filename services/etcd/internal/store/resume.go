@@ -19,7 +19,7 @@ func (s source) Resumable(ctx context.Context, key, end string, from, compacted 
 	}
 	unchanged, err := s.noRecentEvents(ctx, key, end, from, compacted)
 	if err == nil && !unchanged && end == "" {
-		unchanged, err = s.keyOlderThan(ctx, key, from, compacted)
+		unchanged, err = s.keyUnchanged(ctx, key, from, compacted)
 	}
 	// KindCompacted means that there has been another compaction. The next attempt will use the new compacted revision.
 	if kind := api.KindOf(err); kind.Retryable() || kind == api.KindCompacted {
@@ -45,6 +45,22 @@ func (s source) noRecentEvents(ctx context.Context, key, end string, from, compa
 		return page.Events[0].Kv.ModRevision >= compacted, nil
 	}
 	return page.Through.GetRevision() >= compacted, nil
+}
+
+// keyUnchanged reports whether a client that has followed a key up to the revision before from has its state at the compacted
+// revision. The key's age does not prove that if a restore has lost that revision: the client may have seen a put that is lost too.
+func (s source) keyUnchanged(ctx context.Context, key string, from, compacted int64) (bool, error) {
+	if older, err := s.keyOlderThan(ctx, key, from, compacted); !older {
+		return false, err
+	}
+	// Only a position among the revisions that a restore has skipped makes this request fail as compacted.
+	_, err := s.Exchange(ctx, api.SubjectVersions, &kvpb.VersionsRequest{
+		Key: []byte(key), Before: &kvpb.Position{Revision: from}, Limit: 1, KeysOnly: true,
+	}, new(kvpb.VersionsResponse))
+	if api.KindOf(err) == api.KindCompacted {
+		return false, nil
+	}
+	return err == nil, err
 }
 
 // keyOlderThan reports whether a key exists at the compacted revision and was last written
