@@ -148,6 +148,25 @@ func TestRestoreWithoutAMachine(t *testing.T) {
 	c.AwaitPut("a write after a restart", cl, "/again", nil)
 }
 
+// The founder of a grown cluster has no other node in --peers that it could ask.
+func TestRestoredFounderOfARunningCluster(t *testing.T) {
+	t.Parallel()
+	c := harness.Start(t, harness.Options{Nodes: 1, Joiners: 2, OwnUsers: true})
+	founder, joiners := c.Nodes[0], c.Nodes[1:]
+	harness.StartAll(joiners)
+	awaitVoters(t, c, c.ClientOf(0), 3)
+	file := saveBackupOf(t, c)
+	listOnlyItself(founder)
+	founder.Restore(file)
+	founder.Start()
+	expectUsageError(t, founder, "other members of its former cluster still run")
+	c.AwaitPut("a write to the running cluster", c.ClientOf(1), "/old", nil)
+
+	harness.KillAll(joiners)
+	founder.Start()
+	c.AwaitPut("a write to the restored cluster", c.ClientOf(0), "/new", nil)
+}
+
 // Once a restored node has served, it starts like any other member.
 func TestRestoredNodeWaitsOnlyOnce(t *testing.T) {
 	t.Parallel()

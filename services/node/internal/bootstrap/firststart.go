@@ -16,8 +16,12 @@ import (
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
 )
 
-// askPeersEvery is how often a restored node asks the other initial members whether they have data.
-const askPeersEvery = 250 * time.Millisecond
+const (
+	// askPeersEvery is how often a restored node asks the other initial members whether they have data.
+	askPeersEvery = 250 * time.Millisecond
+	// listenFor is how long a restored node that has nobody to ask listens for its former members, which dial it every second.
+	listenFor = 3 * time.Second
+)
 
 // AwaitEmptyPeers delays the first start after a restore until all other nodes in --peers have answered that they have no data. A
 // restored node is a quorum by itself, so it would otherwise serve beside another restored node, or beside the cluster that it
@@ -30,10 +34,18 @@ func AwaitEmptyPeers(ctx context.Context, data *cluster.Metadata, o Options) err
 	if err := checkFirstStart(data.View, outsider.Alone(), o.Join); err != nil {
 		return err
 	}
-	if !outsider.Alone() {
-		if err := awaitEmpty(ctx, outsider, o); err != nil {
-			return err
-		}
+	peers, err := outsider.StartPeers(ctx, discardInbox{})
+	if err != nil {
+		return err
+	}
+	defer peers.Close()
+	if outsider.Alone() {
+		err = checkNoFormerMembers(ctx, outsider)
+	} else {
+		err = awaitEmpty(ctx, outsider, peers, o)
+	}
+	if err != nil {
+		return err
 	}
 	return data.Update(func(m *rules.Membership) { m.Restored = false })
 }
@@ -50,13 +62,21 @@ func checkFirstStart(v *cluster.View, alone bool, join string) error {
 	return nil
 }
 
-// awaitEmpty returns when all members of the outsider's roster answer without data in the same round.
-func awaitEmpty(ctx context.Context, outsider *cluster.View, o Options) error {
-	peers, err := outsider.StartPeers(ctx, discardInbox{})
-	if err != nil {
-		return err
+// checkNoFormerMembers fails if the members of a cluster that this node has founded alone still run. Only nodes with the same
+// initial members and token can connect to the outsider's peer bus.
+func checkNoFormerMembers(ctx context.Context, outsider *cluster.View) error {
+	listening, cancel := context.WithTimeout(ctx, listenFor)
+	defer cancel()
+	wait.Poll(listening, askPeersEvery, outsider.MetMember)
+	if outsider.MetMember() {
+		return svc.Usagef("this node was restored as a new cluster, but other members of its former cluster still run: to rejoin that cluster, " +
+			"start with an empty data directory, and with --join in place of --peers; to replace it, stop all its nodes, and start this node again")
 	}
-	defer peers.Close()
+	return ctx.Err()
+}
+
+// awaitEmpty returns when all members of the outsider's roster answer without data in the same round.
+func awaitEmpty(ctx context.Context, outsider *cluster.View, peers *cluster.Peers, o Options) error {
 	hello := rules.Hello{Node: outsider.NodeID, Version: roster.Version}
 	logged := time.Now()
 	wait.Poll(ctx, askPeersEvery, func() bool {

@@ -22,9 +22,16 @@ func (v *View) Announced() identity.Identity {
 	return identity.Identity{Kind: identity.Node, UID: r.GetUid(), Version: r.GetVersion(), RestoredAt: r.GetRestoredMillis()}
 }
 
-// Met implements identity.Source. It does nothing, because a node learns which cluster it belongs to only from a roster, not from
-// the servers that it meets.
-func (*View) Met(identity.Identity) {}
+// Met implements identity.Source. It does not adopt the other server's cluster, because a node learns which cluster it belongs to
+// only from a roster.
+func (v *View) Met(other identity.Identity) {
+	if other.UID != "" {
+		v.metMember.Store(true)
+	}
+}
+
+// MetMember reports whether a server that already belongs to a cluster has connected to this node.
+func (v *View) MetMember() bool { return v.metMember.Load() }
 
 // survey yields the identities of the servers that answer at the peer addresses and accept this node's secret. Unless clusterID
 // is 0, they must also have that cluster id.

@@ -62,6 +62,8 @@ type View struct {
 
 	known atomic.Pointer[command.Roster] // the newest known roster; at cluster version 0, the initial members
 	moves sync.Map                       // maps a member's id to a value of type move: see Relocate
+
+	metMember atomic.Bool
 }
 
 // NewView reads the data directory, and falls back on Options.Peers.
