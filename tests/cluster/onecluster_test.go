@@ -178,6 +178,17 @@ func TestRestoredNodeWaitsOnlyOnce(t *testing.T) {
 	c.AwaitPut("a write without node-3", cl, "/again", nil)
 }
 
+// The other members of a restored cluster have joined it, so they do not answer under the ids of initial members.
+func TestSecondRestoreOfOneNode(t *testing.T) {
+	t.Parallel()
+	c := startFromDisks(t, []string{"restored", "empty", "empty"}, false)
+	awaitVoters(t, c, c.ClientOf(0), 3)
+	c.Nodes[0].Restore(saveBackupOf(t, c))
+	c.Nodes[0].Start()
+	c.Nodes[0].AwaitLog("node-2 (does not answer, and may be running with data)")
+	expectOneCluster(t, c, [3]string{awaitsEmpty, serves, serves})
+}
+
 // A restored node refuses flags with which it could not ask the other members.
 func TestRestoredNodeNeedsItsPeers(t *testing.T) {
 	t.Parallel()

@@ -107,8 +107,8 @@ func notEmpty(peers *cluster.Peers, members []*command.Member, replies map[uint6
 			reasons[m.Name] = "has data"
 		case !answered && peers.Trouble(m.Id) != "":
 			reasons[m.Name] = "does not answer: " + peers.Trouble(m.Id)
-		case !answered:
-			reasons[m.Name] = "does not answer"
+		case !answered: // a member that has joined, as all do after a restore, has another id than an empty node of that name
+			reasons[m.Name] = "does not answer, and may be running with data"
 		}
 	}
 	return reasons
