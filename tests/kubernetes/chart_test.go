@@ -122,7 +122,7 @@ func TestBadValues(t *testing.T) {
 		"machines":               {"machines": "two"},
 		"electionTimeout":        {"electionTimeout": "100ms"},
 		"leaderPriorities":       {"leaderPriorities": []any{-1}},
-		"without TLS": {"tls": map[string]any{"nodes": "nodes"}},
+		"without TLS":            {"tls": map[string]any{"nodes": "nodes"}},
 		"needs tls.nodes":        {"tls": map[string]any{"crl": "revoked"}},
 		"needs tls.gateways":     {"tls": map[string]any{"gatewaysCRL": "revoked"}},
 	} {
