@@ -62,7 +62,7 @@ func (p *puts) check(leader int, refusal api.Kind) {
 	p.c.Until("the leader to move", func(ctx context.Context) bool {
 		return cl.MoveLeader(ctx, p.c.Nodes[leader].Name) == nil && p.c.Leader() == leader
 	})
-	p.newFields(refusal)
+	p.newFields(leader, refusal)
 	p.incr(refusal == "")
 	p.neverExpires(refusal == "")
 	p.repeatWithoutUsers(refusal == "")
@@ -84,8 +84,8 @@ func (p *puts) kvorum(programs string, args ...string) (string, error) {
 	return strings.TrimSpace(string(out)), err
 }
 
-func (p *puts) newFields(refusal api.Kind) {
-	conn := p.c.Client().Conn()
+func (p *puts) newFields(leader int, refusal api.Kind) {
+	conn := p.c.ClientOf(leader).Conn() // another node may still send writes to the former leader
 	txn := func(body string) *nats.Msg { return &nats.Msg{Subject: api.SubjectTxn, Data: []byte(body)} }
 	for _, m := range []*nats.Msg{
 		{Subject: api.SubjectPut + "new", Header: nats.Header{api.HeaderAdd: {"0"}}},
