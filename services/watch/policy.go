@@ -52,7 +52,7 @@ func mergeRevocations(ctx context.Context, cfg Config, nc *nats.Conn) error {
 			page := new(kvpb.RevocationsPage)
 			return page, proto.Unmarshal(reply.Data, page)
 		})
-		if err != nil && !errors.Is(err, nats.ErrNoResponders) && ctx.Err() == nil { // nodes up to 0.7.0 do not respond
+		if err != nil && !errors.Is(err, nats.ErrNoResponders) && ctx.Err() == nil { // a node that has just stopped does not respond
 			cfg.Logger.Warn("cannot read a node's revocation lists: retrying", "node", p.Name, "error", err)
 		}
 		merged[p.Name] = err == nil // after an error, the node's next announcement causes a retry
