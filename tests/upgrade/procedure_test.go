@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/kvorum/kvorum/internal/core/capability"
+	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/internal/testkit/waittest"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -40,4 +41,20 @@ func TestBackupsInBothDirections(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A node of the previous release with an empty disk must not replay the log of an upgraded cluster.
+func TestOutdatedNodeWithAnEmptyDisk(t *testing.T) {
+	c := harness.Start(t, harness.Options{})
+	c.AwaitVersion(len(c.Nodes), roster.Version)
+	node := c.Nodes[2]
+	harness.Wipe(node)
+	node.From(harness.PreviousRelease(t))
+	node.Start()
+	c.Nodes[0].AwaitLog("runs an earlier release")
+
+	node.Kill()
+	node.From(harness.Bin())
+	node.Start()
+	c.AwaitStatus("the upgraded node to answer reads", c.ClientOf(0), 2, (*kvpb.StatusResponse).GetReady)
 }
