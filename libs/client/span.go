@@ -1,6 +1,8 @@
 package client
 
 import (
+	"bytes"
+
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/shared/keyspace"
 )
@@ -37,6 +39,9 @@ func Interval(from, to string) Span {
 
 // All is every key.
 func All() Span { return Interval("", "") }
+
+// Bounds returns the fields key and range_end that select the span in a request, for use with Client.Call.
+func (s Span) Bounds() (key, rangeEnd []byte) { return bytes.Clone(s.key), bytes.Clone(s.end) }
 
 func (s Span) single() bool { return len(s.end) == 0 }
 

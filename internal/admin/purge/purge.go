@@ -3,13 +3,19 @@
 package purge
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/libs/shared/position"
 )
+
+// pageBytes bounds a page of the feed.
+const pageBytes = 256 << 10
 
 // ErrNeedsCompaction is wrapped by the error of a purge that would leave values readable, and has therefore changed nothing.
 var ErrNeedsCompaction = errors.New("nothing was purged, because earlier values stay readable until the history of all keys is compacted")
@@ -28,48 +34,75 @@ type Plan struct {
 func Prepare(ctx context.Context, c *client.Client, span client.Span) (*Plan, error) {
 	ctx = client.OneStore(ctx)
 	p := &Plan{Span: span}
-	var deleted bool // revision CompactTo has a delete after the current event
+	compacted, err := p.findLastRemoval(ctx, c)
+	if oldest := max(compacted, p.CompactTo); err == nil && oldest > 1 {
+		err = p.passDeletedPut(ctx, c, oldest)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return p, nil
+}
+
+// findLastRemoval sets Last, and sets CompactTo to the last uncompacted revision that replaced or deleted a value.
+func (p *Plan) findLastRemoval(ctx context.Context, c *client.Client) (compacted int64, _ error) {
 	for q := (client.VersionsQuery{KeysOnly: true}); ; {
-		page, err := c.Versions(ctx, span, q)
+		page, err := c.Versions(ctx, p.Span, q)
 		if err != nil {
-			return nil, err
+			return 0, err
 		}
 		for _, e := range page.Events {
-			if p.Last == (api.Position{}) {
-				p.Last = e.Position
-			}
-			if e.Position.Revision <= page.Compacted || e.Position.Revision < p.CompactTo {
-				return p, nil
-			}
-			if deleted && !e.Delete {
-				if brief, err := p.passBriefValue(ctx, c, e); brief || err != nil {
-					return p, err
-				}
+			p.Last = cmp.Or(p.Last, e.Position)
+			if e.Position.Revision <= page.Compacted {
+				return page.Compacted, nil
 			}
 			if e.Delete || e.KV.Version > 1 {
-				p.CompactTo, deleted = e.Position.Revision, deleted || e.Delete
+				p.CompactTo = e.Position.Revision
+				return page.Compacted, nil
 			}
 			q.Before = e.Position
 		}
 		if !page.More || len(page.Events) == 0 {
-			return p, nil
+			return page.Compacted, nil
 		}
 	}
 }
 
-// passBriefValue raises CompactTo past a put whose key was deleted in the same revision, because a compaction keeps the events of
-// its own revision. It reports whether put is such a put.
-func (p *Plan) passBriefValue(ctx context.Context, c *client.Client, put client.Event) (bool, error) {
-	next := put.Position.Revision + 1
-	page, err := c.Versions(ctx, client.Key(put.KV.Key), client.VersionsQuery{Before: api.Position{Revision: next}, Limit: 1, KeysOnly: true})
-	if err != nil || len(page.Events) == 0 || !page.Events[0].Delete {
-		return false, err
+// passDeletedPut raises CompactTo past a revision that has both put and deleted a key of the span, because a compaction keeps the
+// events of its own revision. It reads them from the feed: kv.versions omits them once the history is compacted to that revision.
+func (p *Plan) passDeletedPut(ctx context.Context, c *client.Client, revision int64) error {
+	put := map[string]bool{}
+	key, end := p.Span.Bounds()
+	for after := api.End(revision - 1); ; {
+		var page kvpb.FeedResponse
+		err := c.Call(ctx, api.SubjectFeedLeader, &kvpb.FeedRequest{After: position.Wire(after), Key: key, RangeEnd: end, MaxBytes: pageBytes}, &page)
+		if errors.Is(err, client.ErrCompacted) {
+			return nil
+		} else if err != nil {
+			return err
+		}
+		for _, e := range page.GetEvents() {
+			switch name, at := string(e.GetKv().GetKey()), position.Of(e); {
+			case at.Revision > revision:
+				return nil
+			case e.GetType() == kvpb.Event_PUT:
+				put[name] = true
+			case put[name] && page.GetRevision() == revision:
+				return fmt.Errorf("the newest revision has an earlier value of %q, and cannot be compacted: write any key, and repeat the purge", name)
+			case put[name]:
+				p.Last, p.CompactTo = cmp.Or(p.Last, at), revision+1
+				return nil
+			}
+		}
+		through := position.From(page.GetThrough())
+		switch {
+		case page.GetRevision() < revision:
+			return api.Errorf(api.KindUnavailable, "the leader has changed during the purge: try again")
+		case through.Revision > revision || !through.After(after):
+			return nil
+		}
+		after = through
 	}
-	if next > page.Revision {
-		return true, fmt.Errorf("the newest revision has an earlier value of %q, and cannot be compacted: write any key, and repeat the purge", put.KV.Key)
-	}
-	p.CompactTo = next
-	return true, nil
 }
 
 // Commit purges the retained versions, and compacts the history up to CompactTo. If that is needed and mayCompact is false, it

@@ -50,3 +50,15 @@ func TestPurgeOfAValueThatItsRevisionDeleted(t *testing.T) {
 		}
 	}
 }
+
+func TestPurgeOfAValueThatTheCompactedRevisionDeleted(t *testing.T) {
+	t.Parallel()
+	e := newEditor(t)
+	c := e.cluster.Client()
+	must.Get(c.Txn().Then(client.Put("/a", []byte("s3cret")), client.DeleteRange(client.Interval("/a", ""))).Commit(t.Context()))
+	e.do("put /other 1")
+	must.Get(c.Compact(t.Context(), 2, true))
+	must.Equal(t, strings.Contains(e.expect("watch --from 2 --limit 1 /a", 0), "s3cret"), true)
+	e.follow(cli.ExitError, "retain", "/a", "--purge")
+	e.expect("watch --from 2 --limit 1 /a", cli.ExitError, "compacted")
+}
