@@ -25,7 +25,11 @@ func (e *Error) Error() string { return e.Reason }
 // "$APP/" into a prefix without a name, and /app also selects /apple.
 func Check(prefix string) error {
 	if meant, wildcard := userinput.BeforeWildcard(prefix); wildcard != "" {
-		return &Error{fmt.Sprintf("%s is not a wildcard in the prefix %q", wildcard, prefix), suggestion(meant)}
+		refusal := &Error{Reason: fmt.Sprintf("%s is not a wildcard in the prefix %q", wildcard, prefix)}
+		if !strings.Contains(strings.TrimRight(prefix, "*>"), wildcard) { // otherwise meant selects more than the pattern
+			refusal.Suggestion = suggestion(meant)
+		}
+		return refusal
 	}
 	switch {
 	case prefix == "":

@@ -18,7 +18,9 @@ func TestAcceptsNamesThatEndWithASeparator(t *testing.T) {
 func TestRefusesAndSuggests(t *testing.T) {
 	for prefix, want := range map[string]string{
 		"": "", "/": "", "//": "", "/-": "", ".": "", "/*": "", "*": "", ">": "", " ": "",
-		"/app": "/app/", "/app/ ": "/app/", "/shop/*": "/shop/", "/shop*": "/shop/", "/shop/*/cart/": "/shop/", "/shop/>": "/shop/", "shop.>": "/shop/",
+		"/app": "/app/", "/app/ ": "/app/", "/shop/*": "/shop/", "/shop*": "/shop/", "/shop/**": "/shop/", "/shop/>": "/shop/", "shop.>": "/shop/",
+		// The text before these wildcards selects far more than the pattern.
+		"/shop/*/cart/": "", "/shop/*.tmp": "", "/shop/*/cart/*": "", "shop.*.cart": "", "shop.*.cart.>": "",
 	} {
 		t.Run(prefix, func(t *testing.T) {
 			var refusal *Error

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/kvorum/kvorum/internal/admin/prefixrule"
+	"github.com/kvorum/kvorum/internal/input/userinput"
 )
 
 // AnyPrefixFlag makes a command take its prefix literally. Unlike an argument, it cannot result from an empty shell variable.
@@ -35,6 +36,9 @@ func (g *PrefixGuard) Check(s *Session, args []string, i int) error {
 	var refusal *prefixrule.Error
 	if g.Any || !errors.As(prefixrule.Check(args[i]), &refusal) {
 		return nil
+	}
+	if _, wildcard := userinput.BeforeWildcard(args[i]); wildcard != "" && refusal.Suggestion == "" {
+		return Usagef("%s: name each prefix without it, or add %s if the keys contain a %s", refusal.Reason, AnyPrefixFlag, wildcard)
 	}
 	if refusal.Suggestion == "" {
 		return g.Refuse(s, args, refusal.Reason)
