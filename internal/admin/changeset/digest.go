@@ -8,8 +8,9 @@ import (
 	"github.com/kvorum/kvorum/libs/client"
 )
 
-// DigestLength is the number of hex digits in a digest.
-const DigestLength = 16
+// DigestLength is the number of hex digits in a digest. With half as many, the author of a file could find two versions of it
+// with the same digest, and have one reviewed and the other applied.
+const DigestLength = 32
 
 // Digest identifies what a plan changes: the keys, their old and new values, and whether those have a lease or TTL. It ignores
 // revisions, so it outlasts writes to other keys, and compactions.
