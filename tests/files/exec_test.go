@@ -54,9 +54,9 @@ func TestWatchInitial(t *testing.T) {
 	b := f.put(tree{"/w/b": "$(echo x)"})
 	a := f.put(tree{"/w/a": "1"})
 	printing := f.background(f.kvorum("watch", "--initial", "/w/", "--limit", "3"))
-	running := f.background(f.kvorum("watch", "--initial", "/w/", "--limit", "3", "--", "sh", "-c", `echo "$KVORUM_REVISION $KVORUM_EVENT $KVORUM_KEY $(cat)" >>events; exit 1`))
+	running := f.background(f.kvorum("watch", "--initial", "/w/", "--limit", "3", "--", "sh", "-c", `echo "$KVORUM_REVISION $KVORUM_EVENT $KVORUM_KEY $(cat)" >>events; cat events`))
 	printing.AwaitLog("/w/b")
-	running.AwaitLog("the command failed for /w/b")
+	running.AwaitLog("/w/b")
 	want := fmt.Sprintf("%d put /w/a 1\n%d put /w/b $(echo x)\n%d delete /w/a", a, b, f.put(nil, "/w/a"))
 	if printing.Wait() != 0 || running.Wait() != 0 || printing.Log() != want+"\n" || f.read("events") != want+" \n" {
 		t.Errorf("the command got:\n%s", f.read("events"))

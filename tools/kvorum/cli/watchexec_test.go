@@ -19,3 +19,13 @@ func TestWatchEndsWhenItsCommandFails(t *testing.T) {
 		must.Equal(t, strings.HasSuffix(stderr, hint), true)
 	}
 }
+
+func TestWatchOutlastsADaemonOfItsCommand(t *testing.T) {
+	t.Parallel()
+	e := newEditor(t)
+	e.do("put /job 1")
+	const daemon = `(while echo waiting; do sleep 0.1; done) &` // it ends when its output is closed
+	code, _, stderr := run(t, "", "watch", "--server", e.cluster.URL(), "--initial", "--limit=1", "/job", "--", "sh", "-c", daemon)
+	must.Equal(t, stderr, "")
+	must.Equal(t, code, cli.ExitOK)
+}

@@ -3,6 +3,7 @@ package keys
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -51,7 +52,8 @@ func eventHandler(ctx context.Context, s *command.Session, program []string) (fu
 		cmd.Stdin, cmd.Stdout, cmd.Stderr = bytes.NewReader(e.KV.Value), s.Out, s.Err
 		cmd.Env = append(os.Environ(), "KVORUM_EVENT="+changelog.Kind(e), "KVORUM_KEY="+e.KV.Key, fmt.Sprint("KVORUM_REVISION=", e.Position.Revision))
 		cmd.Cancel, cmd.WaitDelay = func() error { return cmd.Process.Signal(syscall.SIGTERM) }, commandGrace
-		if err := cmd.Run(); err != nil && ctx.Err() == nil {
+		// ErrWaitDelay means that the command has succeeded, and left a background process that still has its streams.
+		if err := cmd.Run(); err != nil && !errors.Is(err, exec.ErrWaitDelay) && ctx.Err() == nil {
 			return &commandFailure{e, err}
 		}
 		return ctx.Err()
