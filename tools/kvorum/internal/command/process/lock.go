@@ -96,9 +96,14 @@ func superviseLock(s *command.Session, ctx context.Context, ttl, wait time.Durat
 	defer cancel()
 	var lock claim
 	held, err := acquire(waiting, limited, s, ttl, func(attempt context.Context, held *client.Session) error {
-		lock = newClaim(attempt, s, held, args[0], limit)
+		lock = newClaim(s, held, args[0], limit)
 		if err := lockWithin(s, attempt, limited, lock, args[0], wait); err != nil {
 			return err
+		}
+		if slot, ok := lock.(slotClaim); ok {
+			if err := slot.checkLimits(waiting); err != nil {
+				return err
+			}
 		}
 		return awaitRenewal(waiting, lock, held, ttl)
 	})

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"slices"
 
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/libs/shared/slots"
@@ -24,13 +25,12 @@ type claim interface {
 }
 
 // newClaim returns the claim for a name. A limit of 0 means a plain lock.
-func newClaim(ctx context.Context, s *command.Session, held *client.Session, name string, limit int) claim {
+func newClaim(s *command.Session, held *client.Session, name string, limit int) claim {
 	host, _ := os.Hostname()
 	who := fmt.Sprintf("%s pid %d", host, os.Getppid())
 	if limit == 0 {
 		return lockClaim{client.NewElection(held, name), name, held.Lease(), []byte(who)}
 	}
-	warnOfOtherLimits(ctx, s, name, limit)
 	return slotClaim{client.NewSemaphore(held, name, limit, client.SemaphoreHolder(who)), s.Client, name, held.Lease(), limit}
 }
 
@@ -95,14 +95,19 @@ func (l slotClaim) blocker(ctx context.Context) (string, error) {
 	return who, nil
 }
 
-// warnOfOtherLimits warns if another contender uses the semaphore with a different limit. It ignores an error of the read,
-// because joining the queue then reports it.
-func warnOfOtherLimits(ctx context.Context, s *command.Session, name string, limit int) {
-	queue, _ := readQueue(ctx, s.Client, slots.Queue(name))
-	for _, kv := range queue {
-		if other, who := slots.Parse(kv.Value); other != 0 && other != limit {
-			s.Logf("%s uses %s with --limit %d, not %d: the largest limit bounds the holders", holder([]byte(who), kv.Lease), command.KeyText(name), other, limit)
-			return
+// checkLimits fails if the slot exceeds the smaller limit of an earlier contender. Contenders only join behind it, so a slot that
+// passes stays within their limits.
+func (l slotClaim) checkLimits(ctx context.Context) error {
+	queue, err := readQueue(ctx, l.client, slots.Queue(l.name))
+	if err != nil {
+		return err
+	}
+	earlier := slices.DeleteFunc(queue, func(kv client.KeyValue) bool { return kv.CreateRevision >= l.Fence() })
+	for _, kv := range earlier {
+		if other, who := slots.Parse(kv.Value); other != 0 && other <= len(earlier) {
+			return fmt.Errorf("the command was not run, because it would exceed the limit with which %s uses %s: use --limit %d until that has ended",
+				holder([]byte(who), kv.Lease), command.KeyText(l.name), other)
 		}
 	}
+	return nil
 }
