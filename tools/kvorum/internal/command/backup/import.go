@@ -22,8 +22,8 @@ func ImportCommand() *command.Command {
 			"  URL,...     a running etcd, such as https://10.0.0.1:2379. After its snapshot, changes are recorded until\n"+
 			"              Ctrl-C, or until there are none for --until-idle. Stop all writers before it ends\n\n"+
 			"A bucket is copied with its settings, history and delete markers. Entries get new revisions. Repeat the command\n"+
-			"to continue after an interruption, or to copy later changes. The --source-* flags apply to URL, the global flags\n"+
-			"to Kvorum.",
+			"to continue after an interruption, or to copy later changes. Without --until-idle, the exit code is 3 if the source\n"+
+			"was written to meanwhile. The --source-* flags apply to URL, the global flags to Kvorum.",
 		command.Verb{Name: "etcd", Args: "SOURCE FILE", Summary: "convert etcd data to the new backup FILE", Run: func(ctx context.Context, s *command.Session, args []string) error {
 			if strings.Contains(args[0], "://") {
 				return importLive(ctx, s, l, args[0], args[1])
