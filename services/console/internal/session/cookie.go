@@ -27,10 +27,16 @@ func KeyOf(r *http.Request) string {
 
 // Of returns the visitor who has sent a request.
 func (vs *Visitors) Of(ctx context.Context, r *http.Request) (*Visitor, error) {
-	if v, ok := vs.sessions.get(KeyOf(r), r.Header.Get(HeaderRenews) == ""); ok {
-		return v, nil
+	v, ok := vs.sessions.get(KeyOf(r), r.Header.Get(HeaderRenews) == "")
+	if !ok {
+		return vs.Anyone(ctx)
 	}
-	return vs.Anyone(ctx)
+	if !vs.Anonymous && !vs.Hub.OnHub() {
+		if err := v.checkLogin(ctx); err != nil {
+			return nil, err
+		}
+	}
+	return v, nil
 }
 
 // Login begins a session of a user, and gives the browser its cookie. It ends the session of the cookie that this replaces,

@@ -22,7 +22,8 @@ type Visitor struct {
 	UserName string // "" for the anonymous visitor
 	Sampler  *health.Sampler
 
-	holds atomic.Int64 // the connection is closed when this falls below zero
+	holds   atomic.Int64  // the connection is closed when this falls below zero
+	checked atomic.Uint64 // the number of reconnects at the last successful checkLogin
 }
 
 func newVisitor(c *client.Client, user string) *Visitor {
@@ -33,6 +34,24 @@ func newVisitor(c *client.Client, user string) *Visitor {
 func (v *Visitor) Hold() (release func()) {
 	v.holds.Add(1)
 	return v.leave
+}
+
+// checkLogin returns ErrUnauthenticated if authentication has been disabled. The nodes then close the connection, and a node on
+// the console's machine admits it again with full access. So checkLogin asks only after the connection was lost.
+func (v *Visitor) checkLogin(ctx context.Context) error {
+	connected, reconnects := v.Conn().IsConnected(), v.Conn().Stats().Reconnects
+	if connected && reconnects == v.checked.Load() {
+		return nil
+	}
+	status, err := v.AuthStatus(ctx)
+	if err != nil {
+		return err
+	}
+	if !status.GetEnabled() {
+		return client.ErrUnauthenticated
+	}
+	v.checked.Store(reconnects)
+	return nil
 }
 
 func (v *Visitor) leave() {
