@@ -25,7 +25,8 @@ import (
 const healthMethods = "/grpc.health.v1.Health/"
 
 var errProtected = status.Error(codes.FailedPrecondition, "kvorum: "+usage.ProtectedMode+
-	"authentication is disabled, so this port admits only loopback clients: run `kvorum auth enable` on a node, or start the program that serves this port with --allow-anonymous")
+	"authentication is disabled, so this port admits only loopback clients: "+
+	"run `kvorum auth enable --secret-file FILE`, or start the program that serves this port with --allow-anonymous")
 
 // metadataStranger is the gRPC metadata key that marks a stranger's request to the JSON API when the gateway calls itself.
 var metadataStranger = "kvorum-stranger-" + strings.ToLower(rand.Text())

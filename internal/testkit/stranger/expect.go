@@ -13,7 +13,7 @@ import (
 
 // The refusals of all protocols, by their cause.
 var (
-	Protected     = regexp.MustCompile("protected mode: .*kvorum auth enable.*--allow-anonymous")
+	Protected     = regexp.MustCompile("protected mode: .*kvorum auth enable --secret-file.*--allow-anonymous")
 	NoLogin       = regexp.MustCompile("Authorization Violation|user name is empty")
 	NoCertificate = regexp.MustCompile("tls: certificate required")
 )

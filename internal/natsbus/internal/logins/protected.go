@@ -12,8 +12,8 @@ import (
 
 // errProtected is not one of NATS's authorization errors. So stock clients print it, and those that were connected keep
 // reconnecting until authentication is enabled.
-var errProtected = errors.New(usage.ProtectedMode +
-	"authentication is disabled, so this node admits only loopback clients: run `kvorum auth enable` on a node, or start the nodes with --allow-anonymous")
+var errProtected = errors.New(usage.ProtectedMode + "authentication is disabled, so this node admits only loopback clients: " +
+	"run `kvorum auth enable --secret-file FILE`, or start the nodes with --allow-anonymous")
 
 // mayBeAnonymous reports whether a client may have the full access that there is while authentication is disabled.
 func (l *Logins) mayBeAnonymous(c server.ClientAuthentication, proof Credentials) bool {

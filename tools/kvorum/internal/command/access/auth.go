@@ -40,7 +40,7 @@ func AuthCommand() *command.Command {
 			"    job: {roles: [app], no_password: true}",
 		command.Verb{Name: "status", Summary: "print whether it is enabled, and the current user and limits", Run: command.Connected(authStatus)},
 		command.Verb{Name: "enable", Summary: "require all clients to authenticate", Run: enableUsers},
-		command.Verb{Name: "disable", Summary: "allow anonymous access to everything; users and roles are kept", Run: authChange(func([]string) *client.AuthChange { return client.DisableUsers() })},
+		command.Verb{Name: "disable", Summary: "stop checking logins, and return to protected mode; users and roles are kept", Run: authChange(func([]string) *client.AuthChange { return client.DisableUsers() })},
 		applyVerb(flags),
 		command.Verb{Name: "revoke-tokens", Summary: "invalidate all tokens, except JWTs, by replacing their signing key", Run: command.Connected(revokeTokens)})
 }
