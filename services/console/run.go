@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/svc"
+	"github.com/kvorum/kvorum/internal/svc/protected"
 	"github.com/kvorum/kvorum/internal/system/tlslog"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/services/console/internal/page"
@@ -68,13 +69,16 @@ func Run(ctx context.Context, cfg Config) error {
 	return nil
 }
 
-// checkUsers refuses to expose a cluster without authentication to other machines. If the cluster does not answer now, the
-// console starts, because each login checks again.
+// checkUsers refuses to expose a cluster to other machines if it has no authentication, or if it has TLS and the console does
+// not. If the cluster does not answer now, the console starts, because each login checks again that authentication is enabled.
 func (c *Config) checkUsers(ctx context.Context) error {
 	if c.restricted() {
 		return nil
 	}
 	if c.TLS == nil && !c.allowPlain {
+		if demandsTLS(c.NATS) {
+			return protected.PlainError(c.Listen)
+		}
 		c.Logger.Warn("passwords are sent unencrypted: set --cert-file and --key-file, unless the console is behind a TLS proxy")
 	}
 	ctx, cancel := context.WithTimeout(ctx, page.Timeout)
