@@ -26,13 +26,13 @@ func TestErrorOfAMissingNode(t *testing.T) {
 
 func TestElectionTimeoutWarning(t *testing.T) {
 	all := []client.NodeStatus{
-		{Status: &kvpb.StatusResponse{Node: "old"}},
+		{Status: &kvpb.StatusResponse{Node: "d", ElectionTimeoutMillis: 1000}},
 		{Status: &kvpb.StatusResponse{Node: "a", ElectionTimeoutMillis: 1000}},
 		{Status: &kvpb.StatusResponse{Node: "b", ElectionTimeoutMillis: 5000}},
 		{Status: &kvpb.StatusResponse{Node: "c", State: api.StateDamaged}},
 		{Err: api.Errorf(api.KindTimeout, "no answer")},
 	}
-	if got := electionTimeoutWarning(all); !strings.Contains(got, "old has 1s, a has 1s, b has 5s.") {
+	if got := electionTimeoutWarning(all); !strings.Contains(got, "d has 1s, a has 1s, b has 5s.") {
 		t.Errorf("different values: %q", got)
 	}
 	if got := electionTimeoutWarning(all[:2]) + electionTimeoutWarning(all[2:]); got != "" {
