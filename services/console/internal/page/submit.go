@@ -39,6 +39,9 @@ func (s *submission) Header() http.Header         { return s.header }
 func (s *submission) WriteHeader(status int)      { s.status = status }
 func (s *submission) Write(p []byte) (int, error) { return s.body.Write(p) }
 
+// size returns the bytes that an answer holds. A redirect has no body, but its URL can be as long as the request's.
+func (s *submission) size() int { return s.body.Cap() + len(s.header.Get("Location")) }
+
 // serve answers a submitted form. Unless it is a repeat, serve calls handle, with a request whose context does not end when the
 // browser disconnects. handle reports whether it may have changed something. If not, a later repeat is handled anew.
 func (all *submissions) serve(w http.ResponseWriter, r *http.Request, handle func(http.ResponseWriter, *http.Request) (acted bool)) {
@@ -85,14 +88,14 @@ func (all *submissions) finish(key submissionKey, s *submission, keep bool) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	close(s.done)
-	if !keep {
+	if !keep || s.size() > answersBytesMax {
 		delete(all.all, key)
 		return
 	}
-	all.kept, all.bytes = append(all.kept, key), all.bytes+s.body.Len()
+	all.kept, all.bytes = append(all.kept, key), all.bytes+s.size()
 	for len(all.kept) > answersMax || all.bytes > answersBytesMax {
 		oldest := all.kept[0]
-		all.kept, all.bytes = all.kept[1:], all.bytes-all.all[oldest].body.Len()
+		all.kept, all.bytes = all.kept[1:], all.bytes-all.all[oldest].size()
 		delete(all.all, oldest)
 	}
 }
