@@ -1,4 +1,4 @@
-// What all pages share: times, copying, hidden values, the search and keyboard shortcuts. refresh.js and forms.js build on it.
+// What all pages share: times, copying, hidden values, the search and keyboard shortcuts. The other scripts build on it.
 "use strict";
 
 const main = () => document.getElementById("main");
