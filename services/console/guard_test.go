@@ -11,6 +11,8 @@ import (
 
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/internal/testkit/must/connect"
+	"github.com/kvorum/kvorum/internal/testkit/waittest"
+	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
 )
 
@@ -110,16 +112,20 @@ func (s *stack) enableUsers() {
 	for _, web := range s.consoles { // a connection that is refused from now on fails at the end of the timeout
 		web.site.Timeout = pageTimeout
 	}
-	// The reply can be lost with the anonymous connection. This client can reconnect and ask again.
+	// The reply can be lost with the anonymous connection. This client can reconnect and ask again, unless its login takes too long.
 	root := connect.Client(s.t, s.cfg.NATS, client.NATS(nats.UserInfo("root", "root")), client.Timeout(patience))
 	closed := s.client.Conn().StatusChanged(nats.RECONNECTING)
 	if _, err := root.ChangeUsers(s.t.Context(),
 		client.AddUser(&client.Login{Name: "root", Password: "root"}), client.GrantRole("root", "root"),
 		client.AddRole("db"), client.GrantSpan("db", client.MayRead, client.Prefix("/db/")),
 		client.AddUser(&client.Login{Name: "alice", Password: "wonder"}), client.GrantRole("alice", "db"),
-		client.EnableUsers()); err != nil && !errors.Is(err, client.ErrUserExists) {
+		client.EnableUsers()); err != nil && !errors.Is(err, client.ErrUserExists) && api.KindOf(err) != api.KindTimeout {
 		s.t.Fatal(err)
 	}
+	waittest.Until(s.t, "authentication to be enabled", func() bool {
+		status, err := root.AuthStatus(s.t.Context())
+		return err == nil && status.GetEnabled()
+	})
 	<-closed // a write that is under way when anonymous connections close has an unknown outcome
 }
 
