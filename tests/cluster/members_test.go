@@ -146,9 +146,11 @@ func TestMovedMembers(t *testing.T) {
 		p, to := c.Nodes[i], harness.FreePorts(t, 3)
 		p.Signal(syscall.SIGTERM)
 		p.Wait()
-		peers := strings.ReplaceAll(p.Flag("--peers"), p.Flag("--peer-listen"), to[0])
+		if peers := p.Flag("--peers"); peers != "" {
+			p.With("--peers", strings.ReplaceAll(peers, p.Flag("--peer-listen"), to[0]))
+		}
 		c.URLs[i] = strings.Replace(c.URLs[i], p.Flag("--listen"), to[2], 1)
-		p.With("--peers", peers, "--peer-listen", to[0], "--route-listen", to[1], "--listen", to[2])
+		p.With("--peer-listen", to[0], "--route-listen", to[1], "--listen", to[2])
 		p.Start()
 		c.Until("the members to know where it is", func(context.Context) bool {
 			resp, err := cl.Members(ctx)
