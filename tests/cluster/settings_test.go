@@ -24,7 +24,7 @@ func TestInvalidSettings(t *testing.T) {
 			"data-dir = conf",
 		},
 		"kvorum-watch": {"routes = nats://127.0.0.1:6222", "window-bytes = 1KiB", "secret-file = missing", "ca-file = missing"},
-		"kvorum-etcd":  {"listen = 2379", "nats = nats://127.0.0.1:x", "watch-progress-notify-interval = 1ms", "allow-plain = true", "nats-ca-file = missing"},
+		"kvorum-etcd":  {"listen = 2379", "nats = nats://127.0.0.1:x", "watch-progress-notify-interval = 1ms", "nats-ca-file = missing"},
 	} {
 		for _, line := range lines {
 			for _, mode := range []string{"--print-config", "--print-config=false"} {

@@ -54,8 +54,9 @@ func TestExecWithSeveralPrefixes(t *testing.T) {
 	f := single(t)
 	f.put(tree{"/base/a": "1", "/base/http_proxy": "base"})
 	f.run(1, `no variables below "/app/"`, "exec", "/base/", "/app/", "--wait", "1ms", "--", "true")
-	if out := f.run(0, "", "exec", "/base/", "printenv", "--", "A"); out != "1\n" {
-		t.Errorf("a command before --: %q", out)
+	f.run(2, "put another -- before the command", "exec", "/base/", "printenv", "--", "A")
+	if out := f.run(0, "", "exec", "/base/", "--", "printenv", "--", "A"); out != "1\n" {
+		t.Errorf("a command with its own --: %q", out)
 	}
 	p := f.background(f.kvorum("exec", "/base", "/app", "--keep-case", "--wait", "1h", "--restart", "--", "sh", "-c", `echo -n "$a$http_proxy " >>runs`+idle))
 	p.AwaitLog("waiting: there are no variables")
