@@ -13,6 +13,9 @@ import (
 	"github.com/kvorum/kvorum/services/natskv/internal/backend"
 )
 
+// feedWaitMillis is how long isFirstChange waits for a revision. A node answers a write before it adds the events to its feed.
+const feedWaitMillis = 1000
+
 // startPosition returns the position after which a consumer starts.
 //
 // A client that has seen revision 7 resumes with a start sequence of 8. But the client cannot know whether it has seen all
@@ -48,7 +51,7 @@ func (c *consumer) skipSeen(p *page) {
 
 // isFirstChange reports whether a position is known to be the first in its revision that matches the consumer's filters. The
 // bucket's entries cannot prove that, because the bucket's history limit may have removed an earlier change. For a consumer of a
-// single key, this node's event feed is consulted. If the revision is compacted or not yet applied here, the result is false and
+// single key, this node's event feed is consulted. If the revision is compacted or this node lags, the result is false and
 // the entry is sent again, which is safe.
 func (c *consumer) isFirstChange(position api.Position) bool {
 	if position.Sub == 0 {
@@ -59,7 +62,7 @@ func (c *consumer) isFirstChange(position api.Position) bool {
 	}
 	key, _ := c.filters[0].Range()
 	request := backend.Request{Principal: c.principal, Sender: c.sender, Reply: c.reply, Subject: api.SubjectFeed}
-	ask := &kvpb.FeedRequest{Key: key, After: feed.Wire(feed.End(position.Revision - 1)), MaxBytes: 1}
+	ask := &kvpb.FeedRequest{Key: key, After: feed.Wire(feed.End(position.Revision - 1)), MaxBytes: 1, WaitMillis: feedWaitMillis}
 	var history kvpb.FeedResponse
 	if err := c.set.Store.Call(c.ctx, request, ask, &history); err != nil || len(history.Events) == 0 {
 		return false
