@@ -111,10 +111,12 @@ func TestUnequalRules(t *testing.T) {
 	joiner.Restart("--nats-kv-domain", "other")
 	await(t, "Warning: --nats-kv-domain differs on ", flags...)
 
-	// No comparison is needed to notice that a node has lost the setting.
+	// A node that has lost the setting is reported, unless that is intended.
 	joiner.Without("--crl-file")
-	joiner.Restart("--nats-kv-domain=kvorum", "--may-differ=crl-file")
-	await(t, "Warning: the revocation list is not set on "+joiner.Name+`\.\n`, flags...)
+	joiner.Restart("--nats-kv-domain=kvorum")
+	await(t, "Warning: the revocation list is not set on "+joiner.Name, flags...)
+	joiner.Restart("--may-differ=crl-file")
+	await(t, healthy, flags...)
 	must.OK(t, os.Remove(saved))
 	joiner.Restart()
 	await(t, healthy, flags...)

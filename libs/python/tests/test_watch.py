@@ -2,6 +2,7 @@
 
 import asyncio
 import gc
+import itertools
 import json
 import threading
 from concurrent.futures import ThreadPoolExecutor
@@ -13,7 +14,7 @@ from conftest import PATIENCE, command, until
 from nats.aio.msg import Msg
 
 import kvorum
-from kvorum import _encoding, _follow, _hints
+from kvorum import _encoding, _follow, _hints, _session
 
 
 @pytest.mark.parametrize(
@@ -187,3 +188,14 @@ def test_an_event_larger_than_a_page_arrives(kv: Any) -> None:
     watch = kv.watch("/k")
     kv.put("/k", bytes(1_500_000))
     assert len(watch.next().events[0].value) == 1_500_000
+
+
+def test_opening_waits_for_a_fan_out_to_know_its_store(
+    kvorum_client: kvorum.Client, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    unknown = kvorum.Unavailable("the server does not know its store yet")
+    # The first reply is the node's, and the second the fan-out's.
+    matches = Mock(side_effect=itertools.chain([True, unknown], itertools.repeat(True)))
+    monkeypatch.setattr(_session.StorePin, "matches", matches)
+    with kvorum_client.watch("/new/"):
+        assert matches.call_count > 2

@@ -4,7 +4,7 @@
 // lost, repeated or late message cannot corrupt it.
 
 import type { Msg } from "@nats-io/nats-core";
-import { Wakeup, backoff, forEach, now } from "./clock.js";
+import { Wakeup, backoff, forEach, now, sleep } from "./clock.js";
 import { type Message, type Span, integer, keyText, readKey, readNumber } from "./encoding.js";
 import { KvorumError, closedError, hasKind } from "./errors.js";
 import { type Change, WatchEvent, type WireEvent } from "./model.js";
@@ -124,10 +124,23 @@ export class Follower {
         }
         this.#moveTo(after ?? newest);
       }
-      await this.#fetchOrRelist(); // Without a fan-out, opening fails instead of stalling later.
+      await this.#fetchFirst();
       await this.#subscribed.wait(now() + this.session.settings.timeout, this.signal);
     } catch (error) {
       this.end(error);
+    }
+  }
+
+  /** Without a fan-out, opening fails instead of stalling later. That of a new cluster soon knows its store. */
+  async #fetchFirst(): Promise<void> {
+    const deadline = now() + this.session.settings.timeout;
+    for (let failures = 1; ; failures++) {
+      try {
+        return await this.#fetchOrRelist();
+      } catch (error) {
+        if (!hasKind(error, "unavailable") || now() >= deadline) throw error;
+      }
+      await sleep(backoff(failures, 1000), this.signal);
     }
   }
 

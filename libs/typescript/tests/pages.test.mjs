@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setTimeout } from "node:timers";
 import { KvorumError, connect } from "kvorum";
-import { Session } from "./node_modules/kvorum/dist/session.js";
+import { Session, StorePin } from "./node_modules/kvorum/dist/session.js";
 
 async function answeredBy(t, request) {
   const kv = await connect(process.env.TEST_URL, { timeout: 120_000 });
@@ -38,4 +38,16 @@ test("parsing a list lets the timers of renewals run", async (t) => {
   const kv = await answeredBy(t, () => Promise.resolve({ message: { data: [] }, header: () => undefined, json: () => ({ revision: "1", kvs }) }));
   await kv.list("/");
   assert.ok(most > 1 && most <= keys / 3, `${most} keys were parsed in a row`);
+});
+
+test("the first page of a watch waits for a fan-out to know its store", async (t) => {
+  const kv = await connect(process.env.TEST_URL, { timeout: 120_000 });
+  t.after(() => kv.close());
+  const matches = t.mock.method(StorePin.prototype, "matches");
+  // The first reply is the node's, and the second the fan-out's.
+  matches.mock.mockImplementationOnce(() => {
+    throw new KvorumError("unavailable", "the server does not know its store yet");
+  }, 1);
+  await kv.watch("/new/").ready;
+  assert.ok(matches.mock.callCount() > 2);
 });

@@ -5,12 +5,13 @@ lost, repeated or late message cannot corrupt it.
 """
 
 import asyncio
+import itertools
 import math
 from collections import deque
 
 from ._clock import backoff, deadline_after, for_each, now, wait_until
 from ._encoding import Json, Span, key_text, read_field
-from ._errors import Closed, Compacted, Error, FutureRevision, fresh
+from ._errors import Closed, Compacted, Error, FutureRevision, Unavailable, fresh
 from ._hints import Hints, Listener
 from ._link import log
 from ._model import Change, Event, parse_event
@@ -115,13 +116,24 @@ class Follower:
                 if after is not None and after > newest:
                     raise FutureRevision(f"revision {after} does not exist yet: the store is at {newest}")
                 self._move_to(newest if after is None else after)
-            await self._fetch_or_relist()  # Without a fan-out, opening fails instead of stalling later.
+            await self._fetch_first()
             await wait_until(self._admitted, now() + self._session.timeout)
             if self.failure is not None:
                 raise fresh(self.failure)
         except BaseException:
             self.shut_down()
             raise
+
+    async def _fetch_first(self) -> None:
+        """Without a fan-out, opening fails instead of stalling later. That of a new cluster soon knows its store."""
+        deadline = now() + self._session.timeout
+        for failures in itertools.count(1):
+            try:
+                return await self._fetch_or_relist()
+            except Unavailable:
+                if now() >= deadline:
+                    raise
+            await asyncio.sleep(backoff(failures, 1))
 
     def shut_down(self) -> None:
         self.end(Closed("the watch or view is closed"))
