@@ -5,7 +5,6 @@ lost, repeated or late message cannot corrupt it.
 """
 
 import asyncio
-import itertools
 import math
 from collections import deque
 
@@ -127,12 +126,14 @@ class Follower:
     async def _fetch_first(self) -> None:
         """Without a fan-out, opening fails instead of stalling later. That of a new cluster soon knows its store."""
         deadline = now() + self._session.timeout
-        for failures in itertools.count(1):
+        failures = 0
+        while True:
             try:
                 return await self._fetch_or_relist()
             except Unavailable:
                 if now() >= deadline:
                     raise
+            failures += 1
             await asyncio.sleep(backoff(failures, 1))
 
     def shut_down(self) -> None:
