@@ -3,6 +3,8 @@ package natsbus
 import (
 	"errors"
 	"fmt"
+	"net"
+	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -184,4 +186,27 @@ func BenchmarkRevise(b *testing.B) {
 			b.Fatalf("%d are left", n)
 		}
 	}
+}
+
+// The server has read a request of a connection that Revise then closes.
+func TestReviseRefusesWhatWasAlreadyRead(t *testing.T) {
+	d := &directory{clients: map[string]Client{"7": {Principal: "7", Since: 1}}}
+	b := startClient(t, d.config("a"))
+	outcomes, goOn := make(chan string, 2), make(chan struct{})
+	subscribe(t, service(t, b), As("*")+"kv.>", "q", func(*nats.Msg) { outcomes <- "served" })
+	b.OnRefusal(func(r Refusal) { // it runs in the goroutine that reads the connection
+		outcomes <- "refused " + r.Subject
+		<-goOn
+	})
+	conn := must.Get(net.Dial("tcp", strings.TrimPrefix(b.URL(), "nats://")))
+	defer conn.Close()
+	var options nats.Options
+	must.OK(t, as("7")(&options))
+	must.Get(fmt.Fprintf(conn, "CONNECT {\"verbose\":false,\"user\":%q,\"pass\":%q}\r\nPUB kvwatch.a 0\r\n\r\nPUB kv.put.a 0\r\n\r\n", options.User, options.Password))
+	must.Equal(t, first(t, outcomes), "refused kvwatch.a")
+
+	d.set("7", Client{Principal: "7", Since: 2})
+	b.Revise(d.now)
+	close(goOn)
+	must.Equal(t, first(t, outcomes), "refused kv.put.a")
 }

@@ -139,14 +139,25 @@ func (t *Table) subscribers() (all []server.ClientAuthentication) {
 // closersMax is how many goroutines end connections at once.
 const closersMax = 16
 
-// DisconnectAll closes connections, and returns when they are closed.
+// DenyAll refuses all further messages and subscriptions of a client.
+func DenyAll(c server.ClientAuthentication) {
+	nothing := &server.SubjectPermission{Deny: []string{">"}}
+	c.RegisterUser(&server.User{Permissions: &server.Permissions{Publish: nothing, Subscribe: nothing}})
+}
+
+// DisconnectAll closes connections, and returns when they are closed. The server goes on parsing what a closed client has sent,
+// which would then get a newer stamp than its login. So those messages are refused.
 func (t *Table) DisconnectAll(ids []uint64) {
 	next := make(chan uint64)
 	var wg sync.WaitGroup
 	for range min(closersMax, len(ids)) {
 		wg.Go(func() {
 			for id := range next {
+				client := t.srv.GetClient(id)
 				_ = t.srv.DisconnectClientByID(id) // fails if the connection is already closed
+				if client != nil {
+					DenyAll(client)
+				}
 			}
 		})
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 
 	"github.com/kvorum/kvorum/internal/natsbus/internal/accounts"
+	"github.com/kvorum/kvorum/internal/natsbus/internal/connections"
 	"github.com/kvorum/kvorum/internal/natsbus/internal/natsx"
 )
 
@@ -47,7 +48,6 @@ func (l *Logins) block(id uint64) bool {
 	if len(grants) == 0 || slices.ContainsFunc(grants, func(g accounts.Client) bool { return len(g.Deny) > 0 }) {
 		return false
 	}
-	nothing := &server.SubjectPermission{Deny: []string{">"}}
-	c.RegisterUser(&server.User{Permissions: &server.Permissions{Publish: nothing, Subscribe: nothing}})
+	connections.DenyAll(c)
 	return true
 }
