@@ -38,7 +38,7 @@ func ofBucket(ask proto.Message) []Need {
 		f := bucket.NewFilter(ask.Bucket, ask.Filter)
 		return written(nil, f.Key, f.End, true)
 	}
-	return root
+	return onlyRoot()
 }
 
 // InBucket returns the Need to read or write at least one key of a bucket.

@@ -31,7 +31,8 @@ type Need struct {
 	NamesFirstKey bool
 }
 
-var root = []Need{{Root: true}}
+// onlyRoot returns the needs of an operation that only root may perform.
+func onlyRoot() []Need { return []Need{{Root: true}} }
 
 // OfCommand returns the permissions that a command in the log requires, whoever has sent it.
 func OfCommand(c *command.Command) []Need {
@@ -170,7 +171,7 @@ func ofTxn(all []Need, txn *kvpb.TxnRequest) []Need {
 			case *kvpb.RequestOp_Txn:
 				all = ofTxn(all, op.Txn)
 			default:
-				all = append(all, root...)
+				all = append(all, onlyRoot()...)
 			}
 		}
 	}

@@ -6,6 +6,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/core/command"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
@@ -20,6 +21,14 @@ func TestNeedsOfEveryOperationInTransactions(t *testing.T) {
 				t.Errorf("what does %s need?", kinds.Get(i).Name())
 			}
 		}
+	}
+}
+
+// The state machine changes the needs that it gets, while the node's request handlers read theirs.
+func TestCallersDoNotShareNeeds(t *testing.T) {
+	OfCommand(&command.Command{})[0].NamesFirstKey = true
+	if got := OfCommand(&command.Command{}); !reflect.DeepEqual(got, []Need{{Root: true}}) {
+		t.Errorf("the next caller gets %+v", got)
 	}
 }
 

@@ -119,7 +119,7 @@ func (v *View) MayList(principal, user, role string) error {
 	if u != nil && (user != "" || role != "") && (user == "" || user == u.Name) && (role == "" || slices.Contains(u.Roles, role)) {
 		return nil
 	}
-	return v.Permit(principal, root, nil)
+	return v.Permit(principal, onlyRoot(), nil)
 }
 
 func errNobody(principal string) error {
