@@ -11,6 +11,7 @@ import (
 	"github.com/kvorum/kvorum/internal/svc"
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tests/harness"
 )
@@ -60,6 +61,7 @@ func TestUpgradeOfAClusterWithUsersContinues(t *testing.T) {
 }
 
 // A founder of the previous release keeps a new cluster below the newest cluster version, as any new cluster is for a moment.
+// Which version it has depends on the release of its first leader.
 func TestNewNodeRestartsInProtectedMode(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, harness.Options{OwnUsers: true})
@@ -69,10 +71,14 @@ func TestNewNodeRestartsInProtectedMode(t *testing.T) {
 	node.With(onAllInterfaces(node))
 	c.Nodes[1].From(harness.PreviousRelease(t))
 	harness.StartAll(c.Nodes)
-	c.AwaitVersion(3, roster.Version-1)
+	cl := c.ClientOf(0)
+	c.AwaitPut("a write before the restart", cl, "/a", nil)
+	if v := c.AwaitStatus("a status", cl, 0, func(*kvpb.StatusResponse) bool { return true }).ClusterVersion; v == roster.Version {
+		t.Fatalf("the cluster version is already %d", v)
+	}
 
 	node.Restart()
-	c.AwaitPut("a write after the restart", c.ClientOf(0), "/a", nil)
+	c.AwaitPut("a write after the restart", cl, "/a", nil)
 
 	node.Terminate()
 	must.OK(t, os.Remove(filepath.Join(node.Flag("--data-dir"), "PROTECTED_MODE")))
