@@ -5,9 +5,23 @@ import (
 	"testing"
 
 	"github.com/kvorum/kvorum/internal/testkit/must"
+	"github.com/kvorum/kvorum/internal/testkit/waittest"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tools/kvorum/cli"
 )
+
+// awaitCompactionAtFanout waits until the fan-out, which answers watch and history from its own memory, has learned of a compaction.
+func (e *editor) awaitCompactionAtFanout(revision int64) {
+	e.t.Helper()
+	c := e.cluster.Client()
+	waittest.Until(e.t, "the fan-out to learn of the compaction", func() bool {
+		var sync kvpb.SyncResponse
+		must.OK(e.t, c.Call(e.t.Context(), api.SubjectSync, &kvpb.SyncRequest{}, &sync))
+		return sync.GetCompacted() == revision
+	})
+}
 
 func TestPurgeCompactsOnlyAsFarAsNeeded(t *testing.T) {
 	t.Parallel()
@@ -43,6 +57,7 @@ func TestPurgeOfAValueThatItsRevisionDeleted(t *testing.T) {
 	must.Get(e.cluster.Client().Txn().Then(client.Put("/a", []byte("s3cret")), client.DeleteRange(client.Interval("/a", ""))).Commit(t.Context()))
 	e.expect("retain /a --purge --compact", cli.ExitError, "write any key")
 	e.do("put /other 1", "retain /a --purge --compact")
+	e.awaitCompactionAtFanout(3)
 	for _, line := range []string{"log -o json", "history -o json", "history -o json --from 2", "get /a --at 2"} {
 		_, stdout, _ := run(t, "", append(strings.Fields(line), e.flags...)...)
 		if strings.Contains(stdout, "s3cret") {
@@ -60,5 +75,6 @@ func TestPurgeOfAValueThatTheCompactedRevisionDeleted(t *testing.T) {
 	must.Get(c.Compact(t.Context(), 2, true))
 	must.Equal(t, strings.Contains(e.expect("watch --from 2 --limit 1 /a", 0), "s3cret"), true)
 	e.follow(cli.ExitError, "retain", "/a", "--purge")
+	e.awaitCompactionAtFanout(3)
 	e.expect("watch --from 2 --limit 1 /a", cli.ExitError, "compacted")
 }
