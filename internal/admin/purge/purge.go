@@ -106,7 +106,8 @@ func (p *Plan) passDeletedPut(ctx context.Context, c *client.Client, revision in
 }
 
 // Commit purges the retained versions, and compacts the history up to CompactTo. If that is needed and mayCompact is false, it
-// fails with ErrNeedsCompaction. After it has succeeded, no value that was replaced or deleted before Prepare can be read.
+// fails with ErrNeedsCompaction. After it has succeeded, no linearizable read returns a value that was replaced or deleted before
+// Prepare. Fan-outs and gateways return such a value until they learn of the compaction.
 func (p *Plan) Commit(ctx context.Context, c *client.Client, mayCompact bool) (*client.PurgeResult, error) {
 	if p.CompactTo != 0 && !mayCompact {
 		return nil, fmt.Errorf("%w to revision %d", ErrNeedsCompaction, p.CompactTo)
