@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 
 	"golang.org/x/sys/unix"
 
@@ -31,6 +32,8 @@ type Space struct {
 	KeepFree uint64
 	// Merges is read-locked by each running merge of tables.
 	Merges sync.RWMutex
+	// mergeOutput is the sum of the counts of all MergeOutputs.
+	mergeOutput atomic.Int64
 }
 
 const (
@@ -128,7 +131,7 @@ func (s *Space) Available(mergeBytes uint64) (uint64, error) {
 			return 0, err
 		}
 	}
-	return less(all, needed+WorkBytes), nil
+	return s.left(all, mergeBytes), nil
 }
 
 // Left is like Available, but does not resize the reserve file.
@@ -136,7 +139,13 @@ func (s *Space) Left(mergeBytes uint64) (uint64, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	free, err := s.Free(s.Dir)
-	return less(free+s.reserved(), mergeBytes+2*WorkBytes), err
+	return s.left(free+s.reserved(), mergeBytes), err
+}
+
+// left returns what remains of the free bytes after a merge that needs mergeBytes has got its space. A running merge has taken
+// some of that already.
+func (s *Space) left(free, mergeBytes uint64) uint64 {
+	return less(free+uint64(s.mergeOutput.Load()), mergeBytes+2*WorkBytes)
 }
 
 func less(a, b uint64) uint64 { return a - min(a, b) }

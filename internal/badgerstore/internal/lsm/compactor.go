@@ -167,21 +167,24 @@ func (c *compactor) runJob(job *mergeJob, keep uint64) error {
 		}
 		pace()
 	}
-	made, err := c.rewrite(job, keep, pace)
+	output := c.space.NewMergeOutput()
+	defer output.End()
+	made, err := c.rewrite(job, keep, output, pace)
 	if err == nil {
 		c.index.RemoveTables(inputs...)
-		defer c.holdFiles(inputs)()
+		defer c.holdFiles(inputs, output)()
 		err = c.committer.replace(job, made)
 	}
 	if err != nil {
 		c.index.RemoveTables(made...)
+		output.End()
 	}
 	return errors.Join(err, sstable.Release(made))
 }
 
 // holdFiles takes references to a merge's input tables, so that their files are not all deleted at once while the committer
 // blocks flushes. The returned function drops the references gradually, which deletes the tables that were replaced.
-func (c *compactor) holdFiles(tables []*table.Table) (release func()) {
+func (c *compactor) holdFiles(tables []*table.Table, output *datadir.MergeOutput) (release func()) {
 	for _, t := range tables {
 		t.IncrRef()
 	}
@@ -189,6 +192,7 @@ func (c *compactor) holdFiles(tables []*table.Table) (release func()) {
 		c.wakeWriters(false)
 		pace := c.budget.Pacer(context.Background(), c.mergeShare)
 		for _, t := range tables {
+			output.Remove(t.Size())
 			if err := t.DecrRef(); err != nil {
 				c.logger.Warn("a merged table stays on disk until the next start", "dir", c.dir, "err", err)
 			}
@@ -199,8 +203,8 @@ func (c *compactor) holdFiles(tables []*table.Table) (release func()) {
 
 // rewrite copies the versions that are still needed from a merge's input to new tables. It calls pace after each version, which
 // limits the rate at which the tables are built and written.
-func (c *compactor) rewrite(job *mergeJob, keep uint64, pace func()) ([]*table.Table, error) {
-	out := sstable.NewWriter(func(b *sstable.Builder) (*table.Table, error) { return c.write(b, keep) })
+func (c *compactor) rewrite(job *mergeJob, keep uint64, output *datadir.MergeOutput, pace func()) ([]*table.Table, error) {
+	out := sstable.NewWriter(func(b *sstable.Builder) (*table.Table, error) { return c.write(b, keep, output) })
 	it := job.iterator()
 	defer it.Close()
 	filter := versionFilter{floor: c.floor.Load(), job: job}
@@ -216,13 +220,14 @@ func (c *compactor) rewrite(job *mergeJob, keep uint64, pace func()) ([]*table.T
 }
 
 // write writes a table, unless space is lacking or the state is closing.
-func (c *compactor) write(builder *sstable.Builder, keep uint64) (made *table.Table, err error) {
+func (c *compactor) write(builder *sstable.Builder, keep uint64, output *datadir.MergeOutput) (made *table.Table, err error) {
 	defer datadir.Guard(c.dir, &err) // Relocate may read any table
 	builder.AddSummary(c.summaryHead())
 	if err := c.mayWrite(keep); err != nil {
 		return nil, err
 	}
 	if made, err = sstable.Create(c.db, builder.Finish); err == nil {
+		output.Add(made.Size())
 		err = c.index.Relocate(made)
 	}
 	return made, err

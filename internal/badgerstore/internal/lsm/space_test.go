@@ -3,11 +3,13 @@ package lsm
 import (
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"sync/atomic"
 	"testing"
 
 	"github.com/kvorum/kvorum/internal/badgerstore/internal/datadir"
+	"github.com/kvorum/kvorum/internal/badgerstore/internal/sstable"
 	"github.com/kvorum/kvorum/internal/core/store"
 )
 
@@ -130,4 +132,63 @@ func TestReclaimWithoutSpace(t *testing.T) {
 		}
 	}
 	ok(t, s.flushSentinels())
+}
+
+// TestMergeOutputCountsOnce: the space for a merge is set aside before it starts, so the tables that it writes do not lower the
+// space that is left. After the merge, and after one that aborts, only the files count.
+func TestMergeOutputCountsOnce(t *testing.T) {
+	cfg := config(t.TempDir(), nil)
+	cfg.Shape = Shape{BaseTableBytes: 1 << 10, BlockBytes: 1 << 10}
+	tableBytes := func() (bytes uint64) {
+		paths, _ := filepath.Glob(filepath.Join(cfg.Dir, "*.sst"))
+		for _, path := range paths {
+			if info, err := os.Stat(path); err == nil {
+				bytes += uint64(info.Size())
+			}
+		}
+		return bytes
+	}
+	var most atomic.Uint64 // the disk is full once the tables are larger
+	most.Store(plenty)
+	cfg.Space.Free = func(string) (uint64, error) {
+		if tableBytes() > most.Load() {
+			return 0, nil
+		}
+		return 2*plenty - tableBytes(), nil
+	}
+	s := open(t, cfg)
+	for n := range 30 {
+		ok(t, s.Write([]store.Mutation{{Key: fmt.Append(nil, n), TS: store.TS(n + 1), Value: make([]byte, 1<<10)}}))
+	}
+	ok(t, s.Flush())
+	ok(t, s.flushSentinels())
+	wantLeft := func(when string, used uint64) {
+		t.Helper()
+		const mergeBytes = 1 << 20
+		want := 2*plenty - used - mergeBytes - 2*datadir.WorkBytes
+		for _, measure := range []func(uint64) (uint64, error){cfg.Space.Left, cfg.Space.Available} {
+			if left, err := measure(mergeBytes); err != nil || left != want {
+				t.Errorf("%s, %d bytes are left instead of %d: %v", when, left, want, err)
+			}
+		}
+	}
+
+	c, before, output := s.pending.compactor, tableBytes(), cfg.Space.NewMergeOutput()
+	made, err := c.rewrite(pickMerge(s.db, 0, oldestTable), 0, output, noPause)
+	if err != nil || tableBytes() <= before {
+		t.Fatalf("the merge has written nothing: %v", err)
+	}
+	wantLeft("during a merge", before)
+	c.index.RemoveTables(made...)
+	output.End()
+	ok(t, sstable.Release(made))
+
+	most.Store(before)
+	if err := c.merge(0, 0); !errors.Is(err, datadir.ErrNoSpace) {
+		t.Fatalf("there was space: %v", err)
+	}
+	most.Store(plenty)
+	wantLeft("after an aborted merge", before)
+	ok(t, c.merge(0, 0))
+	wantLeft("after a merge", tableBytes())
 }
