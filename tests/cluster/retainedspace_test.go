@@ -75,15 +75,22 @@ func (f *retainedFill) follow(refusal error, line string) {
 	command(f.t, harness.Bin(), strings.Join(f.c.URLs, ","), words[0], words[1:]...)
 }
 
-// deleteBucket compacts whenever the deletion is refused.
-func (f *retainedFill) deleteBucket() {
+// repeatDelete repeats a deletion until it succeeds. Whenever it lacks space, it compacts first, as the error advises.
+func (f *retainedFill) repeatDelete(what string, del func(context.Context) error) {
 	f.t.Helper()
-	f.c.Until("the bucket's deletion", func(ctx context.Context) bool {
-		err := f.cl.Call(ctx, api.SubjectBucketDelete, &kvpb.BucketDeleteRequest{Bucket: "app"}, &kvpb.BucketPurgeResponse{})
+	f.c.Until("the deletion of "+what, func(ctx context.Context) bool {
+		err := del(ctx)
 		if api.KindOf(err) == api.KindNoSpace {
 			f.follow(err, "defrag --compact")
 		}
 		return err == nil
+	})
+}
+
+func (f *retainedFill) deleteBucket() {
+	f.t.Helper()
+	f.repeatDelete("the bucket", func(ctx context.Context) error {
+		return f.cl.Call(ctx, api.SubjectBucketDelete, &kvpb.BucketDeleteRequest{Bucket: "app"}, &kvpb.BucketPurgeResponse{})
 	})
 }
 
@@ -139,14 +146,22 @@ func TestDeleteRetainedWithoutSpace(t *testing.T) {
 			if !strings.Contains(refusal.Error(), c.Nodes[full].Name) {
 				t.Errorf("the error does not name the node: %v", refusal)
 			}
+			// The leader learns late that a follower is full. Until then, copies can use up the follower's margin for deletes.
 			for i := 0; tc.oneByOne && i < n; i++ {
-				must.OK(t, must.Err(f.cl.Delete(f.ctx, fmt.Sprint("/app/", i))))
+				key := fmt.Sprint("/app/", i)
+				f.repeatDelete(key, func(ctx context.Context) error { return must.Err(f.cl.Delete(ctx, key)) })
 			}
-			must.OK(t, must.Err(f.cl.DeleteRange(f.ctx, client.Prefix("/app/"))))
+			f.repeatDelete("the prefix", func(ctx context.Context) error { return must.Err(f.cl.DeleteRange(ctx, client.Prefix("/app/"))) })
 			// Two checkpoints give the sweeps time. The compaction must not discard what they have left.
 			f.follow(refusal, "defrag --compact")
 			f.follow(refusal, "defrag --compact")
-			if _, err := f.cl.Put(f.ctx, "/new", f.value); err == nil || !strings.Contains(err.Error(), "wait to be retained") {
+			// A truncation of the log can clear the alarm, until the next copies raise it again.
+			var err error
+			c.Until("a put to be refused", func(ctx context.Context) bool {
+				_, err = f.cl.Put(ctx, "/empty", nil)
+				return api.KindOf(err) == api.KindNoSpace
+			})
+			if !strings.Contains(err.Error(), "wait to be retained") {
 				t.Fatalf("a put while copies wait: %v", err)
 			}
 			// The node makes copies whenever it has space, for example after it has truncated its log.
