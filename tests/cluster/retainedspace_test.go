@@ -146,7 +146,8 @@ func TestDeleteRetainedWithoutSpace(t *testing.T) {
 			if !strings.Contains(refusal.Error(), c.Nodes[full].Name) {
 				t.Errorf("the error does not name the node: %v", refusal)
 			}
-			// The leader learns late that a follower is full. Until then, copies can use up the follower's margin for deletes.
+			// A delete can find its margin used up: the leader learns late that a follower is full, and buffered writes count twice
+			// while they are flushed.
 			for i := 0; tc.oneByOne && i < n; i++ {
 				key := fmt.Sprint("/app/", i)
 				f.repeatDelete(key, func(ctx context.Context) error { return must.Err(f.cl.Delete(ctx, key)) })
