@@ -82,6 +82,8 @@ func (h *History) answers() (all []observation) {
 	for i := range h.Ops {
 		if revision, ok := revisionOf(h.Ops[i].Response); ok {
 			all = append(all, observation{h.Ops[i].Return, revision})
+		} else if revision := h.Ops[i].comparedAt(); revision != 0 {
+			all = append(all, observation{h.Ops[i].Return, revision})
 		}
 	}
 	slices.SortFunc(all, func(a, b observation) int { return cmp.Compare(a.at, b.at) })

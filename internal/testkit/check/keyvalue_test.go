@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
@@ -84,6 +85,16 @@ func TestKeyValueCalls(t *testing.T) {
 		}
 		wantError(t, name, err, c.want)
 	}
+}
+
+// A failed compare shows a revision too, so a later get must not be placed before that.
+func TestKeyValueGetAfterAFailedCompare(t *testing.T) {
+	h := nativeHistory()
+	h.Ops[3].Return = 59 // of revision 5
+	refusal := &api.Error{Kind: api.KindCompareFailed, Revision: 5, ModRevision: 4}
+	h.Ops = append(h.Ops, Op{Client: 2, Call: 52, Return: 53, Request: &kvpb.PutRequest{Key: []byte("/a")}, IfRevision: new(int64), Err: refusal})
+	h, err := h.WithKeyValue([]KeyValueOp{{Client: 1, Call: 54, Return: 55, Method: KeyValueGet, Key: []byte("/a"), Value: valueAt(4), Revision: 4}})
+	wantError(t, "a current get", errors.Join(err, Linearizable(h)), "")
 }
 
 // Only a KeyValue delete may delete a key that does not exist.
