@@ -5,7 +5,6 @@ package main
 import (
 	"context"
 	"errors"
-	"strconv"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -13,7 +12,6 @@ import (
 
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/api/subject"
 	"github.com/kvorum/kvorum/libs/client"
 )
 
@@ -77,84 +75,22 @@ type rawCaller struct {
 }
 
 func (r rawCaller) call(ctx context.Context, req proto.Message, msgID string) (answer, error) {
-	m := &nats.Msg{Header: nats.Header{}}
+	m, err := protobufBodies.request(req)
+	if err != nil {
+		return answer{}, err
+	}
 	if msgID != "" {
 		m.Header.Set(api.HeaderMsgID, msgID)
 	}
-	var resp proto.Message
-	switch req := req.(type) {
-	case *kvpb.PutRequest:
-		return r.put(ctx, m, req)
-	case *kvpb.RangeRequest:
-		if len(req.RangeEnd) == 0 && !req.KeysOnly && !req.CountOnly {
-			return r.get(ctx, m, req)
-		}
-		m.Subject, resp = api.SubjectRange, &kvpb.RangeResponse{}
-	case *kvpb.DeleteRangeRequest:
-		m.Subject, resp = api.SubjectDeleteRange, &kvpb.DeleteRangeResponse{}
-	case *kvpb.TxnRequest:
-		m.Subject, resp = api.SubjectTxn, &kvpb.TxnResponse{}
-	case *kvpb.CompactRequest:
-		m.Subject, resp = api.SubjectCompact, &kvpb.CompactResponse{}
-	}
-	m.Header.Set(api.HeaderContentType, api.ContentProtobuf)
-	var err error
-	if m.Data, err = proto.Marshal(req); err != nil {
-		return answer{}, err
-	}
 	reply, err := r.send(ctx, m)
 	if err != nil {
 		return answer{}, err
 	}
-	return answer{resp, duplicate(reply)}, proto.Unmarshal(reply.Data, resp)
+	resp, err := protobufBodies.response(req, reply)
+	return answer{resp, duplicate(reply)}, err
 }
 
-func (r rawCaller) put(ctx context.Context, m *nats.Msg, req *kvpb.PutRequest) (answer, error) {
-	tokens, err := subject.Encode(req.Key)
-	if err != nil {
-		return answer{}, err
-	}
-	m.Subject, m.Data = api.SubjectPut+tokens, req.Value
-	if req.Lease != 0 {
-		m.Header.Set(api.HeaderLease, strconv.FormatUint(uint64(req.Lease), 16))
-	}
-	reply, err := r.send(ctx, m)
-	if err != nil {
-		return answer{}, err
-	}
-	rev := number(reply, api.HeaderRevision)
-	kv := state(reply, req.Key)
-	kv.ModRevision = rev
-	return answer{&kvpb.PutResponse{Revision: rev, Kv: kv}, duplicate(reply)}, nil
-}
-
-func (r rawCaller) get(ctx context.Context, m *nats.Msg, req *kvpb.RangeRequest) (answer, error) {
-	tokens, err := subject.Encode(req.Key)
-	if err != nil {
-		return answer{}, err
-	}
-	m.Subject = api.SubjectGet + tokens
-	if req.Serializable {
-		m.Header.Set(api.HeaderConsistency, api.ConsistencySerializable)
-	}
-	if req.Revision != 0 {
-		m.Header.Set(api.HeaderAtRevision, strconv.FormatInt(req.Revision, 10))
-	}
-	reply, err := r.send(ctx, m)
-	var refused *api.Error
-	if errors.As(err, &refused) && refused.Kind == api.KindNotFound {
-		return answer{Message: &kvpb.RangeResponse{Revision: refused.Revision}}, nil
-	}
-	if err != nil {
-		return answer{}, err
-	}
-	kv := state(reply, req.Key)
-	kv.Value = reply.Data
-	return answer{Message: &kvpb.RangeResponse{Revision: number(reply, api.HeaderRevision), Count: 1, Kvs: []*kvpb.KeyValue{kv}}}, nil
-}
-
-// send is one attempt. An answer that is an error is returned as one; without an
-// answer the error is of the kind that says what is known of the outcome.
+// send is one attempt. Without a reply, the kind of the error says what is known of the outcome.
 func (r rawCaller) send(ctx context.Context, m *nats.Msg) (*nats.Msg, error) {
 	ctx, cancel := context.WithTimeout(ctx, r.patience)
 	defer cancel()
@@ -167,25 +103,7 @@ func (r rawCaller) send(ctx context.Context, m *nats.Msg) (*nats.Msg, error) {
 	case err != nil:
 		return nil, api.Errorf(api.KindTimeout, "%s: %v", m.Subject, err)
 	}
-	if refused := api.ParseError(reply.Header, reply.Data); refused != nil {
-		return nil, refused
-	}
 	return reply, nil
 }
 
 func duplicate(m *nats.Msg) bool { return m.Header.Get(api.HeaderDuplicate) == "true" }
-
-// state is a key's as the headers tell it.
-func state(m *nats.Msg, key []byte) *kvpb.KeyValue {
-	lease, _ := strconv.ParseUint(m.Header.Get(api.HeaderLease), 16, 64) // as in number
-	return &kvpb.KeyValue{
-		Key: key, ModRevision: number(m, api.HeaderModRevision), Lease: int64(lease),
-		CreateRevision: number(m, api.HeaderCreateRevision), Version: number(m, api.HeaderVersion),
-	}
-}
-
-// number is a decimal header, 0 where it is absent.
-func number(m *nats.Msg, name string) int64 {
-	n, _ := strconv.ParseInt(m.Header.Get(name), 10, 64) // 0 shows in the judgement
-	return n
-}

@@ -19,7 +19,7 @@
 // more are skipped, with a message.
 //
 // A run is a sequence of phases. In each phase, clients work (load.go,
-// leases.go, locks.go, watches.go, etcd*.go, keyvalue.go, features.go) while random kinds of faults
+// leases.go, locks.go, watches.go, etcd*.go, keyvalue.go, features.go, stock*.go) while random kinds of faults
 // come and go (faults.go). At the end of a phase, everything is healed, and every node must
 // answer, catch up and have the same digest. The history is read from the first
 // revision of the phase on, and judged together with what was recorded

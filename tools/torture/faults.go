@@ -54,6 +54,7 @@ var kinds = append([]kind{
 	{name: "kill-all", strike: (*fault).killAll},
 	{name: "stop-leader", strike: func(f *fault) error { return f.restart(f.leader()) }},
 	{name: "stop-follower", strike: func(f *fault) error { return f.restart(f.follower()) }},
+	{name: "move-leader", strike: (*fault).moveLeader},
 	{name: "pause-leader", strike: func(f *fault) error { return f.pause(f.leader()) }},
 	{name: "pause-follower", strike: func(f *fault) error { return f.pause(f.follower()) }},
 	{name: "kill-fanout", strike: (*fault).killFanout},
@@ -182,6 +183,23 @@ func (f *fault) restart(n member) error {
 	}
 	f.hold(0, 2*time.Second)
 	return n.Start()
+}
+
+// handovers is how often move-leader moves the leader.
+const handovers = 4
+
+// moveLeader asks for one handover after the other. A leader may refuse, for example if the follower is behind.
+func (f *fault) moveLeader() error {
+	for range handovers {
+		ctx, cancel := context.WithTimeout(f.ctx, requestPatience)
+		err := f.c.admin.MoveLeader(ctx, f.follower().Name())
+		cancel()
+		if err != nil {
+			f.note("not moved: %v", err)
+		}
+		f.hold(100*time.Millisecond, time.Second)
+	}
+	return nil
 }
 
 // pause stops a process for a while, long enough for the others to go on without

@@ -90,6 +90,9 @@ func judge(l *load, end *kvpb.RangeResponse) error {
 	if err := check.Revisions(rec.ops); err != nil {
 		return fmt.Errorf("revisions: %w", err)
 	}
+	if err := l.stock.judge(); err != nil {
+		return fmt.Errorf("stock clients: %w", err)
+	}
 	return nil
 }
 

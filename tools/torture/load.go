@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -58,6 +59,7 @@ type load struct {
 	etcdWatches *etcdWatchWork
 	keyValue    *keyValueWork
 	subscribers *subscriberWork
+	stock       *stockWork
 }
 
 // startLoad lets all clients of a phase begin.
@@ -99,6 +101,9 @@ func startLoad(c *cluster, rec *recorder, col *collector, phase, rate int, seed 
 	if err == nil {
 		err = startPipelines(l, seed)
 	}
+	if err == nil {
+		l.stock, err = startStock(l, seed)
+	}
 	if err == nil && c.login != nil {
 		err = startGuest(l)
 	}
@@ -137,6 +142,19 @@ func (l *load) dial(i int, opts ...client.Option) (*client.Client, error) {
 	return l.c.connect(l.ctx, l.urls(i), append(opts, client.GivenServersOnly())...)
 }
 
+// dialPlain is like dial, without the Go client. The connection keeps reconnecting until the phase ends.
+func (l *load) dialPlain(i int, opts ...nats.Option) (*nats.Conn, error) {
+	return nats.Connect(l.urls(i), slices.Concat([]nats.Option{
+		nats.MaxReconnects(-1), nats.ReconnectWait(100 * time.Millisecond),
+		nats.RetryOnFailedConnect(true), nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {}),
+		nats.ClosedHandler(func(nc *nats.Conn) {
+			if l.ctx.Err() == nil {
+				l.c.fail("client %d has given up its connection: %v", i, nc.LastError())
+			}
+		}),
+	}, l.c.login, opts)...)
+}
+
 // kvClient puts, deletes, reads and makes transactions.
 type kvClient struct {
 	l      *load
@@ -164,15 +182,7 @@ func (w *kvClient) connect() error {
 		w.caller, w.close = libCaller{c}, c.Close
 		return nil
 	}
-	nc, err := nats.Connect(w.l.urls(w.id), append([]nats.Option{
-		nats.MaxReconnects(-1), nats.ReconnectWait(100 * time.Millisecond), nats.ReconnectBufSize(-1),
-		nats.RetryOnFailedConnect(true), nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {}),
-		nats.ClosedHandler(func(nc *nats.Conn) {
-			if w.l.ctx.Err() == nil {
-				w.l.c.fail("client %d has given up its connection: %v", w.id, nc.LastError())
-			}
-		}),
-	}, w.l.c.login...)...)
+	nc, err := w.l.dialPlain(w.id, nats.ReconnectBufSize(-1))
 	if err != nil {
 		return err
 	}
@@ -183,16 +193,21 @@ func (w *kvClient) connect() error {
 
 func (w *kvClient) run() {
 	defer w.close()
+	w.l.every(w.l.pace, func() { w.one(w.work.Next(w.l.col.start.Revision, w.l.revised.Load())) })
+}
+
+// every calls step until the phase ends, on average once in each interval.
+func (l *load) every(interval time.Duration, step func()) {
 	next := time.Now()
 	for {
-		next = next.Add(w.l.pace/2 + rand.N(w.l.pace))
+		next = next.Add(interval/2 + rand.N(interval))
 		if late := time.Since(next); late > 0 {
 			next = next.Add(late) // what was missed is not made up for
 		}
-		if !wait.Sleep(w.l.ctx, time.Until(next)) {
+		if !wait.Sleep(l.ctx, time.Until(next)) {
 			return
 		}
-		w.one(w.work.Next(w.l.col.start.Revision, w.l.revised.Load()))
+		step()
 	}
 }
 

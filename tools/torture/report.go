@@ -52,6 +52,7 @@ type judgedCount struct {
 
 	KeyValue    keyValueCount   `json:"key_value"`
 	Subscribers subscriberCount `json:"subscribers"`
+	Stock       stockCount      `json:"stock_clients"`
 }
 
 func newReport(seed uint64) *report {
@@ -97,6 +98,7 @@ func (r *report) judged(l *load) {
 	j.FencedWrites += l.locks.wrote
 	j.KeyValue.add(l.keyValue)
 	j.Subscribers.add(l.subscribers)
+	j.Stock.add(l.stock.count)
 	say("phase judged: %d operations, %d events, %d watches", len(l.rec.ops), len(l.col.events), len(l.rec.watches))
 }
 
@@ -133,6 +135,7 @@ func (r *report) print(w io.Writer) {
 		r.Phases, j.Operations, j.Events, j.Watches, j.WatchedSteps, j.Compactions, j.Leases, j.Expired, j.HeldSpans, j.FencedWrites)
 	fmt.Fprintf(w, "of the NATS KeyValue API: %d calls (%d unknown), %d watches with %d entries\n", j.KeyValue.Calls, j.KeyValue.Unknown, j.KeyValue.Watches, j.KeyValue.Entries)
 	fmt.Fprintf(w, "plain subscribers: %v\n", j.Subscribers)
+	fmt.Fprintf(w, "stock clients: %v\n", j.Stock)
 	fmt.Fprintf(w, "members that ended by themselves, on broken disks: %d\n", len(r.Exits))
 	fmt.Fprintf(w, "verdict: %s\n", r.Verdict)
 	if r.Evidence != "" {

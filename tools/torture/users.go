@@ -17,12 +17,13 @@ import (
 )
 
 // The clients' users, whose passwords are their names. The guest has a role of the same name, which may read
-// and write guestKeys. The noisy client has the same for noisyKeys.
+// and write guestKeys. The noisy client has the same for noisyKeys. The stock clients' user may read and write all keys.
 const (
 	rootName  = "root"
 	guestName = "guest"
 	guestKeys = "/guest/"
 	noisyName = "noisy"
+	stockName = "stock"
 )
 
 var rootLogin = []nats.Option{nats.UserInfo(rootName, rootName)}
@@ -36,6 +37,8 @@ func (c *cluster) enableUsers(ctx context.Context) error {
 			client.AddRole(guestName), client.GrantSpan(guestName, client.MayReadWrite, client.Prefix(guestKeys)),
 			client.AddUser(&client.Login{Name: noisyName, Password: noisyName}), client.AddRole(noisyName),
 			client.GrantSpan(noisyName, client.MayReadWrite, client.Prefix(noisyKeys)), client.GrantRole(noisyName, noisyName),
+			client.AddUser(&client.Login{Name: stockName, Password: stockName}), client.AddRole(stockName),
+			client.GrantSpan(stockName, client.MayReadWrite, allKeys), client.GrantRole(stockName, stockName),
 			client.EnableUsers())
 		if api.KindOf(err) == api.KindUserExists {
 			return nil // an answer was lost

@@ -46,35 +46,49 @@ func KeyValue(nc *nats.Conn, prefix string) Sender {
 	})
 }
 
-// overNATS publishes the requests with replies to one inbox. It ignores a burst during which the
-// connection has changed, since order is promised for one connection.
+// overNATS sends the writes through an Exchange.
 func overNATS(nc *nats.Conn, request func(Write) *nats.Msg, revision func(reply *nats.Msg) int64) Sender {
+	exchange := NewExchange(nc)
+	return func(ctx context.Context, writes []Write) {
+		requests := make([]*nats.Msg, len(writes))
+		for i, w := range writes {
+			requests[i] = request(w)
+		}
+		exchange(ctx, requests, func(i int, reply *nats.Msg) { writes[i].Revision = revision(reply) })
+	}
+}
+
+// Exchange sends all requests at once, and calls replied for each one that is answered before ctx ends.
+type Exchange func(ctx context.Context, requests []*nats.Msg, replied func(i int, reply *nats.Msg))
+
+// NewExchange publishes the requests with replies to one inbox. It ignores a burst during which the
+// connection has changed, since order is promised for one connection.
+func NewExchange(nc *nats.Conn) Exchange {
 	inbox := nats.NewInbox() + "."
 	sent := 0
-	return func(ctx context.Context, writes []Write) {
+	return func(ctx context.Context, requests []*nats.Msg, replied func(int, *nats.Msg)) {
 		reconnects := nc.Stats().Reconnects
 		replies, err := nc.SubscribeSync(inbox + "*")
 		if err != nil {
 			return
 		}
 		defer func() { _ = replies.Unsubscribe() }() // fails only if the connection is closed
-		waiting := map[string]*Write{}
-		for i, w := range writes {
+		waiting := map[string]int{}
+		for i, m := range requests {
 			sent++
-			m := request(w)
 			m.Reply = inbox + strconv.Itoa(sent)
 			if nc.PublishMsg(m) != nil || nc.Stats().Reconnects != reconnects {
 				return
 			}
-			waiting[m.Reply] = &writes[i]
+			waiting[m.Reply] = i
 		}
 		for len(waiting) > 0 {
 			reply, err := replies.NextMsgWithContext(ctx)
 			if err != nil {
 				return
 			}
-			if w := waiting[reply.Subject]; w != nil {
-				w.Revision = revision(reply)
+			if i, ok := waiting[reply.Subject]; ok {
+				replied(i, reply)
 				delete(waiting, reply.Subject)
 			}
 		}
