@@ -115,7 +115,8 @@ zones: SYSTEMS = kvorum-zones,kvorum,etcd
 zones: ## put to watcher at a distance of 30 ms, with and without a fan-out per zone, beside etcd, in 4 minutes
 	$(BENCH_SECTION) --keys 10000 --aging 0 --time 5s $(FLAGS)
 
-failover: ## what writers see of a stopped, killed, hung or isolated leader, beside etcd, in 5 minutes
+failover: SYSTEMS = stock,kvorum,etcd
+failover: ## what nats.go and the Go client see of a stopped, killed, hung or isolated leader, beside etcd, in 10 minutes
 	$(BENCH_SECTION) --keys 10000 $(FLAGS)
 
 degraded: ## slow links, disks and processors beside etcd, in tools/bench/results/degraded.md, in 7 minutes; needs root (ROWS='disk-*,link-all/900ms')

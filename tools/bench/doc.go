@@ -88,7 +88,7 @@
 // servers in turn. A single client is connected to the leader. The size of
 // values, the keys and the number of connections are the same for all systems.
 // A clientv3 that knows all servers connects to all of them, which costs etcd a
-// third more CPU: each gets one server, except in the failover rows. Kvorum's
+// third more CPU: each gets one server, except the leader's clients in the failover rows. Kvorum's
 // client sends concurrent requests of a connection in one message; the rows of
 // plain NATS have one message for each.
 //
@@ -166,6 +166,7 @@
 //     gap between acknowledged writes, for all writers and for the worst
 //     client, errors, and the longest call. Probes show when the cluster accepts
 //     writes again: a new put is sent every 5 ms, without waiting for earlier ones.
+//     The writers that were connected to the leader are also counted apart from the others.
 //   - failover-isolate: the same when the relay drops all traffic between the leader
 //     and the other servers. The leader keeps running, and its clients still reach it.
 //   - failover-replace: the same, without probes, for the time in which all three members are

@@ -25,10 +25,29 @@ type failedOver struct {
 	Stuck int64 `json:"stuck"`
 	// ProbeGap is the longest time between two acknowledged probes, in the rows that have them.
 	ProbeGap float64 `json:"probeGapMillis,omitempty"`
+	// FailedNode is what the clients of the failed leader saw, and OtherNodes what the rest saw.
+	FailedNode writerGroup `json:"failedNode,omitzero"`
+	OtherNodes writerGroup `json:"otherNodes,omitzero"`
 }
+
+// writerGroup is what some of the writers saw.
+type writerGroup struct {
+	// Wait is the longest time between two acknowledged writes of one of them.
+	Wait   float64 `json:"waitMillis"`
+	Errors int64   `json:"errors"`
+}
+
+// The figures of the two groups of writers.
+var (
+	leaderWait     = failoverOf(func(f *failedOver) float64 { return f.FailedNode.Wait })
+	leaderErrors   = failoverOf(func(f *failedOver) float64 { return float64(f.FailedNode.Errors) })
+	followerWait   = failoverOf(func(f *failedOver) float64 { return f.OtherNodes.Wait })
+	followerErrors = failoverOf(func(f *failedOver) float64 { return float64(f.OtherNodes.Errors) })
+)
 
 const (
 	failoverWriters = 16
+	failoverNodes   = 3
 	// failoverCall bounds a call.
 	failoverCall = 10 * time.Second
 	// A failover is looked at until every client has written again, at least and
@@ -59,11 +78,14 @@ type gaps struct {
 	each []gap
 	call time.Duration
 	acks int64
+	// atFailedNode reports whether a client was connected to the node that failed. It is nil if none fails.
+	atFailedNode func(client int) bool
 }
 
 type gap struct {
 	last    time.Time
 	longest time.Duration
+	errors  int64
 }
 
 func (g *gap) until(now time.Time) { g.longest = max(g.longest, now.Sub(g.last)) }
@@ -84,6 +106,7 @@ func (g *gaps) returned(client int, began, now time.Time, err error) {
 	defer g.mu.Unlock()
 	g.call = max(g.call, now.Sub(began))
 	if err != nil {
+		g.each[client].errors++
 		return
 	}
 	g.acks++
@@ -111,11 +134,19 @@ func (g *gaps) into(r *result, now time.Time) {
 	defer g.mu.Unlock()
 	g.all.until(now)
 	f := &failedOver{Gap: millis(g.all.longest), Call: millis(g.call)}
-	for _, x := range g.each {
+	for client, x := range g.each {
 		x.until(now)
 		f.ClientGap = max(f.ClientGap, millis(x.longest))
 		if x.longest > g.all.longest+time.Second {
 			f.Stuck++
+		}
+		if g.atFailedNode != nil {
+			group := &f.OtherNodes
+			if g.atFailedNode(client) {
+				group = &f.FailedNode
+			}
+			group.Wait = max(group.Wait, millis(x.longest))
+			group.Errors += x.errors
 		}
 	}
 	r.Ops, r.Failover = g.acks, f

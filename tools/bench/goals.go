@@ -36,8 +36,10 @@ func (g goal) reached(v float64) (ok bool, near float64) {
 }
 
 // own is a median of ours.
-func own(row string, of func(result) float64) gauge {
-	return gauge{"kvorum", func(r *report) (float64, bool) { return r.median(row, "kvorum", of) }}
+func own(row string, of func(result) float64) gauge { return ownOf("kvorum", row, of) }
+
+func ownOf(system, row string, of func(result) float64) gauge {
+	return gauge{system, func(r *report) (float64, bool) { return r.median(row, system, of) }}
 }
 
 // against is the ratio of a row of ours to a row of another system.
@@ -114,6 +116,12 @@ func goals() (all []goal) {
 	add("stop the leader: errors", "errors", most, 0, worst(errorsOf, "failover-graceful"))
 	add("hung leader: longest gap", "ms", most, 1600, own("failover-hang", gapMillis))
 	add("hung leader: clients stuck", "clients", most, 0, worst(stuck, "failover-hang"))
+	for _, g := range []struct {
+		row, fault string
+		millis     float64
+	}{{"kill", "killed", 400}, {"hang", "hung", 1500}, {"isolate", "isolated", 1500}} {
+		add(g.fault+" leader: longest wait of a stock client at a follower", "ms", most, g.millis, ownOf("stock", "failover-"+g.row, followerWait))
+	}
 	add("replace all members: longest gap", "ms", most, 300, own("failover-replace", gapMillis))
 	for _, l := range []struct {
 		row             string

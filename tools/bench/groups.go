@@ -201,6 +201,7 @@ func groups() []tableOf {
 		{"Leader failover", []string{"failover-"}, []column{
 			spread("longest gap ms", gapMillis), spread("worst client's gap ms", clientGap), median("longest call ms", callMillis),
 			median("clients stuck", stuck), spread("errors", errorsOf), times("gap : etcd", gapMillis), taken("probes' longest gap ms", probeGap),
+			taken("wait at a follower ms", followerWait), taken("errors there", followerErrors), taken("wait at the leader ms", leaderWait),
 		}},
 		{"Writes beside one command of many keys", []string{"hold-"}, []column{
 			spread("longest gap ms", gapMillis), median("errors", errorsOf), times("gap : etcd", gapMillis),

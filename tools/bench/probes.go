@@ -15,7 +15,7 @@ const (
 	// probeCall is the timeout of a probe. It only limits the number of probes in flight.
 	probeCall = time.Second
 	// probeConnections is one for each server.
-	probeConnections = 3
+	probeConnections = failoverNodes
 )
 
 // probes are puts that are sent at a steady rate, whether or not earlier ones have been answered. They show when a
@@ -66,7 +66,7 @@ func (b *bench) disturb(ctx context.Context, s drivers.System, fault func(leader
 		return result{}, err
 	}
 	defer p.stop()
-	w, err := b.startWriters(ctx, s, drivers.Movable)
+	w, err := b.startWriters(ctx, s, drivers.AroundLeader)
 	if err != nil {
 		return result{}, err
 	}
@@ -75,6 +75,7 @@ func (b *bench) disturb(ctx context.Context, s drivers.System, fault func(leader
 	if err != nil {
 		return result{}, err
 	}
+	w.atFailedNode = func(client int) bool { return client%failoverNodes == leader }
 	began := time.Now()
 	p.reset(began)
 	fault(leader)

@@ -111,14 +111,17 @@ func zonesSection(f *figures) (chart.Bars, [][]string) {
 // which does not depend on anybody's timeouts.
 func failoverSection(f *figures) (chart.Bars, [][]string) {
 	bars := chart.Bars{Title: "Time without writes after the loss of the leader", Subtitle: "Milliseconds; lower is better"}
-	grid := [][]string{{"the leader is", "system", "no writes for, ms", "slowest writer, ms", "failed calls"}}
+	grid := [][]string{{"the leader is", "system", "no writes for, ms", "longest wait at a follower, ms", "failed calls", "longest wait at the leader, ms", "failed calls"}}
 	for _, fault := range []struct{ row, name string }{{"graceful", "stopped"}, {"kill", "killed"}, {"hang", "hung"}, {"isolate", "isolated"}} {
 		row, group := "failover-"+fault.row, chart.Group{Title: fault.name}
-		for _, s := range []shownSystem{{"kvorum", "Kvorum", chart.Blue}, shownEtcd} {
+		for _, s := range []shownSystem{shownStock, {"kvorum", "Kvorum, Go client", chart.LightBlue}, shownEtcd} {
 			outage := f.of(row, s.system, probeGap)
-			slowest, failed := f.of(row, s.system, clientGap), f.of(row, s.system, errorsOf)
+			failed := func(errors func(result) float64) string {
+				return fmt.Sprintf("%.0f", f.of(row, s.system, errors).Median)
+			}
 			group.Bars = append(group.Bars, s.bar(outage))
-			grid = append(grid, []string{fault.name, s.name, withRange(outage), rounded(slowest.Median), fmt.Sprintf("%.0f", failed.Median)})
+			grid = append(grid, []string{fault.name, s.name, withRange(outage),
+				withRange(f.of(row, s.system, followerWait)), failed(followerErrors), rounded(f.of(row, s.system, leaderWait).Median), failed(leaderErrors)})
 		}
 		bars.Groups = append(bars.Groups, group)
 	}

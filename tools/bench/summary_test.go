@@ -44,7 +44,7 @@ func sectionReport(t *testing.T, name string) *report {
 			for _, tail := range []float64{10, 30, 20} {
 				if o.wanted(row, system, 0) {
 					res := result{Ops: int64(n * 80_010), Elapsed: 8 * time.Second, Latency: stats.Latency{P50: n, P99: n * tail},
-						Failover: &failedOver{ProbeGap: 100 * n, ClientGap: 1000 * n}}
+						Failover: &failedOver{ProbeGap: 100 * n, OtherNodes: writerGroup{200 * n, 1}, FailedNode: writerGroup{1000 * n, 5}}}
 					res.NodePeak, res.CPUSeconds = int64(n*50*mebi), n
 					res.parts = []part{{"put", res}, {"get", res}}
 					for _, l := range lightLoads {
@@ -65,7 +65,7 @@ func TestEachRunReplacesOnlyItsSection(t *testing.T) {
 		"light":       {"| 500 gets per second | 25.0 (2.00×) | 12.5 | 2.00 | 1.00 |"},
 		"tail":        {"| put to watcher | 3,000 | 5.00 | 1.00 | 100 (50.0–150) | 20.0 (10.0–30.0) |"},
 		"zones":       {"| clients in all zones | 5.00 | 4.00 | 1.00 |"},
-		"failover":    {"| isolated | Kvorum | 400 | 4,000 | 0 |", "Machine: 2 x CPU. Versions: Kvorum 1.2.3, etcd 3.7.3, nats-server 2.15.2.\n"},
+		"failover":    {"| isolated | Kvorum, nats.go | 300 | 600 | 1 | 3,000 | 5 |", "Machine: 2 x CPU. Versions: Kvorum 1.2.3, etcd 3.7.3, nats-server 2.15.2.\n"},
 	} {
 		path, old := copyOfSummary(t)
 		r := sectionReport(t, name)
@@ -145,6 +145,38 @@ func TestProbesShowTheOutageWhileWritersWaitForLostCalls(t *testing.T) {
 		f := r.Failover
 		if f.ProbeGap < 1490 || f.ProbeGap > 1520 || f.Gap < millis(failoverCall) {
 			t.Errorf("%+v, want a gap of 1.5 s for the probes and of 10 s for the writers", *f)
+		}
+	})
+}
+
+// hungLeaderSystem never answers the clients of its leader, the second server, once that hangs.
+type hungLeaderSystem struct{ losingSystem }
+
+func (s *hungLeaderSystem) Leader(context.Context) (int, error) { return 1, nil }
+
+func (s *hungLeaderSystem) Open(context.Context, int, drivers.Place) (drivers.Session, error) {
+	return &hungLeaderSession{losingSession{down: &s.down}}, nil
+}
+
+type hungLeaderSession struct{ losingSession }
+
+func (s *hungLeaderSession) Do(ctx context.Context, k drivers.Kind, client int, key string, value []byte) error {
+	if client%3 == 1 {
+		return s.losingSession.Do(ctx, k, client, key, value)
+	}
+	wait.Sleep(ctx, 10*time.Millisecond)
+	return ctx.Err()
+}
+
+func TestClientsOfTheFailedNodeAreCountedApart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &hungLeaderSystem{}
+		r, err := (&bench{}).disturb(t.Context(), s, func(int) { s.down.Store(true) })
+		must.OK(t, err)
+		// The clock is simulated. Each of the leader's five clients has had one timeout, and waits until the end.
+		f := r.Failover
+		if f.OtherNodes != (writerGroup{Wait: 10}) || f.FailedNode.Errors != 5 || f.FailedNode.Wait < millis(failoverMost-10*time.Millisecond) {
+			t.Errorf("%+v, want only the leader's clients to wait", *f)
 		}
 	})
 }

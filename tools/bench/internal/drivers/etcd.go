@@ -126,7 +126,33 @@ func (e *Etcd) Open(ctx context.Context, connections int, to Place) (Session, er
 	if err != nil {
 		return nil, err
 	}
+	if to == AroundLeader {
+		return e.openAroundLeader(ctx, connections)
+	}
 	return openEtcd(urls, connections, to, e.user)
+}
+
+// openAroundLeader gives a follower's clients only its address, because clientv3 sends calls to all members that it
+// knows. The leader's clients get all addresses, so that they can continue without it.
+func (e *Etcd) openAroundLeader(ctx context.Context, connections int) (Session, error) {
+	leader, err := e.Leader(ctx)
+	if err != nil {
+		return nil, err
+	}
+	s := &EtcdSession{}
+	for i := range connections {
+		known := Rotate(e.URLs, i)
+		if i%len(known) != leader {
+			known = known[:1]
+		}
+		c, err := DialEtcd(known)
+		if err != nil {
+			s.Close()
+			return nil, err
+		}
+		s.Clients = append(s.Clients, c)
+	}
+	return s, nil
 }
 
 func openEtcd(urls []string, connections int, to Place, user string) (Session, error) {

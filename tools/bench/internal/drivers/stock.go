@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/nats-io/nats.go"
@@ -43,7 +44,7 @@ func (s *stock) Start(ctx context.Context, dir string) error {
 }
 
 func (s *stock) Has(k Kind) bool {
-	return k == Put || k == Get || k == GetSerializable || k == CompareAndPut || k == Add || k == ListValues || k == ListKeys
+	return slices.Contains([]Kind{Put, Get, GetSerializable, CompareAndPut, Add, ListValues, ListKeys, Outliving}, k)
 }
 
 func (s *stock) Open(ctx context.Context, connections int, to Place) (Session, error) {
@@ -53,12 +54,15 @@ func (s *stock) Open(ctx context.Context, connections int, to Place) (Session, e
 	}
 	opened := &stockSession{KvorumSession: &KvorumSession{}}
 	for i := range connections {
-		nc, err := nats.Connect(Rotate(urls, i)[0])
+		nc, err := nats.Connect(strings.Join(Rotate(urls, i), ","), DontRandomize)
 		if err != nil {
 			opened.Close()
 			return nil, err
 		}
 		opened.conns = append(opened.conns, nc)
+		if to == Movable || to == AroundLeader {
+			continue // the Go client must not help the connection to fail over
+		}
 		// The Go client shares the connection, so that the servers see no more connections than the row states.
 		opened.Clients = append(opened.Clients, client.New(nc))
 	}

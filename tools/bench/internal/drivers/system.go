@@ -51,11 +51,14 @@ const (
 	// Following is movable, for clients that are to live through the end of all servers
 	// that they were given.
 	Following
+	// AroundLeader is movable, but only every third client is connected to the leader: client i
+	// begins at server i modulo 3.
+	AroundLeader
 )
 
 // Of chooses among the addresses of a system's servers.
 func (p Place) Of(ctx context.Context, s System, urls []string) ([]string, error) {
-	if p == Everywhere || p == Movable || p == Following {
+	if p != AtLeader && p != AtFollower {
 		return urls, nil
 	}
 	i, err := s.Leader(ctx)
