@@ -12,7 +12,7 @@ RESULTS := ../../bin/bench
 PAGES   := results
 SUMMARY := ../../docs/benchmarks/README.md
 
-.PHONY: list build performance gateway counter listing watch-rate nats-kv backup large curves latency tail connections memory light zones failover degraded neighbours kubernetes clients quick
+.PHONY: list build performance gateway counter listing watch-rate nats-kv backup large curves latency tail connections memory light zones failover degraded growth neighbours kubernetes clients quick
 
 list:
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  %-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -122,6 +122,11 @@ failover: ## what nats.go and the Go client see of a stopped, killed, hung or is
 degraded: ## slow links, disks and processors beside etcd, in tools/bench/results/degraded.md, in 7 minutes; needs root (ROWS='disk-*,link-all/900ms')
 	cd tools/bench && GOWORK=off go run . degraded \
 		$(if $(ROWS),--rows '$(ROWS)',--markdown $(PAGES)/degraded.md --summary $(SUMMARY)) $(FLAGS)
+
+growth: ## each command, request, page and listing call at two sizes, in tools/bench/results/growth.md, in 10 minutes (ROWS='kvorum log*')
+	$(if $(ROWS),[ -d bin/bench/packages ] ||) sh tests/conformance/install.sh bin/bench/packages >/dev/null
+	cd tools/bench && GOWORK=off go run . growth --packages $(RESULTS)/packages \
+		$(if $(ROWS),--rows '$(ROWS)',--markdown $(PAGES)/growth.md) $(FLAGS)
 
 neighbours: ## a quiet client beside misbehaving ones, also on etcd, in tools/bench/results/neighbours.md, in 4 minutes (ROWS='large*')
 	cd tools/bench && GOWORK=off go run . neighbours --systems $(SYSTEMS) \

@@ -9,7 +9,8 @@
 // "go run . neighbours" measures a quiet client beside misbehaving ones instead; see
 // tools/bench/results/neighbours.md. "go run . degraded" measures slow links, disks and
 // processors; see tools/bench/results/degraded.md. "go run . kubernetes" measures the store
-// of a real control plane; see tools/bench/results/kubernetes.md.
+// of a real control plane; see tools/bench/results/kubernetes.md. "go run . growth" measures
+// each command and request at two sizes; see tools/bench/results/growth.md.
 //
 // The system stock is Kvorum driven by nats.go alone, without the Go client's batches.
 // It runs all processes and APIs of docker-compose.yml.

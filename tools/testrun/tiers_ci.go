@@ -90,6 +90,8 @@ func integrationPhases(g groups) (phases []phase) {
 		{name: "sim-short", about: "40 simulations", steps: script(`go run ./tools/sim --seed "$KVORUM_TEST_SEED" --runs 40 --time 60`)},
 		{name: "semantics", about: "the state machine beside etcd's own code",
 			steps: []step{{module: "tools/bench", dirs: []string{"tools/bench"}, run: "^TestSemanticsAreEtcds$"}}},
+		{name: "growth-rows", about: "the growth benchmark has a row for each command and request",
+			steps: []step{{module: "tools/bench", dirs: []string{"tools/bench/internal/growth"}}}},
 		{name: "release-tools", about: "the release builder", steps: g.module("tools/dist")},
 	}...)
 }
