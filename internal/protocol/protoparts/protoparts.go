@@ -1,6 +1,6 @@
 // Package protoparts encodes long lists of key-values as protobuf. The result is a sequence of parts, which refer to
 // large values instead of copying them. The concatenation of the parts is what proto.Marshal returns, in less than half
-// of its CPU time.
+// of its CPU time. A Reader decodes such lists without an allocation for each element.
 package protoparts
 
 import (
@@ -50,9 +50,9 @@ func (b *Builder) Add(field protowire.Number, kv *KeyValue) {
 	if len(kv.Value) > 0 {
 		size += protowire.SizeTag(kv.ValueField) + protowire.SizeBytes(len(kv.Value))
 	}
-	b.open = append(appendLength(b.open, field, size), kv.Before...)
+	b.open = append(AppendLength(b.open, field, size), kv.Before...)
 	if shared {
-		b.open = appendLength(b.open, kv.ValueField, len(kv.Value))
+		b.open = AppendLength(b.open, kv.ValueField, len(kv.Value))
 		b.endPart()
 		b.parts = append(b.parts, kv.Value)
 		b.Shares = true
@@ -108,9 +108,10 @@ func AppendBytes[T string | []byte](b []byte, field protowire.Number, v T) []byt
 	if len(v) == 0 {
 		return b
 	}
-	return append(appendLength(b, field, len(v)), v...)
+	return append(AppendLength(b, field, len(v)), v...)
 }
 
-func appendLength(b []byte, field protowire.Number, length int) []byte {
+// AppendLength appends the tag and the length of a field whose content follows.
+func AppendLength(b []byte, field protowire.Number, length int) []byte {
 	return binary.AppendUvarint(binary.AppendUvarint(b, protowire.EncodeTag(field, protowire.BytesType)), uint64(length))
 }

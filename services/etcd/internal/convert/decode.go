@@ -2,8 +2,8 @@ package convert
 
 import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
-	"google.golang.org/protobuf/encoding/protowire"
 
+	"github.com/kvorum/kvorum/internal/protocol/protoparts"
 	"github.com/kvorum/kvorum/libs/api"
 )
 
@@ -25,82 +25,50 @@ const (
 
 // DecodePage decodes a kvpb.RangeResponse. The result shares memory with b.
 func DecodePage(b []byte) (*Page, error) {
-	kvs := 0
-	err := fields(b, func(number protowire.Number, _ int64, _ []byte) error {
-		if number == pageKVs {
-			kvs++
-		}
-		return nil
-	})
-	if err != nil {
-		return nil, err
-	}
+	kvs := protoparts.Count(b, pageKVs)
 	p, all := &Page{KVs: make([]*mvccpb.KeyValue, 0, kvs)}, make([]mvccpb.KeyValue, kvs)
-	return p, fields(b, func(number protowire.Number, n int64, bytes []byte) error {
-		switch number {
+	r := protoparts.NewReader(b)
+	for r.Next() {
+		switch r.Number {
 		case pageMore:
-			p.More = n != 0
+			p.More = r.Int != 0
 		case pageCount:
-			p.Count = n
+			p.Count = r.Int
 		case pageKVs:
 			kv := &all[len(p.KVs)]
 			p.KVs = append(p.KVs, kv)
-			return decodeKeyValue(bytes, kv)
+			if err := decodeKeyValue(r.Bytes, kv); err != nil {
+				return nil, errWire(err)
+			}
 		}
-		return nil
-	})
+	}
+	if err := r.Err(); err != nil {
+		return nil, errWire(err)
+	}
+	return p, nil
 }
 
 func decodeKeyValue(b []byte, kv *mvccpb.KeyValue) error {
-	return fields(b, func(number protowire.Number, n int64, bytes []byte) error {
-		switch number {
+	r := protoparts.NewReader(b)
+	for r.Next() {
+		switch r.Number {
 		case kvKey:
-			kv.Key = bytes
+			kv.Key = r.Bytes
 		case kvValue:
-			kv.Value = bytes
+			kv.Value = r.Bytes
 		case kvCreateRevision:
-			kv.CreateRevision = n
+			kv.CreateRevision = r.Int
 		case kvModRevision:
-			kv.ModRevision = n
+			kv.ModRevision = r.Int
 		case kvVersion:
-			kv.Version = n
+			kv.Version = r.Int
 		case kvLease:
-			kv.Lease = n
+			kv.Lease = r.Int
 		}
-		return nil
-	})
-}
-
-// fields calls f for each field of a message, with its value as a number or as
-// bytes, whichever it is.
-func fields(b []byte, f func(number protowire.Number, n int64, bytes []byte) error) error {
-	for len(b) > 0 {
-		number, kind, size := protowire.ConsumeTag(b)
-		if size < 0 {
-			return errWire(size)
-		}
-		b = b[size:]
-		var n uint64
-		var bytes []byte
-		switch kind {
-		case protowire.VarintType:
-			n, size = protowire.ConsumeVarint(b)
-		case protowire.BytesType:
-			bytes, size = protowire.ConsumeBytes(b)
-		default:
-			size = protowire.ConsumeFieldValue(number, kind, b)
-		}
-		if size < 0 {
-			return errWire(size)
-		}
-		if err := f(number, int64(n), bytes); err != nil {
-			return err
-		}
-		b = b[size:]
 	}
-	return nil
+	return r.Err()
 }
 
-func errWire(size int) error {
-	return api.Errorf(api.KindInternal, "the response is not a list of keys: %v", protowire.ParseError(size))
+func errWire(err error) error {
+	return api.Errorf(api.KindInternal, "the response is not a list of keys: %v", err)
 }

@@ -1,8 +1,10 @@
 package maintenance
 
 import (
+	"bufio"
 	"bytes"
 	"hash/crc32"
+	"io"
 	"slices"
 	"testing"
 
@@ -26,12 +28,19 @@ func TestHashKey(t *testing.T) {
 		{Key: []byte("a"), Value: []byte("bc")}, {Key: []byte("ab"), Value: []byte("c")},
 	} {
 		h := crc32.NewIEEE()
-		hashKey(h, kv)
+		w := bufio.NewWriter(h)
+		hashKey(w, kv)
+		must.OK(t, w.Flush())
 		if other := seen[h.Sum32()]; other != nil {
 			t.Errorf("%v and %v have the same hash", other, kv)
 		}
 		seen[h.Sum32()] = kv
 	}
+}
+
+func TestHashKeyDoesNotAllocate(t *testing.T) {
+	w, kv := bufio.NewWriterSize(io.Discard, hashBuffer), &mvccpb.KeyValue{Key: []byte("key"), Value: []byte("value")}
+	must.Equal(t, testing.AllocsPerRun(100, func() { hashKey(w, kv) }), 0)
 }
 
 // It does not matter in how many pages the keys come.
