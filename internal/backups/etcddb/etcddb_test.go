@@ -12,7 +12,6 @@ import (
 	"testing"
 
 	"go.etcd.io/bbolt"
-	"go.etcd.io/etcd/api/v3/mvccpb"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kvorum/kvorum/internal/testkit/must"
@@ -227,5 +226,5 @@ func TestRefused(t *testing.T) {
 
 func putKey(tx *bbolt.Tx, key, value string) error {
 	w := writer{tx: tx, bytes: -len(value)} // it must not commit
-	return w.put(6, 0, false, &mvccpb.KeyValue{Key: []byte(key), Value: []byte(value), CreateRevision: 6, ModRevision: 6, Version: 1})
+	return w.put(6, 0, parseChange(appendChange(nil, &kvpb.KeyValue{Key: []byte(key), Value: []byte(value), CreateRevision: 6, ModRevision: 6, Version: 1}, false)))
 }

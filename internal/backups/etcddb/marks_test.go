@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"go.etcd.io/bbolt"
-	"go.etcd.io/etcd/api/v3/mvccpb"
 
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -34,7 +33,7 @@ func TestRevisionsWithoutKeys(t *testing.T) {
 func TestStrangeRecords(t *testing.T) {
 	path, db := edit(t, func(tx *bbolt.Tx) error {
 		w := writer{tx: tx}
-		if err := w.put(6, 0, false, &mvccpb.KeyValue{Key: []byte("orphan"), CreateRevision: 6, ModRevision: 6, Version: 1, Lease: 77}); err != nil {
+		if err := w.put(6, 0, parseChange(appendChange(nil, &kvpb.KeyValue{Key: []byte("orphan"), CreateRevision: 6, ModRevision: 6, Version: 1, Lease: 77}, false))); err != nil {
 			return err
 		}
 		if err := tx.Bucket(bucketKey).Put(revisionKey(20, 0), nil); err != nil {

@@ -51,7 +51,8 @@ func (all removals) follow(e *kvpb.JournalEntry) error {
 	return nil
 }
 
-func (all removals) selects(kv *kvpb.KeyValue) bool {
-	purge := all[string(api.BucketOf(kv.GetKey()))]
-	return purge != nil && kv.GetBucketOwned() && kv.ModRevision < purge.Before && bucket.NewFilter(purge.Bucket, purge.Filter).Match(kv.Key)
+// selects reports whether a change of a key that its bucket owns is left out.
+func (all removals) selects(key []byte, revision int64) bool {
+	purge := all[string(api.BucketOf(key))]
+	return purge != nil && revision < purge.Before && bucket.NewFilter(purge.Bucket, purge.Filter).Match(key)
 }

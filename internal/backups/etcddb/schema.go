@@ -5,6 +5,8 @@ import (
 	"errors"
 
 	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/kvorum/kvorum/internal/protocol/protoparts"
 )
 
 var (
@@ -53,7 +55,11 @@ const (
 
 // revisionKey returns etcd's database key for a change: its revision and its sub-revision.
 func revisionKey(revision, sub int64) []byte {
-	b := binary.BigEndian.AppendUint64(make([]byte, 0, revisionBytes+1), uint64(revision))
+	return appendRevisionKey(make([]byte, 0, revisionBytes+1), revision, sub)
+}
+
+func appendRevisionKey(b []byte, revision, sub int64) []byte {
+	b = binary.BigEndian.AppendUint64(b, uint64(revision))
 	return binary.BigEndian.AppendUint64(append(b, '_'), uint64(sub))
 }
 
@@ -79,25 +85,14 @@ func appendLease(b []byte, id, seconds int64) []byte {
 
 // field returns the value of a field in an encoded protobuf message. ok is false if the message is malformed.
 func field(b []byte, want protowire.Number) (number uint64, content []byte, ok bool) {
-	for len(b) > 0 {
-		num, typ, n := protowire.ConsumeTag(b)
-		if n < 0 {
-			return 0, nil, false
+	r := protoparts.NewReader(b)
+	for r.Next() {
+		if r.Number == want {
+			number, content = uint64(r.Int), r.Bytes
 		}
-		b = b[n:]
-		n = protowire.ConsumeFieldValue(num, typ, b)
-		if n < 0 {
-			return 0, nil, false
-		}
-		if num == want {
-			switch typ {
-			case protowire.VarintType:
-				number, _ = protowire.ConsumeVarint(b)
-			case protowire.BytesType:
-				content, _ = protowire.ConsumeBytes(b)
-			}
-		}
-		b = b[n:]
+	}
+	if r.Err() != nil {
+		return 0, nil, false
 	}
 	return number, content, true
 }

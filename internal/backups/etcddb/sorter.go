@@ -45,6 +45,9 @@ func (s *sorter) add(key, value []byte) error {
 			return err
 		}
 	}
+	if n := len(key) + len(value); cap(s.buf)-len(s.buf) < n { // append would grow it in small steps, and copy it many times
+		s.buf = slices.Grow(s.buf, max(n, min(len(s.buf), s.limit-len(s.buf))))
+	}
 	i := item{key: uint32(len(s.buf))}
 	s.buf = append(s.buf, key...)
 	i.value = uint32(len(s.buf))

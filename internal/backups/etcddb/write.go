@@ -48,7 +48,8 @@ func create(path string) (*File, error) {
 	}
 	b := &File{f: f}
 	// No sync is needed until the whole file is complete.
-	db, err := bbolt.Open(f.Name(), 0o600, &bbolt.Options{NoSync: true, NoGrowSync: true, FreelistType: bbolt.FreelistMapType})
+	options := &bbolt.Options{NoSync: true, NoGrowSync: true, FreelistType: bbolt.FreelistMapType, InitialMmapSize: mappedBytes}
+	db, err := bbolt.Open(f.Name(), 0o600, options)
 	if err == nil {
 		err = b.begin(db, filepath.Dir(path))
 	}

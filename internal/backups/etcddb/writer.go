@@ -6,8 +6,6 @@ import (
 	"slices"
 
 	"go.etcd.io/bbolt"
-	"go.etcd.io/etcd/api/v3/mvccpb"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/kvorum/kvorum/internal/protocol/deleterun"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -16,6 +14,11 @@ import (
 const (
 	// batchBytes is the approximate size of a bbolt transaction.
 	batchBytes = 8 << 20
+	// putBytes is the least that a put counts toward batchBytes. bbolt splits pages only in a commit, so in a transaction with many
+	// small records, each put would search and grow a long list.
+	putBytes = batchBytes / 2048
+	// mappedBytes is the initial size of bbolt's memory map. Whenever bbolt enlarges the map, it copies the open transaction.
+	mappedBytes = 16 << 20
 	// fill is how full bbolt makes the pages of etcd's bbolt bucket "key". It is high because etcd only appends to that bucket.
 	fill = 0.9
 	// etcd has no time to live per key, so a key that has one gets a new lease. The ids of those leases count up from ownLeases.
@@ -33,6 +36,10 @@ type writer struct {
 	base     int64 // the revision of the first page
 	own      int64 // the id of the last lease that was created for a key's own time to live
 	removals removals
+
+	bucket     *bbolt.Bucket // the bucket "key" in tx; nil until it is used
+	values     []byte        // the values in that bucket, which bbolt needs until tx ends
+	key, value []byte        // buffers for one change
 }
 
 func (w *writer) begin(db *bbolt.DB, dir string) (err error) {
@@ -72,11 +79,12 @@ func (w *writer) Add(p *kvpb.BackupPage) error {
 		if i < len(p.Subs) {
 			sub = p.Subs[i]
 		}
-		if err := w.change(&kvpb.Event{Kv: kv, Sub: sub}); err != nil {
+		if err := w.change(kv, sub, false); err != nil {
 			return err
 		}
 	}
-	if err := deleterun.Each(slices.Concat(p.LastChange.GetDeletes(), p.Events), w.change); err != nil {
+	event := func(e *kvpb.Event) error { return w.change(e.Kv, e.Sub, e.Type == kvpb.Event_DELETE) }
+	if err := deleterun.Each(slices.Concat(p.LastChange.GetDeletes(), p.Events), event); err != nil {
 		return err
 	}
 	for _, e := range append(slices.Clip(p.Entries), p.Entry) {
@@ -125,9 +133,9 @@ func (w *writer) stop() {
 	_ = w.db.Close()
 }
 
-// wrote counts n written bytes. After batchBytes, it commits the transaction and begins another.
+// wrote counts a put of n bytes. After batchBytes, it commits the transaction and begins another.
 func (w *writer) wrote(n int) (err error) {
-	w.bytes += n
+	w.bytes += max(n, putBytes)
 	if w.bytes < batchBytes {
 		return nil
 	}
@@ -141,17 +149,15 @@ func (w *writer) wrote(n int) (err error) {
 
 func (w *writer) commit() error {
 	tx := w.tx
-	w.tx = nil
+	w.tx, w.bucket, w.values = nil, nil, w.values[:0]
 	return tx.Commit()
 }
 
 // change adds a change to the sorter, keyed by its position.
-func (w *writer) change(e *kvpb.Event) error {
-	v, err := proto.Marshal(e)
-	if err != nil {
-		return err
-	}
-	return w.keys.add(append(revisionKey(e.Kv.GetModRevision(), e.Sub), e.Kv.GetKey()...), v)
+func (w *writer) change(kv *kvpb.KeyValue, sub int64, deleted bool) error {
+	w.key = append(appendRevisionKey(w.key[:0], kv.GetModRevision(), sub), kv.GetKey()...)
+	w.value = appendChange(w.value[:0], kv, deleted)
+	return w.keys.add(w.key, w.value)
 }
 
 // lease writes a lease, or deletes it if ttlMillis is 0.
@@ -171,63 +177,52 @@ func (w *writer) lease(id, ttlMillis int64) error {
 func (w *writer) changes() error {
 	var last, sub int64
 	err := w.keys.each(func(k, v []byte) error {
-		var e kvpb.Event
-		if err := proto.Unmarshal(v, &e); err != nil {
-			return err
-		}
-		if w.removals.selects(e.Kv) {
+		revision, c := int64(binary.BigEndian.Uint64(k)), parseChange(v)
+		if c.bucketOwned && w.removals.selects(k[revisionBytes:], revision) {
 			return nil
 		}
 		sub++
-		if revision := int64(binary.BigEndian.Uint64(k)); revision != last {
+		if revision != last {
 			last, sub = revision, 0
 		}
-		kv := &mvccpb.KeyValue{Key: e.Kv.Key}
-		if e.Type == kvpb.Event_PUT {
-			lease, err := w.leaseOf(e.Kv)
-			if err != nil {
-				return err
-			}
-			kv = &mvccpb.KeyValue{
-				Key: e.Kv.Key, Value: e.Kv.Value, Lease: lease,
-				CreateRevision: e.Kv.CreateRevision, ModRevision: e.Kv.ModRevision, Version: e.Kv.Version,
-			}
-		}
-		return w.put(last, sub, e.Type == kvpb.Event_DELETE, kv)
+		return w.put(revision, sub, c)
 	})
 	if err != nil || last >= w.revision {
 		return err
 	}
 	// `etcdutl snapshot restore --bump-revision` counts from the newest change in the database. So give the newest revision a
 	// change: the deletion of the empty key, which no client can write.
-	return w.put(w.revision, 0, true, &mvccpb.KeyValue{})
+	return w.put(w.revision, 0, change{deleted: true})
 }
 
-// leaseOf returns the lease of a key. etcd has no time to live per key, so a key that has one gets a new lease of its own.
-func (w *writer) leaseOf(kv *kvpb.KeyValue) (int64, error) {
-	if kv.TtlMillis == 0 {
-		return kv.Lease, nil
-	}
+// ownLease creates a lease for a key that has its own time to live, which etcd lacks.
+func (w *writer) ownLease(ttlMillis int64) (int64, error) {
 	for w.own++; w.tx.Bucket(bucketLease).Get(binary.BigEndian.AppendUint64(nil, uint64(w.own))) != nil; w.own++ {
 	}
-	return w.own, w.lease(w.own, kv.TtlMillis)
+	return w.own, w.lease(w.own, ttlMillis)
 }
 
-func (w *writer) put(revision, sub int64, deleted bool, kv *mvccpb.KeyValue) error {
-	k := revisionKey(revision, sub)
-	if deleted {
-		k = append(k, tombstone)
+func (w *writer) put(revision, sub int64, c change) (err error) {
+	var lease int64
+	if c.ttlMillis != 0 {
+		if lease, err = w.ownLease(c.ttlMillis); err != nil { // may begin another transaction
+			return err
+		}
 	}
-	v, err := proto.Marshal(kv)
-	if err != nil {
+	w.key = appendRevisionKey(w.key[:0], revision, sub)
+	if c.deleted {
+		w.key = append(w.key, tombstone)
+	}
+	if w.bucket == nil {
+		w.bucket = w.tx.Bucket(bucketKey)
+		w.bucket.FillPercent = fill
+	}
+	start := len(w.values)
+	w.values = c.appendRecord(w.values, lease)
+	if err := w.bucket.Put(w.key, w.values[start:]); err != nil {
 		return err
 	}
-	b := w.tx.Bucket(bucketKey)
-	b.FillPercent = fill
-	if err := b.Put(k, v); err != nil {
-		return err
-	}
-	return w.wrote(len(k) + len(v))
+	return w.wrote(len(w.key) + len(w.values) - start)
 }
 
 // meta writes the metadata: the compacted revision, before which the backup has no history, and the index, term and storage
