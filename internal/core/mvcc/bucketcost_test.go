@@ -177,3 +177,19 @@ func TestMarkersBetweenOtherVersions(t *testing.T) {
 		}
 	}
 }
+
+func TestPageOfEntriesAllocatesLittleForEach(t *testing.T) {
+	const entries = 2000
+	b := newBucketMachine(t, defaultLimits)
+	b.must(bucketCommand(t, `bucket_set {name: "a" settings {history: 1}}`))
+	b.writeKeys(kvpb.BucketWriteRequest_PUT, "/a/%05d", entries)
+	allocations := testing.AllocsPerRun(3, func() {
+		page, err := b.m.Published().BucketEntries(&kvpb.BucketEntriesRequest{Bucket: "a", LastOnly: true})
+		if err != nil || len(page.Entries) != entries {
+			t.Fatalf("%d entries, %v", len(page.Entries), err)
+		}
+	})
+	if allocations > 7*entries { // the store in memory makes three for each entry
+		t.Errorf("%v allocations for %d entries", allocations, entries)
+	}
+}

@@ -9,10 +9,13 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// marshal is proto.Marshal, and faster for long pages of keys.
+// marshal is proto.Marshal, and faster for long pages of keys or of a bucket's entries.
 func marshal(resp proto.Message) ([]byte, error) {
 	if page, ok := resp.(*kvpb.RangeResponse); ok && len(page.Kvs) >= protoparts.LongList {
 		return marshalRange(page), nil
+	}
+	if page, ok := resp.(*kvpb.BucketEntriesResponse); ok && len(page.Entries) >= protoparts.LongList {
+		return marshalEntries(page), nil
 	}
 	return proto.Marshal(resp)
 }

@@ -179,6 +179,9 @@ func (p *pending) find(key []byte, ts store.TS) (m store.Mutation, ok bool) {
 }
 
 func (ws *writes) find(key []byte, ts store.TS) (m store.Mutation, ok bool) {
+	if len(ws.list) == 0 { // the index can still be large, and a lookup in it would miss the CPU's cache
+		return m, false
+	}
 	slot := ws.index.slot(ws.list, key, hashKey(key))
 	if slot.hash == 0 {
 		return m, false

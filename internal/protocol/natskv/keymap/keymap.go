@@ -71,8 +71,10 @@ func Key(bucket, key string) (stored []byte, ok bool) {
 
 // Subject returns the subject of a stored key in a bucket.
 func Subject(bucket string, stored []byte) string {
-	b := append(append(make([]byte, 0, len(stored)+len(SubjectPrefix)), SubjectPrefix...), bucket...)
-	for segment := range strings.SplitSeq(string(stored[len(bucket)+2:]), "/") {
+	b := append(append(make([]byte, 0, 128), SubjectPrefix...), bucket...) // a constant size keeps the buffer on the stack
+	for rest, more := string(stored[len(bucket)+2:]), true; more; {
+		var segment string
+		segment, rest, more = strings.Cut(rest, "/")
 		b = appendToken(append(b, '.'), segment)
 	}
 	return string(b)
@@ -133,6 +135,8 @@ func appendEscaped(b []byte, segment string) []byte {
 			b = append(b, '/')
 		case !plain(c):
 			b = append(append(b, escape...), hexDigits[c>>4], hexDigits[c&15])
+		case c != '=':
+			b = append(b, c)
 		default:
 			if length, _, _ := escapeAt(segment, i); length > 0 {
 				b = append(b, escape+quote...)

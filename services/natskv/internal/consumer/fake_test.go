@@ -28,7 +28,7 @@ import (
 )
 
 const (
-	// fakePage is the number of entries in a page of the fake store.
+	// fakePage is the usual number of entries in a page of the fake store.
 	fakePage = 2
 	// fakeWindowBytes is the size of the window, which holds no entry of flowBytes.
 	fakeWindowBytes = 64 << 10
@@ -54,12 +54,15 @@ type fakeNode struct {
 	// afterRead, if set, is called once, after the next read of entries.
 	afterRead func()
 	sent      []natsbus.Outgoing
+	// pageSize is the number of entries in a page, and entriesRead counts those of all pages that replays have read.
+	pageSize    int64
+	entriesRead int
 }
 
 // withNode runs a test with virtual time.
 func withNode(t *testing.T, test func(*testing.T, *fakeNode)) {
 	synctest.Test(t, func(t *testing.T) {
-		n := &fakeNode{t: t, revision: 1, purgedAt: map[*kvpb.Event]int64{}, written: make(chan struct{}), bucketID: 1}
+		n := &fakeNode{t: t, revision: 1, purgedAt: map[*kvpb.Event]int64{}, written: make(chan struct{}), bucketID: 1, pageSize: fakePage}
 		window := events.New(fakeWindowBytes, func() int64 {
 			_, revision := n.BucketID("b")
 			return revision
@@ -187,11 +190,20 @@ func (n *fakeNode) readEntries(ask *kvpb.BucketEntriesRequest, got *kvpb.BucketE
 		got.Count++
 		// A page never ends between tied entries.
 		tied := len(got.Entries) > 0 && position.Of(got.Entries[len(got.Entries)-1].Event) == position.Of(e)
-		got.More = got.More || !tied && (got.Count > fakePage || ask.Limit > 0 && got.Count > ask.Limit)
+		got.More = got.More || !tied && (got.Count > n.pageSize || ask.Limit > 0 && got.Count > ask.Limit)
 		if !got.More {
 			got.Entries = append(got.Entries, &kvpb.BucketEntry{Event: e, ValueBytes: int64(len(e.Kv.Value))})
 		}
 	}
+}
+
+func (n *fakeNode) Do(ctx context.Context, r backend.Request, ask proto.Message) (*nats.Msg, error) {
+	var page kvpb.BucketEntriesResponse
+	if err := n.Call(ctx, r, ask, &page); err != nil {
+		return nil, err
+	}
+	n.change(func() { n.entriesRead += len(page.Entries) })
+	return &nats.Msg{Data: must.Get(proto.Marshal(&page))}, nil
 }
 
 func (n *fakeNode) Go(r backend.Request, ask proto.Message, done func(*nats.Msg, error)) {

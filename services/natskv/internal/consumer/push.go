@@ -1,6 +1,7 @@
 package consumer
 
 import (
+	"cmp"
 	"strconv"
 	"strings"
 	"time"
@@ -30,6 +31,8 @@ type push struct {
 	lastSent time.Time
 	// bytesSinceRequest counts the bytes that were sent after the last flow control request.
 	bytesSinceRequest int
+	// averageBytes is a moving average of what the deliveries have counted for flow control.
+	averageBytes int
 	// awaitedReply is the reply subject of the last flow control request until the client has answered, and otherwise empty. At
 	// most one such request is unanswered.
 	awaitedReply string
@@ -39,6 +42,17 @@ type push struct {
 
 // stalled reports whether the consumer must wait for the answer to its flow control request.
 func (p *push) stalled() bool { return p.awaitedReply != "" && p.bytesSinceRequest >= flowBytes }
+
+// entriesBeforeStall estimates how many entries the consumer can send before it must wait for its client. It returns 0 if that is
+// unknown or unlimited.
+func (c *consumer) entriesBeforeStall() int64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.awaitedReply == "" {
+		return 0
+	}
+	return int64(max(0, flowBytes-c.bytesSinceRequest)/c.averageBytes + 1)
+}
 
 // bind records whether the inbox has a subscriber.
 func (c *consumer) bind(present bool) {
@@ -55,6 +69,7 @@ func (c *consumer) chargePush(revision int64, bytes int) {
 	}
 	c.lastSent = time.Time{}
 	c.bytesSinceRequest += bytes
+	c.averageBytes = (3*cmp.Or(c.averageBytes, bytes) + bytes) / 4
 	c.controlFlow()
 }
 

@@ -85,6 +85,9 @@ func (c *consumer) readPage(limit int64) (p page, err error) {
 		return p, err
 	}
 	limit = max(0, limit)
+	if fit := c.entriesBeforeStall(); fit > 0 && (limit == 0 || fit < limit) { // the rest of the page would be read in vain
+		limit = fit
+	}
 	if limit > 0 {
 		limit = min(limit, pageBytes) + int64(c.tied) // the page begins with the c.tied entries of the next position that were already sent
 	}
@@ -102,12 +105,15 @@ func (c *consumer) readPage(limit int64) (p page, err error) {
 	if ask.Revision == 0 {
 		c.window.Retain()
 	}
-	var got kvpb.BucketEntriesResponse
-	err = c.set.Store.Call(c.ctx, c.entriesRequest(), ask, &got)
+	var got storedPage
+	reply, err := c.set.Store.Do(c.ctx, c.entriesRequest(), ask)
+	if err == nil {
+		got, err = decodePage(c.id.Bucket, reply.Data)
+	}
 	if api.KindOf(err) == api.KindOverloaded { // clients retry a watch only after Unavailable
 		err = api.Errorf(api.KindUnavailable, "%v", err)
 	}
-	if err == nil && c.started.Load() && got.BucketId != c.bucketID {
+	if err == nil && c.started.Load() && got.bucketID != c.bucketID {
 		err = jsapi.StreamNotFound.Errorf("stream not found")
 	}
 	if err != nil {
@@ -115,25 +121,19 @@ func (c *consumer) readPage(limit int64) (p page, err error) {
 		return p, err
 	}
 	if !c.started.Load() {
-		c.bucketID = got.BucketId
+		c.bucketID = got.bucketID
 	}
 	if ask.Revision == 0 {
-		r.revision = got.Revision
+		r.revision = got.revision
 		c.livePull = c.servablePull // the pulls so far were already waiting when any later entry was written
 	}
 	if ask.Count {
-		r.left, c.tied = got.Count, 0
+		r.left, c.tied = got.count, 0
 		c.mu.Lock()
-		c.pending = got.Count
+		c.pending = got.count
 		c.mu.Unlock()
 	}
-	for _, stored := range got.Entries[min(c.tied, len(got.Entries)):] {
-		e := jsapi.EntryOf(c.id.Bucket, stored.Event)
-		e.ValueBytes = stored.ValueBytes
-		p.entries = append(p.entries, &e)
-	}
-	p.more = got.More
-	return p, nil
+	return page{entries: got.entries[min(c.tied, len(got.entries)):], more: got.more}, nil
 }
 
 // continueReplay reads one page from the store and sends it. While the store is unavailable, the consumer sends no heartbeats,

@@ -57,6 +57,7 @@ type Route interface {
 // Store reads entries: see backend.Backend.
 type Store interface {
 	Call(ctx context.Context, r backend.Request, ask, response proto.Message) error
+	Do(ctx context.Context, r backend.Request, ask proto.Message) (*nats.Msg, error)
 	Go(r backend.Request, ask proto.Message, done func(*nats.Msg, error))
 }
 

@@ -197,3 +197,31 @@ func TestDeletedPushConsumerSendsNoStatus(t *testing.T) {
 		n.expect()
 	})
 }
+
+// A page that flow control interrupts is dropped and read again, so a watch asks only for what it may send.
+func TestSlowWatchReadsEachEntryOnce(t *testing.T) {
+	withNode(t, func(t *testing.T, n *fakeNode) {
+		const entries = 200
+		n.pageSize = 20
+		for i := range entries {
+			n.put(fmt.Sprintf("%03d=%s", i, strings.Repeat("v", flowBytes/30)))
+		}
+		must.Get(n.watch(0))
+		for delivered := 0; delivered < entries; {
+			synctest.Wait()
+			sent := n.sent
+			n.change(func() { n.sent = nil })
+			must.Equal(t, len(sent) > 0, true)
+			for _, m := range sent {
+				if m.Subject == "" {
+					n.set.FlowControl("", string(m.Reply))
+					continue
+				}
+				must.Equal(t, m.Subject, fmt.Sprintf("$KV.b.%03d", delivered))
+				delivered++
+			}
+		}
+		synctest.Wait()
+		must.Equal(t, n.entriesRead, entries)
+	})
+}

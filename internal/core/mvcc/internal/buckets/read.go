@@ -3,6 +3,7 @@ package buckets
 import (
 	"bytes"
 	"cmp"
+	"slices"
 
 	"github.com/kvorum/kvorum/internal/core/auth"
 	"github.com/kvorum/kvorum/internal/core/bucket"
@@ -101,12 +102,24 @@ func (b *reader) first(q retained.Query) (*retained.Version, error) {
 	return p.Versions[0], nil
 }
 
-func (b *reader) entry(v *retained.Version, withValue bool) (e *kvpb.BucketEntry, err error) {
-	e = &kvpb.BucketEntry{Event: retention.Event(v), ValueBytes: v.Size}
-	if withValue && v.Size > 0 {
-		if err = b.snapshot.State.Spend(int(v.Size)); err == nil {
-			e.Event.Kv.Value, err = b.Value(v)
-		}
+// entryMessages is the memory of one entry's messages. A page allocates that of all its entries at once.
+type entryMessages struct {
+	entry kvpb.BucketEntry
+	event kvpb.Event
+	kv    kvpb.KeyValue
+}
+
+// entry converts a version to an entry in the unused memory m. The entry shares the version's key and value, which never change.
+func (b *reader) entry(m *entryMessages, v *retained.Version, withValue bool) (e *kvpb.BucketEntry, err error) {
+	e = &m.entry
+	e.Event, e.ValueBytes, m.event.Kv = &m.event, v.Size, &m.kv
+	retention.FillEvent(e.Event, v)
+	if !withValue || v.Size == 0 {
+		return e, nil
+	}
+	m.kv.Value = v.Value
+	if err = b.snapshot.State.Spend(int(v.Size)); err == nil && len(v.Value) == 0 {
+		m.kv.Value, err = b.Value(v)
 	}
 	return e, err
 }
@@ -122,7 +135,7 @@ func (s *Snapshot) Get(principal string, r *kvpb.BucketGetRequest) (*kvpb.Bucket
 	if err != nil || v == nil || (b.purged != nil && b.purged(v)) {
 		return resp, err
 	}
-	resp.Entry, err = b.entry(v, true)
+	resp.Entry, err = b.entry(new(entryMessages), v, true)
 	return resp, err
 }
 
@@ -249,12 +262,14 @@ func entryBytes(v *retained.Version, r *kvpb.BucketEntriesRequest) int64 {
 // position, and a page must not end between such keys.
 func (b *reader) fill(page *kvpb.BucketEntriesResponse, versions []*retained.Version, r *kvpb.BucketEntriesRequest) error {
 	left := b.pageBytes(r)
+	messages := make([]entryMessages, len(versions))
+	page.Entries = slices.Grow(page.Entries, len(versions))
 	for i, v := range versions {
 		left -= entryBytes(v, r)
 		if left < 0 && i > 0 && v.Position() != versions[i-1].Position() {
 			break
 		}
-		e, err := b.entry(v, !r.KeysOnly)
+		e, err := b.entry(&messages[i], v, !r.KeysOnly)
 		if err != nil {
 			return err
 		}

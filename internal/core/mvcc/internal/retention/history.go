@@ -16,12 +16,21 @@ func Reader(s feature.State, rules *retained.Rules) *retained.Reader {
 
 // Event converts a version to an event, without its value.
 func Event(v *retained.Version) *kvpb.Event {
-	kv := &kvpb.KeyValue{Key: bytes.Clone(v.Key), ModRevision: v.Mod, TimeNanos: v.Time, Author: v.Author, Note: v.Note}
+	e := &kvpb.Event{Kv: &kvpb.KeyValue{}}
+	FillEvent(e, v)
+	e.Kv.Key = bytes.Clone(v.Key)
+	return e
+}
+
+// FillEvent is like Event, for an empty event that has an empty key-value. The event shares the version's key.
+func FillEvent(e *kvpb.Event, v *retained.Version) {
+	kv := e.Kv
+	kv.Key, kv.ModRevision, kv.TimeNanos, kv.Author, kv.Note, e.Sub = v.Key, v.Mod, v.Time, v.Author, v.Note, v.Sub
 	if v.Deleted {
-		return &kvpb.Event{Type: kvpb.Event_DELETE, Kv: kv, Sub: v.Sub, Expired: v.Expired, Purged: v.Purged}
+		e.Type, e.Expired, e.Purged = kvpb.Event_DELETE, v.Expired, v.Purged
+		return
 	}
 	kv.CreateRevision, kv.Version, kv.Lease, kv.TtlMillis = v.Create, v.Version, v.Lease, v.TTL
-	return &kvpb.Event{Kv: kv, Sub: v.Sub}
 }
 
 func keyValueOf(r *retained.Reader, v *retained.Version, withValue bool) (kv *kvpb.KeyValue, err error) {
