@@ -10,10 +10,11 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/keyfile"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/keyset"
 )
 
 // NewPlan compares entries with the current keys. An entry is permanent, so it differs from any key with a lease or TTL.
-func NewPlan(prefix string, current *client.Snapshot, entries []keyfile.Entry, o changeset.Options) (*changeset.Plan, error) {
+func NewPlan(prefix string, current keyset.Set, entries []keyfile.Entry, o changeset.Options) (*changeset.Plan, error) {
 	p := &changeset.Plan{Prefix: prefix, Options: o, Revision: current.Revision()}
 	wanted := map[string]bool{}
 	for _, e := range entries {

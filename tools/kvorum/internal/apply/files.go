@@ -5,13 +5,13 @@ import (
 	"slices"
 
 	"github.com/kvorum/kvorum/internal/admin/changeset"
-	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/keydir"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/keyset"
 )
 
 // NotFiles returns an error for each key that the plan creates and that would prevent kvorum sync from writing the prefix as a
 // directory of files.
-func NotFiles(p *changeset.Plan, current *client.Snapshot) (problems []error) {
+func NotFiles(p *changeset.Plan, current keyset.Set) (problems []error) {
 	created := map[string]bool{} // all key names after the plan; true for those that it creates
 	for kv := range current.List(p.Prefix) {
 		created[kv.Key[len(p.Prefix):]] = false

@@ -5,15 +5,15 @@ import (
 
 	"github.com/kvorum/kvorum/internal/admin/changeset"
 	"github.com/kvorum/kvorum/libs/api"
-	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/envvar"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/keyfile"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/keyset"
 )
 
 // MatchVariables renames each entry of a .env file to the existing key that maps to the same variable name, so that DB_HOST
 // updates db/host. If the file has an entry with exactly a key's name, that key is not matched to any other entry. So http_proxy
 // and HTTP_PROXY can both exist.
-func MatchVariables(prefix string, current *client.Snapshot, entries []keyfile.Entry) error {
+func MatchVariables(prefix string, current keyset.Set, entries []keyfile.Entry) error {
 	named := map[string]bool{}
 	for _, e := range entries {
 		named[e.Key] = true

@@ -17,6 +17,7 @@ import (
 	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/keydir"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/keyfile"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/keyset"
 )
 
 // ApplyCommand returns kvorum apply.
@@ -74,7 +75,7 @@ func ApplyCommand() *command.Command {
 			if *prune && len(entries) == 0 {
 				return api.Errorf(api.KindBadRequest, "%s has no keys, so --prune would delete everything below %s: use kvorum del --prefix for that", command.Text(args[0]), command.Text(prefix))
 			}
-			current, err := s.ReadPrefix(ctx, prefix)
+			current, err := readCurrent(ctx, s, prefix, entries, *prune || f == keyfile.Env)
 			if err == nil && f == keyfile.Env {
 				err = apply.MatchVariables(prefix, current, entries)
 			}
@@ -130,6 +131,22 @@ func ApplyCommand() *command.Command {
 			return cmp.Or(err, differenceError(*exitCode, len(plan.Changes) > 0))
 		},
 	}
+}
+
+// readCurrent reads the keys that the entries concern, or with whole all keys of the prefix.
+func readCurrent(ctx context.Context, s *command.Session, prefix string, entries []keyfile.Entry, whole bool) (keyset.Set, error) {
+	c, err := s.Connect(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if whole {
+		return keyset.Read(ctx, c, []string{prefix})
+	}
+	names := make([]string, len(entries))
+	for i, e := range entries {
+		names[i] = e.Key
+	}
+	return apply.Read(ctx, c, prefix, names)
 }
 
 // previewPlan prints the changes and the digest of a dry run. It fails if reviewed, the value of --if-plan, is another digest.

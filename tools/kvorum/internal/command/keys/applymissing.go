@@ -6,6 +6,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/admin/changeset"
 	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/apply"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
 )
 
@@ -13,8 +14,12 @@ import (
 // the keys that are still missing.
 func createRemaining(ctx context.Context, s *command.Session, failed *changeset.Plan, parts bool, committed func(int64, []changeset.Change) error) error {
 	var replans command.Replans
+	var names []string
+	for _, change := range failed.Changes {
+		names = append(names, change.Key()[len(failed.Prefix):])
+	}
 	for {
-		current, err := s.ReadPrefix(ctx, failed.Prefix)
+		current, err := apply.Read(ctx, s.Client, failed.Prefix, names)
 		if err != nil {
 			return err
 		}
