@@ -6,6 +6,7 @@ import (
 	"errors"
 	"iter"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/kvorum/kvorum/libs/api"
@@ -16,6 +17,7 @@ import (
 // VersionsQuery selects a page of Versions. The zero value is the newest page.
 type VersionsQuery struct {
 	Before   api.Position // exclusive; zero: start with the newest change
+	After    int64        // only changes of later revisions; 0: all
 	Limit    int64        // 0: the server's limit
 	KeysOnly bool         // leave out the values
 	Prev     bool         // include the state before each change, where it is still stored
@@ -26,10 +28,13 @@ type VersionsPage struct {
 	Events []Event
 	// More means that there are older changes. To get them, set Before to the position of the last event.
 	More bool
-	// Truncated, on the last page, means that older versions may have been removed.
+	// Truncated, on the last page, means that older versions may have been removed. With After, only those of later revisions count.
 	Truncated bool
-	Revision  int64 // the store's current revision
-	Compacted int64
+	// TTLsChanged, on the last page of a query with After, means that a bucket may have changed the time to live of some of the
+	// keys since that revision. Such a change has no events.
+	TTLsChanged bool
+	Revision    int64 // the store's current revision
+	Compacted   int64
 }
 
 // Versions returns the changes of a span that are still stored, newest first: those that are
@@ -38,18 +43,36 @@ func (c *Client) Versions(ctx context.Context, s Span, q VersionsQuery) (*Versio
 	if err := s.check(); err != nil {
 		return nil, err
 	}
-	req := &kvpb.VersionsRequest{Key: s.key, RangeEnd: s.end, Limit: q.Limit, KeysOnly: q.KeysOnly, PrevKv: q.Prev}
+	req := &kvpb.VersionsRequest{Key: s.key, RangeEnd: s.end, AfterRevision: q.After, Limit: q.Limit, KeysOnly: q.KeysOnly, PrevKv: q.Prev}
 	if q.Before != (api.Position{}) {
 		req.Before = position.Wire(q.Before)
 	}
 	var resp kvpb.VersionsResponse
-	if err := c.Call(ctx, api.SubjectVersions, req, &resp); err != nil {
+	err := c.Call(ctx, api.SubjectVersions, req, &resp)
+	if q.After > 0 && errors.Is(err, ErrBadRequest) { // during a rolling upgrade, a node may not know after_revision
+		return c.filteredVersions(ctx, s, q)
+	} else if err != nil {
 		return nil, err
 	}
-	page := &VersionsPage{More: resp.More, Truncated: resp.Truncated, Revision: resp.Revision, Compacted: resp.Compacted}
+	page := &VersionsPage{More: resp.More, Truncated: resp.Truncated, TTLsChanged: resp.TtlsChanged, Revision: resp.Revision, Compacted: resp.Compacted}
 	for _, e := range resp.Events {
 		page.Events = append(page.Events, eventOf(e))
 	}
+	return page, nil
+}
+
+// filteredVersions is Versions, but applies q.After in the client. It assumes the worst of what only the node could tell.
+func (c *Client) filteredVersions(ctx context.Context, s Span, q VersionsQuery) (*VersionsPage, error) {
+	after := q.After
+	q.After = 0
+	page, err := c.Versions(ctx, s, q)
+	if err != nil {
+		return nil, err
+	}
+	if i := slices.IndexFunc(page.Events, func(e Event) bool { return e.Position.Revision <= after }); i >= 0 {
+		page.Events, page.More = page.Events[:i], false
+	}
+	page.Truncated, page.TTLsChanged = !page.More && after < page.Compacted, !page.More
 	return page, nil
 }
 

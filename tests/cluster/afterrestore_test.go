@@ -91,6 +91,8 @@ func TestSkippedRevisionsCannotBeRead(t *testing.T) {
 		}
 		_, err := cl.Versions(ctx, client.Key("/app/host"), client.VersionsQuery{Before: api.Position{Revision: revision + 1}})
 		must.Equal(t, api.KindOf(err), api.KindCompacted)
+		_, err = cl.Versions(ctx, client.Key("/app/host"), client.VersionsQuery{After: revision})
+		must.Equal(t, api.KindOf(err), api.KindCompacted)
 	}
 	for i, revision := range kept {
 		must.Equal(t, string(must.Get(cl.GetAt(ctx, "/app/host", client.Moment{Revision: revision})).Value), fmt.Sprint(i))

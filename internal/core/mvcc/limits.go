@@ -31,6 +31,8 @@ const (
 	liveBytesMax = 16 << 20
 	// liveLogBytesMax bounds its log of creations and deletions: about 13,000 of such keys.
 	liveLogBytesMax = 1 << 20
+	// listingBytesMax bounds the cache of listings of compacted versions. One listing gets half: about 110,000 keys of 30 bytes.
+	listingBytesMax = 16 << 20
 	// tombstoneKeysMin is how many keys a range deletes at least to get a range tombstone.
 	tombstoneKeysMin = 4096
 	// entryChangesMax is how many changes a log entry makes before its deletes of ranges are deferred,
@@ -95,6 +97,7 @@ type limits struct {
 	listedEvents     int
 	liveValueBytes   int
 	sampledLeaseKeys int
+	listingBytes     int
 
 	live  livekeys.Limits
 	sizes sizes.Limits
@@ -130,4 +133,5 @@ var defaultLimits = limits{
 	listedEvents:       listedEventsMax,
 	liveValueBytes:     liveValueBytesMax,
 	sampledLeaseKeys:   sampledLeaseKeys,
+	listingBytes:       listingBytesMax,
 }

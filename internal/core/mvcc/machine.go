@@ -15,6 +15,7 @@ import (
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/livekeys"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/lockqueue"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/pending"
+	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retention"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/stored"
 	"github.com/kvorum/kvorum/internal/core/store"
 	"github.com/kvorum/kvorum/libs/api"
@@ -43,8 +44,9 @@ type Machine struct {
 	hot       *pending.Hot
 	revisions stored.RevisionCache
 	counts    *stored.CountCache // nil while a backup is loaded
-	trimmed   int64              // there are no change records below this revision
-	failed    error              // why nothing can be applied any more
+	listings  *retention.Listings
+	trimmed   int64 // there are no change records below this revision
+	failed    error // why nothing can be applied any more
 	published atomic.Pointer[Published]
 }
 
@@ -107,6 +109,7 @@ func open(st store.State, index uint64, l limits) (*Machine, error) {
 	}
 	defer view.Close()
 	m := &Machine{st: st, limits: l, digest: pending.NewDigest(), hot: pending.NewHot(), queues: lockqueue.New(l.queueBytes)}
+	m.listings = retention.NewListings(l.listingBytes)
 	if m.meta, err = readMeta(view, index); err != nil {
 		return nil, fmt.Errorf("mvcc: open at index %d: %w", index, err)
 	}

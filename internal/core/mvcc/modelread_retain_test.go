@@ -123,6 +123,24 @@ func (r modelReader) versions(key, end []byte) {
 	if truncated && r.p.Compacted <= 1 {
 		r.fatalf("versions %v are truncated", ask)
 	}
+	if len(want) > 0 {
+		r.versionsAfter(ask, want)
+	}
+}
+
+// versionsAfter repeats a request for only the newer half of its events.
+func (r modelReader) versionsAfter(ask *kvpb.VersionsRequest, all []*kvpb.Event) {
+	ask.Before, ask.AfterRevision = nil, all[len(all)/2].Kv.ModRevision
+	got, truncated := allVersions(r.t, r.p, ask)
+	r.sameVersions(ask, got, slices.DeleteFunc(all, func(e *kvpb.Event) bool { return e.Kv.ModRevision <= ask.AfterRevision }))
+	if truncated && ask.AfterRevision >= r.p.Compacted {
+		r.fatalf("versions %v are truncated", ask)
+	}
+	for _, k := range r.m.keysEver(ask.Key, ask.RangeEnd) {
+		if first := r.m.firstReadable(k); !truncated && first > 0 && r.m.history[k][first-1].Kv.ModRevision > ask.AfterRevision {
+			r.fatalf("versions %v are not truncated, but lack %.300v", ask, r.m.history[k][first-1])
+		}
+	}
 }
 
 // sameVersions reports the first difference.

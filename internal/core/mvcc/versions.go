@@ -1,14 +1,18 @@
 package mvcc
 
 import (
+	"cmp"
 	"errors"
 
+	"github.com/kvorum/kvorum/internal/core/mvcc/internal/buckets"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/feature"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/pending"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retention"
+	"github.com/kvorum/kvorum/internal/core/mvcc/internal/stored"
 	"github.com/kvorum/kvorum/internal/core/store"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/shared/keyspace"
 )
 
 // versionsPageMax bounds the events of one call of Versions.
@@ -19,8 +23,8 @@ func CheckVersions(r *kvpb.VersionsRequest) error {
 	if e := feature.CheckKeys(r.GetKey(), r.GetRangeEnd()); e != nil {
 		return e
 	}
-	if min(r.Limit, r.MaxBytes, r.Before.GetRevision(), r.Before.GetSub()) < 0 {
-		return api.Errorf(api.KindBadRequest, "limit, max_bytes and before must not be negative")
+	if min(r.Limit, r.MaxBytes, r.Before.GetRevision(), r.Before.GetSub(), r.AfterRevision) < 0 {
+		return api.Errorf(api.KindBadRequest, "limit, max_bytes, before and after_revision must not be negative")
 	}
 	return nil
 }
@@ -28,8 +32,8 @@ func CheckVersions(r *kvpb.VersionsRequest) error {
 // Versions returns the changes of a range, newest first. It lists the changes after the compacted revision first. Then it lists
 // the records as of the compacted revision, together with the versions that retention rules have kept. Event.last is not set.
 //
-// Apart from the events that it returns, a page costs at most one pass over the keys of the range, however much was written to
-// other keys.
+// Apart from the events that it returns, a page costs at most a few passes over the keys of the range, however much was written
+// to other keys.
 func (p *Published) Versions(r *kvpb.VersionsRequest) (*kvpb.VersionsResponse, error) {
 	if err := CheckVersions(r); err != nil {
 		return nil, err
@@ -38,7 +42,7 @@ func (p *Published) Versions(r *kvpb.VersionsRequest) (*kvpb.VersionsResponse, e
 	if r.Before.GetSub() == 0 {
 		newest--
 	}
-	if err := p.checkGaps(newest); err != nil {
+	if err := cmp.Or(p.checkGaps(newest), p.checkGaps(r.AfterRevision)); err != nil {
 		return nil, err
 	}
 	p, view, compacted, err := p.openHistory()
@@ -65,9 +69,14 @@ func (p *Published) Versions(r *kvpb.VersionsRequest) (*kvpb.VersionsResponse, e
 	if err := v.uncompacted(); err != nil {
 		return nil, err
 	}
-	if !v.resp.More && p.Compacted > 1 {
+	if !v.resp.More && p.Compacted > max(r.AfterRevision, 1) {
 		v.before = before
 		if err := v.compacted(p.earlier(compacted, p.compactedTS)); err != nil {
+			return nil, err
+		}
+	}
+	if !v.resp.More && r.AfterRevision > 0 {
+		if v.resp.TtlsChanged, err = v.ttlsChanged(); err != nil {
 			return nil, err
 		}
 	}
@@ -138,5 +147,16 @@ func (v *versionsPage) Add(e *kvpb.Event) error {
 // compacted adds the versions up to the compacted revision. src reads as of that revision.
 func (v *versionsPage) compacted(src *pending.Source) error {
 	h := retention.History{Rows: retention.Reader(v.p.state(v.src), v.p.rules), Compacted: v.p.Compacted}
-	return h.Versions(retention.Reader(v.p.state(src), v.p.rules), v.r, v.before, max(v.limit-len(v.resp.Events), 1), v.resp, v)
+	q := retention.VersionsQuery{Request: v.r, Before: v.before, Limit: max(v.limit-len(v.resp.Events), 1), Index: v.p.Index}
+	return h.Versions(retention.Reader(v.p.state(src), v.p.rules), v.p.m.listings, q, v.resp, v)
+}
+
+// ttlsChanged reports whether a bucket in the range may have changed its time to live since the request's after_revision, or
+// since the compacted revision if that is later.
+func (v *versionsPage) ttlsChanged() (bool, error) {
+	since, err := stored.RevisionTS(v.src.View, min(max(v.r.AfterRevision, v.p.Compacted), v.p.Revision))
+	if err != nil {
+		return false, err
+	}
+	return buckets.TTLChanged(v.src.View, keyspace.Of(v.r.Key, v.r.RangeEnd), since)
 }

@@ -19,6 +19,9 @@ const changesPerKey = 8
 // cheapest if the range is written often. Once those reads have cost as much as a pass over the range's keys, it asks the store
 // which log entries wrote to the range, and reads only the change records of those entries.
 func (v *versionsPage) uncompacted() error {
+	if v.uncompactedDone() {
+		return nil
+	}
 	budget := 0
 	scanner, indexed := v.src.View.(store.WriteScanner)
 	if !indexed {
@@ -35,7 +38,7 @@ func (v *versionsPage) uncompacted() error {
 	}
 	for !v.uncompactedDone() {
 		indexes, all, err := v.entries(scanner)
-		for i := 0; err == nil && i < len(indexes) && !v.resp.More; i++ {
+		for i := 0; err == nil && i < len(indexes) && !v.uncompactedDone(); i++ {
 			err = v.walkEntry(indexes[i])
 		}
 		if err != nil || all {
@@ -46,8 +49,11 @@ func (v *versionsPage) uncompacted() error {
 }
 
 func (v *versionsPage) uncompactedDone() bool {
-	return v.resp.More || v.lastRevision() <= max(v.p.Compacted, 1)
+	return v.resp.More || v.lastRevision() <= max(v.after(), 1)
 }
+
+// after returns the revision after which change records are read.
+func (v *versionsPage) after() int64 { return max(v.p.Compacted, v.r.AfterRevision) }
 
 // lastRevision returns the newest revision whose changes have not all been handled.
 func (v *versionsPage) lastRevision() int64 {
@@ -132,7 +138,7 @@ func (v *versionsPage) walk(take func(r *stored.ChangeRecord, changes int) bool)
 	if err != nil {
 		return err
 	}
-	it := v.src.View.Scan(stored.AppendChangeKey(nil, v.p.Compacted+1, 0), upper, true)
+	it := v.src.View.Scan(stored.AppendChangeKey(nil, v.after()+1, 0), upper, true)
 	defer it.Close()
 	var matches []stored.ChangeRecord
 	for !v.uncompactedDone() {
@@ -189,7 +195,7 @@ func (v *versionsPage) matches(r *stored.ChangeRecord, matches []stored.ChangeRe
 		} else if !ok {
 			return matches, changes, v.src.Spend(0)
 		}
-		if v.before.After(r.At) && r.At.Revision > v.p.Compacted && keyspace.Contains(v.r.Key, v.r.RangeEnd, r.Key) {
+		if v.before.After(r.At) && r.At.Revision > v.after() && keyspace.Contains(v.r.Key, v.r.RangeEnd, r.Key) {
 			matches = append(matches, *r)
 		}
 	}

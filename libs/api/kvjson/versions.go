@@ -13,6 +13,7 @@ func (f fields) versions(m proto.Message) bool {
 	case *kvpb.VersionsRequest:
 		f.keys(&m.Key, &m.RangeEnd, always)
 		f.position("before", &m.Before)
+		f.int64("after_revision", &m.AfterRevision, filled)
 		f.int64("limit", &m.Limit, filled)
 		f.int64("max_bytes", &m.MaxBytes, filled)
 		f.bool("keys_only", &m.KeysOnly, filled)
@@ -23,6 +24,7 @@ func (f fields) versions(m proto.Message) bool {
 		f.int64("compacted", &m.Compacted, always)
 		f.bool("more", &m.More, filled)
 		f.bool("truncated", &m.Truncated, filled)
+		f.bool("ttls_changed", &m.TtlsChanged, filled)
 	case *kvpb.RangeAtRequest:
 		f.keys(&m.Key, &m.RangeEnd, filled)
 		f.int64("revision", &m.Revision, filled)

@@ -403,6 +403,7 @@ type VersionsRequest struct {
 	MaxBytes      int64                  `protobuf:"varint,5,opt,name=max_bytes,json=maxBytes,proto3" json:"max_bytes,omitempty"` // 0: the server's own limit
 	KeysOnly      bool                   `protobuf:"varint,6,opt,name=keys_only,json=keysOnly,proto3" json:"keys_only,omitempty"`
 	PrevKv        bool                   `protobuf:"varint,7,opt,name=prev_kv,json=prevKv,proto3" json:"prev_kv,omitempty"`
+	AfterRevision int64                  `protobuf:"varint,8,opt,name=after_revision,json=afterRevision,proto3" json:"after_revision,omitempty"` // only changes of later revisions; 0: all
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -486,13 +487,23 @@ func (x *VersionsRequest) GetPrevKv() bool {
 	return false
 }
 
+func (x *VersionsRequest) GetAfterRevision() int64 {
+	if x != nil {
+		return x.AfterRevision
+	}
+	return 0
+}
+
 type VersionsResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Revision      int64                  `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
-	Events        []*Event               `protobuf:"bytes,2,rep,name=events,proto3" json:"events,omitempty"`
-	More          bool                   `protobuf:"varint,3,opt,name=more,proto3" json:"more,omitempty"`           // ask again, before the last event
-	Truncated     bool                   `protobuf:"varint,4,opt,name=truncated,proto3" json:"truncated,omitempty"` // on the last page: older versions may have been removed
-	Compacted     int64                  `protobuf:"varint,5,opt,name=compacted,proto3" json:"compacted,omitempty"`
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Revision  int64                  `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
+	Events    []*Event               `protobuf:"bytes,2,rep,name=events,proto3" json:"events,omitempty"`
+	More      bool                   `protobuf:"varint,3,opt,name=more,proto3" json:"more,omitempty"`           // ask again, before the last event
+	Truncated bool                   `protobuf:"varint,4,opt,name=truncated,proto3" json:"truncated,omitempty"` // on the last page: older versions may have been removed
+	Compacted int64                  `protobuf:"varint,5,opt,name=compacted,proto3" json:"compacted,omitempty"`
+	// On the last page, with after_revision: the time to live of a bucket in the range may have
+	// changed since that revision. Its keys follow such a change without events.
+	TtlsChanged   bool `protobuf:"varint,6,opt,name=ttls_changed,json=ttlsChanged,proto3" json:"ttls_changed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -560,6 +571,13 @@ func (x *VersionsResponse) GetCompacted() int64 {
 		return x.Compacted
 	}
 	return 0
+}
+
+func (x *VersionsResponse) GetTtlsChanged() bool {
+	if x != nil {
+		return x.TtlsChanged
+	}
+	return false
 }
 
 // RangeAtRequest reads a range as of a revision or a time. Before the compacted revision it
@@ -756,7 +774,7 @@ const file_libs_api_kvpb_versions_proto_rawDesc = "" +
 	"\x06purged\x18\x02 \x01(\x03R\x06purged\x12\x12\n" +
 	"\x04next\x18\x03 \x01(\fR\x04next\x12\x1d\n" +
 	"\n" +
-	"compact_to\x18\x04 \x01(\x03R\tcompactTo\"\xd6\x01\n" +
+	"compact_to\x18\x04 \x01(\x03R\tcompactTo\"\xfd\x01\n" +
 	"\x0fVersionsRequest\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x1b\n" +
 	"\trange_end\x18\x02 \x01(\fR\brangeEnd\x12+\n" +
@@ -764,13 +782,15 @@ const file_libs_api_kvpb_versions_proto_rawDesc = "" +
 	"\x05limit\x18\x04 \x01(\x03R\x05limit\x12\x1b\n" +
 	"\tmax_bytes\x18\x05 \x01(\x03R\bmaxBytes\x12\x1b\n" +
 	"\tkeys_only\x18\x06 \x01(\bR\bkeysOnly\x12\x17\n" +
-	"\aprev_kv\x18\a \x01(\bR\x06prevKv\"\xa8\x01\n" +
+	"\aprev_kv\x18\a \x01(\bR\x06prevKv\x12%\n" +
+	"\x0eafter_revision\x18\b \x01(\x03R\rafterRevision\"\xcb\x01\n" +
 	"\x10VersionsResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x12(\n" +
 	"\x06events\x18\x02 \x03(\v2\x10.kvorum.v1.EventR\x06events\x12\x12\n" +
 	"\x04more\x18\x03 \x01(\bR\x04more\x12\x1c\n" +
 	"\ttruncated\x18\x04 \x01(\bR\ttruncated\x12\x1c\n" +
-	"\tcompacted\x18\x05 \x01(\x03R\tcompacted\"\xca\x01\n" +
+	"\tcompacted\x18\x05 \x01(\x03R\tcompacted\x12!\n" +
+	"\fttls_changed\x18\x06 \x01(\bR\vttlsChanged\"\xca\x01\n" +
 	"\x0eRangeAtRequest\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x1b\n" +
 	"\trange_end\x18\x02 \x01(\fR\brangeEnd\x12\x1a\n" +

@@ -3,10 +3,15 @@ package buckets
 import (
 	"bytes"
 	"cmp"
+	"math"
 
 	"github.com/kvorum/kvorum/internal/core/bucket"
 	"github.com/kvorum/kvorum/internal/core/capability"
+	"github.com/kvorum/kvorum/internal/core/mvcc/internal/row"
+	"github.com/kvorum/kvorum/internal/core/store"
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/shared/keyspace"
 )
 
 // A change of a bucket's time to live rewrites the records of its keys in one step, within these limits.
@@ -53,6 +58,48 @@ func (a *Applier) changeTTL(in *stored, millis int64) error {
 		return err
 	}
 	return a.store.SetTTLs(changes)
+}
+
+// TTLChanged reports whether a bucket that overlaps a range of keys may have changed its time to live after the timestamp since.
+// The store must still have its state as of since.
+func TTLChanged(view store.View, keys keyspace.Range, since store.TS) (bool, error) {
+	scanner, ok := view.(store.VersionScanner)
+	if !ok {
+		return true, nil
+	}
+	it := scanner.ScanVersions([]byte{Prefix}, []byte{Prefix + 1}, math.MaxUint64)
+	defer it.Close()
+	var later *kvpb.Bucket // the previous version of the scan, if that was written after since
+	for it.Next() {
+		ts, deleted := it.Version()
+		name := string(it.Key()[1:])
+		replaced := later.GetName() == name
+		if deleted || (ts <= since && !replaced) || keys.Intersect(keyspace.Of(bucket.Range(name))).Empty() {
+			later = nil
+			continue
+		}
+		b, err := bucketAt(it)
+		if err != nil {
+			return false, err
+		}
+		if replaced && b.Settings.TtlMillis != later.Settings.TtlMillis {
+			return true, nil
+		}
+		if later = b; ts <= since {
+			later = nil
+		}
+	}
+	return false, it.Err()
+}
+
+// bucketAt decodes the row at an iterator.
+func bucketAt(it store.Iterator) (*kvpb.Bucket, error) {
+	var encoded []byte
+	value := it.Value()
+	if err := cmp.Or(it.Err(), row.Decode(it.Key(), value, nil, &encoded)); err != nil {
+		return nil, err
+	}
+	return decode(it.Key(), encoded)
 }
 
 // followingTTL returns the time to live of a key after its bucket's time to live has changed from old to next.

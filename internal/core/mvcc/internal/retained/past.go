@@ -1,73 +1,6 @@
 package retained
 
-import (
-	"slices"
-
-	"github.com/kvorum/kvorum/libs/api"
-	"github.com/kvorum/kvorum/libs/shared/keyspace"
-)
-
-// Earlier offers to top the retained versions of a range that precede a position, from all rules. top.NewestFirst must be set.
-//
-// Earlier works in two rounds, to read few rows. The first round offers only the newest version before the position of each key.
-// If top does not select that version, it would not select an older one of the same key either. So the second round reads older
-// versions only for the selected keys.
-//
-// For example, with a limit of 2, key a has the revisions 9 and 8, b has 7 and 2, and c has 5 and 4. The first round selects 9
-// and 7. The second offers 8 and 2, and never reads 4. The result is 9 and 8.
-func (r *Reader) Earlier(key, end []byte, before api.Position, top *Top) error {
-	keys := keyspace.Of(key, end)
-	old := func(v *Version) bool { return before.After(v.Position()) }
-	for _, rule := range r.Rules.overlapping(keys) {
-		err := r.lists(rule, keys, false, func(l *list) (bool, error) {
-			v, err := r.newest(l, old)
-			if v != nil {
-				top.Add(v)
-			}
-			return true, err
-		})
-		if err != nil {
-			return err
-		}
-	}
-	selected, _ := top.Result()
-	seen := map[string]bool{}
-	for _, v := range slices.Clone(selected) {
-		if seen[string(v.Key)] || top.beyond(v) {
-			continue
-		}
-		seen[string(v.Key)] = true
-		for _, rule := range r.Rules.Covering(nil, v.Key) {
-			if err := r.offerOlder(rule, v.Key, old, top); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
-// offerOlder adds a key's older retained versions to top, from new to old, until top refuses one. It starts just below the newest
-// version for which the function old is true.
-func (r *Reader) offerOlder(rule *Rule, key []byte, old func(*Version) bool, top *Top) error {
-	l, err := r.list(rule, key)
-	if err != nil {
-		return err
-	}
-	n, err := r.search(l, old)
-	if err != nil {
-		return err
-	}
-	for i := n - 2; i >= 0; i-- { // the first round of Earlier has offered version n-1
-		v, err := r.versionAt(l, i)
-		if err != nil {
-			return err
-		}
-		if !top.Add(v) {
-			break
-		}
-	}
-	return r.live.Check()
-}
+import "github.com/kvorum/kvorum/libs/shared/keyspace"
 
 // Previous returns the newest retained version of a key from before a revision, or nil if no retention rule has one.
 func (r *Reader) Previous(key []byte, revision int64) (*Version, error) {
@@ -116,6 +49,23 @@ func (r *Reader) Complete(key, end []byte, since int64) (bool, error) {
 		}
 	}
 	return false, nil
+}
+
+// CompleteAfter reports whether a single retention rule has every version of a range that is later than a revision, and the
+// version that each key had at that revision. At is then exact for that revision and all later ones.
+func (r *Reader) CompleteAfter(key, end []byte, revision int64) (bool, error) {
+	keys := keyspace.Of(key, end)
+	rule := r.Rules.oldest(keys)
+	if rule == nil || revision < rule.knowsKeysSince().Revision {
+		return false, nil
+	}
+	complete := true
+	err := r.lists(rule, keys, true, func(l *list) (bool, error) {
+		oldest, err := r.versionAt(l, 0)
+		complete = oldest != nil && l.gone.Revision <= revision && (oldest.Mod <= revision || oldest.creates())
+		return complete, err
+	})
+	return complete, err
 }
 
 // beginWithCreations looks for history that a retention rule set at the given revision would lack. It examines the rules that

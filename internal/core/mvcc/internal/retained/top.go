@@ -15,8 +15,7 @@ import (
 // For example, with a limit of 2, the revisions 7, 3, 9 and 5 are offered. After the fourth, Top sorts them, keeps 3
 // and 5, and sets its bound to 5. From then on, Add refuses 8 at once, but still takes 4.
 type Top struct {
-	Limit       int // at least 1
-	NewestFirst bool
+	Limit int // at least 1
 
 	// versions are the candidates. They are sorted and free of duplicates only right after trim.
 	versions []*Version
@@ -26,17 +25,8 @@ type Top struct {
 	bound api.Position
 }
 
-// compare orders two positions in the direction of the selection.
-func (t *Top) compare(a, b api.Position) int {
-	order := cmp.Or(cmp.Compare(a.Revision, b.Revision), cmp.Compare(a.Sub, b.Sub))
-	if t.NewestFirst {
-		return -order
-	}
-	return order
-}
-
-// Add offers a version. It returns false if the version, and so every later one in Top's
-// order, is beyond the limit. A version that is offered several times is selected once.
+// Add offers a version. It returns false if the version, and so every later one,
+// is beyond the limit. A version that is offered several times is selected once.
 func (t *Top) Add(v *Version) bool {
 	if t.beyond(v) {
 		return false
@@ -51,13 +41,13 @@ func (t *Top) Add(v *Version) bool {
 }
 
 // beyond reports whether a version is already known to be beyond the limit.
-func (t *Top) beyond(v *Version) bool { return t.cut && t.compare(v.Position(), t.bound) > 0 }
+func (t *Top) beyond(v *Version) bool { return t.cut && v.Position().After(t.bound) }
 
 // trim sorts the candidates and removes duplicates. It then keeps the first t.Limit candidates, and any further ones with the
 // same position as the last of those.
 func (t *Top) trim() {
 	order := func(a, b *Version) int {
-		return cmp.Or(t.compare(a.Position(), b.Position()), bytes.Compare(a.Key, b.Key))
+		return cmp.Or(a.Position().Compare(b.Position()), bytes.Compare(a.Key, b.Key))
 	}
 	slices.SortStableFunc(t.versions, order)
 	t.versions = slices.CompactFunc(t.versions, func(a, b *Version) bool { return order(a, b) == 0 })

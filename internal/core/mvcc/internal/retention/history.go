@@ -120,37 +120,70 @@ type Page interface {
 	Add(*kvpb.Event) error
 }
 
-// Versions adds to page about limit versions that precede the position before, newest first. records reads the keys as of the
-// compacted revision.
-func (h History) Versions(records *retained.Reader, r *kvpb.VersionsRequest, before api.Position, limit int, resp *kvpb.VersionsResponse, page Page) error {
-	if bound := (api.Position{Revision: h.Compacted + 1}); before.After(bound) {
-		before = bound
+// VersionsQuery is the part of a request for versions that History answers.
+type VersionsQuery struct {
+	Request *kvpb.VersionsRequest
+	Before  api.Position // the page continues before this position
+	Limit   int          // the number of events for which the page has room; at least 1
+	Index   uint64       // the log index of the state that is read
+}
+
+// Versions adds to page the versions up to the compacted revision, newest first. records reads the keys as of that revision.
+//
+// Finding the newest versions takes a pass over the keys of the range. For a request that continues within the compacted history,
+// that pass also lists the versions of further pages, which then find them in cache.
+func (h History) Versions(records *retained.Reader, cache *Listings, q VersionsQuery, resp *kvpb.VersionsResponse, page Page) error {
+	r := q.Request
+	ask := retained.ListQuery{Key: r.Key, End: r.RangeEnd, Before: q.Before, After: r.AfterRevision, Least: q.Limit + 1}
+	if q.Before.Revision <= h.Compacted {
+		ask.Bytes = cache.listingBytes()
+	} else {
+		ask.Before = api.Position{Revision: h.Compacted + 1}
 	}
-	top := &retained.Top{Limit: limit, NewestFirst: true}
-	since := resp.Revision // the history is complete only if a retention rule already existed at this revision
-	err := records.Records(r.Key, r.RangeEnd, func(rec *retained.Version) (bool, error) {
-		if rec.Version > 1 {
-			since = h.Compacted
+	id := listingID{key: string(r.Key), end: string(r.RangeEnd), after: r.AfterRevision, compacted: h.Compacted}
+	for {
+		l := cache.take(id, q.Index, ask.Before)
+		if l == nil {
+			found, err := h.Rows.List(records, ask)
+			if err != nil {
+				return err
+			}
+			l = &listing{Listing: found, id: id, index: q.Index}
 		}
-		if before.After(rec.Position()) {
-			top.Add(rec)
+		if err := h.addVersions(records, l.From(ask.Before), r, resp, page); err != nil || resp.More {
+			if len(l.Refs) > 2*ask.Least {
+				cache.put(l)
+			}
+			return err
 		}
-		return true, nil
-	})
-	if err == nil {
-		err = h.Rows.Earlier(r.Key, r.RangeEnd, before, top)
+		if !l.More {
+			complete, err := h.complete(r, l.Rewritten, resp.Revision)
+			resp.Truncated = !complete
+			return err
+		}
+		ask.Before = l.Refs[len(l.Refs)-1].Position
 	}
-	if err != nil {
-		return err
-	}
-	versions, more := top.Result()
-	for _, v := range versions {
-		if page.Full(v.Position()) {
-			return nil
+}
+
+// addVersions adds the listed versions that are still stored to the page, until it is full.
+func (h History) addVersions(records *retained.Reader, refs []retained.Ref, r *kvpb.VersionsRequest, resp *kvpb.VersionsResponse, page Page) error {
+	var added retained.Ref
+	for _, ref := range refs {
+		if ref.SameVersion(added) {
+			continue
 		}
 		from := h.Rows
-		if v.Live() {
+		if ref.Live() {
 			from = records
+		}
+		v, err := from.Find(ref)
+		if err != nil {
+			return err
+		} else if v == nil {
+			continue
+		}
+		if page.Full(ref.Position) {
+			return nil
 		}
 		e, err := h.event(v, from, r)
 		if err == nil {
@@ -159,14 +192,21 @@ func (h History) Versions(records *retained.Reader, r *kvpb.VersionsRequest, bef
 		if err != nil || resp.More {
 			return err
 		}
+		added = ref
 	}
-	resp.More = more
-	if more {
-		return nil
+	return nil
+}
+
+// complete reports whether no version that a request selects has been removed. rewritten is that of the range's listing, and
+// revision is the store's.
+func (h History) complete(r *kvpb.VersionsRequest, rewritten bool, revision int64) (bool, error) {
+	if r.AfterRevision > 0 {
+		return h.Rows.CompleteAfter(r.Key, r.RangeEnd, r.AfterRevision)
 	}
-	complete, err := h.Rows.Complete(r.Key, r.RangeEnd, since)
-	resp.Truncated = !complete
-	return err
+	if rewritten { // the replaced versions were retained only if a retention rule existed before the compaction
+		revision = h.Compacted
+	}
+	return h.Rows.Complete(r.Key, r.RangeEnd, revision)
 }
 
 // event converts a version to an event, and reads its value with the reader from.
