@@ -35,7 +35,7 @@ func (f Filter) OnlyDeleted() Filter {
 
 // Diff yields the keys of a span that differ between two moments, in order.
 func Diff(ctx context.Context, c *client.Client, span client.Span, from, to client.Moment, skip Filter) iter.Seq2[Change, error] {
-	return diff(ctx, c, span, from, to, skip, func(d Change) (bool, error) { return !same(d), nil })
+	return diff(pairs(ctx, c, span, from, to), skip, func(d Change) (bool, error) { return !same(d), nil })
 }
 
 // Warn receives a warning about a key, as full sentences. A nil Warn discards it.
@@ -50,13 +50,19 @@ func (w Warn) printf(format string, args ...any) {
 // restoringDiff is like Diff, for a caller that will write the changes. It also yields a key that differs only in the KeyValue
 // API's setting "Nats-TTL: never".
 func restoringDiff(ctx context.Context, c *client.Client, span client.Span, from, to client.Moment, skip Filter, warn Warn) iter.Seq2[Change, error] {
-	return diff(ctx, c, span, from, to, skip, func(d Change) (bool, error) {
+	return diff(pairs(ctx, c, span, from, to), skip, needsRestoring(ctx, c, to, warn))
+}
+
+// needsRestoring returns the comparison of restoringDiff.
+func needsRestoring(ctx context.Context, c *client.Client, to client.Moment, warn Warn) func(Change) (bool, error) {
+	return func(d Change) (bool, error) {
 		if d.From == nil || d.To == nil {
 			return true, nil
 		}
 		err := keepNeverExpiry(ctx, c, d, to, warn)
-		return !same(d) || d.From.NeverExpires != d.To.NeverExpires, err
-	})
+		rewritten := d.From.ModRevision != d.To.ModRevision // one version has one setting, even if a retained copy lacks it
+		return !same(d) || (rewritten && d.From.NeverExpires != d.To.NeverExpires), err
+	}
 }
 
 // keepNeverExpiry sets d.To.NeverExpires if the key has that setting, and its version at the moment to may have had it. Versions
@@ -76,54 +82,23 @@ func keepNeverExpiry(ctx context.Context, c *client.Client, d Change, to client.
 	return nil
 }
 
-// diff pairs the versions of each key at two moments, and yields the pairs for which differs is true.
-func diff(ctx context.Context, c *client.Client, span client.Span, from, to client.Moment, skip Filter, differs func(Change) (bool, error)) iter.Seq2[Change, error] {
+// diff yields the pairs of versions for which differs is true.
+func diff(pairs iter.Seq2[Change, error], skip Filter, differs func(Change) (bool, error)) iter.Seq2[Change, error] {
 	return func(yield func(Change, error) bool) {
-		old, stop := iter.Pull2(c.ListAt(ctx, span, from))
-		defer stop()
-		now, stop := iter.Pull2(c.ListAt(ctx, span, to))
-		defer stop()
-		a, err := pull(old)
-		b, failed := pull(now)
-		for err == nil && failed == nil && (a != nil || b != nil) {
-			d := Change{From: a, To: b}
-			if a != nil && b != nil && a.Key != b.Key {
-				if a.Key < b.Key {
-					d.To = nil
-				} else {
-					d.From = nil
-				}
-			}
+		for d, err := range pairs {
 			var changed bool
-			if changed, err = differs(d); err != nil {
-				break
+			if err == nil {
+				changed, err = differs(d)
+			}
+			if err != nil {
+				yield(Change{}, err)
+				return
 			}
 			if changed && !skip(d.From, d.To) && !yield(d, nil) {
 				return
 			}
-			if d.From != nil {
-				a, err = pull(old)
-			}
-			if d.To != nil {
-				b, failed = pull(now)
-			}
-		}
-		if err == nil {
-			err = failed
-		}
-		if err != nil {
-			yield(Change{}, err)
 		}
 	}
-}
-
-// pull returns the next key, nil at the end.
-func pull(next func() (client.KeyValue, error, bool)) (*client.KeyValue, error) {
-	kv, err, ok := next()
-	if err != nil || !ok {
-		return nil, err
-	}
-	return &kv, nil
 }
 
 func same(d Change) bool {

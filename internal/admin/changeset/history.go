@@ -3,6 +3,7 @@ package changeset
 import (
 	"context"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 
@@ -14,25 +15,27 @@ import (
 // api.MaxTxnOps such keys, each gets its own span, because many unchanged keys may lie between them. Otherwise one span reaches
 // from the first key to the last.
 func spansOfRevision(ctx context.Context, c *client.Client, span client.Span, revision int64) ([]client.Span, error) {
+	status, err := c.Versions(ctx, span, client.VersionsQuery{After: math.MaxInt64, Limit: 1, KeysOnly: true}) // selects no events
+	switch {
+	case err != nil:
+		return nil, err
+	case revision > status.Revision:
+		return nil, api.Errorf(api.KindFutureRevision, "revision %d does not exist yet: the newest is %d", revision, status.Revision)
+	}
 	keys := map[string]bool{} // stops growing above api.MaxTxnOps
 	var first, last string
-	q := client.VersionsQuery{Before: api.Position{Revision: revision + 1}, KeysOnly: true}
-	for more := revision > 1; more; { // revision 1 is the empty store
-		page, err := c.Versions(ctx, span, q)
-		switch {
-		case err != nil:
-			return nil, err
-		case revision > page.Revision:
-			return nil, api.Errorf(api.KindFutureRevision, "revision %d does not exist yet: the newest is %d", revision, page.Revision)
-		case revision <= page.Compacted: // some of the revision's events may be gone
+	q := client.VersionsQuery{Before: api.Position{Revision: revision + 1}, After: revision - 1, KeysOnly: true}
+	for page, more := status, revision > 1; more; { // revision 1 is the empty store
+		if revision > page.Compacted {
+			if page, err = c.Versions(ctx, span, q); err != nil {
+				return nil, err
+			}
+		}
+		if revision <= page.Compacted { // some of the revision's events may be gone
 			return []client.Span{span}, nil
 		}
 		more = page.More && len(page.Events) > 0
 		for _, e := range page.Events {
-			if e.Position.Revision < revision {
-				more = false
-				break
-			}
 			if len(keys) == 0 {
 				first = e.KV.Key
 			}
@@ -69,7 +72,7 @@ func spanFromTo(first, last string) client.Span {
 // that event is returned.
 func laterChanges(ctx context.Context, c *client.Client, changes []Change, revision int64) (map[string]client.Event, error) {
 	span, later := spanFromTo(changes[0].Key(), changes[len(changes)-1].Key()), map[string]client.Event{}
-	var q client.VersionsQuery
+	q := client.VersionsQuery{After: revision}
 	if len(changes) == 1 {
 		q.Limit = 1
 	}
@@ -79,9 +82,6 @@ func laterChanges(ctx context.Context, c *client.Client, changes []Change, revis
 			return nil, err
 		}
 		for _, e := range page.Events {
-			if e.Position.Revision <= revision {
-				return later, nil
-			}
 			q.Before = e.Position
 			i, wanted := slices.BinarySearchFunc(changes, e.KV.Key, func(c Change, key string) int { return strings.Compare(c.Key(), key) })
 			if _, seen := later[e.KV.Key]; !wanted || seen {

@@ -47,6 +47,9 @@ func LogCommand() *command.Command {
 				return err
 			}
 			q := logQuery{span: command.SpanOf(args, *prefix), from: from, author: *author, limit: *limit, patch: *patch}
+			if q.after, err = q.lastOlderRevision(ctx, c); err != nil {
+				return err
+			}
 			last, printed, err := q.print(ctx, s)
 			if err != nil || last == nil {
 				return err
@@ -54,12 +57,12 @@ func LogCommand() *command.Command {
 			older := slices.IndexFunc(last.Events, q.isOlder)
 			if printed == 0 {
 				hint := ""
-				if len(args) == 1 && len(last.Events) == 0 {
+				if len(args) == 1 && len(last.Events) == 0 && q.after == 0 {
 					hint = command.SelectionOf(args[0], *prefix).Hint(ctx, suggest.Versions(c))
 				}
-				s.Logf("%s%s", q.nothingFound(older >= 0), hint)
+				s.Logf("%s%s", q.nothingFound(older >= 0 || q.after > 0), hint)
 			}
-			reachedCompacted := last.Truncated
+			reachedCompacted := last.Truncated || (q.after > 0 && q.after < last.Compacted)
 			if older >= 0 {
 				reachedCompacted = last.Events[older].Position.Revision < last.Compacted
 			}
@@ -73,6 +76,7 @@ func LogCommand() *command.Command {
 type logQuery struct {
 	span   client.Span
 	from   client.Moment
+	after  int64  // if not 0, the last revision before from; the span has changes up to it, which need not be read
 	author string // "" for all authors
 	limit  int64  // 0 for no limit
 	patch  bool
@@ -82,10 +86,30 @@ func (q logQuery) isOlder(e client.Event) bool {
 	return e.Position.Revision < q.from.Revision || e.KV.Time.Before(q.from.Time)
 }
 
+// lastOlderRevision returns the last revision before q.from, if that is not compacted and the span had keys then. Otherwise it
+// returns 0, because only the older changes can tell what the messages about an empty or incomplete log must say.
+func (q logQuery) lastOlderRevision(ctx context.Context, c *client.Client) (revision int64, err error) {
+	revision = q.from.Revision - 1
+	if !q.from.Time.IsZero() {
+		revision, err = c.RevisionAt(ctx, q.from.Time.Add(-time.Nanosecond))
+	}
+	var then *client.RangeResult
+	if err == nil && revision > 0 {
+		then, err = c.Range(ctx, q.span, client.AtRevision(revision), client.CountOnly())
+	}
+	switch {
+	case changeset.IsOutsideHistory(err):
+		return 0, nil
+	case then == nil || then.Count == 0:
+		return 0, err
+	}
+	return revision, nil
+}
+
 // print prints the selected changes and counts them. It returns the last page that it has read, or nil if
 // it has stopped at the limit.
 func (q logQuery) print(ctx context.Context, s *command.Session) (last *client.VersionsPage, printed int64, err error) {
-	request := client.VersionsQuery{Prev: q.patch}
+	request := client.VersionsQuery{After: q.after, Prev: q.patch}
 	for {
 		if q.limit > 0 && q.author == "" { // the server does not filter by author
 			request.Limit = q.limit - printed
