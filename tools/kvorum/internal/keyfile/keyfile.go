@@ -144,7 +144,7 @@ func Encode(prefix string, f Format, entries []Entry, style Style) ([]byte, erro
 	if f == JSON {
 		text, err = encodeJSON(tree, style.Typed)
 	} else {
-		text, err = encodeYAML(tree, entries, style)
+		text, err = encodeYAML(tree, entries, style, yamlPieceKeys)
 	}
 	// Parse refuses U+FFFD unless it is escaped. Both encoders have put it in double quotes.
 	return bytes.ReplaceAll(text, []byte("\ufffd"), []byte(`\ufffd`)), err

@@ -12,6 +12,7 @@ type member struct {
 	name    string
 	value   []byte
 	members []member // nil if the member has a value
+	first   int      // the index of the member's entry, or of the first entry below it
 }
 
 // nest turns the path segments of keys into nested maps. Where a nested map is impossible, the rest of the key stays one name
@@ -22,17 +23,19 @@ func nest(prefix string, entries []Entry) ([]member, error) {
 			return nil, api.Errorf(api.KindBadKey, "key %q is not UTF-8, which JSON and YAML require: dump to a directory", prefix+e.Key)
 		}
 	}
-	return nestBelow("", entries, 1), nil
+	return nestBelow("", entries, 0, 1), nil
 }
 
-func nestBelow(dir string, entries []Entry, depth int) (members []member) {
+// nestBelow nests the entries below dir, which begin at the index first of all entries.
+func nestBelow(dir string, entries []Entry, first, depth int) (members []member) {
 	values := map[string]bool{} // "a" is sorted before "a/b"
 	for len(entries) > 0 {
 		name := entries[0].Key[len(dir):]
 		segment, rest, nested := strings.Cut(name, "/")
 		if !nested || values[segment] || depth == maxDepth || strings.HasPrefix(rest, base64Name) {
 			values[name] = true
-			members, entries = append(members, member{name: name, value: entries[0].Value}), entries[1:]
+			members, entries = append(members, member{name: name, value: entries[0].Value, first: first}), entries[1:]
+			first++
 			continue
 		}
 		below, n := dir+segment+"/", 1
@@ -40,7 +43,8 @@ func nestBelow(dir string, entries []Entry, depth int) (members []member) {
 			n++
 		}
 		values[segment] = true // a name appears once in a map
-		members, entries = append(members, member{name: segment, members: nestBelow(below, entries[:n], depth+1)}), entries[n:]
+		members, entries = append(members, member{name: segment, members: nestBelow(below, entries[:n], first, depth+1), first: first}), entries[n:]
+		first += n
 	}
 	return members
 }

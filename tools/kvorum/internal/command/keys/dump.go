@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/envvar"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/keydir"
@@ -85,13 +86,19 @@ func DumpCommand() *command.Command {
 	}
 }
 
+// dumpPageKeys bounds the keys of a page, which takes several times the memory of its entries while it is decoded.
+const dumpPageKeys = 8192
+
 // readEntries returns the keys under a prefix, and the names of those that it has left out because of their TTL.
 func readEntries(ctx context.Context, s *command.Session, prefix string, ephemeral *command.EphemeralFilter) (entries []keyfile.Entry, withTTL []string, err error) {
-	snapshot, err := s.ReadPrefix(ctx, prefix)
+	c, err := s.Connect(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
-	for kv := range snapshot.List(prefix) {
+	for kv, err := range c.List(ctx, client.Prefix(prefix), client.Limit(dumpPageKeys)) {
+		if err != nil {
+			return nil, nil, err
+		}
 		if !ephemeral.Skip(&kv) {
 			entries = append(entries, keyfile.Entry{Key: kv.Key[len(prefix):], Value: kv.Value})
 		} else if kv.Lease == 0 {
