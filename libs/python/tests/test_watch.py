@@ -71,6 +71,32 @@ def test_view(kv: Any) -> None:
         view.get("/flags/a")
 
 
+def test_view_sorts_only_after_a_new_key(kvorum_client: kvorum.Client, monkeypatch: pytest.MonkeyPatch) -> None:
+    kv = kvorum_client
+    compared: list[str] = []
+
+    def counting(key: str) -> bytes:
+        compared.append(key)
+        return key.encode(errors="surrogateescape")
+
+    monkeypatch.setattr("kvorum._replica.key_bytes", counting)
+    with kv.view("/v/") as view:
+        for key in (b"/v/\xff", "/v/\ue000", "/v/b", "/v/a"):
+            view.wait(kv.put(key, "old"))
+        first = view.snapshot()
+        assert list(first) == ["/v/a", "/v/b", "/v/\ue000", "/v/\udcff"]  # The order is that of the bytes.
+        compared.clear()
+        kv.delete("/v/b")
+        view.wait(kv.put("/v/a", "new"))
+        assert list(view) == ["/v/a", "/v/\ue000", "/v/\udcff"]
+        assert next(iter(view.values())) == kv.get("/v/a")
+        assert compared == []
+        assert first["/v/a"] != view["/v/a"]
+        kv.delete("/v/a")
+        view.wait(kv.put("/v/a", "again"))
+        assert list(view) == ["/v/a", "/v/\ue000", "/v/\udcff"]
+
+
 def test_snapshots(kvorum_client: kvorum.Client) -> None:
     kv = kvorum_client
     with kv.view("/flags/") as view:

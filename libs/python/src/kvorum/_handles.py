@@ -202,9 +202,8 @@ class ViewHandle(FollowerHandle, Mapping[str, Entry]):
 
     def _counted_snapshot(self) -> tuple[int, dict[str, Entry]]:
         """Returns a snapshot, with the number of updates that it includes."""
-        with self._locked() as entries:
-            updates, copied = self._replica.updates, list(entries.items())
-        return updates, dict(sorted(copied, key=lambda item: key_bytes(item[0])))
+        self._check_open()
+        return self._replica.snapshot()
 
     def __getitem__(self, key: Data) -> Entry:
         with self._locked() as entries:

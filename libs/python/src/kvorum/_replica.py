@@ -6,6 +6,7 @@ import threading
 from collections.abc import Iterator
 
 from ._clock import for_each, now, wait_until
+from ._encoding import key_bytes
 from ._errors import Timeout, fresh
 from ._follow import Follower
 from ._model import Entry, Event, entry_of
@@ -21,6 +22,8 @@ class Replica:
         # Counts the updates of the entries. The revision cannot tell them: it also rises without a change of the span.
         self.updates = 0
         self._entries: dict[str, Entry] = {}
+        self._sorted = False  # The entries are in key order. Only a new key disturbs it.
+        self._key_changes = 0  # Counts the updates that may have added or removed a key.
         self._mutex = threading.RLock()  # A signal handler may read the view while its thread does.
         self._applied = asyncio.Event()  # It is set and replaced after each fetch.
 
@@ -38,6 +41,19 @@ class Replica:
             raise fresh(self.follower.failure)
         with self._mutex:
             yield self._entries
+
+    def snapshot(self) -> tuple[int, dict[str, Entry]]:
+        """Returns the number of updates, and a sorted copy of the entries. It sorts unlocked, and keeps the order."""
+        with self.locked() as entries:
+            updates, key_changes, is_sorted, copied = self.updates, self._key_changes, self._sorted, entries.copy()
+        if is_sorted:
+            return updates, copied
+        keys = sorted(copied) if all(map(str.isascii, copied)) else sorted(copied, key=key_bytes)
+        snapshot = {key: copied[key] for key in keys}
+        with self._mutex:
+            if key_changes == self._key_changes:
+                self._entries, self._sorted = snapshot | self._entries, True
+        return updates, snapshot
 
     def shut_down(self) -> None:
         self.follower.shut_down()
@@ -86,11 +102,17 @@ class Replica:
         await for_each(events, prepare)
         with self._mutex:
             if reset:
-                self._entries = puts
+                self._entries, added = puts, True
             else:
                 for key in deletes:
                     self._entries.pop(key, None)
+                remaining = len(self._entries)
                 self._entries.update(puts)
+                added = len(self._entries) > remaining
+            if added:
+                self._sorted = False
+            if added or deletes:
+                self._key_changes += 1
             self.revision = self.follower.revision
             if reset or events:
                 self.updates += 1
