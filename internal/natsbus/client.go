@@ -3,6 +3,7 @@ package natsbus
 import (
 	"cmp"
 	"crypto/tls"
+	"encoding/hex"
 	"fmt"
 	"log/slog"
 	"net"
@@ -298,6 +299,12 @@ func (b *ClientBus) connect(user string) (*nats.Conn, error) {
 // server's process.
 func At(server string) string { return fmt.Sprintf("%s%x.", accounts.SubjectAt, server) }
 
+// Relay returns a subject for messages to a relay in the process of a server. Only connections of Delegate may publish on it, and
+// no client may subscribe to it.
+func Relay(server, name string) string {
+	return accounts.SubjectRelay + hex.EncodeToString([]byte(server)) + "." + name
+}
+
 // AnswerAt has the server send requests on the subjects, which are those of known
 // operations, that its own clients publish to the process of one server, on
 // At(server) + subject, instead of to any subscriber anywhere; or, if server is
@@ -310,10 +317,6 @@ func At(server string) string { return fmt.Sprintf("%s%x.", accounts.SubjectAt, 
 func (b *ClientBus) AnswerAt(subjects []string, server string) error {
 	return b.mapRequests(subjects, atOrAny(server), atOrAny(server))
 }
-
-// AbandonUploads stops waiting for the replies to the large requests that the server has passed on, so
-// that it reads further ones.
-func (b *ClientBus) AbandonUploads() { b.logins.Uploads.Abandon() }
 
 // mapRequests puts one prefix before the requests of anonymous clients, and another before those of principals.
 func (b *ClientBus) mapRequests(subjects []string, ofAnonymous, ofPrincipals string) error {
@@ -396,6 +399,22 @@ func (b *ClientBus) RouteSet() uint64 {
 		newest = max(newest, r.Rid)
 	}
 	return newest<<16 | uint64(len(all.Routes))
+}
+
+// RouteIDs returns a number for each server to which this one has a route for its clients' messages, by the server's name. The
+// number is not 0, and changes when the route is replaced.
+func (b *ClientBus) RouteIDs() map[string]uint64 {
+	all, err := b.server.NATS.Routez(nil)
+	if err != nil {
+		return nil // it is never refused without options
+	}
+	ids := map[string]uint64{}
+	for _, r := range all.Routes {
+		if r.Account == "" {
+			ids[r.RemoteName] = max(ids[r.RemoteName], r.Rid)
+		}
+	}
+	return ids
 }
 
 // LameDuck takes no further clients, asks those that are there to go to another

@@ -70,7 +70,7 @@ func mappedSubjects() (known []string) {
 			seldom = append(seldom, op.Patterns()...)
 		}
 	}
-	known = slices.Concat(often, []string{accounts.SubjectInbox + ">", accounts.SubjectReply + ">"}, accounts.KeyValueSubjects)
+	known = slices.Concat(often, []string{accounts.SubjectInbox + ">", accounts.SubjectReply + ">", accounts.SubjectRelay + ">"}, accounts.KeyValueSubjects)
 	for _, s := range often {
 		known = append(known, anyone+s)
 	}

@@ -110,7 +110,7 @@ func TestAnonymousStaysOutOfPrincipals(t *testing.T) {
 			nc := dial(t, b, ignore)
 			for _, subject := range []string{"kvas.7.kv.get.x", "kvas.7.kv.put.x", "kvas.7.kv.frobnicate", "kvas.*.kv.get.x", "kvas.7.>", "kvas.>",
 				"*.7.kv.get.x", ">", At("a") + "kvas.7.kv.get.x", At("a") + "kvas.7.kv.put.x", "kvat.*.kvas.7.kv.get.x", "kvunknown.kvas.7.kv.get.x",
-				"_R_.abcdef.abcdef", "_R_.*.*"} {
+				"_R_.abcdef.abcdef", "_R_.*.*", Relay("a", "ordered")} {
 				must.OK(t, nc.Publish(subject, nil))
 				// The answer goes to a subject that the client chooses, and so could a trace.
 				m := &nats.Msg{Subject: "kv.get.mine", Reply: subject, Header: nats.Header{"Nats-Trace-Dest": {subject}}}

@@ -126,6 +126,12 @@ func (k Kind) Retryable() bool {
 	return false
 }
 
+// BeforeDeduplication reports whether a write may fail with k before the store has looked up its Nats-Msg-Id. Such an error says
+// nothing about an earlier attempt.
+func (k Kind) BeforeDeduplication() bool {
+	return k.Retryable() || k == KindNoSpace || k == KindUnauthenticated || k == KindLoginFailed || k == KindUnknownOperation
+}
+
 // Error is a failed request, as the wire carries it.
 type Error struct {
 	Kind    Kind

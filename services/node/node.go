@@ -134,7 +134,7 @@ func (n *Node) connect(starting context.Context, admitted <-chan struct{}, m *me
 		PublicSecret: cfg.publicSecret(),
 		Limits:       mvcc.Limits{TxnOps: max(cfg.MaxTxnOps, api.MaxTxnOps), RequestBytes: max(cfg.MaxRequestBytes, api.MaxRequestBytes)},
 
-		Raft: n.raft, Data: data, Clients: n.clients, Subscribers: n.subscribers, Status: n.reporter, Policies: n.policies,
+		Raft: n.raft, Data: data, Clients: n.clients, Peers: n.peers, Subscribers: n.subscribers, Status: n.reporter, Policies: n.policies,
 		Auth: authenticator, Users: n.users, Enforcer: n.enforcer, Members: n.members, Maintenance: n.maintenance, Usage: n.usage,
 		Requests: m.requests, Audit: n.audit, Slow: requestlog.NewSlow(cfg.SlowRequest, users, cfg.Logger),
 	})

@@ -237,6 +237,7 @@ func serve(ctx context.Context, cfg *Config, view *cluster.View, m *metrics) (er
 func (n *Node) handOver(gateway *gateway) {
 	ctx, cancel := context.WithTimeout(n.ctx, n.cfg.timing().Stop())
 	defer cancel()
+	n.server.StopRelaying()
 	if !n.data.Alone() {
 		n.raft.TransferLeadership(ctx)
 	}

@@ -185,6 +185,18 @@ func (p *Process) Flag(name string) (value string) {
 	return value
 }
 
+// PeakResidentBytes is the most memory that the running process has occupied.
+func (p *Process) PeakResidentBytes() int64 {
+	p.t.Helper()
+	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.child.Pid()))
+	p.must(err)
+	_, line, _ := strings.Cut(string(b), "VmHWM:")
+	var kB int64
+	_, err = fmt.Sscan(line, &kB)
+	p.must(err)
+	return kB << 10
+}
+
 // ResidentBytes is the memory that the running process occupies.
 func (p *Process) ResidentBytes() int64 {
 	p.t.Helper()

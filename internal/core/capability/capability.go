@@ -99,6 +99,8 @@ const (
 	AnonymousRepeats Capability = 10
 	// ProtectedMode says that no node admits anonymous clients from other machines unless it is told to. It changes no command.
 	ProtectedMode Capability = 10
+	// Relays says that every node serves the requests that another node relays. It changes no command.
+	Relays Capability = 10
 )
 
 // In reports whether a cluster has the capability.

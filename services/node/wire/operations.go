@@ -24,8 +24,39 @@ type Operation struct {
 	// Ordered says that the operation is one of those, such as put and delete, whose requests are all handled in the order of
 	// their arrival.
 	Ordered bool
+	// Write says that the operation may change the store, and takes a message id.
+	Write bool
+	// Repeatable says that a request may be sent again if its answer is lost. A write then needs a message id.
+	Repeatable bool
 	// read decodes a message, and sets the request's Ask and form.
 	read reader
+}
+
+// Lane is a group of operations whose requests share a connection within a node, and do not wait behind those of other lanes.
+type Lane uint8
+
+// The lanes.
+const (
+	LaneOrdered  Lane = iota // see Operation.Ordered
+	LaneReserved             // see Operation.Reserved
+	LaneOther
+)
+
+// Lanes lists all lanes.
+var Lanes = [...]Lane{LaneOrdered, LaneReserved, LaneOther}
+
+// String returns the lane's name, which is part of subjects.
+func (l Lane) String() string { return [...]string{"ordered", "reserved", "other"}[l] }
+
+// Lane returns the lane of the operation.
+func (op *Operation) Lane() Lane {
+	switch {
+	case op.Ordered:
+		return LaneOrdered
+	case op.Reserved:
+		return LaneReserved
+	}
+	return LaneOther
 }
 
 type reader func(*Request, *nats.Msg) (headers, error)
@@ -54,7 +85,9 @@ func newOperation(op ops.Op) *Operation {
 	}
 	return &Operation{
 		Name: op.Name, Subjects: subjects, Leader: op.Has(ops.Leader), Waits: op.Has(ops.Waits), Reserved: op.Has(ops.Reserved),
-		Ordered: op.Has(ops.Ordered), read: read,
+		Ordered: op.Has(ops.Ordered), Write: op.Has(ops.Write), read: read,
+		// The parts of a batch may lack message ids, and a transfer of the leadership is answered after the leader has changed.
+		Repeatable: !op.Has(ops.Once) && op.Subject != api.SubjectBatchLeader && op.Subject != api.SubjectMoveLeader,
 	}
 }
 

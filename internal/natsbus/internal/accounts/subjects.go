@@ -12,12 +12,13 @@ import (
 
 // These are the prefixes of the bus's own subjects.
 const (
-	SubjectAs      = "kvas."      // kvas.PRINCIPAL.SUBJECT is a request from that principal
-	SubjectAt      = "kvat."      // kvat.SERVER.SUBJECT is a request for the process that runs that NATS server
-	TokenStamp     = "s."         // kvat.SERVER.s.STAMP.SUBJECT is a request with a stamp: see natsbus.StampAt
-	SubjectUnknown = "kvunknown." // kvunknown.SUBJECT is a request for no known operation
-	SubjectInbox   = "_INBOX."    // the default prefix of reply subjects
-	SubjectReply   = "_R_."       // NATS's prefix for replies that cross into a principal's account
+	SubjectAs      = "kvas."       // kvas.PRINCIPAL.SUBJECT is a request from that principal
+	SubjectAt      = "kvat."       // kvat.SERVER.SUBJECT is a request for the process that runs that NATS server
+	SubjectRelay   = "kvas.relay." // kvas.relay.SERVER.NAME is a message between relays: see natsbus.Relay
+	TokenStamp     = "s."          // kvat.SERVER.s.STAMP.SUBJECT is a request with a stamp: see natsbus.StampAt
+	SubjectUnknown = "kvunknown."  // kvunknown.SUBJECT is a request for no known operation
+	SubjectInbox   = "_INBOX."     // the default prefix of reply subjects
+	SubjectReply   = "_R_."        // NATS's prefix for replies that cross into a principal's account
 )
 
 // subjectDiscovery covers the discovery requests of NATS's service API.

@@ -60,15 +60,6 @@ func (u *unanswered) add(to *replies, turn *fair.Upload, before int64) {
 	}
 }
 
-// expire makes the next poll release the upload slots of all requests that are waiting now.
-func (u *unanswered) expire() {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	for i := range u.requests {
-		u.requests[i].expires = time.Time{}
-	}
-}
-
 // poll releases the upload slots of the requests that were answered, have expired, or have lost their connection. It reports
 // whether any requests remain.
 func (u *unanswered) poll(now time.Time) bool {

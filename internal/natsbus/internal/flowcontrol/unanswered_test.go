@@ -29,22 +29,10 @@ func TestTurnEndsWithItsReplyTimeoutOrConnection(t *testing.T) {
 	expect("the end of the connection", 0)
 }
 
-func TestAbandonedRequestGivesUpItsTurn(t *testing.T) {
-	none, sender, now := func() int64 { return 0 }, fair.Named("a"), time.Now()
-	u := NewUploads(100, none)
-	turn := u.turns.TryBegin(sender, 50)
-	turn.Arrived(50)
-	u.unanswered.requests = []largeRequest{{replies: &replies{delivered: none}, turn: turn, expires: now.Add(replyWaitMax)}}
-	u.Abandon()
-	if u.unanswered.poll(now) || u.turns.TryBegin(sender, 50) == nil {
-		t.Error("the request still has its turn")
-	}
-}
-
 func TestPipelineKeepsOneTurn(t *testing.T) {
 	const size = 1 << 20
 	u, turns := unanswered{onePerInbox: true}, fair.NewUploads(8*size)
-	defer u.expire()
+	defer u.poll(time.Now().Add(time.Hour)) // releases what is left, which ends the polling
 	inbox := &replies{delivered: func() int64 { return 0 }}
 	for i := range 20 {
 		turn := turns.TryBegin(fair.Named("client"), size)

@@ -59,9 +59,6 @@ func (u *Uploads) Limit(c server.ClientAuthentication, owner Owner, throttle *Th
 	natsx.InterceptReads(c, conn.beforeRead)
 }
 
-// Abandon releases the upload slots of the large requests that await their replies.
-func (u *Uploads) Abandon() { u.unanswered.expire() }
-
 // uploader is the upload state of a connection. Only the goroutine that reads the connection uses it.
 type uploader struct {
 	uploads   *Uploads

@@ -79,7 +79,7 @@ func (l servedLogin) Check(c server.ClientAuthentication) bool {
 func TestOnlyServedRequestsKeepTheirTurns(t *testing.T) {
 	const size = 100_000
 	u := NewUploads(100*size, func() int64 { return 0 })
-	defer u.Abandon()
+	defer u.unanswered.poll(time.Now().Add(time.Hour)) // releases what is left, which ends the polling
 	srv := must.Get(server.NewServer(&server.Options{Host: "127.0.0.1", Port: server.RANDOM_PORT, NoSigs: true, CustomClientAuthentication: servedLogin{u}}))
 	srv.Start()
 	defer srv.Shutdown()

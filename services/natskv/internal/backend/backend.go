@@ -203,8 +203,7 @@ func Decode(reply *nats.Msg, err error, response proto.Message) error {
 // attempt may have taken effect, and the store has refused the last attempt before looking up its message id. Such a refusal says
 // nothing about earlier attempts.
 func (c *call) fail(e *api.Error) {
-	early := e.Kind.Retryable() || e.Kind == api.KindNoSpace || e.Kind == api.KindUnauthenticated || e.Kind == api.KindUnknownOperation
-	if c.Write && (e.Kind.Unknown() || (c.unknown && early)) {
+	if c.Write && (e.Kind.Unknown() || (c.unknown && e.Kind.BeforeDeduplication())) {
 		e = &api.Error{Kind: api.KindTimeout, Message: fmt.Sprintf("the write may have taken effect: read the key before sending it again (%v)", e)}
 	}
 	c.done(nil, e)

@@ -25,6 +25,7 @@ type Request struct {
 	Endpoint string // the name of the operation
 	Began    time.Time
 	Parsed   *wire.Request // nil until it has been parsed
+	AddedID  bool          // a relay has chosen its message id, so the client does not know it
 	Own      bool          // the node made the request on its own behalf
 	Users    *auth.View    // the users and roles at the request's authentication, for the audit log
 }
@@ -73,7 +74,7 @@ func (r *Request) waitsToJoin(kind api.Kind) bool {
 
 // id returns a value by which the client can recognize the request: its message id, or else its reply subject.
 func (r *Request) id() string {
-	if id := r.Msg.Header[api.HeaderMsgID]; len(id) == 1 && len(id[0]) <= api.MaxMsgIDBytes {
+	if id := r.Msg.Header[api.HeaderMsgID]; !r.AddedID && len(id) == 1 && len(id[0]) <= api.MaxMsgIDBytes {
 		return id[0]
 	}
 	return r.ReplyTo

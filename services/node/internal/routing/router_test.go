@@ -23,9 +23,13 @@ import (
 )
 
 // node is a Handler whose standing the test sets.
-type node struct{ standing atomic.Pointer[Standing] }
+type node struct {
+	standing atomic.Pointer[Standing]
+	relaysTo atomic.Pointer[string]
+}
 
 func (n *node) Standing() Standing                    { return *n.standing.Load() }
+func (n *node) Follow(leader string, _ uint64)        { n.relaysTo.Store(&leader) }
 func (*node) ServeRequest(*wire.Operation, *nats.Msg) {}
 func (*node) ServeStatus(*nats.Msg)                   {}
 func (*node) ServeFanout(*nats.Msg)                   {}
@@ -44,15 +48,12 @@ func startClients(t *testing.T) *natsbus.ClientBus {
 // role requires, and to nothing else.
 func TestSubscriptionsFollowTheRole(t *testing.T) {
 	clients := startClients(t)
-	cases := []struct {
-		Standing
-		writes bool
-	}{
-		{Standing{Role: replica.Role{Leader: 1, Leading: true, Serving: true}, Leader: "one", Reads: true}, true},
-		{Standing{Role: replica.Role{Leader: 1, Leading: true}, Leader: "", Reads: true}, true},
-		{Standing{Role: replica.Role{Leader: 2}, Leader: "two", Reads: false}, false},
-		{Standing{Role: replica.Role{Leader: 2}, Leader: "", Reads: false}, true},
-		{Standing{Role: replica.Role{}, Leader: "", Reads: true}, true},
+	cases := []Standing{
+		{Role: replica.Role{Leader: 1, Leading: true, Serving: true}, Leader: "one", Reads: true},
+		{Role: replica.Role{Leader: 1, Leading: true}, Leader: "", Reads: true},
+		{Role: replica.Role{Leader: 2}, Leader: "two", Reads: false},
+		{Role: replica.Role{Leader: 2}, Leader: "", Reads: false},
+		{Role: replica.Role{}, Leader: "", Reads: true},
 	}
 	for seed := range 40 {
 		rng, n := rand.New(rand.NewPCG(uint64(seed), 0)), &node{}
@@ -72,7 +73,7 @@ func TestSubscriptionsFollowTheRole(t *testing.T) {
 				})
 			}
 			if i < len(history) {
-				n.standing.Store(&cases[history[i]].Standing)
+				n.standing.Store(&cases[history[i]])
 				r.Refresh()
 			}
 		}
@@ -83,7 +84,7 @@ func TestSubscriptionsFollowTheRole(t *testing.T) {
 		must.OK(t, errors.Join(r.conn.Flush(), r.writeConn.Flush(), r.inner.Flush()))
 		last := cases[history[2]]
 		for subject, want := range map[string]bool{
-			api.SubjectFeedLeader: last.Role.Serving, api.SubjectPut + "x": last.writes, api.SubjectGet + "x": last.Reads,
+			api.SubjectFeedLeader: last.Role.Serving, api.SubjectPut + "x": true, api.SubjectGet + "x": last.Reads,
 		} {
 			if clients.Interest(subject) != want {
 				t.Fatalf("seed %d, cases %v: subscribed to %s: %t", seed, history, subject, !want)
@@ -97,24 +98,45 @@ func TestSubscriptionsFollowTheRole(t *testing.T) {
 	}
 }
 
-// A node that has not applied an entry of the leader's term would pass writes on in any order, and
-// refuse those that ask for order.
-func TestLaggingNodeSendsWritesToTheLeader(t *testing.T) {
+// Writes go to the leader that Raft knows, also from a node that has not applied an entry of its term. They pass the relay unless
+// a member is too old for that, or this node is stopping.
+func TestWayOfWritesToTheLeader(t *testing.T) {
 	clients, n := startClients(t), &node{}
-	n.standing.Store(&Standing{Role: replica.Role{Term: 5, Leader: 2}, Elected: "two"})
+	now := Standing{Role: replica.Role{Term: 5, Leader: 2}, Elected: "two"}
+	n.standing.Store(new(now))
 	r := must.Get(New("one", clients, n))
 	must.OK(t, r.Start())
-	if r.WriteTerm() != 5 || r.Local(api.SubjectBucketWrite) != nil {
-		t.Fatalf("writes go to the term %d, or stay at this node", r.WriteTerm())
-	}
 	nc := must.Get(clients.Delegate())
-	atLeader := must.Get(nc.SubscribeSync(natsbus.At("two") + ">"))
-	must.OK(t, nc.Publish(api.SubjectBucketWrite, nil))
-	must.Get(atLeader.NextMsg(3 * time.Minute))
+	sent := must.Get(nc.SubscribeSync("kvat.*." + api.SubjectBucketWrite))
+	expect := func(receiver string) {
+		t.Helper()
+		if r.WriteTerm() != 5 || r.Local(api.SubjectBucketWrite) != nil {
+			t.Fatalf("writes go to the term %d, or are served by this node", r.WriteTerm())
+		}
+		must.OK(t, nc.Publish(api.SubjectBucketWrite, nil))
+		if got := must.Get(sent.NextMsg(3 * time.Minute)).Subject; got != natsbus.At(receiver)+api.SubjectBucketWrite {
+			t.Fatalf("a write goes to %s, not to the node %s", got, receiver)
+		}
+	}
+	expect("two")
+	if n.relaysTo.Load() != nil {
+		t.Fatal("the node relays before the cluster version allows it")
+	}
 
-	n.standing.Store(&Standing{Role: replica.Role{Term: 6}})
+	now.Relays = true
+	n.standing.Store(new(now))
 	must.OK(t, r.follow())
-	if r.WriteTerm() != 0 || r.Local(api.SubjectBucketWrite) == nil {
+	expect("one")
+	if leader := *n.relaysTo.Load(); leader != "two" {
+		t.Fatalf("writes are relayed to %q", leader)
+	}
+
+	must.OK(t, r.Bypass())
+	expect("two")
+
+	n.standing.Store(&Standing{Role: replica.Role{Term: 6}, Relays: true})
+	must.OK(t, r.follow())
+	if r.WriteTerm() != 0 || r.Local(api.SubjectBucketWrite) == nil || *n.relaysTo.Load() != "" {
 		t.Errorf("without a leader, writes go to the term %d, or leave this node", r.WriteTerm())
 	}
 }
@@ -133,7 +155,7 @@ func TestStandbyAnswersOnlyItsOwnClients(t *testing.T) {
 	} {
 		n.standing.Store(&now)
 		must.OK(t, errors.Join(r.follow(), r.conn.Flush(), r.reserved.Flush(), r.writeConn.Flush(), r.inner.Flush()))
-		for _, subject := range []string{api.SubjectStatus, api.SubjectGet + "x", api.SubjectPut + "x", api.SubjectFeed, natsbus.SubjectUnknown + "kv.x"} {
+		for _, subject := range []string{api.SubjectStatus, api.SubjectGet + "x", api.SubjectFeed, natsbus.SubjectUnknown + "kv.x"} {
 			if clients.Interest(subject) == now.Standby {
 				t.Errorf("%+v: subscribed to %s: %t", now, subject, now.Standby)
 			}

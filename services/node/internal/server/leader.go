@@ -7,6 +7,7 @@ import (
 	"github.com/kvorum/kvorum/internal/core/member"
 	"github.com/kvorum/kvorum/internal/core/mvcc"
 	"github.com/kvorum/kvorum/internal/core/replica"
+	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/services/node/wire"
 )
@@ -28,11 +29,18 @@ func onLeader(serve func(leading)) handler {
 	}
 }
 
+var errLate = api.Errorf(api.KindTimeout, "the request has reached a new leader after its time was over")
+
 // lead passes a request to the consensus goroutine, which calls serve. With authentication, the request goes there twice. The
 // first time establishes that this node is the leader. A read worker then authorizes the request, and calls lead again with
 // allowed set.
 func lead(r *request, serve func(leading), allowed bool) {
-	r.deadline = r.server.Raft.Now() + int64(r.server.Timing.Request()+r.Parsed.Wait())
+	left := r.server.Timing.Request() + r.Parsed.Wait() - r.waited
+	if left <= 0 {
+		r.Fail(errLate)
+		return
+	}
+	r.deadline = r.server.Raft.Now() + int64(left)
 	r.server.Raft.OnLeader(r.Proposal(nil, r.deadline, r), len(r.Msg.Data), func(m *member.Member, q member.Request) {
 		if allowed || r.server.Raft.State().Judge == nil {
 			serve(leading{r, m, q})
@@ -55,7 +63,7 @@ func confirmed(r leading, query func(*mvcc.Published) (proto.Message, error)) re
 // awaitLock serves a request that may wait for a lock or an election. lead has set the request's deadline so that it allows for
 // both a commit and the client's wait.
 func awaitLock(r leading) {
-	committedBy, waitEnds := r.deadline-int64(r.Parsed.Wait()), r.deadline-int64(r.server.Timing.Request())
+	committedBy, waitEnds := r.deadline-int64(max(r.Parsed.Wait()-r.waited, 0)), r.deadline-int64(r.server.Timing.Request())
 	r.server.locks.Serve(r.request, r.Parsed, committedBy, waitEnds)
 }
 

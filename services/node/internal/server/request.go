@@ -30,6 +30,7 @@ type request struct {
 	principal   string          // who makes the request: From, or the user of its token
 	timeout     time.Duration   // how long the request may take, counted from Began
 	deadline    int64           // the deadline for waits in the Raft node, as a time of Raft.Now
+	waited      time.Duration   // how long ago a relayed request arrived at its relay
 	stage       uint8           // the index in Server.stages of the request's current stage
 	forwarded   bool            // another node has forwarded it, so it is not forwarded again
 	current     bool            // the node has caught up since the request arrived, so a refusal is final

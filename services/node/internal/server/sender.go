@@ -14,13 +14,19 @@ import (
 // principal is a user, and otherwise the client's connection. An anonymous part of a batch that names no sender is charged to the
 // sender of the batch.
 func (r *request) identify(principal string) fair.Sender {
-	if natsbus.Anonymous(principal) || principal == auth.Gateway {
-		principal = ""
-	}
+	principal = chargedUser(principal)
 	if b := r.batch(); b != nil && principal == "" && r.Msg.Header[api.HeaderSender] == nil {
 		return b.Sender()
 	}
 	return fair.Identify(principal, r.Msg.Header, r.ReplyTo)
+}
+
+// chargedUser returns a principal that is a user, and "" for one that stands for many clients.
+func chargedUser(principal string) string {
+	if natsbus.Anonymous(principal) || principal == auth.Gateway {
+		return ""
+	}
+	return principal
 }
 
 // connection returns a name for the client's connection, or "" if the connection is unknown. Unlike the result of Sender, this

@@ -17,14 +17,14 @@ import (
 	"github.com/kvorum/kvorum/services/node/wire"
 )
 
-// A request comes from one of these sources: the bus, another node, the etcd gateway or the KeyValue API in this process, or a
-// batch. Each source fills in a request with its connection's principal, its stamp (see stamps.go) and the destination of its
-// reply, and then calls request.advance.
+// A request comes from one of these sources: the bus, a relay (relayed.go), another node, the etcd gateway or the KeyValue API in
+// this process, or a batch. Each source fills in a request with its connection's principal, its stamp (see stamps.go) and the
+// destination of its reply, and then calls request.advance.
 
 // newRequest returns a request whose reply goes to the bus, and which has this node's current stamp (see stamps.go).
 func (s *Server) newRequest(op *wire.Operation, m *nats.Msg) *request {
 	s.taken.Add(1)
-	timeout := cmp.Or(timeoutOf(m.Header), s.Timing.SlowReply(s.Raft.QuorumLatency()))
+	timeout := s.timeoutFor(m.Header)
 	return &request{
 		Request: requestlog.Request{Msg: m, ReplyTo: m.Reply, Endpoint: op.Name, Began: time.Now()},
 		op:      op,
@@ -33,6 +33,11 @@ func (s *Server) newRequest(op *wire.Operation, m *nats.Msg) *request {
 		to:      toBus{},
 		server:  s, largeLimit: api.PayloadBytesCeiling, timeout: timeout, deadline: s.Raft.Now() + int64(min(timeout, s.Timing.Request())),
 	}
+}
+
+// timeoutFor returns how long a request with this header may take.
+func (s *Server) timeoutFor(h nats.Header) time.Duration {
+	return cmp.Or(timeoutOf(h), s.Timing.SlowReply(s.Raft.QuorumLatency()))
 }
 
 // timeoutOf returns how long a request may take: a little less than its client waits, so that a timeout error still reaches the
@@ -48,7 +53,7 @@ func timeoutOf(h nats.Header) time.Duration {
 
 // ServeRequest implements routing.Handler.
 func (s *Server) ServeRequest(op *wire.Operation, m *nats.Msg) {
-	if s.ReplyGuard.Refuses(m) {
+	if s.ReplyGuard.Refuses(m) || (op.Leader && s.relay(op, m)) {
 		return
 	}
 	s.fromBus(op, m).advance()

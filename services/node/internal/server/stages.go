@@ -91,8 +91,8 @@ var (
 func leaveQueue(r *request, term uint64) {
 	// If the client has set no timeout, the time spent in the queue is added to the write's deadline. That is not done for a
 	// write with a message id, or for a batch, whose parts may have message ids. Such a write may be a retry, which must run
-	// while the id of its earlier attempt is still remembered.
-	if r.op.Name != "batch-leader" && r.Msg.Header[api.HeaderMsgID] == nil && r.Msg.Header[api.HeaderTimeout] == nil {
+	// while the id of its earlier attempt is still remembered. A relay's id does not count, because its client has sent none.
+	if r.op.Name != "batch-leader" && (r.Msg.Header[api.HeaderMsgID] == nil || r.AddedID) && r.Msg.Header[api.HeaderTimeout] == nil {
 		waited := min(time.Since(r.Began), burstWaitMax)
 		r.timeout, r.deadline = r.timeout+waited, r.deadline+int64(waited)
 	}

@@ -1,0 +1,109 @@
+package server
+
+import (
+	"errors"
+	"time"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/kvorum/kvorum/internal/core/roster"
+	"github.com/kvorum/kvorum/internal/natsbus"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/shared/fair"
+	"github.com/kvorum/kvorum/services/node/internal/relay"
+	"github.com/kvorum/kvorum/services/node/wire"
+)
+
+// newRelays creates the relay of each lane, and has the router pass it the frames of other nodes.
+func (s *Server) newRelays() error {
+	for _, lane := range wire.Lanes {
+		r, err := relay.New(relay.Options{Name: s.Data.Name, Lane: lane, Timing: s.Timing, Clients: s.Clients, Node: s})
+		if err != nil {
+			return err
+		}
+		s.relays[lane] = r
+		s.router.OnRelayed(lane, r.Serve)
+	}
+	return nil
+}
+
+// Follow implements routing.Handler.
+func (s *Server) Follow(leader string, term uint64) {
+	for _, r := range s.relays {
+		r.Follow(leader, term)
+	}
+	s.relaying.Store(true)
+}
+
+// StopRelaying has the requests of this node's clients sent straight to the leader, so that they are answered until the NATS
+// server stops.
+func (s *Server) StopRelaying() {
+	var err error
+	for _, r := range s.relays {
+		err = errors.Join(err, r.Stop())
+	}
+	if err = errors.Join(err, s.router.Bypass()); err != nil {
+		s.Log.Warn("stopping: cannot redirect writes to the leader", "error", err)
+	}
+}
+
+// relay offers a request for the leader to its relay, and reports whether that has taken it.
+func (s *Server) relay(op *wire.Operation, m *nats.Msg) bool {
+	return s.relaying.Load() && s.relays[op.Lane()].Take(op, m, func() relay.Request {
+		_, subject := natsbus.CutStamp(m.Subject)
+		principal, _ := natsbus.Sender(subject)
+		q := relay.Request{
+			Op: op, Msg: m, Sender: fair.Identify(chargedUser(principal), m.Header, m.Reply), Stamp: s.Stamper.Stamp(),
+			Timeout: min(s.timeoutFor(m.Header), s.Timing.Request()),
+		}
+		if op.Waits { // the wait is in the body, so the leader refuses a request whose time is over: see lead
+			q.Timeout = s.Timing.Request() + api.MaxWaitMillis*time.Millisecond
+		}
+		return q
+	})
+}
+
+// ServeRelayed implements relay.Node.
+func (s *Server) ServeRelayed(requests []relay.Relayed) {
+	s.Raft.Together(func() {
+		for i := range requests {
+			s.serveRelayed(&requests[i])
+		}
+	})
+}
+
+func (s *Server) serveRelayed(q *relay.Relayed) {
+	_, subject := natsbus.CutStamp(q.Subject)
+	_, subject = natsbus.Sender(subject)
+	op := wire.Find(subject)
+	if op == nil {
+		q.Answer(s.Refusal(unknownOperation, 0, wire.ErrUnknownOperation(subject)))
+		return
+	}
+	if q.AddedID != "" {
+		q.Header[api.HeaderMsgID] = []string{q.AddedID}
+		delete(q.Header, api.HeaderRequestFloor) // it has no meaning without the client's own id
+	}
+	r := s.fromBus(op, &nats.Msg{Subject: q.Subject, Reply: q.Reply, Header: q.Header, Data: q.Data})
+	r.to, r.AddedID, r.waited = toRelay{q.Origin}, q.AddedID != "", q.Waited
+	r.deadline -= int64(q.Waited)
+	r.advance()
+}
+
+// toRelay sends the reply to the relay that has sent the request.
+type toRelay struct{ relay.Origin }
+
+func (to toRelay) deliver(r *request, a wire.Answer) { to.Answer(r.server.message(a)) }
+
+// Refusal implements relay.Node.
+func (s *Server) Refusal(op *wire.Operation, took time.Duration, err error) *nats.Msg {
+	a, e := wire.ErrorAnswer(err)
+	s.stats.Observe(op.Name, took, e)
+	s.Requests.Observe(op.Name, took, e)
+	return s.message(a)
+}
+
+// Reachable implements relay.Node.
+func (s *Server) Reachable(name string) bool {
+	return s.Peers.Reachable(roster.Named(s.Data.Roster(), name).GetId())
+}

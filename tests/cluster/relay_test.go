@@ -1,0 +1,229 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+
+	"github.com/nats-io/nats-server/v2/server"
+	"github.com/nats-io/nats.go"
+
+	"github.com/kvorum/kvorum/internal/core/roster"
+	"github.com/kvorum/kvorum/internal/testkit/idwindow"
+	"github.com/kvorum/kvorum/internal/testkit/must"
+	"github.com/kvorum/kvorum/internal/testkit/must/connect"
+	"github.com/kvorum/kvorum/internal/testkit/natstest"
+	"github.com/kvorum/kvorum/internal/testkit/waittest"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvjson"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/tests/harness"
+)
+
+// startRelaying starts three nodes that relay their clients' requests. With its election timeout, a request waits for a leader
+// long enough for a busy machine.
+func startRelaying(t *testing.T, o harness.Options) (c *harness.Cluster, leader int, followers []int) {
+	o.OwnUsers, o.NodeFlags = true, []string{"--election-timeout", "3s"}
+	c = harness.Start(t, o)
+	c.AwaitVersion(len(c.Nodes), roster.Version)
+	leader = c.Leader()
+	return c, leader, []int{(leader + 1) % 3, (leader + 2) % 3}
+}
+
+// sendOnce sends a request as a plain NATS client does, without an id. The returned function waits for the reply.
+func sendOnce(t *testing.T, nc *nats.Conn, inbox, subject, body string, header nats.Header) func() *nats.Msg {
+	to := inbox + "." + strings.TrimPrefix(nats.NewInbox(), nats.InboxPrefix)
+	replies := must.Get(nc.SubscribeSync(to))
+	must.OK(t, nc.PublishMsg(&nats.Msg{Subject: subject, Reply: to, Header: header, Data: []byte(body)}))
+	return func() *nats.Msg { return must.Get(replies.NextMsgWithContext(bounded(t))) }
+}
+
+// awaitWrite waits until a write through a connection succeeds.
+func awaitWrite(c *harness.Cluster, nc *nats.Conn) {
+	c.Until("a write", func(ctx context.Context) bool {
+		reply, err := nc.RequestWithContext(ctx, api.SubjectPut+"up", nil)
+		return err == nil && api.ParseError(reply.Header, reply.Data) == nil
+	})
+}
+
+var addOne = nats.Header{api.HeaderAdd: {"1"}}
+
+// The leader hangs with requests of both followers' clients in its sockets, and serves them when another node has taken over.
+func TestRequestsOutliveAHungLeader(t *testing.T) {
+	t.Parallel()
+	const writes = 200
+	c, leader, followers := startRelaying(t, harness.Options{Doors: true})
+	root := c.EnableUsers(harness.User("web", "secret", "root")...)
+	link := natstest.LeafOf(c.Leafs[followers[0]])
+	link.Remotes[0].URLs[0].User = url.UserPassword("web", "secret")
+	conns := []*nats.Conn{connect.NATS(t, natstest.Start(t, &server.Options{LeafNode: link}).ClientURL())}
+	for _, i := range followers {
+		conns = append(conns, connect.NATS(t, c.URLs[i], nats.UserInfo("web", "secret")))
+	}
+	for _, nc := range conns {
+		awaitWrite(c, nc)
+	}
+
+	c.Nodes[leader].Signal(syscall.SIGSTOP)
+	var checks []func()
+	for i, nc := range conns {
+		inbox := nats.NewInbox()
+		expect := func(subject, body string, header nats.Header, ok func(*nats.Msg) bool) {
+			reply := sendOnce(t, nc, inbox, subject, body, header)
+			checks = append(checks, func() {
+				if m := reply(); !ok(m) || m.Header[api.HeaderDuplicate] != nil {
+					t.Errorf("connection %d, %s: %v %s", i, subject, m.Header, m.Data)
+				}
+			})
+		}
+		succeeds := func(m *nats.Msg) bool { return m.Header[api.HeaderError] == nil }
+		for n := range writes {
+			expect(fmt.Sprint("kv.put.sum.", i), "", addOne, func(m *nats.Msg) bool { return string(m.Data) == strconv.Itoa(n+1) })
+		}
+		expect(api.SubjectTxn, `{"then":[{"put":{"key":"/txn","value":"x"}}]}`, nil, succeeds)
+		expect(api.SubjectLeaseGrant, `{"ttl":"60s"}`, nil, succeeds)
+		expect(api.SubjectLeaseKeepAlive, `{"ids":["00000000000f7f3a"]}`, nil, succeeds)
+		expect(fmt.Sprint("kv.lock.locks.", i), `{"ttl":"60s"}`, nil, succeeds)
+		expect("kv.put.refused", "", nats.Header{api.HeaderIfRevision: {"1"}}, func(m *nats.Msg) bool {
+			return m.Header.Get(api.HeaderError) == string(api.KindCompareFailed)
+		})
+		// These are not repeated. They succeed only if they arrive after the election.
+		ends := func(m *nats.Msg) bool { return succeeds(m) || api.ParseError(m.Header, m.Data).Kind.Retryable() }
+		expect("kv.put.large", strings.Repeat("x", 100_000), nil, ends)
+		expect("kv.put.ordered", "", nats.Header{api.HeaderOrdered: {"true"}}, ends)
+	}
+	for _, check := range checks {
+		check()
+	}
+
+	c.Nodes[leader].Signal(syscall.SIGCONT)
+	awaitWrite(c, connect.NATS(t, c.URLs[leader], nats.UserInfo("web", "secret"), nats.RetryOnFailedConnect(true)))
+	for i := range conns {
+		if kv := must.Get(root.Get(bounded(t), fmt.Sprint("/sum/", i))); string(kv.Value) != strconv.Itoa(writes) || kv.Author != "web" {
+			t.Errorf("connection %d has made %+v", i, kv)
+		}
+	}
+}
+
+// Clients without ids or retries add to their counters while the leader changes. No addition fails, is lost or counts twice.
+func TestStockClientsRideThroughLeaderChanges(t *testing.T) {
+	t.Parallel()
+	for name, change := range map[string]func(*testing.T, *harness.Cluster, int){
+		"kill": func(_ *testing.T, c *harness.Cluster, leader int) { c.Nodes[leader].Kill() },
+		"stop": func(_ *testing.T, c *harness.Cluster, leader int) { c.Nodes[leader].Terminate() },
+		"move": func(t *testing.T, c *harness.Cluster, leader int) {
+			next := (leader + 1) % 3
+			must.OK(t, c.ClientOf(next).MoveLeader(bounded(t), c.Nodes[next].Name))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c, leader, followers := startRelaying(t, harness.Options{})
+			ctx, stop := bounded(t), new(atomic.Bool)
+			var done atomic.Int64
+			var clients sync.WaitGroup
+			defer clients.Wait()
+			defer stop.Store(true)
+			for i := range 32 {
+				nc := connect.NATS(t, c.URLs[followers[i%2]])
+				awaitWrite(c, nc)
+				clients.Go(func() {
+					for sum := 1; !stop.Load(); sum++ {
+						m, err := nc.RequestMsgWithContext(ctx, &nats.Msg{Subject: fmt.Sprint("kv.put.sum.", i), Header: addOne})
+						if err != nil || string(m.Data) != strconv.Itoa(sum) || m.Header[api.HeaderDuplicate] != nil {
+							t.Errorf("addition %d of client %d: %+v, %v", sum, i, m, err)
+							stop.Store(true)
+						}
+						done.Add(1)
+					}
+				})
+			}
+			more := func() {
+				goal := done.Load() + 500
+				waittest.Until(t, "more additions", func() bool { return done.Load() >= goal || stop.Load() })
+			}
+			more()
+			change(t, c, leader)
+			more()
+		})
+	}
+}
+
+// awaitContenders waits until the lock /job has n contenders.
+func awaitContenders(c *harness.Cluster, cl *client.Client, n int) {
+	c.Until(fmt.Sprint(n, " contenders"), func(ctx context.Context) bool {
+		queue, err := cl.Range(ctx, client.Prefix("/job/"))
+		return err == nil && len(queue.KVs) == n
+	})
+}
+
+// Two waiters have no message ids of their own. The leader dies when the store has forgotten the id of the first.
+func TestLockWaitersOutliveTheLeader(t *testing.T) {
+	t.Parallel()
+	c, leader, followers := startRelaying(t, harness.Options{})
+	nc, cl, inbox := connect.NATS(t, c.URLs[followers[0]]), c.ClientOf(followers[0]), nats.NewInbox()
+	awaitWrite(c, nc)
+	lock := func(body string) func() *nats.Msg { return sendOnce(t, nc, inbox, "kv.lock.job", body, nil) }
+	var holder kvpb.LockResponse
+	must.OK(t, kvjson.Unmarshal(lock(`{"ttl":"1h"}`)().Data, &holder))
+	forgotten := lock(`{"ttl":"1h","wait":"60s"}`)
+	awaitContenders(c, cl, 2)
+	must.OK(t, idwindow.Overflow(bounded(t), connect.NATS(t, c.URLs[leader])))
+	remembered := lock(`{"ttl":"1h","wait":"60s"}`)
+	awaitContenders(c, cl, 3)
+	queue := must.Get(cl.Range(bounded(t), client.Prefix("/job/"))).KVs
+	slices.SortFunc(queue, func(a, b client.KeyValue) int { return cmp.Compare(a.CreateRevision, b.CreateRevision) })
+
+	c.Nodes[leader].Kill()
+	// On a slow machine, its wait has ended before.
+	if m := forgotten(); m.Header.Get(api.HeaderError) != string(api.KindTimeout) && !strings.Contains(string(m.Data), `"ahead"`) {
+		t.Errorf("the waiter whose id is forgotten gets %v %s", m.Header, m.Data)
+	}
+	for _, ahead := range queue[:2] {
+		must.OK(t, must.Err(cl.Delete(bounded(t), ahead.Key)))
+	}
+	var got kvpb.LockResponse
+	if m := remembered(); kvjson.Unmarshal(m.Data, &got) != nil || !got.Held || got.Fence != queue[2].CreateRevision || m.Header[api.HeaderDuplicate] != nil {
+		t.Errorf("the other waiter had the fence %d, and gets %v %s", queue[2].CreateRevision, m.Header, m.Data)
+	}
+	awaitContenders(c, cl, 1)
+}
+
+// Two connections flood a follower in a container of 256 MiB while the leader hangs.
+func TestFloodWhileTheLeaderHangs(t *testing.T) {
+	t.Setenv("GOMEMLIMIT", "192MiB")
+	c, leader, followers := startRelaying(t, harness.Options{})
+	at, follower := c.URLs[followers[0]], c.Nodes[followers[0]]
+	bystander := connect.NATS(t, at)
+	awaitWrite(c, bystander)
+	c.Nodes[leader].Signal(syscall.SIGSTOP)
+	var stop atomic.Bool
+	var floods sync.WaitGroup
+	defer floods.Wait()
+	defer stop.Store(true)
+	var refused atomic.Int64
+	for _, size := range []int{100, 16_000} {
+		nc, inbox, value := connect.NATS(t, at, nats.NoReconnect()), nats.NewInbox(), make([]byte, size)
+		must.Get(nc.Subscribe(inbox+".*", func(*nats.Msg) { refused.Add(1) }))
+		floods.Go(func() {
+			for n := 0; n < 200_000 && !stop.Load() && nc.PublishRequest("kv.put.flood", fmt.Sprint(inbox, ".", n), value) == nil; {
+				n++
+			}
+		})
+	}
+	waittest.Until(t, "the flood to use up its share", func() bool { return refused.Load() > 0 })
+	if m := sendOnce(t, bystander, nats.NewInbox(), "kv.put.bystander", "", addOne)(); string(m.Data) != "1" {
+		t.Errorf("the bystander gets %v %s", m.Header, m.Data)
+	}
+	if peak := follower.PeakResidentBytes(); peak > 256<<20 {
+		t.Errorf("the follower has taken %d MiB", peak>>20)
+	}
+}
