@@ -81,6 +81,16 @@ func ErrNoLeader(what string) error {
 	return api.Errorf(api.KindNoLeader, "no quorum of nodes is in contact with a leader, so no new %s is accepted: check `kvorum status` if the error persists", what)
 }
 
+// submit passes a proposal to the replica. A client's write waits behind the requests that are held, because it would overtake
+// them if the replica begins to serve in this step.
+func (m *Member) submit(p replica.Proposal) {
+	if p.Client && len(m.holder.held) > 0 {
+		m.hold(Request{Proposal: p, Bytes: len(p.Command)})
+		return
+	}
+	m.Replica.Propose(p)
+}
+
 // lead calls r.Lead if this node is a serving leader. Otherwise it forwards the request, or holds it until there is a leader.
 func (m *Member) lead(r Request) {
 	if m.role.Serving {

@@ -79,6 +79,24 @@ func TestRequestsWaitForOwnElection(t *testing.T) {
 	}
 }
 
+// A write that arrives just as the member begins to serve does not overtake those that have waited for that.
+func TestHeldWritesKeepTheirOrder(t *testing.T) {
+	s := newSolo(t, 1)
+	writes := 0
+	for ; !s.role.Serving; writes++ {
+		s.put(fmt.Sprint(writes), 5000)
+		s.step(50)
+		s.write()
+		s.apply()
+	}
+	s.settle()
+	for n := range writes {
+		if want := fmt.Sprintf("answer %d at revision %d", n, n+2); !slices.Contains(s.told, want) {
+			t.Fatalf("told %q, but not %q", s.told, want)
+		}
+	}
+}
+
 func TestRequestsWaitForTooLong(t *testing.T) {
 	s := newSolo(t, 1, 2, 3)
 	s.put("patient", 10_000)

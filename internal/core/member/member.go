@@ -171,7 +171,7 @@ func (m *Member) Step(now int64, in Inputs) {
 		fn()
 	}
 	for _, p := range in.Proposals {
-		r.Propose(p)
+		m.submit(p)
 	}
 	for _, l := range in.Leads {
 		m.lead(l)
