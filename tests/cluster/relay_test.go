@@ -20,7 +20,7 @@ import (
 	"github.com/kvorum/kvorum/internal/testkit/idwindow"
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/internal/testkit/must/connect"
-	"github.com/kvorum/kvorum/internal/testkit/natstest"
+	"github.com/kvorum/kvorum/internal/testkit/must/natstest"
 	"github.com/kvorum/kvorum/internal/testkit/waittest"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvjson"
@@ -81,7 +81,7 @@ func TestRequestsOutliveAHungLeader(t *testing.T) {
 			reply := sendOnce(t, nc, inbox, subject, body, header)
 			checks = append(checks, func() {
 				if m := reply(); !ok(m) || m.Header[api.HeaderDuplicate] != nil {
-					t.Errorf("connection %d, %s: %v %s", i, subject, m.Header, m.Data)
+					t.Fatalf("connection %d, %s: %v %s", i, subject, m.Header, m.Data)
 				}
 			})
 		}
@@ -157,14 +157,6 @@ func TestStockClientsRideThroughLeaderChanges(t *testing.T) {
 	}
 }
 
-// awaitContenders waits until the lock /job has n contenders.
-func awaitContenders(c *harness.Cluster, cl *client.Client, n int) {
-	c.Until(fmt.Sprint(n, " contenders"), func(ctx context.Context) bool {
-		queue, err := cl.Range(ctx, client.Prefix("/job/"))
-		return err == nil && len(queue.KVs) == n
-	})
-}
-
 // Two waiters have no message ids of their own. The leader dies when the store has forgotten the id of the first.
 func TestLockWaitersOutliveTheLeader(t *testing.T) {
 	t.Parallel()
@@ -172,14 +164,19 @@ func TestLockWaitersOutliveTheLeader(t *testing.T) {
 	nc, cl, inbox := connect.NATS(t, c.URLs[followers[0]]), c.ClientOf(followers[0]), nats.NewInbox()
 	awaitWrite(c, nc)
 	lock := func(body string) func() *nats.Msg { return sendOnce(t, nc, inbox, "kv.lock.job", body, nil) }
-	var holder kvpb.LockResponse
-	must.OK(t, kvjson.Unmarshal(lock(`{"ttl":"1h"}`)().Data, &holder))
+	var queue []client.KeyValue
+	awaitQueue := func(n int) {
+		waittest.Until(t, fmt.Sprint(n, " contenders"), func() bool {
+			queue = must.Get(cl.Range(bounded(t), client.Prefix("/job/"))).KVs
+			return len(queue) == n
+		})
+	}
+	lock(`{"ttl":"1h"}`)()
 	forgotten := lock(`{"ttl":"1h","wait":"60s"}`)
-	awaitContenders(c, cl, 2)
+	awaitQueue(2)
 	must.OK(t, idwindow.Overflow(bounded(t), connect.NATS(t, c.URLs[leader])))
 	remembered := lock(`{"ttl":"1h","wait":"60s"}`)
-	awaitContenders(c, cl, 3)
-	queue := must.Get(cl.Range(bounded(t), client.Prefix("/job/"))).KVs
+	awaitQueue(3)
 	slices.SortFunc(queue, func(a, b client.KeyValue) int { return cmp.Compare(a.CreateRevision, b.CreateRevision) })
 
 	c.Nodes[leader].Kill()
@@ -194,7 +191,7 @@ func TestLockWaitersOutliveTheLeader(t *testing.T) {
 	if m := remembered(); kvjson.Unmarshal(m.Data, &got) != nil || !got.Held || got.Fence != queue[2].CreateRevision || m.Header[api.HeaderDuplicate] != nil {
 		t.Errorf("the other waiter had the fence %d, and gets %v %s", queue[2].CreateRevision, m.Header, m.Data)
 	}
-	awaitContenders(c, cl, 1)
+	awaitQueue(1)
 }
 
 // Two connections flood a follower in a container of 256 MiB while the leader hangs.
