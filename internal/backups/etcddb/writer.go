@@ -75,11 +75,7 @@ func (w *writer) Add(p *kvpb.BackupPage) error {
 		}
 	}
 	for i, kv := range p.Kvs {
-		var sub int64 // older backups have no sub-revisions
-		if i < len(p.Subs) {
-			sub = p.Subs[i]
-		}
-		if err := w.change(kv, sub, false); err != nil {
+		if err := w.change(kv, subRevision(p, i), false); err != nil {
 			return err
 		}
 	}
@@ -98,6 +94,14 @@ func (w *writer) Add(p *kvpb.BackupPage) error {
 		}
 	}
 	return nil
+}
+
+// subRevision returns the sub-revision of a page's key.
+func subRevision(p *kvpb.BackupPage, i int) int64 {
+	if i >= len(p.Subs) { // older backups have none
+		return 0
+	}
+	return p.Subs[i]
 }
 
 // end completes and closes the database, and returns its size without preallocated space.

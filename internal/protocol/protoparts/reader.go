@@ -57,6 +57,9 @@ func (r *Reader) fail(code int) bool {
 	return false
 }
 
+// Len returns the number of bytes after the current field.
+func (r *Reader) Len() int { return len(r.rest) }
+
 // Err returns an error if Next has stopped at a malformed field.
 func (r *Reader) Err() error { return protowire.ParseError(r.failure) }
 

@@ -9,7 +9,6 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/kvorum/kvorum/internal/backups/etcddb"
 	"github.com/kvorum/kvorum/libs/api"
@@ -93,13 +92,7 @@ func (s *Server) write(ctx context.Context, ask *kvpb.BackupRequest) (*etcddb.Fi
 	if err != nil {
 		return nil, errSnapshot(err)
 	}
-	err = s.store.Client.Backup(s.store.Bounded(ctx), ask, func(page []byte) error {
-		p := &kvpb.BackupPage{}
-		if err := proto.Unmarshal(page, p); err != nil {
-			return err
-		}
-		return errSnapshot(f.Add(p))
-	})
+	err = s.store.Client.Backup(s.store.Bounded(ctx), ask, func(page []byte) error { return errSnapshot(f.AddEncoded(page)) })
 	if err = s.store.Refused(err); err == nil {
 		_, err = f.Finish()
 		err = errSnapshot(err)

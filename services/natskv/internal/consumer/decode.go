@@ -15,7 +15,6 @@ const (
 	pageRevision, pageEntries, pageMore, pageCount, pageBucketID = 1, 2, 3, 4, 5
 	entryEvent, entryValueBytes                                  = 1, 2
 	eventType, eventKV, eventSub, eventExpired, eventPurged      = 1, 2, 4, 6, 7
-	kvKey, kvValue, kvModRevision, kvTimeNanos                   = 1, 2, 4, 8
 )
 
 // storedPage is a decoded kvpb.BucketEntriesResponse.
@@ -57,7 +56,7 @@ func decodePage(bucket string, b []byte) (p storedPage, err error) {
 // decodeEntry decodes a kvpb.BucketEntry. It overwrites kv, which saves an allocation for each entry.
 func decodeEntry(bucket string, b []byte, kv *kvpb.KeyValue) (e jsapi.Entry, err error) {
 	var valueBytes int64
-	*kv = kvpb.KeyValue{}
+	kv.Key = nil // in case the entry has no key-value
 	event := kvpb.Event{Kv: kv}
 	r := protoparts.NewReader(b)
 	for err == nil && r.Next() {
@@ -86,7 +85,7 @@ func decodeEvent(b []byte, e *kvpb.Event) (err error) {
 		case eventType:
 			e.Type = kvpb.Event_Type(r.Int)
 		case eventKV:
-			err = decodeKeyValue(r.Bytes, e.Kv)
+			err = protoparts.DecodeKeyValue(r.Bytes, e.Kv)
 		case eventSub:
 			e.Sub = r.Int
 		case eventExpired:
@@ -96,21 +95,4 @@ func decodeEvent(b []byte, e *kvpb.Event) (err error) {
 		}
 	}
 	return cmp.Or(err, r.Err())
-}
-
-func decodeKeyValue(b []byte, kv *kvpb.KeyValue) error {
-	r := protoparts.NewReader(b)
-	for r.Next() {
-		switch r.Number {
-		case kvKey:
-			kv.Key = r.Bytes
-		case kvValue:
-			kv.Value = r.Bytes
-		case kvModRevision:
-			kv.ModRevision = r.Int
-		case kvTimeNanos:
-			kv.TimeNanos = r.Int
-		}
-	}
-	return r.Err()
 }
