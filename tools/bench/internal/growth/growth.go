@@ -105,6 +105,9 @@ func Run(ctx context.Context, args []string) error {
 func measureSize(ctx context.Context, o options, size, keys int, results []result) error {
 	ours, peers, stop, err := start(ctx, o, keys)
 	defer stop()
+	if err == nil && size == 1 {
+		err = peers.fill(ctx, o.rows)
+	}
 	if err != nil {
 		return err
 	}
@@ -128,7 +131,7 @@ func measureSize(ctx context.Context, o options, size, keys int, results []resul
 			if err != nil {
 				r.err = fmt.Errorf("%s: %w", r.name(), err)
 			}
-			fmt.Fprintf(os.Stderr, "%7d keys %5.1f s  %v\n", keys, time.Since(began).Seconds(), cmp.Or[any](r.err, r.name()))
+			fmt.Fprintf(os.Stderr, "%7d keys %5.1f s %7s ms  %v\n", keys, time.Since(began).Seconds(), milliseconds(r.ours[size].cpuSeconds), cmp.Or[any](r.err, r.name()))
 		}
 	}
 	return nil

@@ -2,8 +2,8 @@ package growth
 
 var consolePages = []row{
 	{job: "GET /", want: "node-1"},
-	{job: "GET /keys?prefix=/", want: "versions"},
-	{job: "GET /keys?prefix=/keys/", about: "the first page", want: "f0009"},
+	{job: "GET /keys?prefix=/", about: "with the sizes of folders", want: "versions", linear: true},
+	{job: "GET /keys?prefix=/keys/", about: "with the sizes of folders", want: "f0009", linear: true},
 	{job: "GET /keys?prefix=/keys/f0005/", want: "k000500"},
 	{job: "GET /keys?prefix=/keys/&text={last}", want: "{last}", linear: true},
 	{job: "GET /key?key=/keys/{last}", want: value},
@@ -14,7 +14,7 @@ var consolePages = []row{
 	{job: "GET /users", want: "u1", linear: true},
 	{job: "GET /roles", want: "r1", linear: true},
 	{job: "GET /buckets", want: "b1", linear: true},
-	{job: "GET /retention", want: "/rule/1/", linear: true},
+	{job: "GET /retention", want: "/b1/", linear: true},
 	{job: "GET /quotas", want: "/quota/1/", linear: true},
 	{job: "GET /usage", want: "Leases"},
 	{job: "GET /clients", want: "node-1:"},

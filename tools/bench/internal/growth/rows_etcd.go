@@ -39,8 +39,8 @@ var etcdRequests = []row{
 	{job: `etcd Election.Campaign name:"/{i}" lease:{i} value:"a"`, before: grantLease, after: revokeLease, want: "/{i}/{i:x}"},
 	{job: "etcd Election.Proclaim " + leaderKey + ` value:"b"`, before: etcdCampaign, after: revokeLease},
 	{job: "etcd Election.Resign " + leaderKey, before: etcdCampaign, after: revokeLease},
-	{job: `etcd Election.Leader name:"/locks/queue"`, want: "waiter"},
-	{job: `etcd Election.Observe name:"/locks/queue"`, want: "waiter"},
+	{job: `etcd Election.Leader name:"/locks/queue"`, about: "sorts the waiters, as in etcd", want: "waiter", linear: true},
+	{job: `etcd Election.Observe name:"/locks/queue"`, about: "sorts the waiters, as in etcd", want: "waiter", linear: true},
 
 	{job: "etcd Cluster.MemberList", want: "members"},
 	{job: "etcd Maintenance.Status", want: "leader"},

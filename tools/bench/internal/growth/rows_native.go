@@ -11,7 +11,7 @@ var (
 
 var nativeRequests = []row{
 	{job: "native get keys.f0005.k000500", want: value},
-	{job: "native list keys", about: "the first page", want: "{key}"},
+	{job: "native list keys", about: "the first page", want: "{key}", linear: true},
 	{job: "native range " + allKeys + " limit:10", want: "k000009"},
 	{job: "native range " + allKeys + " count_only:true", want: "{n}"},
 	{job: "native range " + allKeys + " limit:10 sort_order:DESCEND", want: "{last}"},

@@ -26,7 +26,7 @@ func (p peers) of(r row) (row, *site) {
 	return r, map[string]*site{"etcd": p.etcd, "etcdctl": p.etcd, "nats": p.jetStream, "nats.go": p.jetStream}[kindOf(r.job)]
 }
 
-// start starts one server each of Kvorum, etcd and JetStream, and fills them. The caller calls stop also after an error.
+// start starts one server each of Kvorum, etcd and JetStream, and fills Kvorum. The caller calls stop also after an error.
 func start(ctx context.Context, o options, keys int) (ours *site, p peers, stop func(), err error) {
 	var sites []*site
 	stop = func() {
@@ -69,10 +69,17 @@ func start(ctx context.Context, o options, keys int) (ours *site, p peers, stop 
 		return nil, p, stop, err
 	}
 	ours.client = client.New(ours.nats)
-	return ours, p, stop, errors.Join(
-		ours.runAll(ctx, slices.Concat(sharedContents, bucketContents, kvorumContents)),
-		p.etcd.runAll(ctx, slices.Concat(sharedContents, etcdContents)),
-		p.jetStream.runAll(ctx, bucketContents))
+	return ours, p, stop, ours.runAll(ctx, slices.Concat(sharedContents, bucketContents, kvorumContents))
+}
+
+// fill fills the peers that have a job among the rows.
+func (p peers) fill(ctx context.Context, rows []row) (err error) {
+	for peer, contents := range map[*site]steps{p.etcd: slices.Concat(sharedContents, etcdContents), p.jetStream: bucketContents} {
+		if slices.ContainsFunc(rows, func(r row) bool { _, s := p.of(r); return s == peer }) {
+			err = errors.Join(err, peer.runAll(ctx, contents))
+		}
+	}
+	return err
 }
 
 // serve starts a server, and waits until it listens.
