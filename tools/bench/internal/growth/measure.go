@@ -34,6 +34,11 @@ type cost struct {
 func (s *site) measure(ctx context.Context, r row) (c cost, err error) {
 	ctx, cancel := context.WithTimeout(ctx, rowTimeout)
 	defer cancel()
+	if r.stage == bulk && s.etcd != nil { // the history of such rows would add up to many times the size
+		if err := s.runAll(ctx, compactAll); err != nil {
+			return c, err
+		}
+	}
 	var times []float64
 	for began := time.Now(); len(times) == 0 || r.stage < bulk && len(times) < repetitionsMax && time.Since(began) < repeatTime; {
 		one, err := s.repeat(ctx, r, len(times) == 0)

@@ -44,10 +44,12 @@ const (
 	secured // jobs that enable authentication, which closes connections; they run once
 )
 
+var compactAll = steps{`etcd KV.Put key:"/one" value:"1"`, "etcd KV.Compact revision:{rev} physical:true"}
+
 // stageSteps prepare Kvorum and etcd for each stage.
 var stageSteps = []steps{
 	withHistory: nil,
-	compacted:   {`etcd KV.Put key:"/one" value:"1"`, `etcd KV.Compact revision:{rev} physical:true`},
+	compacted:   compactAll,
 	bulk:        nil,
 	secured:     {`etcd Auth.UserAdd name:"root" password:"root"`, `etcd Auth.UserGrantRole user:"root" role:"root"`},
 }

@@ -23,7 +23,7 @@ var etcdRequests = []row{
 	{job: `etcd KV.Txn compare:{key:"/{i}"} success:{request_put:{key:"/one" value:"{i}"}}`, after: getOne, want: "{i}"},
 	{job: "etcd KV.Compact revision:{rev} physical:true", about: "one change", before: putNew, stage: compacted},
 	{job: "etcd KV.Compact revision:{rev} physical:true", about: "n changes", linear: true, stage: bulk,
-		before: steps{putNew[0], "etcd KV.Compact revision:{rev} physical:true", "fill /keys/ {n}"}},
+		before: steps{"fill /keys/ {n}"}},
 	{job: "etcd Watch.Watch create_request:{" + allKeys + " start_revision:1}", want: "{last}", linear: true},
 	{job: "etcd Watch.Watch create_request:{" + allKeys + " start_revision:{rev}}", before: steps{`etcd KV.Put key:"/keys/{last}" value:"` + value + `"`}, want: "{last}"},
 

@@ -45,7 +45,7 @@ var nativeRequests = []row{
 	{job: "native member-list", want: "node-1"},
 	{job: "native clients", want: "node-1:"},
 	{job: `native disconnect id:"{previous}"`, before: connect},
-	{job: "native defragment node-1", before: leaveGarbage, want: "state_bytes", linear: true, stage: bulk},
+	{job: "native defragment node-1", about: "only starts it", after: steps{"kvorum defrag"}, want: "state_bytes", stage: bulk},
 	{job: "native auth-status", want: "auth_revision"},
 	{job: "native auth-list", want: "u{n/100}", linear: true},
 	{job: `native auth-list user:"u1"`, want: "u1"},
