@@ -62,6 +62,10 @@ func (f *fakeRaft) Propose(p replica.Proposal) {
 	f.proposals = append(f.proposals, p)
 }
 
+func (f *fakeRaft) OnLeader(p replica.Proposal, _ int, _ func(*member.Member, member.Request)) {
+	f.proposals = append(f.proposals, p)
+}
+
 func (f *fakeRaft) Read(r raftnode.Reader, _ int64) {
 	f.later("read", func() {
 		if f.readErr != nil {

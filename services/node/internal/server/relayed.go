@@ -80,14 +80,21 @@ func (s *Server) serveRelayed(q *relay.Relayed) {
 		q.Answer(s.Refusal(unknownOperation, 0, wire.ErrUnknownOperation(subject)))
 		return
 	}
+	r := s.fromRelay(op, &q.Record)
+	r.to = toRelay{q.Origin}
+	r.advance()
+}
+
+// fromRelay returns the request for a record from a relay. The time that it has spent on its way counts toward its timeout.
+func (s *Server) fromRelay(op *wire.Operation, q *relay.Record) *request {
 	if q.AddedID != "" {
 		q.Header[api.HeaderMsgID] = []string{q.AddedID}
 		delete(q.Header, api.HeaderRequestFloor) // it has no meaning without the client's own id
 	}
 	r := s.fromBus(op, &nats.Msg{Subject: q.Subject, Reply: q.Reply, Header: q.Header, Data: q.Data})
-	r.to, r.AddedID, r.waited = toRelay{q.Origin}, q.AddedID != "", q.Waited
+	r.AddedID, r.waited = q.AddedID != "", q.Waited
 	r.deadline -= int64(q.Waited)
-	r.advance()
+	return r
 }
 
 // toRelay sends the reply to the relay that has sent the request.

@@ -1,0 +1,61 @@
+package server
+
+import (
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/kvorum/kvorum/internal/testkit/must"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/services/node/internal/relay"
+	"github.com/kvorum/kvorum/services/node/wire"
+)
+
+// sendRelayed serves a message of the connection that send uses, to which a relay has added an id.
+func (s *testServer) sendRelayed(m *nats.Msg, waited time.Duration) *replies {
+	got := new(replies)
+	r := s.fromRelay(wire.Find(m.Subject), &relay.Record{Waited: waited, AddedID: "added", Subject: m.Subject, Reply: "_INBOX.a.2", Header: m.Header, Data: m.Data})
+	r.to = toService(func(reply *nats.Msg) { *got = append(*got, reply) })
+	r.advance()
+	return got
+}
+
+func TestRelayedRequestHasOnlyTheRestOfItsTime(t *testing.T) {
+	st := openEmptyStore(t)
+	lock := func() *nats.Msg {
+		return &nats.Msg{Subject: api.SubjectLock + "a", Header: nats.Header{}, Data: []byte(`{"ttl":"5s","wait":"30s"}`)}
+	}
+	for _, request := range []func() *nats.Msg{lock, func() *nats.Msg { return put("a") }} {
+		s := newTestServer(t, st)
+		s.sendRelayed(request(), 0)
+		s.sendRelayed(request(), 3*time.Second)
+		must.DeepEqual(t, time.Duration(s.raft.proposals[0].Deadline-s.raft.proposals[1].Deadline), 3*time.Second)
+	}
+
+	// Its client has given up long ago, and would not know that it holds the lock.
+	s := newTestServer(t, st)
+	must.DeepEqual(t, s.sendRelayed(lock(), time.Minute).kinds(), []api.Kind{api.KindTimeout})
+	must.DeepEqual(t, len(s.raft.proposals), 0)
+}
+
+// A write with its client's own id would be refused after this time in the queue.
+func TestAddedIDDoesNotShortenTheWaitBehindLargeWrites(t *testing.T) {
+	st := openEmptyStore(t)
+	synctest.Test(t, func(t *testing.T) {
+		const waited = 10 * time.Second
+		s := newTestServer(t, st)
+		s.fillQueue()
+		s.sendRelayed(put("small"), 0)
+		s.raft.commit()
+		time.Sleep(waited)
+		s.raft.now += int64(waited)
+
+		s.admission.Start(t.Context(), new(sync.WaitGroup))
+		synctest.Wait()
+		must.DeepEqual(t, s.raft.proposedKeys(), []string{"small"}) // the large one has set a timeout
+		must.DeepEqual(t, s.raft.proposedCommands()[0].MsgId, "added")
+	})
+}
