@@ -194,6 +194,27 @@ func TestLockWaitersOutliveTheLeader(t *testing.T) {
 	awaitQueue(1)
 }
 
+// A waiter has moved to another node when it gets the lock.
+func TestLockWaiterOutlivesItsNode(t *testing.T) {
+	t.Parallel()
+	c, leader, followers := startRelaying(t, harness.Options{})
+	cl := c.ClientOf(leader)
+	nc := connect.NATS(t, c.URLs[followers[0]]+","+c.URLs[followers[1]], nats.DontRandomize())
+	awaitWrite(c, nc)
+	var first, second kvpb.LockResponse
+	must.OK(t, kvjson.Unmarshal(sendOnce(t, nc, nats.NewInbox(), "kv.lock.job", `{"ttl":"1h"}`, nil)().Data, &first))
+	reply := sendOnce(t, nc, nats.NewInbox(), "kv.lock.job", `{"ttl":"1h","wait":"60s"}`, nil)
+	waittest.Until(t, "the waiter to queue", func() bool { return len(must.Get(cl.Range(bounded(t), client.Prefix("/job/"))).KVs) == 2 })
+
+	c.Nodes[followers[0]].Terminate()
+	waittest.Until(t, "the client to reconnect", func() bool { return nc.ConnectedUrl() == c.URLs[followers[1]] })
+	awaitWrite(c, nc) // the leader then knows of its subscription
+	must.OK(t, must.Err(cl.Delete(bounded(t), string(first.Key))))
+	if m := reply(); kvjson.Unmarshal(m.Data, &second) != nil || !second.Held {
+		t.Errorf("the waiter gets %v %s", m.Header, m.Data)
+	}
+}
+
 // Two connections flood a follower in a container of 256 MiB while the leader hangs.
 func TestFloodWhileTheLeaderHangs(t *testing.T) {
 	t.Setenv("GOMEMLIMIT", "192MiB")

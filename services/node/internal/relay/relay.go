@@ -236,12 +236,17 @@ func (r *Relay) finish(c *call, verdict resend.Verdict, answer *nats.Msg) {
 	case resend.Unknown:
 		r.fail(c, errUnknown)
 	case resend.Answer:
-		if c.addedID {
-			delete(answer.Header, api.HeaderDuplicate)
-		}
 		r.release(c)
-		r.reply(c.reply, answer)
+		r.passOn(c.reply, c.addedID, answer)
 	}
+}
+
+// passOn sends a client the leader's answer. A client that has sent no message id does not learn that its request was repeated.
+func (r *Relay) passOn(subject string, addedID bool, answer *nats.Msg) {
+	if addedID {
+		delete(answer.Header, api.HeaderDuplicate)
+	}
+	r.reply(subject, answer)
 }
 
 func (r *Relay) fail(c *call, err error) {

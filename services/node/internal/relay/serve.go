@@ -7,6 +7,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/kvorum/kvorum/internal/core/resend"
 	"github.com/kvorum/kvorum/libs/shared/wait"
 )
 
@@ -18,14 +19,25 @@ type Relayed struct {
 
 // Origin is where the answer to a relayed request goes.
 type Origin struct {
-	answers *outbox
-	subject string
+	here    *Relay // of this node
+	subject string // for the answers to the relay that has sent the request
 	id      uint64
+	reply   string // the client's reply subject
+	addedID bool
 }
 
 // Answer sends the answer to a relayed request.
+//
+// If its relay is gone, the answer goes straight to the client, which may have reconnected to another node, and may still wait
+// for a lock. An error that describes only this attempt is dropped then, because an earlier one may have taken effect.
 func (o Origin) Answer(m *nats.Msg) {
-	o.answers.add(o.subject, &Record{attempt: o.id, Header: m.Header, Data: m.Data})
+	if o.here.Clients.Interest(o.subject) {
+		o.here.answers.add(o.subject, &Record{attempt: o.id, Header: m.Header, Data: m.Data})
+		return
+	}
+	if outcome := outcomeOf(m.Header, m.Data); outcome == resend.Succeeded || outcome == resend.Failed || outcome == resend.Interrupted {
+		o.here.passOn(o.reply, o.addedID, m)
+	}
 }
 
 // Serve serves a frame of requests from another node's relay.
@@ -41,7 +53,7 @@ func (r *Relay) serve(answersTo string, frame []byte) {
 		if len(q.Data) < size/4 { // a request that waits must not keep the others in memory
 			q.Data = bytes.Clone(q.Data)
 		}
-		requests, frame = append(requests, Relayed{q, Origin{&r.answers, answersTo, q.attempt}}), rest
+		requests, frame = append(requests, Relayed{q, Origin{r, answersTo, q.attempt, q.Reply, q.AddedID != ""}}), rest
 	}
 	r.Node.ServeRelayed(requests)
 }
