@@ -118,6 +118,8 @@ func (m *model) serve() {
 		msg.outcome, judges = Interrupted, true
 	case w.fails:
 		msg.outcome, judges = Failed, true
+	case w.judged > 0 && w.kept && luck > 6:
+		msg.outcome = Omitted
 	default:
 		msg.outcome, judges = Succeeded, true
 	}
@@ -217,7 +219,7 @@ func TestAgainstModel(t *testing.T) {
 			m.run()
 		})
 	}
-	if len(seen) != 6 {
+	if len(seen) != 7 { // WithoutResults needs a repeat
 		t.Errorf("not every verdict has occurred with and without a repeat: %v", seen)
 	}
 }

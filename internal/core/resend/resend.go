@@ -7,7 +7,8 @@
 //     the leader stays.
 //   - A request that may be repeated goes to the leader of every new term, until it is answered or its time is over. Any other
 //     request is sent once.
-//   - Every request gets one verdict. The success of any attempt counts.
+//   - Every request gets one verdict. The success of any attempt counts. One without the request's results counts only once no
+//     other attempt can bring them.
 //   - A client is told that its request had no effect only if every attempt was refused.
 package resend
 
@@ -35,6 +36,7 @@ type Call[T any] struct {
 	attempts []uint64 // the ids of its attempts
 	latest   uint64   // the attempt whose answer it awaits; 0 while it is in Queue.unsent or Queue.refused
 	open     int      // counts the attempts that may have taken effect
+	omitted  bool     // an attempt has had the outcome Omitted
 	done     bool
 }
 
@@ -60,6 +62,8 @@ type Outcome uint8
 const (
 	// Succeeded: the request was carried out.
 	Succeeded Outcome = iota
+	// Omitted: another attempt has carried out the request, and only the answer to that one has the results.
+	Omitted
 	// Failed: the store has judged the request, so the error also holds for earlier attempts.
 	Failed
 	// Refused: this attempt had no effect. That says nothing about earlier ones.
@@ -81,13 +85,15 @@ const (
 	Pending Verdict = iota
 	// Answer: the answer that has just arrived.
 	Answer
+	// WithoutResults: the answer that had the outcome Omitted.
+	WithoutResults
 	// NoLeader: no leader has accepted the request, and it had no effect.
 	NoLeader
 	// Unknown: the request may have taken effect.
 	Unknown
 )
 
-// Ended is a call that gets no answer from a leader.
+// Ended is a call that gets no further answer from a leader.
 type Ended[T any] struct {
 	*Call[T]
 	Verdict Verdict
@@ -176,6 +182,9 @@ func (q *Queue[T]) holds(now int64, c *Call[T]) bool {
 	return c.RepeatUntil != 0 && (q.leader == "" || (c.attempts != nil && now >= c.RepeatUntil))
 }
 
+// Awaiting returns the call of an unanswered attempt, or nil.
+func (q *Queue[T]) Awaiting(id uint64) *Call[T] { return q.sent[id].call }
+
 // Answered takes the answer to an attempt, and returns its call unless the verdict is Pending. It ignores an attempt that it does
 // not know, or whose call has a verdict.
 func (q *Queue[T]) Answered(now int64, id uint64, outcome Outcome) (*Call[T], Verdict) {
@@ -191,6 +200,14 @@ func (q *Queue[T]) Answered(now int64, id uint64, outcome Outcome) (*Call[T], Ve
 	verdict := Answer
 	switch {
 	case outcome == Succeeded:
+	case outcome == Omitted || c.omitted:
+		c.omitted, verdict = true, WithoutResults
+		if other := slices.IndexFunc(c.attempts, func(id uint64) bool { return q.Awaiting(id) != nil }); other >= 0 {
+			if c.latest == id {
+				c.latest = c.attempts[other]
+			}
+			return nil, Pending
+		}
 	case c.latest != id:
 		return nil, Pending
 	case (outcome == NotLeader || outcome == Interrupted) && now < c.RepeatUntil:
@@ -234,12 +251,8 @@ func (q *Queue[T]) Expire(now int64, reachable func(node string) bool) (ended []
 	}
 	expires := func(c *Call[T], at int64) bool {
 		if !c.done && now >= at {
-			verdict := NoLeader
-			if c.open > 0 {
-				verdict = Unknown
-			}
 			q.end(c)
-			ended = append(ended, Ended[T]{c, verdict})
+			ended = append(ended, Ended[T]{c, c.verdictAtExpiry()})
 		}
 		return c.done
 	}
@@ -259,6 +272,16 @@ func (q *Queue[T]) Expire(now int64, reachable func(node string) bool) (ended []
 		}
 	}
 	return ended, soon || len(q.refused) > 0 || q.leader == ""
+}
+
+func (c *Call[T]) verdictAtExpiry() Verdict {
+	switch {
+	case c.omitted:
+		return WithoutResults
+	case c.open > 0:
+		return Unknown
+	}
+	return NoLeader
 }
 
 // givenUp returns the time at which a call ends if its latest attempt has no answer. failed is the time since which the receiver

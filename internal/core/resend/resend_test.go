@@ -26,7 +26,12 @@ func TestWhenACallIsGivenUp(t *testing.T) {
 		"the route is replaced":                  {kept: true, after: 2 * time.Second, want: Unknown, event: func(q *Queue[int]) { q.Disconnected(start, "b") }},
 		"a running leader refuses":               {kept: true, after: Grace, want: NoLeader, event: func(q *Queue[int]) { q.Answered(start, 1, NotLeader) }},
 		"the leader was gone already":            {kept: true, down: true, after: 2 * time.Second, want: NoLeader, event: func(q *Queue[int]) { q.Answered(start, 1, NotLeader) }},
-		"a wait is interrupted":                  {kept: true, after: Grace, want: Unknown, event: func(q *Queue[int]) { q.Answered(start, 1, Interrupted) }},
+		"the results are lost with the leader": {kept: true, down: true, after: Grace, want: WithoutResults, event: func(q *Queue[int]) {
+			elect(q)
+			q.Send(start)
+			q.Answered(start, 2, Omitted)
+		}},
+		"a wait is interrupted": {kept: true, after: Grace, want: Unknown, event: func(q *Queue[int]) { q.Answered(start, 1, Interrupted) }},
 	} {
 		t.Run(name, func(t *testing.T) {
 			q, call := New[int]("a", 0), &Call[int]{}

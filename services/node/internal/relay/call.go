@@ -49,6 +49,7 @@ type call struct {
 	sender  fair.Sender
 	arrived int64
 	addedID bool
+	omitted *nats.Msg // an answer with the outcome resend.Omitted; guarded by Relay.mu until the call has its verdict
 	// bytes and keptBytes are its parts of Relay.unanswered and Relay.kept.
 	bytes, keptBytes int64
 }
@@ -111,6 +112,9 @@ var movedText = lock.ErrMoved().Error()
 // outcomeOf classifies an answer.
 func outcomeOf(h nats.Header, body []byte) resend.Outcome {
 	if h[api.HeaderError] == nil {
+		if h[api.HeaderDuplicate] != nil && h[api.HeaderOmitted] != nil {
+			return resend.Omitted
+		}
 		return resend.Succeeded
 	}
 	switch e := api.ParseError(h, body); {

@@ -235,6 +235,8 @@ func (r *Relay) finish(c *call, verdict resend.Verdict, answer *nats.Msg) {
 		r.fail(c, member.ErrNoLeader("request"))
 	case resend.Unknown:
 		r.fail(c, errUnknown)
+	case resend.WithoutResults:
+		r.finish(c, resend.Answer, c.omitted)
 	case resend.Answer:
 		r.release(c)
 		r.passOn(c.reply, c.addedID, answer)

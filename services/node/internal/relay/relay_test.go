@@ -104,6 +104,32 @@ func TestAnswerToARepeat(t *testing.T) {
 	}
 }
 
+// The next leader has not stored a large reply, and answers before the former leader's answer has arrived.
+func TestResultsOfTheFirstAttemptAreAwaited(t *testing.T) {
+	for name, c := range map[string]struct {
+		first    nats.Header
+		revision string
+	}{
+		"they arrive":      {nats.Header{api.HeaderRevision: {"1"}}, "1"},
+		"they cannot come": {(&api.Error{Kind: api.KindTimeout}).Header(), "2"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := startFollower(t)
+			f.put("a")
+			f.send()
+			first := f.next("b")
+			f.Follow("c", 2)
+			f.send()
+			omitted := nats.Header{api.HeaderRevision: {"2"}, api.HeaderDuplicate: {"true"}, api.HeaderOmitted: {"true"}}
+			must.OK(t, f.bus.Publish(f.answersTo, (&Record{attempt: f.next("c").attempt, Header: omitted}).appendTo(nil)))
+			if h := f.answer(first, c.first).Header; h.Get(api.HeaderRevision) != c.revision || h[api.HeaderDuplicate] != nil {
+				t.Errorf("the client gets %v", h)
+			}
+			must.DeepEqual(t, f.unanswered.Used()+f.kept.Used(), 0)
+		})
+	}
+}
+
 func TestNewLeaderServesKeptWritesFirst(t *testing.T) {
 	f := startFollower(t)
 	f.put("sent")

@@ -1,6 +1,7 @@
 package relay
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"time"
@@ -117,9 +118,22 @@ func (r *Relay) takeAnswers(m *nats.Msg) {
 		if err != nil { // the remaining calls expire
 			return
 		}
-		c, verdict := r.settle(a.attempt, outcomeOf(a.Header, a.Data))
+		outcome := outcomeOf(a.Header, a.Data)
+		if outcome == resend.Omitted {
+			r.rememberOmitted(&a)
+		}
+		c, verdict := r.settle(a.attempt, outcome)
 		r.finish(c, verdict, &nats.Msg{Header: a.Header, Data: a.Data})
 		frame = rest
+	}
+}
+
+// rememberOmitted keeps an answer without results, in case no other attempt brings them.
+func (r *Relay) rememberOmitted(a *Record) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if c := r.queue.Awaiting(a.attempt); c != nil {
+		c.Request.omitted = &nats.Msg{Header: a.Header, Data: bytes.Clone(a.Data)}
 	}
 }
 

@@ -3,6 +3,7 @@ package relay
 import (
 	"bytes"
 	"context"
+	"slices"
 	"sync"
 
 	"github.com/nats-io/nats.go"
@@ -35,7 +36,8 @@ func (o Origin) Answer(m *nats.Msg) {
 		o.here.answers.add(o.subject, &Record{attempt: o.id, Header: m.Header, Data: m.Data})
 		return
 	}
-	if outcome := outcomeOf(m.Header, m.Data); outcome == resend.Succeeded || outcome == resend.Failed || outcome == resend.Interrupted {
+	passed := []resend.Outcome{resend.Succeeded, resend.Omitted, resend.Failed, resend.Interrupted}
+	if slices.Contains(passed, outcomeOf(m.Header, m.Data)) {
 		o.here.passOn(o.reply, o.addedID, m)
 	}
 }
