@@ -5,6 +5,7 @@ import gc
 import itertools
 import json
 import threading
+from collections import deque
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 from unittest.mock import Mock
@@ -14,7 +15,7 @@ from conftest import PATIENCE, command, until
 from nats.aio.msg import Msg
 
 import kvorum
-from kvorum import _encoding, _follow, _hints, _session
+from kvorum import _encoding, _follow, _hints, _replica, _session
 
 
 @pytest.mark.parametrize(
@@ -95,6 +96,41 @@ def test_view_sorts_only_after_a_new_key(kvorum_client: kvorum.Client, monkeypat
         kv.delete("/v/a")
         view.wait(kv.put("/v/a", "again"))
         assert list(view) == ["/v/a", "/v/\ue000", "/v/\udcff"]
+
+
+@pytest.mark.parametrize(("change", "keys"), [("put", ["/v/a", "/v/b", "/v/é"]), ("delete", ["/v/é"])])
+def test_view_changes_while_it_is_sorted(
+    kvorum_client: kvorum.Client, monkeypatch: pytest.MonkeyPatch, change: str, keys: list[str]
+) -> None:
+    kv = kvorum_client
+
+    def changing(key: str) -> bytes:
+        if change == "put":
+            kv.put("/v/a", "")
+        else:
+            kv.delete("/v/b")
+        view.wait(kv.put("/v/é", "new"))
+        return key.encode()
+
+    kv.put("/v/b", "")
+    kv.put("/v/é", "old")  # Only a key outside ASCII makes the sort call key_bytes.
+    with kv.view("/v/") as view:
+        monkeypatch.setattr("kvorum._replica.key_bytes", changing)
+        assert list(view) == ["/v/b", "/v/é"]
+        assert list(view) == keys
+
+
+def test_view_sorts_after_it_has_listed_again(kvorum_client: kvorum.Client) -> None:
+    kv = kvorum_client
+    with kv.watch("/v/") as watch:
+        kv.put("/v/b", "")
+        kv.put("/v/a", "")
+        events = watch.next().events + watch.next().events
+    replica = _replica.Replica(Mock(failure=None, changes=deque()))
+    assert replica.snapshot() == (0, {})
+    replica.follower.changes.append(kvorum.Change(revision=1, events=events, reset=True))
+    asyncio.run(replica._apply())
+    assert list(replica.snapshot()[1]) == ["/v/a", "/v/b"]
 
 
 def test_snapshots(kvorum_client: kvorum.Client) -> None:
