@@ -63,12 +63,17 @@ func TestRequestsOutliveAHungLeader(t *testing.T) {
 	const writes = 200
 	c, leader, followers := startRelaying(t, harness.Options{Doors: true})
 	root := c.EnableUsers(harness.User("web", "secret", "root")...)
+	logIn := func(node int) (nc *nats.Conn) {
+		c.Until("a login", func(context.Context) bool { // a busy node refuses to check a password
+			nc, _ = nats.Connect(c.URLs[node], nats.UserInfo("web", "secret"))
+			return nc != nil
+		})
+		t.Cleanup(nc.Close)
+		return nc
+	}
 	link := natstest.LeafOf(c.Leafs[followers[0]])
 	link.Remotes[0].URLs[0].User = url.UserPassword("web", "secret")
-	conns := []*nats.Conn{connect.NATS(t, natstest.Start(t, &server.Options{LeafNode: link}).ClientURL())}
-	for _, i := range followers {
-		conns = append(conns, connect.NATS(t, c.URLs[i], nats.UserInfo("web", "secret")))
-	}
+	conns := []*nats.Conn{logIn(followers[0]), logIn(followers[1]), connect.NATS(t, natstest.Start(t, &server.Options{LeafNode: link}).ClientURL())}
 	for _, nc := range conns {
 		awaitWrite(c, nc)
 	}
@@ -106,7 +111,7 @@ func TestRequestsOutliveAHungLeader(t *testing.T) {
 	}
 
 	c.Nodes[leader].Signal(syscall.SIGCONT)
-	awaitWrite(c, connect.NATS(t, c.URLs[leader], nats.UserInfo("web", "secret"), nats.RetryOnFailedConnect(true)))
+	awaitWrite(c, logIn(leader))
 	for i := range conns {
 		if kv := must.Get(root.Get(bounded(t), fmt.Sprint("/sum/", i))); string(kv.Value) != strconv.Itoa(writes) || kv.Author != "web" {
 			t.Errorf("connection %d has made %+v", i, kv)

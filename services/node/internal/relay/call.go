@@ -44,28 +44,30 @@ type Request struct {
 // call is what a relay knows of an unanswered request.
 type call struct {
 	op      *wire.Operation
-	record  *Record // nil once a request that is not kept has been sent
-	reply   string
+	record  *Record // its Data is nil once a request that is not kept has been sent
 	sender  fair.Sender
 	arrived int64
-	addedID bool
 	omitted *nats.Msg // an answer with the outcome resend.Omitted; guarded by Relay.mu until the call has its verdict
 	// bytes and keptBytes are its parts of Relay.unanswered and Relay.kept.
 	bytes, keptBytes int64
+}
+
+func recordOf(m *nats.Msg) *Record {
+	return &Record{Subject: m.Subject, Reply: m.Reply, Header: m.Header, Data: m.Data}
 }
 
 // admit returns the call for a request, or nil if its sender has too many unanswered ones.
 func (r *Relay) admit(q Request, now int64) *resend.Call[call] {
 	m := q.Msg
 	size, large := int64(m.Size()), len(q.Msg.Data) > fair.LargeBytes
-	c := call{op: q.Op, reply: m.Reply, sender: q.Sender, arrived: now, bytes: callBytes + size}
+	c := call{op: q.Op, sender: q.Sender, arrived: now, bytes: callBytes + size}
 	if large {
 		c.bytes -= int64(len(m.Data))
 	}
 	if _, ok := r.unanswered.Take(c.sender, c.bytes); !ok {
 		return nil
 	}
-	c.record = &Record{Subject: m.Subject, Reply: m.Reply, Header: m.Header, Data: m.Data}
+	c.record = recordOf(m)
 	stamped, subject := natsbus.CutStamp(m.Subject)
 	if stamped == "" {
 		c.record.Subject = natsbus.Stamped("", q.Stamp.String()) + subject
@@ -80,7 +82,7 @@ func (r *Relay) admit(q Request, now int64) *resend.Call[call] {
 		return &resend.Call[call]{Request: c}
 	}
 	c.keptBytes = keptCallBytes + size
-	if c.addedID = q.Op.Write && !hasID(m.Header); c.addedID {
+	if q.Op.Write && !hasID(m.Header) {
 		c.record.AddedID = nuid.Next()
 	}
 	return &resend.Call[call]{Request: c, RepeatUntil: now + int64(q.Timeout)}

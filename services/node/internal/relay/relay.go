@@ -2,8 +2,8 @@
 // fails. So a client needs no retries of its own while its node is running. Package resend has the rules, and
 // docs/internals/decisions/0050-the-relay.md the reasons.
 //
-// A relay keeps small requests, and gives a kept write a message id if it has none. Of any other request, it remembers only the
-// reply subject. Concurrent requests share a message, and so do their answers (frame.go).
+// A relay keeps small requests, and gives a kept write a message id if it has none. Of any other request, it does not keep
+// the body. Concurrent requests share a message, and so do their answers (frame.go).
 //
 // A relay checks nothing but its own memory. The leader gets each request with its subject, reply subject and headers, and serves
 // it as if it had come by itself (serve.go). Only nodes can publish or subscribe on the subjects of relays.
@@ -40,8 +40,8 @@ var (
 type Node interface {
 	// ServeRelayed serves requests from a relay, which may be this node's, in their order.
 	ServeRelayed([]Relayed)
-	// Refusal returns the reply to a request that fails in the relay, and counts that failure.
-	Refusal(op *wire.Operation, took time.Duration, err error) *nats.Msg
+	// Refusal returns the reply to a request that fails in the relay, and records that failure. It does not read q.Data.
+	Refusal(op *wire.Operation, q *Record, took time.Duration, err error) *nats.Msg
 	// Reachable reports whether another member responds.
 	Reachable(name string) bool
 }
@@ -125,7 +125,7 @@ func (r *Relay) Take(op *wire.Operation, m *nats.Msg, request func() Request) bo
 	r.mu.Unlock()
 	switch {
 	case refuses && m.Reply != "":
-		r.reply(m.Reply, r.Node.Refusal(op, 0, errStopping))
+		r.reply(m.Reply, r.Node.Refusal(op, recordOf(m), 0, errStopping))
 		return true
 	case stopped || leader == r.Name:
 		if behind {
@@ -136,7 +136,7 @@ func (r *Relay) Take(op *wire.Operation, m *nats.Msg, request func() Request) bo
 	now := r.now()
 	c := r.admit(request(), now)
 	if c == nil {
-		r.reply(m.Reply, r.Node.Refusal(op, 0, admission.ErrShare("writes")))
+		r.reply(m.Reply, r.Node.Refusal(op, recordOf(m), 0, admission.ErrShare("writes")))
 		return true
 	}
 	r.mu.Lock()
@@ -239,7 +239,7 @@ func (r *Relay) finish(c *call, verdict resend.Verdict, answer *nats.Msg) {
 		r.finish(c, resend.Answer, c.omitted)
 	case resend.Answer:
 		r.release(c)
-		r.passOn(c.reply, c.addedID, answer)
+		r.passOn(c.record.Reply, c.record.AddedID != "", answer)
 	}
 }
 
@@ -253,7 +253,7 @@ func (r *Relay) passOn(subject string, addedID bool, answer *nats.Msg) {
 
 func (r *Relay) fail(c *call, err error) {
 	r.release(c)
-	r.reply(c.reply, r.Node.Refusal(c.op, time.Duration(r.now()-c.arrived), err))
+	r.reply(c.record.Reply, r.Node.Refusal(c.op, c.record, time.Duration(r.now()-c.arrived), err))
 }
 
 func (r *Relay) reply(subject string, m *nats.Msg) {

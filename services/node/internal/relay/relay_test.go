@@ -44,7 +44,7 @@ func (f *follower) ServeRelayed(requests []Relayed) {
 	}
 }
 
-func (*follower) Refusal(_ *wire.Operation, _ time.Duration, err error) *nats.Msg {
+func (*follower) Refusal(_ *wire.Operation, _ *Record, _ time.Duration, err error) *nats.Msg {
 	a, _ := wire.ErrorAnswer(err)
 	return &nats.Msg{Header: a.Header, Data: a.Body}
 }

@@ -49,7 +49,7 @@ func (r *Relay) send() {
 		c.record.attempt, c.record.Waited = a.ID, time.Duration(now-c.arrived)
 		frame = c.record.appendTo(frame)
 		if a.RepeatUntil == 0 {
-			c.record = nil
+			c.record.Data = nil
 		}
 		if i == len(attempts)-1 || len(frame)+len(attempts[i+1].Request.record.Data) >= frameBytes {
 			r.sendFrame(to, frame, first, a.ID)

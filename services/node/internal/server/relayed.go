@@ -49,9 +49,11 @@ func (s *Server) StopRelaying() {
 
 // relay offers a request for the leader to its relay, and reports whether that has taken it.
 func (s *Server) relay(op *wire.Operation, m *nats.Msg) bool {
-	return s.relaying.Load() && s.relays[op.Lane()].Take(op, m, func() relay.Request {
-		_, subject := natsbus.CutStamp(m.Subject)
-		principal, _ := natsbus.Sender(subject)
+	if !s.relaying.Load() || (s.WriteTerm() == 0 && s.needsNoLeader(op, m)) {
+		return false
+	}
+	return s.relays[op.Lane()].Take(op, m, func() relay.Request {
+		principal, _ := splitSubject(m.Subject)
 		q := relay.Request{
 			Op: op, Msg: m, Sender: fair.Identify(chargedUser(principal), m.Header, m.Reply), Stamp: s.Stamper.Stamp(),
 			Timeout: min(s.timeoutFor(m.Header), s.Timing.Request()),
@@ -61,6 +63,23 @@ func (s *Server) relay(op *wire.Operation, m *nats.Msg) bool {
 		}
 		return q
 	})
+}
+
+// needsNoLeader reports whether a small request can be answered without a leader: it is invalid, or a transaction of
+// serializable reads. A relay passes a large one to this node anyway.
+func (s *Server) needsNoLeader(op *wire.Operation, m *nats.Msg) bool {
+	if len(m.Data) > fair.LargeBytes {
+		return false
+	}
+	principal, subject := splitSubject(m.Subject)
+	q, err := op.ParseWithin(&nats.Msg{Subject: subject, Header: m.Header, Data: m.Data}, principal, s.Limits, s.Raft.State().Roster)
+	return err != nil || q.Serializable
+}
+
+// splitSubject returns the principal and the client's subject from the subject on which a request has arrived.
+func splitSubject(arrived string) (principal, subject string) {
+	_, subject = natsbus.CutStamp(arrived)
+	return natsbus.Sender(subject)
 }
 
 // ServeRelayed implements relay.Node.
@@ -73,11 +92,10 @@ func (s *Server) ServeRelayed(requests []relay.Relayed) {
 }
 
 func (s *Server) serveRelayed(q *relay.Relayed) {
-	_, subject := natsbus.CutStamp(q.Subject)
-	_, subject = natsbus.Sender(subject)
+	_, subject := splitSubject(q.Subject)
 	op := wire.Find(subject)
 	if op == nil {
-		q.Answer(s.Refusal(unknownOperation, 0, wire.ErrUnknownOperation(subject)))
+		q.Answer(s.Refusal(unknownOperation, &q.Record, 0, wire.ErrUnknownOperation(subject)))
 		return
 	}
 	r := s.fromRelay(op, &q.Record)
@@ -103,11 +121,12 @@ type toRelay struct{ relay.Origin }
 func (to toRelay) deliver(r *request, a wire.Answer) { to.Answer(r.server.message(a)) }
 
 // Refusal implements relay.Node.
-func (s *Server) Refusal(op *wire.Operation, took time.Duration, err error) *nats.Msg {
-	a, e := wire.ErrorAnswer(err)
-	s.stats.Observe(op.Name, took, e)
-	s.Requests.Observe(op.Name, took, e)
-	return s.message(a)
+func (s *Server) Refusal(op *wire.Operation, q *relay.Record, took time.Duration, err error) (reply *nats.Msg) {
+	r := s.fromBus(op, &nats.Msg{Subject: q.Subject, Reply: q.Reply, Header: q.Header})
+	r.Began = r.Began.Add(-took)
+	r.to = toService(func(m *nats.Msg) { reply = s.message(wire.Answer{Header: m.Header, Body: m.Data}) })
+	r.Fail(err)
+	return reply
 }
 
 // Reachable implements relay.Node.
