@@ -17,6 +17,10 @@ import (
 // older.
 const Header = "Request-Stamp"
 
+// HeaderTerm carries the Raft term for whose leader a node has sent a batch of ordered writes. A later leader refuses the batch,
+// which could otherwise overtake one that the former leader has refused.
+const HeaderTerm = "Request-Term"
+
 // Stamp is what a node knew when it read a request from its client. A field that is 0 is unknown, and is not checked.
 type Stamp struct {
 	// Floor is the id floor that the node had received from its leader. The store numbers the message ids of the writes that it

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kvorum/kvorum/internal/natsbus"
+	"github.com/kvorum/kvorum/internal/protocol/stamp"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
@@ -60,9 +61,10 @@ func (f *forwarder) send(m *message) {
 	m.msg.Reply = f.inbox + strconv.FormatUint(id, 10)
 	m.sent, m.last = now, now
 	f.sent[id] = m
+	attempt := m.attempt()
 	f.mu.Unlock()
 	if err == nil {
-		err = f.conn.PublishMsg(m.msg)
+		err = f.conn.PublishMsg(attempt)
 	}
 	if err != nil {
 		f.settleAll(f.take(id, false), api.Errorf(api.KindUnavailable, "cannot forward the request: %v", err))
@@ -83,6 +85,16 @@ func (m *message) encode() (err error) {
 	}
 	m.msg.Subject = natsbus.As(first.Principal) + m.msg.Subject
 	return err
+}
+
+// attempt returns what is published to the leader of m.term. mu is locked.
+func (m *message) attempt() *nats.Msg {
+	if !m.calls[0].ordered() {
+		return m.msg
+	}
+	header := nats.Header{stamp.HeaderTerm: {strconv.FormatUint(m.term, 10)}}
+	maps.Copy(header, m.msg.Header)
+	return &nats.Msg{Subject: m.msg.Subject, Reply: m.msg.Reply, Header: header, Data: m.msg.Data}
 }
 
 // take removes a message from those in flight, and returns its calls. It returns nil if the message has already been answered or
@@ -172,7 +184,7 @@ func (f *forwarder) repeat(now time.Time) {
 			for _, c := range m.calls {
 				c.stream.term = 0
 			}
-			again = append(again, m.msg)
+			again = append(again, m.attempt())
 		}
 	}
 	f.mu.Unlock()

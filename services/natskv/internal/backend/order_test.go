@@ -11,6 +11,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/protocol/stamp"
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -214,6 +215,20 @@ func TestPipelineContinuesAtANewLeader(t *testing.T) {
 	p.answer(3)
 	for _, done := range p.done {
 		must.OK(t, <-done)
+	}
+}
+
+func TestEachAttemptNamesItsTerm(t *testing.T) {
+	b, forwarded := start(t, elsewhere)
+	p := &pipeline{forwarder: b.forwarder}
+	p.term = func() uint64 { return 1 }
+	write(b, "/b/1")
+	postpone(b)
+	p.sendNext()
+	p.term = func() uint64 { return 2 }
+	p.repeat(p.sent[0].sent)
+	for _, want := range []string{"1", "2"} {
+		must.DeepEqual(t, (<-forwarded).Header.Get(stamp.HeaderTerm), want)
 	}
 }
 

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"sync/atomic"
 
 	"github.com/nats-io/nats.go"
@@ -49,7 +50,7 @@ const noRoomBytes = 384
 // serveBatch serves the requests in a batch. Except for parts that have to wait, their proposals and reads reach the consensus
 // goroutine together, in one step.
 func serveBatch(r *request) {
-	if err := r.checkReplyMin(); err != nil {
+	if err := cmp.Or(r.checkReplyMin(), r.checkTerm()); err != nil {
 		r.Fail(err)
 		return
 	}

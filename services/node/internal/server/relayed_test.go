@@ -1,6 +1,7 @@
 package server
 
 import (
+	"strconv"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/kvorum/kvorum/internal/protocol/stamp"
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/services/node/internal/relay"
@@ -58,4 +60,18 @@ func TestAddedIDDoesNotShortenTheWaitBehindLargeWrites(t *testing.T) {
 		must.DeepEqual(t, s.raft.proposedKeys(), []string{"small"}) // the large one has set a timeout
 		must.DeepEqual(t, s.raft.proposedCommands()[0].MsgId, "added")
 	})
+}
+
+// A relay sends a batch to the leader that it knows by then, although the batch before it may have gone to the former leader.
+func TestBatchForAFormerLeaderIsRefused(t *testing.T) {
+	s := newTestServer(t, openEmptyStore(t))
+	send := func(key string, term uint64) *replies {
+		m := batchOf(put(key))
+		m.Header.Set(stamp.HeaderTerm, strconv.FormatUint(term, 10))
+		return s.sendTo(wire.Find(m.Subject), "", m)
+	}
+	term := s.raft.Role().Term
+	must.DeepEqual(t, send("late", term-1).kinds(), []api.Kind{api.KindNoLeader})
+	send("current", term)
+	must.DeepEqual(t, s.raft.proposedKeys(), []string{"current"})
 }
