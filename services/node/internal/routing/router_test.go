@@ -133,6 +133,10 @@ func TestWayOfWritesToTheLeader(t *testing.T) {
 
 	must.OK(t, r.Bypass())
 	expect("two")
+	now.Role.Leader, now.Elected = 3, "three"
+	n.standing.Store(new(now))
+	must.OK(t, r.follow())
+	expect("one")
 
 	n.standing.Store(&Standing{Role: replica.Role{Term: 6}, Relays: true})
 	must.OK(t, r.follow())
