@@ -83,7 +83,8 @@ func TestLeaderStepsDownWithAWaitingRequest(t *testing.T) {
 			replies := must.Get(c.Conn().SubscribeSync(nats.NewInbox()))
 			request := &nats.Msg{
 				Subject: api.SubjectCampaign, Reply: replies.Subject,
-				Header: headers(api.HeaderContentType, api.ContentProtobuf, api.HeaderMsgID, "contender"),
+				// Without Request-Ordered, a follower would repeat the request itself.
+				Header: headers(api.HeaderContentType, api.ContentProtobuf, api.HeaderMsgID, "contender", api.HeaderOrdered, "true"),
 				Data:   must.Get(proto.Marshal(&kvpb.LockRequest{Name: []byte(name), Lease: contender.Lease(), WaitMillis: api.MaxWaitMillis})),
 			}
 			held, leader := failpoint.Hold(t, point), store.Leader()
