@@ -13,6 +13,7 @@ import (
 	rules "github.com/kvorum/kvorum/internal/core/joining"
 	"github.com/kvorum/kvorum/internal/svc"
 	"github.com/kvorum/kvorum/internal/system/dirowner"
+	"github.com/kvorum/kvorum/libs/shared/failpoint"
 	"github.com/kvorum/kvorum/libs/shared/wait"
 	"github.com/kvorum/kvorum/services/node/internal/bootstrap"
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
@@ -181,6 +182,9 @@ func serve(ctx context.Context, cfg *Config, view *cluster.View, m *metrics) (er
 	defer stop(nil)
 	n.startWorkers(&wg)
 	defer m.attach(n)()
+	if err := n.server.Start(&wg); err != nil {
+		return cmp.Or(context.Cause(work), err)
+	}
 	keyValue, err := n.startKeyValue() // during the replay, it forwards requests to other nodes
 	if err != nil {
 		return cmp.Or(context.Cause(work), err) // a failed replay cancels the start
@@ -189,10 +193,11 @@ func serve(ctx context.Context, cfg *Config, view *cluster.View, m *metrics) (er
 	wg.Go(func() { n.admitClients(starting, admit) })
 	// The state is as of the checkpoint: reads would go back in time by seconds.
 	wait.Until(starting, func() bool { return n.raft.State().Index >= hard.GetCommit() })
+	failpoint.Reach(failpoint.EndOfReplay)
 	wg.Go(func() { n.maintenance.Scrub(work) })
 	wg.Go(func() { n.clients.ExplainRoutes(work) })
 	n.reporter.Start(&wg)
-	withdraw, err := n.server.Start(&wg)
+	withdraw, err := n.server.Replayed()
 	if err != nil {
 		return err
 	}

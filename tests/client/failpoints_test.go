@@ -3,14 +3,19 @@
 package client
 
 import (
+	"errors"
 	"fmt"
+	"math/rand/v2"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/nats-io/nats.go"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kvorum/kvorum/internal/core/lock"
 	"github.com/kvorum/kvorum/internal/testkit/must"
+	"github.com/kvorum/kvorum/internal/testkit/pipeline"
 	"github.com/kvorum/kvorum/internal/testkit/waittest"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -116,4 +121,36 @@ func TestLeaderStepsDownWithAWaitingRequest(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A node admits clients while it replays its log. Their writes must all take one way to the leader, also when the replay ends.
+func TestOrderOfWritesAtAStartingNode(t *testing.T) {
+	const burst = 24
+	store, ctx := kvorumtest.Start(t, kvorumtest.Nodes(3)), deadline(t)
+	follower := (store.Leader() + 1) % 3
+	store.Stop(follower)
+	var restarting sync.WaitGroup
+	defer restarting.Wait()
+	replay := failpoint.Hold(t, failpoint.EndOfReplay)
+	defer replay.Release()
+	nc := must.Get(nats.Connect(store.NodeURL(follower), nats.RetryOnFailedConnect(true), nats.MaxReconnects(-1),
+		nats.ReconnectWait(10*time.Millisecond), nats.IgnoreDiscoveredServers()))
+	defer nc.Close()
+	restarting.Go(func() { store.Restart(follower) })
+	waittest.Until(t, "the starting node", func() bool { return replay.Reached() && nc.IsConnected() })
+
+	writer := pipeline.Client{Send: pipeline.Native(nc, "ordered."), Ordered: true, Rand: rand.New(rand.NewPCG(1, 0))}
+	writeMore := func() {
+		for want := writer.Acknowledged + 20*burst; writer.Acknowledged < want; {
+			must.OK(t, errors.Join(writer.Burst(ctx, burst), ctx.Err()))
+		}
+	}
+	writeMore()
+	revision := must.Get(store.Client().Put(ctx, "/a", []byte("new"))).Revision
+	reply := must.Get(nc.RequestWithContext(ctx, api.SubjectGet+"a", nil))
+	if string(reply.Data) != "new" {
+		t.Fatalf("a read after revision %d returns %q, with the headers %v", revision, reply.Data, reply.Header)
+	}
+	replay.Release()
+	writeMore()
 }

@@ -20,4 +20,5 @@ const (
 	BeforeLockWait Point = "a request for a lock is committed, and does not yet wait"
 	AfterLockWait  Point = "a request for a lock has begun to wait"
 	LockWaitFailed Point = "the wait for a lock has failed before its time was over"
+	EndOfReplay    Point = "a starting node has admitted clients, and does not yet answer reads"
 )

@@ -125,7 +125,7 @@ func TestWayOfWritesToTheLeader(t *testing.T) {
 
 	now.Relays = true
 	n.standing.Store(new(now))
-	must.OK(t, r.follow())
+	must.OK(t, r.Update())
 	expect("one")
 	if leader := *n.relaysTo.Load(); leader != "two" {
 		t.Fatalf("writes are relayed to %q", leader)
@@ -135,11 +135,11 @@ func TestWayOfWritesToTheLeader(t *testing.T) {
 	expect("two")
 	now.Role.Leader, now.Elected = 3, "three"
 	n.standing.Store(new(now))
-	must.OK(t, r.follow())
+	must.OK(t, r.Update())
 	expect("one")
 
 	n.standing.Store(&Standing{Role: replica.Role{Term: 6}, Relays: true})
-	must.OK(t, r.follow())
+	must.OK(t, r.Update())
 	if r.WriteTerm() != 0 || r.Local(api.SubjectBucketWrite) == nil || *n.relaysTo.Load() != "" {
 		t.Errorf("without a leader, writes go to the term %d, or leave this node", r.WriteTerm())
 	}
@@ -158,7 +158,7 @@ func TestStandbyAnswersOnlyItsOwnClients(t *testing.T) {
 		{Reads: true},
 	} {
 		n.standing.Store(&now)
-		must.OK(t, errors.Join(r.follow(), r.conn.Flush(), r.reserved.Flush(), r.writeConn.Flush(), r.inner.Flush()))
+		must.OK(t, errors.Join(r.Update(), r.conn.Flush(), r.reserved.Flush(), r.writeConn.Flush(), r.inner.Flush()))
 		for _, subject := range []string{api.SubjectStatus, api.SubjectGet + "x", api.SubjectFeed, natsbus.SubjectUnknown + "kv.x"} {
 			if clients.Interest(subject) == now.Standby {
 				t.Errorf("%+v: subscribed to %s: %t", now, subject, now.Standby)
@@ -185,7 +185,7 @@ func TestRoleChangesDuringTheDrain(t *testing.T) {
 	must.OK(t, errors.Join(r.Start(), r.Leave(), r.Drain(t.Context())))
 
 	n.standing.Store(&Standing{Role: replica.Role{Term: 6, Leader: 2}, Leader: "two", Reads: true})
-	must.OK(t, r.follow())
+	must.OK(t, r.Update())
 	if r.WriteTerm() != 6 || r.Local(api.SubjectPut+"x") != nil {
 		t.Errorf("writes go to the term %d, or stay at this node", r.WriteTerm())
 	}

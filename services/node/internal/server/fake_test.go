@@ -185,7 +185,7 @@ func newTestServer(t testing.TB, st emptyStore) *testServer {
 // setState gives the node a copy of p, at the newest cluster version.
 func (s *testServer) setState(p *mvcc.Published) {
 	state := *p
-	state.Roster = &command.Roster{Version: roster.Version}
+	state.Index, state.Roster = max(p.Index, 1), &command.Roster{Version: roster.Version}
 	s.raft.state = &state
 }
 

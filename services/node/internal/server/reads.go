@@ -9,9 +9,12 @@ import (
 	"github.com/kvorum/kvorum/internal/core/member"
 	"github.com/kvorum/kvorum/internal/core/mvcc"
 	"github.com/kvorum/kvorum/internal/core/replica"
+	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/services/node/wire"
 )
+
+var errNoState = api.Errorf(api.KindUnavailable, "this node is starting, or waits for its data: try again, or use another node")
 
 // read returns a handler that answers with the result of a query of the state. The read is linearizable, unless the client has
 // asked for a serializable one.
@@ -34,6 +37,11 @@ func readAs[Ask, Response proto.Message](query func(*mvcc.Published, string, Ask
 		rd := &readRequest{request: r, serve: serve}
 		if !r.Parsed.Serializable {
 			r.server.Raft.Read(rd, r.deadline)
+			return
+		}
+		// No read is routed to a node without a state, but a transaction of reads takes the route of writes.
+		if s := r.server; !hasState(s.Raft.State().Index, s.replaying.Load() || s.Data.Rebuilding()) {
+			r.Fail(errNoState)
 			return
 		}
 		r.server.Raft.Await(member.Awaited{Revision: r.Parsed.MinRevision, Reads: []replica.Read{{Deadline: r.deadline, Tag: rd}}})

@@ -8,10 +8,12 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/kvorum/kvorum/internal/protocol/stamp"
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/services/node/internal/relay"
 	"github.com/kvorum/kvorum/services/node/wire"
 )
@@ -74,4 +76,24 @@ func TestBatchForAFormerLeaderIsRefused(t *testing.T) {
 	must.DeepEqual(t, send("late", term-1).kinds(), []api.Kind{api.KindNoLeader})
 	send("current", term)
 	must.DeepEqual(t, s.raft.proposedKeys(), []string{"current"})
+}
+
+// Without a leader, a node answers a transaction of serializable reads itself. An empty state would report every key as missing.
+func TestSerializableTransactionNeedsAState(t *testing.T) {
+	s := newTestServer(t, openEmptyStore(t))
+	expect := func(want api.Kind) {
+		t.Helper()
+		body := must.Get(proto.Marshal(&kvpb.TxnRequest{Success: []*kvpb.RequestOp{
+			{Request: &kvpb.RequestOp_Range{Range: &kvpb.RangeRequest{Key: []byte("/a"), Serializable: true}}},
+		}}))
+		got := s.send("", &nats.Msg{Subject: api.SubjectTxn, Header: nats.Header{api.HeaderContentType: {api.ContentProtobuf}}, Data: body})
+		s.raft.runPending()
+		must.DeepEqual(t, got.kinds(), []api.Kind{want})
+	}
+	expect("")
+	s.replaying.Store(true)
+	expect(api.KindUnavailable)
+	s.replaying.Store(false)
+	s.raft.state.Index = 0
+	expect(api.KindUnavailable)
 }
