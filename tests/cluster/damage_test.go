@@ -193,6 +193,11 @@ func TestAllDamaged(t *testing.T) {
 		if s.State != api.StateDamaged || s.Ready || !strings.Contains(s.StateReason, "table") {
 			t.Errorf("the status of %s: %v", p.Name, s)
 		}
+		// Other nodes would get a client's writes in turns, which changes their order.
+		reply := must.Get(c.ClientOf(i).Conn().RequestWithContext(ctx, api.SubjectPut+"a", nil))
+		if e := api.ParseError(reply.Header, reply.Data); e == nil || e.Kind != api.KindUnavailable {
+			t.Errorf("a put at %s: %v", p.Name, e)
+		}
 		founded -= strings.Count(p.Log(), "bootstrapping the cluster")
 		if !missing(badgerstore.AsideDir(p.Flag("--data-dir"))) {
 			t.Errorf("the files of %s were moved", p.Name)

@@ -28,6 +28,8 @@ import (
 // sourceTimeout is how long a node with corrupt data waits for a healthy majority from which it can rebuild.
 const sourceTimeout = time.Minute
 
+var errDamaged = api.Errorf(api.KindUnavailable, "this node's data is corrupt: try another node")
+
 // StopThenNote returns a function that stops the node with stop and then, if the cause is corruption, records the corruption on
 // disk with note. The node is stopped first, because the write to disk may be slow, and the node must not answer requests
 // meanwhile.
@@ -127,7 +129,7 @@ func (d *damagedNode) listen(ctx context.Context) (err error) {
 	}
 	d.peers.HandleForward(func(m *nats.Msg) {
 		if m.Subject != cluster.SubjectHello {
-			routing.RespondError(m, api.Errorf(api.KindUnavailable, "this node's data is corrupt: try another node"))
+			routing.RespondError(m, errDamaged)
 			return
 		}
 		cluster.Respond(m, rules.Reply{Membership: rules.Membership{
@@ -146,11 +148,11 @@ func (d *damagedNode) listen(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	return nil
+	return routing.RefuseOrdered(conn, errDamaged)
 }
 
-// login admits clients, whose requests the other nodes answer. This node cannot verify users, so while authentication is enabled
-// it admits only clients that have the cluster's secret.
+// login admits clients, whose reads the other nodes answer. This node cannot verify users, so while authentication is enabled it
+// admits only clients that have the cluster's secret.
 func (d *damagedNode) login(c natsbus.Credentials) (natsbus.Client, error) {
 	if !d.view.AuthEnabled.Load() {
 		return natsbus.Client{}, nil

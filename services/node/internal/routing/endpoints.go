@@ -29,6 +29,25 @@ func (s *Router) Announce(version string, stats *natsbus.Stats) (stop func(), er
 	}, stats.Endpoints)
 }
 
+// RefuseOrdered is for a node without a Router. It answers the ordered operations of that node's clients with an error. Otherwise
+// the queue group would spread them over the other nodes, and so change their order.
+func RefuseOrdered(nc *nats.Conn, refusal error) error {
+	refuse := natsbus.WithValidReply(func(m *nats.Msg) { RespondError(m, refusal) })
+	for _, op := range wire.Operations() {
+		if !op.Ordered {
+			continue
+		}
+		for _, subject := range op.Subjects {
+			for _, from := range []string{"", natsbus.As("*")} {
+				if _, err := nc.QueueSubscribe(from+subject, queueNodes, refuse); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return nc.Flush()
+}
+
 // RespondError replies with an error to a message that is refused before it is parsed.
 func RespondError(m *nats.Msg, err error) {
 	_, e := wire.ErrorAnswer(err)
