@@ -64,8 +64,8 @@ func machines(t *testing.T, l *lab, old, update string) {
 		m.run(t, steps.scripts(t, "4. Start the fan-outs", 1)[0])
 	}
 	logIn := steps.scripts(t, "5. Connect clients", 2)
-	password := nodes[0].run(t, "systemctl start kvorum-node\n"+logIn[0]+"cat root.password")
-	client.answer(t, "umask 077; cat >root.password", password)
+	nodes[0].run(t, "systemctl start kvorum-node\n"+logIn[0])
+	client.answer(t, "umask 077; cat >root.password", nodes[0].run(t, "cat root.password"))
 	use := logIn[1]
 	if out := client.run(t, use); !strings.Contains(out, "put /db/primary 10.0.0.6") {
 		t.Fatalf("%s", out)
