@@ -26,6 +26,9 @@ func (b *ClientBus) OnLeafLink(login func() (connected func(LeafLink))) {
 // that limit if the size exceeds it, and otherwise 0.
 func (b *ClientBus) LeafLimitBelow(size int) int { return leafs.LimitBelow(b.server.NATS, size) }
 
+// AnyLeafPort reports whether this node, or any node to which it is connected, has a leaf port.
+func (b *ClientBus) AnyLeafPort() bool { return b.LeafLimitBelow(api.MaxPayloadBytes+1) != 0 }
+
 // announceLeafMaxPayload announces the payload limit of this server's leaf port, if it has one, to all servers.
 func (b *ClientBus) announceLeafMaxPayload() error {
 	if b.cfg.Doors.Leaf == "" {

@@ -37,7 +37,9 @@ func (n *Node) policy() *kvpb.Policy {
 	policy.SetIf(p, policy.EtcdListen, c.EtcdListen != "")
 	policy.SetIf(p, policy.WebsocketListen, c.Doors.Websocket != "")
 	policy.SetIf(p, policy.LeafListen, c.Doors.Leaf != "")
-	policy.SetIf(p, policy.LeafRequireReply, c.LeafRequireReply)
+	if n.clients.AnyLeafPort() { // otherwise the setting has no effect, so nobody should compare it
+		policy.SetIf(p, policy.LeafRequireReply, c.LeafRequireReply)
+	}
 	policy.Set(p, policy.MaxRequestBytes, strconv.Itoa(cmp.Or(c.MaxRequestBytes, api.MaxRequestBytes)))
 	policy.Set(p, policy.MaxTxnOps, strconv.Itoa(cmp.Or(c.MaxTxnOps, api.MaxTxnOps)))
 	policy.Set(p, policy.MaxSubscriptions, strconv.Itoa(cmp.Or(c.MaxSubscriptions, natsbus.MaxSubscriptions)))

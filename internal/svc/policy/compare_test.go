@@ -120,12 +120,6 @@ func TestAdviceForAnEmptyValue(t *testing.T) {
 	}
 }
 
-func TestLeafRequireReplyCountsOnlyWithLeafLinks(t *testing.T) {
-	lax := program("n2", "leaf-listen=", "leaf-require-reply=")
-	must.Equal(t, len(Compare([]*kvpb.Policy{program("n1", "leaf-listen=", "leaf-require-reply=true"), lax})), 0)
-	must.Equal(t, len(Compare([]*kvpb.Policy{program("n1", "leaf-listen=true", "leaf-require-reply=true"), lax})), 1)
-}
-
 func TestProgramMayDoWithoutARevocationList(t *testing.T) {
 	for setting, want := range map[string]int{"may-differ=crl-file": 0, "may-differ=ca-file": 1} {
 		p := program("g1", setting)

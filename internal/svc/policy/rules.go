@@ -62,7 +62,7 @@ var rules = []struct {
 	{EtcdListen, neededAfterFailover},
 	{WebsocketListen, neededAfterFailover},
 	{LeafListen, neededAfterFailover},
-	{LeafRequireReply, withLeafLinks(strictest("true", ownKind, "leaf links may write without a reply subject", "Set `--leaf-require-reply`"))},
+	{LeafRequireReply, strictest("true", ownKind, "leaf links may write without a reply subject", "Set `--leaf-require-reply`")},
 	{MaxRequestBytes, sameValue},
 	{MaxTxnOps, sameValue},
 	{MaxSubscriptions, sameValue},

@@ -30,16 +30,6 @@ func strictest(want string, counts scope, summary, remedy string) check {
 	}
 }
 
-// withLeafLinks limits a check to the clusters in which some node accepts leaf links.
-func withLeafLinks(c check) check {
-	return func(setting string, p *kvpb.Policy, all []*kvpb.Policy) *difference {
-		if !slices.ContainsFunc(all, func(other *kvpb.Policy) bool { return valueOf(other, LeafListen) != "" }) {
-			return nil
-		}
-		return c(setting, p, all)
-	}
-}
-
 // sameValue checks that a program has the value that most nodes have.
 func sameValue(setting string, p *kvpb.Policy, all []*kvpb.Policy) *difference {
 	model := cmp.Or(typical(ofKind(all, Node), setting), p)
