@@ -33,6 +33,10 @@ type Identity = datadir.Identity
 // they are missing or unreadable.
 func Inspect(dir string) (Identity, joining.Membership) { return datadir.Inspect(dir) }
 
+// CheckReadable fails if a directory has an identity that this program cannot read although it is not corrupt, such as that of a
+// newer version.
+func CheckReadable(dir string) error { return datadir.CheckReadable(dir) }
+
 // Create prepares the directory of a node that joins a cluster or is restored. It deletes the data of an unfinished start, of an
 // unfinished restore, or of a removed member. It refuses a directory with any other data.
 func Create(dir string, id Identity, m joining.Membership) error { return datadir.Create(dir, id, m) }

@@ -6,6 +6,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -67,6 +68,8 @@ func TestRefusesToStart(t *testing.T) {
 	newer := filepath.Join(t.TempDir(), "newer")
 	harness.Output(t, exec.Command("cp", "-r", value(args, "--data-dir"), newer))
 	makeNewer(t, newer)
+	joining := with(with(args, "--name", "node-2"), "--peers", c.URLs[0])
+	joining[slices.Index(joining, "--peers")] = "--join"
 	short := must.TempFile(t, "short", "tiny")
 	two := strings.Replace(value(args, "--peers"), "node-1=", "node-2=", 1)
 	for name, in := range map[string]struct {
@@ -88,6 +91,7 @@ func TestRefusesToStart(t *testing.T) {
 		"directory of another":     {with(with(args, "--name", "node-2"), "--peers", two), 1, "node-1"},
 		"directory of a cluster":   {append(args, "--cluster-token", "other"), 1, "cluster"},
 		"newer format":             {with(args, "--data-dir", newer), 1, "newer"},
+		"newer format, joining":    {with(joining, "--data-dir", newer), 1, "newer version"},
 		"directory is a file":      {with(args, "--data-dir", short), 2, short},
 		"more space than there is": {append(args, "--min-free-bytes", "1000000000000000"), 1, "space"},
 	} {

@@ -15,6 +15,7 @@ import (
 	"github.com/kvorum/kvorum/internal/badgerstore/internal/listing"
 	"github.com/kvorum/kvorum/internal/core/joining"
 	"github.com/kvorum/kvorum/internal/core/roster"
+	"github.com/kvorum/kvorum/internal/core/store"
 	"github.com/kvorum/kvorum/internal/system/atomicfile"
 )
 
@@ -127,6 +128,15 @@ func Inspect(dir string) (Identity, joining.Membership) {
 		return file.Identity, file.Membership
 	}
 	return Identity{}, joining.Membership{}
+}
+
+// CheckReadable fails if a directory has an identity that this program cannot read although it is not corrupt, such as that of a
+// newer version. Inspect takes such a directory for an empty one, but Create refuses it.
+func CheckReadable(dir string) error {
+	if _, err := readIdentity(dir); !errors.Is(err, store.ErrCorrupt) {
+		return err
+	}
+	return nil
 }
 
 // Create writes the identity of a node that was admitted to a cluster or is being restored. Open then creates the log and the

@@ -62,6 +62,9 @@ func Prepare(ctx context.Context, v *cluster.View, o Options) error {
 // join adds a node without data to a running cluster, and then creates its data directory.
 func join(ctx context.Context, v *cluster.View, o Options) (err error) {
 	dir := v.Options.DataDir
+	if err := badgerstore.CheckReadable(dir); err != nil { // before the cluster changes its members for this node
+		return err
+	}
 	if found, m := badgerstore.Inspect(dir); m.State != "" && !v.Removed {
 		return fmt.Errorf("%w: %s belongs to node %q, which is not a member of the cluster in --peers: use an empty directory", badgerstore.ErrOtherNode, dir, found.Name)
 	}
