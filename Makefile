@@ -40,7 +40,7 @@ notices: ## THIRD_PARTY_NOTICES, after a change of the programs' dependencies
 	@notices=$$(sh tools/dist/notices.sh $(PROGRAMS)) && printf '%s\n' "$$notices" >THIRD_PARTY_NOTICES
 
 vulncheck: ## known vulnerabilities in the code that the programs and libraries call; needs the network
-	go run golang.org/x/vuln/cmd/govulncheck@v1.10.0 ./libs/... $(PROGRAMS)
+	go run golang.org/x/vuln/cmd/govulncheck@v1.11.0 ./libs/... $(PROGRAMS)
 
 run: build ## a cluster on this machine without Docker, data in ./data
 	bin/kvorum dev --nodes 3 --data-dir ./data
@@ -136,7 +136,7 @@ tidy: stale ## the repository's own rules, and generated code up to date
 	go run ./tools/tidy
 
 # The Go module proxy has the linter's source. With the module cache as the first proxy, only the first run needs the network.
-LINTER = GOPROXY="file://$$(go env GOMODCACHE)/cache/download,$$(go env GOPROXY)" go run github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
+LINTER = GOPROXY="file://$$(go env GOMODCACHE)/cache/download,$$(go env GOPROXY)" go run github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.16.0
 # The commit that moved the packages. From an earlier one, git finds no renames, and the first release's lines count as new.
 LINT   = $(LINTER) run --new-from-rev 3a38efeb
 

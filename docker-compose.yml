@@ -43,7 +43,7 @@ services:
       context: .
       dockerfile: deploy/Dockerfile
       args:
-        BUILDER_IMAGE: ${KVORUM_BUILDER_IMAGE:-golang:1.26-bookworm}
+        BUILDER_IMAGE: ${KVORUM_BUILDER_IMAGE:-golang:1.27-trixie}
         VERSION: ${KVORUM_VERSION:-}
 
   node-1:

@@ -2,7 +2,7 @@
 # Built from the repository's root: docker build -f deploy/Dockerfile .
 
 # Any image with the Go toolchain and a shell; it may hold the modules already.
-ARG BUILDER_IMAGE=golang:1.26-bookworm
+ARG BUILDER_IMAGE=golang:1.27-trixie
 # It compiles on this machine's architecture for the image's. BuildKit tells both; without it, "linux"
 # is this machine, and --build-arg TARGETARCH=arm64 compiles for another one.
 FROM --platform=${BUILDPLATFORM:-linux} ${BUILDER_IMAGE} AS build

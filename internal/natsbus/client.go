@@ -205,7 +205,7 @@ func (b *ClientBus) options(password string) (*server.Options, error) {
 			NoAdvertise: true, PoolSize: 1, PinnedAccounts: []string{accounts.Feed},
 		},
 	}
-	natsx.LimitConnectLine(opts)
+	opts.MaxConnectLine = opts.MaxControlLine // with TrustedKeys, its default is 64 KiB
 	opts.CustomRouterAuthentication = &embedded.RouteAuth{Bus: "client", Secrets: secrets}
 	if err := cfg.Doors.open(opts, cfg.TLS); err != nil {
 		return nil, err

@@ -5,21 +5,16 @@ import (
 	"testing"
 	"time"
 
-	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
 
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/tests/harness"
 )
 
-// A leaf node's KeyValue requests reach the local route. Other leaf nodes of its user, at any server, can
-// read them only with nats-server 2.15.3, as SECURITY.md says.
+// A leaf node's KeyValue requests reach the local route, and no other leaf node of its user, at any server.
 func TestKeyValueRequestsOfOtherLeafNodes(t *testing.T) {
 	const request, last = "$JS.kvorum.API.INFO", "kvwatch.db.last"
-	want := last + " "
-	if server.VERSION == "2.15.3" {
-		want = request + " " + want
-	}
+	const want = last + " "
 	for _, user := range []string{"7", ""} {
 		t.Run(fmt.Sprintf("user=%q", user), func(t *testing.T) {
 			d := users("7")

@@ -145,7 +145,7 @@ func TestStatus(t *testing.T) {
 		if s.Header.MemberId != member || s.Leader != leader || !slices.Equal(s.Errors, errors) {
 			t.Errorf("%s: %v", when, s)
 		}
-		if s.Version != "3.7.3" || s.StorageVersion != "3.7.0" || s.DbSize != 4096 || s.DbSizeQuota != 4596 || s.RaftIndex != 101 || s.RaftAppliedIndex != 100 || s.RaftTerm != 3 || s.IsLearner {
+		if s.Version != "3.7.5" || s.StorageVersion != "3.7.0" || s.DbSize != 4096 || s.DbSizeQuota != 4596 || s.RaftIndex != 101 || s.RaftAppliedIndex != 100 || s.RaftTerm != 3 || s.IsLearner {
 			t.Errorf("%s: %v", when, s)
 		}
 	}

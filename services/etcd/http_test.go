@@ -47,7 +47,7 @@ func TestHTTP(t *testing.T) {
 		{alarm(api.KindCorrupt, 1), "/readyz/data_corruption", 503, "[-]data_corruption failed: alarm activated: CORRUPT\n\n"},
 		{func() { nodes.change(func(all []*kvpb.StatusResponse) { all[1].Alarms = nil }) }, "/readyz/data_corruption", 200, "ok\n"},
 		{alarm(api.KindCorrupt, 0), "/health", 200, `{"health":"true","reason":""}`}, // clients do not meet it
-		{quorum, "/version", 200, `{"etcdserver":"3.7.3","etcdcluster":"3.7.0","storage":"3.7.0"}`},
+		{quorum, "/version", 200, `{"etcdserver":"3.7.5","etcdcluster":"3.7.0","storage":"3.7.0"}`},
 	} {
 		c.before()
 		if code, body := must.HTTPGet(t, "http://"+g.address+c.path); code != c.code || body != c.body {

@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	natsCLI          = "github.com/nats-io/natscli/nats@v0.5.0"
+	natsCLI          = "github.com/nats-io/natscli/nats@v0.5.1"
 	oldestNATSServer = "github.com/nats-io/nats-server/v2@v2.10.27"
 )
 

@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
-	helmchart "helm.sh/helm/v3/pkg/chart"
-	"helm.sh/helm/v3/pkg/chartutil"
-	helm "helm.sh/helm/v3/pkg/engine"
+	helmapi "helm.sh/helm/v4/pkg/chart"
+	helmcommon "helm.sh/helm/v4/pkg/chart/common"
+	helm "helm.sh/helm/v4/pkg/engine"
 	apps "k8s.io/api/apps/v1"
 	batch "k8s.io/api/batch/v1"
 	core "k8s.io/api/core/v1"
@@ -27,7 +27,7 @@ type liveRelease struct {
 	uninstalled bool
 }
 
-func (r *liveRelease) render(c *helmchart.Chart, values chartutil.Values) (map[string]string, error) {
+func (r *liveRelease) render(c helmapi.Charter, values helmcommon.Values) (map[string]string, error) {
 	return helm.RenderWithClientProvider(c, values, r)
 }
 

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"helm.sh/helm/v3/pkg/lint"
-	"helm.sh/helm/v3/pkg/lint/support"
+	"helm.sh/helm/v4/pkg/chart/v2/lint"
+	"helm.sh/helm/v4/pkg/chart/v2/lint/support"
 	apps "k8s.io/api/apps/v1"
 	batch "k8s.io/api/batch/v1"
 	core "k8s.io/api/core/v1"
@@ -25,7 +25,7 @@ var everything = map[string]any{
 
 func TestLint(t *testing.T) {
 	for name, values := range map[string]map[string]any{"default": {}, "everything": everything} {
-		for _, m := range lint.All(chart, values, "default", true).Messages {
+		for _, m := range lint.RunAll(chart, values, "default").Messages {
 			if m.Severity > support.InfoSev {
 				t.Errorf("%s: %s", name, m)
 			}

@@ -10,10 +10,11 @@ import (
 	"testing"
 
 	monitoring "github.com/prometheus-operator/prometheus-operator/pkg/apis/monitoring/v1"
-	helmchart "helm.sh/helm/v3/pkg/chart"
-	"helm.sh/helm/v3/pkg/chart/loader"
-	"helm.sh/helm/v3/pkg/chartutil"
-	helm "helm.sh/helm/v3/pkg/engine"
+	helmcommon "helm.sh/helm/v4/pkg/chart/common"
+	chartutil "helm.sh/helm/v4/pkg/chart/common/util"
+	helmchart "helm.sh/helm/v4/pkg/chart/v2"
+	"helm.sh/helm/v4/pkg/chart/v2/loader"
+	helm "helm.sh/helm/v4/pkg/engine"
 	apps "k8s.io/api/apps/v1"
 	batch "k8s.io/api/batch/v1"
 	core "k8s.io/api/core/v1"
@@ -37,7 +38,7 @@ func load(t *testing.T) *helmchart.Chart {
 
 func parse(t *testing.T, values string) map[string]any {
 	t.Helper()
-	parsed, err := chartutil.ReadValues([]byte(values))
+	parsed, err := helmcommon.ReadValues([]byte(values))
 	must.OK(t, err)
 	return parsed
 }
@@ -49,7 +50,7 @@ func renderChart(c *helmchart.Chart, values map[string]any, suffix string) (stri
 
 // renderRelease is renderChart for a cluster that has a release already, if live is not nil.
 func renderRelease(c *helmchart.Chart, values map[string]any, suffix string, live *liveRelease) (string, error) {
-	release := chartutil.ReleaseOptions{Name: "kvorum", Namespace: "default", IsInstall: true}
+	release := helmcommon.ReleaseOptions{Name: "kvorum", Namespace: "default", IsInstall: true}
 	render := helm.Render
 	if live != nil {
 		release.IsInstall, release.IsUpgrade, render = live.uninstalled, !live.uninstalled, live.render

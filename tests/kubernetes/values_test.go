@@ -9,7 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	helmchart "helm.sh/helm/v3/pkg/chart"
+	helmcommon "helm.sh/helm/v4/pkg/chart/common"
+	helmchart "helm.sh/helm/v4/pkg/chart/v2"
 	apps "k8s.io/api/apps/v1"
 	batch "k8s.io/api/batch/v1"
 	core "k8s.io/api/core/v1"
@@ -32,7 +33,7 @@ func TestDependency(t *testing.T) {
 	parent := &helmchart.Chart{Metadata: &helmchart.Metadata{APIVersion: "v2", Name: "app", Version: "1.0.0"}}
 	for _, name := range []string{"name", "labels", "selector", "pod", "container", "env", "secret"} {
 		define := `{{ define "` + name + `" }}{{ fail "the parent's template is used" }}{{ end }}`
-		parent.Templates = append(parent.Templates, &helmchart.File{Name: "templates/_" + name + ".tpl", Data: []byte(define)})
+		parent.Templates = append(parent.Templates, &helmcommon.File{Name: "templates/_" + name + ".tpl", Data: []byte(define)})
 	}
 	parent.AddDependency(load(t))
 	all := decode(t, parent, parse(t, "{global: {a: b}, kvorum: {enabled: true, fullnameOverride: store, monitoring: true}}"))

@@ -13,7 +13,7 @@ import (
 
 // sample is a module with every kind of result.
 var sample = map[string]string{
-	"go.mod": "module " + strings.TrimSuffix(module, "/") + "\n\ngo 1.26\n",
+	"go.mod": "module " + strings.TrimSuffix(module, "/") + "\n\ngo 1.27\n",
 	"mixed/mixed_test.go": `package mixed
 import "testing"
 func TestPass(t *testing.T) { t.Log("quiet") }

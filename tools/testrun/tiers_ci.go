@@ -35,7 +35,7 @@ var lintPhases = []phase{
 	{name: "generated", about: "generated code is up to date", steps: script("make stale"),
 		requires: requirement{"have protoc protoc-gen-go", "protoc 3.21.12 and protoc-gen-go v1.36.12"}},
 	{name: "python-lint", about: "ruff and mypy", needs: []string{"client-packages"},
-		requires: requirement{`[ -n "${KVORUM_TEST_PYTHON:-}" ]`, "Python 3.11 with venv, and its package registry"},
+		requires: requirement{`[ -n "${KVORUM_TEST_PYTHON:-}" ]`, "Python 3.15 with venv, and its package registry"},
 		steps: script(`
 			cd libs/python
 			for check in check "format --check"; do
@@ -45,7 +45,7 @@ var lintPhases = []phase{
 			exit ${status:-0}`)},
 	// The strict compiler has run when the package was built, in this copy of its sources.
 	{name: "typescript-lint", about: "ESLint", needs: []string{"client-packages"},
-		requires: requirement{`[ -n "${KVORUM_TEST_NPM_PROJECT:-}" ]`, "Node 20 with npm, and its package registry"},
+		requires: requirement{`[ -n "${KVORUM_TEST_NPM_PROJECT:-}" ]`, "Node 26 with npm, and its package registry"},
 		steps: script(`
 			cp tests/conformance/drivers/*.mjs "$TESTRUN_WORK/clients/typescript"
 			cd "$TESTRUN_WORK/clients/typescript"

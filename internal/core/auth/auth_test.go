@@ -103,7 +103,7 @@ func TestSubjects(t *testing.T) {
 		{"/db/", "/db0", []string{"kvprogress", "kvtail.key.db.%", "kvtail.key.db.>", "kvtail.under.db", "kvtail.under.db.>", "kvwatch.db.%", "kvwatch.db.>"}, 0},
 		{"/db", "/dc", []string{"kvprogress", "kvtail.key.db", "kvtail.key.db.>", "kvtail.under.db", "kvtail.under.db.>", "kvwatch.db", "kvwatch.db.>"}, 0},
 		{"/db", "/db/x", []string{"kvprogress", "kvtail.key.db", "kvwatch.db"}, 0},
-		// Before 2.15.4, nats-server lets a permission for x.* cover x.>, so there must be no such token.
+		// A star in a key is no wildcard in a permission.
 		{"/*", "", []string{"kvprogress", "kvtail.key.%2A", "kvwatch.%2A"}, 0},
 		{"/*/", "/*0", []string{"kvprogress", "kvtail.key.%2A.%", "kvtail.key.%2A.>", "kvtail.under.%2A", "kvtail.under.%2A.>", "kvwatch.%2A.%", "kvwatch.%2A.>"}, 0},
 		{"db", "", []string{"kvprogress", "kvtail.key.~.db", "kvwatch.~.db"}, 0},

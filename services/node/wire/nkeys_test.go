@@ -9,7 +9,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// The key is valid for the version of package nkeys that nats-server 2.15.4 requires.
+// The key is valid for package nkeys.
 func TestPostQuantumNkeyIsRefused(t *testing.T) {
 	key := strings.TrimSpace(string(must.ReadFile(t, "testdata/ml-dsa-44.pub")))
 	err := checkNewLogin(&kvpb.Login{Name: "app", Nkeys: []string{key}})

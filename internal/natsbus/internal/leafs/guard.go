@@ -14,12 +14,11 @@ import (
 // handshakeMax is how long Guard keeps its record of a leaf node whose CONNECT fails after the login.
 const handshakeMax = time.Minute
 
-// Guard disconnects leaf nodes whose cluster name contains a tab or a line break. The server writes that name into the route
-// protocol, so a crafted name could inject requests to the other servers, on behalf of any user. nats-server refuses such names
-// itself from 2.15.4 on.
+// Guard follows each leaf node from its login to the end of its handshake. It then reports the link to the function of OnLink, and
+// closes it if its user has changed in between.
 //
-// The server stores the cluster name after the login, and then logs a notice. Guard acts as the server's logger, and checks the
-// name at that notice, before the server reads the leaf node's next message.
+// The server logs a notice at the end of the handshake. Guard acts as the server's logger, so it handles the link before the
+// server reads the leaf node's next message.
 type Guard struct {
 	server.Logger
 	srv     *server.Server
@@ -82,10 +81,6 @@ func (g *Guard) Noticef(format string, v ...any) {
 
 // check reports whether a link may stay after its handshake.
 func (g *Guard) check(entered login) bool {
-	if natsx.ClearInvalidCluster(entered.conn) {
-		g.Warnf("a leaf node's cluster name contains white space, so its link is closed")
-		return false
-	}
 	if entered.connected != nil {
 		entered.connected()
 	}
@@ -93,8 +88,7 @@ func (g *Guard) check(entered login) bool {
 }
 
 // Close refuses further leaf nodes, and waits up to one second until those that have logged in are checked. It must be called
-// before lame duck mode, because in that mode the server stores a leaf node's cluster name without logging the notice that
-// triggers the check.
+// before lame duck mode, because in that mode the server ends a handshake without logging the notice that triggers the check.
 func (g *Guard) Close() {
 	for range 100 {
 		g.mu.Lock()

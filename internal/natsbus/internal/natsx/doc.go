@@ -1,20 +1,19 @@
 // Package natsx holds the code that depends on nats-server beyond its documented API, and lists the other such dependencies in
-// natsbus. The compiler checks none of these dependencies, so TestServerVersion pins the tested versions. A program that was
+// natsbus. The compiler checks none of these dependencies, so TestServerVersion pins the tested version. A program that was
 // linked with another version checks at startup that the private fields exist, and that nats-server still has the behavior on
 // which safety or a limit depends: see Verify. docs/internals/private-apis.md says which public API would replace each use. Do
 // not add further uses.
 //
 // To support another version of nats-server, check each item below against the changes since the last tested version, adapt the
-// code, and add the version to testedVersions. Then run "make test-newest", and review the section on nats-server in SECURITY.md.
-// Also read the changes of the module nkeys, which is upgraded with nats-server.
+// code, and change testedVersion. Then run "make test-newest". Also read the changes of the module nkeys, which is upgraded with
+// nats-server.
 //
 // # Unexported fields (fields.go)
 //
 //   - Server.mu, routes and accRoutes, and client.mu and nc: RouteConns.
 //   - client.ping.out, the number of unanswered pings: ResetRoutePings.
 //   - client.mpay: SetMaxPayload.
-//   - client.flags with the value of infoReceived, and leaf.remoteCluster: FreezeLeafInfo and
-//     ClearInvalidCluster.
+//   - client.flags with the value of infoReceived: FreezeLeafInfo.
 //
 // # Unexported fields (limits.go)
 //
@@ -43,10 +42,6 @@
 //   - Account.sl, SublistResult.psubs and qsubs, subscription.client and queue, and client.route: Interest.
 //   - Account.mu and rm, whose keys have the subject as their second word: Interest.AnyLocal.
 //   - leaf.remoteAccName: LeafAccount. leaf.remoteServer and client.acc: LeafNames. client.ping and rtt, as above: Ping.
-//
-// # Options that only some versions have (login.go)
-//
-//   - MaxConnectLine, from 2.15.4 on: LimitConnectLine.
 //
 // # Log texts (log.go)
 //
@@ -87,7 +82,7 @@
 //   - logins/accounts.go: empty claims remove the imports and mappings of an account, and leave it usable.
 //   - accounts/accounts.go: an imported request names its account in the header Nats-Request-Info.
 //   - logins/inboxguard.go: RegisterUser without an account only replaces a connection's permissions.
-//   - leafs/guard.go: a leaf node's cluster name goes into the route protocol unquoted; Leafz lists a link before LeafConnected.
-//   - listeners.go: isolated leaf nodes get imported messages, and from 2.15.4 on no others from each other.
+//   - leafs/guard.go: the server refuses white space in a leaf node's cluster name; Leafz lists a link before LeafConnected.
+//   - listeners.go: isolated leaf nodes get imported messages, and no others from each other.
 //   - listeners.go: Advertise may have spaces in its host, and a leaf node skips an address that it cannot parse.
 package natsx

@@ -4,7 +4,6 @@ import (
 	"crypto/tls"
 	"net"
 	"reflect"
-	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -85,19 +84,6 @@ func FreezeLeafInfo(c server.ClientAuthentication) {
 		flags := writable(client, "flags")
 		flags.SetUint(flags.Uint() | infoReceived)
 	})
-}
-
-// ClearInvalidCluster removes a leaf node's cluster name if the name contains a separator of the NATS protocol. It reports
-// whether it has removed the name.
-func ClearInvalidCluster(c server.ClientAuthentication) (invalid bool) {
-	locked(c, func(client reflect.Value) {
-		name := field[string](client.FieldByName("leaf").Elem(), "remoteCluster")
-		invalid = strings.ContainsAny(*name, " \t\r\n")
-		if invalid {
-			*name = ""
-		}
-	})
-	return invalid
 }
 
 // locked calls f with nats-server's private struct for a connection, while it holds that struct's lock.

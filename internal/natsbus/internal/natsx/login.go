@@ -6,16 +6,8 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 )
 
-// LimitConnectLine makes the option MaxControlLine limit the CONNECT line too. From nats-server 2.15.4 on, CONNECT has an option
-// of its own, which is 64 KiB by default in a server with TrustedKeys.
-func LimitConnectLine(opts *server.Options) {
-	if limit := reflect.ValueOf(opts).Elem().FieldByName("MaxConnectLine"); limit.CanInt() {
-		limit.SetInt(int64(opts.MaxControlLine))
-	}
-}
-
-// SetMaxControlLine sets the size of the longest protocol line that one connection may send, from the server's next read on. From
-// nats-server 2.15.4 on, a repeated CONNECT line still has the limit of the first CONNECT.
+// SetMaxControlLine sets the size of the longest protocol line that one connection may send, from the server's next read on. A
+// repeated CONNECT line still has the limit of the first CONNECT.
 func SetMaxControlLine(c server.ClientAuthentication, bytes int32) {
 	locked(c, func(client reflect.Value) { *field[int32](client, "mcl") = bytes })
 }

@@ -3,7 +3,6 @@ package natsx
 import (
 	"regexp"
 	"runtime"
-	"slices"
 	"strings"
 	"testing"
 
@@ -12,8 +11,8 @@ import (
 
 // TestServerVersion fails after an upgrade of nats-server. See the package comment for what to check.
 func TestServerVersion(t *testing.T) {
-	if !slices.Contains(testedVersions, server.VERSION) {
-		t.Fatalf("the build uses nats-server %s, but its internals were reviewed for %s: follow the package comment", server.VERSION, testedVersions)
+	if server.VERSION != testedVersion {
+		t.Fatalf("the build uses nats-server %s, but its internals were reviewed for %s: follow the package comment", server.VERSION, testedVersion)
 	}
 }
 
@@ -27,7 +26,7 @@ func TestVerify(t *testing.T) {
 	expect := func(fields []privateField, want string) {
 		t.Helper()
 		err := verify("9.9.9", fields, readFields).err
-		if err == nil || !strings.Contains(err.Error(), "nats-server 9.9.9, but Kvorum was tested with "+testedVersions[0]) || !strings.Contains(err.Error(), want) {
+		if err == nil || !strings.Contains(err.Error(), "nats-server 9.9.9, but Kvorum was tested with "+testedVersion) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want an error with both versions and %q", err, want)
 		}
 	}
@@ -48,11 +47,5 @@ func TestVerify(t *testing.T) {
 	}
 	reworded(&violation, func() { expect(privateFields, "refused subscription") })
 	reworded(&routeRegistered, func() { expect(privateFields, "route's cluster is checked") })
-	reworded(&leafConnected, func() {
-		if server.VERSION == "2.15.3" {
-			expect(privateFields, "cluster name is checked")
-		} else if err := verify("9.9.9", privateFields, readFields).err; err != nil {
-			t.Errorf("a server that refuses invalid cluster names itself needs no notice: %v", err)
-		}
-	})
+	reworded(&leafConnected, func() { expect(privateFields, "leaf node's login is checked") })
 }

@@ -16,14 +16,8 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 )
 
-const (
-	// probeTimeout limits each wait for the scratch server of the startup checks, which might otherwise never finish.
-	probeTimeout = 30 * time.Second
-	// These are parts of the messages of a simulated leaf node. Its cluster name is appended to leafOptions in its CONNECT, and
-	// to leafInfos in its second INFO.
-	leafOptions = `"name":"probe","compression":"not supported",`
-	leafInfos   = `INFO {"compression":"off"}` + "\r\nINFO {"
-)
+// probeTimeout limits each wait for the scratch server of the startup checks, which might otherwise never finish.
+const probeTimeout = 30 * time.Second
 
 // prober acts as the authenticator and the logger of a temporary (scratch) NATS server. It checks the behavior of nats-server
 // that could otherwise change unnoticed:
@@ -38,12 +32,12 @@ type prober struct {
 	password string
 	reloader Reloader
 
-	conn             atomic.Pointer[server.ClientAuthentication] // the connection of the last login
-	logins           atomic.Int64
-	cleared, refused atomic.Bool
-	registered       atomic.Bool
-	reads            atomic.Pointer[readProbe] // intercepts the reads of the next connection that logs in
-	panicked         atomic.Pointer[error]
+	conn            atomic.Pointer[server.ClientAuthentication] // the connection of the last login
+	logins          atomic.Int64
+	linked, refused atomic.Bool
+	registered      atomic.Bool
+	reads           atomic.Pointer[readProbe] // intercepts the reads of the next connection that logs in
+	panicked        atomic.Pointer[error]
 
 	lostReads error    // why reads cannot be intercepted
 	lost      []string // descriptions of the other resource limits that do not work
@@ -104,37 +98,18 @@ func (p *prober) checkRoute(route *probeConn) error {
 
 func is(subject string) func(string) bool { return func(s string) bool { return s == subject } }
 
-// checkLeaf verifies that a leaf node's cluster name can be removed before its next message is read,
-// and that it cannot be set again.
+// checkLeaf verifies that the end of a leaf node's handshake is noticed before its next message is read.
 func (p *prober) checkLeaf(opts *server.Options) error {
-	const name = `"cluster":"a\tb"`
-	conn, err := p.dial(opts.LeafNode.Port, leafOptions+name, nil)
+	conn, err := p.dial(opts.LeafNode.Port, `"name":"probe","compression":"not supported"`, nil)
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
-	if !conn.exchange(leafInfos+name+"}\r\nPING\r\n", "PONG") {
-		return p.checkValidLeaf(opts)
-	}
-	if !p.cleared.Load() {
-		return errors.New("the server does not log the notice after which a leaf node's cluster name is checked")
-	}
-	if ClearInvalidCluster(*p.conn.Load()) {
-		return errors.New("a leaf node can change its cluster name after it was checked")
-	}
-	return nil
-}
-
-// checkValidLeaf is called if the server has itself refused a leaf node with an invalid cluster name, in which case the server
-// needs no leafs.Guard. It verifies that the name was the reason for the refusal, by connecting with a valid name.
-func (p *prober) checkValidLeaf(opts *server.Options) error {
-	conn, err := p.dial(opts.LeafNode.Port, leafOptions+`"cluster":"ab"`, nil)
-	if err != nil {
-		return err
-	}
-	defer conn.Close()
-	if !conn.exchange(leafInfos+`"cluster":"ab"}`+"\r\nPING\r\n", "PONG") {
+	if !conn.exchange("PING\r\n", "PONG") {
 		return errors.New("the handshake of leaf nodes has changed")
+	}
+	if !p.linked.Load() {
+		return errors.New("the server does not log the notice after which a leaf node's login is checked")
 	}
 	return nil
 }
@@ -201,7 +176,7 @@ func (p *prober) Noticef(format string, _ ...any) {
 	id, ok := LeafConnected(format)
 	c := p.conn.Load()
 	if ok && c != nil && (*c).GetID() == id {
-		p.cleared.Store(ClearInvalidCluster(*c))
+		p.linked.Store(true)
 	}
 }
 

@@ -9,7 +9,6 @@ import (
 	"net"
 	"reflect"
 	"runtime"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -17,9 +16,8 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 )
 
-// testedVersions are the releases of nats-server whose internals this package was reviewed for. The first is the version in
-// go.mod. The others need a newer Go, and "make test-newest" tests the last of them.
-var testedVersions = []string{"2.15.3", "2.15.4"}
+// testedVersion is the release of nats-server whose internals this package was reviewed for, and the one in go.mod.
+const testedVersion = "2.15.4"
 
 // verdict is the result of the checks of Verify, which run at startup.
 type verdict struct {
@@ -29,10 +27,10 @@ type verdict struct {
 	noReads, noTLSReads bool
 }
 
-// verified runs the checks of Verify once. It always checks Go's tls.Conn, and checks nats-server unless its release is in
-// testedVersions. Users' go.mod files select the release, so Kvorum may never have been tested with it.
+// verified runs the checks of Verify once. It always checks Go's tls.Conn, and checks nats-server unless its release is
+// testedVersion. Users' go.mod files select the release, so Kvorum may never have been tested with it.
 var verified = sync.OnceValue(func() (v verdict) {
-	if !slices.Contains(testedVersions, server.VERSION) {
+	if server.VERSION != testedVersion {
 		v = verify(server.VERSION, privateFields, readFields)
 	}
 	if !canReplaceTLSSocket() {
@@ -49,7 +47,7 @@ const withoutReads = "bursts of large writes can exhaust the memory, and bursts 
 func Verify() (warnings []string, err error) { return verified().warnings, verified().err }
 
 func verify(linked string, required, forReads []privateField) (v verdict) {
-	built := fmt.Sprintf("this program was built with nats-server %s, but Kvorum was tested with %s", linked, strings.Join(testedVersions, " and "))
+	built := fmt.Sprintf("this program was built with nats-server %s, but Kvorum was tested with %s", linked, testedVersion)
 	p := &prober{password: rand.Text(), lostReads: checkFields(forReads)}
 	err := checkFields(required)
 	if err == nil { // otherwise the probe would panic
@@ -57,7 +55,7 @@ func verify(linked string, required, forReads []privateField) (v verdict) {
 	}
 	if err != nil {
 		v.err = fmt.Errorf("%s, and does not work with this one: select v%s of github.com/nats-io/nats-server/v2 in go.mod, or upgrade Kvorum: %w",
-			built, testedVersions[len(testedVersions)-1], err)
+			built, testedVersion, err)
 	}
 	if p.lostReads != nil {
 		v.noReads = true
@@ -103,7 +101,6 @@ var privateFields = []privateField{
 	fieldOf[int32]("routes.mcl"),
 	fieldOf[time.Duration]("routes.rtt"),
 	fieldOf[[]byte]("routes.subs.subject"),
-	fieldOf[string]("routes.leaf.remoteCluster"),
 	fieldOf[*time.Timer]("routes.ping.tmr"),
 	fieldOf[string]("routes.route.remoteName"),
 	fieldOf[bool]("routes.route.didSolicit"),
