@@ -2,7 +2,8 @@ package syntax
 
 import (
 	"bytes"
-	"encoding/json"
+	"encoding/json/jsontext"
+	"encoding/json/v2"
 	"errors"
 	"fmt"
 	"io"
@@ -12,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 	"unicode"
+	"unicode/utf8"
 
 	"github.com/pelletier/go-toml/v2"
 	"go.yaml.in/yaml/v3"
@@ -25,18 +27,29 @@ const (
 	maxSearchBytes = 128 << 10
 )
 
+// checkJSON accepts what json.Valid accepts. It uses version 2 of the package, whose errors have the offset at which the mistake begins.
 func checkJSON(value []byte) *Error {
-	var syntax *json.SyntaxError
-	if !errors.As(json.Unmarshal(value, new(json.RawMessage)), &syntax) {
+	err := json.Unmarshal(value, new(ignoredJSON), jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
+	syntax, ok := errors.AsType[*jsontext.SyntacticError](err)
+	if !ok {
 		return nil
 	}
-	// Offset counts the offending byte.
-	before := value[:max(syntax.Offset-1, 0)]
+	offset, reason := int(syntax.ByteOffset), syntax.Err.Error()
+	if syntax.Err == io.ErrUnexpectedEOF { // point at the last character, so that a final line break begins no further line
+		_, size := utf8.DecodeLastRune(value)
+		offset, reason = len(value)-size, "unexpected end of JSON input"
+	}
+	before := value[:offset]
 	return &Error{
-		Format: JSON, Reason: syntax.Error(),
-		Line: 1 + bytes.Count(before, []byte("\n")), Column: len(bytes.Runes(before[bytes.LastIndexByte(before, '\n')+1:])) + 1,
+		Format: JSON, Reason: reason,
+		Line: 1 + bytes.Count(before, []byte("\n")), Column: 1 + utf8.RuneCount(before[bytes.LastIndexByte(before, '\n')+1:]),
 	}
 }
+
+// ignoredJSON makes json.Unmarshal check the syntax without copying the text.
+type ignoredJSON struct{}
+
+func (*ignoredJSON) UnmarshalJSON([]byte) error { return nil }
 
 // TOMLItems returns an upper bound of the keys, tables and arrays of a text.
 func TOMLItems(text []byte) int {

@@ -37,6 +37,24 @@ func TestErrorsNameTheLine(t *testing.T) {
 	}
 }
 
+func TestJSONErrorsPointAtTheMistake(t *testing.T) {
+	for text, want := range map[string]string{
+		`{"a": x}`:             "line 1, column 7: invalid character 'x'",
+		`{"é": “b”}`:           "line 1, column 7: invalid character '“'",
+		`["\u12zz"]`:           "line 1, column 3: invalid escape sequence",
+		"[\"\\u1\n\n\n\"]":    "line 1, column 3: invalid escape sequence",
+		"{}\n {}":              "line 2, column 2: invalid character '{'",
+		"{\n":                  "line 1, column 2: unexpected end of JSON input",
+		`["é`:                  "line 1, column 3: unexpected end of JSON input",
+		`{"a": 1, "a": 2}`:     "",
+		"[\"\xff\\ud800\"]": "",
+	} {
+		if err := Check(JSON, []byte(text)); (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+			t.Errorf("%q: got %v, want %q", text, err, want)
+		}
+	}
+}
+
 func TestTOMLWithTooManyTablesIsNotParsed(t *testing.T) {
 	if got := Detect("/a", []byte("b = 1\n"+strings.Repeat("a.", MaxTOMLItems)+"a = 1")); got != Text {
 		t.Errorf("got %s", got)

@@ -3,12 +3,13 @@ package keyfile
 import (
 	"bytes"
 	"encoding/json"
-	"errors"
 	"io"
 	"regexp"
 	"strings"
 
 	"github.com/tidwall/jsonc"
+
+	"github.com/kvorum/kvorum/internal/input/syntax"
 )
 
 // maxTokenBytes bounds the text of one name or value, which the decoder copies several times.
@@ -36,9 +37,8 @@ func (p *parser) parseJSON() error {
 		return p.errorf(1, "the file is empty")
 	}
 	j := &jsonParser{parser: p, line: 1}
-	var syntax *json.SyntaxError
-	if err := json.Unmarshal(p.text, new(ignoredJSON)); errors.As(err, &syntax) {
-		return p.errorf(j.lineAt(max(int(syntax.Offset)-1, 0)), "invalid JSON: %v", err)
+	if err := syntax.Check(syntax.JSON, p.text); err != nil {
+		return p.errorf(err.Line, "invalid JSON: %s", err.Reason)
 	}
 	if at := loneSurrogate(p.text); at >= 0 { // encoding/json would replace it with U+FFFD
 		return p.errorf(j.lineAt(at), "%s is half of a surrogate pair", p.text[at:at+len(`\ud800`)])
@@ -58,11 +58,6 @@ func (p *parser) parseJSON() error {
 	}
 	return err
 }
-
-// ignoredJSON makes json.Unmarshal check the syntax without copying the text.
-type ignoredJSON struct{}
-
-func (*ignoredJSON) UnmarshalJSON([]byte) error { return nil }
 
 // Read is the decoder's input. It ends maxTokenBytes after the start of the current token.
 func (j *jsonParser) Read(b []byte) (int, error) {
