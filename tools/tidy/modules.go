@@ -1,8 +1,10 @@
 package main
 
 import (
+	"go/version"
 	"path"
 	"regexp"
+	"strings"
 )
 
 // apart are the modules beside the product's: what they require would otherwise
@@ -40,6 +42,34 @@ func checkModules(t *tree, report func(string, string, ...any)) {
 		}
 		if v := first(goLine.FindSubmatch(f.content)); v != workspace {
 			report(f.path, "go %s, but go.work says go %s", v, workspace)
+		}
+	}
+}
+
+// builderImage matches the tag of Go's image, which names a release or a series.
+var builderImage = regexp.MustCompile(`\bgolang:(\d+(?:\.\d+)+)`)
+
+// checkBuilder compares the image that compiles Kvorum with the go line. It cannot download a newer toolchain.
+func checkBuilder(t *tree, report func(string, string, ...any)) {
+	var needed string
+	for _, f := range t.files {
+		if f.path == "go.work" {
+			needed = first(goLine.FindSubmatch(f.content))
+		}
+	}
+	for _, f := range t.files {
+		tags := builderImage.FindAllSubmatch(f.content, -1)
+		if len(tags) == 0 && (f.path == "deploy/Dockerfile" || f.path == "docker-compose.yml") {
+			report(f.path, "names no builder image with a version of Go")
+		}
+		for _, tag := range tags {
+			has := string(tag[1])
+			if strings.Count(has, ".") == 1 {
+				has += ".0" // a machine may have pulled the series at its first release
+			}
+			if !f.test && version.Compare("go"+has, "go"+needed) < 0 {
+				report(f.path, "%s may be older than go %s, which go.work requires", tag[0], needed)
+			}
 		}
 	}
 }

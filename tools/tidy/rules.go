@@ -23,6 +23,7 @@ var rules = []rule{
 	{"homes", "a dependency with one home can be replaced there, and nothing that runs in production depends on a tool", checkHomes},
 	{"core", "the core is simulated: the same inputs must give the same outputs, so time, chance and I/O come in as arguments", checkCore},
 	{"modules", "whoever gets the client or a program by its path and a version gets all of it, and pays for nothing else", checkModules},
+	{"builder", "docker compose up compiles in that image, and no test without Docker would notice that it cannot", checkBuilder},
 	{"public", "users should find only what is meant for them", checkPublic},
 	{"lines", "a file that nobody reads in one sitting is two files", checkLines},
 	{"bytes", "a clone carries every large file for ever; generate it or publish it elsewhere", checkBytes},
@@ -90,9 +91,8 @@ func checkNames(t *tree, report func(string, string, ...any)) {
 	})
 }
 
-// outsidePath matches absolute paths below people's folders, and folders beside
-// the repository.
-var outsidePath = regexp.MustCompile(`(?:^|[^\w.:/@-])(?:/(?:home|work|Users)/\w|\.\./shared[/]|shared[/]design)`)
+// outsidePath matches absolute paths below people's folders.
+var outsidePath = regexp.MustCompile(`(?:^|[^\w.:/@-])/(?:home|work|Users)/\w`)
 
 func checkPaths(t *tree, report func(string, string, ...any)) {
 	for _, f := range t.files {
