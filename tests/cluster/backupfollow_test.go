@@ -95,7 +95,7 @@ func TestFollowRefusesAnotherCluster(t *testing.T) {
 // A backup that 0.2.0 began has no UID. It is not continued, but restored.
 func TestFollowedBackupOfRelease(t *testing.T) {
 	t.Parallel()
-	released := harness.SecondRelease(t)
+	released := harness.OldRelease(t, 2)
 	c := harness.StartFrom(t, released, harness.Options{Nodes: 1, OwnUsers: true})
 	ctx, cl, dir := bounded(t), c.Client(), filepath.Join(t.TempDir(), "backup")
 	old := startBackup(ctx, t, released, dir, c.URLs[0])

@@ -113,7 +113,7 @@ func TestFollowRecordsJournal(t *testing.T) {
 // The third release's journal has no leases and no batches. Its backup is not continued, but restored.
 func TestFollowedJournalOfRelease(t *testing.T) {
 	t.Parallel()
-	released := harness.ThirdRelease(t)
+	released := harness.OldRelease(t, 3)
 	c := harness.StartFrom(t, released, harness.Options{Nodes: 1, OwnUsers: true})
 	ctx, cl, dir, node := bounded(t), c.Client(), filepath.Join(t.TempDir(), "backup"), c.Nodes[0]
 	c.Until("a journal", func(ctx context.Context) bool {

@@ -31,7 +31,7 @@ func wantExit(t *testing.T, p *harness.Process, text string) {
 
 func TestUpgradeOfAnOpenClusterStops(t *testing.T) {
 	t.Parallel()
-	previous := harness.PreviousRelease(t)
+	previous := harness.OldRelease(t, 9)
 	c := harness.StartFrom(t, previous, harness.Options{Nodes: 1})
 	node := c.Nodes[0]
 	node.With(onAllInterfaces(node))
@@ -53,14 +53,14 @@ func TestUpgradeOfAnOpenClusterStops(t *testing.T) {
 
 func TestUpgradeOfAClusterWithUsersContinues(t *testing.T) {
 	t.Parallel()
-	c := harness.StartFrom(t, harness.PreviousRelease(t), harness.Options{Nodes: 1})
+	c := harness.StartFrom(t, harness.OldRelease(t, 9), harness.Options{Nodes: 1})
 	root, node := c.EnableUsers(), c.Nodes[0]
 	node.With(onAllInterfaces(node))
 	harness.RestartFrom(harness.Bin(), node)
 	c.AwaitPut("a write after the upgrade", root, "/a", nil)
 }
 
-// A founder of the previous release keeps a new cluster below the newest cluster version, as any new cluster is for a moment.
+// A founder of 0.9.0 keeps a new cluster below the newest cluster version, as any new cluster is for a moment.
 // Which version it has depends on the release of its first leader.
 func TestNewNodeRestartsInProtectedMode(t *testing.T) {
 	t.Parallel()
@@ -69,7 +69,7 @@ func TestNewNodeRestartsInProtectedMode(t *testing.T) {
 	harness.Wipe(c.Nodes...)
 	node := c.Nodes[0]
 	node.With(onAllInterfaces(node))
-	c.Nodes[1].From(harness.PreviousRelease(t))
+	c.Nodes[1].From(harness.OldRelease(t, 9))
 	harness.StartAll(c.Nodes)
 	cl := c.ClientOf(0)
 	c.AwaitPut("a write before the restart", cl, "/a", nil)

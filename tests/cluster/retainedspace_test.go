@@ -200,7 +200,7 @@ func TestDeleteRetainedBelowTheQuota(t *testing.T) {
 
 // The third release filled its disk with such copies, and stopped again at every start.
 func TestStartAfterCopiesFilledTheDisk(t *testing.T) {
-	c := harness.StartFrom(t, harness.ThirdRelease(t), harness.Options{Nodes: 1, NodeFlags: smallDiskFlags(t)})
+	c := harness.StartFrom(t, harness.OldRelease(t, 3), harness.Options{Nodes: 1, NodeFlags: smallDiskFlags(t)})
 	f, p := newRetainedFill(t, c), c.Nodes[0]
 	must.OK(t, f.cl.Retain(f.ctx, "/app", 5, 0)) // two copies can just fit
 	_, _ = f.fill()

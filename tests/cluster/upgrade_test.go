@@ -18,11 +18,14 @@ import (
 	"github.com/kvorum/kvorum/tests/testseed"
 )
 
-// A cluster of the previous release is updated node by node, in any order, while it is written to and watched. One node goes
+// A cluster of a recent release is updated node by node, in any order, while it is written to and watched. One node goes
 // back once. Programs of both versions work with every mixture.
 func TestUpdatedNodeByNode(t *testing.T) {
 	t.Parallel()
-	released := harness.PreviousRelease(t)
+	harness.EachRollingRelease(t, testUpdatedNodeByNode)
+}
+
+func testUpdatedNodeByNode(t *testing.T, released string) {
 	testUpdate(t, released, func(c *harness.Cluster, cl *client.Client, l *load) (untimed int64) {
 		order := testseed.New(t).Perm(len(c.Nodes))
 		for _, step := range []struct {
@@ -108,7 +111,9 @@ func testUpdate(t *testing.T, released string, updateNodes func(*harness.Cluster
 	checkWatched(t, ctx, cl, all.snapshot(), first.Revision)
 	checkTimesBegan(t, ctx, c, cl, untimed)
 	c.AwaitVersion(len(c.Nodes), roster.Version)
-	refuses(t, c, released)
+	if !harness.HasTodaysFormat(released) {
+		refuses(t, c, released)
+	}
 	sameDigests(t, c)
 }
 

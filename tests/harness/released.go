@@ -8,50 +8,54 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/internal/testkit/must"
 )
 
-// The commits whose data every later version opens.
+// releases are the commits whose data every later version opens. The nth one is release 0.n.0.
+var releases = []string{"df563af", "2669586", "152edad", "fcea0fb", "340123f8", "bf592eb8", "1d4e7cf6", "18b9e8cb", "4c8c1b0e", "4f85c980"}
+
 const (
-	firstRelease   = "df563af"
-	secondRelease  = "2669586"
-	thirdRelease   = "152edad"
-	fourthRelease  = "fcea0fb"
-	fifthRelease   = "340123f8"
-	sixthRelease   = "bf592eb8"
-	seventhRelease = "1d4e7cf6"
-	eighthRelease  = "18b9e8cb"
-	// previousRelease is 0.9.0, the only one whose servers can run beside today's.
-	previousRelease = "4c8c1b0e"
+	// previousClusterVersion is the cluster version of the previous release.
+	previousClusterVersion = 10
+	// firstRolling is the first release whose servers can run beside today's.
+	firstRolling = 9
 )
 
-var releases = []string{firstRelease, secondRelease, thirdRelease, fourthRelease, fifthRelease, sixthRelease, seventhRelease, eighthRelease, previousRelease}
+// EachRelease runs a subtest with the programs of each release. With KVORUM_TEST_RELEASES=previous, as in CI, it takes only the
+// previous one.
+func EachRelease(t *testing.T, test func(t *testing.T, programs string)) { eachFrom(t, 1, test) }
 
-// EachRelease runs a subtest with the programs of each release. With KVORUM_TEST_RELEASES=first-and-last,
-// as in CI, it leaves out those in between.
-func EachRelease(t *testing.T, test func(t *testing.T, programs string)) {
-	commits := releases
-	if os.Getenv("KVORUM_TEST_RELEASES") == "first-and-last" {
-		commits = []string{commits[0], commits[len(commits)-1]}
+// EachRollingRelease is EachRelease for the releases that can be upgraded one node at a time.
+func EachRollingRelease(t *testing.T, test func(t *testing.T, programs string)) {
+	eachFrom(t, firstRolling, test)
+}
+
+func eachFrom(t *testing.T, first int, test func(t *testing.T, programs string)) {
+	if os.Getenv("KVORUM_TEST_RELEASES") == "previous" {
+		first = len(releases)
 	}
-	for _, commit := range commits {
+	for _, commit := range releases[first-1:] {
 		t.Run(commit, func(t *testing.T) { test(t, release(t, commit)) })
 	}
 }
 
-// SecondRelease returns the programs of the first release that has backups.
-func SecondRelease(t testing.TB) string { return release(t, secondRelease) }
+// PreviousRelease returns the programs of the newest release. A cluster can roll back to it until its version rises.
+func PreviousRelease(t testing.TB) string { return release(t, releases[len(releases)-1]) }
 
-// ThirdRelease returns the programs of the first release that has buckets and retention rules.
-func ThirdRelease(t testing.TB) string { return release(t, thirdRelease) }
+// OldRelease returns the programs of release 0.n.0. Call it in the test's own function: tools/testrun then leaves that test to
+// "make stress", so that CI builds only the previous release.
+func OldRelease(t testing.TB, n int) string { return release(t, releases[n-1]) }
 
-// IsRelease reports whether programs are those of the nth release, counted from 1, without building that one.
+// IsRelease reports whether programs are those of release 0.n.0, without building that one.
 func IsRelease(programs string, n int) bool {
 	return filepath.Base(programs) == "released-"+releases[n-1]
 }
 
-// PreviousRelease returns the programs of the newest release. A cluster can roll back to it until its version rises.
-func PreviousRelease(t testing.TB) string { return release(t, previousRelease) }
+// HasTodaysFormat reports whether the programs of a release can open all data that today's write.
+func HasTodaysFormat(programs string) bool {
+	return IsRelease(programs, len(releases)) && roster.Version == previousClusterVersion
+}
 
 // release returns a folder with the programs of a commit, built once and kept in the user's cache directory. Without the
 // history, as in a shallow clone, the test is skipped.

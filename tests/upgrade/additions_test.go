@@ -22,10 +22,10 @@ import (
 	"github.com/kvorum/kvorum/tests/harness"
 )
 
-// While any member has the previous release, puts have that release's effects under either leader, and the new fields are refused
+// While any member has 0.9.0, puts have that release's effects under either leader, and the new fields are refused
 // before they reach the log. They work once the last member is upgraded.
 func TestPutsAcrossTheUpgrade(t *testing.T) {
-	released := harness.PreviousRelease(t)
+	released := harness.OldRelease(t, 9)
 	c := harness.StartFrom(t, released, harness.Options{OwnUsers: true})
 	c.AwaitVersion(len(c.Nodes), uint64(capability.Additions)-1)
 	p := &puts{t: t, c: c, released: released}

@@ -32,8 +32,9 @@ const (
 var signals = []syscall.Signal{syscall.SIGTERM, syscall.SIGKILL}
 
 // A node that is stopped or killed under load keeps its whole history, through a rolling upgrade and a rollback.
-func TestRollingUnderLoad(t *testing.T) {
-	released := harness.PreviousRelease(t)
+func TestRollingUnderLoad(t *testing.T) { harness.EachRollingRelease(t, testRollingUnderLoad) }
+
+func testRollingUnderLoad(t *testing.T, released string) {
 	for _, signal := range signals {
 		t.Run(signal.String(), func(t *testing.T) {
 			l := &load{t: t, c: harness.StartFrom(t, released, harness.Options{})}
@@ -72,8 +73,8 @@ func TestOverlappingRecords(t *testing.T) {
 		if try == 10 {
 			t.Fatal("the records never overlapped")
 		}
-		l = &load{t: t, c: harness.StartFrom(t, harness.SecondRelease(t), harness.Options{Nodes: 1})}
-		l.restart(syscall.SIGTERM, harness.ThirdRelease(t), 0)
+		l = &load{t: t, c: harness.StartFrom(t, harness.OldRelease(t, 2), harness.Options{Nodes: 1})}
+		l.restart(syscall.SIGTERM, harness.OldRelease(t, 3), 0)
 	}
 	node := l.c.Nodes[0]
 	node.Wait()
@@ -90,9 +91,9 @@ func TestOverlappingRecords(t *testing.T) {
 // Below cluster version 3, 0.3.0 splits change records at other revisions than today's program. So the upgrade must remove
 // its rows above the checkpoint.
 func TestReplayOfOtherRows(t *testing.T) {
-	c := harness.StartFrom(t, harness.SecondRelease(t), harness.Options{})
+	c := harness.StartFrom(t, harness.OldRelease(t, 2), harness.Options{})
 	c.Nodes[0].Kill()
-	c.Nodes[0].From(harness.ThirdRelease(t))
+	c.Nodes[0].From(harness.OldRelease(t, 3))
 	c.Nodes[0].Start()
 	l := &load{t: t, c: c}
 	l.revision(c.ClientOf(0), 0)

@@ -19,7 +19,7 @@ import (
 // A lock's waiter keeps its place while the cluster gets capability.LockKinds, and semaphores work throughout. Afterwards the
 // released command's lock is refused beside a semaphore, but its semaphore is not refused beside a lock.
 func TestLocksAcrossTheUpgrade(t *testing.T) {
-	released := harness.PreviousRelease(t)
+	released := harness.OldRelease(t, 9)
 	c := harness.StartFrom(t, released, harness.Options{Fanouts: 1})
 	c.AwaitVersion(len(c.Nodes), uint64(capability.LockKinds)-1)
 	ctx, cl := waittest.Context(t), c.Client()

@@ -43,13 +43,13 @@ func TestBackupsInBothDirections(t *testing.T) {
 	}
 }
 
-// A node of the previous release with an empty disk must not replay the log of an upgraded cluster.
+// A node of 0.9.0 with an empty disk must not replay the log of an upgraded cluster.
 func TestOutdatedNodeWithAnEmptyDisk(t *testing.T) {
 	c := harness.Start(t, harness.Options{})
 	c.AwaitVersion(len(c.Nodes), roster.Version)
 	node := c.Nodes[2]
 	harness.Wipe(node)
-	node.From(harness.PreviousRelease(t))
+	node.From(harness.OldRelease(t, 9))
 	node.Start()
 	c.Nodes[0].AwaitLog("runs an earlier release")
 

@@ -34,7 +34,7 @@ func awaitAdvice(c *harness.Cluster, node int) {
 
 // A rolling upgrade that skips a release stops at its first node. The cluster keeps serving, and the node can go back.
 func TestSkippedReleaseIsRefused(t *testing.T) {
-	released := harness.ThirdRelease(t)
+	released := harness.OldRelease(t, 3)
 	c := harness.StartFrom(t, released, harness.Options{})
 	c.AwaitVersion(len(c.Nodes), 3) // below its own version, it splits change records differently
 	l, node := &load{t: t, c: c}, c.Nodes[0]

@@ -11,10 +11,10 @@ import (
 	"github.com/kvorum/kvorum/tests/harness"
 )
 
-// The default of --leaf-require-reply differs between the releases. The status of either release warns of that only if some
+// The default of --leaf-require-reply differs from that of 0.9.0. The status of either release warns of that only if some
 // node has a leaf port, which need not be the upgraded one.
 func TestStatusWarnsOfLeafLinksOnlyWithALeafPort(t *testing.T) {
-	previous := harness.PreviousRelease(t)
+	previous := harness.OldRelease(t, 9)
 	c := harness.StartFrom(t, previous, harness.Options{})
 	c.AwaitPut("a write", c.Client(), "/before", nil)
 	harness.RestartFrom(harness.Bin(), c.Nodes[0])
