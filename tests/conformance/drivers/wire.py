@@ -13,7 +13,7 @@ from typing import Any
 
 import kvorum
 
-Reply = dict[str, Any]
+type Reply = dict[str, Any]
 
 CHECK_INTERVAL = 0.01
 

@@ -5,7 +5,7 @@ import itertools
 import time
 from collections.abc import Callable, Iterable, Iterator
 from functools import partial
-from typing import Self, TypeVar, Unpack
+from typing import Self, Unpack
 
 from . import _hold, _store
 from ._clock import backoff
@@ -30,8 +30,6 @@ from ._runtime import Runtimes, Work
 from ._session import Session
 from ._store import Unset
 from ._txn import Add, Condition, Delete, LeaseRef, Operation, Put, TxnResult, txn_message
-
-T = TypeVar("T")
 
 
 class _Hold(HoldHandle):
@@ -201,7 +199,7 @@ class Client:
     def __init__(self, settings: Settings) -> None:
         self._runtimes = Runtimes(settings)
 
-    def _run(self, work: Work[T]) -> T:
+    def _run[T](self, work: Work[T]) -> T:
         return self._runtimes.current().run(work)
 
     def get(self, key: Data, *, revision: int | None = None) -> Entry | None:

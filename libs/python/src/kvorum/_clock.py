@@ -8,9 +8,6 @@ import random
 import sys
 import time
 from collections.abc import Callable, Sequence
-from typing import TypeVar
-
-T = TypeVar("T")
 
 # A lease expires while this machine is suspended, so the clock must run then. That of time.monotonic does not.
 now: Callable[[], float]
@@ -45,7 +42,7 @@ def backoff(failures: int, longest: float) -> float:
     return min(0.025 * 2.0 ** min(failures, 16), longest) * random.uniform(0.5, 1)
 
 
-async def for_each(items: Sequence[T], function: Callable[[T], object]) -> None:
+async def for_each[T](items: Sequence[T], function: Callable[[T], object]) -> None:
     """Calls a function for each item, and lets the loop renew leases in between."""
     for count, item in enumerate(items, 1):
         function(item)

@@ -28,7 +28,7 @@ LARGE_BYTES = 4 << 10
 # This many seconds disable a timer of nats-py, which would take a slow transfer for a failure.
 NEVER = 10**9
 
-_opening: contextvars.ContextVar["Connection | None"] = contextvars.ContextVar("opening", default=None)
+_opening: contextvars.ContextVar[Connection | None] = contextvars.ContextVar("opening", default=None)
 
 
 class Address(NamedTuple):

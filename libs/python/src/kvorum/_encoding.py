@@ -8,9 +8,9 @@ from typing import Any, NamedTuple
 
 from ._errors import BadKey, BadRequest
 
-Data = str | bytes
-Duration = float | timedelta
-Json = dict[str, Any]
+type Data = str | bytes
+type Duration = float | timedelta
+type Json = dict[str, Any]
 
 MAX_KEY_BYTES = 4096
 MAX_SUBJECT_BYTES = 1024

@@ -24,7 +24,7 @@ POLL_INTERVAL = 5.0
 SYNC_RANGES = 128
 
 # A revision and the place within it, which is infinite for the end of the revision.
-Position = tuple[int, float]
+type Position = tuple[int, float]
 
 
 def parse_position(text: str) -> Position:

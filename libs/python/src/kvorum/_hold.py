@@ -98,7 +98,7 @@ class Hold:
                 self.on_end()
         return fresh(self._error)
 
-    def release(self) -> "asyncio.Task[Error | None]":
+    def release(self) -> asyncio.Task[Error | None]:
         """Revokes the lease. The task's result is an error if that shows that the hold was lost before."""
         self.end("it was released")
         if self._revocation is None:

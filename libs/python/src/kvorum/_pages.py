@@ -1,15 +1,12 @@
 """Lists, which are read page by page as of one revision."""
 
 from collections.abc import Callable
-from typing import TypeVar
 
 from ._clock import for_each
 from ._encoding import MAX_KEY_BYTES, Data, Json, Span, field, integer, key_bytes, prefix_bytes, prefix_end, read_field
 from ._errors import Compacted
 from ._model import Listing, parse_entry
 from ._session import Session, StorePin
-
-T = TypeVar("T")
 
 # A list whose revision is compacted before its last page is read starts again, this many times at most.
 LIST_RESTARTS = 3
@@ -65,7 +62,7 @@ class Cursor:
             self._after = read_field(found[-1], "key")
         return found
 
-    async def read_all(self, session: Session, parse: Callable[[Json], T], elastic: bool = False) -> list[T]:
+    async def read_all[T](self, session: Session, parse: Callable[[Json], T], elastic: bool = False) -> list[T]:
         restarts = 0 if self._given_revision else LIST_RESTARTS
         found: list[T] = []
         while not self.done:

@@ -7,7 +7,7 @@ import os
 import threading
 import weakref
 from collections.abc import Callable, Coroutine
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from ._connection import Loop
 from ._errors import Closed
@@ -17,18 +17,17 @@ from ._mailbox import Mailboxes
 from ._options import Settings
 from ._session import Session
 
-T = TypeVar("T")
-Work = Callable[[Session], Coroutine[Any, Any, T]]
+type Work[T] = Callable[[Session], Coroutine[Any, Any, T]]
 
 # How long an interrupted caller waits for its work to clean up, for example to leave the queue of a lock.
 CLEANUP_WAIT = 2.0
 UNUSED_CHECK_INTERVAL = 1.0
 
 
-class _Job(Generic[T]):
+class _Job[T]:
     """Work that another thread waits for. The client's thread calls `notify` once, when the outcome is known."""
 
-    def __init__(self, runtime: "Runtime", work: Work[T], notify: Callable[[], object], opens: bool) -> None:
+    def __init__(self, runtime: Runtime, work: Work[T], notify: Callable[[], object], opens: bool) -> None:
         self._runtime = runtime
         self._work = work
         self._notify = notify
@@ -122,7 +121,7 @@ class Runtime:
         if not self.inherited and not self._closed:
             self._inbox.post(function)
 
-    def _submit(self, job: _Job[T]) -> None:
+    def _submit(self, job: _Job[Any]) -> None:
         if self.inherited:
             raise Closed("this object belongs to the parent process: create a new one after the fork")
         self.jobs.add(job)
@@ -131,7 +130,7 @@ class Runtime:
             raise Closed("the client is closed")
         self._inbox.post(job.start)
 
-    def run(self, work: Work[T], *, opens: bool = False) -> T:
+    def run[T](self, work: Work[T], *, opens: bool = False) -> T:
         """Runs work in the client's thread, and blocks. `opens` says that the result is a Resource."""
         done = threading.Lock()
         done.acquire()
@@ -146,7 +145,7 @@ class Runtime:
             raise
         return job.result()
 
-    async def run_async(self, work: Work[T], *, opens: bool = False) -> T:
+    async def run_async[T](self, work: Work[T], *, opens: bool = False) -> T:
         """Like run, but suspends the calling task."""
         outbox = self._mailboxes.current()
         done = outbox.loop.create_future()

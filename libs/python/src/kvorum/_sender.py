@@ -372,7 +372,7 @@ def _error_in(reply: Reply, subject: str) -> Error | None:
     if kind is not None:
         try:
             return from_reply(kind, reply.json())
-        except (ValueError, AttributeError):  # Whatever has answered does not speak the protocol.
+        except ValueError, AttributeError:  # Whatever has answered does not speak the protocol.
             return from_reply("internal", {"message": f"the reply to {subject} has the error {kind} and no valid body"})
     if reply.headers.get("Status") != "503":
         return None

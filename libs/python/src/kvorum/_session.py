@@ -6,7 +6,7 @@ import json
 import secrets
 import weakref
 from collections.abc import Coroutine
-from typing import Any, Protocol, TypeVar
+from typing import Any, Protocol
 from urllib.parse import quote
 
 from ._clock import now, wait_until
@@ -16,8 +16,6 @@ from ._mailbox import Mailboxes
 from ._options import Settings
 from ._sender import FIRST_PATIENCE, SLOW_PATIENCE, Call, Reply, Sender
 from ._spare import Spare
-
-T = TypeVar("T")
 
 # Everything on a connection waits behind a page, so one should take this time and eight round trips.
 PAGE_TIME = 2.0
@@ -72,7 +70,7 @@ class Session:
         if self.link.connection is None and not (settled and isinstance(self.link.error, TEMPORARY)):
             raise fresh(self.link.error)
 
-    def spawn(self, coroutine: Coroutine[Any, Any, T]) -> "asyncio.Task[T]":
+    def spawn[T](self, coroutine: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
         """Starts a task that close waits for. It must end by itself, or when its resource is shut down."""
         task = asyncio.create_task(coroutine)
         self._tasks.add(task)

@@ -5,12 +5,10 @@ import concurrent.futures
 import inspect
 import threading
 from collections.abc import Callable
-from typing import Any, TypeVar
-
-T = TypeVar("T")
+from typing import Any
 
 
-async def in_thread(function: Callable[[], T]) -> T:
+async def in_thread[T](function: Callable[[], T]) -> T:
     """Unlike asyncio.to_thread, this works after the main thread has returned, and never delays the exit."""
     result: concurrent.futures.Future[T] = concurrent.futures.Future()
     result.set_running_or_notify_cancel()
@@ -21,10 +19,7 @@ async def in_thread(function: Callable[[], T]) -> T:
         except Exception as error:
             result.set_exception(error)
 
-    try:
-        threading.Thread(target=run, name="kvorum-call", daemon=True).start()
-    except RuntimeError:  # Early releases of Python 3.12 start no thread after the main one has returned.
-        run()
+    threading.Thread(target=run, name="kvorum-call", daemon=True).start()
     return await asyncio.wrap_future(result)
 
 

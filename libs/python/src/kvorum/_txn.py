@@ -28,7 +28,7 @@ class HasLeaseId(Protocol):
     def id(self) -> str: ...
 
 
-LeaseRef = HasLeaseId | str
+type LeaseRef = HasLeaseId | str
 
 
 def lease_id(lease: LeaseRef) -> str:

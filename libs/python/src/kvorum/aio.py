@@ -11,7 +11,7 @@ from collections.abc import AsyncIterator, Callable, Coroutine, Generator, Itera
 from contextlib import AbstractAsyncContextManager
 from functools import partial
 from types import TracebackType
-from typing import Any, Generic, Self, TypeVar, Unpack
+from typing import Any, Self, Unpack
 
 from . import _hold, _store
 from ._clock import backoff
@@ -50,11 +50,8 @@ __all__ = [
     "connect",
 ]
 
-T = TypeVar("T")
-C = TypeVar("C", bound=AbstractAsyncContextManager[Any, None])
 
-
-class Opening(Coroutine[Any, Any, C], Generic[C]):
+class Opening[C: AbstractAsyncContextManager[Any, None]](Coroutine[Any, Any, C]):
     """A coroutine that opens something, such as a lock. Use it with `async with`, await it, or run it as a task."""
 
     def __init__(self, opening: Coroutine[Any, Any, C]) -> None:
@@ -289,7 +286,9 @@ class Client:
         """Calls that only send requests run in the caller's task. That saves a task in the client's thread."""
         return self._runtimes.current().session
 
-    async def _open(self, handle: Callable[[Runtime, T], C], work: Callable[[Runtime], Work[T]]) -> C:
+    async def _open[T, C: AbstractAsyncContextManager[Any, None]](
+        self, handle: Callable[[Runtime, T], C], work: Callable[[Runtime], Work[T]]
+    ) -> C:
         runtime = self._runtimes.current()
         return handle(runtime, await runtime.run_async(work(runtime), opens=True))
 

@@ -42,7 +42,7 @@ def _kvorum_node() -> Iterator[str]:
             node.wait()
 
 
-def _await_url(node: "subprocess.Popen[bytes]", log: Path) -> str:
+def _await_url(node: subprocess.Popen[bytes], log: Path) -> str:
     deadline = time.monotonic() + _START_TIMEOUT
     while node.poll() is None and time.monotonic() < deadline:
         ready = re.search(r"NATS_URL=(\S+).*^ready$", log.read_text(), re.DOTALL | re.MULTILINE)
