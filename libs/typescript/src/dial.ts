@@ -1,8 +1,7 @@
 // One attempt to connect, in Node.
 //
-// nats.js cannot abort an attempt, does not close the socket of one that has timed out, and does not count the bytes
-// of a message that is still arriving. It does not expose its sockets either, but Node announces each new one, and
-// the asynchronous context tells whose it is.
+// nats.js cannot abort an attempt, and does not count the bytes of a message that is still arriving. It does not
+// expose its sockets either, but Node announces each new one, and the asynchronous context tells whose it is.
 
 import { AsyncLocalStorage } from "node:async_hooks";
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
@@ -17,6 +16,8 @@ import { KvorumError, isTlsFailure, messageOf } from "./errors.js";
 const NEW_SOCKETS = "net.client.socket";
 // A handshake has fewer steps than this, so only a server that sends without end reaches the timeout of nats.js.
 const STEPS = 8;
+// Without this undocumented option, nats.js waits two seconds for a hung server to take unsent data, which delays the failover.
+const PROMPT_CLOSE = { closeTimeout: 1 };
 
 export const dial: Dial = async (options, silence, signal) => {
   if (options.tls) return attempt({ ...options, tls: await withFileContents(options.tls) }, silence, signal);
@@ -31,7 +32,7 @@ export const dial: Dial = async (options, silence, signal) => {
   }
 };
 
-/** nats.js would read the files while its socket has no error handler, so that a reset would end the process. */
+/** nats.js would read the files itself, but report a failure like one of the connection. */
 async function withFileContents({ caFile, certFile, keyFile, ...tls }: TlsOptions): Promise<TlsOptions> {
   try {
     if (caFile) tls.ca = await readFile(caFile, "utf8");
@@ -72,7 +73,7 @@ async function attempt(options: ConnectionOptions, silence: number, signal: Abor
   const unlisten = onAbort(signal, destroy);
   subscribe(NEW_SOCKETS, onSocket);
   try {
-    const nats = await inAttempt.run(true, connect, { ...options, timeout: STEPS * LOGIN_FACTOR * silence });
+    const nats = await inAttempt.run(true, connect, { ...options, ...PROMPT_CLOSE, timeout: STEPS * LOGIN_FACTOR * silence });
     const { remoteAddress, remotePort } = socket ?? {};
     return {
       nats,
@@ -86,7 +87,6 @@ async function attempt(options: ConnectionOptions, silence: number, signal: Abor
     clearInterval(timer);
     unlisten();
     unsubscribe(NEW_SOCKETS, onSocket);
-    inAttempt.disable(); // While it is enabled, it slows down every promise of the process.
   }
 }
 

@@ -14,7 +14,6 @@ const MAX_SUBJECT_TOKENS = 16;
 const MAX_DURATION = 9e12;
 
 const NOT_ASCII = /[^\0-\x7f]/;
-const LONE_SURROGATE = /\p{Surrogate}/u;
 const UNITS: Record<string, number> = { h: 3_600_000, m: 60_000, s: 1000, ms: 1 };
 
 export const encoder = new TextEncoder();
@@ -46,7 +45,7 @@ function tryDecode(bytes: Uint8Array): string | undefined {
 export function valueBytes(value: Data): Uint8Array {
   if (value instanceof Uint8Array) return new Uint8Array(value);
   if (typeof value !== "string") throw new KvorumError("bad_request", `expected a string or bytes, not ${typeof value}`);
-  if (LONE_SURROGATE.test(value)) throw new KvorumError("bad_request", "the text is not valid Unicode");
+  if (!value.isWellFormed()) throw new KvorumError("bad_request", "the text is not valid Unicode");
   return encoder.encode(value);
 }
 
@@ -61,7 +60,7 @@ export function binaryPrefix(prefix: Data): string {
   let key: string;
   if (typeof prefix === "string" && !NOT_ASCII.test(prefix)) {
     key = prefix;
-  } else if (typeof prefix === "string" && LONE_SURROGATE.test(prefix)) {
+  } else if (typeof prefix === "string" && !prefix.isWellFormed()) {
     key = toBinary(fromBinary(prefix));
     if (keyText(key) !== prefix) throw new KvorumError("bad_key", "the key is not valid Unicode");
   } else {

@@ -85,10 +85,9 @@ export function parseSettings(servers: string | readonly string[], options: Conn
   const name = options.name ?? "kvorum-js-" + randomHex(4);
   const login = parseLogin(options);
   return {
-    servers: addresses.map(({ url, host, login: own }) => ({
+    servers: addresses.map(({ url, login: own }) => ({
       url,
-      // Without host, Node would check the certificate of an IP address against the name localhost.
-      nats: { servers: url, name, ...(tls && { tls: { host, ...tls } }), ...(!login && (own ?? shared)) },
+      nats: { servers: url, name, ...(tls && { tls: { ...tls } }), ...(!login && (own ?? shared)) },
     })),
     login: login ?? (() => Promise.resolve({})),
     timeout,
@@ -128,7 +127,7 @@ function keyLogin(bytes: Uint8Array, withJwt: boolean): ConnectionOptions {
 }
 
 /** No error may quote the address, which can contain a password. */
-function parseAddress(text: string, number: number, schemes: string[]): { url: string; host: string; login?: ConnectionOptions } {
+function parseAddress(text: string, number: number, schemes: string[]): { url: string; login?: ConnectionOptions } {
   try {
     const url = new URL(text.includes("://") ? text : `${schemes[0]}://${text}`);
     const path = url.pathname.replace(/^\/$/, "");
@@ -136,7 +135,7 @@ function parseAddress(text: string, number: number, schemes: string[]): { url: s
     if (schemes.includes(url.protocol.slice(0, -1)) && url.hostname && plain) {
       const user = decodeURIComponent(url.username);
       const login = url.password ? { user, pass: decodeURIComponent(url.password) } : user ? { token: user } : undefined;
-      return { url: `${url.protocol}//${url.host}${path}`, host: url.hostname.replace(/[[\]]/g, ""), login };
+      return { url: `${url.protocol}//${url.host}${path}`, login };
     }
   } catch {
     // The refusal below covers it.

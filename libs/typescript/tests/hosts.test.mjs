@@ -36,7 +36,7 @@ async function listen(t, serve) {
 test("TypeScript as CommonJS, in a loader that cannot require ES modules, as Jest's", async () => {
   writeFileSync("program.cts", PROGRAM + "\ndeclare const console: { log(value: unknown): void };");
   await tool("tsc", "--strict", "--skipLibCheck", "--lib", "es2022", "--module", "node16", "program.cts");
-  assert.equal(await node("--no-experimental-require-module", "program.cjs"), "undefined\n");
+  assert.equal(await node("--no-require-module", "program.cjs"), "undefined\n");
 });
 
 test("require and import share the classes", async () => {
@@ -115,4 +115,17 @@ test("connecting and the greeting each have their own timeout", async (t) => {
   t.after(() => unsubscribe("net.client.socket", delay));
   const { nats } = await dial({ servers: address, reconnect: false }, PATIENCE, t.signal);
   await nats.close();
+});
+
+test("closing does not wait for a server that has stopped reading", { timeout: PATIENCE }, async (t) => {
+  const address = await listen(t, (socket) => {
+    t.after(() => socket.destroy());
+    socket.write('INFO {"headers":true,"proto":1,"version":"2.12.0","max_payload":1048576}\r\n');
+    socket.on("data", (data) => data.includes("PING") && socket.pause().write("PONG\r\n"));
+  });
+  const { nats } = await dial({ servers: address, reconnect: false }, PATIENCE, t.signal);
+  for (let i = 0; i < 64; i++) nats.publish("large", new Uint8Array(1 << 20)); // This is more than the kernel buffers.
+  const { setTimeout } = globalThis;
+  t.mock.method(globalThis, "setTimeout", (callback, delay) => (delay > TICK ? undefined : setTimeout(callback, delay)));
+  await nats.close(); // It never ends if it waits for more than a tick.
 });
