@@ -20,14 +20,14 @@ fi
 [ ! -d "$dir/released" ] || echo "export KVORUM_TEST_RELEASED_PACKAGES='$dir/released'" >&3
 
 pip="$dir/python/bin/python -m pip --quiet --disable-pip-version-check"
-if python3 -c 'import sys; sys.exit(sys.version_info < (3, 11))' && python3 -m venv --clear "$dir/python" &&
+if python3 -c 'import sys; sys.exit(sys.version_info < (3, 15))' && python3 -m venv --clear "$dir/python" &&
 	$pip download --retries 2 --no-deps --dest "$dir/python" nats-py; then
 	$pip install --requirement python/requirements-dev.txt
 	$pip wheel --no-deps --no-build-isolation --wheel-dir "$dir/python" ./python
 	$pip install --no-index "$dir"/python/kvorum-*.whl
 	echo "export KVORUM_TEST_PYTHON='$dir/python/bin/python'" >&3
 else
-	echo "Python 3.11 with venv, or its package registry, is not available"
+	echo "Python 3.15 with venv, or its package registry, is not available"
 fi
 
 # The sources are copied, so that the clone gets no node_modules. The directory npm has only the package.
@@ -35,7 +35,7 @@ rm -rf "$dir/typescript" "$dir/npm"
 cp -R typescript "$dir/typescript"
 cd "$dir/typescript"
 npm="npm --loglevel error --no-audit --no-fund --prefer-offline"
-if node -e 'process.exit(+(parseInt(process.versions.node) < 20))' && $npm view --prefer-online --fetch-retries 1 @nats-io/nats-core version; then
+if node -e 'process.exit(+(parseInt(process.versions.node) < 26))' && $npm view --prefer-online --fetch-retries 1 @nats-io/nats-core version; then
 	$npm ci
 	$npm pack
 	mkdir ../npm
@@ -53,5 +53,5 @@ if node -e 'process.exit(+(parseInt(process.versions.node) < 20))' && $npm view 
 	done
 	echo "export KVORUM_TEST_NPM_PROJECT='$dir/npm'" >&3
 else
-	echo "Node 20 with npm, or its package registry, is not available"
+	echo "Node 26 with npm, or its package registry, is not available"
 fi

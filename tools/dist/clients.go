@@ -18,12 +18,12 @@ type clientPackage struct {
 
 var clientPackages = []clientPackage{{
 	suffix: ".whl",
-	needs:  "Python 3.11 with pip",
-	probe:  []string{"python3", "-c", "import pip, sys; sys.exit(sys.version_info < (3, 11))"},
+	needs:  "Python 3.15 with pip",
+	probe:  []string{"python3", "-c", "import pip, sys; sys.exit(sys.version_info < (3, 15))"},
 	build:  []string{"python3", "-m", "pip", "wheel", "--no-deps", "./libs/python", "--wheel-dir"},
 }, {
 	suffix: ".tgz",
-	needs:  "Node 20 with npm",
+	needs:  "Node 26 with npm",
 	probe:  []string{"npm", "--version"},
 	// The build runs in a copy, so that the clone gets no node_modules.
 	build: []string{"sh", "-euc", `cp -R libs/typescript "$0/npm"; cd "$0/npm"; rm -rf dist; npm ci --no-audit; npm pack --pack-destination "$0"`},
