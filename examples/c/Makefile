@@ -1,5 +1,5 @@
 CFLAGS ?= -O2
-override CFLAGS += -std=c11 -D_GNU_SOURCE -pthread -Wall -Wextra
+override CFLAGS += -std=c23 -D_GNU_SOURCE -pthread -Wall -Wextra
 LDLIBS = -lnats -pthread
 
 OBJECTS = client.o watch.o lock.o

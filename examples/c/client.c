@@ -47,7 +47,7 @@ static bool inconclusive(const kv_error *error)
            kv_error_is(error, "unknown_operation") || kv_error_is(error, "closed");
 }
 
-int64_t kv_now(void)
+int64_t kv_now()
 {
     struct timespec now;
 #ifdef CLOCK_BOOTTIME
@@ -64,9 +64,9 @@ bool kv_connect(kv_client *kv, const char *servers, natsOptions *options, int64_
     char *rest = list;
     const char *urls[MAX_SERVERS];
     int count = 0;
-    while (rest != NULL && count < MAX_SERVERS)
+    while (rest != nullptr && count < MAX_SERVERS)
         urls[count++] = strsep(&rest, ",");
-    bool valid = list != NULL && rest == NULL && natsOptions_SetServers(options, urls, count) == NATS_OK;
+    bool valid = list != nullptr && rest == nullptr && natsOptions_SetServers(options, urls, count) == NATS_OK;
     free(list);
     if (!valid)
         return kv_fail(error, "bad_request", "the list of servers is not valid, or too long");
@@ -91,7 +91,7 @@ bool kv_connect(kv_client *kv, const char *servers, natsOptions *options, int64_
 void kv_close(kv_client *kv)
 {
     natsConnection_Destroy(kv->nats);
-    kv->nats = NULL;
+    kv->nats = nullptr;
 }
 
 const char *kv_header(natsMsg *reply, const char *name)
@@ -102,7 +102,7 @@ const char *kv_header(natsMsg *reply, const char *name)
 
 static int64_t number(natsMsg *reply, const char *header)
 {
-    return strtoll(kv_header(reply, header), NULL, 10);
+    return strtoll(kv_header(reply, header), nullptr, 10);
 }
 
 static const char *kind_of(natsStatus status)
@@ -124,28 +124,28 @@ static const char *kind_of(natsStatus status)
 
 static natsMsg *attempt(const kv_client *kv, const kv_request *request, const char *id, int64_t timeout, kv_error *error)
 {
-    if (kv->nats == NULL || natsConnection_IsClosed(kv->nats)) {
+    if (kv->nats == nullptr || natsConnection_IsClosed(kv->nats)) {
         kv_fail(error, "closed", "the connection is closed");
-        return NULL;
+        return nullptr;
     }
-    natsMsg *message = NULL;
-    natsMsg *reply = NULL;
-    natsStatus status = natsMsg_Create(&message, request->subject, NULL, request->body, request->size);
-    if (status == NATS_OK && id != NULL)
+    natsMsg *message = nullptr;
+    natsMsg *reply = nullptr;
+    natsStatus status = natsMsg_Create(&message, request->subject, nullptr, request->body, request->size);
+    if (status == NATS_OK && id != nullptr)
         status = natsMsgHeader_Set(message, "Nats-Msg-Id", id);
-    if (status == NATS_OK && request->if_revision != NULL)
+    if (status == NATS_OK && request->if_revision != nullptr)
         status = natsMsgHeader_Set(message, "Kv-If-Revision", request->if_revision);
     if (status == NATS_OK)
         status = natsConnection_RequestMsg(&reply, kv->nats, message, timeout < 1 ? 1 : timeout);
     natsMsg_Destroy(message);
     if (status != NATS_OK) {
         kv_fail(error, kind_of(status), natsStatus_GetText(status));
-        return NULL;
+        return nullptr;
     }
     if (*kv_header(reply, "Kv-Error") != '\0') {
         kv_fail(error, kv_header(reply, "Kv-Error"), kv_header(reply, "Nats-Service-Error"));
         natsMsg_Destroy(reply);
-        return NULL;
+        return nullptr;
     }
     return reply;
 }
@@ -153,10 +153,10 @@ static natsMsg *attempt(const kv_client *kv, const kv_request *request, const ch
 natsMsg *kv_send(const kv_client *kv, kv_request request, kv_error *error)
 {
     /* All attempts of a write have the same id, so the store applies only the first that arrives. */
-    natsInbox *id = NULL;
+    natsInbox *id = nullptr;
     if (request.write && natsInbox_Create(&id) != NATS_OK) {
         kv_fail(error, "unavailable", "out of memory");
-        return NULL;
+        return nullptr;
     }
     int64_t deadline = kv_now() + request.timeout;
     int64_t attempt_time = FIRST_ATTEMPT;
@@ -164,13 +164,13 @@ natsMsg *kv_send(const kv_client *kv, kv_request request, kv_error *error)
     natsMsg *reply;
     for (int64_t backoff = KV_FIRST_BACKOFF;; backoff = kv_min(2 * backoff, MAX_BACKOFF)) {
         reply = attempt(kv, &request, id, kv_min(request.wait + attempt_time, deadline - kv_now()), error);
-        if (reply != NULL || !kv_temporary(error) || kv_now() + backoff >= deadline)
+        if (reply != nullptr || !kv_temporary(error) || kv_now() + backoff >= deadline)
             break;
         in_doubt |= kv_maybe_applied(error);
         nats_Sleep(backoff);
         attempt_time = kv_min(2 * attempt_time, MAX_ATTEMPT);
     }
-    if (reply == NULL && in_doubt && inconclusive(error))
+    if (reply == nullptr && in_doubt && inconclusive(error))
         strcpy(error->kind, "timeout");
     natsInbox_Destroy(id);
     return reply;
@@ -190,7 +190,7 @@ bool kv_subject(char subject[KV_SUBJECT_SIZE], const char *operation, const char
             break;
         if (byte == '/')
             *end++ = '.';
-        else if (byte > ' ' && byte < 127 && strchr(".*>%", byte) == NULL)
+        else if (byte > ' ' && byte < 127 && strchr(".*>%", byte) == nullptr)
             *end++ = (char)byte;
         else
             end += sprintf(end, "%%%02X", byte);
@@ -203,12 +203,12 @@ bool kv_subject(char subject[KV_SUBJECT_SIZE], const char *operation, const char
 
 bool kv_get(const kv_client *kv, const char *key, kv_entry *entry, kv_error *error)
 {
-    *entry = (kv_entry){0};
+    *entry = (kv_entry){};
     char subject[KV_SUBJECT_SIZE];
     if (!kv_subject(subject, "kv.get.", key, error))
         return false;
     natsMsg *reply = kv_send(kv, (kv_request){.subject = subject, .timeout = kv->timeout}, error);
-    if (reply == NULL)
+    if (reply == nullptr)
         return kv_error_is(error, "not_found");
     int size = natsMsg_GetDataLength(reply);
     *entry = (kv_entry){
@@ -225,7 +225,7 @@ bool kv_get(const kv_client *kv, const char *key, kv_entry *entry, kv_error *err
 void kv_entry_destroy(kv_entry *entry)
 {
     natsMsg_Destroy(entry->reply);
-    *entry = (kv_entry){0};
+    *entry = (kv_entry){};
 }
 
 bool kv_put(const kv_client *kv, const char *key, const void *value, int size, int64_t if_revision, int64_t *revision,
@@ -237,11 +237,11 @@ bool kv_put(const kv_client *kv, const char *key, const void *value, int size, i
     char condition[24];
     snprintf(condition, sizeof condition, "%" PRId64, if_revision);
     kv_request request = {.subject = subject, .body = value, .size = size, .write = true, .timeout = kv->timeout};
-    request.if_revision = if_revision == KV_ANY_REVISION ? NULL : condition;
+    request.if_revision = if_revision == KV_ANY_REVISION ? nullptr : condition;
     natsMsg *reply = kv_send(kv, request, error);
-    if (reply == NULL)
+    if (reply == nullptr)
         return false;
-    if (revision != NULL)
+    if (revision != nullptr)
         *revision = number(reply, "Kv-Revision");
     natsMsg_Destroy(reply);
     return true;
@@ -253,7 +253,7 @@ bool kv_delete(const kv_client *kv, const char *key, bool *existed, kv_error *er
     if (!kv_subject(subject, "kv.delete.", key, error))
         return false;
     natsMsg *reply = kv_send(kv, (kv_request){.subject = subject, .write = true, .timeout = kv->timeout}, error);
-    if (reply == NULL)
+    if (reply == nullptr)
         return false;
     *existed = number(reply, "Kv-Deleted") > 0;
     natsMsg_Destroy(reply);

@@ -1,12 +1,11 @@
 /*
  * A small Kvorum client on nats.c: keys, a watch of one key, and a lock.
  *
- * Times are milliseconds. A function that can fail returns false or NULL, and then fills in its kv_error.
+ * Times are milliseconds. A function that can fail returns false or nullptr, and then fills in its kv_error.
  */
 #ifndef KVORUM_H
 #define KVORUM_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include <nats/nats.h>
@@ -32,7 +31,7 @@ typedef struct {
 bool kv_connect(kv_client *kv, const char *servers, natsOptions *options, int64_t timeout, kv_error *error);
 void kv_close(kv_client *kv);
 
-/* The state of a key. If the key does not exist, value is NULL and the numbers are 0. */
+/* The state of a key. If the key does not exist, value is nullptr and the numbers are 0. */
 typedef struct {
     const char *value; /* It is followed by a zero byte, and may contain some. */
     int size;
@@ -45,11 +44,11 @@ void kv_entry_destroy(kv_entry *entry);
 /* Reads a key. The result reflects every write that was acknowledged before the call. Destroy the entry. */
 bool kv_get(const kv_client *kv, const char *key, kv_entry *entry, kv_error *error);
 
-#define KV_ANY_REVISION (-1)
+constexpr int64_t KV_ANY_REVISION = -1;
 
 /*
- * Writes a key, and stores its new mod revision unless revision is NULL. It fails with compare_failed unless if_revision
- * is the key's mod revision, 0 for a key that does not exist, or KV_ANY_REVISION.
+ * Writes a key, and stores its new mod revision unless revision is nullptr. It fails with compare_failed unless
+ * if_revision is the key's mod revision, 0 for a key that does not exist, or KV_ANY_REVISION.
  */
 bool kv_put(const kv_client *kv, const char *key, const void *value, int size, int64_t if_revision, int64_t *revision,
             kv_error *error);

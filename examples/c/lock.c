@@ -31,12 +31,12 @@ struct kv_lock {
     _Atomic(const char *) ended; /* why the lock is no longer held */
 };
 
-/* Returns text as a JSON string, or NULL without memory. Free the result. */
+/* Returns text as a JSON string, or nullptr without memory. Free the result. */
 static char *quote(const char *text)
 {
     char *quoted = malloc(strlen("\\u0000") * strlen(text) + sizeof "\"\"");
-    if (quoted == NULL)
-        return NULL;
+    if (quoted == nullptr)
+        return nullptr;
     char *end = stpcpy(quoted, "\"");
     for (const unsigned char *byte = (const unsigned char *)text; *byte != '\0'; byte++) {
         if (*byte < ' ' || *byte == '"' || *byte == '\\')
@@ -57,12 +57,12 @@ static const char *field(natsMsg *reply, const char *name)
     char pattern[32];
     int length = snprintf(pattern, sizeof pattern, "\"%s\":", name);
     const char *found = strstr(natsMsg_GetData(reply), pattern);
-    return found == NULL ? "" : found + length + strspn(found + length, " \"");
+    return found == nullptr ? "" : found + length + strspn(found + length, " \"");
 }
 
 static int64_t number(natsMsg *reply, const char *name)
 {
-    return strtoll(field(reply, name), NULL, 10);
+    return strtoll(field(reply, name), nullptr, 10);
 }
 
 static bool field_is(natsMsg *reply, const char *name, const char *value)
@@ -73,7 +73,7 @@ static bool field_is(natsMsg *reply, const char *name, const char *value)
 /* Records the first reason, and returns false. A lock that was lost stays lost. */
 static bool lose(kv_lock *lock, const char *reason, kv_error *error)
 {
-    const char *none = NULL;
+    const char *none = nullptr;
     atomic_compare_exchange_strong(&lock->ended, &none, reason);
     return kv_fail(error, "lock_lost", lock->ended);
 }
@@ -85,7 +85,7 @@ static int64_t trusted_for(const kv_lock *lock)
 
 bool kv_lock_check(kv_lock *lock, kv_error *error)
 {
-    if (lock->ended != NULL || trusted_for(lock) <= 0)
+    if (lock->ended != nullptr || trusted_for(lock) <= 0)
         return lose(lock, "the lease was not renewed in time", error);
     return true;
 }
@@ -100,12 +100,12 @@ static natsMsg *send_json(const kv_lock *lock, kv_request request, kv_error *err
 {
     char *body;
     va_list arguments;
-    va_start(arguments, format);
+    va_start(arguments);
     request.size = vasprintf(&body, format, arguments);
     va_end(arguments);
     if (request.size < 0) {
         kv_fail(error, "unavailable", "out of memory");
-        return NULL;
+        return nullptr;
     }
     request.body = body;
     natsMsg *reply = kv_send(lock->kv, request, error);
@@ -116,7 +116,7 @@ static natsMsg *send_json(const kv_lock *lock, kv_request request, kv_error *err
 /* Reports whether there is a reply from the store that granted the lease. Fences mean nothing in another store. */
 static bool from_own_store(kv_lock *lock, natsMsg *reply, kv_error *error)
 {
-    if (reply == NULL)
+    if (reply == nullptr)
         return false;
     const char *store = kv_header(reply, "Kv-Cluster-Uid");
     if (strcmp(store, lock->store) == 0)
@@ -183,7 +183,7 @@ static void *keep(void *lock)
     if (!kv_error_is(&error, "lock_lost"))
         fprintf(stderr, "a lock cannot be renewed: %s: %s\n", error.kind, error.message);
     lose(lock, "the renewal has failed", &error);
-    return NULL;
+    return nullptr;
 }
 
 static bool grant(kv_lock *lock, kv_error *error)
@@ -191,7 +191,7 @@ static bool grant(kv_lock *lock, kv_error *error)
     lock->renewed = kv_now();
     kv_request request = {.subject = "kv.lease.grant", .write = true, .timeout = lock->kv->timeout};
     natsMsg *reply = send_json(lock, request, error, "{\"ttl\":\"%" PRId64 "ms\"}", lock->ttl);
-    if (reply == NULL)
+    if (reply == nullptr)
         return false;
     snprintf(lock->lease, sizeof lock->lease, "%.16s", field(reply, "id"));
     snprintf(lock->store, sizeof lock->store, "%s", kv_header(reply, "Kv-Cluster-Uid"));
@@ -226,7 +226,7 @@ static bool revoke_lease(const kv_lock *lock)
     kv_error error;
     kv_request request = {.subject = "kv.lease.revoke", .write = true, .timeout = kv_min(lock->kv->timeout, lock->ttl)};
     natsMsg *reply = send_json(lock, request, &error, "{\"id\":\"%s\"}", lock->lease);
-    if (reply == NULL) /* A lease that is not revoked expires, possibly while this request is repeated. */
+    if (reply == nullptr) /* A lease that is not revoked expires, possibly while this request is repeated. */
         return kv_error_is(&error, "lease_not_found") && trusted_for(lock) > 0;
     bool removed = number(reply, "deleted") == 0;
     natsMsg_Destroy(reply);
@@ -245,7 +245,7 @@ static bool contend(kv_lock *lock, int64_t deadline, kv_error *error)
     if (!grant(lock, error))
         return false;
     bool ok = queue(lock, deadline, error);
-    if (ok && pthread_create(&lock->keeper, NULL, keep, lock) != 0)
+    if (ok && pthread_create(&lock->keeper, nullptr, keep, lock) != 0)
         ok = kv_fail(error, "unavailable", "cannot start a thread");
     if (!ok)
         revoke_lease(lock);
@@ -258,7 +258,7 @@ kv_lock *kv_lock_acquire(const kv_client *kv, const char *name, int64_t ttl, int
     kv_lock *lock = malloc(sizeof *lock);
     char *quoted = quote(name);
     kv_fail(error, "unavailable", "out of memory");
-    while (lock != NULL && quoted != NULL) {
+    while (lock != nullptr && quoted != nullptr) {
         *lock = (kv_lock){.kv = kv, .name = quoted, .ttl = ttl};
         if (contend(lock, deadline, error))
             return lock;
@@ -271,7 +271,7 @@ kv_lock *kv_lock_acquire(const kv_client *kv, const char *name, int64_t ttl, int
     }
     free(quoted);
     free(lock);
-    return NULL;
+    return nullptr;
 }
 
 bool kv_lock_put(kv_lock *lock, const char *key, const char *value, kv_error *error)
@@ -280,14 +280,14 @@ bool kv_lock_put(kv_lock *lock, const char *key, const char *value, kv_error *er
         return false;
     char *quoted_key = quote(key);
     char *quoted_value = quote(value);
-    natsMsg *reply = NULL;
-    if (quoted_key == NULL || quoted_value == NULL)
+    natsMsg *reply = nullptr;
+    if (quoted_key == nullptr || quoted_value == nullptr)
         kv_fail(error, "unavailable", "out of memory");
     else
         reply = send_json(lock, (kv_request){.subject = "kv.txn", .write = true, .timeout = lock->kv->timeout}, error,
                           "{\"if\":[{\"lock\":%s,\"fence\":%" PRId64 "}],\"then\":[{\"put\":{\"key\":%s,\"value\":%s}}]}",
                           lock->name, lock->fence, quoted_key, quoted_value);
-    bool ok = reply != NULL;
+    bool ok = reply != nullptr;
     if (ok && !field_is(reply, "succeeded", "true"))
         ok = lose(lock, "the store refused a write with the lock's fence", error);
     natsMsg_Destroy(reply);
@@ -302,7 +302,7 @@ bool kv_lock_release(kv_lock *lock, kv_error *error)
     lock->ended = "the lock was released";
     if (revoke_lease(lock) && held)
         held = kv_fail(error, "lock_lost", "the lock was lost before its release");
-    pthread_join(lock->keeper, NULL); /* The revoke has ended the thread's long poll. */
+    pthread_join(lock->keeper, nullptr); /* The revoke has ended the thread's long poll. */
     free(lock->name);
     free(lock);
     return held;

@@ -20,7 +20,7 @@ static void print_next(kv_watch *watch)
 {
     kv_entry entry;
     require(kv_watch_next(watch, &entry, &error));
-    printf("watch: %s %s\n", key, entry.value == NULL ? "deleted" : entry.value);
+    printf("watch: %s %s\n", key, entry.value == nullptr ? "deleted" : entry.value);
     kv_entry_destroy(&entry);
 }
 
@@ -33,21 +33,21 @@ int main(int argc, char **argv)
     require(kv_connect(&kv, argc > 1 ? argv[1] : "nats://127.0.0.1:4222", options, 30000, &error));
     natsOptions_Destroy(options);
     kv_watch *watch = kv_watch_open(&kv, key, &error);
-    require(watch != NULL);
+    require(watch != nullptr);
 
-    require(kv_put(&kv, key, "10.0.0.6", strlen("10.0.0.6"), KV_ANY_REVISION, NULL, &error));
+    require(kv_put(&kv, key, "10.0.0.6", strlen("10.0.0.6"), KV_ANY_REVISION, nullptr, &error));
     kv_entry entry;
     require(kv_get(&kv, key, &entry, &error));
-    printf("get: %s\n", entry.value == NULL ? "deleted" : entry.value);
+    printf("get: %s\n", entry.value == nullptr ? "deleted" : entry.value);
     print_next(watch);
 
     /* This write fails with compare_failed if somebody has changed the key since the get. */
-    require(kv_put(&kv, key, "10.0.0.7", strlen("10.0.0.7"), entry.mod_revision, NULL, &error));
+    require(kv_put(&kv, key, "10.0.0.7", strlen("10.0.0.7"), entry.mod_revision, nullptr, &error));
     kv_entry_destroy(&entry);
     print_next(watch);
 
     kv_lock *lock = kv_lock_acquire(&kv, "/locks/example", 10000, 60000, &error);
-    require(lock != NULL);
+    require(lock != nullptr);
     /* The store refuses this write once the lock is lost. */
     require(kv_lock_put(lock, key, "10.0.0.8", &error));
     require(kv_lock_release(lock, &error));

@@ -15,7 +15,7 @@ typedef struct {
     const void *body;
     int size;
     bool write;              /* The request must take effect only once. */
-    const char *if_revision; /* NULL for none */
+    const char *if_revision; /* nullptr for none */
     int64_t timeout;         /* for all attempts together */
     int64_t wait;            /* how long the server may take to answer a long poll */
 } kv_request;
@@ -34,7 +34,7 @@ bool kv_fail(kv_error *error, const char *kind, const char *message);
 bool kv_temporary(const kv_error *error);
 
 /* Returns the time by a monotonic clock that continues while the machine is suspended. */
-int64_t kv_now(void);
+int64_t kv_now();
 
 static inline int64_t kv_min(int64_t a, int64_t b)
 {

@@ -20,13 +20,14 @@ kv_watch *kv_watch_open(const kv_client *kv, const char *key, kv_error *error)
 {
     char subject[KV_SUBJECT_SIZE];
     if (!kv_subject(subject, "kvwatch.", key, error))
-        return NULL;
+        return nullptr;
     kv_watch *watch = calloc(1, sizeof *watch + strlen(key) + 1);
-    natsStatus status = watch == NULL ? NATS_NO_MEMORY : natsConnection_SubscribeSync(&watch->events, kv->nats, subject);
+    natsStatus status =
+        watch == nullptr ? NATS_NO_MEMORY : natsConnection_SubscribeSync(&watch->events, kv->nats, subject);
     if (status != NATS_OK) {
         kv_fail(error, "unavailable", natsStatus_GetText(status));
         free(watch);
-        return NULL;
+        return nullptr;
     }
     watch->kv = kv;
     watch->mod_revision = -1;
@@ -37,7 +38,7 @@ kv_watch *kv_watch_open(const kv_client *kv, const char *key, kv_error *error)
 /* Waits for an event, and discards all that have arrived, because one read covers them. */
 static void await_events(kv_watch *watch)
 {
-    natsMsg *event = NULL;
+    natsMsg *event = nullptr;
     for (int64_t wait = POLL_INTERVAL; natsSubscription_NextMsg(&event, watch->events, wait) == NATS_OK; wait = 0)
         natsMsg_Destroy(event);
 }
@@ -51,7 +52,7 @@ bool kv_watch_next(kv_watch *watch, kv_entry *entry, kv_error *error)
             fprintf(stderr, "changes of %s are delayed: %s: %s\n", watch->key, error->kind, error->message);
             continue;
         }
-        const char *store = entry->reply == NULL ? "" : kv_header(entry->reply, "Kv-Cluster-Uid");
+        const char *store = entry->reply == nullptr ? "" : kv_header(entry->reply, "Kv-Cluster-Uid");
         if (entry->mod_revision != watch->mod_revision || strcmp(store, watch->store) != 0) {
             watch->mod_revision = entry->mod_revision;
             snprintf(watch->store, sizeof watch->store, "%s", store);

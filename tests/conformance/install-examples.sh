@@ -25,8 +25,8 @@ copy() {
 
 build_c() {
 	copy c
-	if ! have make || ! printf '#include <nats/nats.h>\nint main(void) { nats_Close(); }\n' | cc -x c -o probe - -lnats; then
-		echo "make, a C compiler or nats.c (libnats-dev) is not available"
+	if ! have make || ! printf '#include <nats/nats.h>\nint main() { nats_Close(); }\n' | cc -std=c23 -x c -o probe - -lnats; then
+		echo "make, a C23 compiler or nats.c (libnats-dev) is not available"
 		return
 	fi
 	cp "$drivers/driver.c" .
@@ -39,9 +39,10 @@ build_java() {
 	copy java
 	# The probe runs outside the project, so that a wrong pin is not taken for a missing registry.
 	mvn="mvn --batch-mode --quiet"
-	if ! have mvn || ! javac --release 17 -version >/dev/null ||
-		! (cd "$dir" && $mvn org.apache.maven.plugins:maven-resources-plugin:3.3.1:help >/dev/null); then
-		echo "JDK 17 with Maven, or its package registry, is not available"
+	if ! have mvn || ! $mvn --version | awk -F . '{ exit !($1 > 3 || $2 >= 10) }' ||
+		! javac --release 25 -version >/dev/null ||
+		! (cd "$dir" && $mvn org.apache.maven.plugins:maven-resources-plugin:3.5.0:help >/dev/null); then
+		echo "JDK 25 with Maven 3.10, or its package registry, is not available"
 		return
 	fi
 	cp "$drivers/Driver.java" src/main/java/example

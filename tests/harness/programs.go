@@ -68,6 +68,6 @@ func CompileC(t testing.TB, source string) string {
 		t.Skipf("SKIPPED: no test in C without gcc and libnats-dev: %v\n%s", err, out)
 	}
 	program := filepath.Join(t.TempDir(), "program")
-	Output(t, exec.Command("gcc", "-std=c11", "-O1", "-Wall", "-Wextra", "-Werror", "-o", program, source, "-lnats"))
+	Output(t, exec.Command("gcc", "-std=c23", "-O1", "-Wall", "-Wextra", "-Werror", "-o", program, source, "-lnats"))
 	return program
 }

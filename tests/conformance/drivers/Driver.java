@@ -48,7 +48,7 @@ public final class Driver {
 
     private Driver() {}
 
-    public static void main(String[] args) {
+    static void main() {
         ExecutorService threads = Executors.newCachedThreadPool();
         new BufferedReader(new InputStreamReader(System.in, UTF_8)).lines().forEach(line -> threads.execute(() -> {
             Command command = GSON.fromJson(line, Command.class);
@@ -119,7 +119,7 @@ public final class Driver {
                 if (change.reset()) {
                     view.clear();
                 }
-                change.events().forEach(event -> view.compute(event.key(), (key, old) -> event.deleted() ? null : event));
+                change.events().forEach(event -> view.compute(event.key(), (_, _) -> event.deleted() ? null : event));
                 if (SNAPSHOTS.put(command.id, Map.of("entries", entries(view.values()))) == null) {
                     reply(command, Map.of());
                 }

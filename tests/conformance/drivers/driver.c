@@ -35,18 +35,18 @@ static const char *field(const command *c, const char *name)
     char pattern[32];
     int length = snprintf(pattern, sizeof pattern, "\"%s\":", name);
     const char *found = strstr(c->line, pattern);
-    return found == NULL ? NULL : found + length + (found[length] == '"');
+    return found == nullptr ? nullptr : found + length + (found[length] == '"');
 }
 
 static double number(const command *c, const char *name, double absent)
 {
-    return field(c, name) == NULL ? absent : strtod(field(c, name), NULL);
+    return field(c, name) == nullptr ? absent : strtod(field(c, name), nullptr);
 }
 
 static char *text(const command *c, const char *name)
 {
     const char *value = field(c, name);
-    return value == NULL ? strdup("") : strndup(value, strcspn(value, "\""));
+    return value == nullptr ? strdup("") : strndup(value, strcspn(value, "\""));
 }
 
 static char *bytes(const command *c, const char *name, int *size)
@@ -87,7 +87,7 @@ static void reply(command *c, bool done, bool ok)
         for (const char *m = c->error.message; *m != '\0'; m++)
             printf("\\u%04x", (unsigned char)*m);
         putchar('"');
-    } else if (c->entry.value != NULL) {
+    } else if (c->entry.value != nullptr) {
         printf(",\"entries\":[{");
         print_base64("key", c->key, (int)strlen(c->key));
         print_base64("value", c->entry.value, c->entry.size);
@@ -103,7 +103,7 @@ static void reply(command *c, bool done, bool ok)
 static bool follow(command *c)
 {
     kv_watch *watch = kv_watch_open(&kv, c->key, &c->error);
-    if (watch == NULL)
+    if (watch == nullptr)
         return false;
     while (kv_watch_next(watch, &c->entry, &c->error))
         reply(c, false, true);
@@ -115,7 +115,7 @@ static bool hold(command *c)
 {
     int64_t ttl = (int64_t)(number(c, "ttl", 0) * 1000);
     kv_lock *lock = kv_lock_acquire(&kv, c->key, ttl, (int64_t)(number(c, "timeout", 1e6) * 1000), &c->error);
-    if (lock == NULL)
+    if (lock == nullptr)
         return false;
     c->lock = lock;
     c->fence = kv_lock_fence(lock);
@@ -132,7 +132,7 @@ static bool hold(command *c)
         }
     }
     pthread_rwlock_wrlock(&c->guard);
-    c->lock = NULL;
+    c->lock = nullptr;
     pthread_rwlock_unlock(&c->guard);
     return kv_lock_release(lock, &c->error);
 }
@@ -141,7 +141,7 @@ static bool fenced(command *c, command *holder, const char *value)
 {
     strcpy(c->error.kind, "lock_lost"); /* A released lock is freed, and cannot be used. */
     pthread_rwlock_rdlock(&holder->guard);
-    bool ok = holder->lock != NULL && kv_lock_put(holder->lock, c->key, value, &c->error);
+    bool ok = holder->lock != nullptr && kv_lock_put(holder->lock, c->key, value, &c->error);
     pthread_rwlock_unlock(&holder->guard);
     return ok;
 }
@@ -185,10 +185,10 @@ static bool run(command *c)
 static void *serve(void *c)
 {
     reply(c, true, run(c));
-    return NULL;
+    return nullptr;
 }
 
-int main(void)
+int main()
 {
     for (;;) {
         command *c = calloc(1, sizeof *c);
@@ -196,12 +196,12 @@ int main(void)
         if (getline(&c->line, &capacity, stdin) < 0)
             _Exit(0);
         c->id = (int64_t)number(c, "id", 0);
-        pthread_rwlock_init(&c->guard, NULL);
+        pthread_rwlock_init(&c->guard, nullptr);
         pthread_t thread;
         if (c->id >= MAX_COMMANDS)
             abort();
         commands[c->id] = c;
-        if (pthread_create(&thread, NULL, serve, c) != 0)
+        if (pthread_create(&thread, nullptr, serve, c) != 0)
             abort();
         pthread_detach(thread);
     }

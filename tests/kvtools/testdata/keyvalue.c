@@ -10,7 +10,7 @@
 
 #define CHECK(condition) do { \
         if (!(condition)) { \
-            printf("line %d: %s (last error: %s)\n", __LINE__, #condition, nats_GetLastError(NULL)); \
+            printf("line %d: %s (last error: %s)\n", __LINE__, #condition, nats_GetLastError(nullptr)); \
             exit(1); \
         } \
     } while (0)
@@ -18,12 +18,12 @@
 
 static bool is_put(kvEntry *e, const char *key, const char *value)
 {
-    return e != NULL && kvEntry_Operation(e) == kvOp_Put && strcmp(kvEntry_Key(e), key) == 0 && strcmp(kvEntry_ValueString(e), value) == 0;
+    return e != nullptr && kvEntry_Operation(e) == kvOp_Put && strcmp(kvEntry_Key(e), key) == 0 && strcmp(kvEntry_ValueString(e), value) == 0;
 }
 
 static kvEntry *next(kvWatcher *w)
 {
-    kvEntry *e = NULL;
+    kvEntry *e = nullptr;
     OK(kvWatcher_Next(&e, w, WAIT_MS));
     return e;
 }
@@ -36,9 +36,9 @@ static void test_writes(kvStore *kv)
 
     CHECK(kvStore_Get(&e, kv, "a.b") == NATS_NOT_FOUND);
     OK(kvStore_CreateString(&first, kv, "a.b", "1"));
-    CHECK(kvStore_CreateString(NULL, kv, "a.b", "x") != NATS_OK);
+    CHECK(kvStore_CreateString(nullptr, kv, "a.b", "x") != NATS_OK);
     OK(kvStore_UpdateString(&second, kv, "a.b", "2", first));
-    CHECK(kvStore_UpdateString(NULL, kv, "a.b", "x", first) != NATS_OK);
+    CHECK(kvStore_UpdateString(nullptr, kv, "a.b", "x", first) != NATS_OK);
     OK(kvStore_Get(&e, kv, "a.b"));
     CHECK(is_put(e, "a.b", "2") && kvEntry_Revision(e) == second);
     CHECK(llabs(kvEntry_Created(e) / 1000000 - nats_Now()) < 3600 * 1000);
@@ -47,8 +47,8 @@ static void test_writes(kvStore *kv)
 
     OK(kvStore_Delete(kv, "a.b"));
     CHECK(kvStore_Get(&e, kv, "a.b") == NATS_NOT_FOUND);
-    OK(kvStore_CreateString(NULL, kv, "a.b", "3"));
-    OK(kvStore_History(&history, kv, "a.b", NULL));
+    OK(kvStore_CreateString(nullptr, kv, "a.b", "3"));
+    OK(kvStore_History(&history, kv, "a.b", nullptr));
     CHECK(history.Count == 3 && is_put(history.Entries[0], "a.b", "2") && is_put(history.Entries[2], "a.b", "3"));
     CHECK(kvEntry_Operation(history.Entries[1]) == kvOp_Delete);
 }
@@ -58,16 +58,16 @@ static void test_watch(kvStore *kv)
     kvWatcher *w;
     kvEntryList history;
 
-    OK(kvStore_Watch(&w, kv, "a.*", NULL));
+    OK(kvStore_Watch(&w, kv, "a.*", nullptr));
     CHECK(is_put(next(w), "a.b", "3"));
-    CHECK(next(w) == NULL);
-    OK(kvStore_PutString(NULL, kv, "other", "x"));
-    OK(kvStore_PutString(NULL, kv, "a.c", "4"));
+    CHECK(next(w) == nullptr);
+    OK(kvStore_PutString(nullptr, kv, "other", "x"));
+    OK(kvStore_PutString(nullptr, kv, "a.c", "4"));
     CHECK(is_put(next(w), "a.c", "4"));
-    OK(kvStore_Purge(kv, "a.b", NULL));
+    OK(kvStore_Purge(kv, "a.b", nullptr));
     CHECK(kvEntry_Operation(next(w)) == kvOp_Purge);
     kvWatcher_Destroy(w);
-    OK(kvStore_History(&history, kv, "a.b", NULL));
+    OK(kvStore_History(&history, kv, "a.b", nullptr));
     CHECK(history.Count == 1);
 }
 
@@ -76,7 +76,7 @@ static void test_listing(kvStore *kv)
     kvKeysList keys;
     kvStatus *status;
 
-    OK(kvStore_Keys(&keys, kv, NULL));
+    OK(kvStore_Keys(&keys, kv, nullptr));
     CHECK(keys.Count == 2);
     OK(kvStore_PurgeDeletes(kv, &(kvPurgeOptions){.DeleteMarkersOlderThan = -1}));
     OK(kvStore_Status(&status, kv));
@@ -92,12 +92,12 @@ static void test_flow_control(jsCtx *js, kvStore *kv)
 
     for (int i = 0; i < MANY; i++) {
         snprintf(subject, sizeof subject, "$KV.c.many.%d", i);
-        OK(js_PublishAsync(js, subject, value, sizeof value, NULL));
+        OK(js_PublishAsync(js, subject, value, sizeof value, nullptr));
         if (i % 100 == 99)
             OK(js_PublishAsyncComplete(js, &(jsPubOptions){.MaxWait = WAIT_MS}));
     }
-    OK(kvStore_Watch(&w, kv, "many.>", NULL));
-    for (kvEntry *e; (e = next(w)) != NULL; kvEntry_Destroy(e))
+    OK(kvStore_Watch(&w, kv, "many.>", nullptr));
+    for (kvEntry *e; (e = next(w)) != nullptr; kvEntry_Destroy(e))
         count++;
     CHECK(count == MANY);
     kvWatcher_Destroy(w);

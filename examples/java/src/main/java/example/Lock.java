@@ -36,7 +36,7 @@ public final class Lock implements AutoCloseable {
     private final long ttl;
     private final String lease;
     private final String store;
-    private final Thread keeper = new Thread(this::keep, "kvorum-lock");
+    private final Thread keeper = Thread.ofPlatform().name("kvorum-lock").daemon().unstarted(this::keep);
     private final AtomicReference<String> ended = new AtomicReference<>(); // Why the lock is no longer held.
     private final CompletableFuture<String> lost = new CompletableFuture<>();
     private volatile Moment renewed; // When the last acknowledged renewal was sent.
@@ -73,7 +73,6 @@ public final class Lock implements AutoCloseable {
                 }
             }
             if (acquired) {
-                lock.keeper.setDaemon(true);
                 lock.keeper.start();
                 return lock;
             }
@@ -154,7 +153,7 @@ public final class Lock implements AutoCloseable {
             if (untilRenewal <= 0) {
                 renew();
             } else {
-                long wait = Math.max(1, Math.min(Math.min(waitMillis, OBSERVE_MILLIS), untilRenewal));
+                long wait = Math.clamp(Math.min(waitMillis, untilRenewal), 1, OBSERVE_MILLIS);
                 observe(wait, Math.min(STEP_MILLIS, untilRenewal + ttl / 10));
             }
         } catch (KvorumException e) {

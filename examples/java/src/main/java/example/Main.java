@@ -11,13 +11,13 @@ public final class Main {
 
     private Main() {}
 
-    public static void main(String[] args) throws KvorumException, InterruptedException {
+    static void main(String[] args) throws KvorumException, InterruptedException {
         String servers = args.length > 0 ? args[0] : "nats://127.0.0.1:4222";
         Kvorum kv = new Kvorum(Options.builder().servers(servers.split(",")), Duration.ofSeconds(30));
         try (Watch watch = Watch.open(kv, "/example/")) {
             kv.put(KEY, "10.0.0.6".getBytes(UTF_8));
             Entry entry = kv.get(KEY).orElseThrow();
-            System.out.println("get: " + new String(entry.value(), UTF_8));
+            IO.println("get: " + new String(entry.value(), UTF_8));
             print(watch.next());
 
             // This write fails with compare_failed if somebody has changed the key since the get.
@@ -38,7 +38,7 @@ public final class Main {
     private static void print(Watch.Change change) {
         for (Entry event : change.events()) {
             String value = event.deleted() ? "deleted" : new String(event.value(), UTF_8);
-            System.out.println("watch: " + new String(event.key(), UTF_8) + " " + value);
+            IO.println("watch: " + new String(event.key(), UTF_8) + " " + value);
         }
     }
 }

@@ -91,7 +91,7 @@ public final class Watch implements AutoCloseable {
         long backoff = 0;
         while (fetched.isEmpty() || fetched.peek().modRevision() > position.lastCompleteRevision()) {
             Thread.sleep(backoff);
-            backoff = Math.min(Math.max(2 * backoff, Kvorum.FIRST_BACKOFF_MILLIS), POLL_MILLIS);
+            backoff = Math.clamp(2 * backoff, Kvorum.FIRST_BACKOFF_MILLIS, POLL_MILLIS);
             try {
                 if (position == null) {
                     return list();
