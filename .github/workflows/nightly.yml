@@ -32,12 +32,11 @@ jobs:
           fetch-depth: 0
           persist-credentials: false
       - uses: ./.github/actions/go
+      - uses: ./.github/actions/languages
+      - if: startsWith(matrix.target, 'stress')
+        uses: ./.github/actions/java
       - if: startsWith(matrix.target, 'stress')
         uses: ./.github/actions/rust
-      - if: matrix.target == 'test-newest'
-        uses: actions/setup-node@v5
-        with:
-          node-version: lts/* # nats.js drops old versions of Node
       - run: sudo --preserve-env env "PATH=$PATH" .ci/run ${{ matrix.target }}
         env:
           KVORUM_TEST_SEED: ${{ github.run_id }}

@@ -9,7 +9,7 @@ permissions:
   contents: read
 
 env:
-  HELM_VERSION: v4.2.0
+  HELM_VERSION: v4.3.3
   KUBERNETES_VERSION: v1.34.3
 
 jobs:
@@ -22,6 +22,8 @@ jobs:
           fetch-depth: 0
           persist-credentials: false
       - uses: ./.github/actions/go
+      - uses: ./.github/actions/languages
+      - uses: ./.github/actions/java
       - uses: ./.github/actions/rust
       - uses: azure/setup-helm@v5
         with:
@@ -55,6 +57,7 @@ jobs:
         with:
           persist-credentials: false
       - uses: ./.github/actions/go
+      - uses: ./.github/actions/languages
       - uses: azure/setup-helm@v5
         with:
           version: ${{ env.HELM_VERSION }}

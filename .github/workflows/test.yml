@@ -23,6 +23,7 @@ jobs:
           fetch-depth: 0 # the linter, the API check and the upgrade tests need earlier releases
           persist-credentials: false
       - uses: ./.github/actions/go
+      - uses: ./.github/actions/languages
       - name: Require Compose, whose tests would otherwise be skipped
         run: docker info && docker compose version
       - run: sudo --preserve-env env "PATH=$PATH" .ci/run

@@ -5,6 +5,6 @@ runs:
   steps:
     - uses: actions/setup-go@v6
       with:
-        go-version: "1.26" # go.mod names the first patch release, which lacks the security fixes
+        go-version: "1.27" # go.mod names the first patch release, which lacks the security fixes
         check-latest: true
         cache-dependency-path: "**/go.sum"

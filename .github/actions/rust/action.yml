@@ -5,7 +5,7 @@ runs:
   steps:
     - shell: bash
       env:
-        RUST_VERSION: 1.95.0
+        RUST_VERSION: 1.100.1
       run: |
         rustup toolchain install "$RUST_VERSION" --profile minimal --component clippy,rustfmt --no-self-update
         # The tests run as root, whose rustup may have other toolchains.
