@@ -15,7 +15,7 @@ GOTEST ?= go test
 OUT ?= .
 
 .DEFAULT_GOAL := help
-.PHONY: help build dist release image notices vulncheck test test-lint test-integration test-system test-kubernetes test-race test-all stress cover test-release test-newest run up down modules lint tidy stale generate docs docs-site fuzz sim mutants torture torture-slow soak race race-compile bench
+.PHONY: help build dist release image notices vulncheck test test-lint test-integration test-system test-kubernetes test-race test-all stress cover test-release test-newest run up down modules lint tidy stale generate docs docs-site fuzz sim mutants torture torture-slow soak race bench
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  %-17s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -53,8 +53,8 @@ down: ## stop the containers; the data stays
 
 TESTS = FUZZTIME=$(FUZZTIME) sh tests/run.sh
 
-test: ## unit tests, a short simulation and one real cluster; needs only Go
-	@$(TESTS) unit
+test: ## unit tests, a short simulation and one real cluster; needs only Go. WITH adds tiers or phases to the run
+	@$(TESTS) unit $(WITH)
 
 test-lint: ## format, vet, linter and the repository's rules
 	@$(TESTS) lint
@@ -71,11 +71,11 @@ test-kubernetes: build ## the chart with a real control plane and Helm from the 
 test-race: ## make race with a fixed seed
 	@$(TESTS) race
 
-TIERS := unit lint integration system changed
+# The tiers that CI runs beside the unit tests. The race detector is part of "changed".
+SLOWER := lint integration system changed
 
-# In CI, the race detector is part of the tier "changed".
-test-all: ## as in CI (make test-all EXCEPT='system changed'); sh tests/run.sh -list names single phases
-	@$(TESTS) $(filter-out $(EXCEPT:race=changed),$(TIERS))
+test-all: ## as in CI; sh tests/run.sh -list names single phases
+	@$(TESTS) unit $(SLOWER)
 
 stress: TIME = 30m
 stress: ## search for rare faults under load, with new seeds (make stress TIME=10m PHASES='torture releases')
@@ -86,7 +86,7 @@ cover: ## which statements the tests reach, also in real processes, in bin/cover
 
 test-release: FUZZTIME = 5s
 test-release: ## before a release: all tiers, system packages, Kubernetes, macOS, slow faults, the benchmark's tests, fuzzing, the Java and Rust examples
-	@$(TESTS) $(filter-out changed,$(TIERS)) race stress release
+	@$(TESTS) unit $(filter-out changed,$(SLOWER)) race stress release
 
 test-newest: ## the newest Go, nats-server, Badger, raft, grpc-go and NATS clients, in a temporary copy; needs the network, Python and npm
 	@GOTEST='$(GOTEST)' sh tests/newest.sh
@@ -117,9 +117,6 @@ soak: TIME = 30m
 soak: ## a month in half an hour: scaled-down lifetimes and sizes (make soak TIME=2m)
 	go run ./tools/torture --soak --time $(TIME) --seed $(SEED) --faults "$(FAULTS)"
 
-race-compile:
-	@$(TESTS) race-compile race-programs
-
 race: ## unit tests and real clusters with the race detector; needs a C compiler
 	@$(TESTS) -seed $(SEED) race
 
@@ -137,8 +134,6 @@ tidy: stale ## the repository's own rules, and generated code up to date
 
 # The Go module proxy has the linter's source. With the module cache as the first proxy, only the first run needs the network.
 LINTER = GOPROXY="file://$$(go env GOMODCACHE)/cache/download,$$(go env GOPROXY)" go run github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.16.0
-# The commit that moved the packages. From an earlier one, git finds no renames, and the first release's lines count as new.
-LINT   = $(LINTER) run --new-from-rev 3a38efeb
 
 # The tests compile at a low priority, at which a download's handshake can time out.
 modules: ## download the Go modules that the tests and the linter need
@@ -146,12 +141,10 @@ modules: ## download the Go modules that the tests and the linter need
 	for module in tools/*/go.mod tests/*/go.mod; do GOWORK=off go -C "$$(dirname $$module)" mod download || exit 1; done
 	out=$$(GOFLAGS=-n $(LINTER) 2>&1) || { echo "$$out"; exit 1; }
 
-lint: ## golangci-lint on all new lines
-	$(LINT)
-	cd tools/bench && GOWORK=off $(LINT)
-	cd tools/dist && GOWORK=off $(LINT)
-	cd tests/external && GOWORK=off $(LINT)
-	cd tests/kubernetes && GOWORK=off $(LINT)
+lint: ## golangci-lint on every file but the first release's, which .golangci.yml lists
+	@status=0; for module in go.mod tools/*/go.mod tests/*/go.mod; do \
+		(cd "$$(dirname $$module)" && GOWORK=off $(LINTER) run) || status=1; done; \
+	$(LINTER) run --build-tags failpoints ./libs/shared/failpoint ./tests/client || status=1; exit $$status
 
 # The versions are part of the generated files. Debian 12 has this protoc
 # (protobuf-compiler); the plugin comes with

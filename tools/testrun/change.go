@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// A clone does not know which commit was tested last. Unless KVORUM_TEST_SINCE names it, the change
-// consists of the commits of changeWindow before HEAD, and at least changeCommitsMin.
+// Unless KVORUM_TEST_SINCE names its base, the change is what the default branch of origin lacks. A clone of that branch does not know
+// which commit was tested last, so its change consists of the commits of changeWindow before HEAD, and at least changeCommitsMin.
 const (
 	changeWindow     = 4 * time.Hour
 	changeCommitsMin = 10
@@ -57,6 +57,9 @@ func findBase() string {
 		// A workflow names such a base after a forced push.
 		fmt.Fprintf(os.Stderr, "KVORUM_TEST_SINCE=%s is not a commit: using the default base\n", since)
 	}
+	if base := git("merge-base", "HEAD", "origin/HEAD"); base != "" && base != git("rev-parse", "HEAD") {
+		return base
+	}
 	seconds, _ := strconv.ParseInt(git("log", "-1", "--format=%ct"), 10, 64)
 	before := time.Unix(seconds, 0).Add(-changeWindow).Format(time.RFC3339)
 	return git("rev-list", "-1", "--first-parent", "--before="+before, "HEAD~"+strconv.Itoa(changeCommitsMin))
@@ -79,6 +82,11 @@ func newTests(tests inventory, base string) inventory {
 			return dir == t.dir || !slices.Contains(now[t.name], dir)
 		})
 	})
+}
+
+// known is the requirement of the phases that test only the change.
+func (c change) known() requirement {
+	return requirement{`[ -n "` + c.base + `" ]`, "an earlier commit to compare with: set KVORUM_TEST_SINCE"}
 }
 
 // mostChanged returns the directories that have changed, those with the most lines first.

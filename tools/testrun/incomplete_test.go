@@ -48,7 +48,7 @@ func TestIncompleteRunFails(t *testing.T) {
 func TestKilledTestLeavesNoFiles(t *testing.T) {
 	t.Setenv("TMPDIR", t.TempDir())
 	_, err := runPhases(t, t.Context(), fakeGo(t, `touch "$TMPDIR/data"; kill -9 $$`))
-	if left := must.Get(os.ReadDir(os.Getenv("TMPDIR"))); err == nil || len(left) > 0 {
+	if left := must.In(t).Get(os.ReadDir(os.Getenv("TMPDIR"))); err == nil || len(left) > 0 {
 		t.Errorf("the run ends with %v, and leaves %v", err, left)
 	}
 }
@@ -59,13 +59,13 @@ func TestOutputOfStoppedTestsIsRead(t *testing.T) {
 		{"Action":"run","Package":"p","Test":"TestParent"}
 		{"Action":"fail","Package":"p","Test":"TestParent/sub"}`
 	var out strings.Builder
-	summarize(must.Get(record(strings.NewReader(events+"\n"), &out)), &out)
+	summarize(must.In(t).Get(record(strings.NewReader(events+"\n"), &out)), &out)
 	check(t, out.String(), []string{"FAILED p TestRace\n", "FAILED p TestParent\n", "STOPPED: p TestLogs\na message"}, []string{"FAILED p TestLogs"})
 }
 
 func TestRaceReportIsFoundInAnyDirectory(t *testing.T) {
 	r := testRunner(t)
-	r.results = must.Get(openResults(filepath.Join(t.TempDir(), "run [1]")))
+	r.results = must.In(t).Get(openResults(filepath.Join(t.TempDir(), "run [1]")))
 	r.schedule(t.Context(), []phase{{name: "p", slots: 1, steps: script(`touch "$TESTRUN_EVIDENCE/race.1"`)}})
 	summary, _ := summaryOf(t, r)
 	check(t, summary, []string{"a data race"}, nil)
@@ -73,7 +73,7 @@ func TestRaceReportIsFoundInAnyDirectory(t *testing.T) {
 
 func TestRepeatKeepsCountAndBase(t *testing.T) {
 	t.Setenv("KVORUM_TEST_SINCE", "main")
-	j := job{runner: &runner{options: options{seed: 7, count: 20}}, phase: phase{name: "p", tier: "changed"}}
+	j := job{runner: &runner{options: options{seed: 7, count: 20}}, phase: phase{name: "p", budget: time.Minute}}
 	check(t, j.repeat(""), []string{"KVORUM_TEST_SINCE='main' sh tests/run.sh -seed 7 -count 20 p"}, nil)
 }
 
@@ -87,7 +87,7 @@ func TestHangingTestFailsAtTheStop(t *testing.T) {
 			fmt.Fprintln(w, `{"Action":"run","Package":"q","Test":"TestRuns"}`)
 		}()
 		var out strings.Builder
-		summarize(must.Get(record(r, &out)), &out)
+		summarize(must.In(t).Get(record(r, &out)), &out)
 		check(t, out.String(), []string{"FAILED p TestHangs\n", "no progress"}, []string{"TestRuns"})
 	})
 }

@@ -17,6 +17,7 @@ type test struct {
 	name        string
 	module, dir string // relative to the repository
 	tag         string // the build tag that it needs, if any
+	oldRelease  bool   // it needs the programs of a release before the previous one
 	// These describe its file.
 	shortened, parallel, processes, releases, seeds bool
 }
@@ -30,6 +31,7 @@ var (
 	testFunction = regexp.MustCompile(`(?m)` + testFunctionPattern)
 	shortens     = regexp.MustCompile(`testing\.Short|harness\.SmallDisk`)
 	searches     = regexp.MustCompile(`testseed\.Runs\(`)
+	usesReleases = regexp.MustCompile(`harness\.Each(Rolling)?Release\(`)
 	usesPrograms = regexp.MustCompile(`harness\.(Main|Start)\(`)
 	concurrency  = regexp.MustCompile(`(?m)^\s*go [a-z]|\.Go\(|chan[ <]|AfterFunc|"sync|"unsafe"`)
 )
@@ -52,10 +54,11 @@ func findTests(root string) (tests inventory, _ error) {
 		t := test{
 			dir: path.Dir(file), module: moduleOf(files, path.Dir(file)), tag: tagOf(filepath.Join(root, file)),
 			shortened: shortens.Match(source), processes: usesPrograms.Match(source), seeds: searches.Match(source),
-			parallel: bytes.Contains(source, []byte(".Parallel()")), releases: bytes.Contains(source, []byte("harness.EachRelease(")),
+			parallel: bytes.Contains(source, []byte(".Parallel()")), releases: usesReleases.Match(source),
 		}
-		for _, match := range testFunction.FindAllSubmatch(source, -1) {
-			t.name = string(match[1])
+		for _, match := range testFunction.FindAllSubmatchIndex(source, -1) {
+			body, _, _ := bytes.Cut(source[match[1]:], []byte("\nfunc "))
+			t.name, t.oldRelease = string(source[match[2]:match[3]]), bytes.Contains(body, []byte("harness.OldRelease("))
 			tests = append(tests, t)
 		}
 		return err

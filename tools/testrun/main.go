@@ -12,8 +12,7 @@
 // A test whose set-up has failed in tests/harness runs once more, alone. If it then passes, the summary
 // lists it as flaky. Every other failure is final.
 //
-// The evidence is kept in a temporary directory, or in the one that KVORUM_TEST_RESULTS names. Runs that
-// share a directory share their summary.
+// The evidence is kept in a temporary directory, or in the one that KVORUM_TEST_RESULTS names.
 package main
 
 import (

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"fmt"
 	"path"
 	"slices"
@@ -23,7 +22,8 @@ type phase struct {
 	budget time.Duration
 	// takes is the time below which it has no result, so a search does not start it with less.
 	takes time.Duration
-	// inputs are git's patterns for the files that usually break a release check. A search includes the check if one has changed.
+	// inputs are git's patterns for the files that usually break it. If one has changed, CI includes one of the toolPhases, and a
+	// search includes a release check.
 	inputs []string
 }
 
@@ -37,10 +37,12 @@ type step struct {
 	script string
 	env    string // assignments, in the syntax of the shell
 
-	module   string   // the directory of go.mod, if that is not the repository's
-	dirs     []string // of the packages, relative to the repository; with a script, those that it tests
-	tag, run string
-	flags    string
+	module string   // the directory of go.mod, if that is not the repository's
+	dirs   []string // of the packages, relative to the repository; with a script, those that it tests
+	tag    string
+	run    string // the patterns of go test's -run and -skip
+	skip   string
+	flags  string
 	// cached lets Go reuse results. Its cache does not know the programs that a test starts, and keeps no artifacts.
 	cached bool
 	// ownTemp gives it a TMPDIR that is removed afterwards. A step with a deadline always has one.
@@ -70,7 +72,9 @@ func narrow(phases []phase, o options) (narrowed []phase) {
 	for _, p := range phases {
 		var steps []step
 		for _, s := range p.steps {
-			s.run = cmp.Or(o.run, s.run)
+			if o.run != "" {
+				s.run, s.skip = o.run, ""
+			}
 			s.dirs = filter(s.dirs, func(dir string) bool { return o.pkg == "" || dir == path.Clean(o.pkg) })
 			if s.script == "" && len(s.dirs) > 0 {
 				steps = append(steps, s)

@@ -95,7 +95,7 @@ func TestReportOfRealRuns(t *testing.T) {
 	for _, args := range []string{"-short ./mixed ./exits ./broken", "./mixed"} {
 		cmd := exec.Command("go", strings.Fields("test -json -vet=off "+args)...)
 		events, _ := cmd.Output() // the first run fails
-		results = append(results, must.Get(record(bytes.NewReader(events), &log))...)
+		results = append(results, must.In(t).Get(record(bytes.NewReader(events), &log))...)
 	}
 	summarize(results, &summary)
 	check(t, log.String(), []string{"wrong value", "last words", "undefined: missing", "ok  \t" + module + "mixed"}, []string{"quiet", "=== RUN"})
@@ -117,7 +117,7 @@ func TestSlowTestsAreListed(t *testing.T) {
 		{"Action":"pass","Package":"p","Test":"TestSlow","Elapsed":41.2}
 		{"Action":"pass","Package":"p","Test":"TestQuick","Elapsed":29}`
 	var summary bytes.Buffer
-	summarize(must.Get(record(strings.NewReader(events+"\n"), &summary)), &summary)
+	summarize(must.In(t).Get(record(strings.NewReader(events+"\n"), &summary)), &summary)
 	if want := "SLOW p TestSlow: 41 s\n3 passed, 0 failed, 0 skipped\n"; summary.String() != want {
 		t.Errorf("the summary is %q, want %q", &summary, want)
 	}

@@ -1,19 +1,15 @@
 package main
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
 )
-
-const resultsFile = "results.json"
 
 // results is a directory with the outcome of all phases and tests, and the evidence of those that have failed.
 type results struct {
@@ -24,7 +20,7 @@ type results struct {
 	events []event
 }
 
-// openResults continues the results in a directory, or creates a temporary one.
+// openResults keeps the results in a directory, or in a temporary one if dir is empty.
 func openResults(dir string) (_ *results, err error) {
 	r := &results{temporary: dir == ""}
 	if r.temporary {
@@ -34,17 +30,7 @@ func openResults(dir string) (_ *results, err error) {
 	if r.dir, err = filepath.Abs(dir); err != nil {
 		return nil, err
 	}
-	earlier, err := os.ReadFile(filepath.Join(dir, resultsFile))
-	if errors.Is(err, fs.ErrNotExist) {
-		return r, os.MkdirAll(dir, 0o755)
-	}
-	if err == nil {
-		err = json.Unmarshal(earlier, &r.events)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("the earlier results in %s: %w", r.dir, err)
-	}
-	return r, nil
+	return r, os.MkdirAll(dir, 0o755)
 }
 
 func (r *results) add(e event) {
@@ -72,12 +58,11 @@ func (r *results) close(out io.Writer, lastLine string) error {
 	if r.temporary && !r.has("fail") && !r.has("flaky") {
 		return os.RemoveAll(r.dir)
 	}
-	encoded, err := json.Marshal(r.events)
+	err := os.WriteFile(filepath.Join(r.dir, "summary"), []byte(summary.String()), 0o644)
 	if r.has("fail") {
 		err = errors.Join(err, fmt.Errorf("FAILED; the evidence is in %s", r.dir))
 	}
-	return errors.Join(err, os.WriteFile(filepath.Join(r.dir, resultsFile), encoded, 0o644),
-		os.WriteFile(filepath.Join(r.dir, "summary"), []byte(summary.String()), 0o644))
+	return err
 }
 
 func (r *results) has(action string) bool {

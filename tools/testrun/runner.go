@@ -178,7 +178,7 @@ func (j *job) repeat(flags string) string {
 		flags = fmt.Sprintf("-count %d %s", j.count, flags)
 	}
 	var env string
-	if since := os.Getenv("KVORUM_TEST_SINCE"); since != "" && j.phase.tier == "changed" { // it selects the packages
+	if since := os.Getenv("KVORUM_TEST_SINCE"); since != "" && j.phase.budget > 0 { // it selects the tests of those phases
 		env = "KVORUM_TEST_SINCE='" + since + "' "
 	}
 	return fmt.Sprintf("%ssh tests/run.sh -seed %d %s%s", env, j.seed, flags, j.phase.name)

@@ -21,7 +21,7 @@ import (
 func testRunner(t *testing.T, all ...phase) *runner {
 	t.Setenv("KVORUM_TEST_COVER", "")
 	t.Setenv("KVORUM_TEST_RESULTS", t.TempDir())
-	return must.Get(newRunner(options{seed: 7, slots: 1}, all, io.Discard))
+	return must.In(t).Get(newRunner(options{seed: 7, slots: 1}, all, io.Discard))
 }
 
 func summaryOf(t *testing.T, r *runner) (string, error) {
@@ -58,9 +58,8 @@ func TestFailureHidesNoLaterStep(t *testing.T) {
 	)
 	check(t, summary, []string{"FAILED a\n    first", "built yes", "sh tests/run.sh -seed 7 a\n", "SKIPPED b: needs a program", "FAILED c\n    a data race"},
 		[]string{"never", "FAILED b"})
-	later := must.Get(newRunner(options{seed: 7}, nil, io.Discard))
-	if again, errAgain := summaryOf(t, later); err == nil || errAgain == nil || again != summary {
-		t.Errorf("the run ends with %v, and a later one in its directory with %v and\n%s", err, errAgain, again)
+	if err == nil {
+		t.Error("the run has passed")
 	}
 }
 
@@ -85,7 +84,7 @@ func TestEvidenceOfFailedTestsIsKept(t *testing.T) {
 	}
 	check(t, string(must.ReadFile(t, filepath.Join(dirs[0][1], "log"))), []string{"lost write", "-seed 7"}, nil)
 	check(t, string(must.ReadFile(t, filepath.Join(dirs[1][1], "node.log"))), []string{"TestBad 7"}, nil)
-	if kept := must.Get(os.ReadDir(filepath.Dir(dirs[1][1]))); len(kept) != 1 {
+	if kept := must.In(t).Get(os.ReadDir(filepath.Dir(dirs[1][1]))); len(kept) != 1 {
 		t.Errorf("the artifacts are %v", kept)
 	}
 }
@@ -168,7 +167,7 @@ func TestNoProcessOutlivesItsStep(t *testing.T) {
 	}
 	t.Chdir(t.TempDir())
 	// One child leaves the process group, and the other clears its environment.
-	must.Get(runPhases(t, t.Context(), phase{name: "p", slots: 1, steps: script(`
+	must.In(t).Get(runPhases(t, t.Context(), phase{name: "p", slots: 1, steps: script(`
 		for escape in setsid "env -i"; do
 			mkfifo started
 			$escape sh -c 'echo $$ >started; sleep 300; true' >/dev/null 2>&1 &

@@ -39,9 +39,7 @@ func (r *runner) withSetup(phases []phase) (all []phase) {
 		all = append(all, p)
 		r.scheduled[p.name] = true
 	}
-	// A set-up without slots takes long, so it must not wait for the other phases without slots.
-	early := func(p phase) bool { return p.tier == "setup" && p.slots == 0 }
-	return append(filter(all, early), filter(all, func(p phase) bool { return !early(p) })...)
+	return all
 }
 
 // queue decides when phases start.

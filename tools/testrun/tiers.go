@@ -5,16 +5,20 @@ import "slices"
 // allPhases returns all phases, in the order in which they start.
 func allPhases(tests inventory, c change) []phase {
 	g := groupPackages(tests)
+	affected := func(p phase) bool { return c.touches(p.inputs) }
 	return slices.Concat(
 		tier("unit", unitPhases(g)),
-		tier("setup", setupPhases(g, c)),
+		tier("setup", setupPhases()),
 		tier("lint", lintPhases),
 		// The longest suites come first. Once smaller phases have their slots, they would run last, and alone.
 		tier("integration", integrationPhases(g)),
+		tier("integration", filter(toolPhases(g), affected)),
 		tier("system", systemPhases(g)),
 		tier("changed", changedPhases(g, c)),
 		tier("race", racePhases(g)),
 		tier("stress", stressPhases(g)),
+		tier("stress", repeatPhases(g, c)),
+		tier("stress", slices.DeleteFunc(toolPhases(g), affected)),
 		tier("release", releasePhases(g)),
 	)
 }
@@ -88,9 +92,8 @@ func (g groups) concurrent() []string {
 }
 
 var (
-	linux   = requirement{`[ "$(uname)" = Linux ]`, "Linux"}
-	gcc     = requirement{linux.condition + " && have gcc", "Linux and gcc"}
-	history = requirement{`[ "$(git rev-parse --is-shallow-repository)" = false ]`, "a clone with its whole history"}
-	root    = requirement{linux.condition + ` && [ "$(id -u)" = 0 ]`, "root on Linux"}
-	faults  = requirement{root.condition + " && have ip iptables && [ -e /dev/fuse ] && [ -e /dev/net/tun ]", root.text + ", ip, iptables, /dev/fuse and /dev/net/tun"}
+	linux  = requirement{`[ "$(uname)" = Linux ]`, "Linux"}
+	gcc    = requirement{linux.condition + " && have gcc", "Linux and gcc"}
+	root   = requirement{linux.condition + ` && [ "$(id -u)" = 0 ]`, "root on Linux"}
+	faults = requirement{root.condition + " && have ip iptables && [ -e /dev/fuse ] && [ -e /dev/net/tun ]", root.text + ", ip, iptables, /dev/fuse and /dev/net/tun"}
 )

@@ -8,9 +8,9 @@ import (
 
 const (
 	noMount = "KVORUM_TEST_NO_MOUNT=1"
-	// twoReleases limits harness.EachRelease. The phase "releases" has the others.
-	twoReleases = "KVORUM_TEST_RELEASES=first-and-last"
-	torture     = `go run ./tools/torture --seed "$KVORUM_TEST_SEED" --dir "$TESTRUN_EVIDENCE/run" `
+	// previousRelease limits harness.EachRelease. The phase "releases" has the others.
+	previousRelease = "KVORUM_TEST_RELEASES=previous"
+	torture         = `go run ./tools/torture --seed "$KVORUM_TEST_SEED" --dir "$TESTRUN_EVIDENCE/run" `
 )
 
 // Many unit tests wait more than they compute, so more of them run at once than there are cores.
@@ -30,7 +30,7 @@ var lintPhases = []phase{
 			GOWORK=off go -C "$(dirname $module)" vet ./... || status=1
 		done
 		exit ${status:-0}`)},
-	{name: "golangci-lint", about: "make lint", requires: history, steps: script("make lint")},
+	{name: "golangci-lint", about: "make lint", steps: script("make lint")},
 	{name: "tidy", about: "the repository's rules", steps: script("go run ./tools/tidy")},
 	{name: "generated", about: "generated code is up to date", steps: script("make stale"),
 		requires: requirement{"have protoc protoc-gen-go", "protoc 3.21.12 and protoc-gen-go v1.36.12"}},
@@ -78,7 +78,8 @@ func integrationPhases(g groups) (phases []phase) {
 		case slices.ContainsFunc(g.tests.in(dir), func(t test) bool { return t.parallel }):
 			p.slots = 2
 		}
-		p.steps = []step{{dirs: []string{dir}, env: twoReleases, flags: fmt.Sprint("-parallel ", max(p.slots, 2))}}
+		old := g.tests.in(dir).where(func(t test) bool { return t.oldRelease })
+		p.steps = []step{{dirs: []string{dir}, skip: old.pattern(), env: previousRelease, flags: fmt.Sprint("-parallel ", max(p.slots, 2))}}
 		phases = append(phases, p)
 	}
 	shortened := g.tests.in(slices.Concat(g.unit, g.smoke)...).where(func(t test) bool { return t.shortened })
@@ -88,36 +89,29 @@ func integrationPhases(g groups) (phases []phase) {
 		{name: "browser", about: "the console and the TypeScript package in Chromium", slots: 2, needs: clients, steps: g.module("tests/external")},
 		{name: "failpoints", about: "tests that force an order of events", slots: 1, steps: []step{g.tagged("failpoints")}},
 		{name: "sim-short", about: "40 simulations", steps: script(`go run ./tools/sim --seed "$KVORUM_TEST_SEED" --runs 40 --time 60`)},
-		{name: "semantics", about: "the state machine beside etcd's own code",
-			steps: []step{{module: "tools/bench", dirs: []string{"tools/bench"}, run: "^TestSemanticsAreEtcds$"}}},
-		{name: "growth-rows", about: "the growth benchmark has a row for each command and request",
-			steps: []step{{module: "tools/bench", dirs: []string{"tools/bench/internal/growth"}}}},
-		{name: "release-tools", about: "the release builder", steps: g.module("tools/dist")},
 	}...)
 }
 
-// changedPhases have budgets, which bound their time however large the change is.
-func changedPhases(g groups, c change) []phase {
-	const budget = 3 * time.Minute
-	base := requirement{`[ -n "` + c.base + `" ]`, "an earlier commit to compare with: set KVORUM_TEST_SINCE"}
-	repeat := func(dirs []string, flags string) (steps []step) {
-		for _, dir := range c.mostChanged(dirs) {
-			for _, tag := range []string{"", "failpoints"} {
-				if tests := c.newTests.in(dir).where(func(t test) bool { return t.tag == tag }); len(tests) > 0 {
-					steps = append(steps, step{dirs: []string{dir}, tag: tag, run: tests.pattern(), env: twoReleases, flags: flags})
-				}
-			}
-		}
-		return steps
-	}
-	units, suites, raced := slices.Concat(g.unit, g.smoke), slices.Concat(g.suites, g.system), c.mostChanged(g.concurrent())
+// toolPhases compile large dependencies for a few tests, whose result only a change of their inputs affects.
+func toolPhases(g groups) []phase {
 	return []phase{
-		{name: "new-suite-tests", about: fmt.Sprintf("%d new tests of the suites, up to 3 times", len(c.newTests.in(suites...))),
-			slots: 2, needs: clients, requires: base, budget: budget, steps: repeat(suites, "-count=3 -parallel 2")},
-		{name: "new-unit-tests", about: fmt.Sprintf("%d new unit tests, up to 20 times", len(c.newTests.in(units...))),
-			slots: 1, needs: programs, requires: base, budget: budget, steps: repeat(units, "-count=20 -short")},
+		{name: "semantics", about: "the state machine beside etcd's own code",
+			inputs: []string{"internal/core/mvcc", "tools/bench", ":!*.md"},
+			steps:  []step{{module: "tools/bench", dirs: []string{"tools/bench"}, run: "^TestSemanticsAreEtcds$"}}},
+		{name: "growth-rows", about: "the growth benchmark has a row for each command and request",
+			inputs: []string{"libs/shared/ops", "tools/kvorum/cli", "services/console/*.go", "services/natskv/*.go", "tools/bench", ":!*.md"},
+			steps:  []step{{module: "tools/bench", dirs: []string{"tools/bench/internal/growth"}}}},
+		{name: "release-tools", about: "the release builder",
+			inputs: []string{"tools/dist", "deploy/systemd", ":!*.md"}, steps: g.module("tools/dist")},
+	}
+}
+
+// changedPhases have a budget, which bounds their time however large the change is.
+func changedPhases(g groups, c change) []phase {
+	raced := c.mostChanged(g.concurrent())
+	return []phase{
 		{name: "race-changed", about: fmt.Sprintf("the race detector on %d packages that have changed since %.8s", len(raced), c.base),
-			slots: 3, needs: []string{"programs", "race-compile"}, budget: budget, steps: raceUnit(raced),
-			requires: requirement{gcc.condition + " && " + base.condition, gcc.text + ", and " + base.text}},
+			slots: 3, needs: programs, budget: 3 * time.Minute, steps: raceUnit(raced),
+			requires: requirement{gcc.condition + " && " + c.known().condition, gcc.text + ", and " + c.known().text}},
 	}
 }

@@ -1,10 +1,5 @@
 package main
 
-import (
-	"strings"
-	"time"
-)
-
 // raceEnv builds with the race detector. Instrumented, bcrypt's cipher takes a second for each password, and logins time out.
 const raceEnv = `CGO_ENABLED=1 GOFLAGS="$GOFLAGS -gcflags=golang.org/x/crypto/blowfish=-race=false"`
 
@@ -17,7 +12,7 @@ var (
 )
 
 // setupPhases build what other phases need. Apart from caches and bin, they write only to the run's directory.
-func setupPhases(g groups, c change) []phase {
+func setupPhases() []phase {
 	return []phase{
 		{name: "programs", about: "the programs as they ship, and nats-server", slots: 4, steps: []step{{env: largeHeap, script: `
 			bin=$TESTRUN_WORK/bin
@@ -28,8 +23,6 @@ func setupPhases(g groups, c change) []phase {
 		{name: "client-packages", about: "the Python and TypeScript packages", slots: 1,
 			steps: script(`sh tests/conformance/install.sh "$TESTRUN_WORK/clients" >"$TESTRUN_EXPORTS"`)},
 		installExample("c"), installExample("java"), installExample("rust"),
-		{name: "race-compile", about: "the changed packages with the race detector", requires: gcc, budget: 10 * time.Minute, steps: []step{{env: raceEnv,
-			script: "go list -race -tags failpoints -deps -export " + strings.Join(append([]string{"unsafe"}, c.mostChanged(g.concurrent())...), " ./") + " >/dev/null"}}},
 		{name: "race-programs", about: "the programs with the race detector", slots: 4, requires: gcc, steps: []step{{env: raceEnv, script: `
 			go build -race -ldflags=-w -o "$TESTRUN_WORK/race/" ` + programPackages + `
 			echo "export KVORUM_BIN='$TESTRUN_WORK/race'" >"$TESTRUN_EXPORTS"`}}},

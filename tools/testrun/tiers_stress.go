@@ -1,6 +1,8 @@
 package main
 
 import (
+	"fmt"
+	"slices"
 	"strings"
 	"time"
 )
@@ -23,6 +25,28 @@ func racePhases(g groups) []phase {
 	}
 }
 
+// repeatPhases run the new tests several times, to find those that fail only sometimes.
+func repeatPhases(g groups, c change) []phase {
+	const budget = 3 * time.Minute
+	repeat := func(dirs []string, flags string) (steps []step) {
+		for _, dir := range c.mostChanged(dirs) {
+			for _, tag := range []string{"", "failpoints"} {
+				if tests := c.newTests.in(dir).where(func(t test) bool { return t.tag == tag }); len(tests) > 0 {
+					steps = append(steps, step{dirs: []string{dir}, tag: tag, run: tests.pattern(), env: previousRelease, flags: flags})
+				}
+			}
+		}
+		return steps
+	}
+	units, suites := slices.Concat(g.unit, g.smoke), slices.Concat(g.suites, g.system)
+	return []phase{
+		{name: "new-suite-tests", about: fmt.Sprintf("%d new tests of the suites, up to 3 times", len(c.newTests.in(suites...))),
+			slots: 2, needs: clients, requires: c.known(), budget: budget, steps: repeat(suites, "-count=3 -parallel 2")},
+		{name: "new-unit-tests", about: fmt.Sprintf("%d new unit tests, up to 20 times", len(c.newTests.in(units...))),
+			slots: 1, needs: programs, requires: c.known(), budget: budget, steps: repeat(units, "-count=20 -short")},
+	}
+}
+
 func stressPhases(g groups) []phase {
 	// One test for each kind of request and of recovery.
 	const withUsers = "^Test(Story|BadInput|Forms|Discovery|Batch|MsgID|Feed|Lease|KeyTTL|LockStory|Election|MoveLeader|GracefulStop|" +
@@ -30,7 +54,7 @@ func stressPhases(g groups) []phase {
 	const kinds = "kill-leader,kill-follower,kill-all,stop-leader,pause-leader,pause-follower,isolate-leader,deaf-leader,combined," +
 		"power-all,power-one,flip-state,failing-disk,lost-disk,kill-fanout,kill-gateway,kill-gateways,stop-gateway,pause-gateway"
 	const planted = `sh tests/planted.sh "$KVORUM_TEST_SEED" `
-	upgrades := g.tests.in(g.suites...).where(func(t test) bool { return t.releases })
+	upgrades := g.tests.in(g.suites...).where(func(t test) bool { return t.releases || t.oldRelease })
 	seeded := g.tests.in(g.unit...).where(func(t test) bool { return t.seeds })
 	mutants := g.tagged("mutants")
 	return []phase{

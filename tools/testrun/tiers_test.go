@@ -15,11 +15,17 @@ import (
 
 func repositoryPhases(t *testing.T) (inventory, []phase) {
 	t.Chdir("../..")
-	tests := must.Get(findTests("."))
+	tests := must.In(t).Get(findTests("."))
 	if len(tests) < 2000 {
 		t.Fatalf("only %d tests were found", len(tests))
 	}
 	return tests, allPhases(tests, change{})
+}
+
+// runs reports whether the step's packages and patterns select a test.
+func (s step) runs(t test) bool {
+	return slices.Contains(s.dirs, t.dir) && regexp.MustCompile(s.run).MatchString(t.name) &&
+		(s.skip == "" || !regexp.MustCompile(s.skip).MatchString(t.name))
 }
 
 // A test in a new module, or behind a new build tag, needs a phase.
@@ -30,11 +36,10 @@ func TestEveryTestHasAPhase(t *testing.T) {
 	left, phases := repositoryPhases(t)
 	for _, p := range phases {
 		for _, s := range p.steps {
-			run := regexp.MustCompile(s.run)
 			left = slices.DeleteFunc(left, func(test test) bool {
 				built := s.script != "" || test.module == cmp.Or(s.module, ".") && (test.tag == "" || test.tag == s.tag)
 				whole := !test.shortened && !test.seeds || !strings.Contains(s.flags, "-short")
-				return p.tier != "race" && built && whole && slices.Contains(s.dirs, test.dir) && run.MatchString(test.name)
+				return p.tier != "race" && built && whole && s.runs(test)
 			})
 		}
 	}
@@ -46,7 +51,7 @@ func TestEveryTestHasAPhase(t *testing.T) {
 func TestPhasesAreConsistent(t *testing.T) {
 	tests, phases := repositoryPhases(t)
 	for _, p := range phases {
-		if same := must.Get(selectPhases(phases, []string{p.name})); len(same) != 1 {
+		if same := must.In(t).Get(selectPhases(phases, []string{p.name})); len(same) != 1 {
 			t.Errorf("the name %s selects %d phases", p.name, len(same))
 		}
 		if needed, err := selectPhases(phases, p.needs); err != nil || slices.ContainsFunc(needed, func(p phase) bool { return p.tier != "setup" || p.needs != nil }) {
@@ -68,6 +73,31 @@ func TestPhasesAreConsistent(t *testing.T) {
 		if out, err := exec.Command("sh", "-nc", text).CombinedOutput(); err != nil {
 			t.Errorf("the scripts of %s: %s", p.name, out)
 		}
+	}
+}
+
+func TestOldReleasesAreLeftToStress(t *testing.T) {
+	tests, phases := repositoryPhases(t)
+	old := tests.where(func(t test) bool { return t.oldRelease })
+	if len(old) == 0 || len(old) == len(tests.in(old.dirs()...)) {
+		t.Fatalf("%d tests need an old release", len(old))
+	}
+	for _, test := range old {
+		running := filter(phases, func(p phase) bool {
+			return slices.ContainsFunc(p.steps, func(s step) bool { return s.runs(test) })
+		})
+		if len(running) != 1 || running[0].name != "releases" {
+			t.Errorf("%d phases run %s, want only releases", len(running), test.name)
+		}
+	}
+}
+
+func TestToolPhasesFollowTheirInputs(t *testing.T) {
+	t.Chdir(t.TempDir()) // outside a clone, no file differs from the base
+	for base, want := range map[string]string{"": "integration", "HEAD": "stress"} {
+		selected := must.In(t).Get(selectPhases(allPhases(nil, change{base: base}), []string{"release-tools"}))
+		must.Equal(t, len(selected), 1)
+		must.Equal(t, selected[0].tier, want)
 	}
 }
 
@@ -94,7 +124,7 @@ func TestMovedTestIsNotNew(t *testing.T) {
 	if err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	tests := must.Get(findTests("."))
+	tests := must.In(t).Get(findTests("."))
 	c := findChange(tests)
 	got := c.newTests.distinct(func(t test) string { return t.dir + " " + t.name })
 	if want := []string{"added TestUntracked", "grown TestCommon", "grown TestNew"}; !slices.Equal(got, want) {
@@ -110,4 +140,10 @@ func TestMovedTestIsNotNew(t *testing.T) {
 	if got := findChange(tests).newTests.pattern(); got != "^(TestUntracked)$" {
 		t.Errorf("the new tests since HEAD are %s", got)
 	}
+
+	t.Setenv("KVORUM_TEST_SINCE", "")
+	git("update-ref", "refs/remotes/origin/HEAD", "HEAD")
+	must.Equal(t, findBase(), c.base)
+	git("update-ref", "refs/remotes/origin/HEAD", "HEAD~2")
+	must.Equal(t, findBase(), git("rev-parse", "HEAD~2"))
 }

@@ -35,3 +35,13 @@ func TestEqualPrintsBothValues(t *testing.T) {
 		})
 	}
 }
+
+func (r *recorder) Fatal(args ...any) { r.message = fmt.Sprint(args...) }
+
+func TestGetEndsItsOwnTest(t *testing.T) {
+	r := &recorder{TB: t}
+	Equal(t, In(r).Get(7, nil), 7)
+	Equal(t, r.message, "")
+	In(r).Get(0, io.EOF)
+	Equal(t, r.message, "EOF")
+}

@@ -18,7 +18,32 @@ func OK(t testing.TB, err error) {
 	}
 }
 
-// Get returns v, and panics if err is not nil.
+// Test has the steps that take all results of another call, and so have no room for the test among their arguments.
+type Test struct{ t testing.TB }
+
+// In returns the steps that end t, as in:
+//
+//	content := must.In(t).Get(os.ReadFile(path))
+func In(t testing.TB) Test { return Test{t} }
+
+// Get returns v, and ends the test if err is not nil. On another goroutine than the test's, it fails the test and ends only that
+// goroutine, so defer whatever the test waits for.
+func (test Test) Get[T any](v T, err error) T {
+	test.t.Helper()
+	OK(test.t, err)
+	return v
+}
+
+// OrPanic returns v, and panics if err is not nil. A panic ends all tests of the program, so use it only for calls that cannot
+// fail, such as encoding a constant, or where there is no test.
+func OrPanic[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+// Get is going.
 func Get[T any](v T, err error) T {
 	if err != nil {
 		panic(err)
